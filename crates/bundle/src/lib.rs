@@ -11,6 +11,8 @@
 
 pub mod archive;
 pub mod ask;
+mod compat;
+mod paths;
 mod plan;
 mod product_file;
 pub mod product_yaml;
@@ -21,12 +23,15 @@ mod run_file;
 #[cfg(test)]
 mod tests;
 
+pub use compat::readme;
 pub use plan::{PlanError, Submission, example_keys, of_the_example, plan, unused};
 pub use product_file::{
     EXAMPLE, FIELDS, FieldInfo, Parsed, Product, ProductFile, is_product_file, parse, schema,
     schema_text,
 };
-pub use readme::{Reproduction, readme};
+pub use readme::Reproduction;
+#[doc(hidden)]
+pub use readme::text as readme_text;
 
 /// The files of a submission, in the order in which they are listed.
 pub const FILES: [&str; 4] = ["PRODUCT.yaml", "README.md", "e2e.log", "junit_01.xml"];

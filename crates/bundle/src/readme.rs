@@ -2,12 +2,16 @@
 
 use std::fmt::Write as _;
 
-use multibeam_conformance::Evidence;
 use multibeam_conformance::log::Component;
+use multibeam_conformance::{Checked, Evidence, Verdict};
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::markdown::{block, cell, code};
+use multibeam_results::compat::OWN_LIST;
 use multibeam_results::run_json::{LostAttemptJson, RunJson, SuiteJson, TargetJson};
+use multibeam_text::internal::capital;
+use multibeam_text::release::Tag;
 
+use crate::paths::without_directories;
 use crate::plan::Submission;
 use crate::run_file::{KUBECTL, command_line, portable, run_file, values};
 
@@ -28,9 +32,10 @@ pub struct Reproduction<'a> {
     pub evidence: &'a Evidence,
 }
 
-/// The text of README.md.
+/// The text of README.md. `checked` says whether the results can be certified, and `is_official` whether the run took
+/// its suite from Kubernetes' own registry.
 #[must_use]
-pub fn readme(of: &Reproduction<'_>) -> String {
+pub fn text(of: &Reproduction<'_>, checked: &Checked, is_official: bool) -> String {
     let mut out = String::new();
     let product = &of.submission.product;
     let title = format!("{} {}", product.field("name"), product.field("version"));
@@ -39,9 +44,10 @@ pub fn readme(of: &Reproduction<'_>) -> String {
         "How to reproduce the conformance results in this directory, and how they were \
          produced.\n\n",
     );
+    result(&mut out, checked);
     let _ = writeln!(out, "## The cluster\n\n{}\n", product.setup.trim_end());
     if let Some(suite) = &of.submission.target.suite {
-        the_run(&mut out, of, suite);
+        the_run(&mut out, of, suite, is_official);
         facts(&mut out, of, suite);
     }
     sharding(&mut out, of);
@@ -53,18 +59,52 @@ pub fn readme(of: &Reproduction<'_>) -> String {
     out
 }
 
-fn the_run(out: &mut String, of: &Reproduction<'_>, suite: &SuiteJson) {
-    let suite = &portable(suite);
+fn result(out: &mut String, checked: &Checked) {
+    let passed = plain(&capital(&without_directories(&checked.tests_passed())));
+    let _ = writeln!(out, "## The result\n\n{passed}.\n");
+    out.push_str(match checked.verdict {
+        Verdict::Verified => return,
+        Verdict::NotVerified => "These results cannot be used for certification:\n\n",
+        Verdict::CouldNotTell => "It is not known whether these results qualify:\n\n",
+    });
+    for why in checked.reasons() {
+        let _ = writeln!(out, "- {}", code(&why));
+    }
+    out.push('\n');
+}
+
+/// What is known about who built the suite, and where to get it.
+fn provenance(suite: &SuiteJson, is_official: bool) -> String {
     let version = suite.version.as_deref().unwrap_or("unknown");
+    let shown = code(version);
+    match Tag::exact(version) {
+        Some(tag) if is_official => format!(
+            "The suite is the unmodified `e2e.test` of Kubernetes {shown}. It and `kubectl` are in \
+             `/usr/local/bin` of the image `registry.k8s.io/conformance:{tag}`."
+        ),
+        Some(_) => format!(
+            "The suite is an `e2e.test` that reports the version {shown}. This run has no record of \
+             who built it. Its SHA-256 is given below, for comparison with the binary that \
+             Kubernetes publishes for that release."
+        ),
+        None => format!(
+            "The suite is a custom build of `e2e.test`, with the version {shown}. It is not a \
+             binary that Kubernetes has released, so it has to be obtained from the vendor. Its \
+             SHA-256 is given below."
+        ),
+    }
+}
+
+fn the_run(out: &mut String, of: &Reproduction<'_>, suite: &SuiteJson, is_official: bool) {
+    let suite = &portable(suite);
     let clusters = of.submission.target.clusters.len();
     let _ = writeln!(
         out,
-        "## The run\n\nThe suite is the unmodified `e2e.test` of Kubernetes {}. On each cluster, \
-         Multibeam starts it as the parallel processes of one Ginkgo run, and distributes the \
-         specs among them. It merges all reports into one `e2e.log` and one `junit_01.xml`.\n\nPut \
-         `e2e.test` and {} next to this `run.yaml`. Some specs call `kubectl`, which must be {}. \
-         Both binaries are in `/usr/local/bin` of the release's image `registry.k8s.io/conformance`.\n",
-        code(version),
+        "## The run\n\n{}\n\nOn each cluster, Multibeam starts the suite as the parallel processes \
+         of one Ginkgo run, and distributes the specs among them. It merges all reports into one \
+         `e2e.log` and one `junit_01.xml`.\n\nPut `e2e.test` and {} next to this `run.yaml`, with \
+         any other file that it names. Some specs call `kubectl`, which must be {}.\n",
+        provenance(suite, is_official),
         match clusters {
             1 => "the cluster's kubeconfig (`cluster-1.kubeconfig`)".to_owned(),
             n => format!("the kubeconfigs of {n} such clusters (`cluster-1.kubeconfig` and so on)"),
@@ -117,7 +157,7 @@ fn facts(out: &mut String, of: &Reproduction<'_>, suite: &SuiteJson) {
     }
     row("run and target", format!("{}, {}", cell(&of.run.run), cell(&target.name)));
     for (key, value) in &target.labels {
-        row(&cell(key), cell(value));
+        row(&cell(key), cell(&without_directories(value)));
     }
     if let (Some(started), Some(ended)) = (&target.started, &target.ended) {
         row(
@@ -179,18 +219,11 @@ fn sharding(out: &mut String, of: &Reproduction<'_>) {
         );
     }
     for note in notes(of.run, target) {
-        let _ = writeln!(out, "Note: {}.\n", plain(note));
+        let _ = writeln!(out, "Note: {}.\n", plain(&without_directories(note)));
     }
     let summary = of.evidence.read_log().and_then(|(_, log)| log.summary.as_ref()?.counts);
     if let Some(flaked) = summary.map(|counts| counts.flaked).filter(|flaked| *flaked > 0) {
         let _ = writeln!(out, "Specs that passed only at a later attempt: {flaked}.\n");
-    }
-    if !of.run.not_certifiable.is_empty() {
-        out.push_str("The results of this run cannot be used for certification:\n\n");
-        for why in &of.run.not_certifiable {
-            let _ = writeln!(out, "- {}", code(why));
-        }
-        out.push('\n');
     }
 }
 
@@ -213,7 +246,7 @@ fn losses(out: &mut String, lost: &[LostAttemptJson], once: bool) {
             specs.push(format!("and {} more", attempt.specs.len() - NAMED));
         }
         let cluster = attempt.cluster.as_deref().map_or("unknown".to_owned(), cell);
-        let cause: String = attempt.cause.chars().take(CAUSE).collect();
+        let cause: String = without_directories(&attempt.cause).chars().take(CAUSE).collect();
         let again = if attempt.last { "no" } else { "yes" };
         let _ = writeln!(out, "| {} | {cluster} | {} | {again} |", specs.join(", "), cell(&cause));
     }
@@ -241,9 +274,9 @@ fn clean_ups(out: &mut String, of: &Reproduction<'_>) {
     out.push('\n');
 }
 
-/// The notes of the run about a target.
+/// The notes of the run about a target. A better list of required tests may be known by now.
 fn notes<'a>(run: &'a RunJson, target: &'a TargetJson) -> impl Iterator<Item = &'a str> {
-    run.notes.iter().filter_map(|note| note.strip_prefix(&target.name)?.strip_prefix(": "))
+    run.notes.iter().filter_map(|note| target.remark(note)).filter(|note| *note != OWN_LIST)
 }
 
 /// All versions of a component in the log.

@@ -4,6 +4,8 @@
 use multibeam_ginkgo::argv::given::take;
 use multibeam_results::run_json::{RunJson, SuiteJson, TargetJson};
 
+use crate::paths::local_arguments;
+
 /// The seed is a setting of the whole run, and each process gets it.
 const SEED: &str = "--ginkgo.seed=";
 
@@ -14,14 +16,14 @@ const LABEL_FILTER: &str = "--ginkgo.label-filter=";
 /// The flag for the path of `kubectl`, if it is not on the `PATH`.
 pub(crate) const KUBECTL: &str = "--kubectl-path=";
 
-/// The suite as others can start it. Where `kubectl` was on the vendor's machine is of no use to them, and private.
+/// The suite as others can start it.
 pub(crate) fn portable(suite: &SuiteJson) -> SuiteJson {
     let mut arguments = suite.arguments.clone();
     if let Some(path) = take(&mut arguments, &["kubectl-path"]).pop() {
         let path = if path.starts_with('/') { "./kubectl" } else { &path };
         arguments.push(format!("{KUBECTL}{path}"));
     }
-    SuiteJson { arguments, ..suite.clone() }
+    SuiteJson { arguments: local_arguments(&arguments), ..suite.clone() }
 }
 
 /// A run file for the same run, on clusters with the same names. Strings are written as JSON, which is also
@@ -30,7 +32,7 @@ pub(crate) fn run_file(run: &RunJson, target: &TargetJson, suite: &SuiteJson) ->
     let mut text = String::from("apiVersion: multibeam.dev/v1\nkind: Run\n");
     // With a mode, the specs are selected on the command line and not in the file.
     let by_mode = run.mode.is_some();
-    if run.not_certifiable.is_empty() && !by_mode {
+    if run.asks_for_certificate() && !by_mode {
         text.push_str("certified: true\n");
     }
     text.push_str(&format!("seed: {}\nsuite:\n  binary: ./e2e.test\n", run.seed));

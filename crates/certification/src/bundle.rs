@@ -1,10 +1,14 @@
 //! Turning the targets of runs into submissions.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use multibeam_bundle::{ProductFile, Submission, of_the_example, plan, unused};
+use multibeam_conformance::catalog::Lists;
 use multibeam_conformance::{Minor, Request};
-use multibeam_results::{RunJson, TargetJson};
+use multibeam_reader::own::{Absence, absence, runs_in};
+use multibeam_results::RunJson;
+use multibeam_results::layout::RunDirectory;
 use multibeam_runner::clock::today;
 use multibeam_runner::error::{Error, ErrorKind, OrFail as _, both};
 use multibeam_runner::notice::Notices;
@@ -12,6 +16,7 @@ use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::suites::required::known;
 use multibeam_text::clean;
 
+use super::choice::{Purpose, choose};
 use super::evidence::only_a_part;
 use super::lists::{named_list, of_one_release};
 use super::releases::latest;
@@ -27,23 +32,28 @@ pub fn bundle(
     product: impl FnOnce() -> Result<ProductFile, Error>,
     notices: &Notices,
 ) -> Result<Vec<Made>, Error> {
-    let open = |run| RunResults::open(&args.results, run);
-    let results = match args.runs.as_slice() {
-        [] => vec![open(None)?],
-        runs => runs.iter().map(|run| open(Some(run))).collect::<Result<_, _>>()?,
-    };
+    let lists = known();
+    let results = open(args, &lists, notices)?;
     results.iter().try_for_each(|found| found.check(|name| name.split('/').count() == 2))?;
-    let (directories, mut runs): (Vec<_>, Vec<RunJson>) = results
+    let (directories, all): (Vec<_>, Vec<RunJson>) = results
         .into_iter()
         .map(|results| (results.directory, results.summary.for_certificate()))
         .unzip();
-    if let Some(why) = runs.iter().find_map(only_a_part) {
-        return Err(Error::input(why));
+    // Nobody should answer the questions about the product for nothing.
+    if all.len() == 1 {
+        refuse_parts(&all, &args.target)?;
     }
     let file = product()?;
-    drop_repeated(&mut runs, notices);
-    let submissions = plan(&runs, &file, &args.target).or_fail(ErrorKind::Input)?;
-    for name in unused(&runs, &file) {
+    let (runs, notes) = choose(&all, &file, &args.target, &lists);
+    notes.iter().for_each(|note| notices.note(clean(note)));
+    let has = |runs: &[RunJson], name: &String| {
+        runs.iter().flat_map(|run| &run.targets).any(|target| target.name == *name)
+    };
+    let mut only = args.target.clone();
+    only.retain(|name| has(&runs, name) || !has(&all, name));
+    refuse_parts(&runs, &only)?;
+    let submissions = plan(&runs, &file, &only).or_fail(ErrorKind::Input)?;
+    for name in unused(&all, &file) {
         notices.note(format_args!(
             "the product file has settings for a target {name}, which is not in these runs"
         ));
@@ -51,14 +61,6 @@ pub fn bundle(
     note_example(&of_the_example(&submissions), notices);
     for caveat in submissions.iter().filter_map(|made| made.target.lack_of_precedent()) {
         notices.note(format_args!("{}", clean(&caveat)));
-    }
-    let used: BTreeSet<usize> = submissions.iter().map(|submission| submission.run).collect();
-    for run in used.into_iter().map(|index| &runs[index]) {
-        for why in &run.not_certifiable {
-            let run = clean(&run.run);
-            notices
-                .note(format_args!("run {run} cannot be used for certification: {}", clean(why)));
-        }
     }
     let mut request = request(args, &submissions, notices)?;
     if request.latest.is_none() {
@@ -81,31 +83,48 @@ pub fn bundle(
     made
 }
 
-/// Removes each target that a later run has tested again, with the same release and labels.
-fn drop_repeated(runs: &mut [RunJson], notices: &Notices) {
-    let release = |target: &TargetJson| Minor::parse(target.suite.as_ref()?.version.as_deref()?);
-    let all = runs.to_vec();
-    for run in runs {
-        run.targets.retain(|old| {
-            let is_same = |new: &TargetJson| {
-                (&new.name, &new.labels) == (&old.name, &old.labels)
-                    && release(old).is_none_or(|old| release(new) == Some(old))
-            };
-            let later = all.iter().filter(|other| {
-                other.started.cmp_instant(&run.started).is_gt() && other.targets.iter().any(is_same)
-            });
-            let Some(newest) = later.max_by_key(|other| other.started.to_unix()) else {
-                return true;
-            };
-            let note = format!(
-                "{}: the results of run {} replace those of run {}",
-                old.name, newest.run, run.run
-            );
-            notices.note(format_args!("{}", clean(&note)));
-            run.not_certifiable.retain(|line| !line.starts_with(&format!("{}: ", old.name)));
-            false
-        });
+/// The runs that are named, or else the newest one. A smoke test does not hide the certified run before it.
+fn open(args: &Settings, lists: &Lists, notices: &Notices) -> Result<Vec<RunResults>, Error> {
+    let mut all = Vec::new();
+    for run in &args.runs {
+        match absence(&RunDirectory::at(Path::new(run))).filter(|_| args.runs.len() > 1) {
+            Some(why @ Absence::NotStarted(_)) => {
+                notices.note(clean(&format!("{run} is left out: it {why}")));
+            }
+            _ => all.push(RunResults::open(&args.results, Some(run))?),
+        }
     }
+    if !all.is_empty() {
+        return Ok(all);
+    }
+    let newest = RunResults::open(&args.results, args.runs.first().map(String::as_str))?;
+    // A run without a summary ends the search: it may be the one that counts.
+    let runs = runs_in(&args.results).into_iter().rev();
+    let meant =
+        runs.map_while(|run| RunResults::of(run.path())).find(|run| is_meant(&run.summary, lists));
+    let Some(meant) = meant.filter(|meant| meant.summary.run != newest.summary.run) else {
+        return Ok(vec![newest]);
+    };
+    let (older, newer) = (&meant.summary.run, &newest.summary.run);
+    notices.note(clean(&format!(
+        "using run {older}, because run {newer} was not meant for certification"
+    )));
+    Ok(vec![meant])
+}
+
+fn is_meant(run: &RunJson, lists: &Lists) -> bool {
+    let run = run.for_certificate();
+    let has_suite = |target| !run.has_only_plugins(target);
+    run.targets.iter().any(|of| has_suite(of) && Purpose::of(&run, of, lists) > Purpose::Other)
+}
+
+/// Refuses wanted targets that are only a part of a run, also with `--force`.
+fn refuse_parts(runs: &[RunJson], only: &[String]) -> Result<(), Error> {
+    let parts = runs.iter().flat_map(|run| {
+        let wanted = run.targets.iter().filter(|of| only.is_empty() || only.contains(&of.name));
+        wanted.filter_map(|target| only_a_part(run, target))
+    });
+    parts.map(Error::input).next().map_or(Ok(()), Err)
 }
 
 /// Notes keys that still have the example's values. Such a submission passes every rule, but the product does

@@ -3,15 +3,16 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use multibeam_conformance::{Evidence, Online, urls};
-use multibeam_results::RunJson;
+use multibeam_conformance::catalog::Lists;
+use multibeam_conformance::{Checked, Evidence, Online, Request, urls, verify_with};
 use multibeam_results::layout::RUN_JSON;
 use multibeam_results::plugins::PLUGIN_JSON;
+use multibeam_results::{RunJson, TargetJson};
 use multibeam_runner::blocking::block_on;
+use multibeam_runner::certification::{Obstacle, judge};
 use multibeam_runner::error::{Error, ErrorKind, OrFail as _};
 use multibeam_runner::notice::Notices;
 use multibeam_runner::runs::read::{Checksums, RunResults};
-use multibeam_runner::shards::Shard;
 use multibeam_text::clean;
 
 use super::online;
@@ -20,22 +21,17 @@ use super::online;
 /// of its targets are read, not what was exported next to them.
 pub fn places(paths: &[PathBuf], notices: &Notices) -> (Vec<PathBuf>, bool) {
     let mut places = Vec::new();
-    let mut whole = true;
+    let (mut whole, mut parts) = (true, BTreeSet::new());
     for path in paths {
-        let found = RunResults::of(path);
-        // It may be the directory of a target, or a file in it.
-        let real = path.canonicalize().unwrap_or_default();
-        let run =
-            found.clone().or_else(|| real.ancestors().skip(1).take(2).find_map(RunResults::of));
-        if let Some(why) = run.and_then(|run| only_a_part(&run.summary)) {
-            whole = false;
-            notices.note(why);
-        }
-        let Some(RunResults { summary, .. }) = found else {
+        let Some(RunResults { summary, .. }) = RunResults::of(path) else {
+            // It may be the directory of a target, or a file in it.
+            let owner = owner(path).or_else(|| owner(path.canonicalize().ok()?.parent()?));
+            parts.extend(owner.and_then(|(run, target)| only_a_part(&run, &target)));
             places.push(path.clone());
             continue;
         };
         for target in &summary.for_certificate().targets {
+            parts.extend(only_a_part(&summary, target));
             let directory = path.join(&target.dir);
             if target.suite.is_some() && directory.is_dir() {
                 places.push(directory);
@@ -49,7 +45,26 @@ pub fn places(paths: &[PathBuf], notices: &Notices) -> (Vec<PathBuf>, bool) {
             }
         }
     }
-    (places, whole)
+    parts.iter().for_each(|why| notices.note(why));
+    (places, whole && parts.is_empty())
+}
+
+/// The run and the target to which a directory belongs.
+fn owner(directory: &Path) -> Option<(RunJson, TargetJson)> {
+    let directory = directory.canonicalize().ok()?;
+    let run = RunResults::of(directory.parent()?)?.summary;
+    let target = run.targets.iter().find(|target| directory.ends_with(&target.dir))?.clone();
+    Some((run, target))
+}
+
+/// Whether the results in a place can be certified. If they are in a run of Multibeam, its summary counts too.
+#[doc(hidden)]
+#[must_use]
+pub fn check(evidence: &Evidence, request: &Request, lists: &Lists) -> Checked {
+    match owner(Path::new(&evidence.place)) {
+        Some((run, target)) => judge(&run, &target, evidence, request, lists),
+        None => verify_with(evidence, request, lists),
+    }
 }
 
 /// Compares results that lie in a run of Multibeam with the checksums of that run.
@@ -68,12 +83,10 @@ pub fn check_undamaged(evidence: &[Evidence]) -> Result<(), Error> {
     Ok(())
 }
 
-/// Says that a run is a shard, is repeated, or skips idle waits. Even if a shard or a round has all required tests, it is only a part.
-pub(crate) fn only_a_part(run: &RunJson) -> Option<String> {
-    let shard = run.targets.iter().find_map(|target| Shard::of(&target.labels));
-    let repeated = run.is_repeated().then(|| "it runs its specs several times".to_owned());
-    let shortened = run.skips_idle_waits().then(|| "it had --skip-idle-waits".to_owned());
-    let why = shard.map(Shard::warning).or(repeated).or(shortened)?;
+/// Says that a target is a shard, is repeated, or skips idle waits. It may have all required tests all the same.
+pub(crate) fn only_a_part(run: &RunJson, target: &TargetJson) -> Option<String> {
+    let is_part = |why: &Obstacle| !matches!(why, Obstacle::Rerun(_) | Obstacle::Mode(_));
+    let why = Obstacle::of(run, target).filter(is_part)?;
     Some(format!("run {} cannot be used for certification: {why}", clean(&run.run)))
 }
 

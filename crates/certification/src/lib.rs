@@ -6,6 +6,7 @@
 #![warn(clippy::print_stderr, clippy::print_stdout)]
 
 pub mod bundle;
+mod choice;
 pub mod evidence;
 pub mod lists;
 mod online;

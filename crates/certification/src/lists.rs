@@ -151,14 +151,22 @@ pub fn lists_for(
     notices: &Notices,
 ) -> Lists {
     let lacking = evidence.iter().filter_map(|evidence| lacking_list(evidence, request));
-    for release in lacking.filter(|_| online).collect::<BTreeSet<_>>() {
+    let lacking = BTreeSet::from_iter(lacking);
+    for &release in lacking.iter().filter(|_| online) {
         if let Some(Err(error)) =
             known().suite_to_ask(release).map(|tag| from_suite(release, &tag, notices))
         {
             notices.note(clean(&with_causes(&error)));
         }
     }
-    known()
+    let lists = known();
+    let overruled = lacking.iter().find(|release| lists.get(release.minor).is_some());
+    if let Some(Release { minor, .. }) = overruled.filter(|_| request.catalog.is_some()) {
+        notices.note(format_args!(
+            "the list of {minor} is known, so that of the suite does not count (hint: --required takes any list)"
+        ));
+    }
+    lists
 }
 
 /// The list of a release: a known one, or else that of its suite. `name` is what the user calls the release.

@@ -7,12 +7,14 @@ use std::path::{Path, PathBuf};
 
 use multibeam_bundle::archive::Checksums;
 use multibeam_bundle::{
-    FILES, Reproduction, Submission, archive, product_yaml, pull_request, readme,
+    FILES, Reproduction, Submission, archive, product_yaml, pull_request, readme_text,
 };
-use multibeam_conformance::catalog::Catalog;
-use multibeam_conformance::{Checked, Minor, PullRequest, Request, Verdict, input, verify_with};
-use multibeam_results::layout::{JUNIT, LOG, REQUIRED_TESTS};
+use multibeam_conformance::catalog::{Catalog, Lists, Origin};
+use multibeam_conformance::{Checked, Minor, PullRequest, Request, Verdict, input};
+use multibeam_reader::own::contexts;
+use multibeam_results::layout::{JUNIT, LOG};
 use multibeam_results::{Input, RunJson};
+use multibeam_runner::certification::{evidence, judge};
 use multibeam_runner::error::{Error, both};
 use multibeam_runner::files::{MAX_TEXT, read, unwritten, write_whole};
 use multibeam_runner::notice::Notices;
@@ -86,8 +88,8 @@ impl Writer<'_> {
         let staging = to.join(format!(".{}.part", submission.name()));
         let staged = staging.join(submission.directory());
         gone(&staging, fs::remove_dir_all(&staging))?;
-        let made = self.fill(submission, run, results, &staged).and_then(|required| {
-            let checked = self.check(submission, required, &staged, &place)?;
+        let made = self.fill(submission, run, results, &staged).and_then(|(required, lists)| {
+            let checked = self.check(submission, run, required, &lists, &staged, &place)?;
             if checked.verdict != Verdict::Verified && !self.args.force {
                 return Ok(Made { checked, directory: None });
             }
@@ -106,34 +108,42 @@ impl Writer<'_> {
         both(made, gone(&staging, fs::remove_dir_all(&staging)))
     }
 
-    /// Writes the files, and gives the tests that the target's suite says are required.
+    /// Writes the files, and gives the list of the target's suite and the known lists.
     fn fill(
         &self,
         submission: &Submission<'_>,
         run: &RunJson,
         results: &Path,
         staged: &Path,
-    ) -> Result<Option<Catalog>, Error> {
+    ) -> Result<(Option<Catalog>, Lists), Error> {
         let from = results.join(&submission.target.dir);
-        let paths = [LOG, JUNIT].map(|name| from.join(name));
-        let list = Some(from.join(REQUIRED_TESTS)).filter(|path| path.is_file());
-        let read: Vec<_> = paths.iter().cloned().chain(list).collect();
-        let found = input::collect(&read)?;
-        let evidence = found.first().ok_or_else(|| nothing(&from))?;
-        let readme = readme(&Reproduction { submission, run, evidence });
+        let evidence = &evidence(&from)?;
+        let request = Request { version: Some(submission.release.into()), ..self.request.clone() };
+        let lists =
+            lists_for(std::slice::from_ref(evidence), &request, self.args.online, self.notices);
+        let checked = judge(run, submission.target, evidence, &request, &lists);
+        let contexts = contexts(&from);
+        let is_official = !contexts.is_empty() && contexts.iter().all(|of| of.has_official_suite);
+        let readme =
+            readme_text(&Reproduction { submission, run, evidence }, &checked, is_official);
         text(&staged.join("README.md"), &readme)?;
         text(&staged.join("PRODUCT.yaml"), &product_yaml::text(&submission.product))?;
-        for path in &paths {
-            let copied = staged.join(path.file_name().unwrap_or_default());
-            fs::copy(path, &copied).map_err(|error| unwritten(&copied, error))?;
+        for name in [LOG, JUNIT] {
+            let copied = staged.join(name);
+            fs::copy(from.join(name), &copied).map_err(|error| unwritten(&copied, error))?;
         }
-        Ok(evidence.read_required().cloned())
+        // A submission does not have this file, so the request has to say that it is only the suite's.
+        let mut own = evidence.read_required().cloned();
+        own.iter_mut().for_each(|own| own.origin = Origin::Binary(submission.target.name.clone()));
+        Ok((own, lists))
     }
 
     fn check(
         &self,
         submission: &Submission<'_>,
+        run: &RunJson,
         required: Option<Catalog>,
+        lists: &Lists,
         staged: &Path,
         place: &Path,
     ) -> Result<Checked, Error> {
@@ -149,9 +159,7 @@ impl Writer<'_> {
         let request = self.request.clone();
         let catalog = request.catalog.or(required);
         let request = Request { pull_request, catalog, online, ..request };
-        let lists =
-            lists_for(std::slice::from_ref(evidence), &request, self.args.online, self.notices);
-        Ok(verify_with(evidence, &request, &lists))
+        Ok(judge(run, submission.target, evidence, &request, lists))
     }
 
     /// Writes the title and text of the pull request.

@@ -21,6 +21,8 @@ use serde::{Serialize, Serializer};
 
 pub use age::{Outdated, outdated};
 pub use lists::Lists;
+#[doc(hidden)]
+pub use lists::Required;
 pub use parse::CatalogError;
 pub use test::Test;
 pub(crate) use test::{CONFORMANCE, SIG};
@@ -39,7 +41,7 @@ pub struct Catalog {
     descriptions: BTreeMap<String, String>,
 }
 
-/// Where a list of tests comes from. The best source is the suite that ran.
+/// Where a list of tests comes from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Origin {
     /// The suite binary's own list.
@@ -83,9 +85,17 @@ impl Catalog {
         Ok(Self { descriptions, ..Self::new(origin, tests) })
     }
 
-    fn new(origin: Origin, tests: impl IntoIterator<Item = Test>) -> Self {
+    /// A list of these tests.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn new(origin: Origin, tests: impl IntoIterator<Item = Test>) -> Self {
         let tests = tests.into_iter().map(|test| (test.text.clone(), test)).collect();
         Self { origin, tests, dropped: BTreeMap::new(), descriptions: BTreeMap::new() }
+    }
+
+    /// Whether a suite binary has printed it.
+    pub(crate) fn is_of_binary(&self) -> bool {
+        matches!(self.origin, Origin::Binary(_))
     }
 
     /// All tests, by text.

@@ -19,8 +19,8 @@ pub struct Request {
     pub qualifying: BTreeSet<Minor>,
     /// The current date, which shows whether the built-in lists are outdated.
     pub today: Option<Date>,
-    /// The list of tests of the suite that ran, or another one that was given. By default, the list beside
-    /// the results, or else the built-in one.
+    /// The list of required tests. By default, the known list of the release, or else the one beside the results. A list
+    /// from a suite binary counts only if that of the release is not known.
     pub catalog: Option<Catalog>,
     /// What is known about the pull request.
     pub pull_request: PullRequest,

@@ -21,6 +21,8 @@ pub(crate) use context::Context;
 use outcome::Sink;
 pub use outcome::{Finding, Outcome, Status};
 pub(crate) use product::urls;
+#[doc(hidden)]
+pub use release::qualification;
 pub use release::qualifying_with;
 pub use table::{Info, Level, Origin, Rule};
 

@@ -8,7 +8,7 @@ use crate::catalog::{Catalog, Lists, Origin, Outdated};
 use crate::evidence::{Evidence, Kind};
 use crate::log::Component;
 use crate::request::{Claim, ClaimSource, Request};
-use crate::rules::{self, Context, Level, Outcome, Status};
+use crate::rules::{self, Context, Finding, Level, Outcome, Rule, Status};
 use crate::{Minor, Release};
 
 /// The result of a verification.
@@ -62,16 +62,24 @@ pub fn verify(evidence: &Evidence, request: &Request) -> Checked {
 #[must_use]
 pub fn verify_with(evidence: &Evidence, request: &Request, lists: &Lists) -> Checked {
     let claim = claim(evidence, request);
-    let known = lacking_list(evidence, request).and_then(|release| lists.get(release));
-    let catalog = request.catalog.as_ref().or_else(|| evidence.read_required()).or(known.as_ref());
-    let context = Context::new(evidence, request, claim, catalog, lists.newest());
+    let minor = claim.map(|claim| claim.minor);
+    let required = lists.choose(minor, request.catalog.as_ref(), evidence.read_required());
+    let catalog = required.as_ref().map(|required| &required.catalog);
+    let release = minor.map(|minor| release(evidence, request, minor));
+    let context = Context::new(evidence, request, release, required.as_ref(), lists.newest());
     let outcomes = rules::check(&context);
     Checked {
         place: evidence.place.clone(),
         submission: evidence.kind == Kind::Submission,
         product: evidence.folder.as_ref().map(|(_, product)| product.clone()),
         claim,
-        origin: catalog.map(|catalog| catalog.origin.clone()),
+        origin: catalog.map(|catalog| match (&catalog.origin, release) {
+            // The patch release decides about the warning `tests-dropped`.
+            (Origin::BuiltIn(own), Some(release)) if *own == release.minor.into() => {
+                Origin::BuiltIn(release)
+            }
+            (origin, _) => origin.clone(),
+        }),
         outdated: rests_on_lists(request, catalog)
             .then(|| lists.outdated(request.today?, request.latest))
             .flatten(),
@@ -83,10 +91,10 @@ pub fn verify_with(evidence: &Evidence, request: &Request, lists: &Lists) -> Che
     }
 }
 
-/// The release whose list a place needs, unless the request or the place has a list.
+/// The release whose list a place needs, unless the request has a list that takes its place.
 #[must_use]
 pub fn lacking_list(evidence: &Evidence, request: &Request) -> Option<Release> {
-    let lacks = request.catalog.is_none() && evidence.read_required().is_none();
+    let lacks = request.catalog.as_ref().is_none_or(Catalog::is_of_binary);
     claim(evidence, request).filter(|_| lacks).map(|claim| release(evidence, request, claim.minor))
 }
 
@@ -160,6 +168,68 @@ impl Checked {
     pub fn count(&self, level: Level) -> usize {
         let of_level = self.outcomes.iter().filter(|outcome| outcome.rule.info().level == level);
         of_level.map(|outcome| outcome.findings().len()).sum()
+    }
+
+    /// Whether the required tests are only those of the suite's own list. Nothing then shows which tests it has dropped.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn rests_on_suite(&self) -> bool {
+        let is_open = |outcome: &Outcome| {
+            outcome.rule == Rule::TestsDropped && matches!(outcome.status, Status::NotChecked(_))
+        };
+        self.origin.is_some() && self.passed.is_some() && self.outcomes.iter().any(is_open)
+    }
+
+    /// The list of required tests and its source, for people.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn list(&self) -> Option<String> {
+        match self.origin.as_ref()? {
+            Origin::BuiltIn(of) => return Some(Origin::BuiltIn(of.minor.into()).to_string()),
+            origin if !self.rests_on_suite() => return Some(origin.to_string()),
+            _ => {}
+        }
+        let release = self.claim.map_or("its release".to_owned(), |claim| claim.minor.to_string());
+        Some(format!("the suite's own list, because that of {release} is not known"))
+    }
+
+    /// How many of the required tests passed, and according to which list.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn tests_passed(&self) -> String {
+        let Some(list) = self.list() else { return "the required tests are unknown".to_owned() };
+        let passed = self.passed.map_or("unknown how many".to_owned(), |passed| passed.to_string());
+        format!("{passed} of {} required tests passed, according to {list}", self.required)
+    }
+
+    /// Why the verdict is not `verified`: one line for each rule, with its first finding.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn reasons(&self) -> Vec<String> {
+        let reason = |outcome: &Outcome| match &outcome.status {
+            Status::Broken(found) if outcome.counts(self.strict) => {
+                let more = found.len().checked_sub(1).filter(|more| *more > 0);
+                let more = more.map(|more| format!(", and {more} more")).unwrap_or_default();
+                Some(format!("{}{more} (rule {})", found.first()?.message, outcome.rule))
+            }
+            Status::CouldNotTell(reason) if self.verdict == Verdict::CouldNotTell => {
+                Some(reason.clone())
+            }
+            _ => None,
+        };
+        let mut reasons = Vec::from_iter(self.outcomes.iter().filter_map(reason));
+        reasons.dedup();
+        reasons
+    }
+
+    /// Breaks a rule, for a reason that the files do not show.
+    #[doc(hidden)]
+    pub fn break_rule(&mut self, rule: Rule, message: String) {
+        let status = Status::Broken(vec![Finding { file: None, line: None, message }]);
+        if let Some(outcome) = self.outcomes.iter_mut().find(|outcome| outcome.rule == rule) {
+            outcome.status = status;
+        }
+        self.verdict = verdict(&self.outcomes, self.strict);
     }
 }
 

@@ -9,16 +9,21 @@ use crate::files::{name, read_small};
 use crate::limits::CONTEXT;
 use crate::model::TargetRun;
 
-/// Adds the context in the directory of a target, and those of its shards. It only explains results, so a file that
+/// The contexts in the directory of a target, and in those of its shards. They only explain results, so a file that
 /// cannot be read is ignored.
-pub(crate) fn add(target: &mut TargetRun, directory: &Path) {
+pub fn contexts(directory: &Path) -> Vec<Context> {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     let shards =
         entries.map(|entry| entry.path()).filter(|path| name(path).starts_with(SHARD_FOLDER));
     let mut folders: Vec<PathBuf> = shards.chain([directory.to_owned()]).collect();
     folders.sort();
+    folders.iter().filter_map(|folder| read(&folder.join(CONTEXT_JSON))).collect()
+}
+
+/// Adds the contexts in the directory of a target to its results.
+pub(crate) fn add(target: &mut TargetRun, directory: &Path) {
     let mut sum = Context::default();
-    for context in folders.iter().filter_map(|folder| read(&folder.join(CONTEXT_JSON))) {
+    for context in contexts(directory) {
         sum.add_cluster(context.cluster);
         sum.skips = context.skips;
     }

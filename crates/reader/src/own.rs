@@ -24,7 +24,7 @@ pub use summary::{run_with_rosters, tests_with_roster};
 use crate::cases::{Content, join};
 use crate::checksums::{Checksums, had_summary, is_needed, read_json};
 #[doc(hidden)]
-pub use crate::context::add_context;
+pub use crate::context::{add_context, contexts};
 use crate::end::{End, Reason, Stated};
 #[doc(hidden)]
 pub use crate::error::Absence;

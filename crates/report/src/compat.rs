@@ -8,7 +8,7 @@ use multibeam_results::plugins::PluginJson;
 
 use crate::causes::Cause;
 use crate::input::Run;
-use crate::page::render_alone;
+use crate::page::{Details, render_alone};
 use crate::signs::Sign;
 
 /// The whole page. It stays below some megabytes, however much the specs have printed.
@@ -20,7 +20,7 @@ pub fn page(run: &Run) -> String {
 /// Like [`page`], for a run with these plugins in each of its targets.
 #[must_use]
 pub fn page_with_plugins(run: &Run, plugins: &[Vec<PluginJson>]) -> String {
-    render_alone(run, plugins, &[])
+    render_alone(run, plugins, &Details::default())
 }
 
 /// The sentence about a cancel. A program that does not know its user stores "somebody".

@@ -44,15 +44,25 @@ const MAX_LINKS: usize = 500;
 /// Links to the parts of the page that are about a failure, by its name.
 type Links<'a> = BTreeMap<&'a str, String>;
 
+/// What is known of the targets besides [`Run::targets`], by their index.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct Details {
+    /// What did not run.
+    pub omissions: Vec<Omissions>,
+    /// The list of required tests and its source; empty if there is none.
+    pub lists: Vec<String>,
+}
+
 /// The whole page of results that have no files besides their reports.
 #[doc(hidden)]
 #[must_use]
-pub fn render_alone(run: &Run, plugins: &[Vec<PluginJson>], omissions: &[Omissions]) -> String {
+pub fn render_alone(run: &Run, plugins: &[Vec<PluginJson>], details: &Details) -> String {
     let run = &*run.with_ends();
     let (files, watched) = (&run.summary, RunStatus::default());
     let summary = Summary::stored(files, RunState::of_files(files), &watched)
         .concluded(Some(Conclusion::new(files, Triage::default())));
-    render(run, plugins, &summary, omissions, &run.by_cluster())
+    render(run, plugins, &summary, details, &run.by_cluster())
 }
 
 /// The whole page of a run with these plugins in each of its targets.
@@ -62,7 +72,7 @@ pub fn render(
     run: &Run,
     plugins: &[Vec<PluginJson>],
     summary: &Summary<'_>,
-    omissions: &[Omissions],
+    details: &Details,
     by_cluster: &[ByCluster],
 ) -> String {
     let causes = causes(run);
@@ -73,13 +83,13 @@ pub fn render(
     }
     let (name, losses, none) = (&name(run), losses::section(run, summary), html! {});
     let (first, last) = if certificate::is_wanted(run) {
-        (certificate::section(run, &links), none)
+        (certificate::section(run, &details.lists, &links), none)
     } else {
         (none, certificate::aside(run, &links))
     };
     let times = times::section(run, &links);
     let triage = summary.conclusion.as_ref().map(triage::section).unwrap_or_default();
-    let omissions = omissions::section(run, omissions);
+    let omissions = omissions::section(run, &details.omissions);
     let others =
         [&first, &triage, &last, &losses, &omissions, &times].iter().map(|part| part.0.len()).sum();
     Page::new(&format!("{name}: {}", run.summary.run))

@@ -17,6 +17,11 @@ pub const UNCERTIFIED: &str = "it does not ask for a certified run";
 /// What all wordings of [`UNCERTIFIED`] have in common.
 const NOT_ASKED: &str = "does not ask for a certified run";
 
+/// The note on a target whose release has no known list of required tests.
+#[doc(hidden)]
+pub const OWN_LIST: &str =
+    "the required tests of its release are not known, so its suite's own list counts";
+
 /// The cause of a target whose run was stopped.
 pub(crate) const STOPPED: &str = "the run was stopped";
 
@@ -106,7 +111,34 @@ impl RunJson {
     #[must_use]
     pub fn asks_for_certificate(&self) -> bool {
         self.mode.as_ref().is_none_or(|mode| mode.cannot_certify.is_none())
-            && !self.not_certifiable.iter().any(|why| why.contains(NOT_ASKED))
+            && !self.not_certifiable.iter().chain(&self.notes).any(|why| why.contains(NOT_ASKED))
+    }
+
+    /// Records that results can be certified although the run did not ask for that, which leaves only a note.
+    #[doc(hidden)]
+    pub fn allow_certificate(&mut self) {
+        for line in self.not_certifiable.extract_if(.., |why| why.contains(NOT_ASKED)) {
+            if !self.notes.contains(&line) {
+                self.notes.push(line);
+            }
+        }
+    }
+
+    /// Whether this target had `--skip-idle-waits`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn skips_idle_waits_in(&self, target: &TargetJson) -> bool {
+        self.not_certifiable
+            .iter()
+            .any(|why| target.remark(why) == Some(idle_waits::NOT_CERTIFIABLE))
+    }
+
+    /// Whether something prevents certification that belongs to none of the targets, such as a missing one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_general_obstacle(&self) -> bool {
+        let is_general = |why: &String| self.targets.iter().all(|of| of.remark(why).is_none());
+        self.not_certifiable.iter().any(|why| is_general(why) && !why.contains(NOT_ASKED))
     }
 
     /// Whether a target was meant to have no suite.
@@ -129,5 +161,14 @@ impl RunJson {
             run.targets = targets;
         }
         run
+    }
+}
+
+impl TargetJson {
+    /// The text of a line of `notes` or `notCertifiable`, if that is about this target.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn remark<'a>(&self, line: &'a str) -> Option<&'a str> {
+        line.strip_prefix(&self.name)?.strip_prefix(": ")
     }
 }

@@ -32,6 +32,9 @@ pub struct Context {
     pub cluster: Facts,
     /// The skips that the run file adds for this target.
     pub skips: Vec<Skip>,
+    /// Whether the run took the suite from the conformance image in Kubernetes' own registry.
+    #[serde(rename = "officialSuite", skip_serializing_if = "std::ops::Not::not")]
+    pub has_official_suite: bool,
 }
 
 /// A pattern that leaves specs out, with its reason.
@@ -47,13 +50,13 @@ impl Context {
     /// The context of a target with these skips, before any cluster is added.
     #[must_use]
     pub fn new(skips: Vec<Skip>) -> Self {
-        Self { format: FORMAT, skips, cluster: Facts::new() }
+        Self { format: FORMAT, skips, ..Self::default() }
     }
 
     /// Whether there is nothing to say.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.cluster.is_empty() && self.skips.is_empty()
+        self.cluster.is_empty() && self.skips.is_empty() && !self.has_official_suite
     }
 
     /// Adds the facts of another cluster of the same target.

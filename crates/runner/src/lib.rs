@@ -58,6 +58,8 @@ use addons::report_dir;
 #[doc(hidden)]
 pub use addons::triage;
 pub use addons::{coverage, plugins, shards, snapshot};
+#[doc(hidden)]
+pub use results::certification;
 pub use results::{history, page, runs};
 pub use setup::{doctor, run_file, suites};
 pub use support::{blocking, clock, error, files, location, notice, shown_path};

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use multibeam_model::status::RunStatus;
 use multibeam_pages::short;
 use multibeam_results::summary::Summary;
+use multibeam_runner::certification::Answer;
 use multibeam_runner::page::Written;
 use multibeam_text as text;
 use multibeam_text::{clean, count, fit};
@@ -38,6 +39,7 @@ pub fn text(
     failures(summary, reported, &written.by_cluster, &mut lines);
     lines.extend(warning_lines(summary));
     lines.extend(findings(summary));
+    lines.extend(certification(&written.certification));
     lines.extend([Line::new(), last_line(summary)]);
     if let Some(results) = results {
         lines.push(Line::of(Role::Plain, "results in ").with(Role::Bold, results));
@@ -46,6 +48,18 @@ pub fn text(
         lines.push(Line::of(Role::Plain, "HTML report: ").with(Role::Bold, &reported.page));
     }
     lines.iter().map(|line| line.paint(style) + "\n").collect()
+}
+
+/// Whether each target can be certified, and why.
+fn certification(answers: &[Answer]) -> Vec<Line> {
+    let lines = answers.iter().flat_map(|answer| {
+        let role = if answer.is_yes() { Role::Good } else { Role::Warn };
+        let head = Line::of(Role::Plain, &format!("{}: ", answer.target));
+        let details = answer.details().into_iter();
+        let details = details.map(|text| Line::of(Role::Plain, "  ").with(Role::Plain, &text));
+        std::iter::once(head.with(role, answer.headline())).chain(details)
+    });
+    paragraph(lines.collect())
 }
 
 /// What the conclusion says beyond the verdict.

@@ -18,6 +18,7 @@ var (
 	_ = flag.String("non-blocking-taints", "", "Taints that do not make a node unusable (not used).")
 	_ = flag.Int("allowed-not-ready-nodes", 0, "How many nodes may be missing (not used).")
 	_ = flag.Int("minStartupPods", 0, "How many system pods to wait for (not used).")
+	_ = flag.String("docker-config-file", "", "Logins for pulling images (not used).")
 	_ = flag.String("kube-context", "", "kubeconfig context to use (not used).")
 	_ = flag.Int("num-nodes", -1, "Number of nodes in the cluster (not used).")
 )

@@ -6,6 +6,7 @@ import (
 	_ "embed"
 	"encoding/csv"
 	"fmt"
+	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -29,7 +30,24 @@ type spec struct {
 	line int
 }
 
-var specs = parse(durationsCSV)
+var specs = load()
+
+// load gives the specs of the table, or one without a duration for each line of the file SHAPED_TESTS.
+func load() []spec {
+	path := os.Getenv("SHAPED_TESTS")
+	if path == "" {
+		return parse(durationsCSV)
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		exit("SHAPED_TESTS", path, "a readable file")
+	}
+	var named []spec
+	for i, name := range strings.Split(strings.TrimSpace(string(text)), "\n") {
+		named = append(named, spec{text: name, line: i + 1})
+	}
+	return named
+}
 
 // parse reads the table; it is part of the program, so a mistake panics.
 func parse(text string) []spec {

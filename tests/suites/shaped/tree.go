@@ -26,6 +26,7 @@ var (
 	scale  = number("SHAPED_SCALE", defaultScale)
 	extras = int(number("SHAPED_EXTRA", 0))
 	fails  = pattern("SHAPED_FAIL")
+	skips  = pattern("SHAPED_SKIP")
 )
 
 func init() {
@@ -94,6 +95,9 @@ func run(ctx context.Context, s spec) {
 	useCluster()
 	if fails != nil && fails.MatchString(s.text) {
 		Fail("SHAPED_FAIL asks for a failure here")
+	}
+	if skips != nil && skips.MatchString(s.text) {
+		Skip("SHAPED_SKIP asks for a skip here")
 	}
 }
 

@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::plan::{Submission, plan};
 use crate::product_file::{ProductFile, parse};
 use crate::product_yaml;
-use crate::readme::{Reproduction, readme};
+use crate::{Reproduction, readme};
 
 /// The product file of the example, with a target that is different.
 pub(crate) fn product_file() -> ProductFile {

@@ -74,6 +74,27 @@ fn the_readme_tells_how_to_reproduce_and_what_happened() {
 }
 
 #[test]
+fn only_a_suite_from_the_official_image_is_called_unmodified() {
+    let made = bundle(&run_json());
+    let evidence =
+        &multibeam_conformance::input::collect(std::slice::from_ref(&made.place)).unwrap()[0];
+    for (version, is_official, expected) in [
+        ("v1.36.1", true, "the unmodified `e2e.test` of Kubernetes `v1.36.1`"),
+        ("v1.36.1", false, "This run has no record of who built it."),
+        ("v1.36.1+acme.1", true, "a custom build"),
+    ] {
+        let mut run = run_json();
+        run["targets"][0]["suite"]["version"] = json!(version);
+        let runs = [facts(&run)];
+        let submission = &plan(&runs, &product_file(), &[]).unwrap()[0];
+        let of = crate::Reproduction { submission, run: &runs[0], evidence };
+        let text = crate::readme_text(&of, &made.verify(), is_official);
+        assert!(text.contains(expected), "{text}");
+        assert_eq!(text.contains("registry.k8s.io"), expected.contains("unmodified"), "{text}");
+    }
+}
+
+#[test]
 fn what_the_run_notes_of_its_target_stands_in_the_readme() {
     let mut run = run_json();
     let target = run["targets"][0]["name"].as_str().unwrap().to_owned();
@@ -113,7 +134,7 @@ fn the_run_file_of_the_readme_is_one() {
         assert_eq!(text.contains("run.yaml --mode certified-conformance\n"), by_mode, "{text}");
         assert_eq!(read.run.seed, Some(7));
         assert_eq!(read.run.targets[0].clusters.len(), 2);
-        assert!(text.contains("- `the run file does not ask for a certified run`"), "{text}");
+        assert!(!read.run.certified && !text.contains("cannot be used"), "{text}");
     }
 }
 

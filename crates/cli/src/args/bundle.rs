@@ -26,7 +26,7 @@ Example:
   multibeam bundle RUN1 RUN2 --archive")]
 pub struct BundleArgs {
     /// Runs to create submissions from: ids of runs in --results, or directories with a run.json. Default: the
-    /// newest run.
+    /// newest run that was meant for certification.
     #[arg(value_name = "RUN")]
     pub runs: Vec<String>,
 
@@ -68,7 +68,7 @@ pub struct BundleArgs {
     #[arg(long)]
     pub online: bool,
 
-    /// Take the required tests from this suite binary, which must be the one that ran.
+    /// Take the required tests from this suite binary, if those of its release are not known.
     #[arg(long, value_name = "FILE", conflicts_with = "required")]
     pub suite: Option<PathBuf>,
 

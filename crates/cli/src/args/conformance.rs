@@ -32,7 +32,7 @@ pub struct VerifyArgs {
     #[arg(long, value_name = "vX.Y")]
     pub latest: Option<Minor>,
 
-    /// Take the required tests from this suite binary, which must be the one that ran.
+    /// Take the required tests from this suite binary, if those of its release are not known.
     #[arg(long, value_name = "FILE", conflicts_with = "required")]
     pub suite: Option<PathBuf>,
 

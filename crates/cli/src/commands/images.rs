@@ -1,15 +1,16 @@
 //! `multibeam images`
 
 use std::io::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
+use multibeam_images::internal::mirror_release;
 use multibeam_images::{
-    ImageError, MirrorEvent, MirrorTarget, Mirrored, Mirroring, PlannedCopy, SuiteSource,
-    images_in, mirror, mirror_as, plan,
+    ImageError, MirrorEvent, MirrorTarget, Mirrored, Mirroring, PlannedCopy, images_in, mirror,
+    mirror_as, plan,
 };
 use multibeam_runner::suites::cache;
 use multibeam_runner::suites::conformance::is_of_conformance;
-use multibeam_runner::suites::images::{Needed, download, needed, release};
+use multibeam_runner::suites::images::{ImagesSuite, Needed, needed};
 use multibeam_runner::suites::repo_list::Registries;
 use serde_json::{Value, json};
 
@@ -30,12 +31,12 @@ pub(super) async fn run(args: ImagesArgs) -> Result<Exit, CliError> {
 }
 
 async fn list(args: &ImagesListArgs) -> Result<Exit, CliError> {
-    let Some((suite, _)) = suite(&args.of).await? else {
+    let Some(suite) = suite(&args.of, None).await? else {
         return Err(
             CliError::input("expected a suite").hint("`--release v1.36.2` or `--suite ./e2e.test`")
         );
     };
-    let Needed { images, untouched } = selected(&suite, &args.of).await?;
+    let Needed { images, untouched } = selected(&suite.binary, &args.of).await?;
     if !args.json {
         tell(&untouched);
     }
@@ -68,18 +69,13 @@ fn tell(untouched: &[String]) {
     }
 }
 
-/// The suite that the user means, and its conformance image.
-async fn suite(of: &ImagesOf) -> Result<Option<(PathBuf, Option<String>)>, CliError> {
-    if let Some(suite) = &of.suite {
-        let release = release(suite).await?;
-        let image = release.map(|release| format!("{}/conformance:{release}", of.registry));
-        return Ok(Some((suite.clone(), image)));
-    }
-    let Some(release) = &of.release else { return Ok(None) };
-    let source = SuiteSource::parse(&of.registry)?;
-    let files = download(&source, release, &notices()).await?;
-    let image = matches!(source, SuiteSource::Registry(_)).then_some(files.image);
-    Ok(Some((files.e2e_test, image)))
+/// The suite that the user means.
+async fn suite(of: &ImagesOf, from: Option<&Path>) -> Result<Option<ImagesSuite>, CliError> {
+    Ok(match (&of.suite, &of.release) {
+        (Some(binary), _) => Some(ImagesSuite::local(binary, &of.registry).await?),
+        (None, Some(tag)) => Some(ImagesSuite::fetch(tag, &of.registry, from, &notices()).await?),
+        (None, None) => None,
+    })
 }
 
 /// Where images are copied to.
@@ -93,15 +89,15 @@ async fn copy(args: &ImagesMirrorArgs) -> Result<Exit, CliError> {
         "" => To::Own(Registries::of_environment()?),
         to => To::Mirror(MirrorTarget::parse(to)?),
     };
-    let mut binary = None;
+    let (from, platforms) = (args.from.as_deref(), &args.platform);
+    let suite = suite(&args.of, from).await?;
     let cache = cache::directory(&notices());
     let images = if !args.images.is_empty() {
         args.images.clone()
-    } else if let Some((suite, conformance)) = suite(&args.of).await? {
-        let Needed { mut images, untouched } = selected(&suite, &args.of).await?;
-        images.extend(conformance);
+    } else if let Some(suite) = &suite {
+        let Needed { mut images, untouched } = selected(&suite.binary, &args.of).await?;
+        images.extend(suite.image(&cache)?);
         tell(&untouched);
-        binary = Some(suite);
         images
     } else if let Some(from) = &args.from {
         images_in(from, &cache)?
@@ -112,17 +108,24 @@ async fn copy(args: &ImagesMirrorArgs) -> Result<Exit, CliError> {
     };
     let copies = match &to {
         To::Mirror(to) => plan(&images, to)?,
-        To::Own(registries) => registries.plan(&images, binary.as_deref(), &notices()).await?,
+        To::Own(registries) => {
+            let binary = suite.as_ref().map(|suite| suite.binary.as_path());
+            registries.plan(&images, binary, &notices()).await?
+        }
     };
     if args.dry_run {
         return planned(&copies, args.json);
     }
     let meter = Meter::default();
-    let (from, platforms) = (args.from.as_deref(), &args.platform);
     let (copied, place) = match &to {
         To::Mirror(to) => {
             let what = Mirroring { images: &images, from, to, platforms, cache: &cache };
-            (mirror(&what, |event| show(&meter, &event)).await?, args.to.as_str())
+            let shown = |event: MirrorEvent<'_>| show(&meter, &event);
+            let copied = match suite.and_then(|suite| suite.origin) {
+                Some((source, tag)) => mirror_release(&what, &source, &tag, shown).await,
+                None => mirror(&what, shown).await,
+            };
+            (copied?, args.to.as_str())
         }
         To::Own(_) => {
             let copied = mirror_as(&copies, from, platforms, &cache, |event| show(&meter, &event));

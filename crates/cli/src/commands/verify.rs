@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
-use multibeam_certification::evidence::{ask, check_undamaged, of_conformance, places};
+use multibeam_certification::evidence::{ask, check, check_undamaged, of_conformance, places};
 use multibeam_certification::lists::{lists_for, named_list, of_one_release};
 use multibeam_certification::releases::latest;
 use multibeam_conformance::input;
 use multibeam_conformance::report::{self, Format};
-use multibeam_conformance::{Checked, PullRequest, Request, Verdict, claim, verify_with};
+use multibeam_conformance::{Checked, PullRequest, Request, Verdict, claim};
 use multibeam_runner::clock::today;
 use multibeam_runner::files::read_text;
 
@@ -49,8 +49,7 @@ fn checked(args: &VerifyArgs) -> Result<(Vec<Checked>, bool), CliError> {
         request.online = Some(ask(&evidence)?);
     }
     let lists = lists_for(&evidence, &request, args.online, &notices());
-    let all =
-        Vec::from_iter(evidence.iter().map(|evidence| verify_with(evidence, &request, &lists)));
+    let all = Vec::from_iter(evidence.iter().map(|evidence| check(evidence, &request, &lists)));
     // What the rules have found says more than a checksum does.
     if report::verdict(&all) == Verdict::Verified {
         check_undamaged(&evidence)?;

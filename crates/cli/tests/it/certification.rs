@@ -63,7 +63,7 @@ fn the_exit_status_tells_the_verdicts_apart() {
     let (status, stdout, _) = run(at, &pair);
     assert_eq!(status, 1, "{stdout}");
     assert!(
-        stdout.contains("error[tests-required]") && stdout.contains("… and 436 more"),
+        stdout.contains("error[tests-required]") && stdout.contains("… and 433 more"),
         "{stdout}"
     );
 

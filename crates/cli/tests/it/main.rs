@@ -1,6 +1,7 @@
 //! The program, as users call it, and the pages that describe it.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod air_gaps;
 mod bundle;
 mod certification;
 mod clusters;

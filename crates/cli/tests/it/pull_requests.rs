@@ -31,7 +31,11 @@ fn each_pull_request_has_one_commit_of_one_product_however_often_it_runs() {
     let home = tempfile::tempdir().unwrap();
     let at = home.path();
     let script = PAGE.split_once("```bash\n").unwrap().1.split_once("```").unwrap().0;
-    fs::write(at.join("gitconfig"), "[user]\nname = Vendor\nemail = vendor@example.com\n").unwrap();
+    let user = "[user]\nname = Vendor\nemail = vendor@example.com\n";
+    let ignored = at.join("ignored");
+    fs::write(&ignored, "*.log\n").unwrap();
+    let config = format!("{user}[core]\nexcludesFile = {}\n", ignored.display());
+    fs::write(at.join("gitconfig"), config).unwrap();
     let repositories =
         "git init -qb master upstream && git -C upstream commit -qm first --allow-empty &&
         git clone -q --bare upstream fork && touch opened";
@@ -43,13 +47,13 @@ fn each_pull_request_has_one_commit_of_one_product_however_often_it_runs() {
         let bundle = format!(
             "for name in v1.37/a-b v1.38/a-b; do
                text=bundle/pull-requests/${{name/\\//-}}
-               mkdir -p bundle/$name $text && echo {version} | tee bundle/$name/PRODUCT.yaml $text/title.txt
+               mkdir -p bundle/$name $text && echo {version} | tee bundle/$name/e2e.log $text/title.txt
              done"
         );
         assert!(shell(at, &bundle).0 && shell(at, script).0);
         for release in ["v1.37", "v1.38"] {
             let log = format!("git -C fork log --format=%s --name-only master..{release}-a-b");
-            assert_eq!(shell(at, &log).1, format!("{version}\n\n{release}/a-b/PRODUCT.yaml\n"));
+            assert_eq!(shell(at, &log).1, format!("{version}\n\n{release}/a-b/e2e.log\n"));
         }
         assert_eq!(fs::read_to_string(at.join("opened")).unwrap(), "v1.37-a-b\nv1.38-a-b\n");
     }

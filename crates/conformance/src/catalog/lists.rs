@@ -20,6 +20,16 @@ pub struct Lists {
     kept: BTreeSet<Release>,
 }
 
+/// The list that decides whether results can be certified.
+#[doc(hidden)]
+#[derive(Debug, Clone)]
+pub struct Required {
+    /// The tests.
+    pub catalog: Catalog,
+    /// Whether it is only the suite's own list. A vendor's build may lack tests there, too.
+    pub is_suites_own: bool,
+}
+
 impl Lists {
     /// The built-in lists, and those that are kept in a cache directory. It need not exist.
     #[must_use]
@@ -31,12 +41,40 @@ impl Lists {
         Self { kept: kept.collect(), folder }
     }
 
+    /// Chooses the list that decides: a file that the user has `given`, else that of the release, else that of a suite.
+    ///
+    /// The CNCF's bot has one list for each minor release, from the head of its branch. So the patch release does not
+    /// matter, and the newest known list counts.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn choose(
+        &self,
+        minor: Option<Minor>,
+        given: Option<&Catalog>,
+        of_suite: Option<&Catalog>,
+    ) -> Option<Required> {
+        let of_release = || {
+            let mut kept = self.kept.iter().rev().filter(|kept| Some(kept.minor) == minor);
+            kept.find_map(|kept| self.read(*kept)).or_else(|| Catalog::built_in(minor?))
+        };
+        match given.filter(|given| !given.is_of_binary()).cloned().or_else(of_release) {
+            Some(catalog) => Some(Required { catalog, is_suites_own: false }),
+            None => Some(Required { catalog: given.or(of_suite)?.clone(), is_suites_own: true }),
+        }
+    }
+
     /// The file in which to keep the list that a suite of this version prints. `None` if it is built in or kept
     /// already, or if the version is not exactly a release: a vendor's build may have other tests.
     #[must_use]
     pub fn place_for(&self, version: &str) -> Option<PathBuf> {
-        let release = worth_keeping(version)?;
-        self.read(release).is_none().then(|| self.path(release))
+        self.slot(version).filter(|(_, kept)| kept.is_none()).map(|(path, _)| path)
+    }
+
+    /// Like [`Self::place_for`], with the list that is kept there already.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn slot(&self, version: &str) -> Option<(PathBuf, Option<Catalog>)> {
+        worth_keeping(version).map(|release| (self.path(release), self.read(release)))
     }
 
     /// The list of a release. Patch releases only drop tests, so that of an earlier one stands in for a later one,
@@ -125,6 +163,31 @@ mod tests {
         let path = Lists::in_cache(cache).place_for(version).unwrap();
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, content).unwrap();
+    }
+
+    #[test]
+    fn the_list_of_a_release_beats_that_of_a_suite() {
+        let cache = tempfile::tempdir().unwrap();
+        for version in ["v1.80.2", "v1.80.10"] {
+            keep(cache.path(), version, "- codename: a [Conformance]");
+        }
+        let lists = Lists::in_cache(cache.path());
+        let list = |origin| Catalog::parse(origin, "- codename: b [Conformance]").unwrap();
+        let file = list(Origin::File("given.yaml".to_owned()));
+        let binary = list(Origin::Binary("given.test".to_owned()));
+        let beside = list(Origin::File("beside.yaml".to_owned()));
+        for (minor, given, expected) in [
+            (36, None, ("the built-in list of v1.36", false)),
+            (36, Some(&binary), ("the built-in list of v1.36", false)),
+            (36, Some(&file), ("given.yaml", false)),
+            (80, Some(&binary), ("the list of the suite v1.80.10", false)),
+            (79, Some(&binary), ("the list of the suite given.test", true)),
+            (79, None, ("beside.yaml", true)),
+        ] {
+            let chosen = lists.choose(Some(Minor::new(1, minor)), given, Some(&beside)).unwrap();
+            assert_eq!((&*chosen.catalog.origin.to_string(), chosen.is_suites_own), expected);
+        }
+        assert!(lists.choose(Some(Minor::new(1, 79)), None, None).is_none());
     }
 
     #[test]

@@ -46,7 +46,7 @@ fn one(out: &mut impl Write, paint: Paint, checked: &Checked) -> io::Result<()> 
     let verdict = paint.paint(role(checked.verdict), &checked.verdict.to_string());
     writeln!(out, "{place}  {verdict}")?;
     if checked.claim.is_some() || checked.origin.is_some() {
-        writeln!(out, "  {}: {}", release(checked), tests(checked))?;
+        writeln!(out, "  {}: {}", release(checked), printable(&checked.tests_passed()))?;
     }
     for level in [Level::Error, Level::Warning] {
         let of_level = checked.outcomes.iter().filter(|o| o.rule.info().level == level);
@@ -77,22 +77,6 @@ fn release(checked: &Checked) -> String {
         ClaimSource::Log => "from its log",
     };
     format!("{} ({source})", claim.minor)
-}
-
-/// How many of the required tests passed.
-fn tests(checked: &Checked) -> String {
-    let Some(origin) = &checked.origin else {
-        return "the required tests are unknown".to_owned();
-    };
-    let (required, origin) = (checked.required, printable(&origin.to_string()));
-    match checked.passed {
-        Some(passed) => {
-            format!("{passed} of {required} required tests passed, according to {origin}")
-        }
-        None => {
-            format!("unknown how many of {required} required tests passed, according to {origin}")
-        }
-    }
 }
 
 /// A text followed by a list of rules, broken into lines.

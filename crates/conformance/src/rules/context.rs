@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::catalog::{Catalog, Test};
+use crate::catalog::{Catalog, Required, Test};
 use crate::evidence::{Evidence, Kind};
 use crate::junit::Case;
-use crate::request::{Claim, Request};
+use crate::request::Request;
 use crate::{Minor, Release};
 
 /// Why rules that only apply to submissions are not checked.
@@ -15,10 +15,10 @@ pub(crate) const RESULTS_ONLY: &str = "these are results, not a submission";
 pub(crate) struct Context<'a> {
     pub(crate) evidence: &'a Evidence,
     pub(crate) request: &'a Request,
-    /// The release that the results are claimed for.
-    pub(crate) claim: Option<Claim>,
+    /// The release that the results are claimed for, with the patch release of their suite.
+    release: Option<Release>,
     /// The tests of that release.
-    pub(crate) catalog: Option<&'a Catalog>,
+    pub(crate) list: Option<&'a Required>,
     /// The newest known release.
     pub(crate) newest: Minor,
     /// The conformance cases of the JUnit file, by the name that the bot compares.
@@ -29,8 +29,8 @@ impl<'a> Context<'a> {
     pub(crate) fn new(
         evidence: &'a Evidence,
         request: &'a Request,
-        claim: Option<Claim>,
-        catalog: Option<&'a Catalog>,
+        release: Option<Release>,
+        list: Option<&'a Required>,
         newest: Minor,
     ) -> Self {
         let mut cases: BTreeMap<String, Vec<&Case>> = BTreeMap::new();
@@ -39,7 +39,7 @@ impl<'a> Context<'a> {
                 cases.entry(case.required_name()).or_default().push(case);
             }
         }
-        Self { evidence, request, claim, catalog, newest, cases }
+        Self { evidence, request, release, list, newest, cases }
     }
 
     /// Whether the place claims to be a complete submission.
@@ -54,30 +54,34 @@ impl<'a> Context<'a> {
 
     /// The claimed release.
     pub(crate) fn minor(&self) -> Option<Minor> {
-        self.claim.map(|claim| claim.minor)
+        self.release.map(|release| release.minor)
     }
 
-    /// The tests that must have passed; `None` if there is no list of them. A list that was given is that
-    /// of the suite that ran, so all of it is required if no release is claimed.
+    /// The tests that must have passed; `None` if there is no list of them. If no release is claimed, all
+    /// tests of the list are required.
     pub(crate) fn required(&self) -> Option<impl Iterator<Item = &'a Test>> {
-        let catalog = self.catalog?;
+        let catalog = &self.list?.catalog;
         let required = catalog.required(self.minor());
         Some(required.filter(move |test| self.dropped_by(catalog, test).is_none()))
     }
 
-    /// Tests that are required only if the suite was of an early patch release, which is not known. Each
-    /// comes with the first patch release that does not require it.
-    pub(crate) fn perhaps_required(&self) -> impl Iterator<Item = (&'a Test, Release)> {
-        let tests = self.catalog.into_iter().flat_map(move |catalog| {
-            catalog.tests().map(move |test| (test, self.dropped_by(catalog, test)))
+    /// Tests that did not run although the suite's patch release may have required them. Each comes with the later
+    /// patch release that dropped it.
+    pub(crate) fn dropped(&self) -> impl Iterator<Item = (&'a Test, Release)> {
+        let tests = self.list.into_iter().flat_map(move |Required { catalog, .. }| {
+            catalog.tests().filter_map(move |test| Some((test, self.dropped_by(catalog, test)?)))
         });
-        tests.filter_map(|(test, by)| Some((test, by?)))
+        tests.filter(|(_, by)| self.release.is_none_or(|own| own < *by))
     }
 
-    /// The patch release that may have dropped a test. If the suite names the test, even as skipped, the
-    /// suite was of an earlier patch release.
+    /// The patch release that has dropped a test, so that the bot does not require it. If the test ran, it counts.
     fn dropped_by(&self, catalog: &Catalog, test: &Test) -> Option<Release> {
-        catalog.dropped_by(test).filter(|_| !self.cases.contains_key(&test.text))
+        catalog.dropped_by(test).filter(|_| !self.has_run(test))
+    }
+
+    /// Whether a test ran.
+    pub(crate) fn has_run(&self, test: &Test) -> bool {
+        self.cases.get(&test.text).is_some_and(|cases| cases.iter().any(|case| case.state.ran()))
     }
 
     /// The texts of the conformance tests that ran and passed.

@@ -61,25 +61,27 @@ pub(super) struct Sink(Vec<Outcome>);
 // === impl Sink ===
 
 impl Sink {
+    pub(super) fn add(&mut self, rule: Rule, status: Status) {
+        self.0.push(Outcome { rule, status });
+    }
+
     /// Checks a rule, which is kept if there are no findings.
     pub(super) fn check(&mut self, rule: Rule, check: impl FnOnce(&mut Vec<Finding>)) {
         let mut found = Vec::new();
         check(&mut found);
-        let status = if found.is_empty() { Status::Holds } else { Status::Broken(found) };
-        self.0.push(Outcome { rule, status });
+        self.add(rule, if found.is_empty() { Status::Holds } else { Status::Broken(found) });
     }
 
     /// Records that rules are not checked, and why.
     pub(super) fn not_checked(&mut self, rules: &[Rule], reason: &str) {
         for rule in rules {
-            let status = Status::NotChecked(reason.to_owned());
-            self.0.push(Outcome { rule: *rule, status });
+            self.add(*rule, Status::NotChecked(reason.to_owned()));
         }
     }
 
     /// Records that a rule could not be checked, and that there is no verdict without it.
     pub(super) fn could_not_tell(&mut self, rule: Rule, reason: &str) {
-        self.0.push(Outcome { rule, status: Status::CouldNotTell(reason.to_owned()) });
+        self.add(rule, Status::CouldNotTell(reason.to_owned()));
     }
 
     /// Whether a rule is broken.

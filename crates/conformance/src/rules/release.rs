@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use super::context::Context;
-use super::outcome::{Finding, Sink};
+use super::outcome::{Finding, Sink, Status};
 use super::table::Rule;
 use crate::Minor;
+use crate::request::Request;
 
 /// The newest release qualifies, and this many before it.
 const BEFORE: u16 = 2;
@@ -16,26 +17,33 @@ pub fn qualifying_with(latest: Minor) -> BTreeSet<Minor> {
     (0..=BEFORE).map(|count| latest.back(count)).collect()
 }
 
-pub(super) fn check(context: &Context<'_>, sink: &mut Sink) {
-    let rule = Rule::ReleaseSupported;
-    let Some(claimed) = context.minor() else {
-        return sink
-            .could_not_tell(rule, "the claimed release is unknown; set it with --release vX.Y");
-    };
-    let mut qualifying = context.request.qualifying.clone();
+/// Whether a release can be certified. `newest` is the newest known release, for a request that names none.
+#[doc(hidden)]
+#[must_use]
+pub fn qualification(claimed: Minor, request: &Request, newest: Minor) -> Status {
+    let mut qualifying = request.qualifying.clone();
     if qualifying.is_empty() {
-        qualifying = qualifying_with(context.request.latest.unwrap_or(context.newest));
+        qualifying = qualifying_with(request.latest.unwrap_or(newest));
     }
-    sink.check(rule, |found| {
-        // A newer release than these is no mistake here. There may be no list of its required tests.
-        if let Some(newest) = qualifying.last()
-            && claimed <= *newest
-            && !qualifying.contains(&claimed)
-        {
-            let list: Vec<String> = qualifying.iter().map(ToString::to_string).collect();
-            let message =
-                format!("{claimed} is not one of the releases that qualify: {}", list.join(", "));
-            found.push(Finding::general(message));
-        }
+    if qualifying.contains(&claimed) {
+        return Status::Holds;
+    }
+    if let Some(last) =
+        qualifying.last().filter(|last| claimed > **last && request.latest.is_none())
+    {
+        return Status::CouldNotTell(format!(
+            "{claimed} may not be out yet: the newest known release is {last} (hint: `verify` and `bundle` take --online or --latest)"
+        ));
+    }
+    let list = Vec::from_iter(qualifying.iter().map(ToString::to_string)).join(", ");
+    let message = format!("{claimed} is not one of the releases that qualify: {list}");
+    Status::Broken(vec![Finding::general(message)])
+}
+
+pub(super) fn check(context: &Context<'_>, sink: &mut Sink) {
+    let unknown = "the claimed release is unknown; set it with --release vX.Y";
+    let status = context.minor().map_or(Status::CouldNotTell(unknown.to_owned()), |claimed| {
+        qualification(claimed, context.request, context.newest)
     });
+    sink.add(Rule::ReleaseSupported, status);
 }

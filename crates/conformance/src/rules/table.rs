@@ -153,13 +153,13 @@ rules! {
         "do not edit the file; the counters and the cases must be from the same run";
     TestsRequired "tests-required" Error Bot(13),
         "every required test is in junit_01.xml",
-        "run all conformance tests of the claimed release: focus `\\[Conformance\\]`, and no skip";
+        "run all conformance tests, with a suite that has those of the claimed release: focus `\\[Conformance\\]`, and no skip";
     TestsSkipped "tests-skipped" Error Bot(13),
         "no required test was skipped",
         "run all conformance tests of the claimed release: focus `\\[Conformance\\]`, and no skip";
     TestsDropped "tests-dropped" Warning Reviewers,
-        "tests that only some patch releases require passed as well",
-        "submit the complete log, which names the suite's patch release, or set that release with --release vX.Y.Z";
+        "tests that a later patch release has dropped passed as well",
+        "the bot no longer requires them; if the log lacks the suite's patch release, set it with --release vX.Y.Z";
     TestsPassed "tests-passed" Error Bot(14),
         "every conformance test passed",
         "find out why it failed, and run the suite again";
@@ -173,8 +173,8 @@ rules! {
         "the suite was started without a skip",
         "run without a skip: required tests must not be skipped, and other tests need not be";
     RunDry "run-dry" Error Instructions,
-        "the run was not a dry run, and skipped no waits",
-        "run the suite against a cluster, without --skip-idle-waits";
+        "the results are those of one real and complete run",
+        "run all tests once against a cluster, without --skip-idle-waits, and merge any shards";
     LogReadable "log-readable" Error Instructions,
         "e2e.log is a text file",
         "submit the log as the run wrote it, in UTF-8";

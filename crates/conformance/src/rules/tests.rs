@@ -69,12 +69,18 @@ fn required(context: &Context<'_>, file: &str, sink: &mut Sink) {
         sink.could_not_tell(Rule::TestsRequired, &reason);
         return sink.not_checked(&[Rule::TestsSkipped, Rule::TestsDropped], &reason);
     };
-    sink.check(Rule::TestsDropped, |found| {
-        for (test, by) in context.perhaps_required() {
-            let message = format!("missing, required before {by}: {}", test.text);
-            found.push(Finding::at(file.to_owned(), None, message));
-        }
-    });
+    if context.list.is_some_and(|list| list.is_suites_own) {
+        let reason =
+            "only the suite's own list is known (`verify --online` gets that of its release)";
+        sink.not_checked(&[Rule::TestsDropped], reason);
+    } else {
+        sink.check(Rule::TestsDropped, |found| {
+            for (test, by) in context.dropped() {
+                let message = format!("missing, required before {by}: {}", test.text);
+                found.push(Finding::at(file.to_owned(), None, message));
+            }
+        });
+    }
     sink.check(Rule::TestsRequired, |found| {
         let mut missing = required.iter().filter(|test| !context.cases.contains_key(&test.text));
         let Some(first) = missing.next() else { return };
@@ -208,10 +214,7 @@ fn skips(context: &Context<'_>, junit: &Junit, file: &str, sink: &mut Sink) {
     if junit.property("SkipStrings").is_none() {
         return sink.not_checked(&[Rule::RunSkip], SILENT);
     }
-    let ran = |text: &str| {
-        context.cases.get(text).is_some_and(|cases| cases.iter().any(|case| case.state.ran()))
-    };
-    let left_out = context.required().map(|all| all.filter(|test| !ran(&test.text)).count());
+    let left_out = context.required().map(|all| all.filter(|test| !context.has_run(test)).count());
     sink.check(Rule::RunSkip, |found| {
         for name in ["SkipStrings", "SkipFiles"] {
             let given = junit.property(name).filter(|(value, _)| !matches!(*value, "" | OWN_SKIP));

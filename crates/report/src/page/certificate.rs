@@ -48,7 +48,7 @@ fn has_most_tests(target: &Target) -> bool {
 /// The section on conformance for a run that was not made for a certificate.
 pub(super) fn aside(run: &Run, links: &Links<'_>) -> Markup {
     if run.targets.iter().all(|target| target.certificate.is_none()) {
-        return section(run, links);
+        return section(run, &[], links);
     }
     let certificates = run.targets.iter().flat_map(|target| &target.certificate);
     let problems = certificates.flat_map(|certificate| &certificate.problems);
@@ -62,7 +62,7 @@ pub(super) fn aside(run: &Run, links: &Links<'_>) -> Markup {
     }
 }
 
-pub(super) fn section(run: &Run, links: &Links<'_>) -> Markup {
+pub(super) fn section(run: &Run, lists: &[String], links: &Links<'_>) -> Markup {
     if run.targets.iter().all(|target| target.certificate.is_none()) {
         return html! { (unverified(run)) (others(run)) };
     }
@@ -91,6 +91,12 @@ pub(super) fn section(run: &Run, links: &Links<'_>) -> Markup {
             }
         }
     };
+    let mut by_list: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    for (list, target) in
+        lists.iter().zip(&run.summary.targets).filter(|(list, _)| !list.is_empty())
+    {
+        by_list.entry(list).or_default().push(target.name.clone());
+    }
     let columns = [
         Column::Text("Target"),
         Column::Text("Certifiable"),
@@ -100,6 +106,9 @@ pub(super) fn section(run: &Run, links: &Links<'_>) -> Markup {
     html! {
         (verdict(answer, &words))
         (table("Certification status by target", &columns, &rows))
+        @for (list, names) in &by_list {
+            p { "The required tests" @if by_list.len() > 1 { " of " (visible(&self::list(names))) } " are from " (visible(list)) "." }
+        }
         @for caveat in targets.iter().flat_map(|target| &target.caveat) { p { (prose(caveat)) } }
         @for Proof { name, problems, .. } in &targets {
             @for (at, problem) in problems.iter().enumerate() {
@@ -170,8 +179,7 @@ fn whole(run: &Run, targets: &[Proof<'_>]) -> (State, String) {
         [Answer::Yes, Answer::Unknown, Answer::No].map(|answer| of(Some(answer)));
     let open = of(None);
     if yes.len() == targets.len() {
-        let is_prevented =
-            !run.summary.for_certificate().not_certifiable.is_empty() && run.commands.is_some();
+        let is_prevented = run.summary.has_general_obstacle() && run.commands.is_some();
         let but = if is_prevented {
             "something else prevents certification"
         } else if targets.iter().any(|target| target.caveat.is_some()) {

@@ -38,8 +38,8 @@ pub fn write(
 ) -> Result<PathBuf, Error> {
     let (text, usual) = match run.map(Path::new).filter(|path| is_foreign(results, path)) {
         Some(path) => {
-            let (run, omissions) = others::input(path, notices)?;
-            (render_alone(&run, &[], &omissions), beside(path))
+            let (run, details) = others::input(path, notices)?;
+            (render_alone(&run, &[], &details), beside(path))
         }
         None => {
             let found = RunResults::open(results, run)?;
@@ -69,8 +69,8 @@ pub(crate) fn finish(
     });
     let is_sealed = is_sealed(directory);
     let written = match input {
-        Ok((run, omissions)) => {
-            let written = Written::new(run, omissions, path);
+        Ok((run, details)) => {
+            let written = Written::new(run, details.omissions, path);
             if !is_sealed && let Err(error) = add_causes(owner, &written) {
                 tracing::warn!(%error, "the summary of the run lacks its causes");
             }
@@ -128,8 +128,8 @@ pub fn text_of(
     is_running: bool,
 ) -> Result<String, Error> {
     let found = RunResults::in_directory(directory.to_owned())?;
-    let (run, omissions) = own::input(found, results, place)?;
-    Ok(own::page(&run, &omissions, directory, is_running))
+    let (run, details) = own::input(found, results, place)?;
+    Ok(own::page(&run, &details, directory, is_running))
 }
 
 /// The path of the page for another tool's results: beside them. Nothing is written into directories of other tools.

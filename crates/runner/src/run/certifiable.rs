@@ -1,94 +1,117 @@
-//! Before a run of conformance tests: can its results be used for a certificate? To find that out from the
-//! evidence would cost hours.
+//! Before a certified run: what already rules out certification. To find that out from the results would take hours.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use multibeam_conformance::Minor;
+use multibeam_conformance::catalog::{self, Lists, Origin, Required, Test};
+use multibeam_conformance::rules::{Status, qualification};
 use multibeam_ginkgo::catalog::Catalog;
-use multibeam_model::run::{RunSpec, SuiteSpec};
+use multibeam_model::run::RunSpec;
 use multibeam_model::spec_text::squeeze;
-use multibeam_runfile::Mode;
+use multibeam_text::clean;
 
+use crate::results::certification::plain_request;
+use crate::setup::suites::required::known;
 use crate::support::notice::Notices;
 
-const UNCERTIFIED: &str =
-    "certification needs `--mode certified-conformance`, or `certified: true` in a run file";
+/// How many missing tests are named.
+const NAMED: usize = 5;
 
-/// Sends a note for each suite that seems meant for a certificate, but whose results will not do for one.
-/// Each suite comes with the indices of its targets.
-pub(super) fn note_gaps(run: &RunSpec, suites: &[(Vec<usize>, Catalog)], notices: &Notices) {
-    let gaps = suites.iter().filter_map(|(_, suite)| gap(run.certified, suite));
-    note_all(run, gaps.collect(), notices);
-}
+/// How the warnings begin.
+const NO: &str = "these results cannot be used for certification";
 
-/// Sends a note if a run has all conformance tests but is not certified. Its suites are not on this host, so only
-/// its filters show that.
-pub(super) fn note_uncertified(run: &RunSpec, notices: &Notices) {
-    let conformance = Mode::CertifiedConformance.focus();
-    let has_all = |suite: &SuiteSpec| suite.focus == conformance && suite.skip.is_empty();
-    if !run.certified && run.targets.iter().any(|target| has_all(&target.suite)) {
-        note_all(run, [UNCERTIFIED.to_owned()].into(), notices);
+/// Sends a warning for each obstacle. Each suite comes with the indices of its targets.
+pub(super) fn warn_of_gaps(run: &RunSpec, suites: &[(Vec<usize>, Catalog)], notices: &Notices) {
+    if run.certified {
+        let lists = known();
+        let gaps = suites.iter().flat_map(|(_, suite)| gaps(suite, &lists));
+        BTreeSet::from_iter(gaps).iter().for_each(|gap| notices.warn(clean(gap)));
     }
 }
 
-fn note_all(run: &RunSpec, gaps: BTreeSet<String>, notices: &Notices) {
-    // Modes have warnings of their own, and repeated failures are never meant for a certificate.
-    if run.mode.is_none() && run.rerun_of.is_none() {
-        gaps.iter().for_each(|gap| notices.note(gap));
+/// Why the results of a suite will not do. A suite that does not know its release is not Kubernetes'.
+pub(super) fn gaps(suite: &Catalog, lists: &Lists) -> Vec<String> {
+    let version = suite.suite_version.as_deref().unwrap_or_default();
+    let Some(minor) = Minor::parse(version) else { return Vec::new() };
+    let mut gaps = match qualification(minor, &plain_request(), lists.newest()) {
+        Status::Broken(found) => found.iter().map(|why| format!("{NO}: {}", why.message)).collect(),
+        Status::CouldNotTell(why) => vec![format!("these results may not qualify: {why}")],
+        Status::Holds | Status::NotChecked(_) => Vec::new(),
+    };
+    let own = suite.required_tests.iter();
+    let own = own.map(|test| Test { text: test.text.clone(), release: test.release.clone() });
+    let own = catalog::Catalog::new(Origin::Binary(version.to_owned()), own);
+    let Some(Required { catalog: list, .. }) = lists.choose(Some(minor), None, Some(&own)) else {
+        return gaps;
+    };
+    let mut specs: BTreeMap<String, bool> = BTreeMap::new();
+    for spec in &suite.specs {
+        *specs.entry(squeeze(&spec.match_text())).or_default() |= spec.is_selected();
     }
-}
-
-/// Why the results of a suite will not do. Suites without a list of required tests are not for certificates.
-pub(super) fn gap(certified: bool, suite: &Catalog) -> Option<String> {
-    let selected = suite.specs.iter().filter(|spec| spec.is_selected());
-    let selected: BTreeSet<String> = selected.map(|spec| squeeze(&spec.match_text())).collect();
-    let required = suite.required_tests.len();
-    let missing =
-        suite.required_tests.iter().filter(|test| !selected.contains(&squeeze(&test.text))).count();
-    if missing * 2 >= required {
-        return None;
+    let required = list.required(Some(minor)).filter(|test| list.dropped_by(test).is_none());
+    let required = Vec::from_iter(required.map(|test| squeeze(&test.text)));
+    let of = format!("of the {} tests in {}", required.len(), list.origin);
+    let lacking =
+        Vec::from_iter(required.iter().filter(|text| !specs.contains_key(*text)).cloned());
+    if !lacking.is_empty() {
+        let named = lacking[..lacking.len().min(NAMED)].join("; ");
+        let more = if lacking.len() > NAMED { "; …" } else { "" };
+        gaps.push(format!("{NO}: the suite {version} lacks {} {of}: {named}{more}", lacking.len()));
     }
-    if !certified {
-        // A user who leaves out required tests does not want a certificate.
-        return (missing == 0).then(|| UNCERTIFIED.to_owned());
+    let left_out = required.iter().filter(|text| specs.get(*text) == Some(&false)).count();
+    // Whoever selects only a few tests knows that.
+    if left_out > 0 && left_out * 2 < required.len() {
+        gaps.push(format!(
+            "{NO}: {left_out} {of} are not selected (hint: `focus: ['\\[Conformance\\]']` selects all)"
+        ));
     }
-    let release = suite.suite_version.as_deref().unwrap_or("the release");
-    (missing > 0).then(|| {
-        format!(
-            "these results cannot be used for certification: {missing} of the {required} tests that {release} requires are not selected (hint: `focus: ['\\[Conformance\\]']` selects all)"
-        )
-    })
+    gaps
 }
 
 #[cfg(test)]
 mod tests {
-    use multibeam_ginkgo::catalog::RequiredTest;
     use multibeam_ginkgo::dryrun::Selection;
     use multibeam_ginkgo::sample;
 
     use super::*;
 
+    /// A suite that reports a version, and has the tests of a release.
+    fn suite(version: &str, release: &str) -> Catalog {
+        let list = Lists::default()
+            .get(release.parse::<multibeam_conformance::Release>().unwrap())
+            .unwrap();
+        let mut suite = sample::catalog(list.tests().map(|test| test.text.as_str()));
+        suite.suite_version = Some(version.to_owned());
+        suite
+    }
+
+    fn said(suite: &Catalog) -> String {
+        gaps(suite, &Lists::default()).join("\n")
+    }
+
     #[test]
-    fn only_what_comes_close_to_a_certificate_is_held_against_one() {
-        let names = ["a [Conformance]", "b [Conformance]", "c [Conformance]"];
-        let mut suite = sample::catalog(names);
-        assert_eq!(gap(false, &suite), None, "it requires nothing");
-        let test = |text: &str| RequiredTest {
-            text: text.to_owned(),
-            release: "v1.9".to_owned(),
-            description: String::new(),
-        };
-        suite.required_tests = names.iter().map(|name| test(name)).collect();
-        assert_eq!(gap(true, &suite), None);
-        assert!(gap(false, &suite).unwrap().contains("certified: true"));
+    fn a_missing_test_is_named_unless_the_release_has_dropped_it() {
+        let mut fork = suite("v1.36.4+acme.1", "v1.36.5");
+        assert_eq!(said(&fork), "");
+        let lost = fork.specs.remove(0).match_text();
+        let lacks = format!("lacks 1 of the 443 tests in the built-in list of v1.36: {lost}");
+        assert!(said(&fork).ends_with(&lacks), "{}", said(&fork));
+        fork.suite_version = None;
+        assert_eq!(said(&fork), "");
+    }
+
+    #[test]
+    fn only_a_nearly_complete_selection_gets_a_warning() {
+        let mut suite = suite("v1.37.1", "v1.37");
         suite.specs[0].selection = Selection::Skipped;
-        let note = gap(true, &suite).unwrap();
-        assert!(note.contains("certification: 1 of the 3 tests"), "{note}");
-        assert_eq!(gap(false, &suite), None, "the user has left one out");
-        suite.specs[1].selection = Selection::Skipped;
-        assert_eq!(
-            (gap(true, &suite), gap(false, &suite)),
-            (None, None),
-            "a few are run on purpose"
-        );
+        assert!(said(&suite).contains("1 of the 462 tests in the built-in list of v1.37 are not"));
+        suite.specs.iter_mut().skip(2).for_each(|spec| spec.selection = Selection::Skipped);
+        assert_eq!(said(&suite), "");
+    }
+
+    #[test]
+    fn a_release_has_to_qualify() {
+        assert!(said(&suite("v1.30.2", "v1.30")).contains("v1.30 is not one of the releases"));
+        assert!(said(&suite("v1.99.0", "v1.37")).contains("v1.99 may not be out yet"));
     }
 }

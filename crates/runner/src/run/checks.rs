@@ -13,7 +13,7 @@ use multibeam_worker::agent::host::missing_programs;
 
 use super::adapt::{expect_suites, fit_into_pods};
 use super::auto::look_at_environment;
-use super::certifiable::{note_gaps, note_uncertified};
+use super::certifiable::warn_of_gaps;
 use crate::addons::shards::names::ChangingNames;
 use crate::setup::doctor::open_and_diagnose;
 use crate::setup::run_file::kubeconfigs;
@@ -46,13 +46,12 @@ pub(super) async fn for_this_process(
     if spec.pods.is_some() {
         clusters.await;
         // This host needs no suite. The coordinator compares those of the pods.
-        note_uncertified(spec, notices);
         return Ok(ChangingNames::default());
     }
     let ((), suites) = tokio::join!(clusters, catalogs(spec, seed, origin, notices));
     let suites = suites?;
     let changing = ChangingNames::find(spec, &suites, origin, notices).await?;
-    note_gaps(spec, &suites, notices);
+    warn_of_gaps(spec, &suites, notices);
     warn_of_host(spec, &suites, notices);
     for (targets, suite) in suites {
         for target in targets {
@@ -73,7 +72,6 @@ pub(super) fn for_services(
     settle_arguments(spec, keeps_arguments);
     spec.pods = None;
     expect_suites(spec);
-    note_uncertified(spec, notices);
 }
 
 fn settle_arguments(spec: &mut RunSpec, keeps_arguments: bool) {

@@ -2,7 +2,7 @@
 
 use futures::future::join_all;
 use multibeam_kubernetes::makeup;
-use multibeam_model::run::{ClusterSpec, RunSpec};
+use multibeam_model::run::{ClusterSpec, PodSpec, RunSpec};
 use multibeam_results::context::{Context, Facts};
 use multibeam_results::layout::RunDirectory;
 
@@ -19,10 +19,15 @@ impl Contexts {
     /// Asks the clusters that have a kubeconfig on this host.
     pub(super) async fn read(spec: &RunSpec, file: Option<&Loaded>) -> Self {
         let clusters = join_all(spec.clusters.iter().map(facts)).await;
+        let usual = PodSpec::default();
         let contexts = spec.targets.iter().map(|target| {
             let skips =
                 file.and_then(|file| file.skips.get(&target.name)).cloned().unwrap_or_default();
             let mut context = Context::new(skips);
+            context.has_official_suite = match &spec.pods {
+                Some(pods) => (&pods.image, &pods.suite) == (&usual.image, &usual.suite),
+                None => file.is_some_and(|file| file.official_suites.contains(&target.name)),
+            };
             let own = target.clusters.iter().filter_map(|index| clusters.get(*index as usize));
             own.flatten().for_each(|facts| context.add_cluster(facts.clone()));
             (target.dir_name.clone(), context)

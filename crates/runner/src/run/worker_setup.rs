@@ -10,11 +10,11 @@ use multibeam_model::run::SuiteSpec;
 use multibeam_worker::agent::Setup;
 use tokio::sync::Mutex;
 
-use super::certifiable::gap;
+use super::certifiable::gaps;
 use crate::setup::run_file::spec::IN_IMAGE;
 use crate::setup::suites::images::{download, source};
 use crate::setup::suites::releases::use_files;
-use crate::setup::suites::required::too_old;
+use crate::setup::suites::required::known;
 use crate::support::error::Error;
 use crate::support::notice::Notices;
 
@@ -66,10 +66,7 @@ impl Setup for WorkerSetup {
     async fn check(&self, cluster: &Cluster, catalog: &Catalog) -> Vec<String> {
         let release = catalog.suite_version.as_deref().and_then(release_of);
         let findings = match diagnose(cluster, &Wanted { release, certified: true }).await {
-            Ok(mut diagnosis) => {
-                diagnosis.add(too_old(&diagnosis.facts.git_version, true));
-                diagnosis.findings
-            }
+            Ok(diagnosis) => diagnosis.findings,
             Err(error) => {
                 tracing::warn!(%error, "cannot check the cluster");
                 Vec::new()
@@ -79,6 +76,6 @@ impl Setup for WorkerSetup {
             finding.severity != Severity::Info && !OF_OTHER_RUNS.contains(&finding.check)
         });
         let text = |Finding { what, why, todo, .. }| format!("{what}: {why} (hint: {todo})");
-        shown.map(text).chain(gap(true, catalog)).collect()
+        shown.map(text).chain(gaps(catalog, &known())).collect()
     }
 }

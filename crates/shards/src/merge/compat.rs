@@ -25,11 +25,12 @@ pub(super) fn merged_remark(
     let ended = own.verdict.map(|verdict| verdict.to_string());
     let outdated =
         [ended, Some("has not ended".to_owned()), Shard::of(&own.labels).map(Shard::warning)];
-    let about = |target: &TargetJson| line.strip_prefix(&target.name)?.strip_prefix(": ");
-    match about(own) {
+    match own.remark(line) {
         Some(text) if outdated.iter().flatten().any(|old| old == text) => None,
         Some(text) => Some(format!("{name}: {text}")),
         None if line == ONLY_PLUGINS => Some(format!("{name}: {line}")),
-        None => run.targets.iter().all(|other| about(other).is_none()).then(|| line.to_owned()),
+        None => {
+            run.targets.iter().all(|other| other.remark(line).is_none()).then(|| line.to_owned())
+        }
     }
 }

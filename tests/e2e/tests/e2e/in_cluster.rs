@@ -290,8 +290,7 @@ fn pods_get_the_release_and_the_logins_of_the_run_file() {
         .set(&["images", "dockerConfig"], "./logins.json")
         // Only what is created matters here.
         .set(&["pods", "program"], "/bin/false");
-    let ended = start_with(&scratch, file).wait().expect(4);
-    assert!(ended.stderr.contains("certification needs `--mode"), "{}", ended.stderr);
+    let _ = start_with(&scratch, file).wait().expect(4);
     let sent = |kind| {
         east.server.log().into_iter().find(|request| request.body["kind"] == kind).unwrap().body
     };

@@ -8,6 +8,7 @@ mod support;
 mod aggregator_data;
 mod background;
 mod cells;
+mod certification;
 mod changing_suites;
 mod ci;
 mod cluster_guarantees;

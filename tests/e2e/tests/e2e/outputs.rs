@@ -108,6 +108,8 @@ fn slow_a_certified_matrix() {
         .set(&["suite", "args"], serde_json::json!(["--provider=skeleton"]))
         .set(&["results"], serde_json::json!({"matrixJUnit": true}))
         .env("SHAPED_SCALE", "1000000")
+        // The suite has the tests of v1.30, so only a release without a known list can be certified with it.
+        .env("SHAPED_VERSION", "v1.38.0")
         .processes(2)
         .target_json(serde_json::json!({
             "name": "v1.36 / ${matrix.kube-proxy}",
@@ -129,7 +131,7 @@ fn slow_a_certified_matrix() {
         let name = format!("v1.36 / {mode}");
         let target = results.target(&name);
         assert_eq!(target["labels"]["kube-proxy"], mode);
-        assert_eq!(target["suite"]["version"], "v1.36.0");
+        assert_eq!(target["suite"]["version"], "v1.38.0");
         let report = results.report(&name);
         assert!(report.suite_succeeded);
         assert_eq!(report.specs().count(), 402);
@@ -144,7 +146,7 @@ fn slow_a_certified_matrix() {
         assert_eq!((times.len(), executions.len()), (402, 402));
 
         let log = results.log(&name);
-        for line in ["e2e test version: v1.36.0", "kube-apiserver version: v1.36.0"] {
+        for line in ["e2e test version: v1.38.0", "kube-apiserver version: v1.38.0"] {
             assert!(log.contains(line), "no {line:?} in the log");
         }
         for spec in report.specs() {

@@ -17,4 +17,5 @@ pub(crate) mod system;
 pub(crate) mod told;
 pub(crate) mod trio;
 pub(crate) mod units;
+pub(crate) mod vendor;
 pub(crate) mod witness;

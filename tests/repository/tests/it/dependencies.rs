@@ -116,7 +116,10 @@ const TABLE: &[(&str, &[&str])] = &[
             "runner",
         ],
     ),
-    ("multibeam-certification", &["results", "conformance", "bundle", "images", "runner"]),
+    (
+        "multibeam-certification",
+        &["results", "reader", "conformance", "bundle", "images", "runner"],
+    ),
     (
         "multibeam-switching",
         &["model", "ginkgo", "results", "reader", "images", "kubernetes", "runner"],

@@ -48,7 +48,7 @@ fn a_list_that_is_given_overrides_the_built_in_one() {
 }
 
 #[test]
-fn the_patch_release_decides_what_is_required() {
+fn a_test_that_a_later_patch_release_has_dropped_is_only_a_warning() {
     let whole = |run: &mut submission::Run| assert_eq!(run.specs.len(), 446);
     let check = |suite: &str, change: fn(&mut submission::Run), asked: Option<&str>| {
         let mut submission = Submission::good();
@@ -60,21 +60,19 @@ fn the_patch_release_decides_what_is_required() {
         let checked = submission.verify();
         (broken(&checked), checked.required, checked.passed.unwrap(), checked.verdict)
     };
-    use Rule::{LogVersionLines, TestsDropped, TestsRequired};
-    use Verdict::{NotVerified, Verified};
+    use Rule::{LogVersionLines, TestsDropped};
+    use Verdict::Verified;
     assert_eq!(check("v1.36.4", whole, None), (vec![], 446, 446, Verified));
-    let missing = (vec![TestsRequired], 446, 443, NotVerified);
-    assert_eq!(check("v1.36.4", without_dropped, None), missing);
+    assert_eq!(check("v1.36.4", without_dropped, None), (vec![TestsDropped], 443, 443, Verified));
     assert_eq!(check("v1.36.5", without_dropped, None), (vec![], 443, 443, Verified));
-    assert_eq!(check("v1.36.12+k3s1", whole, None), (vec![], 443, 443, Verified));
-    // If nothing names the patch release, the tests that the suite names show which one it was.
+    assert_eq!(check("v1.36.12+k3s1", whole, None), (vec![], 446, 446, Verified));
     assert_eq!(check("", whole, None), (vec![LogVersionLines], 446, 446, Verified));
     let warned = (vec![TestsDropped, LogVersionLines], 443, 443, Verified);
     assert_eq!(check("", without_dropped, None), warned);
     assert_eq!(check("", without_dropped, Some("v1.36")), warned);
     let asked = check("", without_dropped, Some("v1.36.5"));
     assert_eq!(asked, (vec![LogVersionLines], 443, 443, Verified));
-    assert_eq!(check("", without_dropped, Some("v1.36.4")).3, NotVerified);
+    assert_eq!(check("", without_dropped, Some("v1.36.4")), warned);
 }
 
 #[test]
@@ -111,7 +109,7 @@ fn an_answer_from_outdated_lists_says_so() {
 }
 
 #[test]
-fn the_list_beside_results_is_that_of_the_suite_that_ran() {
+fn the_list_beside_results_counts_only_for_an_unknown_release() {
     let mut submission = Submission::good();
     let list = "- codename: '[sig-zoo] Felines should purr [Conformance]'\n  release: v1.30\n";
     let root = tempfile::tempdir().unwrap();
@@ -129,13 +127,20 @@ fn the_list_beside_results_is_that_of_the_suite_that_ran() {
         checked
     };
     std::fs::write(&path, list).unwrap();
+    assert_eq!(verified().origin, Some(Origin::BuiltIn("v1.36.1".parse().unwrap())));
+    std::fs::write(
+        root.path().join("e2e.log"),
+        submission.text("e2e.log").replace("v1.36", "v1.38"),
+    )
+    .unwrap();
     let checked = verified();
+    assert!(checked.rests_on_suite());
     assert_eq!(broken(&checked), [Rule::TestsRequired]);
     assert_eq!(checked.origin, Some(Origin::File(path.display().to_string())));
     assert_eq!((checked.required, checked.passed), (1, Some(0)));
     // A list that cannot be read is ignored.
     std::fs::write(&path, "no list").unwrap();
-    assert_eq!(verified().origin, Some(Origin::BuiltIn("v1.36.1".parse().unwrap())));
+    assert_eq!(verified().origin, None);
     // Those who submit could write anything into it.
     put(&mut submission, "conformance.yaml", list);
     let checked = submission.verify();
@@ -175,12 +180,12 @@ fn results_without_a_submission_get_their_release_from_the_log() {
     assert_eq!(open.map(|o| o.rule).collect::<Vec<_>>(), [Rule::ReleaseSupported]);
     // Without a JUnit file it is unknown which tests passed.
     let checked = verify(&alone("e2e.log"), &submission.request);
-    assert_eq!((checked.required, checked.passed), (446, None));
+    assert_eq!((checked.required, checked.passed), (443, None));
     let mut text = Vec::new();
     report::write(&mut text, Format::Text(Paint::PLAIN), &[checked]).unwrap();
     let text = String::from_utf8(text).unwrap();
     assert!(
-        text.contains("(from its log): unknown how many of 446 required tests passed"),
+        text.contains("(from its log): unknown how many of 443 required tests passed"),
         "{text}"
     );
 }

@@ -27,11 +27,11 @@ use super::write::{self, DURATIONS};
 use crate::addons::triage::examine::{Criteria, examine, is_certified, own_suites};
 use crate::addons::triage::stored;
 use crate::results::history::import;
-use crate::results::page;
 use crate::results::runs::paste::RunAt;
 use crate::results::runs::report_file::write_matrix;
 use crate::results::runs::summary::write as write_summary;
 use crate::results::runs::{expected, past};
+use crate::results::{certification, page};
 use crate::run::Outcome;
 use crate::run::conflicts::notes_in_certified_run;
 use crate::services::directory;
@@ -127,9 +127,10 @@ impl Merge {
             return Err(notes_in_certified_run());
         }
         let owner = Owner::unlocked(&staged);
-        let (summary, of_jobs, warnings) =
+        let (mut summary, of_jobs, warnings) =
             write_run(&found, &directory.name(), *targets, &mut record, &staged)?;
         expected::write(&owner, Some(record))?;
+        certification::record(&mut summary, &staged);
         write_summary(&owner, &summary)?;
         let merged = RunResults::in_directory(staged.clone())?;
         let mut triage = examine(&merged, &Criteria { notes, rerun: None }, notices)?;

@@ -5,34 +5,35 @@ use std::path::Path;
 
 use multibeam_conformance::catalog::Test;
 use multibeam_conformance::rules::{Level, Outcome, Rule, Status};
-use multibeam_conformance::{Checked, Evidence, Request, Verdict, input, verify_with};
+use multibeam_conformance::{Checked, Evidence, Verdict, verify_with};
 use multibeam_model::spec_text::squeeze;
 use multibeam_report::input::{Answer, Certificate, Listed, Problem};
 use multibeam_results::layout::{JUNIT, LOG};
-use multibeam_results::plugins::PLUGINS;
+use multibeam_results::{RunJson, TargetJson};
 
+use crate::results::certification::{evidence, judge, plain_request};
 use crate::setup::suites::required::known;
-use crate::support::clock::today;
 use crate::support::error::Error;
 
-/// What the results in a place prove; `None` if no conformance test ran there.
-pub(super) fn certificate(place: &Path) -> Result<Option<Certificate>, Error> {
-    if !place.join(LOG).exists() && !place.join(JUNIT).exists() {
+/// What a target's results prove, and the list of required tests for that; `None` if no conformance test ran.
+pub(super) fn certificate(
+    run: &RunJson,
+    target: &TargetJson,
+    directory: &Path,
+) -> Result<Option<(Certificate, String)>, Error> {
+    let place = directory.join(&target.dir);
+    if !place.join(LOG).exists() || !place.join(JUNIT).exists() {
         return Ok(None);
     }
-    let is_own = |proof: &&Evidence| !Path::new(&proof.place).starts_with(place.join(PLUGINS));
-    Ok(input::collect(&[place.to_owned()])?.iter().filter(is_own).find_map(proven))
+    let evidence = Some(evidence(&place)?).filter(is_about_conformance);
+    Ok(evidence.map(|evidence| {
+        certificate_of(&evidence, &judge(run, target, &evidence, &plain_request(), &known()))
+    }))
 }
 
-/// What results prove; `None` if no conformance test ran.
-fn proven(evidence: &Evidence) -> Option<Certificate> {
-    is_about_conformance(evidence).then(|| verified(evidence))
-}
-
-/// What `multibeam verify` says about a place.
-pub(super) fn verified(evidence: &Evidence) -> Certificate {
-    let request = Request { today: Some(today()), ..Request::default() };
-    certificate_of(evidence, &verify_with(evidence, &request, &known()))
+/// The same for the results of another tool.
+pub(super) fn verified(evidence: &Evidence) -> (Certificate, String) {
+    certificate_of(evidence, &verify_with(evidence, &plain_request(), &known()))
 }
 
 /// Whether a conformance test ran. A file that cannot be read could have some.
@@ -46,10 +47,10 @@ fn is_about_conformance(evidence: &Evidence) -> bool {
     }
 }
 
-fn certificate_of(evidence: &Evidence, checked: &Checked) -> Certificate {
+fn certificate_of(evidence: &Evidence, checked: &Checked) -> (Certificate, String) {
     let mut problems: Vec<Problem> = checked.outcomes.iter().filter_map(problem).collect();
     problems.sort_by_key(|problem| !problem.counts);
-    Certificate {
+    let certificate = Certificate {
         answer: match checked.verdict {
             Verdict::Verified => Answer::Yes,
             Verdict::CouldNotTell => Answer::Unknown,
@@ -60,7 +61,8 @@ fn certificate_of(evidence: &Evidence, checked: &Checked) -> Certificate {
         passed: checked.passed,
         problems,
         listed: listed(evidence, checked),
-    }
+    };
+    (certificate, checked.list().unwrap_or_default())
 }
 
 /// What the list beside the results says about its tests, or else the known one of their release.
@@ -123,7 +125,12 @@ mod tests {
     #[test]
     fn other_results_have_nothing_to_do_with_a_certificate() {
         let place = tempfile::tempdir().unwrap();
+        let certificate = |directory: &Path| {
+            let found = certificate(&RunJson::default(), &TargetJson::default(), directory);
+            found.map(|found| found.map(|(certificate, _)| certificate))
+        };
         assert_eq!(certificate(&place.path().join("missing")).unwrap(), None);
+        std::fs::write(place.path().join("e2e.log"), "").unwrap();
         let junit = r#"<testsuites tests="1"><testsuite tests="1"><testcase name="[It] a"/></testsuite></testsuites>"#;
         std::fs::write(place.path().join("junit_01.xml"), junit).unwrap();
         assert_eq!(certificate(place.path()).unwrap(), None);

@@ -15,7 +15,7 @@ use multibeam_report::clusters::ByCluster;
 use multibeam_report::foreign::add_tests;
 use multibeam_report::input::{Commands, Run, Target};
 use multibeam_report::omissions::omissions;
-use multibeam_report::page::render;
+use multibeam_report::page::{Details, render};
 use multibeam_report::reading::{Reported, read_with_roster};
 use multibeam_results::layout::REPORT;
 use multibeam_results::summary::RunState;
@@ -40,21 +40,24 @@ pub(super) fn input(
     found: RunResults,
     results: &Path,
     place: RunAt<'_>,
-) -> Result<(Run, Vec<Omissions>), Error> {
+) -> Result<(Run, Details), Error> {
     found.check(|name| !name.starts_with(SNAPSHOTS))?;
-    let (found, mut targets, mut omitted) = (found.with_plugins(), Vec::new(), Vec::new());
-    for target in &found.summary.targets {
+    let suite = found.summary.clone();
+    let (found, mut targets, mut details) = (found.with_plugins(), Vec::new(), Details::default());
+    for (target, without_plugins) in found.summary.targets.iter().zip(&suite.targets) {
         let version = target.suite.as_ref().and_then(|suite| suite.version.clone());
         // The files of a run in progress are fetched to another directory than the one that its workers fill.
         let places = [found.directory.clone(), results.join(&found.summary.run)]
             .map(|run| run.join(&target.dir));
         let place = places.iter().find(|place| place.join(FOLDER).is_dir()).unwrap_or(&places[0]);
         let (reported, omissions) = reported(&found, target)?;
-        omitted.push(omissions);
+        let (certificate, list) = certificate(&suite, without_plugins, &found.directory)?.unzip();
+        details.omissions.push(omissions);
+        details.lists.push(list.unwrap_or_default());
         targets.push(Target {
             evidence: collected(place),
             reported,
-            certificate: certificate(&found.directory.join(&target.dir))?,
+            certificate,
             tag: version.as_deref().and_then(release_of),
             version,
         });
@@ -71,17 +74,12 @@ pub(super) fn input(
     let timeline = timeline::read(&found.directory, run);
     Ok((
         Run { summary: found.summary, timeline, targets, earlier, commands: Some(commands) },
-        omitted,
+        details,
     ))
 }
 
 /// The page of the run in a directory. It outlasts the last steps of the run, so it shows the end that the files have.
-pub(super) fn page(
-    run: &Run,
-    omissions: &[Omissions],
-    directory: &Path,
-    is_running: bool,
-) -> String {
+pub(super) fn page(run: &Run, details: &Details, directory: &Path, is_running: bool) -> String {
     let targets = run.summary.targets.iter();
     let plugins = targets.map(|target| records(&directory.join(&target.dir)).unwrap_or_default());
     let found = RunResults { directory: directory.to_owned(), summary: run.summary.clone() };
@@ -92,7 +90,7 @@ pub(super) fn page(
     };
     let summary = summarize_anyway(&found, state, &RunStatus::default());
     let by_cluster = with_shared_skips(run.by_cluster(), &run.summary, directory);
-    render(run, &plugins.collect::<Vec<_>>(), &summary, omissions, &by_cluster)
+    render(run, &plugins.collect::<Vec<_>>(), &summary, details, &by_cluster)
 }
 
 /// The clusters of a merged run have not tried the skips of other jobs, so each of those counts where it was reported.

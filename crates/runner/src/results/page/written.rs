@@ -16,6 +16,7 @@ use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
 use super::own::{reported, with_shared_skips};
+use crate::results::certification::{Answer, answers_in};
 use crate::results::runs::read::RunResults;
 use crate::support::files::read;
 
@@ -34,6 +35,9 @@ pub struct Written {
     /// What each cluster has contributed, if a target has several.
     #[doc(hidden)]
     pub by_cluster: Vec<ByCluster>,
+    /// Whether its targets can be certified; empty if that is not the purpose of the run.
+    #[doc(hidden)]
+    pub certification: Vec<Answer>,
 }
 
 /// A known cause of failures, as in `run.json`.
@@ -70,7 +74,8 @@ impl Written {
         let (causes, directory) = (known.collect(), page.parent().unwrap_or(&page));
         let by_cluster = with_shared_skips(run.by_cluster(), &run.summary, directory);
         let failures = run.targets.into_iter().map(|target| target.reported.failures);
-        Self { page: Some(page), causes, failures: failures.collect(), omissions, by_cluster }
+        let (failures, certification) = (failures.collect(), answers_in(directory));
+        Self { page: Some(page), causes, failures, omissions, by_cluster, certification }
     }
 
     /// Reads the reports of the targets. A summary does not fail if one cannot be read.
@@ -83,7 +88,8 @@ impl Written {
         let by_cluster = with_shared_skips(by_cluster, &found.summary, &found.directory);
         let summary = read(&found.directory.join(RUN_JSON), SUMMARY as usize).unwrap_or_default();
         let Causes { causes } = serde_json::from_slice(&summary).unwrap_or_default();
-        Self { page, causes, failures, omissions, by_cluster }
+        let certification = answers_in(&found.directory);
+        Self { page, causes, failures, omissions, by_cluster, certification }
     }
 
     /// The text of a `run.json` with the causes and the clusters of failures as its first keys. All else stays as it is.

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::path::Path;
 
+use multibeam_model::outcome::Verdict;
 use multibeam_model::status::RunStatus;
 use multibeam_proto::coordinator::v1::StatusRequest;
 use multibeam_reader::own::{records_in, state};
@@ -16,13 +17,15 @@ use tonic::Code;
 
 use super::access::{RunAccess, own};
 use super::conclusion::of_service;
-use super::fetch::summary;
+use super::fetch::{fetch_all, summary};
 use super::find::find;
 use super::stored::Stored;
 use super::summarize::{of_directory, summarize};
+use crate::results::certification;
 use crate::services::served::Served;
 use crate::support::clock::now;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::files::private_scratch;
 use crate::support::notice::Notices;
 
 /// Asks the coordinator. It has only the newest runs in memory, so older ones are read from the ledger.
@@ -45,7 +48,15 @@ pub async fn current(served: &Served) -> Result<RunStatus, Error> {
 
 /// The summary of a run that a coordinator has. Only one on services has a conclusion.
 async fn of_served(served: &Served) -> Result<Summary<'static>, Error> {
-    let summary = Summary::live(Cow::Owned(current(served).await?));
+    let mut summary = Summary::live(Cow::Owned(current(served).await?));
+    if summary.verdict.is_some() && summary.status.certified {
+        // A coordinator knows only that the run asks for certification.
+        summary.status.to_mut().certified = summary.verdict == Some(Verdict::Passed) && {
+            let scratch = private_scratch(&std::env::temp_dir())?;
+            let run = fetch_all(&served.results, &served.run, scratch.path()).await?;
+            run.not_certifiable.is_empty()
+        };
+    }
     if served.is_service() && summary.verdict.is_some() {
         return Ok(summary.concluded(Some(of_service(served).await?)));
     }
@@ -130,7 +141,10 @@ async fn of_idle(owner: &Owner) -> Result<Summary<'static>, Error> {
 }
 
 fn from_files(run: &RunDirectory) -> Result<Summary<'static>, Error> {
-    let found = RunResults::in_directory(run.path().to_owned())?.with_plugins();
+    let mut found = RunResults::in_directory(run.path().to_owned())?;
+    // An earlier release may have written the file, or a better list of required tests is known by now.
+    certification::record(&mut found.summary, run.path());
+    let found = found.with_plugins();
     summarize(&found, found.state(), &RunStatus::default())
 }
 

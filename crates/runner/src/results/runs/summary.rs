@@ -1,4 +1,4 @@
-//! Composes and writes `run.json`. The ledger knows only the suite: neither a stop, nor plugins, nor causes.
+//! Composes and writes `run.json`. The ledger knows only the suite: not a stop, plugins, causes, or required tests.
 
 use std::fs;
 use std::io::Write as _;
@@ -12,6 +12,7 @@ use multibeam_state::{Activity, Owner, Phase, Step};
 
 use super::hidden_failures;
 use crate::addons::plugins::records;
+use crate::results::certification;
 use crate::results::page::Written;
 use crate::support::files::{WriteError, read, write_beside};
 
@@ -29,6 +30,7 @@ pub(crate) fn compose(mut run: RunJson, phase: &Phase, directory: &Path) -> RunJ
         Phase::Prepared | Phase::Active(_) | Phase::Died(_) | Phase::Ended => {}
     }
     hidden_failures::add_to_summary(&mut run, directory);
+    certification::record(&mut run, directory);
     let plugins = records::all(&run, directory);
     if !plugins.is_empty() {
         conclude(&mut run, &plugins);

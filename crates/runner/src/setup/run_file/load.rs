@@ -47,6 +47,8 @@ pub struct Loaded {
     pub(crate) names_release: bool,
     /// The skips with reasons, by the name of their target.
     pub(crate) skips: BTreeMap<String, Vec<Skip>>,
+    /// The names of the targets whose suites were fetched from Kubernetes' own registry.
+    pub(crate) official_suites: BTreeSet<String>,
 }
 
 /// A target with the suite of a release.
@@ -184,6 +186,7 @@ fn examine_contents(
         name,
         mentions,
         all_targets: target_names(&file),
+        official_suites: BTreeSet::new(),
         options: options.unwrap_or_default().anchored(directory),
         skips: skips.into_iter().map(|(target, skips)| (target, explained(skips))).collect(),
     });

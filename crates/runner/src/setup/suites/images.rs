@@ -1,8 +1,10 @@
 //! The suite of a release, and the images that a suite uses.
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use multibeam_conformance::Minor;
+use multibeam_images::internal::{OFFICIAL, suite_image, suite_name, suite_tag};
 use multibeam_images::{ImageError, Progress, SuiteFiles, SuiteSource, release_of, stays, suite};
 use multibeam_text::clean;
 use multibeam_text::size;
@@ -11,9 +13,6 @@ use super::questions::ask;
 use super::{cache, required};
 use crate::support::error::Error;
 use crate::support::notice::{Notice, Notices};
-
-/// The registry of Kubernetes' own images.
-const OFFICIAL: &str = "registry.k8s.io";
 
 /// The images that a suite uses.
 pub struct Needed {
@@ -72,8 +71,74 @@ pub async fn get(
     if !found.cached {
         notices.info(format_args!("got the suite of {release} from {}", clean(&found.image)));
     }
-    required::keep(&found.e2e_test, release, notices).await;
+    if suite_tag(&found.image).is_none_or(|tag| tag == release) {
+        required::keep(&found.e2e_test, release, is_official(&found, release), notices).await;
+    }
     Ok(found)
+}
+
+/// Whether a suite is from Kubernetes' own registry. What any other place has may be a vendor's build.
+pub(crate) fn is_official(files: &SuiteFiles, release: &str) -> bool {
+    files.image == suite_name(OFFICIAL, release)
+}
+
+/// A suite whose images are listed or copied.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct ImagesSuite {
+    /// Its binary.
+    pub binary: PathBuf,
+    /// Where its conformance image is, and the tag of that. `None` if its release is unknown.
+    pub origin: Option<(SuiteSource, String)>,
+}
+
+impl ImagesSuite {
+    /// A suite on this host.
+    ///
+    /// # Errors
+    /// When it cannot be started, or `registry` is neither a registry nor a path.
+    pub async fn local(binary: &Path, registry: &str) -> Result<Self, Error> {
+        let origin = match release(binary).await? {
+            Some(tag) => Some((SuiteSource::parse(registry)?, tag)),
+            None => None,
+        };
+        Ok(Self { binary: binary.to_owned(), origin })
+    }
+
+    /// The suite with a tag. `from` takes the place of the official registry if it has the suite.
+    ///
+    /// # Errors
+    /// When it cannot be fetched, or is of another release.
+    pub async fn fetch(
+        tag: &str,
+        registry: &str,
+        from: Option<&Path>,
+        notices: &Notices,
+    ) -> Result<Self, Error> {
+        let near = from.filter(|_| registry == OFFICIAL);
+        let near = near.and_then(|path| SuiteSource::parse(path.to_str()?).ok());
+        let near = near.filter(|near| suite_image(near, tag, &cache::directory(notices)).is_ok());
+        let source = near.map_or_else(|| SuiteSource::parse(registry), Ok)?;
+        let files = download(&source, tag, notices).await?;
+        // A folder with binaries, or a single image without a tag, is taken for any release.
+        let own = release(&files.e2e_test).await?;
+        if let Some(own) = own.filter(|own| Minor::parse(own) != Minor::parse(tag)) {
+            let place = clean(&files.image);
+            return Err(Error::input(format!(
+                "expected the suite of {tag}, but {place} has that of {own}"
+            )));
+        }
+        let tag = suite_tag(&files.image).unwrap_or(tag).to_owned();
+        Ok(Self { binary: files.e2e_test, origin: Some((source, tag)) })
+    }
+
+    /// The name of its conformance image.
+    ///
+    /// # Errors
+    /// When an archive or a directory lacks it.
+    pub fn image(&self, cache: &Path) -> Result<Option<String>, ImageError> {
+        self.origin.as_ref().map(|(source, tag)| suite_image(source, tag, cache)).transpose()
+    }
 }
 
 /// Says what else a user can do if a suite cannot be downloaded.

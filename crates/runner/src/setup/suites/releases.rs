@@ -7,8 +7,7 @@ use futures::future::join_all;
 use multibeam_images::{SuiteFiles, SuiteSource};
 use multibeam_model::run::{PodSpec, RunSpec, SuiteSpec};
 
-use super::images::{download, registry_variable, release, source};
-use super::required;
+use super::images::{download, is_official, registry_variable, release, source};
 use crate::setup::run_file::load::{Loaded, OfRelease};
 use crate::support::error::Error;
 use crate::support::notice::Notices;
@@ -39,7 +38,11 @@ pub async fn fetch(loaded: &mut Loaded, notices: &Notices) -> Result<(), Error> 
                 files
             }
         };
-        use_files(&mut loaded.run.targets[one.target].suite, files);
+        let target = &mut loaded.run.targets[one.target];
+        if is_official(&files, &one.release) {
+            loaded.official_suites.insert(target.name.clone());
+        }
+        use_files(&mut target.suite, files);
     }
     Ok(())
 }
@@ -55,18 +58,13 @@ pub(crate) fn use_files(suite: &mut SuiteSpec, files: SuiteFiles) {
 
 /// The release of each target's suite, if it is on this host and knows one. A suite that cannot be started is
 /// reported by its discovery.
-pub async fn of_suites(run: &RunSpec, notices: &Notices) -> Vec<Option<String>> {
+pub async fn of_suites(run: &RunSpec, _: &Notices) -> Vec<Option<String>> {
     let binaries = || run.targets.iter().map(|target| target.suite.binary.as_str());
     let asked = binaries()
         .collect::<BTreeSet<_>>()
         .into_iter()
         .map(|binary| async move { (binary, release(Path::new(binary)).await.ok().flatten()) });
     let known: BTreeMap<_, _> = join_all(asked).await.into_iter().collect();
-    for (binary, release) in &known {
-        if let Some(release) = release {
-            required::keep(Path::new(binary), release, notices).await;
-        }
-    }
     binaries().map(|binary| known[binary].clone()).collect()
 }
 

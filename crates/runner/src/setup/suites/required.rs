@@ -1,5 +1,6 @@
 //! The lists of required tests that suites print. Those of new releases are kept in the cache.
 
+use std::collections::BTreeSet;
 use std::io::Write as _;
 use std::path::Path;
 
@@ -7,6 +8,7 @@ use multibeam_conformance::catalog::{Catalog, Lists, Origin};
 use multibeam_conformance::text::lossy;
 use multibeam_conformance::{Minor, qualifying_with};
 use multibeam_kubernetes::{Finding, Severity};
+use multibeam_text::count;
 
 use super::cache;
 use super::questions::ask;
@@ -18,17 +20,36 @@ pub fn known() -> Lists {
     cache::for_reading().map(|cache| Lists::in_cache(&cache)).unwrap_or_default()
 }
 
-/// Keeps the list of a suite, if it is exactly of this release and that list is not known yet. Whatever fails here
-/// is reported by those who need the list.
-pub(super) async fn keep(suite: &Path, release: &str, notices: &Notices) -> Option<()> {
-    known().place_for(release)?;
+/// Keeps the list of a suite that was fetched as that of a release, if it is of exactly that release. Whatever fails
+/// here is reported by those who need the list.
+///
+/// A vendor's build can call itself that too. So only an official suite can take tests out of a list that is kept.
+pub(super) async fn keep(
+    suite: &Path,
+    release: &str,
+    is_official: bool,
+    notices: &Notices,
+) -> Option<()> {
+    known().slot(release)?;
     let printed = async |flag| ask(suite, flag).await.ok().filter(|answer| answer.is_success);
     let version = printed("--version").await?;
     lossy(&version.bytes).lines().find(|line| line.trim() == release)?;
-    let list = printed("--list-conformance-tests").await?.bytes;
-    Catalog::parse(Origin::Binary(release.to_owned()), &lossy(&list)).ok()?;
-    let place = Lists::in_cache(&cache::directory(notices)).place_for(release)?;
-    write_whole(&place, |file| Ok(file.write_all(&list)?)).ok()
+    let bytes = printed("--list-conformance-tests").await?.bytes;
+    let list = Catalog::parse(Origin::Binary(release.to_owned()), &lossy(&bytes)).ok()?;
+    let (place, kept) = Lists::in_cache(&cache::directory(notices)).slot(release)?;
+    let texts = BTreeSet::from_iter(list.tests().map(|test| &test.text));
+    let lacking = kept.iter().flat_map(Catalog::tests).filter(|test| !texts.contains(&test.text));
+    match lacking.count() {
+        _ if kept.as_ref() == Some(&list) => None,
+        lacking if lacking > 0 && !is_official => {
+            let (tests, place) = (count(lacking, "test"), place.display());
+            notices.warn(format_args!(
+                "this suite of {release} lacks {tests} of the list that an earlier one had, which still counts (hint: if that was a vendor's build, delete {place})"
+            ));
+            None
+        }
+        _ => write_whole(&place, |file| Ok(file.write_all(&bytes)?)).ok(),
+    }
 }
 
 /// What a diagnosis says of a cluster whose release can no longer be certified. The newest known release

@@ -1,0 +1,75 @@
+//! Removes the directories of the vendor's machine from what is published. They are private, and of no use to others.
+
+/// The flags of `e2e.test` with paths on the nodes, or with patterns.
+const KEPT: [&str; 7] = [
+    "cert-dir",
+    "container-runtime-pid-file",
+    "ginkgo.focus",
+    "ginkgo.label-filter",
+    "ginkgo.skip",
+    "kubelet-root-dir",
+    "volume-dir",
+];
+
+/// `./NAME` for a path that leads out of the working directory.
+fn local(path: &str) -> String {
+    let is_outside = ["/", "~/", "../", "file:///"].iter().any(|start| path.starts_with(start));
+    match path.rsplit('/').find(|name| !name.is_empty()) {
+        Some(name) if is_outside && path != "/dev/null" => format!("./{name}"),
+        _ => path.to_owned(),
+    }
+}
+
+/// The arguments of a suite, with its files in the working directory.
+pub(crate) fn local_arguments(arguments: &[String]) -> Vec<String> {
+    let mut flag = "";
+    let mut all = Vec::new();
+    for argument in arguments {
+        if argument.starts_with('-') {
+            flag = argument.trim_start_matches('-').split('=').next().unwrap_or_default();
+        }
+        all.push(if KEPT.contains(&flag) { argument.clone() } else { shorten(argument, "=,") });
+    }
+    all
+}
+
+/// A text with only the last name of each path.
+pub(crate) fn without_directories(text: &str) -> String {
+    shorten(text, "=,;()[]'\"` \t\n")
+}
+
+fn shorten(text: &str, separators: &str) -> String {
+    let is_separator = |c: char| separators.contains(c);
+    let part = |part: &str| {
+        let word = part.trim_end_matches(is_separator);
+        local(word) + &part[word.len()..]
+    };
+    text.split_inclusive(is_separator).map(part).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn paths_on_the_host_lose_their_directories() {
+        for (given, expected) in [
+            (
+                &["--docker-config-file=/home/J Doe/pull.json"][..],
+                "--docker-config-file=./pull.json",
+            ),
+            (&["-repo-root", "../secret/tree/"], "-repo-root ./tree"),
+            (&["--drivers=/a/b.yaml,c.yaml,~/d/e.yaml"], "--drivers=./b.yaml,c.yaml,./e.yaml"),
+            (&["--host=https://a.example/b", "--x=/"], "--host=https://a.example/b --x=/"),
+            (
+                &["--volume-dir", "/var/lib/k", "--ginkgo.skip=/a/"],
+                "--volume-dir /var/lib/k --ginkgo.skip=/a/",
+            ),
+        ] {
+            let given = Vec::from_iter(given.iter().map(ToString::to_string));
+            assert_eq!(local_arguments(&given).join(" "), expected);
+        }
+        let cause = "panic at /home/me/src/a.go:12 (open \"/home/me/b\"), 1/2 done";
+        assert_eq!(without_directories(cause), "panic at ./a.go:12 (open \"./b\"), 1/2 done");
+    }
+}

@@ -1,0 +1,198 @@
+//! Decides whether the results of a target can be certified. The summary of a run, `run.json`, the HTML report, `bundle`,
+//! and `verify` all show the answer of [`judge`].
+
+use std::fmt;
+use std::path::Path;
+
+use multibeam_conformance::catalog::Lists;
+use multibeam_conformance::input::{self, InputError};
+use multibeam_conformance::rules::Rule;
+use multibeam_conformance::{
+    Checked, Evidence, Minor, Release, Request, Verdict, claim, verify_with,
+};
+use multibeam_model::SpecState;
+use multibeam_model::outcome;
+use multibeam_reader::RunResults;
+use multibeam_results::compat::OWN_LIST;
+use multibeam_results::layout::{JUNIT, LOG, REQUIRED_TESTS};
+use multibeam_results::{RunJson, TargetJson};
+use multibeam_shards::Shard;
+
+use crate::setup::suites::required::known;
+use crate::support::clock::today;
+
+/// A setting of a run that rules out certification, whatever its results are.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Obstacle {
+    /// The target is one shard.
+    Shard(Shard),
+    /// The run had `--repeat`.
+    Repeated,
+    /// The target had `--skip-idle-waits`.
+    IdleWaits,
+    /// The run repeats the failures of the run with this id.
+    Rerun(String),
+    /// The mode with this name leaves out tests.
+    Mode(String),
+}
+
+impl Obstacle {
+    /// The first obstacle of a target.
+    #[must_use]
+    pub fn of(run: &RunJson, target: &TargetJson) -> Option<Self> {
+        let mode = run.mode.as_ref().filter(|mode| mode.cannot_certify.is_some());
+        (Shard::of(&target.labels).map(Self::Shard))
+            .or(run.is_repeated().then_some(Self::Repeated))
+            .or(run.skips_idle_waits_in(target).then_some(Self::IdleWaits))
+            .or_else(|| run.rerun_of.clone().map(Self::Rerun))
+            .or_else(|| mode.map(|mode| Self::Mode(mode.name.clone())))
+    }
+}
+
+impl fmt::Display for Obstacle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Shard(shard) => f.write_str(&shard.warning()),
+            Self::Repeated => f.write_str("it runs its specs several times"),
+            Self::IdleWaits => f.write_str("it had --skip-idle-waits"),
+            Self::Rerun(other) => write!(f, "it repeats the failures of run {other}"),
+            Self::Mode(name) => write!(f, "it has the mode {name}"),
+        }
+    }
+}
+
+/// Whether the files of a target can be certified: yes, no, or cannot tell, with the outcome of each rule.
+#[must_use]
+pub fn judge(
+    run: &RunJson,
+    target: &TargetJson,
+    evidence: &Evidence,
+    request: &Request,
+    lists: &Lists,
+) -> Checked {
+    let mut request = request.clone();
+    if claim(evidence, &request).is_none() {
+        request.version = release(target);
+    }
+    let mut checked = verify_with(evidence, &request, lists);
+    let obstacle = match (Obstacle::of(run, target), target.verdict) {
+        (Some(obstacle), _) => Some(obstacle.to_string()),
+        (None, Some(outcome::Verdict::Passed)) => None,
+        (None, Some(verdict)) => Some(format!("its verdict is {verdict}")),
+        (None, None) => Some("it has not ended".to_owned()),
+    };
+    // The files mostly show the obstacle too, and each cause is reported once.
+    if let Some(obstacle) = obstacle.filter(|_| checked.verdict != Verdict::NotVerified) {
+        checked.break_rule(Rule::RunDry, obstacle);
+    }
+    checked
+}
+
+/// The release of a target's suite.
+#[must_use]
+pub fn release(target: &TargetJson) -> Option<Release> {
+    Release::parse(target.suite.as_ref()?.version.as_deref()?)
+}
+
+/// Whether a number of specs is more than half of the tests that a release requires. Fewer make a smoke test.
+#[must_use]
+pub fn is_most_of(specs: u32, minor: Minor, lists: &Lists) -> bool {
+    let list = lists.get(minor).or_else(|| lists.get(lists.newest_with_list()));
+    list.is_some_and(|list| specs as usize * 2 > list.len())
+}
+
+/// Reads the files in the directory of a target.
+///
+/// # Errors
+/// When its log or its JUnit file cannot be read.
+pub fn evidence(directory: &Path) -> Result<Evidence, InputError> {
+    let list = Some(directory.join(REQUIRED_TESTS)).filter(|path| path.is_file());
+    let files = [LOG, JUNIT].map(|name| directory.join(name)).into_iter().chain(list);
+    let nothing = || InputError::Nothing { path: directory.display().to_string() };
+    input::collect(&Vec::from_iter(files))?.pop().ok_or_else(nothing)
+}
+
+/// The request of a command that has no flags for it.
+pub(crate) fn plain_request() -> Request {
+    Request { today: Some(today()), ..Request::default() }
+}
+
+/// The answer for one target of a run.
+#[derive(Clone, Debug)]
+pub struct Answer {
+    /// The name of the target.
+    pub target: String,
+    /// `None` if its files cannot be read.
+    checked: Option<Checked>,
+}
+
+impl Answer {
+    /// Whether the target can be certified.
+    #[must_use]
+    pub fn is_yes(&self) -> bool {
+        self.checked.as_ref().is_some_and(|checked| checked.verdict == Verdict::Verified)
+    }
+
+    /// The answer in a few words.
+    #[must_use]
+    pub fn headline(&self) -> &'static str {
+        match self.checked.as_ref().map(|checked| checked.verdict) {
+            Some(Verdict::Verified) => "the results can be used for certification",
+            Some(Verdict::NotVerified) => "the results cannot be used for certification",
+            _ => "cannot tell whether the results can be used for certification",
+        }
+    }
+
+    /// The number of required tests that passed, followed by the reasons for any answer but yes.
+    #[must_use]
+    pub fn details(&self) -> Vec<String> {
+        match &self.checked {
+            Some(checked) => [vec![checked.tests_passed()], checked.reasons()].concat(),
+            None => vec![format!("its {LOG} or {JUNIT} cannot be read")],
+        }
+    }
+}
+
+/// The answers for the targets that have ended, if the run asks for certification or has earned it.
+fn answers(run: &RunJson, directory: &Path) -> Vec<Answer> {
+    let (lists, request, is_asked) = (known(), plain_request(), run.asks_for_certificate());
+    let has_chance = |target: &TargetJson| {
+        let passed = target.specs.as_ref().and_then(|specs| specs.states.get(&SpecState::Passed));
+        target.verdict == Some(outcome::Verdict::Passed)
+            && Obstacle::of(run, target).is_none()
+            && passed.zip(release(target)).is_some_and(|(n, of)| is_most_of(*n, of.minor, &lists))
+    };
+    if !is_asked && !run.targets.iter().any(has_chance) {
+        return Vec::new();
+    }
+    let ended =
+        run.targets.iter().filter(|target| target.suite.is_some() && target.ended.is_some());
+    let answers = Vec::from_iter(ended.map(|target| {
+        let evidence = evidence(&directory.join(&target.dir)).ok();
+        let checked = evidence.map(|evidence| judge(run, target, &evidence, &request, &lists));
+        Answer { target: target.name.clone(), checked }
+    }));
+    if is_asked || answers.iter().any(Answer::is_yes) { answers } else { Vec::new() }
+}
+
+/// The answers for the run in a directory. Its plugins have no part in them.
+pub(crate) fn answers_in(directory: &Path) -> Vec<Answer> {
+    RunResults::of(directory).map(|found| answers(&found.summary, directory)).unwrap_or_default()
+}
+
+/// Adds the answers to the summary of a run, which so far has only the settings and verdicts that are obstacles.
+pub(crate) fn record(run: &mut RunJson, directory: &Path) {
+    for answer in answers(run, directory) {
+        let line = |text: &str| format!("{}: {text}", answer.target);
+        if answer.is_yes() {
+            run.allow_certificate();
+        } else if !run.not_certifiable.iter().any(|why| why.starts_with(&line(""))) {
+            let details = answer.details().join("; ");
+            run.not_certifiable.push(line(&format!("{}: {details}", answer.headline())));
+        }
+        let is_new = !run.notes.contains(&line(OWN_LIST));
+        if is_new && answer.checked.as_ref().is_some_and(Checked::rests_on_suite) {
+            run.notes.push(line(OWN_LIST));
+        }
+    }
+}

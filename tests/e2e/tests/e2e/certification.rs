@@ -1,0 +1,190 @@
+//! Vendors with forks of Kubernetes certify them: every output gives the same answer, and submissions tell the truth.
+
+use multibeam_e2e::{Ended, Results};
+use serde_json::json;
+
+use crate::support::lab::Lab;
+use crate::support::system::System;
+use crate::support::vendor::{Build, Vendor, tests_of};
+
+const YES: &str = "the results can be used for certification";
+const NO: &str = "the results cannot be used for certification";
+
+#[track_caller]
+fn assert_has(text: &str, part: &str) {
+    assert!(text.contains(part), "no {part:?} in:\n{text}");
+}
+
+fn certify(vendor: &Vendor, build: &Build) -> (Ended, Results) {
+    vendor.run(&vendor.file(&[("metal", build)]), &[])
+}
+
+#[test]
+fn a_fork_that_lacks_a_test_is_told_before_the_run_and_refused_everywhere() {
+    let (vendor, mut fork) = (Vendor::new(), Build::new(37, 1, "+acme.1"));
+    let lost = fork.tests.remove(0);
+    let (ended, results) = certify(&vendor, &fork);
+    let ended = ended.expect(0);
+    assert_has(
+        &ended.stderr,
+        &format!("lacks 1 of the 462 tests in the built-in list of v1.37: {lost}"),
+    );
+    assert_has(&ended.stdout, &format!("metal: {NO}"));
+    let page = results.read("index.html");
+    assert_has(&page, "461 of 462");
+    assert_has(&page, "The required tests are from the built-in list of v1.37.");
+    let _ = vendor.0.run(["verify".as_ref(), results.path().as_os_str()]).expect(1);
+    assert_has(&vendor.bundle(&[]).expect(1).stdout, &format!("missing: {lost}"));
+    let overruled = vendor.bundle(&["--suite", "build-0-0/e2e.test"]).expect(1);
+    assert_has(
+        &overruled.stderr,
+        "the list of v1.37 is known, so that of the suite does not count",
+    );
+    let _ = vendor.bundle(&["--force"]).expect(0);
+    assert_has(&vendor.readme(37), "These results cannot be used for certification");
+}
+
+#[test]
+fn a_backport_may_drop_the_tests_that_its_branch_has_dropped() {
+    let vendor = Vendor::new();
+    let fork = Build { tests: tests_of(36, 5), ..Build::new(36, 4, "+acme.1") };
+    let (ended, results) = certify(&vendor, &fork);
+    assert!(!ended.stderr.contains("cannot be used"), "{}", ended.stderr);
+    assert_has(&ended.stdout, &format!("metal: {YES}\n  443 of 443 required tests passed"));
+    assert_eq!(vendor.status(&results)["certified"], true);
+    let _ = vendor.bundle(&[]).expect(0);
+    assert_has(&vendor.verify_elsewhere(&["bundle"]).expect(0).stdout, "warning[tests-dropped]");
+}
+
+#[test]
+fn the_list_of_a_fork_is_not_kept_as_that_of_its_release() {
+    let (vendor, lab, official) = (Vendor::new(), Lab::new(), Build::new(38, 1, ""));
+    let mut fork = official.clone();
+    let lost = fork.tests.remove(0);
+    let cluster = lab.cluster("a");
+    cluster.server.objects(|objects| objects.git_version = "v1.38.1+acme.1".to_owned());
+    let (suite, kubeconfig) = (vendor.install("fork", &fork), cluster.kubeconfig.to_str().unwrap());
+    let run = [
+        "run",
+        "--plain",
+        "--no-probe",
+        "--processes=1",
+        "--suite",
+        &suite,
+        "--kubeconfig",
+        kubeconfig,
+    ];
+    let own = "according to the suite's own list, because that of v1.38 is not known";
+    assert_has(&vendor.0.run(run).expect(0).stdout, own);
+    assert_has(&vendor.bundle(&[]).expect(0).stdout, own);
+    assert_has(&vendor.readme(38), own);
+    let _ = vendor.0.run(["verify", "bundle"]).expect(2);
+
+    // A fork can also be fetched as the release, before or after the real one.
+    let _ = vendor.fetch("fork", &fork);
+    let _ = vendor.fetch("official", &official);
+    assert_has(&vendor.fetch("fork", &fork).stderr, "this suite of v1.38.1 lacks 1 test");
+    assert_has(&vendor.0.run(["verify", "bundle"]).expect(1).stdout, &format!("missing: {lost}"));
+    assert_eq!(vendor.status(&vendor.0.results())["certified"], false);
+}
+
+fn skipping() -> Build {
+    let build = Build::new(37, 1, "");
+    Build { skips: Some(build.tests[7].clone()), ..build }
+}
+
+#[test]
+fn a_required_test_that_skips_itself_prevents_certification() {
+    let (vendor, build) = (Vendor::new(), skipping());
+    let (ended, results) = certify(&vendor, &build);
+    let reason = format!("skipped: {}", build.tests[7]);
+    let stdout = ended.expect(0).stdout;
+    assert_has(&stdout, NO);
+    assert_has(&stdout, &reason);
+    assert_has(results.summary()["notCertifiable"][0].as_str().unwrap(), &reason);
+    assert_eq!(vendor.status(&results)["certified"], false);
+    let _ = vendor.0.run(["merge", "--results", "merged", "results"]).expect(0);
+    let merged = vendor.0.run(["status", "--json", "--results", "merged"]).stdout;
+    assert_has(&merged.replace(' ', ""), r#""certified":false"#);
+}
+
+#[test]
+fn services_give_the_same_answer() {
+    let vendor = Vendor::new();
+    let system = System::start(&vendor.0);
+    for (build, is_certified) in [(Build::new(37, 1, ""), true), (skipping(), false)] {
+        let file =
+            multibeam_e2e::RunFile::new(vendor.install(&is_certified.to_string(), &build).as_ref());
+        let run = system.submit(file.set(&["certified"], true).processes(1).target("t", &["a"]));
+        let summary = system.finish(&run, 0).summary();
+        assert_eq!(summary["notCertifiable"] == json!([]), is_certified, "{summary}");
+        assert_eq!(system.status(&run)["certified"], is_certified);
+    }
+}
+
+#[test]
+fn a_readme_is_only_about_its_own_target() {
+    let (vendor, good) = (Vendor::new(), Build::new(37, 1, ""));
+    let bad = Build::new(36, 2, "");
+    let bad = Build { fails: Some(bad.tests[0].clone()), ..bad };
+    let (ended, _) = vendor.run(&vendor.file(&[("old", &bad), ("new", &good)]), &[]);
+    assert_has(&ended.expect(1).stdout, &format!("new: {YES}"));
+    let bundled = vendor.bundle(&["--target", "new"]).expect(0);
+    let readme = vendor.readme(37);
+    assert_has(&readme, "certified: true\n");
+    for text in [readme, bundled.stderr] {
+        assert!(!text.contains("cannot be used") && !text.contains("old"), "{text}");
+    }
+}
+
+#[test]
+fn a_readme_says_only_what_is_known_about_the_suite() {
+    let vendor = Vendor::new();
+    let login = vendor.0.write("private/pull.json", "{}");
+    let file = vendor.file(&[("metal", &Build::new(37, 1, "+acme.1"))]);
+    let args = json!([format!("--docker-config-file={}", login.display())]);
+    let _ = vendor.run(&file.set(&["suite", "args"], args), &[]).0.expect(0);
+    let _ = vendor.bundle(&[]).expect(0);
+    let readme = vendor.readme(37);
+    assert_has(&readme, "a custom build of `e2e.test`, with the version `v1.37.1+acme.1`");
+    assert_has(&readme, "--docker-config-file=./pull.json");
+    for claim in ["unmodified", "registry.k8s.io", vendor.0.path().to_str().unwrap()] {
+        assert!(!readme.contains(claim), "{claim} in:\n{readme}");
+    }
+}
+
+#[test]
+fn a_fixed_build_replaces_the_failed_one_and_a_smoke_test_replaces_nothing() {
+    let (vendor, first) = (Vendor::new(), Build::new(37, 1, "+acme.1"));
+    let first = Build { fails: Some(first.tests[3].clone()), ..first };
+    let fixed = Build::new(37, 1, "+acme.2");
+    // Without a run file, a target is named after the version of its cluster.
+    let _ = vendor.run(&vendor.file(&[(&first.version, &first)]), &[]).0.expect(1);
+    let file = vendor.file(&[(&fixed.version, &fixed)]);
+    let certified = vendor.run(&file, &[]).1.run();
+    let smoke = file.set(&["certified"], false).set(&["suite", "focus"], json!([]));
+    let smoke = vendor.run(&smoke, &["--mode", "quick"]).1.run();
+    let _ = vendor.0.run(["run", "-f", "run.yaml", "--focus", "no such spec"]).expect(3);
+
+    let notes = vendor.bundle(&[]).expect(0).stderr;
+    assert_has(&notes, &format!("v1.37.1+acme.1: the results of run {certified} replace"));
+    assert_has(&notes, &format!("of run {smoke} is left out, because it was not meant for"));
+    assert_has(&vendor.readme(37), &certified);
+    assert_has(&vendor.0.run(["bundle"]).expect(0).stderr, &format!("using run {certified}"));
+    let _ = vendor.bundle(&["--target", &first.version]).expect(1);
+}
+
+#[test]
+fn complete_results_count_although_the_run_did_not_ask_for_certification() {
+    let vendor = Vendor::new();
+    let file = vendor.file(&[("metal", &Build::new(37, 1, ""))]).set(&["certified"], false);
+    let (ended, results) = vendor.run(&file, &[]);
+    assert_has(&ended.stdout, YES);
+    assert_eq!(results.summary()["notCertifiable"], json!([]));
+    let _ = vendor.bundle(&[]).expect(0);
+    assert!(!vendor.readme(37).contains("cannot be used"));
+    // It is still no certified run, which would refuse known failures.
+    vendor.0.write("known.txt", "");
+    let _ =
+        vendor.0.run(["merge", "--results", "merged", "--notes", "known.txt", "results"]).expect(0);
+}

@@ -1,0 +1,139 @@
+//! A vendor that certifies its builds of Kubernetes. The shaped suite stands in for their `e2e.test`.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+
+use multibeam_e2e::{Ended, Program, Results, RunFile, Scratch, suites};
+use serde_json::{Value, json};
+
+const TABLE: &str = include_str!("../../../../../crates/conformance/data/required-tests.tsv");
+
+/// The tests of the release v1.MINOR.PATCH. Releases without a built-in list have one test more than v1.37.
+pub(crate) fn tests_of(minor: u16, patch: u16) -> Vec<String> {
+    if minor > 37 {
+        return [tests_of(37, 0), vec!["[sig-new] is new [Conformance]".to_owned()]].concat();
+    }
+    let number = |text: &str| text.trim_start_matches("1.").parse::<u16>().unwrap();
+    let includes = |range: &str| {
+        let (range, until) = range.split_once('<').unwrap_or((range, "999"));
+        let (from, to) = range.split_once('-').unwrap_or((range, range));
+        (number(from)..=number(to)).contains(&minor) && patch < until.parse().unwrap()
+    };
+    let rows = TABLE.lines().skip(1).map(|row| Vec::from_iter(row.splitn(3, '\t')));
+    rows.filter(|row| row[0].split(',').any(includes)).map(|row| row[2].to_owned()).collect()
+}
+
+/// A build of the suite, and how it fares on the vendor's product.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Build {
+    pub(crate) version: String,
+    pub(crate) tests: Vec<String>,
+    /// The text of a test that fails.
+    pub(crate) fails: Option<String>,
+    /// The text of a test that skips itself.
+    pub(crate) skips: Option<String>,
+}
+
+impl Build {
+    /// A build that has all tests of v1.MINOR.PATCH.
+    pub(crate) fn new(minor: u16, patch: u16, suffix: &str) -> Self {
+        let version = format!("v1.{minor}.{patch}{suffix}");
+        Self { version, tests: tests_of(minor, patch), ..Self::default() }
+    }
+}
+
+/// The vendor's working directory, with a product file.
+pub(crate) struct Vendor(pub(crate) Scratch);
+
+impl Vendor {
+    pub(crate) fn new() -> Self {
+        let scratch = Scratch::new();
+        let product = scratch.run(["init", "--example", "product"]).expect(0).stdout;
+        scratch.write("product.yaml", &product);
+        Self(scratch)
+    }
+
+    /// Writes a script that starts a build, as `DIRECTORY/e2e.test`.
+    pub(crate) fn install(&self, directory: &str, build: &Build) -> String {
+        let tests = self.0.write(&format!("{directory}/tests"), &build.tests.join("\n"));
+        let only = |text: &Option<String>| {
+            let pattern = text.as_ref().map(|text| format!(r"^\Q{text}\E$")).unwrap_or_default();
+            shlex::try_quote(&pattern).unwrap().into_owned()
+        };
+        let script = format!(
+            "#!/bin/sh\nexport SHAPED_VERSION={} SHAPED_TESTS={} SHAPED_FAIL={} SHAPED_SKIP={}\nexec {} \"$@\"\n",
+            build.version,
+            tests.display(),
+            only(&build.fails),
+            only(&build.skips),
+            suites::shaped(suites::KUBERNETES).display()
+        );
+        let source = self.0.write(&format!("{directory}/script"), &script);
+        fs::set_permissions(&source, fs::Permissions::from_mode(0o755)).unwrap();
+        let path = source.with_file_name("e2e.test");
+        multibeam_e2e::copy_program(&source, &path);
+        path.to_str().unwrap().to_owned()
+    }
+
+    /// A certified run with a target for each build.
+    pub(crate) fn file(&self, targets: &[(&str, &Build)]) -> RunFile {
+        let file = RunFile::new(&suites::shaped(suites::KUBERNETES)).processes(1);
+        let file =
+            file.set(&["certified"], true).set(&["suite", "focus"], json!([r"\[Conformance\]"]));
+        let runs = self.0.runs().len();
+        targets.iter().enumerate().fold(file, |file, (at, (name, build))| {
+            let binary = self.install(&format!("build-{runs}-{at}"), build);
+            let clusters = json!([{"name": format!("c{at}")}]);
+            file.target_json(
+                json!({"name": name, "suite": {"binary": binary}, "clusters": clusters}),
+            )
+        })
+    }
+
+    /// Runs a run file to its end.
+    pub(crate) fn run(&self, file: &RunFile, more: &[&str]) -> (Ended, Results) {
+        let before = Vec::from_iter(self.0.runs().iter().map(Results::run));
+        self.0.write("run.yaml", &file.text());
+        let ended = self.0.run([&["run", "--plain", "-f", "run.yaml"], more].concat());
+        let results = self.0.runs().into_iter().find(|run| !before.contains(&run.run()));
+        let results = results.unwrap_or_else(|| panic!("{}{}", ended.stdout, ended.stderr));
+        (ended, results)
+    }
+
+    /// Fetches a suite from a directory as that of its release, which fills the cache.
+    pub(crate) fn fetch(&self, directory: &str, build: &Build) -> Ended {
+        self.install(directory, build);
+        let file = RunFile::new(&suites::shaped(suites::KUBERNETES)).without_binary();
+        let file = file.set(&["suite", "release"], &*build.version).target("t", &["a"]);
+        self.0.write(
+            "fetch.yaml",
+            &file.set(&["suite", "registry"], format!("./{directory}")).text(),
+        );
+        self.0.run(["list", "--counts", "-f", "fetch.yaml"]).expect(0)
+    }
+
+    /// Runs `bundle` with all runs.
+    pub(crate) fn bundle(&self, more: &[&str]) -> Ended {
+        let entries = fs::read_dir(self.0.path().join("results")).unwrap();
+        let runs = entries.map(|entry| entry.unwrap().path()).filter(|path| path.is_dir());
+        let mut command = self.0.multibeam([&["bundle"], more].concat());
+        command.args(runs);
+        Program::start(command).wait()
+    }
+
+    /// Runs `verify` on a machine with an empty cache.
+    pub(crate) fn verify_elsewhere(&self, args: &[&str]) -> Ended {
+        let mut command = self.0.multibeam([&["verify"], args].concat());
+        command.env("XDG_CACHE_HOME", self.0.path().join("other-cache"));
+        Program::start(command).wait()
+    }
+
+    pub(crate) fn status(&self, run: &Results) -> Value {
+        serde_json::from_str(&self.0.run(["status", "--json", &run.run()]).stdout).unwrap()
+    }
+
+    pub(crate) fn readme(&self, minor: u16) -> String {
+        fs::read_to_string(self.0.path().join(format!("bundle/v1.{minor}/turbo/README.md")))
+            .unwrap()
+    }
+}
