@@ -1,5 +1,6 @@
 //! Tests that search for faults in generated cases. `make soak` runs each of them for an hour.
 
+mod certification;
 mod clusters;
 mod damage;
 mod gate;
