@@ -1,19 +1,22 @@
 //! Removes the directories of the vendor's machine from what is published. They are private, and of no use to others.
 
 /// The flags of `e2e.test` with paths on the nodes, or with patterns.
-const KEPT: [&str; 7] = [
+const KEPT: [&str; 9] = [
     "cert-dir",
+    "container-runtime-endpoint",
     "container-runtime-pid-file",
     "ginkgo.focus",
     "ginkgo.label-filter",
     "ginkgo.skip",
+    "image-service-endpoint",
     "kubelet-root-dir",
     "volume-dir",
 ];
 
 /// `./NAME` for a path that leads out of the working directory.
 fn local(path: &str) -> String {
-    let is_outside = ["/", "~/", "../", "file:///"].iter().any(|start| path.starts_with(start));
+    let is_url = path.starts_with("//") && !path.starts_with("///");
+    let is_outside = !is_url && ["/", "~/", "../"].iter().any(|start| path.starts_with(start));
     match path.rsplit('/').find(|name| !name.is_empty()) {
         Some(name) if is_outside && path != "/dev/null" => format!("./{name}"),
         _ => path.to_owned(),
@@ -28,14 +31,19 @@ pub(crate) fn local_arguments(arguments: &[String]) -> Vec<String> {
         if argument.starts_with('-') {
             flag = argument.trim_start_matches('-').split('=').next().unwrap_or_default();
         }
-        all.push(if KEPT.contains(&flag) { argument.clone() } else { shorten(argument, "=,") });
+        all.push(if KEPT.contains(&flag) { argument.clone() } else { local_value(argument) });
     }
     all
 }
 
+/// A value that may be a path with spaces, or a list of them.
+pub(crate) fn local_value(value: &str) -> String {
+    shorten(value, "=,:")
+}
+
 /// A text with only the last name of each path.
 pub(crate) fn without_directories(text: &str) -> String {
-    shorten(text, "=,;()[]'\"` \t\n")
+    shorten(text, "=,:;()[]'\"` \t\n")
 }
 
 fn shorten(text: &str, separators: &str) -> String {
@@ -58,6 +66,7 @@ mod tests {
                 &["--docker-config-file=/home/J Doe/pull.json"][..],
                 "--docker-config-file=./pull.json",
             ),
+            (&["--tree=git:/home/me/tree"], "--tree=git:./tree"),
             (&["-repo-root", "../secret/tree/"], "-repo-root ./tree"),
             (&["--drivers=/a/b.yaml,c.yaml,~/d/e.yaml"], "--drivers=./b.yaml,c.yaml,./e.yaml"),
             (&["--host=https://a.example/b", "--x=/"], "--host=https://a.example/b --x=/"),

@@ -2,16 +2,16 @@
 
 use std::fmt::Write as _;
 
+use multibeam_conformance::catalog::Origin;
 use multibeam_conformance::log::Component;
 use multibeam_conformance::{Checked, Evidence, Verdict};
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::markdown::{block, cell, code};
 use multibeam_results::compat::OWN_LIST;
 use multibeam_results::run_json::{LostAttemptJson, RunJson, SuiteJson, TargetJson};
-use multibeam_text::internal::capital;
 use multibeam_text::release::Tag;
 
-use crate::paths::without_directories;
+use crate::paths::{local_value, without_directories};
 use crate::plan::Submission;
 use crate::run_file::{KUBECTL, command_line, portable, run_file, values};
 
@@ -60,15 +60,22 @@ pub fn text(of: &Reproduction<'_>, checked: &Checked, is_official: bool) -> Stri
 }
 
 fn result(out: &mut String, checked: &Checked) {
-    let passed = plain(&capital(&without_directories(&checked.tests_passed())));
-    let _ = writeln!(out, "## The result\n\n{passed}.\n");
+    let mut checked = checked.clone();
+    if let Some(Origin::File(path)) = &mut checked.origin {
+        *path = format!("the file {}", path.rsplit('/').next().unwrap_or_default());
+    }
+    let passed = plain(&checked.tests_passed());
+    let _ = writeln!(
+        out,
+        "## The result\n\nThe tests were run and checked with Multibeam, a runner for Ginkgo suites: {passed}.\n"
+    );
     out.push_str(match checked.verdict {
         Verdict::Verified => return,
         Verdict::NotVerified => "These results cannot be used for certification:\n\n",
         Verdict::CouldNotTell => "It is not known whether these results qualify:\n\n",
     });
     for why in checked.reasons() {
-        let _ = writeln!(out, "- {}", code(&why));
+        let _ = writeln!(out, "- {}", code(&without_directories(&why)));
     }
     out.push('\n');
 }
@@ -120,8 +127,8 @@ fn the_run(out: &mut String, of: &Reproduction<'_>, suite: &SuiteJson, is_offici
     let command = format!("multibeam run -f run.yaml{}", mode.unwrap_or_default());
     let _ = writeln!(out, "{}", block("console", &command));
     out.push_str(
-        "To run the same specs without Multibeam, one after the other, start the suite with the \
-         arguments that each process got:\n\n",
+        "To run the same specs without Multibeam, one after the other, start the suite like \
+         this:\n\n",
     );
     let _ = writeln!(out, "{}", block("console", &command_line(suite)));
 }
@@ -157,7 +164,7 @@ fn facts(out: &mut String, of: &Reproduction<'_>, suite: &SuiteJson) {
     }
     row("run and target", format!("{}, {}", cell(&of.run.run), cell(&target.name)));
     for (key, value) in &target.labels {
-        row(&cell(key), cell(&without_directories(value)));
+        row(&cell(key), cell(&local_value(value)));
     }
     if let (Some(started), Some(ended)) = (&target.started, &target.ended) {
         row(

@@ -8,13 +8,14 @@ use multibeam_conformance::catalog::Lists;
 use multibeam_results::run_json::timestamp;
 use multibeam_results::{RunJson, TargetJson};
 use multibeam_runner::certification::{Obstacle, is_most_of, release};
+use multibeam_runner::model::outcome::Verdict;
 
-/// What a target was run for. It never replaces one with a higher purpose.
+/// What a target was run for. The later variants take precedence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Purpose {
     /// A smoke test, a rerun, or another suite.
     Other,
-    /// A certified run that selected few tests, is a shard, or whose suite did not start.
+    /// A shard of a certified run, or a target whose suite did not start.
     Partial,
     /// Enough tests for certification, in a run that did not ask for it.
     Complete,
@@ -24,16 +25,12 @@ pub(crate) enum Purpose {
 
 impl Purpose {
     pub(crate) fn of(run: &RunJson, target: &TargetJson, lists: &Lists) -> Self {
-        let size = target.specs.as_ref().zip(release(target));
-        let has_most = size.is_some_and(|(specs, of)| is_most_of(specs.selected, of.minor, lists));
-        let obstacle = Obstacle::of(run, target);
-        match (run.asks_for_certificate(), has_most) {
-            (true, _) if matches!(obstacle, Some(Obstacle::Shard(_))) => Self::Partial,
-            _ if obstacle.is_some() => Self::Other,
-            (false, false) => Self::Other,
-            (true, false) => Self::Partial,
-            (false, true) => Self::Complete,
-            (true, true) => Self::Certified,
+        let has_most = is_most_of(target, |specs| specs.selected, lists);
+        match (run.asks_for_certificate(), Obstacle::of(run, target), has_most) {
+            (true, Some(Obstacle::Shard(_)), _) | (true, None, None) => Self::Partial,
+            (true, None, Some(true)) => Self::Certified,
+            (false, None, Some(true)) => Self::Complete,
+            _ => Self::Other,
         }
     }
 }
@@ -57,6 +54,13 @@ impl Candidate<'_> {
         timestamp(&self.run.started) > timestamp(&other.run.started)
     }
 
+    /// What decides between two results for one submission, before their age does.
+    fn rank(&self, other: &Self) -> Purpose {
+        let has_passed = |one: &Self| one.target.verdict == Some(Verdict::Passed);
+        let is_fix = has_passed(self) && !has_passed(other) && self.is_later_than(other);
+        if self.purpose == Purpose::Complete && is_fix { Purpose::Certified } else { self.purpose }
+    }
+
     fn replaces(&self, other: &Self, all: &[Self]) -> bool {
         let has_name = self.target.name == other.target.name;
         if other.place.is_none() {
@@ -69,8 +73,7 @@ impl Candidate<'_> {
         };
         is_rival(self, other)
             && (has_name || is_alone(self) && is_alone(other))
-            && (self.purpose > other.purpose
-                || self.purpose == other.purpose && self.is_later_than(other))
+            && (self.rank(other), self.is_later_than(other)) > (other.rank(self), false)
     }
 
     /// Why it is not submitted.
@@ -79,14 +82,18 @@ impl Candidate<'_> {
         let better = all.iter().filter(|other| other.replaces(self, all));
         let best = better.max_by_key(|other| (other.purpose, timestamp(&other.run.started)));
         if let Some(best) = best.filter(|best| best.is_later_than(self)) {
+            let other = Some(&best.target.name).filter(|other| *other != name);
+            let other =
+                other.map(|other| format!(" (the new target is {other})")).unwrap_or_default();
+            let newer = &best.run.run;
             return Some(format!(
-                "{name}: the results of run {} replace those of run {run}",
-                best.run.run
+                "{name}: the results of run {newer} replace those of run {run}{other}"
             ));
         }
-        let is_spare = self.purpose == Purpose::Other
-            && !is_named
-            && all.iter().any(|other| other.purpose > Purpose::Other);
+        // Within a run that was meant for certification, every target counts.
+        let meant = || all.iter().filter(|other| other.purpose > Purpose::Other);
+        let is_spare =
+            !is_named && meant().next().is_some() && meant().all(|of| of.run.run != *run);
         (best.is_some() || is_spare).then(|| {
             format!("{name} of run {run} is left out, because it was not meant for certification")
         })

@@ -163,7 +163,7 @@ pub fn lists_for(
     let overruled = lacking.iter().find(|release| lists.get(release.minor).is_some());
     if let Some(Release { minor, .. }) = overruled.filter(|_| request.catalog.is_some()) {
         notices.note(format_args!(
-            "the list of {minor} is known, so that of the suite does not count (hint: --required takes any list)"
+            "--suite is ignored, because the required tests of {minor} are known (hint: --required takes any list)"
         ));
     }
     lists

@@ -91,6 +91,10 @@ impl Writer<'_> {
         let made = self.fill(submission, run, results, &staged).and_then(|(required, lists)| {
             let checked = self.check(submission, run, required, &lists, &staged, &place)?;
             if checked.verdict != Verdict::Verified && !self.args.force {
+                if place.exists() {
+                    let place = place.display();
+                    self.notices.warn(format_args!("{place} still has an earlier submission"));
+                }
                 return Ok(Made { checked, directory: None });
             }
             replace(&staged, &place)?;

@@ -222,11 +222,13 @@ impl Checked {
         reasons
     }
 
-    /// Breaks a rule, for a reason that the files do not show.
+    /// Breaks a rule for a reason from outside the files, unless they already do.
     #[doc(hidden)]
     pub fn break_rule(&mut self, rule: Rule, message: String) {
         let status = Status::Broken(vec![Finding { file: None, line: None, message }]);
-        if let Some(outcome) = self.outcomes.iter_mut().find(|outcome| outcome.rule == rule) {
+        let is_open =
+            |outcome: &&mut Outcome| outcome.rule == rule && outcome.findings().is_empty();
+        if let Some(outcome) = self.outcomes.iter_mut().find(is_open) {
             outcome.status = status;
         }
         self.verdict = verdict(&self.outcomes, self.strict);

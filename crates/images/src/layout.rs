@@ -102,7 +102,7 @@ impl Layout {
         &self.images
     }
 
-    /// The conformance image with a tag, and a name for it that ends with `/conformance:TAG`. A single image without a
+    /// The conformance image with a tag, and a whole name for it. A single image without a
     /// release in its name is taken for it.
     pub(crate) fn suite(&self, wanted: &str) -> Result<(String, &Digest), ImageError> {
         let tagged = self.images.iter().flat_map(|image| {

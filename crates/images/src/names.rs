@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 use oci_spec::distribution::Reference;
 
 use crate::error::ImageError;
+use crate::manifest::Platform;
 use crate::release::of_tag;
 
 /// The registry of Kubernetes' own images.
@@ -20,11 +21,13 @@ pub fn suite_name(registry: &str, tag: &str) -> String {
     format!("{registry}/conformance:{tag}")
 }
 
-/// The tag of an image, if that is the conformance image of a release.
+/// The tag of an image, if that is the conformance image of a release, also as `conformance-amd64` on such a machine.
 #[must_use]
 pub fn suite_tag(name: &str) -> Option<&str> {
     let tagged = name.split('@').next()?.rsplit('/').next()?;
-    let tag = tagged.strip_prefix("conformance:")?;
+    let (machine, tag) = tagged.strip_prefix("conformance")?.split_once(':')?;
+    let is_for_here = machine.strip_prefix('-') == Some(&Platform::here().architecture);
+    (machine.is_empty() || is_for_here).then_some(())?;
     of_tag(tag).filter(|tag| tag.release.minor.minor >= FIRST_SUITE).map(|_| tag)
 }
 

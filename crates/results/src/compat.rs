@@ -114,12 +114,16 @@ impl RunJson {
             && !self.not_certifiable.iter().chain(&self.notes).any(|why| why.contains(NOT_ASKED))
     }
 
-    /// Records that results can be certified although the run did not ask for that, which leaves only a note.
+    /// Says whether it prevents certification that the run did not ask for it. If not, that is only a note.
     #[doc(hidden)]
-    pub fn allow_certificate(&mut self) {
-        for line in self.not_certifiable.extract_if(.., |why| why.contains(NOT_ASKED)) {
-            if !self.notes.contains(&line) {
-                self.notes.push(line);
+    pub fn require_request(&mut self, is_required: bool) {
+        let (mut from, mut to) = (&mut self.not_certifiable, &mut self.notes);
+        if is_required {
+            std::mem::swap(&mut from, &mut to);
+        }
+        for line in from.extract_if(.., |why| why.contains(NOT_ASKED)) {
+            if !to.contains(&line) {
+                to.push(line);
             }
         }
     }

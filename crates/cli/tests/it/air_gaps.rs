@@ -72,7 +72,7 @@ fn assert_serves(home: &Path, place: &str, release: &str, tag: &str) {
 }
 
 #[test]
-fn releases_travel_between_any_two_kinds_of_places() {
+fn slow_releases_travel_between_any_two_kinds_of_places() {
     let home = tempfile::tempdir().unwrap();
     let at = home.path();
     let registry = ImageRegistry::start(at);
@@ -107,6 +107,11 @@ fn the_suite_comes_from_where_the_images_are() {
     let at = home.path();
     layout(&at.join("all"), &release("v1.37.1"));
     images(at, &["mirror", "--release", "v1.37.1", "--registry", "all", "--from", "all", "./a"], 0);
+    assert_serves(at, "a", "v1.37.1", "v1.37.1");
+    for blob in fs::read_dir(at.join("a/blobs/sha256")).unwrap() {
+        fs::write(blob.unwrap().path(), "damaged").unwrap();
+    }
+    images(at, &["mirror", "--from", "all", "./a"], 0);
     assert_serves(at, "a", "v1.37.1", "v1.37.1");
     // skopeo writes only the tag.
     layout(&at.join("bare"), &[("v1.37.1".to_owned(), "v1.37.1")]);

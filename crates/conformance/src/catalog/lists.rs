@@ -18,7 +18,12 @@ pub struct Lists {
     /// Has the output of `--list-conformance-tests` for each release, as `v1.39.2.yaml`.
     folder: PathBuf,
     kept: BTreeSet<Release>,
+    /// Those of them that are from Kubernetes' own registry, and kept in the directory [`OFFICIAL`].
+    official: BTreeSet<Release>,
 }
+
+/// The directory for the lists of suites that cannot be a vendor's.
+const OFFICIAL: &str = "official";
 
 /// The list that decides whether results can be certified.
 #[doc(hidden)]
@@ -35,16 +40,19 @@ impl Lists {
     #[must_use]
     pub fn in_cache(cache: &Path) -> Self {
         let folder = cache.join("required-tests");
-        let files = fs::read_dir(&folder).into_iter().flatten().flatten();
-        let kept = files
-            .filter_map(|file| worth_keeping(file.file_name().to_str()?.strip_suffix(".yaml")?));
-        Self { kept: kept.collect(), folder }
+        let releases = |folder: &Path| {
+            let files = fs::read_dir(folder).into_iter().flatten().flatten();
+            let names = files.filter_map(|file| file.file_name().into_string().ok());
+            BTreeSet::from_iter(names.filter_map(|name| worth_keeping(name.strip_suffix(".yaml")?)))
+        };
+        let official = releases(&folder.join(OFFICIAL));
+        Self { kept: &releases(&folder) | &official, official, folder }
     }
 
     /// Chooses the list that decides: a file that the user has `given`, else that of the release, else that of a suite.
     ///
     /// The CNCF's bot has one list for each minor release, from the head of its branch. So the patch release does not
-    /// matter, and the newest known list counts.
+    /// matter, and the newest official list counts. Any other may be a fork's, so of those the longest counts.
     #[doc(hidden)]
     #[must_use]
     pub fn choose(
@@ -54,8 +62,11 @@ impl Lists {
         of_suite: Option<&Catalog>,
     ) -> Option<Required> {
         let of_release = || {
-            let mut kept = self.kept.iter().rev().filter(|kept| Some(kept.minor) == minor);
-            kept.find_map(|kept| self.read(*kept)).or_else(|| Catalog::built_in(minor?))
+            let read =
+                |release: &Release| (Some(release.minor) == minor).then(|| self.read(*release))?;
+            (self.official.iter().rev().find_map(read))
+                .or_else(|| self.kept.iter().rev().filter_map(read).max_by_key(Catalog::len))
+                .or_else(|| Catalog::built_in(minor?))
         };
         match given.filter(|given| !given.is_of_binary()).cloned().or_else(of_release) {
             Some(catalog) => Some(Required { catalog, is_suites_own: false }),
@@ -67,14 +78,21 @@ impl Lists {
     /// already, or if the version is not exactly a release: a vendor's build may have other tests.
     #[must_use]
     pub fn place_for(&self, version: &str) -> Option<PathBuf> {
-        self.slot(version).filter(|(_, kept)| kept.is_none()).map(|(path, _)| path)
+        self.slot(version, false).filter(|(_, kept)| kept.is_none()).map(|(path, _)| path)
     }
 
-    /// Like [`Self::place_for`], with the list that is kept there already.
+    /// Like [`Self::place_for`], with the list that is kept there already. `None` if there is an official list that a
+    /// new one could not improve on.
     #[doc(hidden)]
     #[must_use]
-    pub fn slot(&self, version: &str) -> Option<(PathBuf, Option<Catalog>)> {
-        worth_keeping(version).map(|release| (self.path(release), self.read(release)))
+    pub fn slot(&self, version: &str, is_official: bool) -> Option<(PathBuf, Option<Catalog>)> {
+        let release = worth_keeping(version)?;
+        match (self.read(release), self.official.contains(&release)) {
+            (Some(_), true) => None,
+            (_, false) if is_official => Some((self.path_in(OFFICIAL, release), None)),
+            (None, true) if !is_official => None,
+            (kept, _) => Some((self.path(release), kept)),
+        }
     }
 
     /// The list of a release. Patch releases only drop tests, so that of an earlier one stands in for a later one,
@@ -135,7 +153,12 @@ impl Lists {
     }
 
     fn path(&self, release: Release) -> PathBuf {
-        self.folder.join(format!("{release}.yaml"))
+        let directory = if self.official.contains(&release) { OFFICIAL } else { "" };
+        self.path_in(directory, release)
+    }
+
+    fn path_in(&self, directory: &str, release: Release) -> PathBuf {
+        self.folder.join(directory).join(format!("{release}.yaml"))
     }
 
     /// A file that is damaged counts as missing, so it is made again.
@@ -168,8 +191,15 @@ mod tests {
     #[test]
     fn the_list_of_a_release_beats_that_of_a_suite() {
         let cache = tempfile::tempdir().unwrap();
-        for version in ["v1.80.2", "v1.80.10"] {
-            keep(cache.path(), version, "- codename: a [Conformance]");
+        let two = "- codename: a [Conformance]\n- codename: c [Conformance]";
+        for version in ["v1.80.2", "v1.81.2", "v1.81.11"] {
+            keep(cache.path(), version, two);
+        }
+        keep(cache.path(), "v1.80.10", "- codename: a [Conformance]");
+        for version in ["v1.81.2", "v1.81.10"] {
+            let (path, _) = Lists::in_cache(cache.path()).slot(version, true).unwrap();
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, "- codename: a [Conformance]").unwrap();
         }
         let lists = Lists::in_cache(cache.path());
         let list = |origin| Catalog::parse(origin, "- codename: b [Conformance]").unwrap();
@@ -180,7 +210,8 @@ mod tests {
             (36, None, ("the built-in list of v1.36", false)),
             (36, Some(&binary), ("the built-in list of v1.36", false)),
             (36, Some(&file), ("given.yaml", false)),
-            (80, Some(&binary), ("the list of the suite v1.80.10", false)),
+            (80, Some(&binary), ("the list of the suite v1.80.2", false)),
+            (81, None, ("the list of the suite v1.81.10", false)),
             (79, Some(&binary), ("the list of the suite given.test", true)),
             (79, None, ("beside.yaml", true)),
         ] {
@@ -188,6 +219,7 @@ mod tests {
             assert_eq!((&*chosen.catalog.origin.to_string(), chosen.is_suites_own), expected);
         }
         assert!(lists.choose(Some(Minor::new(1, 79)), None, None).is_none());
+        assert!(lists.slot("v1.81.10", false).is_none());
     }
 
     #[test]

@@ -10,7 +10,7 @@ use oci_spec::distribution::Reference;
 use serde_json::{Value, json};
 
 use crate::error::ImageError;
-use crate::files::read_small;
+use crate::files::{Files, read_small};
 use crate::layout::{INDEX_FILE, Layout, NAME, WHOLE_NAME, blob_path};
 use crate::limits::ARCHIVE;
 use crate::manifest::{Digest, INDEX, Manifest};
@@ -73,8 +73,10 @@ impl Folder {
         })
     }
 
+    /// Whether a blob is there and undamaged.
     pub(super) fn has(&self, digest: &Digest) -> bool {
-        self.path.join(blob_path(digest)).is_file()
+        let blob = Files::Folder(self.path.clone()).open(&blob_path(digest));
+        blob.and_then(|blob| blob.digest()).is_ok_and(|found| found == *digest)
     }
 
     pub(super) fn put(&self, digest: &Digest, content: &mut dyn Read) -> Result<(), ImageError> {

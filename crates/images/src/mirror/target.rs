@@ -146,10 +146,6 @@ impl Target {
     /// Writes the archive, if this is one. Its folder stays if images failed, so that the next try is shorter.
     pub(super) fn finish(self, is_whole: bool) -> Result<(), ImageError> {
         let Self::Archive(folder, archive) = self else { return Ok(()) };
-        // An image that failed may be one of a release, which would then seem to be there.
-        if !is_whole && archive.exists() {
-            return Ok(());
-        }
         folder.pack(&archive)?;
         if is_whole { folder.remove() } else { Ok(()) }
     }

@@ -7,19 +7,23 @@ use std::path::Path;
 use multibeam_conformance::catalog::Lists;
 use multibeam_conformance::input::{self, InputError};
 use multibeam_conformance::rules::Rule;
-use multibeam_conformance::{
-    Checked, Evidence, Minor, Release, Request, Verdict, claim, verify_with,
-};
+use multibeam_conformance::{Checked, Evidence, Release, Request, Verdict, claim, verify_with};
 use multibeam_model::SpecState;
 use multibeam_model::outcome;
 use multibeam_reader::RunResults;
 use multibeam_results::compat::OWN_LIST;
 use multibeam_results::layout::{JUNIT, LOG, REQUIRED_TESTS};
+use multibeam_results::run_json::SpecsJson;
 use multibeam_results::{RunJson, TargetJson};
 use multibeam_shards::Shard;
 
 use crate::setup::suites::required::known;
 use crate::support::clock::today;
+
+/// The answers in words.
+const YES: &str = "the results can be used for certification";
+const NO: &str = "the results cannot be used for certification";
+const UNKNOWN: &str = "cannot tell whether the results can be used for certification";
 
 /// A setting of a run that rules out certification, whatever its results are.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,14 +79,15 @@ pub fn judge(
         request.version = release(target);
     }
     let mut checked = verify_with(evidence, &request, lists);
+    // The files mostly show a bad end too, and each cause is reported once.
     let obstacle = match (Obstacle::of(run, target), target.verdict) {
         (Some(obstacle), _) => Some(obstacle.to_string()),
         (None, Some(outcome::Verdict::Passed)) => None,
+        _ if checked.verdict == Verdict::NotVerified => None,
         (None, Some(verdict)) => Some(format!("its verdict is {verdict}")),
         (None, None) => Some("it has not ended".to_owned()),
     };
-    // The files mostly show the obstacle too, and each cause is reported once.
-    if let Some(obstacle) = obstacle.filter(|_| checked.verdict != Verdict::NotVerified) {
+    if let Some(obstacle) = obstacle {
         checked.break_rule(Rule::RunDry, obstacle);
     }
     checked
@@ -94,11 +99,17 @@ pub fn release(target: &TargetJson) -> Option<Release> {
     Release::parse(target.suite.as_ref()?.version.as_deref()?)
 }
 
-/// Whether a number of specs is more than half of the tests that a release requires. Fewer make a smoke test.
+/// Whether a number of a target's specs is more than half of its required tests. Fewer make a smoke test. `None` if
+/// its release is unknown.
 #[must_use]
-pub fn is_most_of(specs: u32, minor: Minor, lists: &Lists) -> bool {
-    let list = lists.get(minor).or_else(|| lists.get(lists.newest_with_list()));
-    list.is_some_and(|list| specs as usize * 2 > list.len())
+pub fn is_most_of(
+    target: &TargetJson,
+    count: fn(&SpecsJson) -> u32,
+    lists: &Lists,
+) -> Option<bool> {
+    let (specs, minor) = (target.specs.as_ref()?, release(target)?.minor);
+    let list = lists.get(minor).or_else(|| lists.get(lists.newest_with_list()))?;
+    Some(count(specs) as usize * 2 > list.len().min(specs.total as usize))
 }
 
 /// Reads the files in the directory of a target.
@@ -137,9 +148,9 @@ impl Answer {
     #[must_use]
     pub fn headline(&self) -> &'static str {
         match self.checked.as_ref().map(|checked| checked.verdict) {
-            Some(Verdict::Verified) => "the results can be used for certification",
-            Some(Verdict::NotVerified) => "the results cannot be used for certification",
-            _ => "cannot tell whether the results can be used for certification",
+            Some(Verdict::Verified) => YES,
+            Some(Verdict::NotVerified) => NO,
+            _ => UNKNOWN,
         }
     }
 
@@ -153,16 +164,21 @@ impl Answer {
     }
 }
 
+/// Whether a run asks for certification, or has a target that may have earned it.
+pub(crate) fn is_candidate(run: &RunJson, lists: &Lists) -> bool {
+    let has_chance = |target: &TargetJson| {
+        let passed = |specs: &SpecsJson| specs.states.get(&SpecState::Passed).copied().unwrap_or(0);
+        target.verdict == Some(outcome::Verdict::Passed)
+            && Obstacle::of(run, target).is_none()
+            && is_most_of(target, passed, lists) == Some(true)
+    };
+    run.asks_for_certificate() || run.targets.iter().any(has_chance)
+}
+
 /// The answers for the targets that have ended, if the run asks for certification or has earned it.
 fn answers(run: &RunJson, directory: &Path) -> Vec<Answer> {
     let (lists, request, is_asked) = (known(), plain_request(), run.asks_for_certificate());
-    let has_chance = |target: &TargetJson| {
-        let passed = target.specs.as_ref().and_then(|specs| specs.states.get(&SpecState::Passed));
-        target.verdict == Some(outcome::Verdict::Passed)
-            && Obstacle::of(run, target).is_none()
-            && passed.zip(release(target)).is_some_and(|(n, of)| is_most_of(*n, of.minor, &lists))
-    };
-    if !is_asked && !run.targets.iter().any(has_chance) {
+    if !is_candidate(run, &lists) {
         return Vec::new();
     }
     let ended =
@@ -180,18 +196,20 @@ pub(crate) fn answers_in(directory: &Path) -> Vec<Answer> {
     RunResults::of(directory).map(|found| answers(&found.summary, directory)).unwrap_or_default()
 }
 
-/// Adds the answers to the summary of a run, which so far has only the settings and verdicts that are obstacles.
+/// Puts the answers into the summary of a run, in place of earlier ones: a better list may be known by now.
 pub(crate) fn record(run: &mut RunJson, directory: &Path) {
-    for answer in answers(run, directory) {
+    let answers = answers(run, directory);
+    run.require_request(!answers.iter().any(Answer::is_yes));
+    run.not_certifiable.retain(|why| !why.contains(NO) && !why.contains(UNKNOWN));
+    run.notes.retain(|note| !note.ends_with(OWN_LIST));
+    for answer in answers {
         let line = |text: &str| format!("{}: {text}", answer.target);
-        if answer.is_yes() {
-            run.allow_certificate();
-        } else if !run.not_certifiable.iter().any(|why| why.starts_with(&line(""))) {
+        // The verdict or a setting of the target may be there already.
+        if !answer.is_yes() && !run.not_certifiable.iter().any(|why| why.starts_with(&line(""))) {
             let details = answer.details().join("; ");
             run.not_certifiable.push(line(&format!("{}: {details}", answer.headline())));
         }
-        let is_new = !run.notes.contains(&line(OWN_LIST));
-        if is_new && answer.checked.as_ref().is_some_and(Checked::rests_on_suite) {
+        if answer.checked.as_ref().is_some_and(Checked::rests_on_suite) {
             run.notes.push(line(OWN_LIST));
         }
     }

@@ -36,10 +36,7 @@ fn a_fork_that_lacks_a_test_is_told_before_the_run_and_refused_everywhere() {
     let _ = vendor.0.run(["verify".as_ref(), results.path().as_os_str()]).expect(1);
     assert_has(&vendor.bundle(&[]).expect(1).stdout, &format!("missing: {lost}"));
     let overruled = vendor.bundle(&["--suite", "build-0-0/e2e.test"]).expect(1);
-    assert_has(
-        &overruled.stderr,
-        "the list of v1.37 is known, so that of the suite does not count",
-    );
+    assert_has(&overruled.stderr, "--suite is ignored");
     let _ = vendor.bundle(&["--force"]).expect(0);
     assert_has(&vendor.readme(37), "These results cannot be used for certification");
 }
@@ -85,6 +82,9 @@ fn the_list_of_a_fork_is_not_kept_as_that_of_its_release() {
     let _ = vendor.fetch("official", &official);
     assert_has(&vendor.fetch("fork", &fork).stderr, "this suite of v1.38.1 lacks 1 test");
     assert_has(&vendor.0.run(["verify", "bundle"]).expect(1).stdout, &format!("missing: {lost}"));
+    assert_eq!(vendor.status(&vendor.0.results())["certified"], false);
+    // A copy of the run has no ledger, and its run.json is out of date.
+    std::fs::remove_dir_all(vendor.0.results().path().join(".multibeam")).unwrap();
     assert_eq!(vendor.status(&vendor.0.results())["certified"], false);
 }
 
@@ -162,22 +162,31 @@ fn a_fixed_build_replaces_the_failed_one_and_a_smoke_test_replaces_nothing() {
     let _ = vendor.run(&vendor.file(&[(&first.version, &first)]), &[]).0.expect(1);
     let file = vendor.file(&[(&fixed.version, &fixed)]);
     let certified = vendor.run(&file, &[]).1.run();
+    let narrow = file.clone().set(&["suite", "focus"], json!(["CronJob"]));
+    let _ = vendor.run(&narrow, &[]).0.expect(0);
     let smoke = file.set(&["certified"], false).set(&["suite", "focus"], json!([]));
     let smoke = vendor.run(&smoke, &["--mode", "quick"]).1.run();
-    let _ = vendor.0.run(["run", "-f", "run.yaml", "--focus", "no such spec"]).expect(3);
+    vendor.0.write("none.yaml", &narrow.set(&["suite", "focus"], json!(["no such spec"])).text());
+    let _ = vendor.0.run(["run", "-f", "none.yaml"]).expect(3);
 
     let notes = vendor.bundle(&[]).expect(0).stderr;
     assert_has(&notes, &format!("v1.37.1+acme.1: the results of run {certified} replace"));
     assert_has(&notes, &format!("of run {smoke} is left out, because it was not meant for"));
+    assert_has(&notes, "is left out: it did not start");
     assert_has(&vendor.readme(37), &certified);
     assert_has(&vendor.0.run(["bundle"]).expect(0).stderr, &format!("using run {certified}"));
-    let _ = vendor.bundle(&["--target", &first.version]).expect(1);
+    let refused = vendor.bundle(&["--target", &first.version]).expect(1);
+    assert_has(&refused.stderr, "bundle/v1.37/turbo still has an earlier submission");
 }
 
 #[test]
 fn complete_results_count_although_the_run_did_not_ask_for_certification() {
     let vendor = Vendor::new();
-    let file = vendor.file(&[("metal", &Build::new(37, 1, ""))]).set(&["certified"], false);
+    let build = Build::new(37, 1, "");
+    let failing = Build { fails: Some(build.tests[0].clone()), ..build.clone() };
+    let _ =
+        vendor.run(&vendor.file(&[("metal", &failing)]).set(&["failFast"], true), &[]).0.expect(2);
+    let file = vendor.file(&[("metal", &build)]).set(&["certified"], false);
     let (ended, results) = vendor.run(&file, &[]);
     assert_has(&ended.stdout, YES);
     assert_eq!(results.summary()["notCertifiable"], json!([]));

@@ -65,6 +65,9 @@ fn slow_conformance_in_four_jobs_is_merged_verified_and_bundled() {
     let cluster = lab.cluster("a");
     let (mut github, workflow) =
         (set_up(&scratch, &cluster), yaml("examples/ci/github-conformance.yaml"));
+    // The suite has the tests of v1.30, so only a release without a built-in list can be certified with it.
+    cluster.server.objects(|objects| objects.git_version = "v1.38.0".to_owned());
+    github.env.extend(names([("SHAPED_VERSION", "v1.38.0")]));
     let (test, merge) = (&workflow["jobs"]["test"], &workflow["jobs"]["merge"]);
     for shard in ["1", "2", "3"] {
         assert!(github.job(test, names([("matrix.shard", shard)])), "{}", github.log);
@@ -74,7 +77,7 @@ fn slow_conformance_in_four_jobs_is_merged_verified_and_bundled() {
     assert!(github.log.contains("it is only shard 3/4"), "{}", github.log);
     assert!(!github.job(merge, Names::new()));
     assert!(
-        github.log.contains("::error title=Not everything ran in v1.36.2::shard 4/4 is missing"),
+        github.log.contains("::error title=Not everything ran in v1.38.0::shard 4/4 is missing"),
         "{}",
         github.log
     );
@@ -316,8 +319,8 @@ fn slow_results_carry_the_required_tests_of_an_unknown_release_to_another_machin
     let file = RunFile::new(&suites::shaped(suites::KUBERNETES)).processes(4).target("t", &["a"]);
     let file = file
         .env("SHAPED_SCALE", "100000")
-        .env("SHAPED_VERSION", "v1.80.0")
-        .env("SHAPED_SERVER_VERSION", "v1.80.0");
+        .env("SHAPED_VERSION", "v1.38.0")
+        .env("SHAPED_SERVER_VERSION", "v1.38.0");
     job.write(
         "run.yaml",
         &file

@@ -212,5 +212,5 @@ fn slow_a_repeated_run_of_all_conformance_specs_proves_nothing() {
     let (_, run) = new_run(&scratch, "run -f run.yaml --repeat 2", 0);
     assert_has(&run.summary()["notCertifiable"].to_string(), "each spec 2 times");
     let verify = format!("verify results/{}/t-round-1", run.run());
-    assert_has(&output(&scratch, &verify, 2), "cannot be used for certification");
+    assert_has(&output(&scratch, &verify, 1), "cannot be used for certification");
 }

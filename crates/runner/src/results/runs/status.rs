@@ -23,6 +23,7 @@ use super::stored::Stored;
 use super::summarize::{of_directory, summarize};
 use crate::results::certification;
 use crate::services::served::Served;
+use crate::setup::suites::required::known;
 use crate::support::clock::now;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::private_scratch;
@@ -49,18 +50,24 @@ pub async fn current(served: &Served) -> Result<RunStatus, Error> {
 /// The summary of a run that a coordinator has. Only one on services has a conclusion.
 async fn of_served(served: &Served) -> Result<Summary<'static>, Error> {
     let mut summary = Summary::live(Cow::Owned(current(served).await?));
-    if summary.verdict.is_some() && summary.status.certified {
-        // A coordinator knows only that the run asks for certification.
-        summary.status.to_mut().certified = summary.verdict == Some(Verdict::Passed) && {
-            let scratch = private_scratch(&std::env::temp_dir())?;
-            let run = fetch_all(&served.results, &served.run, scratch.path()).await?;
-            run.not_certifiable.is_empty()
-        };
+    if let Some(verdict) = summary.verdict {
+        let is_certified =
+            verdict == Verdict::Passed && is_certifiable(served).await.unwrap_or(false);
+        summary.status.to_mut().certified = is_certified;
     }
     if served.is_service() && summary.verdict.is_some() {
         return Ok(summary.concluded(Some(of_service(served).await?)));
     }
     Ok(summary)
+}
+
+/// Whether the results of a run can be certified. Its coordinator knows only whether it asks for that.
+async fn is_certifiable(served: &Served) -> Result<bool, Error> {
+    if !certification::is_candidate(&summary(&served.results, &served.run).await?, &known()) {
+        return Ok(false);
+    }
+    let scratch = private_scratch(&std::env::temp_dir())?;
+    Ok(fetch_all(&served.results, &served.run, scratch.path()).await?.not_certifiable.is_empty())
 }
 
 /// The summary of a run in any phase, and its step if it is finishing.

@@ -23,25 +23,25 @@ pub fn known() -> Lists {
 /// Keeps the list of a suite that was fetched as that of a release, if it is of exactly that release. Whatever fails
 /// here is reported by those who need the list.
 ///
-/// A vendor's build can call itself that too. So only an official suite can take tests out of a list that is kept.
+/// A vendor's build can call itself that too. So a list never replaces one with other tests.
 pub(super) async fn keep(
     suite: &Path,
     release: &str,
     is_official: bool,
     notices: &Notices,
 ) -> Option<()> {
-    known().slot(release)?;
+    known().slot(release, is_official)?;
     let printed = async |flag| ask(suite, flag).await.ok().filter(|answer| answer.is_success);
     let version = printed("--version").await?;
     lossy(&version.bytes).lines().find(|line| line.trim() == release)?;
     let bytes = printed("--list-conformance-tests").await?.bytes;
     let list = Catalog::parse(Origin::Binary(release.to_owned()), &lossy(&bytes)).ok()?;
-    let (place, kept) = Lists::in_cache(&cache::directory(notices)).slot(release)?;
+    let (place, kept) = Lists::in_cache(&cache::directory(notices)).slot(release, is_official)?;
     let texts = BTreeSet::from_iter(list.tests().map(|test| &test.text));
     let lacking = kept.iter().flat_map(Catalog::tests).filter(|test| !texts.contains(&test.text));
     match lacking.count() {
         _ if kept.as_ref() == Some(&list) => None,
-        lacking if lacking > 0 && !is_official => {
+        lacking @ 1.. => {
             let (tests, place) = (count(lacking, "test"), place.display());
             notices.warn(format_args!(
                 "this suite of {release} lacks {tests} of the list that an earlier one had, which still counts (hint: if that was a vendor's build, delete {place})"

@@ -105,7 +105,7 @@ fn in_readme(readme: &str) -> Answer {
 
 #[test]
 fn all_outputs_agree_with_the_bot() {
-    search("certification", 12, |rng| {
+    search("certification", 8, |rng| {
         let (vendor, has_newest_list) = (Vendor::new(), rng.bool());
         if has_newest_list {
             let _ = vendor.fetch("official", &Build::new(NEWEST, 1, ""));

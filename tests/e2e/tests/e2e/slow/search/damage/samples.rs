@@ -39,7 +39,9 @@ pub(super) fn samples(scratch: &Scratch) -> Vec<Sample> {
     let cluster = lab.cluster("a");
     cluster.server.run_pods();
     let file = || shaped(1_000_000).target_json(target("t", &[&cluster]));
-    scratch.run_file("all.yaml", file().set(&["suite", "focus"], json!([r"\[Conformance\]"])));
+    // Only for a release without a built-in list does the suite's own list count.
+    let newest = file().env("SHAPED_VERSION", "v1.38.0");
+    scratch.run_file("all.yaml", newest.set(&["suite", "focus"], json!([r"\[Conformance\]"])));
     let few = || file().set(&["suite", "focus"], json!([r"\[sig-instrumentation\]"]));
     scratch.run_file("few.yaml", few());
     let plugin = |result: &str| {
