@@ -54,11 +54,16 @@ impl Candidate<'_> {
         timestamp(&self.run.started) > timestamp(&other.run.started)
     }
 
-    /// What decides between two results for one submission, before their age does.
-    fn rank(&self, other: &Self) -> Purpose {
+    /// Whether it has passed after the last certified run of its submission did not.
+    fn is_fix(&self, all: &[Self]) -> bool {
         let has_passed = |one: &Self| one.target.verdict == Some(Verdict::Passed);
-        let is_fix = has_passed(self) && !has_passed(other) && self.is_later_than(other);
-        if self.purpose == Purpose::Complete && is_fix { Purpose::Certified } else { self.purpose }
+        let certified = all.iter().filter(|other| {
+            other.purpose == Purpose::Certified
+                && other.place == self.place
+                && self.is_later_than(other)
+        });
+        let last = certified.max_by_key(|other| timestamp(&other.run.started));
+        has_passed(self) && last.is_some_and(|last| !has_passed(last))
     }
 
     fn replaces(&self, other: &Self, all: &[Self]) -> bool {
@@ -73,7 +78,7 @@ impl Candidate<'_> {
         };
         is_rival(self, other)
             && (has_name || is_alone(self) && is_alone(other))
-            && (self.rank(other), self.is_later_than(other)) > (other.rank(self), false)
+            && (self.purpose, self.is_later_than(other)) > (other.purpose, false)
     }
 
     /// Why it is not submitted.
@@ -110,11 +115,16 @@ pub(crate) fn choose(
 ) -> (Vec<RunJson>, Vec<String>) {
     let targets = runs.iter().flat_map(|run| run.targets.iter().map(move |target| (run, target)));
     let wanted = targets.filter(|(_, target)| only.is_empty() || only.contains(&target.name));
-    let all = Vec::from_iter(wanted.map(|(run, target)| {
+    let mut all = Vec::from_iter(wanted.map(|(run, target)| {
         let place = |minor| (minor, file.product(minor, &target.name).directory);
         let place = release(target).map(|release| place(release.minor));
         Candidate { run, target, purpose: Purpose::of(run, target, lists), place }
     }));
+    for at in 0..all.len() {
+        if all[at].purpose == Purpose::Complete && all[at].is_fix(&all) {
+            all[at].purpose = Purpose::Certified;
+        }
+    }
     let (mut chosen, mut notes) = (runs.to_vec(), Vec::new());
     for one in &all {
         let Some(note) = one.left_out(&all, !only.is_empty()) else { continue };
@@ -124,4 +134,43 @@ pub(crate) fn choose(
         }
     }
     (chosen, notes)
+}
+
+#[cfg(test)]
+mod tests {
+    use multibeam_fixtures::run_json::run_json;
+    use multibeam_results::compat::UNCERTIFIED;
+
+    use super::*;
+
+    /// Each run is whether it was certified, and whether it passed.
+    #[test]
+    fn exactly_one_of_several_runs_is_submitted() {
+        let file = multibeam_bundle::parse("", multibeam_bundle::EXAMPLE.as_bytes()).unwrap().file;
+        for (history, expected) in [
+            (&[(true, true), (true, false)][..], 1),
+            (&[(true, true), (false, true)], 0),
+            (&[(true, false), (false, false)], 0),
+            (&[(false, true), (false, false)], 1),
+            (&[(true, true), (true, false), (false, true)], 2),
+            (&[(true, false), (true, true), (false, true)], 1),
+        ] {
+            let runs = Vec::from_iter(history.iter().enumerate().map(
+                |(at, (is_certified, has_passed))| {
+                    let mut run = run_json();
+                    run["run"] = at.to_string().into();
+                    run["started"] = format!("2026-01-0{}T00:00:00Z", at + 1).into();
+                    let mut run = RunJson::read(run.to_string().as_bytes()).unwrap();
+                    run.not_certifiable.extend((!is_certified).then(|| UNCERTIFIED.to_owned()));
+                    run.targets[0].verdict =
+                        Some(if *has_passed { Verdict::Passed } else { Verdict::Failed });
+                    run
+                },
+            ));
+            let (mut chosen, notes) = choose(&runs, &file, &[], &Lists::default());
+            chosen.retain(|run| !run.targets.is_empty());
+            assert_eq!(chosen, [runs[expected].clone()], "{history:?}");
+            assert_eq!(notes.len(), runs.len() - 1);
+        }
+    }
 }
