@@ -194,6 +194,6 @@ fn complete_results_count_although_the_run_did_not_ask_for_certification() {
     assert!(!vendor.readme(37).contains("cannot be used"));
     // It is still no certified run, which would refuse known failures.
     vendor.0.write("known.txt", "");
-    let _ =
-        vendor.0.run(["merge", "--results", "merged", "--notes", "known.txt", "results"]).expect(0);
+    let merge = ["merge", "--results", "merged", "--notes", "known.txt"];
+    let _ = vendor.0.run(merge.into_iter().chain(results.path().to_str())).expect(0);
 }
