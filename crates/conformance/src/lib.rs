@@ -10,6 +10,7 @@
 //! [`limits`] says how much of it is accepted.
 
 pub mod catalog;
+mod compat;
 mod evidence;
 mod go;
 pub mod input;

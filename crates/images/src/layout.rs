@@ -59,13 +59,14 @@ impl Listed {
         if !whole.is_empty() {
             return whole;
         }
-        let tags = self.names.iter().filter_map(|name| suite_tag(name));
+        let tags = self.names.iter().filter_map(|name| possible_suite_tag(name));
         tags.map(|tag| names::suite_name(UNNAMED, tag)).collect()
     }
 }
 
-/// The tag in a name that may be that of a conformance image, such as `conformance-amd64:v1.36.2` or `v1.36.2`.
-fn suite_tag(name: &str) -> Option<&str> {
+/// The tag in a name that may be that of a conformance image, such as `conformance-acme:v1.36.2` or `v1.36.2`. The
+/// user has named this layout as the source of a suite, so more names count than in [`names::suite_tag`].
+fn possible_suite_tag(name: &str) -> Option<&str> {
     let last = name.rsplit('/').next()?;
     let (repository, tag) = last.split_once(':').unwrap_or(("conformance", last));
     (repository.starts_with("conformance") && of_tag(tag).is_some()).then_some(tag)
@@ -106,7 +107,7 @@ impl Layout {
     /// release in its name is taken for it.
     pub(crate) fn suite(&self, wanted: &str) -> Result<(String, &Digest), ImageError> {
         let tagged = self.images.iter().flat_map(|image| {
-            image.names.iter().filter_map(move |name| Some((suite_tag(name)?, image)))
+            image.names.iter().filter_map(move |name| Some((possible_suite_tag(name)?, image)))
         });
         let has_release = |name: &String| name.rsplit([':', '/']).next().and_then(of_tag).is_some();
         let (tag, image) = match (choose_tag(wanted, tagged), self.images.as_slice()) {
@@ -120,8 +121,8 @@ impl Layout {
 
     fn lacks(&self, tag: &str) -> ImageError {
         let mut names = Vec::from_iter(self.images.iter().filter_map(|image| image.names.first()));
-        if names.iter().any(|name| suite_tag(name).is_some()) {
-            names.retain(|name| suite_tag(name).is_some());
+        if names.iter().any(|name| possible_suite_tag(name).is_some()) {
+            names.retain(|name| possible_suite_tag(name).is_some());
         }
         let others = match Vec::from_iter(names.into_iter().cloned()).as_slice() {
             [] => " (hint: its images have no names)".to_owned(),

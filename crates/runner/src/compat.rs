@@ -7,6 +7,7 @@ use multibeam_model::load::{Capacity, Load};
 use multibeam_model::run::RunSpec;
 
 use crate::run::look_at_environment;
+use crate::setup::suites::releases::of_targets;
 use crate::support::notice::Notices;
 
 /// Looks at this host and at the clusters with `processes: auto`, and says what follows from that. Where a cluster
@@ -17,4 +18,9 @@ pub async fn look_at_auto(
     notices: &Notices,
 ) -> BTreeMap<ClusterId, Load> {
     look_at_environment(run, assumed, notices).await.loads
+}
+
+/// The release of each target's suite, if it is on this host and knows one.
+pub async fn of_suites(run: &RunSpec, _: &Notices) -> Vec<Option<String>> {
+    of_targets(run).await
 }

@@ -31,12 +31,16 @@ pub(super) async fn run(args: ImagesArgs) -> Result<Exit, CliError> {
 }
 
 async fn list(args: &ImagesListArgs) -> Result<Exit, CliError> {
-    let Some(suite) = suite(&args.of, None).await? else {
-        return Err(
-            CliError::input("expected a suite").hint("`--release v1.36.2` or `--suite ./e2e.test`")
-        );
+    let ImagesOf { suite, release, registry, .. } = &args.of;
+    let binary = match (suite, release) {
+        (Some(binary), _) => binary.clone(),
+        (None, Some(tag)) => ImagesSuite::fetch(tag, registry, None, &notices()).await?.binary,
+        (None, None) => {
+            let hint = "`--release v1.36.2` or `--suite ./e2e.test`";
+            return Err(CliError::input("expected a suite").hint(hint));
+        }
     };
-    let Needed { images, untouched } = selected(&suite.binary, &args.of).await?;
+    let Needed { images, untouched } = selected(&binary, &args.of).await?;
     if !args.json {
         tell(&untouched);
     }

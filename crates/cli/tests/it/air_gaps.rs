@@ -1,6 +1,7 @@
 //! Whatever `images mirror` has written works as `--registry`, for every release that was copied there.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use multibeam_fixtures::ImageRegistry;
@@ -133,6 +134,20 @@ fn a_vendor_tag_counts_as_its_own_release_only() {
     layout(&at.join("two"), &["v1.37.1-acme.10", "v1.37.1-acme.9"].map(release).concat());
     assert_serves(at, "two", "v1.37.1", "v1.37.1-acme.10");
     assert_serves(at, "two", "v1.37.1-acme.9", "v1.37.1-acme.9");
+}
+
+#[test]
+fn the_images_of_a_suite_on_this_host_are_listed_whatever_the_registry_is() {
+    let home = tempfile::tempdir().unwrap();
+    let suite = home.path().join("e2e.test");
+    let script = format!(
+        "#!/bin/sh\ncase $1 in --version) echo v1.36.2;; *) echo {ORIGIN}/pause:3;; esac\n"
+    );
+    fs::write(&suite, script).unwrap();
+    fs::set_permissions(&suite, fs::Permissions::from_mode(0o755)).unwrap();
+    let listed =
+        images(home.path(), &["list", "--suite", "./e2e.test", "--registry", "no such place"], 0);
+    assert_eq!(listed, format!("{ORIGIN}/pause:3\n"));
 }
 
 #[test]

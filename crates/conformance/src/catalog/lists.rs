@@ -74,15 +74,8 @@ impl Lists {
         }
     }
 
-    /// The file in which to keep the list that a suite of this version prints. `None` if it is built in or kept
-    /// already, or if the version is not exactly a release: a vendor's build may have other tests.
-    #[must_use]
-    pub fn place_for(&self, version: &str) -> Option<PathBuf> {
-        self.slot(version, false).filter(|(_, kept)| kept.is_none()).map(|(path, _)| path)
-    }
-
-    /// Like [`Self::place_for`], with the list that is kept there already. `None` if there is an official list that a
-    /// new one could not improve on.
+    /// The file in which to keep the list that a suite of this version prints, and the list that is there already.
+    /// `None` if the version is not exactly a release, or an official list is known that a new one could not improve on.
     #[doc(hidden)]
     #[must_use]
     pub fn slot(&self, version: &str, is_official: bool) -> Option<(PathBuf, Option<Catalog>)> {

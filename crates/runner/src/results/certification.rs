@@ -175,17 +175,24 @@ pub(crate) fn is_candidate(run: &RunJson, lists: &Lists) -> bool {
     run.asks_for_certificate() || run.targets.iter().any(has_chance)
 }
 
-/// The answers for the targets that have ended, if the run asks for certification or has earned it.
-fn answers(run: &RunJson, directory: &Path) -> Vec<Answer> {
+/// The answers for the targets that have ended, if the run asks for certification or has earned it. `judged` has those
+/// that are known already, by the index of their target.
+pub(crate) fn answers(
+    run: &RunJson,
+    directory: &Path,
+    judged: Vec<Option<Checked>>,
+) -> Vec<Answer> {
     let (lists, request, is_asked) = (known(), plain_request(), run.asks_for_certificate());
     if !is_candidate(run, &lists) {
         return Vec::new();
     }
-    let ended =
-        run.targets.iter().filter(|target| target.suite.is_some() && target.ended.is_some());
-    let answers = Vec::from_iter(ended.map(|target| {
-        let evidence = evidence(&directory.join(&target.dir)).ok();
-        let checked = evidence.map(|evidence| judge(run, target, &evidence, &request, &lists));
+    let targets = run.targets.iter().zip(judged.into_iter().chain(std::iter::repeat(None)));
+    let ended = targets.filter(|(target, _)| target.suite.is_some() && target.ended.is_some());
+    let answers = Vec::from_iter(ended.map(|(target, judged)| {
+        let checked = judged.or_else(|| {
+            let evidence = evidence(&directory.join(&target.dir)).ok()?;
+            Some(judge(run, target, &evidence, &request, &lists))
+        });
         Answer { target: target.name.clone(), checked }
     }));
     if is_asked || answers.iter().any(Answer::is_yes) { answers } else { Vec::new() }
@@ -193,12 +200,13 @@ fn answers(run: &RunJson, directory: &Path) -> Vec<Answer> {
 
 /// The answers for the run in a directory. Its plugins have no part in them.
 pub(crate) fn answers_in(directory: &Path) -> Vec<Answer> {
-    RunResults::of(directory).map(|found| answers(&found.summary, directory)).unwrap_or_default()
+    let found = RunResults::of(directory);
+    found.map(|found| answers(&found.summary, directory, Vec::new())).unwrap_or_default()
 }
 
 /// Puts the answers into the summary of a run, in place of earlier ones: a better list may be known by now.
 pub(crate) fn record(run: &mut RunJson, directory: &Path) {
-    let answers = answers(run, directory);
+    let answers = answers(run, directory, Vec::new());
     run.require_request(!answers.iter().any(Answer::is_yes));
     run.not_certifiable.retain(|why| !why.contains(NO) && !why.contains(UNKNOWN));
     run.notes.retain(|note| !note.ends_with(OWN_LIST));

@@ -17,6 +17,7 @@ use multibeam_state::Owner;
 pub(crate) use own::failed_suite_nodes;
 pub use written::{KnownCause, Written};
 
+use crate::results::certification::answers;
 use crate::results::runs::checksums::{is_sealed, seal};
 pub use crate::results::runs::compat::without_phase::add;
 use crate::results::runs::paste::RunAt;
@@ -64,13 +65,13 @@ pub(crate) fn finish(
     let path = directory.join(PAGE);
     let Some(found) = RunResults::of(directory) else { return Written::default() };
     let input = own::input(found.clone(), results, place).and_then(|input| {
-        write_file(&path, own::page(&input.0, &input.1, directory, false).as_bytes())
-            .map(|()| input)
+        write_file(&path, own::page(&input, directory, false).as_bytes()).map(|()| input)
     });
     let is_sealed = is_sealed(directory);
     let written = match input {
-        Ok((run, details)) => {
-            let written = Written::new(run, details.omissions, path);
+        Ok(own::PageInput { run, details, judged }) => {
+            let certification = answers(&found.summary, directory, judged);
+            let written = Written::new(run, details.omissions, certification, path);
             if !is_sealed && let Err(error) = add_causes(owner, &written) {
                 tracing::warn!(%error, "the summary of the run lacks its causes");
             }
@@ -128,8 +129,7 @@ pub fn text_of(
     is_running: bool,
 ) -> Result<String, Error> {
     let found = RunResults::in_directory(directory.to_owned())?;
-    let (run, details) = own::input(found, results, place)?;
-    Ok(own::page(&run, &details, directory, is_running))
+    Ok(own::page(&own::input(found, results, place)?, directory, is_running))
 }
 
 /// The path of the page for another tool's results: beside them. Nothing is written into directories of other tools.

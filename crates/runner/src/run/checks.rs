@@ -19,7 +19,7 @@ use crate::setup::doctor::open_and_diagnose;
 use crate::setup::run_file::kubeconfigs;
 use crate::setup::run_file::origin::Origin;
 use crate::setup::suites::discovery::catalogs;
-use crate::setup::suites::releases::{of_cluster, of_suites};
+use crate::setup::suites::releases::{of_cluster, of_targets};
 use crate::support::error::Error;
 use crate::support::notice::{Notice, Notices};
 
@@ -91,7 +91,7 @@ async fn look_at_clusters(spec: &RunSpec, notices: &Notices) {
     if !spec.certified || spec.clusters.iter().all(|cluster| cluster.kubeconfig.is_none()) {
         return;
     }
-    let releases = of_suites(spec, notices).await;
+    let releases = of_targets(spec).await;
     notices.info("checking the clusters");
     let looks = (0_u32..).zip(&spec.clusters).map(|(index, cluster)| {
         look(cluster, Wanted { release: of_cluster(spec, &releases, index), certified: true })

@@ -12,7 +12,7 @@ use super::resolve::Resolved;
 use crate::addons::coverage::spool::Spool;
 use crate::addons::snapshot;
 use crate::results::history::LocalHistory;
-use crate::results::runs::fetch::{FetchError, write_all};
+use crate::results::runs::fetch::{FetchError, Summaries, write_all};
 use crate::results::runs::summary::compose;
 use crate::results::runs::{files, timeline};
 use crate::services::directory::enter;
@@ -52,9 +52,13 @@ pub(super) async fn collect(
     let served = started.served.clone();
     let (id, path) = (&served.run, started.directory.path().to_owned());
     let reports = async {
-        let suite = write_all(&served.results, id, &owner.phase(), &owner).await?.suite;
+        let Summaries { suite, whole } =
+            write_all(&served.results, id, &owner.phase(), &owner).await?;
         // For the next steps and the caller, a target that was stopped has no verdict.
-        Ok::<_, FetchError>(compose(suite, &Phase::Active(Activity::Running), &path))
+        Ok::<_, FetchError>(match suite.verdict {
+            Some(_) => whole,
+            None => compose(suite, &Phase::Active(Activity::Running), &path),
+        })
     };
     let mut status = match followed {
         Ok(status) => status,

@@ -22,7 +22,7 @@ use tokio::sync::watch;
 use crate::setup::run_file::clusters::without_cluster;
 use crate::setup::run_file::load::Loaded;
 use crate::setup::suites::pulls;
-use crate::setup::suites::releases::{of_cluster, of_suites};
+use crate::setup::suites::releases::{of_cluster, of_targets};
 use crate::setup::suites::required::too_old;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::notice::Notices;
@@ -95,9 +95,9 @@ impl Examination {
         clusters: Vec<Access>,
         run_file: Option<Loaded>,
         release: Option<String>,
-        notices: &Notices,
+        _: &Notices,
     ) -> Self {
-        let wanted = wanted(release.clone(), run_file.as_ref(), clusters.len(), notices).await;
+        let wanted = wanted(release.clone(), run_file.as_ref(), clusters.len()).await;
         let looks = clusters.into_iter().zip(&wanted).map(|(access, wanted)| look(access, wanted));
         let mut looked = join_all(looks).await;
         for ((index, (_, examined)), wanted) in (0..).zip(&mut looked).zip(&wanted) {
@@ -211,16 +211,11 @@ impl Examination {
 }
 
 /// What each cluster is to be used for.
-async fn wanted(
-    named: Option<String>,
-    loaded: Option<&Loaded>,
-    clusters: usize,
-    notices: &Notices,
-) -> Vec<Wanted> {
+async fn wanted(named: Option<String>, loaded: Option<&Loaded>, clusters: usize) -> Vec<Wanted> {
     let Some(Loaded { run, releases: unfetched, .. }) = loaded else {
         return vec![Wanted { release: named, certified: true }; clusters];
     };
-    let mut releases = of_suites(run, notices).await;
+    let mut releases = of_targets(run).await;
     for one in unfetched {
         releases[one.target] = Some(one.release.clone());
     }

@@ -15,25 +15,27 @@ use crate::results::certification::{evidence, judge, plain_request};
 use crate::setup::suites::required::known;
 use crate::support::error::Error;
 
-/// What a target's results prove, and the list of required tests for that; `None` if no conformance test ran.
+/// What a target's results prove, for the page and in full; `None` if no conformance test ran.
 pub(super) fn certificate(
     run: &RunJson,
     target: &TargetJson,
     directory: &Path,
-) -> Result<Option<(Certificate, String)>, Error> {
+) -> Result<Option<(Certificate, Checked)>, Error> {
     let place = directory.join(&target.dir);
     if !place.join(LOG).exists() || !place.join(JUNIT).exists() {
         return Ok(None);
     }
     let evidence = Some(evidence(&place)?).filter(is_about_conformance);
     Ok(evidence.map(|evidence| {
-        certificate_of(&evidence, &judge(run, target, &evidence, &plain_request(), &known()))
+        let checked = judge(run, target, &evidence, &plain_request(), &known());
+        (certificate_of(&evidence, &checked), checked)
     }))
 }
 
-/// The same for the results of another tool.
+/// What the results of another tool prove, and the list of required tests for that.
 pub(super) fn verified(evidence: &Evidence) -> (Certificate, String) {
-    certificate_of(evidence, &verify_with(evidence, &plain_request(), &known()))
+    let checked = verify_with(evidence, &plain_request(), &known());
+    (certificate_of(evidence, &checked), checked.list().unwrap_or_default())
 }
 
 /// Whether a conformance test ran. A file that cannot be read could have some.
@@ -47,10 +49,10 @@ fn is_about_conformance(evidence: &Evidence) -> bool {
     }
 }
 
-fn certificate_of(evidence: &Evidence, checked: &Checked) -> (Certificate, String) {
+fn certificate_of(evidence: &Evidence, checked: &Checked) -> Certificate {
     let mut problems: Vec<Problem> = checked.outcomes.iter().filter_map(problem).collect();
     problems.sort_by_key(|problem| !problem.counts);
-    let certificate = Certificate {
+    Certificate {
         answer: match checked.verdict {
             Verdict::Verified => Answer::Yes,
             Verdict::CouldNotTell => Answer::Unknown,
@@ -61,8 +63,7 @@ fn certificate_of(evidence: &Evidence, checked: &Checked) -> (Certificate, Strin
         passed: checked.passed,
         problems,
         listed: listed(evidence, checked),
-    };
-    (certificate, checked.list().unwrap_or_default())
+    }
 }
 
 /// What the list beside the results says about its tests, or else the known one of their release.

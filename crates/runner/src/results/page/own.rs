@@ -3,6 +3,7 @@
 use std::io::BufReader;
 use std::path::Path;
 
+use multibeam_conformance::Checked;
 use multibeam_evidence::record::FOLDER;
 use multibeam_images::release_of;
 use multibeam_model::ClusterId;
@@ -32,6 +33,14 @@ use crate::results::runs::summarize::summarize_anyway;
 use crate::results::runs::timeline;
 use crate::support::error::{Error, ErrorKind};
 
+/// What has been read for the page of a run.
+pub(super) struct PageInput {
+    pub(super) run: Run,
+    pub(super) details: Details,
+    /// Whether each target can be certified; `None` if no conformance test ran there.
+    pub(super) judged: Vec<Option<Checked>>,
+}
+
 /// Reads the results of a run. `results` has earlier runs, which show since when something fails.
 ///
 /// # Errors
@@ -40,10 +49,11 @@ pub(super) fn input(
     found: RunResults,
     results: &Path,
     place: RunAt<'_>,
-) -> Result<(Run, Details), Error> {
+) -> Result<PageInput, Error> {
     found.check(|name| !name.starts_with(SNAPSHOTS))?;
     let suite = found.summary.clone();
     let (found, mut targets, mut details) = (found.with_plugins(), Vec::new(), Details::default());
+    let mut judged = Vec::new();
     for (target, without_plugins) in found.summary.targets.iter().zip(&suite.targets) {
         let version = target.suite.as_ref().and_then(|suite| suite.version.clone());
         // The files of a run in progress are fetched to another directory than the one that its workers fill.
@@ -51,9 +61,11 @@ pub(super) fn input(
             .map(|run| run.join(&target.dir));
         let place = places.iter().find(|place| place.join(FOLDER).is_dir()).unwrap_or(&places[0]);
         let (reported, omissions) = reported(&found, target)?;
-        let (certificate, list) = certificate(&suite, without_plugins, &found.directory)?.unzip();
+        let (certificate, checked) =
+            certificate(&suite, without_plugins, &found.directory)?.unzip();
         details.omissions.push(omissions);
-        details.lists.push(list.unwrap_or_default());
+        details.lists.push(checked.as_ref().and_then(Checked::list).unwrap_or_default());
+        judged.push(checked);
         targets.push(Target {
             evidence: collected(place),
             reported,
@@ -72,14 +84,13 @@ pub(super) fn input(
         log: of(&["logs", run]),
     };
     let timeline = timeline::read(&found.directory, run);
-    Ok((
-        Run { summary: found.summary, timeline, targets, earlier, commands: Some(commands) },
-        details,
-    ))
+    let run = Run { summary: found.summary, timeline, targets, earlier, commands: Some(commands) };
+    Ok(PageInput { run, details, judged })
 }
 
 /// The page of the run in a directory. It outlasts the last steps of the run, so it shows the end that the files have.
-pub(super) fn page(run: &Run, details: &Details, directory: &Path, is_running: bool) -> String {
+pub(super) fn page(input: &PageInput, directory: &Path, is_running: bool) -> String {
+    let PageInput { run, details, .. } = input;
     let targets = run.summary.targets.iter();
     let plugins = targets.map(|target| records(&directory.join(&target.dir)).unwrap_or_default());
     let found = RunResults { directory: directory.to_owned(), summary: run.summary.clone() };

@@ -65,7 +65,12 @@ struct Causes {
 
 impl Written {
     /// Takes the failures from what has been read for the page.
-    pub(super) fn new(run: Run, omissions: Vec<Omissions>, page: PathBuf) -> Self {
+    pub(super) fn new(
+        run: Run,
+        omissions: Vec<Omissions>,
+        certification: Vec<Answer>,
+        page: PathBuf,
+    ) -> Self {
         let known = causes(&run).into_iter().filter_map(|cause| {
             let Known { title, advice, proof, nodes } = cause.known?;
             let specs = cause.members.iter().map(|spec| spec.name.to_owned()).collect();
@@ -73,8 +78,7 @@ impl Written {
         });
         let (causes, directory) = (known.collect(), page.parent().unwrap_or(&page));
         let by_cluster = with_shared_skips(run.by_cluster(), &run.summary, directory);
-        let failures = run.targets.into_iter().map(|target| target.reported.failures);
-        let (failures, certification) = (failures.collect(), answers_in(directory));
+        let failures = run.targets.into_iter().map(|target| target.reported.failures).collect();
         Self { page: Some(page), causes, failures, omissions, by_cluster, certification }
     }
 

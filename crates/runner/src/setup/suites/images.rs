@@ -65,14 +65,17 @@ pub async fn get(
             Progress::Unpacking => format!("unpacking the suite of {release}"),
         }));
     };
-    let found = suite(source, release, &cache::directory(notices), shown).await;
+    let cache = cache::directory(notices);
+    let found = suite(source, release, &cache, shown).await;
     notices.send(Notice::ProgressEnded);
     let found = found?;
     if !found.cached {
         notices.info(format_args!("got the suite of {release} from {}", clean(&found.image)));
     }
     if suite_tag(&found.image).is_none_or(|tag| tag == release) {
-        required::keep(&found.e2e_test, release, is_official(&found, release), notices).await;
+        let was_seen = found.cached && found.e2e_test.starts_with(&cache);
+        required::keep(&found.e2e_test, release, is_official(&found, release), was_seen, notices)
+            .await;
     }
     Ok(found)
 }
@@ -117,11 +120,22 @@ impl ImagesSuite {
     ) -> Result<Self, Error> {
         let near = from.filter(|_| registry == OFFICIAL);
         let near = near.and_then(|path| SuiteSource::parse(path.to_str()?).ok());
-        let near = near.filter(|near| suite_image(near, tag, &cache::directory(notices)).is_ok());
-        let source = near.map_or_else(|| SuiteSource::parse(registry), Ok)?;
-        let files = download(&source, tag, notices).await?;
+        let found = match &near {
+            Some(near) => get(near, tag, notices).await.ok(),
+            None => None,
+        };
+        let (source, files) = if let Some(both) = near.zip(found) {
+            both
+        } else {
+            let source = SuiteSource::parse(registry)?;
+            let files = download(&source, tag, notices).await?;
+            (source, files)
+        };
         // A folder with binaries, or a single image without a tag, is taken for any release.
-        let own = release(&files.e2e_test).await?;
+        let own = match source {
+            SuiteSource::Registry(_) => None,
+            _ => release(&files.e2e_test).await?,
+        };
         if let Some(own) = own.filter(|own| Minor::parse(own) != Minor::parse(tag)) {
             let place = clean(&files.image);
             return Err(Error::input(format!(

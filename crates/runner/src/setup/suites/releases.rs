@@ -8,6 +8,7 @@ use multibeam_images::{SuiteFiles, SuiteSource};
 use multibeam_model::run::{PodSpec, RunSpec, SuiteSpec};
 
 use super::images::{download, is_official, registry_variable, release, source};
+pub use crate::compat::of_suites;
 use crate::setup::run_file::load::{Loaded, OfRelease};
 use crate::support::error::Error;
 use crate::support::notice::Notices;
@@ -58,7 +59,7 @@ pub(crate) fn use_files(suite: &mut SuiteSpec, files: SuiteFiles) {
 
 /// The release of each target's suite, if it is on this host and knows one. A suite that cannot be started is
 /// reported by its discovery.
-pub async fn of_suites(run: &RunSpec, _: &Notices) -> Vec<Option<String>> {
+pub(crate) async fn of_targets(run: &RunSpec) -> Vec<Option<String>> {
     let binaries = || run.targets.iter().map(|target| target.suite.binary.as_str());
     let asked = binaries()
         .collect::<BTreeSet<_>>()

@@ -23,14 +23,16 @@ pub fn known() -> Lists {
 /// Keeps the list of a suite that was fetched as that of a release, if it is of exactly that release. Whatever fails
 /// here is reported by those who need the list.
 ///
-/// A vendor's build can call itself that too. So a list never replaces one with other tests.
+/// A vendor's build can call itself that too. So a list never replaces one with other tests. A suite that `was_seen`
+/// before is only asked if no list is kept, because each question takes seconds.
 pub(super) async fn keep(
     suite: &Path,
     release: &str,
     is_official: bool,
+    was_seen: bool,
     notices: &Notices,
 ) -> Option<()> {
-    known().slot(release, is_official)?;
+    known().slot(release, is_official).filter(|(_, kept)| kept.is_none() || !was_seen)?;
     let printed = async |flag| ask(suite, flag).await.ok().filter(|answer| answer.is_success);
     let version = printed("--version").await?;
     lossy(&version.bytes).lines().find(|line| line.trim() == release)?;
