@@ -1,5 +1,5 @@
 //! Which nodes worker pods keep away from. They tolerate all taints, so the scheduler would also give them nodes that
-//! are lost, where they never start.
+//! are lost, about to be removed, or virtual.
 
 use std::collections::BTreeMap;
 
@@ -8,12 +8,21 @@ use kube::ResourceExt as _;
 
 use crate::diagnosis::doctor::node::NodeView;
 
-/// The names of the nodes that are not ready or cordoned, if there are others with these labels.
-pub(super) fn to_avoid(nodes: Vec<Node>, labels: &BTreeMap<String, String>) -> Vec<String> {
+/// The names of the nodes with these labels that are worse than others. The best are ready, untainted, and have room
+/// for the pod. Without one of those, any that is ready and not cordoned will do.
+pub(super) fn to_avoid(
+    nodes: Vec<Node>,
+    labels: &BTreeMap<String, String>,
+    has_room: impl Fn(&NodeView) -> bool,
+) -> Vec<String> {
     let fits =
         |node: &Node| labels.iter().all(|(key, value)| node.labels().get(key) == Some(value));
-    let views = nodes.into_iter().filter(fits).map(NodeView::of);
-    let (good, bad): (Vec<_>, Vec<_>) = views.partition(|node| node.ready && !node.cordoned);
+    let nodes = Vec::from_iter(nodes.into_iter().filter(fits).map(NodeView::of));
+    let avoids_taints = nodes.iter().any(|node| node.is_usable() && has_room(node));
+    let is_good = |node: &NodeView| {
+        node.ready && !node.cordoned && (node.taints.is_empty() || !avoids_taints)
+    };
+    let (good, bad): (Vec<_>, Vec<_>) = nodes.into_iter().partition(is_good);
     if good.is_empty() {
         return Vec::new();
     }
@@ -27,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_lost_node_is_avoided_if_there_is_another_one() {
+    fn a_lost_or_tainted_node_is_avoided_if_there_is_another_one() {
         let node = |name: &str, ready: &str, cordoned: bool, os: &str| -> Node {
             let status = json!({"conditions": [{"type": "Ready", "status": ready}]});
             let metadata = json!({"name": name, "labels": {"os": os}});
@@ -41,8 +50,25 @@ mod tests {
             node("cordoned", "True", true, "linux"),
             node("other", "True", false, "windows"),
         ];
-        assert_eq!(to_avoid(nodes.clone(), &linux), [""; 0], "no other node can take the pod");
+        assert_eq!(
+            to_avoid(nodes.clone(), &linux, |_| true),
+            [""; 0],
+            "no other node can take the pod"
+        );
         nodes.push(node("good", "True", false, "linux"));
-        assert_eq!(to_avoid(nodes, &linux), ["lost", "cordoned"]);
+        assert_eq!(to_avoid(nodes.clone(), &linux, |_| true), ["lost", "cordoned"]);
+
+        let mut tainted = node("tainted", "True", false, "linux");
+        let taints = json!([{"key": "karpenter.sh/disrupted", "effect": "NoSchedule"}]);
+        tainted.spec.as_mut().unwrap().taints = serde_json::from_value(taints).unwrap();
+        assert_eq!(to_avoid(vec![tainted.clone()], &linux, |_| true), [""; 0]);
+        nodes.push(tainted);
+        assert_eq!(to_avoid(nodes.clone(), &linux, |_| true), ["lost", "cordoned", "tainted"]);
+        let is_empty = |node: &NodeView| node.name != "good";
+        assert_eq!(
+            to_avoid(nodes, &linux, is_empty),
+            ["lost", "cordoned"],
+            "the other one is full"
+        );
     }
 }

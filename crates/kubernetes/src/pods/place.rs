@@ -19,6 +19,8 @@ use super::objects::{ACCOUNT, PORT, RUN, Site, WorkerPod};
 use super::program::ProgramError;
 use super::state::{Found, Progress, progress};
 use crate::client::{Cluster, ClusterError, Obstacle, Patience};
+use crate::diagnosis::doctor::load::Requested;
+use crate::diagnosis::doctor::node::NodeView;
 
 /// How long a pod may take to start, its image included.
 const START_TIMEOUT: Duration = Duration::from_secs(15 * 60);
@@ -170,7 +172,11 @@ impl RunPods {
         let nodes = Api::<Node>::all(self.client());
         let nodes = self.ask("list the nodes", nodes.list(&ListParams::default())).await;
         let nodes = nodes.map(|list| list.items).unwrap_or_default();
-        let pod = self.site.pod(worker, start, &to_avoid(nodes, &worker.node_labels()));
+        let requested = Requested::read(&self.cluster).await.unwrap_or_default();
+        let has_room = |node: &NodeView| {
+            requested.has_room(node, &worker.settings.cpu, &worker.settings.memory)
+        };
+        let pod = self.site.pod(worker, start, &to_avoid(nodes, &worker.node_labels(), has_room));
         let uid = self.make(self.api(), pod, "worker pod").await?.uid().unwrap_or_default();
         let name = self.site.pod_name(worker.number, start);
         if let Some(secret) = &worker.secret {

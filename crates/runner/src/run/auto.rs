@@ -38,15 +38,22 @@ pub async fn look_at_environment(
     for ((id, cluster), look) in auto().zip(looks) {
         let look = look.unwrap_or_default();
         let load = Load { processes, room: look.room.or(assumed), ..Load::default() };
+        let limit = Bounds::of(load.room).first;
         environment.loads.insert(id, load);
         environment.hosts.extend(look.host.clone().map(|host| (id, host)));
         match lines.iter_mut().find(|(other, _)| look.host.is_some() && other.host == look.host) {
-            Some((_, names)) => names.push(&cluster.name),
-            None => lines.push((look, vec![&cluster.name])),
+            Some((first, names)) => {
+                names.push(&cluster.name);
+                if let Some((all, own)) = first.room.as_mut().zip(look.room) {
+                    all.pods += own.pods;
+                }
+                first.limit += limit;
+            }
+            None => lines.push((Look { limit, ..look }, vec![&cluster.name])),
         }
     }
     for (look, names) in lines {
-        notices.info(first_limit_text(&names, look.room, assumed));
+        notices.info(first_limit_text(&names, &look, assumed));
     }
     environment
 }
@@ -56,6 +63,8 @@ pub async fn look_at_environment(
 struct Look {
     room: Option<Capacity>,
     host: Option<HostId>,
+    /// Its first limit, and that of the other clusters in its line.
+    limit: u32,
 }
 
 async fn look(cluster: &ClusterSpec) -> Option<Look> {
@@ -64,15 +73,12 @@ async fn look(cluster: &ClusterSpec) -> Option<Look> {
     let read = join(Requested::read(&cluster), Nodes::read(&cluster));
     let (requested, nodes) = tokio::time::timeout(CAPACITY_TIMEOUT, read).await.ok()?;
     let nodes = nodes.ok()?;
-    Some(Look { room: requested.unwrap_or_default().room_on(&nodes), host: nodes.host() })
+    Some(Look { room: requested.unwrap_or_default().room_on(&nodes), host: nodes.host(), limit: 0 })
 }
 
 /// The line for a cluster, or for those of one host.
-fn first_limit_text(
-    clusters: &[&str],
-    measured: Option<Capacity>,
-    assumed: Option<Capacity>,
-) -> String {
+fn first_limit_text(clusters: &[&str], look: &Look, assumed: Option<Capacity>) -> String {
+    let measured = look.room;
     let free = measured.or(assumed);
     let why = free.map_or(
         "no usable node is known".to_owned(),
@@ -82,7 +88,7 @@ fn first_limit_text(
             format!("{processors:.1} CPUs, {}, and {pods} pods {how}", size(memory))
         },
     );
-    let (who, first) = (list(clusters), Bounds::of(free).first);
+    let (who, first) = (list(clusters), look.limit.min(Bounds::of_host(free).first));
     let shared = if clusters.len() > 1 { " share a host" } else { "" };
     format!(
         "{who}{shared}: starting with {first} concurrent specs, more if they are mostly idle ({why})"

@@ -1,7 +1,8 @@
 //! Clusters whose nodes share the CPUs of one host, as those of kind do. This needs `processes: auto`.
 //!
-//! - **They have one budget.** Each cluster has its own limit (`limit`), and together they run no more than the highest
-//!   of those. An overloaded host lowers all limits. A cluster that is slow by itself lowers only its own.
+//! - **They have one budget.** Beside its own limit (`limit`), each cluster has one for the host, which depends only on
+//!   processors and memory. Together they run no more than the highest of those. An overloaded host lowers all limits. A
+//!   cluster that is slow by itself lowers only its own.
 //! - **Serial groups count** against the budget by their weight. Each cluster can always use an equal part of it. Heavy
 //!   groups are kept apart on the whole host.
 //! - **Load ramps up.** A spec that mostly waits does its work first: it makes a namespace and starts pods. So a group
@@ -46,7 +47,7 @@ impl Run {
     fn budget(&self, id: ClusterId) -> f64 {
         let working = self.neighbor_sessions(id).filter(|session| self.is_working(session));
         let clusters = working.map(|session| session.cluster).chain([id]);
-        clusters.filter_map(|id| self.clusters.get(&id)?.auto_limit()).max().unwrap_or(1).into()
+        clusters.filter_map(|id| self.clusters.get(&id)?.host_budget()).max().unwrap_or(1).into()
     }
 
     /// The weight that runs on the other clusters of a host, and that of their heavy groups. Specs that hang on a sick

@@ -74,16 +74,24 @@ impl Bounds {
     /// The bounds for a cluster with this free capacity, or cautious ones if it is unknown.
     #[must_use]
     pub fn of(room: Option<Capacity>) -> Self {
-        let Some(room @ Capacity { millicores, pods, .. }) = room else {
+        let host = Self::of_host(room);
+        let Some(Capacity { pods, .. }) = room else { return host };
+        let most = host.most.min(pods / SPEC_PODS).clamp(MIN_LIMIT, MAX_PROCESSES);
+        Self { first: host.first.min(most), most, specs: (pods / 2).max(MIN_LIMIT) }
+    }
+
+    /// The bounds for all clusters on the host of one with this free capacity. They share the processors and the
+    /// memory, but each has its own places for pods, and its own processes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_host(room: Option<Capacity>) -> Self {
+        let Some(Capacity { millicores, memory, .. }) = room else {
             return Self { first: USUAL_LIMIT, most: 4 * USUAL_LIMIT, specs: u32::MAX };
         };
         // Three specs for two processors at first, and up to four for each.
-        let most = (millicores / 250)
-            .max(4 * USUAL_LIMIT)
-            .min(fitting(room))
-            .clamp(MIN_LIMIT, MAX_PROCESSES);
+        let most = (millicores / 250).max(4 * USUAL_LIMIT).min(in_memory(memory)).max(MIN_LIMIT);
         let first = (millicores.saturating_mul(3) / 2000).max(USUAL_LIMIT).min(most);
-        Self { first, most, specs: (pods / 2).max(MIN_LIMIT) }
+        Self { first, most, specs: u32::MAX }
     }
 
     /// The bounds for a fixed number of processes.
@@ -94,7 +102,11 @@ impl Bounds {
 
 /// For how many ordinary specs a cluster has the memory and the places for pods.
 fn fitting(room: Capacity) -> u32 {
-    u32::try_from(room.memory / SPEC_MEMORY).unwrap_or(u32::MAX).min(room.pods / SPEC_PODS)
+    in_memory(room.memory).min(room.pods / SPEC_PODS)
+}
+
+fn in_memory(bytes: u64) -> u32 {
+    u32::try_from(bytes / SPEC_MEMORY).unwrap_or(u32::MAX)
 }
 
 /// How many processors specs can count on. That is two or more, because pods seldom use what they request.

@@ -32,6 +32,8 @@ pub(crate) struct Cluster {
     pub(crate) limit: Limit,
     /// The bounds of that, once a worker with `processes: auto` has sent a reading.
     pub(crate) auto: Option<Bounds>,
+    /// How many groups its whole host gets at once, as far as its own readings show.
+    pub(crate) host_limit: Limit,
     /// What the nodes have free, if that reading shows it.
     pub(crate) room: Option<Capacity>,
     /// The machine that has all its nodes, if there is one.
@@ -87,6 +89,11 @@ impl Cluster {
     /// The weight that may run at once, with `processes: auto`.
     pub(crate) fn auto_limit(&self) -> Option<u32> {
         self.auto.map(|bounds| self.limit.current(bounds))
+    }
+
+    /// The same for all clusters on its host.
+    pub(crate) fn host_budget(&self) -> Option<u32> {
+        self.auto.map(|_| self.host_limit.current(Bounds::of_host(self.room)))
     }
 
     /// The host whose budget it draws on.

@@ -63,9 +63,10 @@ impl Run {
             cluster.limit.note_state(self.now, state);
             return false;
         };
-        let before = cluster.limit.current(bounds);
+        let before = (cluster.auto_limit(), cluster.host_budget());
+        cluster.host_limit.adapt_to_load(self.now, state, used, Bounds::of_host(cluster.room));
         let overload = cluster.limit.adapt_to_load(self.now, state, used, bounds);
-        let has_moved = cluster.limit.current(bounds) != before;
+        let has_moved = (cluster.auto_limit(), cluster.host_budget()) != before;
         if let Some(why) = overload
             && !is_known
             && !std::mem::replace(&mut cluster.has_warned, true)

@@ -197,3 +197,33 @@ fn an_overloaded_host_gives_one_warning() {
         assert_eq!(rig.warnings.len(), expected, "{:?}", rig.warnings);
     }
 }
+
+#[test]
+fn clusters_on_one_host_share_its_memory_but_not_their_places_for_pods() {
+    // Each cluster has the pods for two specs.
+    for (memory, is_enough) in [(512 << 20, false), (64 << 30, true)] {
+        let mut rig = Rig::new(&[&[0], &[1], &[2]], 3);
+        for (cluster, worker) in (0..).zip(["a", "b", "c"]) {
+            rig.worker(worker, cluster, 2);
+            rig.observe(worker, Capacity { nodes: 2, millicores: 96_000, memory, pods: 8 });
+            rig.found(cluster, Finding::Host(HostId("one".to_owned())));
+        }
+        (0..3).for_each(|target| rig.plan(target, (0..9).map(|id| parallel(id, 90)).collect()));
+        let mut handed_out = 0;
+        for _ in 0..6 {
+            for line in rig.take() {
+                handed_out += usize::from(line.contains(" to "));
+                match line.strip_prefix("start ").and_then(|rest| rest.split(' ').next()) {
+                    Some(first) if first.ends_with("p1") => {
+                        rig.passed(first);
+                        rig.ask(first);
+                    }
+                    Some(other) => rig.ask(other),
+                    None => {}
+                }
+            }
+            rig.wait(10);
+        }
+        assert_eq!(handed_out == 6, is_enough, "{handed_out} specs in {memory} bytes");
+    }
+}

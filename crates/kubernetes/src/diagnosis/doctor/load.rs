@@ -12,6 +12,7 @@ use multibeam_model::load::{Capacity, HostId};
 
 use super::node::NodeView;
 use super::pod::PodView;
+use super::quantity::number;
 use crate::client::{Cluster, ClusterError, Patience, each, read, server_now};
 use crate::pods::namespace::Purpose;
 
@@ -22,6 +23,9 @@ const PENDING: &str = "/api/v1/pods?fieldSelector=status.phase%3DPending&resourc
 /// than [`STUCK`].
 const FEWEST: usize = 3;
 const STUCK: Duration = Duration::from_secs(120);
+
+/// The CPUs that minikube gives a node by default.
+const MINIKUBE_CPUS: f64 = 2.0;
 
 /// What pods have requested of each node.
 #[derive(Clone, Debug, Default)]
@@ -67,6 +71,15 @@ fn machine_of(node: &NodeView) -> Option<&str> {
     (!node.boot_id.is_empty() && node.os != "windows").then_some(&node.boot_id)
 }
 
+/// The CPUs that this program may use, if it runs on a machine. Nodes that a CI job starts in its own container have the
+/// same quota, but report the whole machine.
+fn own_quota(machine: &str) -> f64 {
+    let boot_id = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
+    let cpus =
+        (boot_id.trim() == machine).then(std::thread::available_parallelism).and_then(Result::ok);
+    cpus.map_or(f64::INFINITY, |cpus| cpus.get() as f64)
+}
+
 impl Requested {
     /// Reads what is requested now. Before a run, that is not there for its specs.
     ///
@@ -105,6 +118,15 @@ impl Requested {
         self.left_of(&nodes.0)
     }
 
+    /// Whether a node has these quantities of CPU and memory left.
+    pub(crate) fn has_room(&self, node: &NodeView, cpu: &str, memory: &str) -> bool {
+        let taken = self.0.get(&node.name).copied().unwrap_or_default();
+        let fits = |wanted, free: f64| number(wanted).is_none_or(|wanted| wanted <= free);
+        fits(cpu, node.cpu - taken.cpu)
+            && fits(memory, node.memory - taken.memory)
+            && self.free_places(node) != Some(0)
+    }
+
     /// How many more pods a node can have; `None` if it does not say.
     pub(super) fn free_places(&self, node: &NodeView) -> Option<u32> {
         let taken = self.0.get(&node.name).map_or(0.0, |requested| requested.pods);
@@ -122,11 +144,12 @@ impl Requested {
             usable.retain(|node| node.os != "windows");
         }
         let (mut left, mut count) = (Amounts::default(), 0);
-        let mut machines: BTreeMap<&str, (Amounts, Amounts)> = BTreeMap::new();
+        let mut machines: BTreeMap<&str, (Amounts, Amounts, f64)> = BTreeMap::new();
         for node in usable {
             let requested = self.0.get(&node.name).copied().unwrap_or_default();
             let machine = machine_of(node).unwrap_or(&node.name);
-            let (size, taken) = machines.entry(machine).or_default();
+            let (size, taken, quota) = machines.entry(machine).or_default();
+            *quota += if node.has_hidden_quota { MINIKUBE_CPUS } else { f64::INFINITY };
             size.cpu = size.cpu.max(node.cpu);
             size.memory = size.memory.max(node.memory);
             taken.cpu += requested.cpu;
@@ -134,8 +157,8 @@ impl Requested {
             left.pods += (node.pods - requested.pods).max(0.0);
             count += 1;
         }
-        for (size, taken) in machines.into_values() {
-            left.cpu += (size.cpu - taken.cpu).max(0.0);
+        for (machine, (size, taken, quota)) in machines {
+            left.cpu += (size.cpu - taken.cpu).min(quota).min(own_quota(machine)).max(0.0);
             left.memory += (size.memory - taken.memory).max(0.0);
         }
         // The casts saturate.

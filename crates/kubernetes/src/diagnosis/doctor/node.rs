@@ -23,7 +23,7 @@ pub(crate) struct NodeView {
     pub(super) since: Option<Timestamp>,
     pub(crate) cordoned: bool,
     /// Keys of the taints that keep pods away.
-    pub(super) taints: Vec<String>,
+    pub(crate) taints: Vec<String>,
     /// Such as `linux`.
     pub(crate) os: String,
     /// Such as `amd64`.
@@ -39,6 +39,8 @@ pub(crate) struct NodeView {
     pub(super) pods: f64,
     /// CPUs that pods can request.
     pub(super) cpu: f64,
+    /// Whether it is a container of minikube, which has a CPU quota but reports all CPUs of its host.
+    pub(super) has_hidden_quota: bool,
     /// Bytes that pods can request.
     pub(super) memory: f64,
 }
@@ -89,6 +91,12 @@ impl NodeView {
                 .collect(),
             pods: amount("pods"),
             cpu: amount("cpu"),
+            // Its virtual machines run Buildroot.
+            has_hidden_quota: labels.contains_key("minikube.k8s.io/name")
+                && status
+                    .node_info
+                    .as_ref()
+                    .is_some_and(|info| !info.os_image.starts_with("Buildroot")),
             memory: amount("memory"),
             name: node.metadata.name.unwrap_or_default(),
         }

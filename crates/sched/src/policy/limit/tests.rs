@@ -59,6 +59,16 @@ fn the_limit_begins_with_what_the_cluster_has_free() {
 }
 
 #[test]
+fn a_host_is_limited_by_its_processors_and_its_memory_alone() {
+    let of = |millicores, gib: u64| {
+        let Bounds { first, most, .. } =
+            Bounds::of_host(Some(Capacity { nodes: 2, millicores, memory: gib << 30, pods: 220 }));
+        (first, most)
+    };
+    assert_eq!([of(8000, 16), of(96_000, 384), of(96_000, 16)], [(12, 32), (144, 384), (64, 64)]);
+}
+
+#[test]
 fn specs_of_unknown_load_begin_as_in_kubernetes_own_jobs_if_there_is_room() {
     let at_once = |millicores, pods, limits: [u32; 3]| {
         let room = Capacity { nodes: 2, millicores, memory: 64 << 30, pods };
