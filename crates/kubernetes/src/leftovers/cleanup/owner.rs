@@ -8,9 +8,16 @@ use serde_json::Value;
 
 use crate::leftovers::mark::SuiteMark;
 
-/// The names under which Kubernetes' controllers write: usually, and in k3s, MicroK8s, MicroShift, and OpenShift.
-const CONTROLLERS: [&str; 5] =
-    ["kube-controller-manager", "k3s", "kubelite", "microshift", "cluster-policy-controller"];
+/// The names under which Kubernetes' controllers write: usually, and in k3s, MicroK8s, MicroShift, and OpenShift. The
+/// last is that of AKS, which edits every webhook configuration.
+const CONTROLLERS: [&str; 6] = [
+    "kube-controller-manager",
+    "k3s",
+    "kubelite",
+    "microshift",
+    "cluster-policy-controller",
+    "admissionsenforcer",
+];
 
 /// All marked suite processes that wrote to an object.
 pub(super) fn marks(managed: &[ManagedFieldsEntry]) -> BTreeSet<SuiteMark> {
