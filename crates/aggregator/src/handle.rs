@@ -206,6 +206,13 @@ impl Handle {
         self.shared.short.load(Ordering::Relaxed)
     }
 
+    /// A number that grows at least twice a second, unless the ledger waits for its disk. `None` once it has stopped.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn progress(&self) -> Option<u64> {
+        self.shared.progress.upgrade().map(|progress| progress.load(Ordering::Relaxed))
+    }
+
     /// The status of this member.
     #[must_use]
     pub fn status(&self) -> Status {

@@ -15,7 +15,7 @@ pub(crate) fn notices() -> Notices {
     Notices::new(move |notice| match notice {
         Notice::Info(text) => say(text),
         Notice::Note(text) => note(text),
-        Notice::Warning(text) => warn(text),
+        Notice::Warning(text) | Notice::Stall(text) => warn(text),
         Notice::Step(text) if !io::stderr().is_terminal() => say(text),
         Notice::Progress(text) => meter.show(|| text.to_owned()),
         Notice::ProgressEnded => meter.clear(),

@@ -1,30 +1,51 @@
 //! The coordinator's clocks.
 
+use std::time::Duration;
+
 use multibeam_model::event::{Event, What};
 use multibeam_model::{Moment, Timestamp};
 use multibeam_rt::clock::{Stopwatch, wall_ns};
 
-/// Monotonic time since the hub began. It stands still while the program is paused, so a pause counts against no time
-/// limit. That is safe for leases, because a worker is then given up later, never earlier.
+/// Monotonic time since the hub began. It stands still while the program is paused or its own ledger waits for the disk,
+/// so neither counts against a time limit. That is safe for leases, because a worker is then given up later, never
+/// earlier.
 #[derive(Debug)]
-pub(crate) struct Clock(Stopwatch);
+pub(crate) struct Clock {
+    stopwatch: Stopwatch,
+    /// The part of the stopwatch's time that does not count.
+    skipped: Duration,
+    /// The time at which the clock stands.
+    stopped_at: Option<Duration>,
+}
 
 impl Clock {
     /// When this coordinator became active, or a moment later.
     pub(crate) const START: Moment = Moment(0);
 
     pub(crate) fn start() -> Self {
-        Self(Stopwatch::start())
+        Self { stopwatch: Stopwatch::start(), skipped: Duration::ZERO, stopped_at: None }
     }
 
     pub(crate) fn now(&mut self) -> Moment {
-        Self::START + self.0.read()
+        Self::START + self.elapsed()
+    }
+
+    /// Stops the clock, or lets it go on.
+    pub(crate) fn set_stopped(&mut self, is_stopped: bool) {
+        let elapsed = self.elapsed();
+        self.stopped_at = is_stopped.then_some(elapsed);
+    }
+
+    fn elapsed(&mut self) -> Duration {
+        let read = self.stopwatch.read();
+        self.skipped = self.stopped_at.map_or(self.skipped, |at| read.saturating_sub(at));
+        read.saturating_sub(self.skipped)
     }
 
     /// Waits until a moment, or for ever without one. After a pause it ends early.
     pub(crate) async fn sleep_until(&mut self, moment: Option<Moment>) {
         let now = self.now();
-        match moment {
+        match moment.filter(|moment| self.stopped_at.is_none() || *moment <= now) {
             Some(moment) => tokio::time::sleep(moment.since(now)).await,
             None => std::future::pending().await,
         }
@@ -39,4 +60,21 @@ pub(crate) fn event(what: What) -> Event {
 /// The wall clock, for reports only.
 pub(crate) fn wall() -> Timestamp {
     Timestamp(wall_ns())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_stopped_clock_goes_on_where_it_stood() {
+        let mut clock = Clock::start();
+        for (is_stopped, reading) in
+            [(false, 1), (true, 1), (true, 1), (false, 2), (true, 2), (false, 3)]
+        {
+            clock.set_stopped(is_stopped);
+            tokio::time::advance(Duration::from_secs(1)).await;
+            assert_eq!(clock.now(), Clock::START + Duration::from_secs(reading));
+        }
+    }
 }

@@ -191,6 +191,7 @@ impl Task {
             ToHub::CutTeardownShort { run } => {
                 self.with_run(&run, |run| run.cut_teardown_short(now))
             }
+            ToHub::LedgerStalls(is_stalled) => self.clock.set_stopped(is_stalled),
             ToHub::Abandon { run } => self.abandon(&run, now),
             ToHub::AwaitSurvivors { survivors, reply } => {
                 self.pending_resumes.add(survivors, reply);

@@ -54,6 +54,8 @@ pub(crate) enum ToHub {
     Abandon { run: RunId },
     /// The user does not want to wait for the clean-up of a stopped run.
     CutTeardownShort { run: RunId },
+    /// The ledger in this program has begun or ceased to wait for its disk.
+    LedgerStalls(bool),
     /// Asks to be told when no process of a run can be alive.
     AwaitSurvivors { survivors: Survivors, reply: oneshot::Sender<()> },
     /// A forecast for a run is done, with the CPU time that it took. `None` if it failed.

@@ -173,6 +173,13 @@ impl<'a> Summary<'a> {
         }
     }
 
+    /// Whether the run has ended before its time, because a target had no usable cluster.
+    #[must_use]
+    pub fn has_lost_cluster(&self) -> bool {
+        let has_none = |target: &TargetStatus| matches!(target.cause, Some(Cause::NoCluster(_)));
+        self.state == RunState::Ended && self.status.targets.iter().any(has_none)
+    }
+
     /// What a state means for the user, if its word does not say that.
     #[must_use]
     pub fn remark(&self) -> Option<String> {
@@ -183,6 +190,9 @@ impl<'a> Summary<'a> {
                 "cannot tell whether the run is alive: these files were written before it finished",
                 "if it is not, ",
             ),
+            _ if self.has_lost_cluster() && self.resume.is_some() => {
+                ("a target had no usable cluster", "once it has one, ")
+            }
             _ => return None,
         };
         let resume =

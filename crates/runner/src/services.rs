@@ -4,6 +4,7 @@ pub(crate) mod claim;
 pub mod connect;
 pub(crate) mod control_socket;
 pub(crate) mod directory;
+pub(crate) mod disk;
 pub(crate) mod embedded;
 pub(crate) mod inputs;
 pub(crate) mod limits;

@@ -208,6 +208,13 @@ impl Scheduler {
         std::mem::take(&mut self.run.notices)
     }
 
+    /// Whether a worker shuts down. It then obeys only orders about its teardown.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_leaving(&self, worker: &WorkerId) -> bool {
+        self.run.workers.get(worker).is_some_and(|worker| worker.is_leaving)
+    }
+
     /// Says that a worker cannot prepare a target, so that skipped groups do not wait for that.
     #[doc(hidden)]
     pub fn note_refusal(&mut self, target: TargetId, worker: &WorkerId) {

@@ -1,5 +1,6 @@
 //! The phase of a directory without `phase.json`: that of a release before 0.6, or one with only result files.
 
+use std::fs::TryLockError;
 use std::path::{Path, PathBuf};
 
 use multibeam_conformance::text::decode;
@@ -36,7 +37,8 @@ pub fn has_stored_phase(directory: &RunDirectory) -> bool {
 pub(crate) fn activity(directory: &RunDirectory) -> Option<Activity> {
     let Ok(lock) = directory.owner().metadata() else {
         // The first releases have only the lock of their suite processes.
-        return open(&directory.alive())?.try_lock().is_err().then_some(Activity::Running);
+        let locked = open(&directory.alive())?.try_lock();
+        return matches!(locked, Err(TryLockError::WouldBlock)).then_some(Activity::Running);
     };
     is_locked(&directory.owner()).then(|| {
         if plugins_socket(directory).exists() {

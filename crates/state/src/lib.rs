@@ -5,6 +5,7 @@
 
 #[doc(hidden)]
 pub mod compat;
+mod host;
 mod owner;
 mod phase;
 mod store;
@@ -16,4 +17,4 @@ pub use owner::{Owner, has_run_here};
 #[doc(hidden)]
 pub use phase::{Activity, Phase, Step};
 #[doc(hidden)]
-pub use store::{is_observable, observe};
+pub use store::{OtherHost, is_observable, observe, other_host};

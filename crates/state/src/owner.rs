@@ -25,7 +25,7 @@ struct Inner {
     phase: Mutex<Phase>,
     /// A directory that has only result files gets no stored phase.
     stores_phase: bool,
-    _lock: Option<File>,
+    lock: Option<File>,
 }
 
 /// Whether a run has run in its directory. One that was merged, downloaded, or run on services has only result files.
@@ -50,11 +50,26 @@ impl Owner {
     }
 
     /// Takes a directory; `None` if another process has it. One that is read-only, or on a file system without
-    /// locks, is never refused.
+    /// locks, is never refused. In what may be a copy from another host, the phase and the ledger stay as they are.
+    ///
+    /// # Errors
+    /// When its phase has an unknown format, or its run may be in progress on another host.
+    pub fn try_claim(directory: &RunDirectory) -> io::Result<Option<Self>> {
+        match store::other_host(directory) {
+            Some(host) if host.has_same_files => Err(io::Error::other(format!(
+                "its run may be in progress on the host {}",
+                host.name
+            ))),
+            Some(_) => Ok(Some(Self::visiting(directory))),
+            None => Self::try_take_over(directory),
+        }
+    }
+
+    /// Like [`Self::try_claim`], for a user who knows that no other host runs the run any more.
     ///
     /// # Errors
     /// When its phase has an unknown format.
-    pub fn try_claim(directory: &RunDirectory) -> io::Result<Option<Self>> {
+    pub fn try_take_over(directory: &RunDirectory) -> io::Result<Option<Self>> {
         if store::observe(directory).is_active() {
             return Ok(None);
         }
@@ -67,9 +82,11 @@ impl Owner {
         } else {
             File::open(directory.path().join(".")).ok()
         };
-        if let Some(Err(TryLockError::WouldBlock)) = lock.as_ref().map(File::try_lock) {
-            return Ok(None);
-        }
+        let lock = match lock.as_ref().map(File::try_lock) {
+            Some(Err(TryLockError::WouldBlock)) => return Ok(None),
+            Some(Ok(())) => lock,
+            Some(Err(TryLockError::Error(_))) | None => None,
+        };
         let stored = store::read(directory)?;
         let phase = stored.clone().map_or_else(|| compat::phase(directory), Phase::abandoned);
         if stores_phase && lock.is_some() && stored.as_ref() != Some(&phase) {
@@ -98,9 +115,25 @@ impl Owner {
         Self::new(&RunDirectory::at(path), Phase::Ended, false, None)
     }
 
+    /// Takes no lock and changes nothing, to read a run that may be in progress on another host.
+    #[must_use]
+    pub fn visiting(directory: &RunDirectory) -> Self {
+        let phase = match store::other_host(directory) {
+            Some(host) if host.has_same_files => Phase::Active(Activity::Running),
+            _ => store::observe(directory),
+        };
+        Self::new(directory, phase, false, None)
+    }
+
+    /// Whether other processes are kept out. Otherwise the ledger must not be opened, because that writes to it.
+    #[must_use]
+    pub fn has_lock(&self) -> bool {
+        self.0.lock.is_some()
+    }
+
     fn new(directory: &RunDirectory, phase: Phase, stores_phase: bool, lock: Option<File>) -> Self {
         let (directory, phase) = (directory.clone(), Mutex::new(phase));
-        Self(Arc::new(Inner { directory, phase, stores_phase, _lock: lock }))
+        Self(Arc::new(Inner { directory, phase, stores_phase, lock }))
     }
 
     /// The directory.

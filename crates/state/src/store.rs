@@ -11,6 +11,7 @@ use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
 use crate::compat;
+use crate::host::Host;
 use crate::owner::has_run_here;
 use crate::phase::Phase;
 
@@ -27,6 +28,29 @@ struct Stored<P> {
     /// The inode of the lock that an active process has taken. A copy of the directory has another.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     lock: Option<u64>,
+    /// The host of an active process.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    host: Option<Host>,
+}
+
+/// Another host, on which the process of a run may still be alive although this host sees no lock.
+#[derive(Clone, Debug)]
+pub struct OtherHost {
+    /// Its name.
+    pub name: String,
+    /// Whether the directory is surely the one that it writes to. Otherwise it is a copy, or on one of the network
+    /// drives that show each client other inodes.
+    pub has_same_files: bool,
+}
+
+/// The other host of a run that has not ended, unless its lock shows that it is alive.
+#[must_use]
+pub fn other_host(directory: &RunDirectory) -> Option<OtherHost> {
+    let json = read_file(&path(directory), MAX_BYTES)?;
+    let Stored::<IgnoredAny> { lock, host, .. } = serde_json::from_slice(&json).ok()?;
+    let owner = directory.owner();
+    let host = host.filter(|host| !host.shares_locks(&owner) && !is_locked(&owner))?;
+    Some(OtherHost { name: host.name, has_same_files: lock == inode(directory) })
 }
 
 /// The phase of the run in a directory. Without a stored one that can be read, it follows from the other files.
@@ -70,14 +94,18 @@ pub(crate) fn write(directory: &RunDirectory, phase: &Phase) -> io::Result<()> {
         format: FORMAT,
         phase,
         lock,
+        host: phase.is_active().then(Host::this),
     })?)
 }
 
-/// Whether the phase shows if the run is alive. In a copy that was made before the run's end, it does not.
+/// Whether the phase shows if the run is alive. It does not on another host, or in a copy that was made before the
+/// run's end.
 #[must_use]
 pub fn is_observable(directory: &RunDirectory) -> bool {
     // Some network drives show each client other inodes.
-    has_run_here(directory) && (foreign_lock(directory).is_none() || observe(directory).is_active())
+    has_run_here(directory)
+        && other_host(directory).is_none()
+        && (foreign_lock(directory).is_none() || observe(directory).is_active())
 }
 
 /// The lock in the stored phase, unless it is that of this directory.

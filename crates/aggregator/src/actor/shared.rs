@@ -6,7 +6,8 @@ use std::sync::PoisonError;
 use std::sync::RwLock;
 use std::sync::RwLockReadGuard;
 use std::sync::RwLockWriteGuard;
-use std::sync::atomic::AtomicBool;
+use std::sync::Weak;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 
 use multibeam_ledger::node::Node;
 use multibeam_ledger::node::disk::LogEntry;
@@ -51,6 +52,8 @@ pub(crate) struct Shared {
     pub(crate) writes: Writes,
     /// Whether the disk is nearly full.
     pub(crate) short: AtomicBool,
+    /// The progress of the owner, until that is gone.
+    pub(crate) progress: Weak<AtomicU64>,
 }
 
 impl Shared {
@@ -59,6 +62,7 @@ impl Shared {
         reader: LogReader,
         budget: Arc<Semaphore>,
         limits: Limits,
+        progress: Weak<AtomicU64>,
     ) -> Self {
         Self {
             node: RwLock::new(node),
@@ -67,6 +71,7 @@ impl Shared {
             limits,
             writes: Writes::default(),
             short: AtomicBool::new(false),
+            progress,
         }
     }
 

@@ -45,7 +45,7 @@ pub struct Setup<D> {
     pub config: NodeConfig,
     /// Limits of this member's queue.
     pub limits: Limits,
-    /// When this member's watchdog checks.
+    /// When this member's watchdog checks. A member without `peers` has none.
     pub looks: Looks,
 }
 
@@ -116,8 +116,8 @@ impl Aggregator {
         let (applied_tx, applied) = watch::channel(node.ledger().applied());
         let (stopped_tx, stopped) = watch::channel(None);
         let budget = Arc::new(Semaphore::new(limits.queue_bytes as usize));
-        let shared = Arc::new(Shared::new(node, reader, budget, limits));
-        let progress = disk.progress();
+        let (progress, is_replica) = (disk.progress(), peers.is_some());
+        let shared = Arc::new(Shared::new(node, reader, budget, limits, Arc::downgrade(&progress)));
         let mut owner = Owner {
             disk,
             shared: Arc::clone(&shared),
@@ -132,18 +132,21 @@ impl Aggregator {
             progress,
         };
         catch_unwind(AssertUnwindSafe(|| owner.begin())).unwrap_or(Err(LedgerError::Stopped))?;
-        let progress = Arc::downgrade(&owner.progress);
+        let progress = shared.progress.clone();
         let (runtime, end) = (Runtime::current(), stopped_tx.clone());
         spawn("ledger", move || {
             // A panic of the storage engine must stop the ledger as clearly as an error does.
             let run = AssertUnwindSafe(move || runtime.block_on(owner.run(waiting, events)));
             tell(&end, catch_unwind(run).unwrap_or(Err(LedgerError::Stopped)));
         })?;
-        spawn("ledger watchdog", move || {
-            if watchdog::watch(&progress, &looks) {
-                tell(&stopped_tx, Err(LedgerError::Standstill { limit: STANDSTILL }));
-            }
-        })?;
+        // Nobody could take over from a ledger without a network, so it waits for its disk.
+        if is_replica {
+            spawn("ledger watchdog", move || {
+                if watchdog::watch(&progress, &looks) {
+                    tell(&stopped_tx, Err(LedgerError::Standstill { limit: STANDSTILL }));
+                }
+            })?;
+        }
         Ok(Handle::new(queue, shared, applied, stopped))
     }
 }

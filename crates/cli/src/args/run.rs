@@ -128,7 +128,8 @@ pub struct RunArgs {
           conflicts_with_all = INSTEAD_OF_A_FILE)]
     pub resume: Option<Option<String>>,
 
-    /// With --resume: also resume a run that was cancelled. Interrupted specs stay failed.
+    /// With --resume: also resume a run that was cancelled, or one that died on another host. Specs that a cancel
+    /// interrupted stay failed.
     #[arg(long, requires = "resume")]
     pub force: bool,
 

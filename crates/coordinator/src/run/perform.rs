@@ -35,6 +35,11 @@ impl ActiveRun {
                 let sends = then.into_iter().map(|order| self.message(order)).collect();
                 self.effect(Effect { decisions, sends, ..Effect::default() });
             }
+            // The teardown of a suite needs no ledger, so it does not wait behind commits.
+            Output::Send(order) if self.scheduler.is_leaving(&order.worker) => {
+                let send = self.message(order);
+                self.sends.push(send);
+            }
             Output::Send(order) => {
                 self.show_share(&order);
                 if order.order == ProcessOrder::Stop(StopHow::Hung) {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use multibeam_history::History;
 use multibeam_model::RunId;
 use multibeam_model::run::{RunSpec, SuiteSpec};
+use tokio::sync::watch;
 
 use super::CoordinatorService;
 use crate::messages::ToHub;
@@ -44,6 +45,16 @@ impl CoordinatorService {
         if let Ok(hub) = self.hub.active() {
             // Without a hub, the processes end with their lease.
             let _ = hub.tell(ToHub::CutTeardownShort { run }).await;
+        }
+    }
+
+    /// Stops all time limits whenever the ledger waits for its disk, because suite processes then wait for the ledger.
+    #[doc(hidden)]
+    pub async fn follow_stalls(self, mut stalls: watch::Receiver<bool>) {
+        while let (Ok(()), Ok(hub)) = (stalls.changed().await, self.hub.active()) {
+            let is_stalled = *stalls.borrow();
+            // Without a hub, nothing has a time limit.
+            let _ = hub.tell(ToHub::LedgerStalls(is_stalled)).await;
         }
     }
 

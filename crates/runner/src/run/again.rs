@@ -33,7 +33,7 @@ use crate::setup::suites::discovery::catalogs;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::{private_scratch, unwritten};
 use crate::support::location::Location;
-use crate::support::notice::Notices;
+use crate::support::notice::{Notice, Notices};
 
 /// The name of a log that is kept. `verify` would take an `e2e.log` for the results of a target.
 const KEPT_LOG: &str = "spec.log";
@@ -139,7 +139,14 @@ impl<'a> Again<'a> {
         ended: impl Fn(usize, Verdict),
     ) -> (Result<RunResults, Error>, Option<CutShort>) {
         let Self { control, notices, .. } = self;
+        let outer = Notices::clone(notices);
+        let stalls = Notices::new(move |notice| {
+            if let Notice::Stall(_) = notice {
+                outer.send(notice);
+            }
+        });
         let mut handle = Run::from_tries(self.spec_of(targets))
+            .notices(stalls)
             .at(Location { results: Some(self.scratch.clone()), ..Location::default() })
             .probe(Some(ProbeMode::Off))
             .start();

@@ -12,6 +12,8 @@ pub struct Control(watch::Sender<Requests>);
 #[derive(Debug, Default)]
 struct Requests {
     stop: bool,
+    /// Whether a stop was asked for more than once.
+    is_repeated: bool,
     /// Who has cancelled the run.
     cancel: Option<String>,
     cut_short: bool,
@@ -24,7 +26,9 @@ impl Control {
     /// Stops a run in this process, so that it can be resumed. Running specs are interrupted, the suite is
     /// torn down, and a resume runs them again. A run on a coordinator service cannot be stopped, and is left.
     pub fn stop(&self) {
-        self.0.send_modify(|requests| requests.stop = true);
+        self.0.send_modify(|requests| {
+            requests.is_repeated |= std::mem::replace(&mut requests.stop, true)
+        });
     }
 
     /// Kills what is still cleaning up after a stop. The results are written, and the run can be resumed.
@@ -92,7 +96,7 @@ impl Control {
     }
 
     /// Waits until the run is left, or with `or_stopped` also stopped. Gives the error that it ends with.
-    pub(super) async fn left(&self, or_stopped: bool) -> Error {
+    pub(crate) async fn left(&self, or_stopped: bool) -> Error {
         self.until(|requests| requests.leave || (or_stopped && requests.stop)).await;
         Error::new(ErrorKind::Interrupted, "interrupted before the run has ended")
     }
@@ -112,8 +116,13 @@ impl Control {
     }
 
     /// Waits until the run is asked to end in any way.
-    pub(super) async fn end_requested(&self) {
+    pub(crate) async fn end_requested(&self) {
         self.until(|requests| requests.stop || requests.cancel.is_some() || requests.leave).await;
+    }
+
+    /// Waits until the user wants the run to end even at the cost of its files.
+    pub(crate) async fn insists(&self) {
+        self.until(|requests| requests.is_repeated || requests.cut_short || requests.leave).await;
     }
 
     /// Waits for the next request of any kind.

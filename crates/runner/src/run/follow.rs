@@ -40,7 +40,8 @@ pub(super) async fn follow(
     let stopped = async {
         let Some(embedded) = embedded else { return std::future::pending().await };
         control.stop_requested().await;
-        stop(embedded, front).await;
+        // If the wait is given up, so are the next steps, which say why.
+        let _ = embedded.unless_given_up(stop(embedded, front)).await;
         if control.is_cancelled() {
             // The run comes to its own end.
             std::future::pending().await

@@ -13,7 +13,7 @@ use super::request::Request;
 use super::resolve::Resolved;
 use crate::addons::plugins::stage;
 use crate::addons::shards::Job;
-use crate::results::runs::access::own;
+use crate::results::runs::access::{require_this_host, take_over};
 use crate::results::runs::find;
 use crate::services::claim::Claim;
 use crate::services::embedded::Start;
@@ -43,7 +43,10 @@ pub(super) async fn prepare(run: &mut Resolved, control: &Control) -> Result<Pre
         }
         (&Start::Resume { force }, None) => {
             let directory = find::resumable(location.results(), resumes.as_deref())?;
-            let owner = control.unless_stopped(own(&directory, notices)).await?;
+            if !force {
+                require_this_host(&directory)?;
+            }
+            let owner = control.unless_stopped(take_over(&directory, notices)).await?;
             Job::ensure_same_shard(run.shards.shard, &directory)?;
             let stored = Request::load(&directory)?;
             let is_whole = stored.is_some();

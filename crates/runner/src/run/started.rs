@@ -72,7 +72,8 @@ pub(super) async fn collect(
     };
     enter(&owner, Step::Reports.into());
     timeline::fetch(&served, &path).await;
-    let written = started.unless_a_part_fails(reports).await.map_err(|error| {
+    let written = started.unless_a_part_fails(started.unless_given_up(reports));
+    let written = written.await.flatten().map_err(|error| {
         let hint = "the run has ended: fix this, then write its files with";
         notices.announce(error.hint(format!("{hint} `multibeam results {id}`")))
     })?;
@@ -105,6 +106,13 @@ pub(super) async fn collect(
 }
 
 impl Started {
+    async fn unless_given_up<T>(&self, work: impl Future<Output = T>) -> Result<T, Error> {
+        match &self.embedded {
+            Some(embedded) => embedded.unless_given_up(work).await,
+            None => Ok(work.await),
+        }
+    }
+
     pub(super) async fn unless_a_part_fails<T>(
         &self,
         work: impl Future<Output = T>,

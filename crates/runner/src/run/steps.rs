@@ -381,9 +381,8 @@ async fn start(run: &Resolved, claim: &Claim, front: &FrontEnd) -> Result<Starte
     let (directory, notices) = (claim.directory().clone(), &run.notices);
     let spool = Spool::start(directory.path(), notices).await?;
     let durations = LocalHistory::new(directory.results()).recall(notices);
-    let interrupted = front.control.left(true);
     let embedded =
-        Embedded::start(run.start.clone(), claim, durations, interrupted, notices).await?;
+        Embedded::start(run.start.clone(), claim, durations, &front.control, notices).await?;
     front.send(Event::Reports(embedded.feeds())).await;
     Ok(Started { served: embedded.served.clone(), directory, embedded: Some(embedded), spool })
 }

@@ -82,7 +82,7 @@ pub(super) async fn examine_results(
 
 /// Writes the reports again, with the failures that the examination has found.
 async fn write_again(run: &Resolved, ended: &mut Ended) -> Result<(), Error> {
-    let ledger = Stored::of(&ended.owner).await?;
+    let ledger = Stored::of(&ended.owner, &run.notices).await?;
     let written = ledger.write(&ended.owner).await;
     ledger.close().await;
     let found = RunResults { directory: ended.owner.path().to_owned(), summary: written? };
@@ -103,7 +103,7 @@ async fn unchecked_skips(
         let served = Served::at(urls, &run.location.tls, Some(&summary.run), false, &run.notices);
         return fetch::unchecked_skips(&served.await?.results, summary).await;
     }
-    let ledger = Stored::of(owner).await?;
+    let ledger = Stored::of(owner, &run.notices).await?;
     let skips = fetch::unchecked_skips(&ledger.results, summary).await;
     ledger.close().await;
     skips
@@ -155,7 +155,7 @@ pub(super) async fn confirm_failures(
 
 /// A run in this process as it was submitted, with its secrets, and its record.
 async fn submitted(run: &Resolved, owner: &Owner) -> Result<(RunSpec, Arc<RunRecord>), Error> {
-    let ledger = Stored::of(owner).await?;
+    let ledger = Stored::of(owner, &run.notices).await?;
     let record = Arc::clone(&ledger.record);
     let stored = fetch::submitted(&ledger.results, &record.run.0).await;
     ledger.close().await;

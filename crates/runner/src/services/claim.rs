@@ -9,6 +9,7 @@ use multibeam_state::{Activity, Owner, Phase};
 use super::control_socket::ControlSocket;
 use super::directory;
 use crate::results::runs::expected;
+use crate::results::runs::stored::is_writable;
 use crate::run::Control;
 use crate::support::error::Error;
 use crate::support::files::unwritten;
@@ -53,6 +54,9 @@ impl Claim {
         if matches!(before, Phase::Cancelled { .. }) && !force {
             return Err(Error::input(format!("run {} was cancelled", run.name()))
                 .hint("--force resumes it anyway"));
+        }
+        if !owner.has_lock() && is_writable(&run.owner()) {
+            return Err(directory::without_locks(run.results()));
         }
         let socket = ControlSocket::open(run, control).await?;
         owner

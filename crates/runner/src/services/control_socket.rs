@@ -19,9 +19,10 @@ use tokio::net::UnixStream;
 use tokio::sync::{Mutex, mpsc, oneshot, watch};
 use tonic::{Request, Response, Status};
 
+use super::disk::OTHER_DIRECTORY;
 use super::server::spawn_server;
 use crate::run::Control;
-use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::error::{Error, ErrorKind};
 
 /// How long answers that are on their way may take when the socket closes.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -51,7 +52,11 @@ pub(super) struct Service {
 
 impl ControlSocket {
     pub(crate) async fn open(directory: &RunDirectory, control: &Control) -> Result<Self, Error> {
-        let listener = uds::listen(&directory.socket()).await.or_fail(ErrorKind::Environment)?;
+        let listener = uds::listen(&directory.socket()).await.map_err(|error| {
+            let is_unsupported = matches!(&error, uds::SocketError::Io { source, .. } if source.kind() != io::ErrorKind::StorageFull);
+            let error = Error::from_source(ErrorKind::Environment, error);
+            if is_unsupported { error.hint(OTHER_DIRECTORY) } else { error }
+        })?;
         let (connections, file) = listener.into_incoming();
         let (coordinator, current) = watch::channel(None::<UnboundedSender<Connection>>);
         let own = connections.filter_map(move |connection| {

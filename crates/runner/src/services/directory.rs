@@ -8,7 +8,9 @@ use multibeam_reader::own;
 use multibeam_results::expected::EXPECTED_JSON;
 use multibeam_results::layout::RunDirectory;
 use multibeam_state::{Owner, Phase};
+use nix::errno::Errno;
 
+use super::disk::OTHER_DIRECTORY;
 use crate::results::runs::expected;
 use crate::support::error::{Error, ErrorKind};
 
@@ -39,9 +41,23 @@ pub(crate) fn create(results: &Path, name: &str) -> Result<Owner, Error> {
         .and_then(|owner| fs::write(directory.title(), name).map(|()| owner));
     made.map_err(|error| {
         remove(&directory);
+        if lacks_locks(&error) {
+            return without_locks(results).caused_by(error);
+        }
         let what = format!("cannot create a directory in {}", results.display());
         Error::new(ErrorKind::of_directory(&error), what).caused_by(error)
     })
+}
+
+/// The error for a results directory in which nothing can be locked.
+pub(crate) fn without_locks(results: &Path) -> Error {
+    Error::environment(format!("the file system of {} has no file locks", results.display()))
+        .hint(OTHER_DIRECTORY)
+}
+
+fn lacks_locks(error: &std::io::Error) -> bool {
+    error.kind() == std::io::ErrorKind::Unsupported
+        || error.raw_os_error() == Some(Errno::ENOLCK as i32)
 }
 
 /// Moves a run to its next phase. On a full disk it still has to clean up, and later counts as having died.

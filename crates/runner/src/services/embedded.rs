@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
+use multibeam_aggregator::Handle;
 use multibeam_aggregator::render::Feed;
 use multibeam_aggregator::services::{embedded_ledger_server, reports_server, results_server};
-use multibeam_aggregator::{Aggregator, Handle, Store};
 use multibeam_coordinator::files::FilesService;
 use multibeam_coordinator::{CoordinatorService, Hub};
 use multibeam_history::History;
@@ -16,12 +16,13 @@ use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::coordinator::v1::SubmitRequest;
 use multibeam_proto::coordinator::v1::coordinator_server::CoordinatorServer;
 use multibeam_results::layout::RunDirectory;
-use multibeam_rt::tasks::{Spawner, TaskGroup};
+use multibeam_rt::tasks::TaskGroup;
 use multibeam_rt::trace::ExtractLayer;
 use multibeam_rt::{memory, reverse, uds};
 use multibeam_state::Phase;
 
 use super::claim::Claim;
+use super::disk::DiskWatch;
 use super::own_workers::{Workers, alive_file, start_workers};
 use super::pods::Pods;
 use super::roles;
@@ -29,6 +30,7 @@ use super::secrets::{decrypted, encrypted};
 use super::served::Served;
 use super::server::{host_name, spawn_server};
 use crate::addons::shards::{Job, shared_durations};
+use crate::run::Control;
 use crate::run::request::{Request, submission};
 use crate::setup::run_file::kubeconfigs;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
@@ -40,13 +42,21 @@ const GRACE: Duration = Duration::from_secs(20);
 /// A run's own coordinator, aggregator, and workers.
 #[derive(Debug)]
 pub(crate) struct Embedded {
-    tasks: TaskGroup,
-    ledger: Handle,
+    parts: Parts,
     /// Clients of the run.
     pub(crate) served: Served,
     /// The workers of the run.
     pub(crate) workers: Workers,
     coordinator: CoordinatorService,
+}
+
+/// What has to be ended, also if the run does not begin.
+#[derive(Debug)]
+struct Parts {
+    tasks: TaskGroup,
+    ledger: Handle,
+    disk: DiskWatch,
+    control: Control,
 }
 
 /// What to run.
@@ -65,7 +75,7 @@ pub(crate) enum Start {
 
 impl Embedded {
     /// Starts all parts and the run. `known` are the durations of earlier runs. Whatever has to be waited for ends
-    /// when `interrupted` gives an error.
+    /// when the run is stopped.
     ///
     /// # Errors
     /// When a part cannot start, or the run is refused.
@@ -73,25 +83,26 @@ impl Embedded {
         start: Start,
         claim: &Claim,
         known: History,
-        interrupted: impl Future<Output = Error>,
+        control: &Control,
         notices: &Notices,
     ) -> Result<Self, Error> {
         let directory = claim.directory();
-        let store = Store::open(directory.ledger()).or_fail(ErrorKind::Environment)?;
-        let ledger = Aggregator::alone(store).or_fail(ErrorKind::Environment)?;
-        let tasks = TaskGroup::new();
-        let spawner = tasks.spawner();
-        match begin(start, claim, known, &ledger, &spawner, interrupted, notices).await {
+        let disk = DiskWatch::start(directory.path(), notices);
+        let ledger =
+            disk.unless_given_up(control.end_requested(), disk.open(&directory.ledger())).await??;
+        let parts = Parts { tasks: TaskGroup::new(), ledger, disk, control: control.clone() };
+        let begun = begin(start, claim, known, &parts, notices);
+        match parts.disk.unless_given_up(control.insists(), Box::pin(begun)).await.flatten() {
             Ok((served, workers, coordinator)) => {
                 // The ledger has the run now.
                 let _ = std::fs::remove_file(directory.prepared());
-                Ok(Self { tasks, ledger, served, workers, coordinator })
+                Ok(Self { parts, served, workers, coordinator })
             }
             Err(error) => {
                 let error = notices.announce(error);
                 claim.socket.take_back();
                 // The ledger must be closed, or it panics.
-                let _ = end(tasks, ledger).await.map_err(|error| notices.announce(error));
+                let _ = parts.end().await.map_err(|error| notices.announce(error));
                 Err(error)
             }
         }
@@ -111,14 +122,22 @@ impl Embedded {
         }
     }
 
+    /// Waits for something that needs the ledger, unless that waits for its disk and the user insists on an end.
+    pub(crate) async fn unless_given_up<T>(
+        &self,
+        what: impl Future<Output = T>,
+    ) -> Result<T, Error> {
+        self.parts.disk.unless_given_up(self.parts.control.insists(), what).await
+    }
+
     /// Waits until a part fails, and gives the error.
     async fn failure(&self) -> Error {
         tokio::select! {
-            stopped = self.ledger.stopped() => match stopped {
+            stopped = self.parts.ledger.stopped() => match stopped {
                 Ok(()) => Error::environment("the ledger has stopped"),
                 Err(error) => Error::of(ErrorKind::Environment, &*error),
             },
-            panicked = self.tasks.panicked() => Error::from_source(ErrorKind::Environment, panicked),
+            panicked = self.parts.tasks.panicked() => Error::from_source(ErrorKind::Environment, panicked),
         }
     }
 
@@ -129,7 +148,8 @@ impl Embedded {
 
     /// The run as it was submitted, without its secrets.
     pub(crate) fn spec(&self) -> Option<RunSpec> {
-        serde_json::from_slice(&self.ledger.record(&RunId(self.served.run.clone()))?.spec).ok()
+        serde_json::from_slice(&self.parts.ledger.record(&RunId(self.served.run.clone()))?.spec)
+            .ok()
     }
 
     /// The reports of each target, as they come.
@@ -137,12 +157,12 @@ impl Embedded {
         let run = RunId(self.served.run.clone());
         let spec = self.spec();
         let targets = (0..).map(TargetId).take(spec.map_or(0, |spec| spec.targets.len()));
-        targets.map(|target| Feed::new(&self.ledger, run.clone(), target)).collect()
+        targets.map(|target| Feed::new(&self.parts.ledger, run.clone(), target)).collect()
     }
 
     /// The durations of specs that were measured in this run.
     pub(crate) async fn durations(&self) -> Vec<Measurement> {
-        let ledger = self.ledger.clone();
+        let ledger = self.parts.ledger.clone();
         // This blocks on the ledger's lock.
         let measurements = tokio::task::spawn_blocking(move || {
             ledger.read(|ledger| ledger.history().measurements())
@@ -161,7 +181,7 @@ impl Embedded {
         }
         claim.socket.take_back();
         drop(self.coordinator);
-        end(self.tasks, self.ledger).await
+        self.parts.end().await
     }
 }
 
@@ -170,13 +190,11 @@ async fn begin(
     start: Start,
     claim: &Claim,
     known: History,
-    ledger: &Handle,
-    spawner: &Spawner,
-    interrupted: impl Future<Output = Error>,
+    parts: &Parts,
     notices: &Notices,
 ) -> Result<(Served, Workers, CoordinatorService), Error> {
-    let directory = claim.directory();
-    tokio::pin!(interrupted);
+    let (directory, ledger, spawner) = (claim.directory(), &parts.ledger, &parts.tasks.spawner());
+    let mut interrupted = std::pin::pin!(parts.control.left(true));
     let alive = directory.alive();
     let alive = tokio::select! {
         biased;
@@ -229,6 +247,7 @@ async fn begin(
     let targets = spec.targets.iter().map(|target| directory.path().join(&target.dir_name));
     let files = FilesService::into_results(service.clone(), targets.collect());
     let coordinator = service.clone();
+    spawner.spawn_until_drain("stalls", service.clone().follow_stalls(parts.disk.stalls()));
     let service = CoordinatorServer::new(service)
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
@@ -300,18 +319,19 @@ async fn stopped(ledger: Handle, run: RunId, drain: multibeam_rt::tasks::Drain) 
     }
 }
 
-/// Ends all parts, the ledger last.
-async fn end(tasks: TaskGroup, ledger: Handle) -> Result<(), Error> {
-    match tasks.shutdown(GRACE).await {
-        Ok(late) if late.is_empty() => {}
-        Ok(late) => tracing::warn!(?late, "parts did not end in time"),
-        Err(panicked) => return Err(Error::from_source(ErrorKind::Environment, panicked)),
-    }
-    match tokio::time::timeout(GRACE, ledger.shutdown()).await {
-        Ok(closed) => closed.map_err(|error| Error::of(ErrorKind::Environment, &*error)),
-        Err(_) => {
-            Err(Error::environment("the ledger does not close").hint("does its disk respond?"))
-        }
+impl Parts {
+    /// Ends all parts, the ledger last.
+    async fn end(self) -> Result<(), Error> {
+        let Self { tasks, ledger, disk, control } = self;
+        let ended = async {
+            match tasks.shutdown(GRACE).await {
+                Ok(late) if late.is_empty() => {}
+                Ok(late) => tracing::warn!(?late, "parts did not end in time"),
+                Err(panicked) => return Err(Error::from_source(ErrorKind::Environment, panicked)),
+            }
+            ledger.shutdown().await.map_err(|error| Error::of(ErrorKind::Environment, &*error))
+        };
+        disk.unless_given_up(control.insists(), ended).await.flatten()
     }
 }
 

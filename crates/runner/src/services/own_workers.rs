@@ -140,7 +140,8 @@ pub(super) async fn alive_file(path: &Path, notices: &Notices) -> Result<Arc<Fil
     let failed = |error: std::io::Error| {
         Error::environment(format!("cannot lock {}", path.display())).caused_by(error)
     };
-    let open = || File::options().create(true).append(true).open(path).map_err(failed);
+    // On NFS, an exclusive lock needs a file that is open for writing, and a shared one a file that is open for reading.
+    let open = || File::options().create(true).read(true).append(true).open(path).map_err(failed);
     let probe = open()?;
     let mut is_announced = false;
     // This is short: guards notice when their worker is gone, at the latest when its lease ends.

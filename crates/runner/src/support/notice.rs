@@ -36,6 +36,8 @@ pub enum Notice<'a> {
     Clusters(Vec<(String, Diagnosis)>),
     /// An error that the work goes on after, or that is followed by a clean-up that may take long.
     Failure(&'a Error),
+    /// The work waits for a disk that does not respond.
+    Stall(&'a str),
 }
 
 /// Takes notices. By default they are dropped.

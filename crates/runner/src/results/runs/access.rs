@@ -4,10 +4,12 @@ use std::future::pending;
 use std::time::Duration;
 
 use multibeam_results::layout::RunDirectory;
-use multibeam_state::{Activity, Owner, Phase, Step, observe};
+use multibeam_state::{Activity, Owner, Phase, Step, observe, other_host};
+use multibeam_text::clean;
 use tokio::time::{Instant, sleep};
 
 use super::find::find;
+use super::paste::{RunAt, command};
 use super::process;
 use crate::services::served::Served;
 use crate::support::error::{Error, ErrorKind};
@@ -150,13 +152,43 @@ impl RunAccess {
 /// Becomes the owner of a directory. Waits while another command has it.
 ///
 /// # Errors
-/// When its run is in progress.
+/// When its run is in progress, or may be on another host.
 pub async fn own(directory: &RunDirectory, notices: &Notices) -> Result<Owner, Error> {
+    require_this_host(directory)?;
+    own_to_read(directory, notices).await
+}
+
+/// Like [`own`], for a command that only reads. That also works for a run that may be in progress on another host.
+///
+/// # Errors
+/// When its run is in progress.
+#[doc(hidden)]
+pub async fn own_to_read(directory: &RunDirectory, notices: &Notices) -> Result<Owner, Error> {
+    match other_host(directory) {
+        Some(_) => Ok(Owner::visiting(directory)),
+        None => take_over(directory, notices).await,
+    }
+}
+
+/// Checks that no other host may be writing to the directory of a run.
+pub(crate) fn require_this_host(directory: &RunDirectory) -> Result<(), Error> {
+    let Some(host) = other_host(directory).filter(|host| host.has_same_files) else {
+        return Ok(());
+    };
+    let (run, host) = (directory.name(), clean(&host.name));
+    let resume = command(&["run", "--resume", &run, "--force"], RunAt::Here(directory.results()));
+    Err(Error::input(format!("run {run} may be in progress on the host {host}")).hint(format!(
+        "use this command there; if its process is gone, `{resume}` continues it here"
+    )))
+}
+
+/// Like [`own`], whatever other hosts may be doing.
+pub(crate) async fn take_over(directory: &RunDirectory, notices: &Notices) -> Result<Owner, Error> {
     let (path, run) = (directory.path(), directory.name());
     let mut unmentioned = Some(Instant::now());
     loop {
-        if let Some(owner) =
-            Owner::try_claim(directory).map_err(|error| unread(ErrorKind::Input, path, error))?
+        if let Some(owner) = Owner::try_take_over(directory)
+            .map_err(|error| unread(ErrorKind::Input, path, error))?
         {
             return Ok(owner);
         }

@@ -11,6 +11,7 @@ use multibeam_state::{Owner, has_run_here, observe};
 
 pub use super::compat::without_phase::{Found, look};
 use super::paste::{RunAt, command};
+use super::summarize::of_directory;
 use crate::services::directory;
 use crate::support::error::Error;
 use crate::support::location::Location;
@@ -29,14 +30,17 @@ pub fn find(results: &Path, run: Option<&str>) -> Result<RunDirectory, Error> {
     Ok(own::find(results, run)?)
 }
 
-/// The newest run that has not ended.
+/// The newest run that has not ended, or else the very newest if it has ended for lack of a usable cluster.
 ///
 /// # Errors
 /// When there is none, or a newer run has taken its place.
 pub(crate) fn newest_open(results: &Path) -> Result<RunDirectory, Error> {
     let mut newer = own::records_in(results);
     let is_open = |run: &RunDirectory| own::absence(run).is_none() && !observe(run).is_final();
-    let at = newer.iter().rposition(is_open).ok_or_else(|| {
+    let has_lost_cluster = || newer.last().is_some_and(|run| of_directory(run).has_lost_cluster());
+    let at =
+        newer.iter().rposition(is_open).or_else(|| has_lost_cluster().then(|| newer.len() - 1));
+    let at = at.ok_or_else(|| {
         Error::input(format!("every run in {} has ended", results.display()))
             .hint("to resume an incomplete run, give its id; a cancelled run also needs --force")
     })?;

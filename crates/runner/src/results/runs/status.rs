@@ -12,10 +12,11 @@ use multibeam_results::RunJson;
 use multibeam_results::layout::RunDirectory;
 use multibeam_results::status::status_of;
 use multibeam_results::summary::{RunState, Summary};
-use multibeam_state::{Activity, Owner, Phase, Step, has_run_here};
+use multibeam_state::{Activity, Owner, Phase, Step, has_run_here, other_host};
+use multibeam_text::clean;
 use tonic::Code;
 
-use super::access::{RunAccess, own};
+use super::access::{RunAccess, own_to_read};
 use super::conclusion::of_service;
 use super::fetch::{fetch_all, summary};
 use super::find::find;
@@ -87,7 +88,18 @@ pub async fn snapshot(
             RunAccess::Starting(run) => (starting(&run), None),
             RunAccess::Finishing(run, step) => (from_files(&run)?, Some(step)),
             RunAccess::Idle(run) if has_run_here(&run) => {
-                (of_idle(&own(&run, notices).await?).await?, None)
+                let summary = of_idle(&own_to_read(&run, notices).await?, notices).await;
+                match other_host(&run) {
+                    Some(host) => {
+                        notices.note(format_args!(
+                            "the run was started on the host {}",
+                            clean(&host.name)
+                        ));
+                        // Its ledger may not exist yet, or have changed while it was copied.
+                        (summary.unwrap_or_else(|_| of_directory(&run)), None)
+                    }
+                    None => (summary?, None),
+                }
             }
             RunAccess::Idle(run) => (from_files(&run)?, None),
         })
@@ -129,7 +141,7 @@ pub async fn of_job(
     Ok((found, summary))
 }
 
-async fn of_idle(owner: &Owner) -> Result<Summary<'static>, Error> {
+async fn of_idle(owner: &Owner, notices: &Notices) -> Result<Summary<'static>, Error> {
     let run = owner.directory();
     match owner.phase() {
         Phase::Prepared => return Ok(of_directory(run)),
@@ -139,7 +151,7 @@ async fn of_idle(owner: &Owner) -> Result<Summary<'static>, Error> {
         _ if !run.ledger().is_dir() => return from_files(run),
         _ => {}
     }
-    let stored = Stored::of(owner).await?;
+    let stored = Stored::of(owner, notices).await?;
     let summary = stored.summary().await;
     stored.close().await;
     let summary = summary.or_fail(ErrorKind::Environment)?;

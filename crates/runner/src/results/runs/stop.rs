@@ -1,8 +1,9 @@
 //! Stopping and cancelling a run that another process runs.
 
 use multibeam_proto::control::{CancelRequest, Empty};
+use multibeam_results::layout::RunDirectory;
 
-use super::access::RunAccess;
+use super::access::{RunAccess, require_this_host};
 use super::compat::old_process;
 use super::process::call;
 use crate::services::limits::Limit;
@@ -26,7 +27,7 @@ pub async fn stop(at: &Location, run: Option<&str>, notices: &Notices) -> Result
                 }
                 Ok(run.name())
             }
-            RunAccess::Idle(_) => Err(not_under_way()),
+            RunAccess::Idle(run) => Err(not_under_way(&run)),
         }
     };
     RunAccess::find(at, run, notices).await?.visit(notices, stop).await
@@ -65,7 +66,7 @@ pub async fn cancel(
                 }
                 old_process::coordinator(access)?
             }
-            RunAccess::Idle(_) => return Err(not_under_way()),
+            RunAccess::Idle(run) => return Err(not_under_way(run)),
         };
         let has_ended = served.cancel_as(by.to_owned(), force).await?.has_ended;
         Ok(Cancelled { run: served.run, has_ended })
@@ -73,7 +74,10 @@ pub async fn cancel(
     access.visit(notices, cancel).await
 }
 
-fn not_under_way() -> Error {
+fn not_under_way(run: &RunDirectory) -> Error {
+    if let Err(elsewhere) = require_this_host(run) {
+        return elsewhere;
+    }
     Error::input("the run is not running")
         .hint("a stopped run locks no cluster, so it needs no cancel; `multibeam status` shows whether it can be resumed")
 }

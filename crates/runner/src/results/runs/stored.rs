@@ -7,8 +7,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use multibeam_aggregator::Handle;
 use multibeam_aggregator::services::results_server;
-use multibeam_aggregator::{Aggregator, Handle, Store};
 use multibeam_model::RunId;
 use multibeam_model::record::RunRecord;
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
@@ -23,14 +23,15 @@ use multibeam_state::Owner;
 use nix::unistd::{AccessFlags, access};
 use tempfile::TempDir;
 
-use super::access::own;
+use super::access::own_to_read;
 use super::checksums::{check_plugins, unseal};
 use super::fetch::{self, FetchError, write_all};
 use super::find::require_ledger;
 use super::summary::compose;
 use crate::addons::triage;
+use crate::services::disk::DiskWatch;
 use crate::services::roles;
-use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::error::Error;
 use crate::support::files::WriteError;
 use crate::support::notice::Notices;
 
@@ -47,8 +48,9 @@ pub struct Stored {
     /// A client for the result files that are made from the ledger.
     pub results: ResultsClient<Endpoints>,
     owner: Owner,
-    /// The copy that is open, if the ledger itself is read-only.
+    /// The copy that is open, if the ledger itself must not be written.
     _copy: Option<TempDir>,
+    _disk: DiskWatch,
 }
 
 impl Stored {
@@ -58,10 +60,10 @@ impl Stored {
     /// When it is in use, damaged, or lacks the run.
     pub async fn open(directory: &RunDirectory) -> Result<Self, Error> {
         let notices = Notices::default();
-        let owner = tokio::time::timeout(OPEN_TIMEOUT, own(directory, &notices)).await;
+        let owner = tokio::time::timeout(OPEN_TIMEOUT, own_to_read(directory, &notices)).await;
         let in_use =
             |_| Error::environment(format!("another command uses {}", directory.path().display()));
-        Self::of(&owner.map_err(in_use)??).await
+        Self::of(&owner.map_err(in_use)??, &notices).await
     }
 
     /// Opens the ledger of a run that the caller owns.
@@ -69,11 +71,14 @@ impl Stored {
     /// # Errors
     /// When it is damaged, or lacks the run.
     #[doc(hidden)]
-    pub async fn of(owner: &Owner) -> Result<Self, Error> {
+    pub async fn of(owner: &Owner, notices: &Notices) -> Result<Self, Error> {
         let directory = owner.directory();
         require_ledger(directory)?;
-        let (store, copy) = open_store(&directory.ledger())?;
-        let ledger = Aggregator::alone(store).or_fail(ErrorKind::Environment)?;
+        let (path, disk) = (directory.ledger(), DiskWatch::start(directory.path(), notices));
+        // The storage engine writes even to read.
+        let copy =
+            (!owner.has_lock() || !is_writable(&path)).then(|| copy_ledger(&path)).transpose()?;
+        let ledger = disk.open(copy.as_ref().map_or(&*path, TempDir::path)).await?;
         let Some(record) = ledger.record(&RunId(directory.name())) else {
             close(ledger).await;
             let directory = directory.path().display();
@@ -92,7 +97,7 @@ impl Stored {
         });
         let results = ResultsClient::new(connector.channel().into())
             .max_decoding_message_size(multibeam_proto::MAX_MESSAGE_BYTES);
-        Ok(Self { tasks, ledger, record, results, owner: owner.clone(), _copy: copy })
+        Ok(Self { tasks, ledger, record, results, owner: owner.clone(), _copy: copy, _disk: disk })
     }
 
     /// The summary of the run.
@@ -127,20 +132,15 @@ impl Stored {
     }
 }
 
-/// Opens a ledger. The storage engine writes even to read, so it gets a copy of one that is read-only.
-fn open_store(ledger: &Path) -> Result<(Store, Option<TempDir>), Error> {
-    if is_writable(ledger) {
-        return Ok((Store::open(ledger).or_fail(ErrorKind::Environment)?, None));
-    }
+/// Copies a ledger into a private temporary directory.
+fn copy_ledger(ledger: &Path) -> Result<TempDir, Error> {
     let copy = tempfile::Builder::new().permissions(Permissions::from_mode(0o700)).tempdir();
-    let copy = copy.and_then(|copy| copy_tree(ledger, copy.path()).map(|()| copy));
-    let copy = copy.map_err(|error| {
+    copy.and_then(|copy| copy_tree(ledger, copy.path()).map(|()| copy)).map_err(|error| {
         let what = format!("cannot copy the read-only ledger {}", ledger.display());
         Error::environment(what)
             .caused_by(error)
             .hint("set TMPDIR to a directory with enough space")
-    })?;
-    Ok((Store::open(copy.path()).or_fail(ErrorKind::Environment)?, Some(copy)))
+    })
 }
 
 /// Whether this user can change a file or directory.
@@ -175,8 +175,10 @@ fn copy_records(run: &Path, summary: &RunJson, owner: &Owner) -> io::Result<()> 
 
 /// Copies directories and regular files, without their modes.
 fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {
-    for entry in fs::read_dir(from)? {
-        let entry = entry?;
+    let mut entries = fs::read_dir(from)?.collect::<io::Result<Vec<_>>>()?;
+    // A ledger that is in use has to be copied after the file that names its last write.
+    entries.sort_by_key(|entry| entry.path().is_dir());
+    for entry in entries {
         let (kind, to) = (entry.file_type()?, to.join(entry.file_name()));
         if kind.is_dir() {
             fs::create_dir_all(&to)?;

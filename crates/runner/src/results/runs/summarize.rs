@@ -78,7 +78,9 @@ pub fn of_directory(directory: &RunDirectory) -> Summary<'static> {
 }
 
 fn with_resume(mut summary: Summary<'static>, directory: &RunDirectory) -> Summary<'static> {
-    if (summary.state.is_resumable() || summary.state == RunState::Unknown)
+    if (summary.state.is_resumable()
+        || summary.state == RunState::Unknown
+        || summary.has_lost_cluster())
         && has_run_here(directory)
     {
         let words = ["run", "--resume", &directory.name()];

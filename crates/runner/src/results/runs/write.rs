@@ -12,7 +12,7 @@ use multibeam_results::summary::RunState;
 use multibeam_rt::walk::files_below;
 use multibeam_state::{Activity, Owner, Phase};
 
-use super::access::{RunAccess, own, still_starting};
+use super::access::{RunAccess, own, own_to_read, still_starting};
 use super::checksums::reopen;
 use super::compat::old_process;
 use super::conclusion::add_findings;
@@ -82,7 +82,12 @@ impl Writer<'_> {
                 (RunAccess::Finishing(run, _), Some(to)) => {
                     self.copy(&run, &own_copy(to, notices).await?).await
                 }
-                (RunAccess::Idle(run), to) => self.restore(&own(&run, notices).await?, to).await,
+                (RunAccess::Idle(run), None) => {
+                    self.restore(&own(&run, notices).await?, None).await
+                }
+                (RunAccess::Idle(run), to) => {
+                    self.restore(&own_to_read(&run, notices).await?, to).await
+                }
             }
         };
         access.visit(notices, write).await
@@ -141,7 +146,7 @@ impl Writer<'_> {
                 .complete(RunResults::in_directory(run.path().to_owned())?, None, run)
                 .await);
         }
-        let stored = Stored::of(run).await?;
+        let stored = Stored::of(run, self.notices).await?;
         let written = async {
             let owner = match to {
                 Some(to) => own_copy(to, self.notices).await?,
