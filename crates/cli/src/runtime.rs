@@ -5,7 +5,7 @@ use std::time::Duration;
 use multibeam_rt::telemetry::{Collector, LogFormat, Telemetry};
 
 use crate::error::{CliError, Exit};
-use crate::terminal::warn;
+use crate::terminal::{say, warn};
 
 /// Not logged by default: the Kubernetes client logs every failed call as an error, and the registry client every
 /// refused certificate, but both are reported elsewhere.
@@ -37,6 +37,7 @@ pub(crate) fn run(
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let runtime =
         runtime.map_err(|error| CliError::environment(format!("cannot start: {error}")))?;
+    multibeam_kubernetes::show_login_prompts(|line| say(line));
     let ended = runtime.block_on(async {
         let collector = Collector::from_variables(|name| std::env::var(name).ok());
         let telemetry = Telemetry {

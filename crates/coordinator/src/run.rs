@@ -42,6 +42,7 @@ use multibeam_model::{
     ClusterId, Moment, ProcessId, RunId, SessionId, TargetId, Timestamp, WorkerId,
 };
 use multibeam_sched::{Input, Recovered, RunShape, Scheduler, TargetShape};
+use multibeam_text::version::ClusterVersion;
 use silent::SilentWorkers;
 use skips::Skips;
 use spans::Spans;
@@ -164,7 +165,9 @@ struct Target {
     /// The catalog that was in the ledger before a resume or a takeover.
     admitted: Option<CatalogRecord>,
     /// The first worker that said the version of its cluster, and that version.
-    git_version: Option<(String, String)>,
+    version: Option<(String, ClusterVersion)>,
+    /// The other builds of that version that users were warned of.
+    other_builds: BTreeSet<ClusterVersion>,
     /// Whether the target cannot run.
     refused: bool,
     /// Whether the target had ended before a resume or a takeover, so that no worker has to prepare it.

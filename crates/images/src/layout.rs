@@ -103,14 +103,18 @@ impl Layout {
         &self.images
     }
 
+    /// The images that may be conformance images, by their tags.
+    pub(crate) fn suite_tags(&self) -> impl Iterator<Item = (&str, &Listed)> {
+        self.images.iter().flat_map(|image| {
+            image.names.iter().filter_map(move |name| Some((possible_suite_tag(name)?, image)))
+        })
+    }
+
     /// The conformance image with a tag, and a whole name for it. A single image without a
     /// release in its name is taken for it.
     pub(crate) fn suite(&self, wanted: &str) -> Result<(String, &Digest), ImageError> {
-        let tagged = self.images.iter().flat_map(|image| {
-            image.names.iter().filter_map(move |name| Some((possible_suite_tag(name)?, image)))
-        });
         let has_release = |name: &String| name.rsplit([':', '/']).next().and_then(of_tag).is_some();
-        let (tag, image) = match (choose_tag(wanted, tagged), self.images.as_slice()) {
+        let (tag, image) = match (choose_tag(wanted, self.suite_tags()), self.images.as_slice()) {
             (Some(found), _) => found,
             (None, [only]) if !only.names.iter().any(has_release) => (wanted, only),
             (None, _) => return Err(self.lacks(wanted)),

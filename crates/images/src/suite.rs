@@ -4,6 +4,8 @@ use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::Path;
 
+use multibeam_text::version::ClusterVersion;
+
 use crate::cache::E2E_TEST;
 use crate::cache::SuiteFiles;
 use crate::cache::{Cache, programs};
@@ -95,6 +97,51 @@ pub async fn suite_with(
     take(&image, &name, &manifest, scratch.path(), &whole, &progress).await?;
     let folder = cache.keep(&whole, &manifest.digest, &key)?;
     Ok(programs(&folder, name, false))
+}
+
+/// The newest patch of the release that a cluster serves, if the source has no suite of exactly its version.
+///
+/// # Errors
+/// When the source cannot be read.
+pub async fn substitute_patch(
+    source: &SuiteSource,
+    version: &ClusterVersion,
+    cache: &Path,
+) -> Result<Option<Release>, ImageError> {
+    let is_exact = version.tag().is_some();
+    let any = version.suite_release().filter(|_| binaries(source).is_none());
+    let Some((any, wanted)) = any.as_deref().zip(any.as_deref().and_then(of_tag)) else {
+        return Ok(None);
+    };
+    let (cache, (name, key)) = (Cache::new(cache, wanted), identify(source, any)?);
+    if is_exact && cache.by_name(&key).is_some() {
+        return Ok(None);
+    }
+    let tags = match source {
+        SuiteSource::Registry(_) => {
+            let reference = names::image(&name)?;
+            let registry = Registry::open(&RegistryAccess::from_environment(), &reference).await?;
+            if is_exact && registry.manifest(&reference).await?.is_some() {
+                return Ok(None);
+            }
+            registry.tags(&reference).await?
+        }
+        SuiteSource::Archive(path) | SuiteSource::Directory(path) => {
+            let scratch = cache.scratch()?;
+            Layout::open(path, scratch.path())?
+                .suite_tags()
+                .map(|(tag, _)| tag.to_owned())
+                .collect()
+        }
+    };
+    let releases = Vec::from_iter(tags.iter().filter_map(|tag| of_tag(tag)));
+    if is_exact && releases.contains(&wanted) {
+        return Ok(None);
+    }
+    Ok(releases
+        .into_iter()
+        .filter(|tag| tag.is_final() && tag.release.minor == wanted.release.minor)
+        .max())
 }
 
 /// The name of the conformance image with a tag in a source. A folder with binaries has none, so the official image

@@ -5,11 +5,12 @@
 
 pub(crate) mod cluster;
 mod connection;
-mod credentials;
+pub(crate) mod credentials;
 pub(crate) mod error;
 mod explain;
 mod input;
 pub mod kubeconfig;
+pub(crate) mod login;
 mod proxy;
 pub(crate) mod read;
 pub(crate) mod redact;

@@ -33,8 +33,12 @@ pub mod pods;
 
 pub use cleanup::{Baseline, CleanupReport, Scope};
 pub use client::cluster::{Cluster, Identity, Readiness};
+#[doc(hidden)]
+pub use client::credentials::prompt::show_login_prompts;
 pub use client::error::{ClusterError, Obstacle, Tries};
 pub use client::kubeconfig;
+#[doc(hidden)]
+pub use client::login::Login;
 pub use client::session::Timeouts;
 pub use diagnosis::{doctor, host, probe, pull};
 pub use doctor::{Diagnosis, Facts, Finding, Severity, Wanted, diagnose};

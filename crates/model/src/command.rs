@@ -289,7 +289,7 @@ pub struct Report {
     /// Whether a `skipped` report is that of a spec that called `Skip()`. Otherwise a selected spec did not run.
     /// For a failure: whether Ginkgo has reported it. Otherwise the spec has crashed its process.
     pub explained: bool,
-    /// Set if the spec failed while the cluster's API server did not answer. Such a report is kept, but does
+    /// Set if the spec failed while the cluster's API server did not answer, or refused the login. Such a report is kept, but does
     /// not seal the attempt. Also set for a spec that a worker has interrupted to shut down.
     pub cluster_lost: bool,
     /// Ginkgo's SpecReport JSON as received, compressed with zstd.

@@ -103,7 +103,7 @@ pub struct Prepared {
 pub struct ClusterIdentity {
     /// The UID of the cluster's kube-system namespace.
     pub uid: String,
-    /// The cluster's API server's version, such as `v1.36.2`.
+    /// The cluster's API server's version, such as `v1.36.2`. If it emulates an older release, `+emulating.v1.35` follows.
     pub git_version: String,
 }
 

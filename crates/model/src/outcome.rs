@@ -125,7 +125,7 @@ pub enum LossCause {
         /// The worker.
         worker: String,
     },
-    /// The attempt failed while the cluster's API server did not answer.
+    /// The attempt failed while the cluster's API server did not answer, or refused the login.
     ClusterLost {
         /// The cluster's name.
         cluster: String,
@@ -162,7 +162,10 @@ impl fmt::Display for LossCause {
             }
             Self::WorkerLost { worker } => write!(f, "its worker {worker} was lost"),
             Self::ClusterLost { cluster } => {
-                write!(f, "the API server of cluster {cluster} did not answer")
+                write!(
+                    f,
+                    "the API server of cluster {cluster} did not answer, or refused the login"
+                )
             }
             Self::Hung { limit_ms } => {
                 let secs = limit_ms / 1000;

@@ -176,7 +176,7 @@ pub struct ReportRecord {
     pub state: SpecState,
     /// Whether a `skipped` report is that of a spec that skipped itself, or a failure is not a crash.
     pub explained: bool,
-    /// Whether the spec failed while the cluster's API server did not answer.
+    /// Whether the spec failed while the cluster's API server did not answer, or refused the login.
     pub cluster_lost: bool,
     /// Ginkgo's SpecReport JSON, compressed with zstd.
     pub payload: PayloadRef,

@@ -26,6 +26,8 @@ pub mod release;
 mod safe;
 pub mod shell;
 mod table;
+#[doc(hidden)]
+pub mod version;
 mod width;
 mod words;
 

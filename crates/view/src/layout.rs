@@ -136,8 +136,8 @@ pub fn trouble(status: &RunStatus, now: Timestamp) -> Vec<Line> {
     for cluster in &status.clusters {
         let text = match (&cluster.given_up, cluster.unready) {
             (Some(reason), _) => format!("given up: {reason}"),
-            (None, true) if cluster.detail.is_empty() => "does not answer".to_owned(),
-            (None, true) => format!("does not answer: {}", cluster.detail),
+            (None, true) if cluster.detail.is_empty() => "is unavailable".to_owned(),
+            (None, true) => format!("is unavailable: {}", cluster.detail),
             (None, false) => match silent(cluster, now).filter(|_| status.verdict.is_none()) {
                 Some((_, text)) => text,
                 None => continue,

@@ -211,9 +211,9 @@ impl Narrator {
             What::ClusterReady { cluster, ready, detail } => {
                 let subject = cluster_name(status, *cluster);
                 let (role, text) = if *ready {
-                    (Role::Good, "answers again")
+                    (Role::Good, "is available again")
                 } else {
-                    (Role::Warn, "does not answer")
+                    (Role::Warn, "is unavailable")
                 };
                 let text = match detail.trim() {
                     "" => text.to_owned(),

@@ -6,6 +6,7 @@
 //! that takes over gets the inventory, and adopts the processes.
 
 mod ahead;
+mod blocking;
 mod cluster;
 mod cover;
 mod credentials;
@@ -20,6 +21,7 @@ pub mod host;
 mod lease;
 mod leave;
 mod link;
+mod login;
 mod nodes;
 mod originals;
 mod own_pods;

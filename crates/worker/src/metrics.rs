@@ -104,6 +104,11 @@ impl WorkerMetrics {
         self.processes_lost.inc();
     }
 
+    /// Whether a report is on its way to the ledger.
+    pub(crate) fn is_shipping(&self) -> bool {
+        self.reports_waiting.get() > 0
+    }
+
     /// Counts a report as on its way until the result is dropped.
     pub(crate) fn shipping(&self) -> Shipping {
         self.reports_waiting.inc();

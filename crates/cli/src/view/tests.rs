@@ -86,8 +86,8 @@ fn plain_lines_tell_the_story() {
 [   16.0s] v1.36 / cilium  lost: [sig-x] dies (attempt 1, will be run again)
              its suite process died (killed by signal 9); last output: fatal error
              goroutine 1
-[   20.0s] a               does not answer: refused
-[   30.0s] a               answers again
+[   20.0s] a               is unavailable: refused
+[   30.0s] a               is available again
 [   40.0s] v1.36 / cilium  failed: SynchronizedAfterSuite (a)
              left over
 [   40.0s] v1.36 / cilium  the session on a was lost

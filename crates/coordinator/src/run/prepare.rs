@@ -12,6 +12,8 @@ use multibeam_model::load::AUTO;
 use multibeam_model::plan::TargetPlan;
 use multibeam_model::run::TargetSpec;
 use multibeam_model::{ClusterId, GroupId, Moment, TargetId, Timestamp, WorkerId};
+use multibeam_text::release::Minor;
+use multibeam_text::version::ClusterVersion;
 
 use super::ActiveRun;
 use super::suite::Found;
@@ -31,9 +33,11 @@ enum WrongCluster {
     )]
     Duplicate { first: String, name: String, uid: String },
     #[error(
-        "{name} runs {found}, but {first} runs {version} (hint: all clusters of a target must have one version)"
+        "{0} (hint: all clusters of a target must have one version, except for the vendor's build)"
     )]
-    MixedVersions { name: String, found: String, first: String, version: String },
+    MixedVersions(String),
+    #[error("{0} (hint: in a certified run, all clusters of a target must have one version)")]
+    MixedBuilds(String),
     #[error("{0} (hint: a certified run needs the same minor version)")]
     Uncertifiable(String),
 }
@@ -107,19 +111,34 @@ impl ActiveRun {
             return Err(WrongCluster::Duplicate { first, name, uid: identity.uid.clone() });
         }
         let Some(state) = self.target_mut(target) else { return Ok(()) };
-        let (name, found) =
-            (format!("cluster {name} (worker {worker})"), identity.git_version.clone());
-        let (first, version) =
-            state.git_version.get_or_insert((name.clone(), found.clone())).clone();
-        if version == found {
+        let name = format!("cluster {name} (worker {worker})");
+        let found = ClusterVersion::parse(&identity.git_version);
+        let (first, version) = state.version.get_or_insert((name.clone(), found.clone()));
+        if *version == found {
             return Ok(());
         }
-        Err(WrongCluster::MixedVersions { name, found, first, version })
+        let text = format!("{name} runs {found}, but {first} runs {version}");
+        if !found.is_other_build_of(version) {
+            return Err(WrongCluster::MixedVersions(text));
+        }
+        let is_new = state.other_builds.insert(found);
+        if self.spec.certified {
+            return Err(WrongCluster::MixedBuilds(text));
+        } else if is_new {
+            let message =
+                format!("{text}; they share the specs, so each spec tests only one of the builds");
+            self.show(What::Warning { message });
+        }
+        Ok(())
     }
 
     /// The version of a target's clusters, once a worker has said it.
     pub(crate) fn cluster_version(&self, target: TargetId) -> Option<String> {
-        self.targets.get(target.0 as usize)?.git_version.clone().map(|(_, version)| version)
+        self.targets
+            .get(target.0 as usize)?
+            .version
+            .as_ref()
+            .map(|(_, version)| version.to_string())
     }
 
     /// Takes the catalog that a worker has sent.
@@ -234,9 +253,10 @@ impl ActiveRun {
     /// must be equal.
     fn supports(&mut self, target: TargetId, catalog: &Catalog) -> Result<(), WrongCluster> {
         let Some(suite) = catalog.suite_version.as_deref() else { return Ok(()) };
-        let cluster = self.target_mut(target).and_then(|target| target.git_version.clone());
+        let cluster = self.target_mut(target).and_then(|target| target.version.clone());
         let cluster = cluster.map(|(_, version)| version);
-        let Some(cluster) = cluster.filter(|cluster| minor(cluster) != minor(suite)) else {
+        let Some(cluster) = cluster.filter(|cluster| cluster.served() != Minor::parse(suite))
+        else {
             return Ok(());
         };
         let text = format!("the suite is of {suite}, but the clusters run {cluster}");
@@ -311,11 +331,4 @@ impl ActiveRun {
         let share = u32::try_from(clusters.len()).unwrap_or(1).max(1);
         (parallel / slots.max(1) + serial / share).max(longest)
     }
-}
-
-/// `v1.36.2` gives `1.36`.
-fn minor(version: &str) -> String {
-    let parts = version.trim_start_matches('v').split('.').take(2);
-    let digits = parts.map(|part| part.trim_end_matches(|c: char| !c.is_ascii_digit()));
-    digits.collect::<Vec<_>>().join(".")
 }

@@ -16,7 +16,6 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::admission::{dry_run, name_mutators};
-use crate::client::cluster::minor;
 use crate::client::{Cluster, ClusterError, Patience, each, message};
 use crate::diagnosis::doctor::node::NodeView;
 use crate::diagnosis::doctor::room::{FIRST_TRIAL_PODS, Places};
@@ -133,10 +132,8 @@ impl<'a> Trials<'a> {
     pub(super) async fn run(&self) -> Result<(), ClusterError> {
         let Self { cluster, scratch, settings, .. } = *self;
         let client = cluster.connection.client(Patience::Short);
-        let version =
-            cluster.connection.explained("read /version", client.apiserver_version()).await?;
-        let release =
-            minor(&version.git_version).and_then(|(_, minor)| minor.parse().ok()).unwrap_or(0);
+        let version = cluster.version_info(Patience::Short).await?.version();
+        let release = version.served().map_or(0, |served| served.minor.into());
         let needs = |scope| {
             NEEDS.iter().filter(move |need| {
                 !need.expect.is_empty() && need.since <= release && need.scope == scope

@@ -5,14 +5,18 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use http::Request;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, ResourceExt};
+use multibeam_text::release::Minor;
+use multibeam_text::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
 use super::connection::Connection;
 use super::error::ClusterError;
 use super::kubeconfig::Access;
+use super::login::Login;
 use super::repeat::Patience;
 use super::session::Timeouts;
 
@@ -40,16 +44,25 @@ pub struct Identity {
 impl Identity {
     /// Major and minor number of the version; `None` if it has none.
     pub fn minor(&self) -> Option<(u32, u32)> {
-        let (major, minor) = minor(&self.git_version)?;
-        Some((major.parse().ok()?, minor.parse().ok()?))
+        Minor::parse(&self.git_version).map(|found| (found.major.into(), found.minor.into()))
     }
 }
 
-/// The major and minor number in a version: `1` and `36` of `v1.36.2-gke.100`.
-pub(crate) fn minor(version: &str) -> Option<(&str, &str)> {
-    let (major, rest) = version.strip_prefix('v').unwrap_or(version).split_once('.')?;
-    let minor = rest.split(|c: char| !c.is_ascii_digit()).next()?;
-    (!minor.is_empty()).then_some((major, minor))
+/// The answer to `/version`. The type of the client library lacks the emulated release.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct VersionInfo {
+    git_version: String,
+    platform: String,
+    emulation_major: String,
+    emulation_minor: String,
+}
+
+impl VersionInfo {
+    pub(crate) fn version(&self) -> ClusterVersion {
+        let emulated = Minor::parse(&format!("{}.{}", self.emulation_major, self.emulation_minor));
+        ClusterVersion::new(&self.git_version, emulated)
+    }
 }
 
 /// Whether an API server can serve a suite now.
@@ -113,14 +126,24 @@ impl Cluster {
     /// # Errors
     /// If the cluster cannot be reached, refuses the request, or is not a Kubernetes cluster.
     pub async fn identify(&self) -> Result<Identity, ClusterError> {
-        let client = self.connection.client(Patience::Full);
-        let namespaces: Api<Namespace> = Api::all(client.clone());
+        Ok(self.identify_with_version().await?.0)
+    }
+
+    /// Like [`Self::identify`], with the whole version.
+    ///
+    /// # Errors
+    /// The same.
+    #[doc(hidden)]
+    pub async fn identify_with_version(&self) -> Result<(Identity, ClusterVersion), ClusterError> {
+        let namespaces: Api<Namespace> = Api::all(self.connection.client(Patience::Full));
         let odd = |detail: &str| self.connection.facts.not_kubernetes(detail);
-        let version =
-            self.connection.explained("read /version", client.apiserver_version()).await?;
-        if version.git_version.is_empty() {
+        let info = self.version_info(Patience::Full).await?;
+        if info.git_version.is_empty() {
             return Err(odd("/version has no gitVersion"));
         }
+        let version = info.version();
+        let identity =
+            |uid| Identity { uid, git_version: info.git_version, platform: info.platform };
         let end = Instant::now() + self.connection.timeouts.request;
         let system = loop {
             let asked = namespaces.get("kube-system");
@@ -132,12 +155,7 @@ impl Cluster {
                 }
                 // The suite does not need this right. The address tells clusters apart too, unless one has several.
                 Err(error) if error.is_refusal() => {
-                    let uid = self.server().to_owned();
-                    return Ok(Identity {
-                        uid,
-                        git_version: version.git_version,
-                        platform: version.platform,
-                    });
+                    return Ok((identity(self.server().to_owned()), version));
                 }
                 other => break other?,
             }
@@ -146,7 +164,26 @@ impl Cluster {
             .uid()
             .filter(|uid| !uid.is_empty())
             .ok_or_else(|| odd("kube-system has no UID"))?;
-        Ok(Identity { uid, git_version: version.git_version, platform: version.platform })
+        Ok((identity(uid), version))
+    }
+
+    /// Reads the version of the cluster.
+    ///
+    /// # Errors
+    /// As for [`Self::identify`].
+    #[doc(hidden)]
+    pub async fn version(&self) -> Result<ClusterVersion, ClusterError> {
+        Ok(self.version_info(Patience::Full).await?.version())
+    }
+
+    pub(crate) async fn version_info(
+        &self,
+        patience: Patience,
+    ) -> Result<VersionInfo, ClusterError> {
+        let (client, request) =
+            (self.connection.client(patience), Request::get("/version").body(Vec::new()));
+        let read = async { client.request(request.map_err(kube::Error::HttpError)?).await };
+        self.connection.explained("read /version", read).await
     }
 
     /// Writes a kubeconfig for the suite's processes into `dir`, which must exist, like
@@ -164,6 +201,27 @@ impl Cluster {
     #[must_use]
     pub fn secrets(&self) -> Vec<String> {
         self.connection.sessions.secrets()
+    }
+
+    /// How its credentials have been replaced so far.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn login(&self) -> Login {
+        self.connection.sessions.login()
+    }
+
+    /// Waits until its exec plugin waits for the user to log in. All requests then wait as well.
+    #[doc(hidden)]
+    pub async fn awaits_login(&self) {
+        // The sender is here, so this cannot fail.
+        let _ = self.connection.facts.awaits_login.subscribe().wait_for(|awaits| *awaits).await;
+    }
+
+    /// What the user can do if it refuses the credentials.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn login_advice(&self) -> String {
+        self.connection.sessions.login_advice().unwrap_or_else(|| "log in again".to_owned())
     }
 
     /// Asks `/readyz`, and waits at most `deadline` for the answer. Renewing the credentials first may take

@@ -2,6 +2,7 @@
 
 mod exec;
 mod oidc;
+pub(crate) mod prompt;
 
 use std::time::Duration;
 
@@ -12,6 +13,7 @@ use jiff::{SignedDuration, Timestamp};
 use kube::config::{AuthInfo, Cluster};
 use multibeam_model::secrets::is_secret;
 use secrecy::ExposeSecret;
+use tokio::sync::watch;
 
 pub(crate) use oidc::Renewed;
 
@@ -33,6 +35,10 @@ pub(crate) struct Credentials {
     pub(crate) due: Option<Timestamp>,
     /// Whether the credentials may still be used if their renewal fails.
     pub(crate) lasting: bool,
+    /// Whether they are from an exec plugin, which other clients ask again after a refusal.
+    pub(crate) is_from_plugin: bool,
+    /// Whether the user had to log in for them.
+    pub(crate) needed_login: bool,
 }
 
 impl Credentials {
@@ -71,6 +77,8 @@ pub(crate) struct Source<'a> {
     /// How long an exec plugin or an identity provider may take.
     pub(crate) timeout: Duration,
     pub(crate) renewed: &'a Renewed,
+    /// Is true while an exec plugin waits for its user.
+    pub(crate) awaits_login: &'a watch::Sender<bool>,
 }
 
 impl Source<'_> {

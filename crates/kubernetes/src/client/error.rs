@@ -213,6 +213,21 @@ impl ClusterError {
         matches!(self, Self::Unreachable { .. })
     }
 
+    /// A copy of an error of the source of credentials; `None` for other errors.
+    pub(crate) fn copy_if_of_credentials(&self) -> Option<Self> {
+        match self {
+            Self::Credentials { cluster, detail } => {
+                Some(Self::Credentials { cluster: cluster.clone(), detail: detail.clone() })
+            }
+            Self::ExecPlugin { cluster, command, reason, stderr } => {
+                let [cluster, command, reason, stderr] =
+                    [cluster, command, reason, stderr].map(String::clone);
+                Some(Self::ExecPlugin { cluster, command, reason, stderr })
+            }
+            _ => None,
+        }
+    }
+
     /// Adds to the error how often the request was sent.
     pub(crate) fn after(mut self, times: Tries) -> Self {
         if let Self::Unreachable { tries, .. } | Self::Api { tries, .. } = &mut self {

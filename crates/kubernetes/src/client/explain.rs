@@ -11,6 +11,7 @@ use jiff::Timestamp;
 use multibeam_text::internal::root_cause;
 use rustls::{AlertDescription, CertificateError};
 use serde::Deserialize;
+use tokio::sync::watch;
 use tower::BoxError;
 
 use super::error::{ClusterError, Obstacle, Tries};
@@ -21,6 +22,8 @@ pub(crate) struct Facts {
     pub(crate) cluster: String,
     pub(crate) server: String,
     connect_timeout: Duration,
+    /// Is true while its exec plugin waits for its user.
+    pub(crate) awaits_login: watch::Sender<bool>,
     /// `notAfter` of the client certificate in use, if there is one that can be read.
     certificate_not_after: Mutex<Option<Timestamp>>,
 }
@@ -31,6 +34,7 @@ impl Facts {
             cluster: cluster.to_owned(),
             server: without_password(server),
             connect_timeout,
+            awaits_login: watch::Sender::default(),
             certificate_not_after: Mutex::default(),
         }
     }

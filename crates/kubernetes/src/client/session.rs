@@ -1,6 +1,7 @@
 //! Requests with credentials, which are renewed before they expire and when the server refuses them.
 
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex as Sync, PoisonError};
 use std::time::Duration;
 
@@ -22,12 +23,13 @@ use super::credentials::{Credentials, Renewed, Source};
 use super::error::{ClusterError, Obstacle};
 use super::explain::{Facts, is_tls};
 use super::kubeconfig::{Access, Selected, private};
+use super::login::{self, Login};
 use super::proxy;
 use super::tls::{self, Trust};
 use super::transport::{self, ConnectOptions, Http};
 
-/// How long to wait before getting new credentials again when new ones were refused: a plugin may open a
-/// browser.
+/// How long to wait before getting new credentials again when that has failed, or new ones were refused: a plugin may
+/// open a browser.
 const RENEWAL_PAUSE: Duration = Duration::from_secs(10);
 
 /// How many secrets of earlier sessions are remembered.
@@ -48,6 +50,9 @@ pub(crate) struct Sessions {
     timeouts: Timeouts,
     current: Mutex<Arc<Session>>,
     last_refusal: Sync<Option<Instant>>,
+    /// When and why the last try to get credentials has failed, unless one has succeeded since.
+    last_failure: Sync<Option<(Instant, ClusterError)>>,
+    login: Sync<Login>,
     renewed: Renewed,
     /// Where the suite's processes have their copy of the kubeconfig.
     shared: Sync<Option<PathBuf>>,
@@ -61,6 +66,8 @@ pub(crate) struct Session {
     credentials: Credentials,
     trust: Trust,
     http: Http,
+    /// Whether it has been counted in [`Login::replacements`].
+    is_counted: AtomicBool,
 }
 
 impl Sessions {
@@ -80,7 +87,9 @@ impl Sessions {
             facts,
             timeouts,
             secrets: Sync::new(first.credentials.secrets(&first.selected)),
+            login: Sync::default(),
             current: Mutex::new(Arc::new(first)),
+            last_failure: Sync::default(),
             last_refusal: Sync::default(),
             renewed,
             shared: Sync::default(),
@@ -98,6 +107,10 @@ impl Sessions {
         let Some(next) = self.others_than(&session).await? else { return outcome };
         let outcome = self.exchange(&next, request).await;
         *self.last_refusal() = is_denied(&outcome).then(Instant::now);
+        // A 401 can also come from a kubelet behind the API server. Then it comes again, and proves nothing.
+        if !is_denied(&outcome) {
+            self.count_replacement(&next);
+        }
         outcome
     }
 
@@ -158,15 +171,32 @@ impl Sessions {
             cluster = self.facts.cluster,
             "the API server refused the credentials, using new ones"
         );
+        if !next.credentials.is_from_plugin {
+            self.count_replacement(&next);
+        }
         *current = Arc::new(next);
         Ok(Some(Arc::clone(&current)))
     }
 
     /// Reads the kubeconfig again, as kubectl does each time: somebody may have logged in again.
     async fn begin(&self, last: &Session) -> Result<Session, ClusterError> {
+        let last_failure = || self.last_failure.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((at, error)) = &*last_failure()
+            && let Some(error) =
+                error.copy_if_of_credentials().filter(|_| at.elapsed() < RENEWAL_PAUSE)
+        {
+            return Err(error);
+        }
         let selected = reread(&self.access, &last.selected);
         let next =
-            new_session(&self.access, selected, &self.facts, self.timeouts, &self.renewed).await?;
+            new_session(&self.access, selected, &self.facts, self.timeouts, &self.renewed).await;
+        let failure = next.as_ref().err().and_then(ClusterError::copy_if_of_credentials);
+        let failure = failure.map(|error| (Instant::now(), error));
+        let had_failed = std::mem::replace(&mut *last_failure(), failure).is_some();
+        let next = next?;
+        if next.credentials.needed_login || had_failed && !last.credentials.lasting {
+            self.count_replacement(&next);
+        }
         self.remember(next.credentials.secrets(&next.selected));
         let shared = self.shared.lock().unwrap_or_else(PoisonError::into_inner).clone();
         if let Some(dir) = shared
@@ -175,6 +205,25 @@ impl Sessions {
             warn!(%error, "cannot pass the new credentials to the suite's processes");
         }
         Ok(next)
+    }
+
+    /// Counts a session as the replacement of one that did not work any more, unless it was counted before.
+    fn count_replacement(&self, session: &Session) {
+        if !session.is_counted.swap(true, Ordering::Relaxed) {
+            let mut login = self.login.lock().unwrap_or_else(PoisonError::into_inner);
+            login.replacements += 1;
+            let Credentials { is_from_plugin, needed_login, .. } = session.credentials;
+            login.is_routine = is_from_plugin && !needed_login;
+        }
+    }
+
+    pub(crate) fn login(&self) -> Login {
+        *self.login.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// What the user can do about refused credentials; `None` if the kubeconfig cannot be read.
+    pub(crate) fn login_advice(&self) -> Option<String> {
+        self.access.select().ok().as_ref().map(login::advice)
     }
 
     fn remember(&self, newest: Vec<String>) {
@@ -275,6 +324,7 @@ async fn new_session(
         connect_timeout: timeouts.connect,
         timeout: timeouts.exec_plugin,
         renewed,
+        awaits_login: &facts.awaits_login,
     };
     // Like kubectl: no secrets over plain HTTP.
     let secure = url.scheme_str() == Some("https");
@@ -298,7 +348,7 @@ async fn new_session(
     );
     let http = addressed(http, &transport::address(&url), &selected)
         .map_err(|_| source.unusable("the user to impersonate cannot be sent in HTTP headers"))?;
-    Ok(Session { selected, credentials, trust, http })
+    Ok(Session { selected, credentials, trust, http, is_counted: AtomicBool::new(false) })
 }
 
 /// Adds the server's address and the user to impersonate to requests.

@@ -192,7 +192,7 @@ async fn odd_exec_plugins_are_named() {
 
     let short = Timeouts { exec_plugin: Duration::from_millis(200), ..patient() };
     let error = refused(&server.access(&plugin(&server, "exec sleep 5")), short).await;
-    assert!(error.to_string().contains("printed nothing within 0.2 s"), "{error}");
+    assert!(error.to_string().contains("gave no credentials within 0.2 s"), "{error}");
 
     let always = plugin(&server, "exit 0").replace("IfAvailable", "Always");
     let error = refused(&server.access(&always), patient()).await;

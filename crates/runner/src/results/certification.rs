@@ -1,11 +1,13 @@
 //! Decides whether the results of a target can be certified. The summary of a run, `run.json`, the HTML report, `bundle`,
 //! and `verify` all show the answer of [`judge`].
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::path::Path;
 
 use multibeam_conformance::catalog::Lists;
 use multibeam_conformance::input::{self, InputError};
+use multibeam_conformance::log::Component;
 use multibeam_conformance::rules::Rule;
 use multibeam_conformance::{Checked, Evidence, Release, Request, Verdict, claim, verify_with};
 use multibeam_model::SpecState;
@@ -82,6 +84,9 @@ pub fn judge(
     // The files mostly show a bad end too, and each cause is reported once.
     let obstacle = match (Obstacle::of(run, target), target.verdict) {
         (Some(obstacle), _) => Some(obstacle.to_string()),
+        _ if !run.asks_for_certificate() && has_mixed_builds(evidence) => {
+            Some("its clusters run different builds".to_owned())
+        }
         (None, Some(outcome::Verdict::Passed)) => None,
         _ if checked.verdict == Verdict::NotVerified => None,
         (None, Some(verdict)) => Some(format!("its verdict is {verdict}")),
@@ -91,6 +96,13 @@ pub fn judge(
         checked.break_rule(Rule::RunDry, obstacle);
     }
     checked
+}
+
+/// Whether a log names several versions of the API server. A run that asks for certification refuses such clusters.
+fn has_mixed_builds(evidence: &Evidence) -> bool {
+    let Some((_, Ok(log))) = &evidence.log else { return false };
+    let servers = log.versions.iter().filter(|line| line.component == Component::ApiServer);
+    BTreeSet::from_iter(servers.map(|line| &line.version)).len() > 1
 }
 
 /// The release of a target's suite.

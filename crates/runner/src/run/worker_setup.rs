@@ -11,7 +11,10 @@ use multibeam_worker::agent::Setup;
 use tokio::sync::Mutex;
 
 use super::certifiable::gaps;
+use multibeam_text::version::ClusterVersion;
+
 use crate::setup::run_file::spec::IN_IMAGE;
+use crate::setup::suites::for_cluster::release_for;
 use crate::setup::suites::images::{download, source};
 use crate::setup::suites::releases::use_files;
 use crate::setup::suites::required::known;
@@ -54,11 +57,13 @@ impl Setup for WorkerSetup {
         // A worker in the conformance image has the suite already.
         let is_missing = suite.binary == IN_IMAGE && !Path::new(IN_IMAGE).exists();
         let Some(source) = self.source.as_ref().filter(|_| is_missing) else { return Ok(()) };
-        let release = release_of(version).ok_or_else(|| {
+        let source = source.lock().await;
+        let release = release_for(&ClusterVersion::parse(version), &source, &self.notices).await;
+        let release = release.ok_or_else(|| {
             let hint = "give the worker a suite with --suite";
             format!("cannot tell the release of the cluster: it is {version:?} (hint: {hint})")
         })?;
-        let files = download(&*source.lock().await, &release, &self.notices).await;
+        let files = download(&source, &release, &self.notices).await;
         use_files(suite, files.map_err(|error| error.to_string())?);
         Ok(())
     }

@@ -6,7 +6,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use multibeam_images::release_of;
 use multibeam_kubernetes::PullSecret;
 use multibeam_kubernetes::pods::objects::{CREDENTIALS, DIRECTORY, PORT, RUN};
 use multibeam_kubernetes::pods::state::{Progress, newest};
@@ -223,8 +222,8 @@ async fn begin(
             .hint("worker pods are created with it: set `kubeconfig` in the run file"));
     }
     let server = open_cluster(cluster).await.or_fail(ErrorKind::Environment)?;
-    let version = server.identify().await.or_fail(ErrorKind::Environment)?;
-    let release = release_of(&version.git_version).unwrap_or(version.git_version);
+    let version = server.version().await.or_fail(ErrorKind::Environment)?;
+    let release = version.suite_release().unwrap_or_else(|| version.to_string());
     let image = common.settings.image_for(common.settings.releases.get(name).unwrap_or(&release));
     let site = Site::new(&common.run, common.settings.namespace.as_deref());
     let place = RunPods::new(server, site);

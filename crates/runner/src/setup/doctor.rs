@@ -138,9 +138,19 @@ impl Examination {
         let secret = pulls::secret_of(run_file.as_ref())?;
         let settings = PullSettings { secret, ..PullSettings::default() };
         let images = if pods.images.is_empty() {
-            let diagnoses = looked.iter().map(|(_, examined)| examined.outcome.as_ref().ok());
-            let versions =
-                Vec::from_iter(diagnoses.map(|found| Some(found?.facts.git_version.as_str())));
+            let versions = looked.iter().map(|(cluster, examined)| async {
+                let own = &examined.outcome.as_ref().ok()?.facts.git_version;
+                // The facts lack the emulated release.
+                Some(
+                    cluster
+                        .as_ref()?
+                        .version()
+                        .await
+                        .map_or_else(|_| own.clone(), |whole| whole.to_string()),
+                )
+            });
+            let versions = join_all(versions).await;
+            let versions = Vec::from_iter(versions.iter().map(Option::as_deref));
             let (release, registry) = (release.as_deref(), pods.registry.as_deref());
             pulls::of_clusters(release, registry, run_file.as_mut(), &versions, notices).await?
         } else {

@@ -4,6 +4,7 @@ pub mod arguments;
 pub mod cache;
 pub mod conformance;
 pub mod discovery;
+pub(crate) mod for_cluster;
 pub mod images;
 pub mod pulls;
 pub(crate) mod questions;

@@ -32,6 +32,8 @@ pub(crate) struct Process {
     idle_since: Moment,
     /// Whether the last news of its groups is that one has failed.
     pub(crate) has_failed_last: bool,
+    /// Whether a spec of the process was lost to an outage, and so could not clean up.
+    pub(crate) has_leftovers: bool,
     /// Whether an earlier coordinator has started it.
     pub(crate) is_inherited: bool,
     stage: Stage,
@@ -147,6 +149,7 @@ impl Process {
             since,
             idle_since: since,
             has_failed_last: false,
+            has_leftovers: false,
             is_inherited: false,
             stage,
             mode,

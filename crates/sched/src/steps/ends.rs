@@ -87,7 +87,8 @@ impl Run {
         let lost: Vec<AttemptId> = process.running().iter().map(|run| run.attempt).collect();
         // A spec that had failed before it hung is not lost, but its clean-up was cut off all the same.
         let has_hung = process.stopping().is_some_and(|of| matches!(of.why, StopReason::Hung(_)));
-        if has_crashed || !lost.is_empty() || has_hung && process.has_failed_last && !complete {
+        let has_leftovers = process.has_leftovers || has_hung && process.has_failed_last;
+        if has_crashed || !lost.is_empty() || has_leftovers && !complete {
             self.clean_up(id, cluster, &lost, Some(process.worker));
         }
     }

@@ -68,7 +68,10 @@ impl Run {
                 process.has_failed_last = failed;
                 self.hear_of_seal(attempt, failed);
             }
-            ProcessNews::Lost { attempt, cause } => self.lose(attempt, cause),
+            ProcessNews::Lost { attempt, cause } => {
+                process.has_leftovers = true;
+                self.lose(attempt, cause);
+            }
             ProcessNews::NotRun { attempt } => self.not_run(id, attempt),
             ProcessNews::GivenBack { attempt } => self.given_back(id, attempt),
             ProcessNews::Mismatch { message } => {

@@ -85,7 +85,7 @@ impl Run {
                 Some(Exclusion::BeforeSuite(reason)) => before_suite.push(because(reason)),
                 Some(Exclusion::Skipped(reason)) => skipped.push(because(reason)),
                 Some(Exclusion::Refused(reason)) => others.push(because(reason)),
-                None if cluster.given_up => others.push(because("its API server did not answer")),
+                None if cluster.given_up => others.push(because("its API server was unavailable")),
                 None => return None,
             }
         }

@@ -132,7 +132,7 @@ impl Run {
                 cluster.given_up = true;
                 cluster.cleaning.clear();
                 let (name, secs) = (&cluster.name, limit.as_secs());
-                let reason = format!("the API server of {name} did not answer for {secs} s");
+                let reason = format!("the API server of {name} was unavailable for {secs} s");
                 self.out.push(Output::Event(What::ClusterGivenUp { cluster: id, reason }));
             }
         }

@@ -4,7 +4,7 @@ use multibeam_model::command::Refusal;
 use multibeam_model::event::Phase;
 use multibeam_model::link::ProcessNews;
 use multibeam_model::outcome::ProcessEnd;
-use multibeam_model::{AttemptId, GroupId, TargetId, WorkerId};
+use multibeam_model::{AttemptId, GroupId, LossCause, TargetId, WorkerId};
 use multibeam_sched::{Input, RecoveredGroup, RecoveredTarget};
 
 use crate::rig::{Rig, attempt, parallel, serial};
@@ -29,6 +29,21 @@ fn a_refused_attempt_does_not_reopen_a_group_that_an_earlier_one_has_sealed() {
     rig.tell(Input::CommitRefused { refused: vec![(attempt("g1#2"), Refusal::LiveAttempt)] });
     let told = rig.take();
     assert!(!told.iter().any(|line| line.starts_with("g1#")), "{told:?}");
+}
+
+#[test]
+fn what_a_spec_has_left_in_an_outage_is_removed_when_its_process_is_restarted() {
+    let mut rig = Rig::new(&[&[0]], 1);
+    rig.worker("w", 0, 2);
+    rig.plan(0, vec![parallel(0, 9), parallel(1, 5)]);
+    rig.passed("s1p1");
+    rig.ask("s1p2");
+    rig.started("s1p2", "g0#1");
+    let cause = LossCause::ClusterLost { cluster: "c0".to_owned() };
+    rig.news("s1p2", ProcessNews::Lost { attempt: attempt("g0#1"), cause });
+    rig.skip();
+    rig.ends("s1p2", ProcessEnd::Signal(9));
+    assert!(rig.take().contains(&"clean up s1p2".to_owned()));
 }
 
 #[test]

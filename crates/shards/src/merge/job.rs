@@ -7,6 +7,7 @@ use multibeam_ginkgo::report::GoTime;
 use multibeam_model::timeline::Timeline;
 use multibeam_results::{RunJson, TargetJson};
 use multibeam_text::cut;
+use multibeam_text::version::ClusterVersion;
 
 use crate::record::{Divided, Record, SHARD_JSON};
 use crate::shard::{LABEL, Shard};
@@ -170,10 +171,18 @@ impl<'a> Part<'a> {
             let differ = self.filters().zip(other.filters()).is_some_and(|(a, b)| a != b);
             return differ.then(|| "it selects other specs".to_owned());
         };
-        if own.cluster_version != theirs.cluster_version {
-            let [own, theirs] =
-                [own, theirs].map(|divided| divided.cluster_version.as_deref().unwrap_or("none"));
-            return Some(format!("its cluster has the version {own}, not {theirs}"));
+        let [version, its] =
+            [own, theirs].map(|divided| divided.cluster_version.as_deref().unwrap_or("none"));
+        // A target of several builds records that of the first cluster that answers.
+        let may_mix = |part: &Self| {
+            part.summary
+                .as_ref()
+                .is_ok_and(|(run, target)| !run.asks_for_certificate() && target.clusters.len() > 1)
+        };
+        let is_build =
+            || ClusterVersion::parse(version).is_other_build_of(&ClusterVersion::parse(its));
+        if version != its && !(may_mix(self) && may_mix(other) && is_build()) {
+            return Some(format!("its cluster has the version {version}, not {its}"));
         }
         let (own, theirs) = (own.division.selected(), theirs.division.selected());
         (own != theirs)

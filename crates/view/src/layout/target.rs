@@ -325,7 +325,7 @@ pub fn cluster_line(status: &RunStatus, target: usize, id: ClusterId, now: Times
     let of_target = |session: &&SessionStatus| session.target.0 as usize == target;
     match (on_it().find(of_target), silent) {
         _ if cluster.given_up.is_some() => line.push(Role::Bad, "given up"),
-        _ if cluster.unready => line.push(Role::Warn, "does not answer"),
+        _ if cluster.unready => line.push(Role::Warn, "unavailable"),
         (_, Some((true, text))) => line.push(Role::Warn, &text),
         (Some(session), silent) => {
             let (running, processes) = (session.running.len(), session.processes);

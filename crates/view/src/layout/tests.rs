@@ -158,10 +158,10 @@ fn colours_only_add_escape_sequences() {
 fn what_is_wrong_is_named() {
     let mut story = busy();
     let text = |story: &Story| plain(story, 250.0, 100, 40);
-    assert!(!text(&story).contains("does not answer"));
+    assert!(!text(&story).contains("unavailable"));
     let cluster = ClusterId(4);
     story.tell(What::ClusterReady { cluster, ready: false, detail: "refused".into() });
-    assert!(text(&story).contains("! c1 does not answer: refused"), "{}", text(&story));
+    assert!(text(&story).contains("! c1 is unavailable: refused"), "{}", text(&story));
     let reason = "no answer for 5m".to_owned();
     story.tell(What::ClusterGivenUp { cluster, reason });
     assert!(text(&story).contains("! c1 given up: no answer for 5m"), "{}", text(&story));

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use multibeam_kubernetes::cleanup::{Entry, Kind, clean_up_checked};
@@ -13,9 +14,11 @@ use multibeam_kubernetes::{
 };
 use multibeam_model::link::{ClusterIdentity, PrepareError};
 use multibeam_model::{RunId, cleanup};
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::credentials::CredentialsDirectory;
+use super::login::LoginHistory;
 
 /// How a cluster's readiness is checked.
 #[derive(Clone, Copy, Debug)]
@@ -123,12 +126,24 @@ pub(super) struct Cleaned {
     pub(super) is_cut_short: bool,
 }
 
+/// Why a cluster cannot have run a spec properly.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Outage {
+    /// Its API server does not answer.
+    Unreachable,
+    /// It has refused the credentials.
+    Login,
+}
+
 /// A connection to the worker's cluster.
 #[derive(Debug)]
 pub(super) struct ClusterLink {
     cluster: Cluster,
     kubeconfig: PathBuf,
     probing: Probing,
+    login: Mutex<LoginHistory>,
+    /// Changes whenever the credentials that suite processes have got are out of date.
+    replacements: watch::Sender<()>,
     _credentials: CredentialsDirectory,
 }
 
@@ -147,7 +162,8 @@ impl ClusterLink {
         })?;
         let kubeconfig = cluster.share(credentials.path()).await;
         let kubeconfig = kubeconfig.map_err(|error| environment(error.to_string()))?;
-        Ok(Self { cluster, kubeconfig, probing, _credentials: credentials })
+        let (login, replacements) = Default::default();
+        Ok(Self { cluster, kubeconfig, probing, login, replacements, _credentials: credentials })
     }
 
     pub(super) fn cluster(&self) -> &Cluster {
@@ -171,8 +187,36 @@ impl ClusterLink {
     }
 
     pub(super) async fn identify(&self) -> Result<ClusterIdentity, Trouble> {
-        let identity = self.cluster.identify().await?;
-        Ok(ClusterIdentity { uid: identity.uid, git_version: identity.git_version })
+        let (identity, version) = self.cluster.identify_with_version().await?;
+        Ok(ClusterIdentity { uid: identity.uid, git_version: version.to_string() })
+    }
+
+    /// Changes when a suite process that starts now has to be restarted with new credentials.
+    pub(super) fn replacements(&self) -> watch::Receiver<()> {
+        self.replacements.subscribe()
+    }
+
+    /// Checks the readiness of the cluster once.
+    async fn check(&self) -> Readiness {
+        let (cluster, deadline) = (self.cluster.clone(), self.probing.deadline);
+        // The request has a task of its own, because the plugin that it has started has to go on.
+        let asked = async { tokio::spawn(async move { cluster.ready(deadline).await }).await };
+        let readiness = tokio::select! {
+            biased;
+            () = self.cluster.awaits_login() => {
+                Readiness::Denied { reason: "The exec plugin waits for a login".to_owned() }
+            }
+            asked = asked => asked.unwrap_or_else(|error| Readiness::Unreachable { reason: error.to_string() }),
+        };
+        let short = self.probing.spacing * self.probing.looks.saturating_sub(1);
+        if self.login().note(Instant::now(), &readiness, self.cluster.login(), short) {
+            self.replacements.send_replace(());
+        }
+        readiness
+    }
+
+    fn login(&self) -> MutexGuard<'_, LoginHistory> {
+        self.login.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Tries something again whenever the API server is back, for as long as a run waits for its cluster.
@@ -211,18 +255,32 @@ impl ClusterLink {
         tokio::time::timeout_at(until, back).await.is_ok()
     }
 
-    /// Why the API server cannot be used at the moment. `None` if it can, or if the credentials are wrong,
-    /// because waiting does not help then.
+    /// Why the API server cannot be used at the moment. `None` if it can, or if the credentials are wrong: a run
+    /// does not begin by waiting for a login.
     pub(super) async fn trouble(&self) -> Option<String> {
-        match self.cluster.ready(self.probing.deadline).await {
+        match self.check().await {
             Readiness::Denied { .. } => None,
-            readiness => describe_problem(readiness),
+            readiness => self.describe(readiness),
         }
     }
 
     /// Why the API server cannot be used now, wrong credentials included. `None` if it can.
     pub(super) async fn why_unready(&self) -> Option<String> {
-        describe_problem(self.cluster.ready(self.probing.deadline).await)
+        self.describe(self.check().await)
+    }
+
+    fn describe(&self, readiness: Readiness) -> Option<String> {
+        match readiness {
+            Readiness::Ready => None,
+            Readiness::NotReady { status, failing } => {
+                Some(format!("/readyz answers {status} ({})", failing.join(", ")))
+            }
+            Readiness::Denied { reason } => {
+                let advice = self.cluster.login_advice();
+                Some(format!("specs wait until you {advice}. {reason}"))
+            }
+            Readiness::Unreachable { reason } => Some(reason),
+        }
     }
 
     /// Waits until the API server can be used.
@@ -232,18 +290,21 @@ impl ClusterLink {
         }
     }
 
-    /// Whether several checks in a row find no API server at all.
-    pub(super) async fn is_unreachable(&self) -> bool {
+    /// The outage that may explain the failure of a spec. Either the credentials were refused `since` its process last
+    /// used them, or several checks in a row find no API server at all.
+    pub(super) async fn outage(&self, since: Instant) -> Option<Outage> {
         for look in 0..self.probing.looks {
             if look > 0 {
                 tokio::time::sleep(self.probing.spacing).await;
             }
-            let readiness = self.cluster.ready(self.probing.deadline).await;
-            if !matches!(readiness, Readiness::Unreachable { .. }) {
-                return false;
+            let readiness = self.check().await;
+            if self.login().was_refused_since(since) {
+                return Some(Outage::Login);
+            } else if !matches!(readiness, Readiness::Unreachable { .. }) {
+                return None;
             }
         }
-        true
+        Some(Outage::Unreachable)
     }
 
     /// Takes the run lock. The error names the holder.
@@ -288,16 +349,6 @@ impl ClusterLink {
             failed: failed.collect(),
             is_cut_short: report.is_cut_short,
         }
-    }
-}
-
-fn describe_problem(readiness: Readiness) -> Option<String> {
-    match readiness {
-        Readiness::Ready => None,
-        Readiness::NotReady { status, failing } => {
-            Some(format!("/readyz answers {status} ({})", failing.join(", ")))
-        }
-        Readiness::Denied { reason } | Readiness::Unreachable { reason } => Some(reason),
     }
 }
 

@@ -26,6 +26,9 @@ const SIGKILL: i32 = nix::sys::signal::Signal::SIGKILL as i32;
 /// How long the end of a killed process waits for reports on their way to the ledger.
 const SHIPPING_AFTER_KILL: Duration = Duration::from_secs(1);
 
+/// How long the reports of a process that has ended may delay the teardown of its suite.
+const SHIPPING_BEFORE_TEARDOWN: Duration = Duration::from_secs(1);
+
 impl Shell {
     /// Waits until the reports of the process are in the ledger, because it may die right after its last one.
     /// Only then does the coordinator hear of the end. The wait ends early if the worker forgets the run, and
@@ -62,12 +65,23 @@ impl Shell {
                         self.checks.abort_all();
                         continue;
                     }
+                    Some(ToProcess::Leave) => {
+                        self.is_leaving = true;
+                        continue;
+                    }
                     // Other orders make no sense for a process that is gone.
                     Some(_) => continue,
                     None => return,
                 },
+                // The teardown of process 1 waits for this end. A worker that leaves keeps such news to itself.
+                () = tokio::time::sleep(SHIPPING_BEFORE_TEARDOWN), if self.is_leaving && self.exit.is_some() => {
+                    if let Some(end) = self.exit.take() {
+                        tell(&self.context, ProcessNews::Ended { end, complete: false, last_output: String::new() }).await;
+                    }
+                    continue;
+                }
             };
-            if let Some(input) = self.done(done).await {
+            if let Some(input) = self.done(done, driver).await {
                 driver.handle(input, out);
                 self.perform(out).await;
             }
@@ -98,7 +112,8 @@ impl Shell {
         self.context.target.redactor.learn(|masks| masks.read_text(output.as_bytes()));
         let mut output = last_words::shorten(&self.context.target.redactor.redact(&output));
         // Nobody ordered it, so the reason goes to where the last words of a lost process are kept.
-        if let Some(why) = self.greedy.take().filter(|_| exit == Exit::Killed && !self.killed) {
+        if let Some(why) = self.kill_reason.take().filter(|_| exit == Exit::Killed && !self.killed)
+        {
             output.push_str(&format!("\n[multibeam: {why}]"));
         }
         Ended {
@@ -129,7 +144,7 @@ impl Shell {
     }
 }
 
-fn end_of(exit: Exit) -> ProcessEnd {
+pub(super) fn end_of(exit: Exit) -> ProcessEnd {
     match exit {
         Exit::Code(code) => ProcessEnd::Exit(code),
         Exit::Signal(signal) => ProcessEnd::Signal(signal),

@@ -90,7 +90,7 @@ impl Agent {
     /// Waits for the end of all processes and forwards their last news. Returns whether they ended in time.
     async fn processes_end(
         &mut self,
-        end: Instant,
+        mut end: Instant,
         outgoing: &mpsc::Sender<WorkerMessage>,
         received: &mut mpsc::Receiver<Received>,
     ) -> bool {
@@ -128,7 +128,13 @@ impl Agent {
                     let _ = outgoing.try_send(beat);
                 }
                 () = tokio::time::sleep_until(late), if !is_late => is_late = true,
-                () = tokio::time::sleep_until(end) => return false,
+                () = tokio::time::sleep_until(end) => {
+                    // The ledger of a run in this process is not away, but waits for its disk.
+                    if config.alive.is_none() || !config.metrics.is_shipping() {
+                        return false;
+                    }
+                    end += SHIPPING;
+                }
             }
         }
         // Their last news comes before the message that the worker leaves.

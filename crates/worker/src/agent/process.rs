@@ -8,6 +8,7 @@ pub(super) mod idle_waits;
 mod interrupt;
 mod observe;
 mod polls;
+mod restart;
 mod stop;
 mod turns;
 
@@ -20,11 +21,15 @@ use multibeam_ginkgo::protocol::{Answer, Request};
 use multibeam_model::link::{ProcessNews, ProcessOrder, StopHow, WorkerMessage};
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_text::with_causes;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::Instant;
 use tracing::Instrument as _;
 
 use self::hung::HungWatch;
+use super::blocking::using_disk;
+use super::cluster::Outage;
+use super::ended::end_of;
 use super::executions::Executions;
 use super::start::{Context, StartError, Started, start};
 use super::start_queue::{self, Inbox, Starts, ToProcess, TurnRequest};
@@ -44,6 +49,8 @@ const ABORT_NOTICED: Duration = Duration::from_secs(1);
 #[expect(clippy::large_enum_variant, reason = "they are moved once, and few exist at a time")]
 pub(super) enum Done {
     Input(Input),
+    /// The cluster was checked after a failed spec.
+    ClusterChecked(Ticket, Option<Outage>),
     /// The grace period of an interrupted process is over.
     GraceOver,
     /// A stage of the interrupt is over.
@@ -72,8 +79,9 @@ pub(super) async fn run(
     context.start.serial_share.extend(stand_in);
     let mut inbox = Inbox::new(inbox);
     let (turn, node_flags) = start_queue::turn_after(node_flags, queue, &mut inbox).await.unzip();
+    let mut replacements = context.cluster.as_ref().map(|cluster| cluster.replacements());
     let started = match node_flags {
-        Some(node_flags) => start(&context, node_flags).await,
+        Some(node_flags) => using_disk(Box::pin(start(&context, node_flags))).await,
         None => Err(StartError::Stopped),
     };
     let started = match started {
@@ -117,7 +125,9 @@ pub(super) async fn run(
         hung: HungWatch::new(),
         polls: polls::IdlePolls::default(),
         errors: ErrorPipe::default(),
-        greedy: None,
+        kill_reason: None,
+        last_reports: [Instant::now(); 2],
+        exit: None,
         loss_told: None,
         waits: JoinSet::new(),
         signal: interrupt::Interrupt::default(),
@@ -136,7 +146,7 @@ pub(super) async fn run(
         })
     });
     shell.context.probes.begin();
-    shell.live(driver, started, &mut inbox).await;
+    shell.live(driver, started, &mut replacements, &mut inbox).await;
 }
 
 pub(super) async fn tell(context: &Context, news: ProcessNews) {
@@ -166,8 +176,13 @@ pub(super) struct Shell {
     hung: HungWatch,
     polls: polls::IdlePolls,
     pub(super) errors: ErrorPipe,
-    /// The message if the worker had to kill it because of its memory use.
-    pub(super) greedy: Option<String>,
+    /// Why the worker has killed it without an order.
+    pub(super) kill_reason: Option<String>,
+    /// When it reported the last two specs or nodes that ran. Credentials that were refused between the two can have
+    /// failed the second, because a client renews its token only after a refusal.
+    last_reports: [Instant; 2],
+    /// How it has ended, until the worker knows that.
+    pub(super) exit: Option<ProcessEnd>,
     /// The lost output that the coordinator knows about.
     loss_told: Option<Loss>,
     /// Tasks that are pointless once the process is gone.
@@ -175,7 +190,7 @@ pub(super) struct Shell {
     executions: Executions,
     signal: interrupt::Interrupt,
     /// Whether the worker shuts down.
-    is_leaving: bool,
+    pub(super) is_leaving: bool,
     /// Holds the process's turn to start until its first request.
     starting: Option<AbortHandle>,
     /// Dropping this ends the wait for the specs of other clusters.
@@ -185,7 +200,13 @@ pub(super) struct Shell {
 }
 
 impl Shell {
-    async fn live(&mut self, mut driver: Driver, mut started: Started, inbox: &mut Inbox) {
+    async fn live(
+        &mut self,
+        mut driver: Driver,
+        mut started: Started,
+        replacements: &mut Option<watch::Receiver<()>>,
+        inbox: &mut Inbox,
+    ) {
         let mut out = Vec::new();
         let mut open = true;
         let mut ticks = hung::ticks();
@@ -228,15 +249,20 @@ impl Shell {
                     self.refuse(&error).await;
                     continue;
                 }
-                Some(done) = self.tasks.join_next() => match self.done(done).await {
+                // Before the wait for the cluster, whose end would let the process go on.
+                Some(()) = async { replacements.as_mut()?.changed().await.ok() } => {
+                    self.restart_with_new_credentials(&driver).await;
+                    continue;
+                }
+                Some(done) = self.tasks.join_next() => match self.done(done, &mut driver).await {
                     Some(input) => input,
                     None => continue,
                 },
-                Some(done) = self.checks.join_next() => match self.done(done).await {
+                Some(done) = self.checks.join_next() => match self.done(done, &mut driver).await {
                     Some(input) => input,
                     None => continue,
                 },
-                Some(done) = self.waits.join_next() => match self.done(done).await {
+                Some(done) = self.waits.join_next() => match self.done(done, &mut driver).await {
                     Some(input) => input,
                     None => continue,
                 },
@@ -273,6 +299,7 @@ impl Shell {
                     continue;
                 }
                 _ = ticks.tick() => {
+                    self.release_for_teardown(&driver).await;
                     self.check_assumed_interrupt(&driver).await;
                     let Some(input) = self.stop_if_hung(&driver).await else { continue };
                     input
@@ -286,17 +313,18 @@ impl Shell {
                     self.tell_loss(&loss).await;
                     continue;
                 }
-                why = memory.has_to_end(), if self.greedy.is_none() => {
-                    self.greedy = Some(why);
+                why = memory.has_to_end(), if self.kill_reason.is_none() => {
+                    self.kill_reason = Some(why);
                     self.control.kill().await;
                     continue;
                 }
                 exit = started.handle.wait() => {
+                    self.exit = Some(end_of(exit));
                     self.ship_rest(&mut driver, &mut out, inbox).await;
                     self.tell_loss(&loss).await;
                     self.end_probes(driver.running_spec().is_none(), inbox).await;
                     self.context.idle_waits.end().await;
-                    self.collect_files(&started.originals).await;
+                    using_disk(self.collect_files(&started.originals)).await;
                     self.end_observer().await;
                     let ended = self.ended(exit, &started.handle);
                     return self.end(driver, ended, inbox).await;
@@ -338,9 +366,16 @@ impl Shell {
     pub(super) async fn done(
         &mut self,
         done: Result<Done, tokio::task::JoinError>,
+        driver: &mut Driver,
     ) -> Option<Input> {
         match done {
             Ok(Done::Input(input)) => Some(input),
+            Ok(Done::ClusterChecked(ticket, outage)) => {
+                if outage == Some(Outage::Login) {
+                    driver.clear_disruptive_spec();
+                }
+                Some(Input::ClusterChecked { ticket, unreachable: outage.is_some() })
+            }
             Ok(Done::GraceOver) => {
                 self.end_grace().await;
                 None
@@ -391,13 +426,10 @@ impl Shell {
                 }
                 Output::CheckCluster(ticket) => {
                     self.context.probes.note_failure();
-                    let cluster = self.context.cluster.clone();
+                    let (cluster, since) = (self.context.cluster.clone(), self.last_reports[0]);
                     self.checks.spawn(async move {
-                        let unreachable = match cluster {
-                            Some(cluster) => cluster.is_unreachable().await,
-                            None => false,
-                        };
-                        Done::Input(Input::ClusterChecked { ticket, unreachable })
+                        let outage = async { cluster?.outage(since).await };
+                        Done::ClusterChecked(ticket, outage.await)
                     });
                 }
                 Output::AwaitCluster(ticket) => {

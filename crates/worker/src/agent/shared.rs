@@ -20,6 +20,7 @@ use tokio::sync::{OnceCell, mpsc, watch};
 use tokio::time::Instant;
 
 use super::AgentConfig;
+use super::blocking::using_disk;
 use super::cluster::{CLEAN_UP_AGAIN, Cleaned, ClusterLink, check_kubeconfig};
 use super::end_reports::EndReports;
 use super::files::{UPLOAD_TIMEOUT, Uploader};
@@ -93,7 +94,7 @@ impl Shared {
         }
         if let Some(cluster) = &cluster {
             self.check(cluster, order, &found.0).await;
-            self.hold(cluster, order).await?;
+            using_disk(Box::pin(self.hold(cluster, order))).await?;
             self.describe(cluster, order).await;
         }
         // Once a target runs, its own pods would count as taken.

@@ -64,6 +64,11 @@ impl Driver {
             }
         } else if self.leaving && !self.refused && self.suite.is_none() {
             self.report_killed_spec(ticket, GoTime::from_unix_nanos(at.0), out);
+        } else if self.waiting.iter().any(|(_, waiting)| matches!(waiting, Waiting::Cluster)) {
+            // It was held after a lost group, so it has not begun its next serial one.
+            for attempt in self.serial.unreported_attempts() {
+                self.journal.tell(ProcessNews::NotRun { attempt }, out);
+            }
         }
         let last_output = last_lines(&output, OUTPUT_BYTES).to_owned();
         let complete = self.suite.is_some();
@@ -142,6 +147,11 @@ impl Driver {
     /// Whether process 1 has reported that nothing can run. The others do not report that.
     fn is_hopeless(&self) -> bool {
         self.report_before_suite.is_some_and(SpecState::is_failure)
+    }
+
+    /// Whether only the nodes after the specs are left.
+    pub(crate) fn is_past_its_specs(&self) -> bool {
+        self.at() == At::Rest
     }
 
     fn at(&self) -> At {

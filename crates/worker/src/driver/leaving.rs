@@ -37,6 +37,17 @@ impl Driver {
         }
     }
 
+    /// The requests whose answers wait for the ledger.
+    pub(crate) fn awaiting_ledger(&self) -> impl Iterator<Item = Ticket> {
+        self.waiting.iter().filter_map(|(ticket, waiting)| match waiting {
+            Waiting::Report { .. }
+            | Waiting::SuiteNode { .. }
+            | Waiting::Provisional
+            | Waiting::Fact { .. } => Some(*ticket),
+            Waiting::Check { .. } | Waiting::Cluster | Waiting::Stop => None,
+        })
+    }
+
     /// Whether the process is among its specs, where an interrupt would make it skip the rest at once.
     pub(crate) fn is_at_specs(&self) -> bool {
         self.parallel.is_running() || self.serial.is_in_list()

@@ -182,6 +182,11 @@ impl Driver {
         self.knows_disruptive && spec.selected && is_disruptive(&spec.key.text)
     }
 
+    /// Says that the outage after a failed disruptive spec is none that a spec can cause.
+    pub(crate) fn clear_disruptive_spec(&mut self) {
+        self.failed_disruptive = None;
+    }
+
     /// Whether the process runs a parallel group with a disruptive spec, or is about to.
     pub(crate) fn runs_disruptive_group(&self) -> bool {
         self.parallel

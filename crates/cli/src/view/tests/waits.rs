@@ -84,7 +84,7 @@ fn who_comes_later_is_told_why_a_cluster_does_not_answer() {
     assert_eq!(
         text.lines().skip(1).collect::<Vec<_>>(),
         [
-            "[    4.0s] west  does not answer: 10.0.0.1:6443 refuses connections",
+            "[    4.0s] west  is unavailable: 10.0.0.1:6443 refuses connections",
             "[    4.0s] west  given up: it is too late",
         ]
     );

@@ -1,7 +1,8 @@
 //! Credentials of an exec plugin, by the protocol `client.authentication.k8s.io`.
 
 use std::io;
-use std::process::{Output, Stdio};
+use std::process::{ExitStatus, Stdio};
+use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -11,7 +12,9 @@ use serde::Deserialize;
 use serde_json::json;
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::process::{Child, Command};
+use tokio::time::{Instant, sleep_until};
 
+use super::prompt::Prompt;
 use super::{Credentials, Source};
 use crate::client::error::ClusterError;
 use crate::client::input::ANSWER_BYTES;
@@ -19,6 +22,9 @@ use crate::client::redact::redact;
 use crate::client::tls::Identity;
 
 const GROUP: &str = "client.authentication.k8s.io/";
+
+/// How many times as long as usual a plugin may take that has asked the user to open an address.
+const PROMPT_PATIENCE: u32 = 5;
 
 /// What is wrong with a plugin. No message quotes its output, which contains the token.
 #[derive(Debug, thiserror::Error)]
@@ -68,35 +74,69 @@ pub(super) async fn ask(
         let hint = exec.install_hint.as_deref().unwrap_or_default();
         failed(format!("cannot be started ({error})"), redact(hint, []))
     })?;
-    let output = tokio::time::timeout(source.timeout, output(child)).await.map_err(|_| {
-        failed(format!("printed nothing within {} s", source.timeout.as_secs_f64()), String::new())
-    })?;
-    let output = output.map_err(|error| failed(format!("failed ({error})"), String::new()))?;
-    if !output.status.success() {
-        let stderr = String::from_utf8_lossy(&output.stderr);
-        let secrets = secrets(exec);
-        let stderr = redact(&stderr, secrets.iter().map(String::as_str));
-        return Err(failed(format!("failed ({})", output.status), stderr));
-    }
-    read(source, &output.stdout).map_err(|error| failed(error.to_string(), String::new()))
+    let label = format!("cluster {}: `{name}`", source.cluster);
+    let mut prompt = Prompt::new(label, secrets(exec), source.awaits_login);
+    let reason = match output(child, source.timeout, &mut prompt).await {
+        Ok((status, stdout)) if status.success() => {
+            let read =
+                read(source, &stdout).map_err(|error| failed(error.to_string(), String::new()));
+            return Ok(Credentials { needed_login: prompt.awaits_login(), ..read? });
+        }
+        Ok((status, _)) => format!("failed ({status})"),
+        Err(error) if error.kind() == io::ErrorKind::TimedOut => error.to_string(),
+        Err(error) => return Err(failed(format!("failed ({error})"), String::new())),
+    };
+    Err(failed(reason, prompt.last_words()))
 }
 
-/// Waits for the end of a plugin. One that prints too much is killed.
-async fn output(mut child: Child) -> io::Result<Output> {
-    let (stdout, stderr) =
-        tokio::try_join!(printed(child.stdout.take()), printed(child.stderr.take()))?;
-    Ok(Output { status: child.wait().await?, stdout, stderr })
+/// Waits for the end of a plugin, and returns its standard output. A plugin that prints too much is killed.
+async fn output(
+    mut child: Child,
+    timeout: Duration,
+    prompt: &mut Prompt<'_>,
+) -> io::Result<(ExitStatus, Vec<u8>)> {
+    let (begun, stdout) = (Instant::now(), child.stdout.take());
+    let mut stderr = child.stderr.take().expect("it is piped").take(ANSWER_BYTES as u64 + 1);
+    let mut ended = std::pin::pin!(async {
+        let stdout = printed(stdout).await?;
+        Ok((child.wait().await?, stdout))
+    });
+    let mut is_open = true;
+    loop {
+        let (limit, due) =
+            (if prompt.has_address() { timeout * PROMPT_PATIENCE } else { timeout }, prompt.due());
+        tokio::select! {
+            biased;
+            () = sleep_until(due.unwrap_or(begun)), if due.is_some() => prompt.advance(),
+            read = stderr.read_buf(&mut prompt.bytes), if is_open => {
+                is_open = read? > 0;
+                check_size(&prompt.bytes)?;
+                prompt.note_output();
+            }
+            // A browser that it has started may keep standard error open.
+            ended = &mut ended => return ended,
+            () = sleep_until(begun + limit) => {
+                let what = format!("gave no credentials within {} s", limit.as_secs_f64());
+                return Err(io::Error::new(io::ErrorKind::TimedOut, what));
+            }
+        }
+    }
 }
 
 async fn printed(pipe: Option<impl AsyncRead + Unpin>) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    if let Some(pipe) = pipe
-        && pipe.take(ANSWER_BYTES as u64 + 1).read_to_end(&mut bytes).await? > ANSWER_BYTES
-    {
+    if let Some(pipe) = pipe {
+        pipe.take(ANSWER_BYTES as u64 + 1).read_to_end(&mut bytes).await?;
+    }
+    check_size(&bytes).map(|()| bytes)
+}
+
+fn check_size(bytes: &[u8]) -> io::Result<()> {
+    if bytes.len() > ANSWER_BYTES {
         let most = ANSWER_BYTES >> 20;
         return Err(io::Error::other(format!("it printed more than the limit of {most} MiB")));
     }
-    Ok(bytes)
+    Ok(())
 }
 
 /// Refuses what kubectl and the suite would refuse.
@@ -165,7 +205,13 @@ fn read(source: &Source<'_>, printed: &[u8]) -> Result<Credentials, PluginError>
         return Err(Credential("neither a token nor a certificate"));
     }
     // Plugins cache a credential until it expires, so asking earlier gives the same one. client-go does not either.
-    Ok(Credentials { authorization, identity, due: expires, lasting: false })
+    Ok(Credentials {
+        authorization,
+        identity,
+        due: expires,
+        is_from_plugin: true,
+        ..Credentials::default()
+    })
 }
 
 fn secrets(exec: &ExecConfig) -> Vec<String> {

@@ -144,7 +144,7 @@ fn foreign(name: &str) -> String {
 fn credentials(source: &Source<'_>, id: &str) -> Result<Credentials, ClusterError> {
     let due = left(id).map(|left| Timestamp::now() + (left - MARGIN).max(left / 2));
     let authorization = Some(source.bearer(id)?);
-    Ok(Credentials { authorization, identity: None, due, lasting: false })
+    Ok(Credentials { authorization, due, ..Credentials::default() })
 }
 
 /// How long a token is still valid; `None` if it does not say.

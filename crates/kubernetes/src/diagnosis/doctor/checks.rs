@@ -49,7 +49,7 @@ pub(super) fn examine(seen: &Seen, wanted: &Wanted) -> Diagnosis {
     findings.sort_by_key(|finding| finding.severity);
     let usable = nodes.iter().filter(|node| node.is_usable());
     let facts = Facts {
-        git_version: seen.git_version.clone(),
+        git_version: seen.version.git_version().to_owned(),
         nodes: seen.nodes.as_ref().map(Vec::len),
         usable_nodes: usable.map(|node| node.name.clone()).collect(),
         platforms: nodes

@@ -11,15 +11,16 @@ use k8s_openapi::api::authorization::v1::{
 };
 use k8s_openapi::api::core::v1::{Pod, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
-use k8s_openapi::apimachinery::pkg::version::Info;
 use k8s_openapi::kube_aggregator::pkg::apis::apiregistration::v1::APIService;
 use kube::api::{ListParams, PostParams};
 use kube::{Api, Client};
+use multibeam_text::version::ClusterVersion;
 
 use super::hook::{Backend, Hook};
 use super::kubelet::dns_servers;
 use super::node::NodeView;
 use super::pod::PodView;
+use crate::client::cluster::VersionInfo;
 use crate::client::{Cluster, ClusterError, Patience, each, read, said, server_now};
 use crate::leftovers::clean::{Leftover, survey};
 
@@ -29,7 +30,7 @@ const DNS: [&str; 2] = ["kube-dns", "coredns"];
 /// What was read. `None` for what the user may not read.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Seen {
-    pub(super) git_version: String,
+    pub(super) version: ClusterVersion,
     /// The server's time.
     pub(super) now: Timestamp,
     /// How long the cluster was waited for before.
@@ -138,12 +139,12 @@ async fn greet(cluster: &Cluster) -> Result<Seen, ClusterError> {
     let answer = connection.get("/version", Patience::Short).await?;
     let after = Timestamp::now();
     let now = server_now(&answer.headers);
-    let git_version = match answer.status {
+    let version = match answer.status {
         // Some clusters do not show it to everybody.
-        403 => String::new(),
-        _ => connection.parse::<Info>("read /version", &answer)?.git_version,
+        403 => ClusterVersion::default(),
+        _ => connection.parse::<VersionInfo>("read /version", &answer)?.version(),
     };
-    Ok(Seen { git_version, now, clock_ahead: ahead(before, after, now), ..Seen::default() })
+    Ok(Seen { version, now, clock_ahead: ahead(before, after, now), ..Seen::default() })
 }
 
 /// By how much a host is ahead of a server that answered `server` between `before` and `after`. The server

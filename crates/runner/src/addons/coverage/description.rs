@@ -59,7 +59,7 @@ pub(super) async fn of_clusters(spec: &RunSpec, notices: &Notices) -> BTreeMap<M
 async fn release(cluster: &ClusterSpec) -> Option<Minor> {
     cluster.kubeconfig.as_ref()?;
     let cluster = open_cluster(cluster).await.ok()?;
-    Minor::parse(&timeout(VERSION_TIMEOUT, cluster.identify()).await.ok()?.ok()?.git_version)
+    timeout(VERSION_TIMEOUT, cluster.version()).await.ok()?.ok()?.served()
 }
 
 /// The kubectl that a suite of the run uses.

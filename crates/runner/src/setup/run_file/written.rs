@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use multibeam_runfile::{AUTO_PROCESSES, HumanDuration, MAX_PLAIN_NAME, Mode, is_target_name};
+use multibeam_text::version::ClusterVersion;
 
 /// What the flags describe.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -66,9 +67,9 @@ pub(crate) struct Known {
     pub(crate) name: String,
     pub(crate) kubeconfig: Option<String>,
     pub(crate) context: Option<String>,
-    /// What it runs, such as `v1.36.2-gke.100`, if it was asked.
-    pub(crate) version: Option<String>,
-    /// The release of Kubernetes that this is: `v1.36.2`.
+    /// What it runs, if it was asked.
+    pub(crate) version: Option<ClusterVersion>,
+    /// The release of the suite for that, such as `v1.36.2`.
     pub(crate) release: Option<String>,
 }
 
@@ -80,7 +81,8 @@ impl Described {
         let mut targets: BTreeMap<String, Vec<&Known>> = BTreeMap::new();
         for cluster in &self.clusters {
             let name = match (&cluster.version, &self.suite) {
-                (Some(name), _) | (None, Some(Suite::Release(name))) => name.clone(),
+                (Some(version), _) => version.to_string(),
+                (None, Some(Suite::Release(name))) => name.clone(),
                 (None, Some(Suite::Binary(path))) => name_of(path),
                 (None, None) => cluster.name.clone(),
             };
@@ -92,6 +94,26 @@ impl Described {
             }
             _ => targets,
         }
+    }
+
+    /// Why clusters that differ only in their vendor's build do not share the specs, and how they can.
+    pub(crate) fn note_on_builds(&self) -> Option<String> {
+        let asked = || {
+            self.clusters
+                .iter()
+                .filter_map(|cluster| Some((&cluster.name, cluster.version.as_ref()?)))
+        };
+        let mut pairs = asked().flat_map(|one| asked().map(move |other| (one, other)));
+        let ((one, own), (other, its)) =
+            pairs.find(|((_, own), (_, its))| own.is_other_build_of(its))?;
+        let how = if self.mode.is_some_and(Mode::certifies) {
+            "a certificate is for one build; without `certified`, clusters in one target of a run file share the specs"
+        } else {
+            "to share the specs, write a run file with --save, and list the clusters in one target"
+        };
+        Some(format!(
+            "{one} and {other} are separate targets and each runs all specs, because their builds differ: {own} and {its} (hint: {how})"
+        ))
     }
 
     /// The text of the run file.
@@ -223,7 +245,7 @@ mod tests {
             name: name.to_owned(),
             kubeconfig: Some(format!("./{name}.yaml")),
             context: None,
-            version: version.map(str::to_owned),
+            version: version.map(ClusterVersion::parse),
             release: version
                 .map(|version| version.split('+').next().unwrap_or_default().to_owned()),
         }

@@ -5,8 +5,10 @@ use std::path::Path;
 
 use multibeam_images::{MirrorTarget, SuiteSource, plan, release_of};
 use multibeam_kubernetes::PullSecret;
+use multibeam_text::version::ClusterVersion;
 
 use super::conformance::conformance_images;
+use super::for_cluster::release_for;
 use super::images::{download, source};
 use super::releases::fetch;
 use crate::setup::run_file::load::Loaded;
@@ -68,8 +70,15 @@ pub async fn of_clusters(
             (None, _) => Vec::new(),
             (Some(_), Some(loaded)) => of_run(loaded, index).await?,
             (Some(version), None) => {
-                let version = named.unwrap_or(version);
-                of_version(version, registry, notices).await?
+                let release = match named {
+                    Some(named) => release_of(named),
+                    None => {
+                        release_for(&ClusterVersion::parse(version), &source(registry)?, notices)
+                            .await
+                    }
+                };
+                of_release(release.as_deref().or(named).unwrap_or(version), registry, notices)
+                    .await?
             }
         });
     }
@@ -90,18 +99,17 @@ async fn of_run(loaded: &Loaded, cluster: u32) -> Result<Vec<String>, Error> {
     mirrored(images.into_iter().collect(), loaded.mirror.as_deref())
 }
 
-/// The images for a version of Kubernetes. `registry` has its suite, and if it is no file, the images as well.
+/// The images for a release of Kubernetes. `registry` has its suite, and if it is no file, the images as well.
 ///
 /// # Errors
 /// When the suite cannot be had.
-async fn of_version(
-    version: &str,
+async fn of_release(
+    release: &str,
     registry: Option<&str>,
     notices: &Notices,
 ) -> Result<Vec<String>, Error> {
     let source = source(registry)?;
-    let files =
-        download(&source, release_of(version).as_deref().unwrap_or(version), notices).await?;
+    let files = download(&source, release, notices).await?;
     let mirror = registry.filter(|_| matches!(source, SuiteSource::Registry(_)));
     mirrored(conformance_images(&files.e2e_test).await?, mirror)
 }

@@ -2,13 +2,14 @@
 
 mod overrides;
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use futures::future::join_all;
 use multibeam_ginkgo::argv::given::take;
-use multibeam_images::{SuiteSource, release_of};
+use multibeam_images::SuiteSource;
 use multibeam_kubernetes::{Access, Cluster, Identity, Timeouts};
 use multibeam_model::compat::idle_waits;
 use multibeam_runfile::{AUTO_PROCESSES, HumanDuration, Mode};
@@ -16,7 +17,8 @@ use multibeam_text::count;
 use multibeam_worker::agent::check_binary;
 
 use super::arguments::{Arguments, replace_paths};
-use super::images::release;
+use super::for_cluster::{may_have_own_suite, release_for};
+use super::images::{release, source};
 use crate::run::options::Options;
 use crate::setup::run_file::clusters::{Chosen, Clusters, choose};
 use crate::setup::run_file::disk::Extent;
@@ -107,7 +109,7 @@ pub(crate) async fn read_run(
     notices: &Notices,
 ) -> Result<Loaded, Error> {
     let Some(file) = file else {
-        let (text, mode) = describe(selection, options, purpose, notices).await?;
+        let (text, mode) = describe(selection, options, purpose, extent, notices).await?;
         let name = selection.save.as_ref().map(|path| path.display().to_string());
         let source = Source::written(name.unwrap_or_else(|| NAME.to_owned()), text.clone())?;
         let loaded = load_source(source, mode, extent, notices)?;
@@ -146,6 +148,7 @@ async fn describe(
     args: &Selection,
     options: &Options,
     purpose: Purpose,
+    extent: Extent,
     notices: &Notices,
 ) -> Result<(String, Option<Mode>), Error> {
     let (args, settings) = &settled(args)?;
@@ -157,7 +160,7 @@ async fn describe(
         _ => false,
     };
     let named = args.names_clusters();
-    let clusters = if foreign && !named {
+    let mut clusters = if foreign && !named {
         vec![Known { name: "local".to_owned(), ..Known::default() }]
     } else {
         known(args, choose(&args.clusters)?, notices).await?
@@ -196,6 +199,9 @@ async fn describe(
             }
             None => (None, false),
         };
+    if suite.is_none() && !has_only_plugins {
+        choose_releases(&mut clusters, args.registry.as_deref(), extent.suites, notices).await;
+    }
     let described = Described {
         suite,
         registry,
@@ -214,7 +220,27 @@ async fn describe(
     for (target, clusters) in described.targets() {
         notices.info(understood(&described, &target, &clusters));
     }
+    described.note_on_builds().filter(|_| !has_only_plugins).inspect(|note| notices.note(note));
     Ok((described.text(), mode))
+}
+
+/// Gives clusters whose own release has no suite the newest patch of that release. Unless this host `fetches` the
+/// suites, the registry may be out of its reach, and is asked only if there is no other way.
+async fn choose_releases(
+    clusters: &mut [Known],
+    registry: Option<&str>,
+    fetches: bool,
+    notices: &Notices,
+) {
+    // What is wrong with it is reported when a suite is needed.
+    let Ok(source) = source(registry) else { return };
+    let versions =
+        BTreeSet::from_iter(clusters.iter().filter_map(|cluster| cluster.version.clone()));
+    for version in versions.into_iter().filter(|version| fetches || !may_have_own_suite(version)) {
+        let release = release_for(&version, &source, notices).await;
+        let same = clusters.iter_mut().filter(|cluster| cluster.version.as_ref() == Some(&version));
+        same.for_each(|cluster| cluster.release.clone_from(&release));
+    }
 }
 
 /// Moves arguments of the suite to the settings that they stand for. As for Ginkgo, they come after the flags.
@@ -268,15 +294,17 @@ async fn known(
 ) -> Result<Vec<Known>, Error> {
     // The timeout is short, because the user is waiting.
     let timeouts = Timeouts { request: VERSION_TIMEOUT, ..Timeouts::default() };
-    let ask =
-        |access: Access| async move { Cluster::open(&access, timeouts).await?.identify().await };
+    let ask = |access: Access| async move {
+        Cluster::open(&access, timeouts).await?.identify_with_version().await
+    };
     let work = join_all(chosen.iter().map(Chosen::access).map(ask));
     let what = format!("asking {} for the release", count(chosen.len(), "cluster"));
     let answers = notices.while_waiting(&what, work).await;
     let mut seen: Vec<(String, String)> = Vec::new();
     let mut known = Vec::new();
     for (one, answer) in chosen.into_iter().zip(answers) {
-        let Identity { uid, git_version, .. } = answer.or_fail(ErrorKind::Environment)?;
+        let (Identity { uid, git_version, .. }, version) =
+            answer.or_fail(ErrorKind::Environment)?;
         if let Some((_, other)) = seen.iter().find(|(known, _)| *known == uid) {
             return Err(Error::input(format!(
                 "expected different clusters, but {other} and {} are the same one",
@@ -284,7 +312,7 @@ async fn known(
             )));
         }
         seen.push((uid, one.name.clone()));
-        let found = release_of(&git_version).ok_or_else(|| {
+        let found = version.suite_release().ok_or_else(|| {
             let what = format!("cannot tell the release of {}: it is {git_version:?}", one.name);
             Error::input(what).hint("name the suite with --suite, such as --suite v1.36.2")
         });
@@ -294,7 +322,7 @@ async fn known(
             kubeconfig: Some(path_of(&one, args.save.as_deref())?),
             context: Some(one.context),
             name: one.name,
-            version: Some(git_version),
+            version: Some(version),
             release,
         });
     }

@@ -22,6 +22,7 @@ use multibeam_text::count;
 use tokio::sync::{mpsc, watch};
 
 use super::{Asked, Occasion};
+use crate::agent::blocking::using_disk;
 use crate::agent::lease;
 use crate::agent::target::{REPO_LIST_VARIABLE, Target};
 use crate::agent::tell::RemarkSender;
@@ -235,7 +236,7 @@ impl Job {
 
     /// The settings of a probe. `None` if the suite names no agnhost image.
     async fn settings(&self) -> Option<ProbeSettings> {
-        let (suite, images) = (&self.target.suite, self.images().await?);
+        let (suite, images) = (&self.target.suite, using_disk(self.images()).await?);
         let image = agnhost(images.lines().filter(|line| !line.contains(' ')))?.to_owned();
         let secret = suite.images.docker_config.as_ref().and_then(|path| {
             PullSecret::parse(

@@ -4,12 +4,16 @@ use multibeam_ginkgo::protocol::SpecReport;
 use multibeam_model::incident::OutputCut;
 use multibeam_model::link::ProcessNews;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use super::{Shell, tell};
 use crate::spool::Loss;
 
 impl Shell {
     pub(super) fn observe(&mut self, report: &SpecReport) {
+        if !report.header.was_passed_over() {
+            self.last_reports = [self.last_reports[1], Instant::now()];
+        }
         if self.context.observer.as_mut().is_some_and(|observer| observer.on_report(report))
             && !self.interrupted
         {

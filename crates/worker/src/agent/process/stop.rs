@@ -3,11 +3,11 @@
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use multibeam_ginkgo::protocol::{MessageError, Request};
+use multibeam_ginkgo::protocol::{Answer, MessageError, Request};
 use multibeam_model::link::{ProcessNews, ProcessOrder, StopHow};
 
 use super::{Done, Inbox, Shell, ToProcess, tell};
-use crate::driver::{Driver, Input, Teardown};
+use crate::driver::{Driver, Input, Output, Teardown};
 
 impl Shell {
     /// Sends the signals that an order requires.
@@ -50,6 +50,16 @@ impl Shell {
         let limit = self.context.target.limits.teardown();
         self.kill_after(if self.context.process.number.is_first() { limit } else { limit / 2 });
         Input::Leave
+    }
+
+    /// Lets a process that is leaving go on although its reports are not durable yet. Its teardown must not depend on
+    /// the ledger, and the worker keeps the reports.
+    pub(super) async fn release_for_teardown(&mut self, driver: &Driver) {
+        if self.is_leaving {
+            let held = driver.awaiting_ledger().filter(|ticket| self.replies.contains_key(ticket));
+            self.perform(&mut held.map(|ticket| Output::Answer(ticket, Answer::Ok)).collect())
+                .await;
+        }
     }
 
     /// Ends the process and its target after a message that cannot be used. What the process runs is lost.

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use jiff::SignedDuration;
+use multibeam_text::release::Minor;
 
 use super::super::Severity;
 use super::super::look::Seen;
 use super::{Report, count, some};
-use crate::client::cluster::minor;
 
 /// How far the clocks may differ. Specs make certificates that are valid from now on, and use them some seconds later.
 const MAX_CLOCK_SKEW: SignedDuration = SignedDuration::from_secs(5);
@@ -28,13 +28,24 @@ impl Report<'_> {
     }
 
     pub(super) fn release(&mut self) {
-        let own = minor(&self.seen.git_version);
-        let Some(suite) = &self.wanted.release else { return };
-        if own.is_some() && minor(suite).is_some() && own != minor(suite) {
+        let version = &self.seen.version;
+        if let Some(emulated) = version.emulated() {
             let what =
-                format!("the cluster runs {}, but the suite is {suite}", self.seen.git_version);
+                format!("the API server is {}, but emulates {emulated}", version.git_version());
+            let why = "it needs the suite of the emulated release, and a log with two releases cannot be certified";
+            let todo = "complete the upgrade before a certified run".to_owned();
+            self.add("release", self.fatal(), (what, why, todo));
+        }
+        let Some(suite) = &self.wanted.release else { return };
+        if let Some((own, _)) =
+            version.served().zip(Minor::parse(suite)).filter(|(own, suite)| own != suite)
+        {
+            let what = format!("the cluster runs {version}, but the suite is {suite}");
             let why = "certification needs the suite of the cluster's release; other releases have specs that cannot pass";
-            let todo = format!("use the suite of {}", self.seen.git_version);
+            let todo = format!(
+                "use the suite of {}",
+                version.tag().map_or(own.to_string(), |tag| tag.to_string())
+            );
             self.add("release", self.fatal(), (what, why, todo));
         }
     }

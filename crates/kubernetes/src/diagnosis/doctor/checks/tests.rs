@@ -2,6 +2,8 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 
+use multibeam_text::version::ClusterVersion;
+
 use super::super::hook::Hook;
 use super::super::node::{CONTROL_PLANE, NodeView};
 use super::super::pod::PodView;
@@ -43,7 +45,7 @@ fn pod(name: &str, node: Option<&str>) -> PodView {
 /// A cluster without any problem.
 fn healthy() -> Seen {
     Seen {
-        git_version: "v1.36.2-gke.100".to_owned(),
+        version: ClusterVersion::parse("v1.36.2-gke.100"),
         now: Timestamp::from_second(1_700_000_000).unwrap(),
         may_do_all: Some(true),
         may_read_all: Some(true),
@@ -94,7 +96,12 @@ fn each_problem_is_found() {
     let cases = [
         (with(|seen| seen.may_do_all = Some(false)), "rights", Error),
         (with(|seen| seen.may_read_all = Some(false)), "rights", Warning),
-        (with(|seen| seen.git_version = "v1.35.9".to_owned()), "release", Error),
+        (with(|seen| seen.version = ClusterVersion::parse("v1.35.9")), "release", Error),
+        (
+            with(|seen| seen.version = ClusterVersion::parse("v1.37.3+emulating.v1.36")),
+            "release",
+            Error,
+        ),
         (clock(60), "clock", Error),
         (clock(-60), "clock", Warning),
         (with(|seen| seen.busy = vec!["a run".to_owned()]), "in-use", Warning),

@@ -1,0 +1,206 @@
+//! Shows what an exec plugin prints while it waits, such as the address and the code of a device login.
+
+use std::collections::BTreeSet;
+use std::sync::{Mutex, OnceLock, PoisonError};
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use crate::client::redact::redact;
+
+/// How long a plugin has to go on after it has printed something, for that to be shown. If it fails before that, its
+/// error has the text.
+const SHOW_DELAY: Duration = Duration::from_millis(300);
+
+/// How long a plugin has to go on after it has printed an address, to count as waiting for its user. Notices about
+/// updates have addresses too.
+const LOGIN_DELAY: Duration = Duration::from_secs(10);
+
+/// How much of a plugin's standard error is shown.
+const MAX_BYTES: usize = 16 << 10;
+
+/// How many different messages are remembered. Tools print the same warnings at every start.
+const MAX_MESSAGES: usize = 32;
+
+static SHOW: OnceLock<fn(&str)> = OnceLock::new();
+static SHOWN: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+
+/// Sets the function that shows the prompts of exec plugins in this program. Without one, they go to the log.
+pub fn show_login_prompts(show: fn(&str)) {
+    // A second call changes nothing.
+    let _ = SHOW.set(show);
+}
+
+/// The standard error of one start of a plugin.
+pub(super) struct Prompt<'a> {
+    /// Names the cluster and the plugin.
+    label: String,
+    secrets: Vec<String>,
+    /// Is true while the plugin waits for its user.
+    awaits_login: &'a watch::Sender<bool>,
+    pub(super) bytes: Vec<u8>,
+    /// The text so far, without secrets.
+    shown: String,
+    /// Whether some of it was left out, because an earlier start had printed the same.
+    is_repeated: bool,
+    show_at: Option<Instant>,
+    login_at: Option<Instant>,
+}
+
+impl<'a> Prompt<'a> {
+    pub(super) fn new(
+        label: String,
+        secrets: Vec<String>,
+        awaits_login: &'a watch::Sender<bool>,
+    ) -> Self {
+        let (bytes, shown, is_repeated, show_at, login_at) = Default::default();
+        Self { label, secrets, awaits_login, bytes, shown, is_repeated, show_at, login_at }
+    }
+
+    /// Notes that [`Self::bytes`] has grown.
+    pub(super) fn note_output(&mut self) {
+        if self.bytes.len() <= MAX_BYTES {
+            self.show_at.get_or_insert(Instant::now() + SHOW_DELAY);
+        }
+    }
+
+    /// When [`Self::advance`] has to be called.
+    pub(super) fn due(&self) -> Option<Instant> {
+        self.show_at.or(self.login_at.filter(|_| !self.awaits_login()))
+    }
+
+    /// Shows new text, or else notes that the plugin waits for its user.
+    pub(super) fn advance(&mut self) {
+        if self.show_at.take().is_none() {
+            self.awaits_login.send_replace(true);
+            return self.is_repeated.then(|| self.show(&self.shown)).unwrap_or_default();
+        }
+        // A secret may have begun in an earlier part.
+        let whole = without_secrets(&String::from_utf8_lossy(&self.bytes), &self.secrets);
+        let new = whole.strip_prefix(&self.shown).unwrap_or(&whole).trim();
+        if is_known(new) {
+            self.is_repeated = true;
+        } else if !new.is_empty() {
+            self.show(new);
+        }
+        if whole.split(' ').any(is_login_address) {
+            self.login_at.get_or_insert(Instant::now() + LOGIN_DELAY);
+        }
+        self.shown = whole;
+    }
+
+    pub(super) fn has_address(&self) -> bool {
+        self.login_at.is_some()
+    }
+
+    pub(super) fn awaits_login(&self) -> bool {
+        *self.awaits_login.borrow()
+    }
+
+    /// The end of the text, for an error.
+    pub(super) fn last_words(&self) -> String {
+        redact(&String::from_utf8_lossy(&self.bytes), self.secrets.iter().map(String::as_str))
+    }
+
+    fn show(&self, text: &str) {
+        let line = format!("{} says: {text}", self.label);
+        match SHOW.get() {
+            Some(show) => show(&line),
+            None => tracing::warn!("{line}"),
+        }
+    }
+}
+
+impl Drop for Prompt<'_> {
+    fn drop(&mut self) {
+        self.awaits_login.send_replace(false);
+    }
+}
+
+/// Whether a text was shown before. From now on it was.
+fn is_known(text: &str) -> bool {
+    let mut shown = SHOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    if shown.len() >= MAX_MESSAGES {
+        shown.clear();
+    }
+    !shown.insert(text.to_owned())
+}
+
+/// The text on one line. Login addresses stay whole, although their host names and parameters look like tokens.
+fn without_secrets(text: &str, secrets: &[String]) -> String {
+    let words = Vec::from_iter(text.split_inclusive(char::is_whitespace));
+    let parts =
+        words.chunk_by(|a, b| !is_login_address(a) && !is_login_address(b)).map(
+            |part| match part {
+                [address] if is_login_address(address) => address.trim_end().to_owned(),
+                _ => redact(&part.concat(), secrets.iter().map(String::as_str)),
+            },
+        );
+    Vec::from_iter(parts.filter(|part| !part.is_empty())).join(" ")
+}
+
+/// Whether a word is an address for a browser: one without parameters, or the public request of an OAuth login.
+fn is_login_address(word: &str) -> bool {
+    let has = |parts: &[&str]| parts.iter().any(|part| word.to_ascii_lowercase().contains(part));
+    (word.starts_with("https://") || word.starts_with("http://"))
+        && (!word.contains('=') || has(&["client_id=", "user_code="]))
+        && !has(&[
+            "@",
+            "secret",
+            "token=",
+            "password",
+            "eyj",
+            "?code=",
+            "&code=",
+            "sig=",
+            "signature=",
+        ])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn addresses_and_codes_stay_and_secrets_go() {
+        let secrets = ["eu-central-1".to_owned(), "hunter22".to_owned()];
+        let state = "s".repeat(43);
+        for prompt in [
+            "To sign in, use a web browser to open the page https://microsoft.com/devicelogin and enter the code FD5KQ2LXP to authenticate.",
+            "open https://device.sso.eu-central-1.amazonaws.com/?user_code=BCDF-GHJK Then enter the code: BCDF-GHJK",
+            &format!("Please visit https://id.example/auth?client_id=kubernetes&state={state}"),
+        ] {
+            assert_eq!(without_secrets(&format!("\n{prompt}\n"), &secrets), prompt);
+        }
+        for leak in [
+            format!("GET https://sts.example/?X-Amz-Signature={state}"),
+            format!("https://id.example/?client_id=a&client_secret={state}"),
+            format!("https://id.example/?client_id=a&code={state}"),
+            "https://kim:hunter22@id.example/ with hunter22".to_owned(),
+        ] {
+            let shown = without_secrets(&leak, &secrets);
+            assert!(!shown.contains(&state) && !shown.contains("hunter22"), "{shown}");
+        }
+    }
+
+    #[test]
+    fn only_a_plugin_that_goes_on_after_an_address_waits_for_a_login() {
+        for (text, awaits_login) in
+            [("an update is available", false), ("open https://id.example/", true)]
+        {
+            let flag = watch::Sender::new(false);
+            let mut prompt = Prompt::new(String::new(), Vec::new(), &flag);
+            prompt.bytes.extend(text.bytes());
+            prompt.note_output();
+            prompt.advance();
+            assert!(!prompt.awaits_login());
+            while prompt.due().is_some() {
+                prompt.advance();
+            }
+            assert_eq!(*flag.borrow(), awaits_login);
+            drop(prompt);
+            assert!(!*flag.borrow());
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! The version of a cluster.
+
+use std::fmt;
+
+use crate::release::{Minor, Release, Tag, release_of};
+
+/// What separates the emulated release in the text of a version.
+const EMULATED: &str = "+emulating.";
+
+/// What an API server says about itself: its release and patch, its vendor's build, and the release that it emulates.
+///
+/// As text, it is the server's `gitVersion`, such as `v1.37.3-gke.1000`. With emulation, `+emulating.v1.36` follows.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ClusterVersion {
+    git_version: String,
+    emulated: Option<Minor>,
+}
+
+impl ClusterVersion {
+    /// The version of a server. One that emulates nothing may name its own release as the emulated one.
+    #[must_use]
+    pub fn new(git_version: &str, emulated: Option<Minor>) -> Self {
+        let emulated =
+            emulated.filter(|minor| Minor::parse(git_version).is_some_and(|own| *minor < own));
+        Self { git_version: git_version.to_owned(), emulated }
+    }
+
+    /// Reads the text of a version.
+    #[must_use]
+    pub fn parse(text: &str) -> Self {
+        match text.rsplit_once(EMULATED) {
+            Some((own, emulated)) => Self::new(own, Minor::parse(emulated)),
+            None => Self::new(text, None),
+        }
+    }
+
+    /// The version of the server's binary.
+    #[must_use]
+    pub fn git_version(&self) -> &str {
+        &self.git_version
+    }
+
+    /// The older release that the server acts as.
+    #[must_use]
+    pub fn emulated(&self) -> Option<Minor> {
+        self.emulated
+    }
+
+    /// The release whose APIs the server has, if its version names one.
+    #[must_use]
+    pub fn served(&self) -> Option<Minor> {
+        self.emulated.or_else(|| Minor::parse(&self.git_version))
+    }
+
+    /// The tag of the suite for exactly this version. An emulated release has no patch number, and so no tag.
+    #[must_use]
+    pub fn tag(&self) -> Option<Tag> {
+        Tag::exact(&release_of(&self.git_version)?).filter(|_| self.emulated.is_none())
+    }
+
+    /// The release of a suite that fits, for when no registry can be asked for the newest patch.
+    #[must_use]
+    pub fn suite_release(&self) -> Option<String> {
+        let first_patch = |minor| Release { minor, patch: Some(0) }.to_string();
+        self.emulated.map(first_patch).or_else(|| release_of(&self.git_version))
+    }
+
+    /// Whether two versions differ in nothing but the vendor's build.
+    #[must_use]
+    pub fn is_other_build_of(&self, other: &Self) -> bool {
+        let release = |version: &Self| Some((release_of(&version.git_version)?, version.emulated));
+        self != other && release(self).is_some() && release(self) == release(other)
+    }
+}
+
+impl fmt::Display for ClusterVersion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.git_version)?;
+        self.emulated.map_or(Ok(()), |minor| write!(f, "{EMULATED}{minor}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_suite_follows_the_served_release() {
+        for (text, served, suite, has_tag) in [
+            ("v1.33.4-eks-e386d34", "v1.33", "v1.33.4", true),
+            ("v1.37.0-rc.1+k3s1", "v1.37", "v1.37.0-rc.1", true),
+            ("v1.37.3-gke.1000+emulating.v1.36", "v1.36", "v1.36.0", false),
+            ("v1.37.3+k3s1+emulating.v1.35", "v1.35", "v1.35.0", false),
+        ] {
+            let version = ClusterVersion::parse(text);
+            assert_eq!(version.to_string(), text);
+            assert_eq!(version.served(), Minor::parse(served));
+            assert_eq!(version.suite_release().as_deref(), Some(suite));
+            assert_eq!(version.tag().is_some(), has_tag);
+        }
+        assert_eq!(ClusterVersion::new("v1.36.2", Minor::parse("1.36")).emulated(), None);
+        assert_eq!(ClusterVersion::parse("devel").suite_release(), None);
+    }
+
+    #[test]
+    fn builds_have_the_same_patch_and_emulation() {
+        let own = ClusterVersion::parse("v1.38.0-gke.1200000");
+        let is_build = |text| own.is_other_build_of(&ClusterVersion::parse(text));
+        assert!(is_build("v1.38.0-gke.1340000") && is_build("v1.38.0"));
+        for other in
+            ["v1.38.0-gke.1200000", "v1.38.1-gke.1200000", "v1.38.0-gke.1+emulating.v1.37", "devel"]
+        {
+            assert!(!is_build(other), "{other}");
+        }
+    }
+}

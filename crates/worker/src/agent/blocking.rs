@@ -1,0 +1,14 @@
+//! Keeps the worker alive while a task waits for the disk.
+
+use tokio::runtime::{Handle, RuntimeFlavor};
+
+/// Runs work that uses files directly. While that waits for a stalled disk, other threads take over the runtime's other
+/// tasks. Otherwise a few such waits would stop the heartbeats, and all suite processes would lose their lease.
+pub(super) async fn using_disk<T>(work: impl Future<Output = T>) -> T {
+    if Handle::current().runtime_flavor() != RuntimeFlavor::MultiThread {
+        return work.await;
+    }
+    let mut work = std::pin::pin!(work);
+    std::future::poll_fn(|context| tokio::task::block_in_place(|| work.as_mut().poll(context)))
+        .await
+}

@@ -1,0 +1,94 @@
+//! Follows whether a cluster accepts the worker's credentials. Only the worker's own readiness checks count, because
+//! specs provoke refusals on purpose.
+
+use std::time::Duration;
+
+use multibeam_kubernetes::{Login, Readiness};
+use tokio::time::Instant;
+
+/// What the readiness checks of one connection have shown of its login.
+#[derive(Debug, Default)]
+pub(super) struct LoginHistory {
+    /// [`Login::replacements`] when the credentials were accepted last.
+    replacements: u32,
+    /// Since when every answer was a refusal.
+    refused_since: Option<Instant>,
+    /// The last time at which a suite process may have been refused.
+    last_refusal: Option<Instant>,
+}
+
+impl LoginHistory {
+    /// Notes a check. Returns whether suite processes have to be restarted, because they may hold old credentials.
+    ///
+    /// Those that renew their credentials themselves are spared after refusals for less than `short`: cloud providers
+    /// refuse a request now and then, and a restart costs every running spec.
+    pub(super) fn note(
+        &mut self,
+        now: Instant,
+        readiness: &Readiness,
+        login: Login,
+        short: Duration,
+    ) -> bool {
+        match readiness {
+            Readiness::Unreachable { .. } => false,
+            Readiness::Denied { .. } => {
+                self.refused_since.get_or_insert(now);
+                self.last_refusal = Some(now);
+                false
+            }
+            Readiness::Ready | Readiness::NotReady { .. } => {
+                let outage = self.refused_since.take().map(|since| now - since);
+                let is_replaced = login.replacements > self.replacements;
+                self.replacements = login.replacements;
+                if is_replaced || outage.is_some() {
+                    self.last_refusal = Some(now);
+                }
+                is_replaced && (!login.is_routine || outage.is_some_and(|time| time >= short))
+            }
+        }
+    }
+
+    /// Whether the credentials were refused at or after a time.
+    pub(super) fn was_refused_since(&self, time: Instant) -> bool {
+        self.last_refusal.is_some_and(|refusal| refusal >= time)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Plays checks, one per second: `.` is accepted, `x` is refused, `?` has no answer, and `n` is accepted with new
+    /// credentials. Returns the seconds of the restarts, and that of the last refusal.
+    fn play(checks: &str, is_routine: bool) -> (Vec<usize>, Option<usize>) {
+        let (start, mut history) = (Instant::now(), LoginHistory::default());
+        let at = |second: usize| start + Duration::from_secs(second as u64);
+        let mut login = Login { replacements: 0, is_routine };
+        let restarts = checks.chars().enumerate().filter(|(second, check)| {
+            login.replacements += u32::from(*check == 'n');
+            let readiness = match check {
+                'x' => Readiness::Denied { reason: String::new() },
+                '?' => Readiness::Unreachable { reason: String::new() },
+                _ => Readiness::Ready,
+            };
+            history.note(at(*second), &readiness, login, Duration::from_secs(3))
+        });
+        let restarts = restarts.map(|(second, _)| second).collect();
+        (restarts, (0..checks.len()).rfind(|second| history.was_refused_since(at(*second))))
+    }
+
+    #[test]
+    fn processes_are_restarted_only_if_their_credentials_are_old() {
+        for (checks, is_routine, restarts, last_refusal) in [
+            ("..??..", false, &[][..], None),
+            (".xxxx..", false, &[], Some(5)),
+            (".n..", false, &[1], Some(1)),
+            (".xn.xn.", false, &[2, 5], Some(5)),
+            (".n..", true, &[], Some(1)),
+            (".xn.", true, &[], Some(2)),
+            (".x?xn.", true, &[4], Some(4)),
+        ] {
+            assert_eq!(play(checks, is_routine), (restarts.to_vec(), last_refusal), "{checks}");
+        }
+    }
+}

@@ -1,0 +1,25 @@
+//! Ends a suite process whose credentials were replaced. The coordinator starts another one, as after any loss.
+
+use tokio::task::JoinSet;
+
+use super::Shell;
+use crate::driver::Driver;
+
+impl Shell {
+    /// Kills the process, unless it is about to end anyway. An interrupt would make it clean up with the old credentials.
+    pub(super) async fn restart_with_new_credentials(&mut self, driver: &Driver) {
+        if self.interrupted
+            || self.killed
+            || self.kill_reason.is_some()
+            || driver.is_past_its_specs()
+        {
+            return;
+        }
+        self.kill_reason = Some(
+            "it was restarted, because the credentials of its cluster were replaced".to_owned(),
+        );
+        // It must not begin another spec.
+        self.waits = JoinSet::new();
+        self.control.kill().await;
+    }
+}
