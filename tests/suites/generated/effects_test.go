@@ -214,6 +214,8 @@ func act(ctx SpecContext, does string, id int) {
 		case <-time.After(100 * time.Millisecond):
 			record(event{Event: "tidied", Node: id})
 		}
+	case "request":
+		request()
 	case "step":
 		By(value)
 	case "meet":

@@ -101,7 +101,10 @@ fn slow_the_api_server_of_one_of_three_clusters_dies_halfway() {
     assert!(!lost.is_empty(), "no attempt was lost because of the dead API server");
     for attempt in lost {
         assert_eq!(attempt["cluster"], "lab-b", "{attempt}");
-        assert_eq!(attempt["cause"], "the API server of cluster lab-b did not answer");
+        assert_eq!(
+            attempt["cause"],
+            "the API server of cluster lab-b did not answer, or refused the login"
+        );
     }
     let page = results.read("index.html");
     assert!(page.contains("the API server was not ready"), "the page lacks the outage");

@@ -1,4 +1,4 @@
-//! Every command, on a run that is held in each of its phases: alive, suspended, and killed.
+//! Every command, on a run that is held in each of its phases: alive, suspended, killed, and on a disk that stalls.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -9,6 +9,7 @@ use nix::sys::signal::Signal::{SIGCONT, SIGKILL, SIGSTOP, SIGTERM};
 use serde_json::{Value, json};
 
 use crate::in_cluster::with_launcher;
+use crate::support::disk::{Disk, WAITING};
 use crate::support::generated::{Generated, it};
 use crate::support::lab::{Cluster, Lab, target};
 
@@ -45,7 +46,15 @@ const USUAL: Row = Row {
 const TOO_LATE: Row = Row { listed: ["ended"; 2], ..USUAL };
 
 macro_rules! table {
-    ($($name:ident: $row:expr,)*) => { $(#[test] fn $name() { $row.check(); })* };
+    ($($name:ident: $row:expr,)*) => {
+        $(#[test] fn $name() { $row.check(); })*
+
+        mod on_a_stalled_disk {
+            use super::*;
+
+            $(#[test] fn $name() { $row.stop_and_resume_on_a_stalled_disk(); })*
+        }
+    };
 }
 
 table! {
@@ -94,6 +103,36 @@ impl Row {
         }
     }
 
+    /// The run ends as it does on a healthy disk, and says so whenever it waits.
+    fn stop_and_resume_on_a_stalled_disk(&self) {
+        let outlast_stall = |held: &Held<'_>, mut run: Program, status: i32| {
+            wait_for("a wait or the end", || {
+                (run.stderr().contains(WAITING) || run.has_ended()).then_some(())
+            });
+            held.disk.recover();
+            let _ = run.wait().expect(status);
+        };
+        let lab = Lab::new();
+        let (mut held, run) = Held::new(&lab, self.phase);
+        held.disk.stall();
+        held.suite.output("status", 0);
+        held.suite.output("stop", 0);
+        if self.phase == "reports" {
+            held.unblock();
+        }
+        outlast_stall(&held, run, self.ended);
+        assert_eq!(held.listed(), self.listed[0]);
+        if self.listed[0] == "left" {
+            held.processes = None;
+            held.suite.go_on();
+            held.disk.stall();
+            let resumed =
+                held.suite.start(&format!("{} run --resume {}", held.disk.variables(), held.id));
+            outlast_stall(&held, resumed, self.resumed);
+            assert_eq!(held.listed(), "ended");
+        }
+    }
+
     fn look_and_kill(&self) {
         let lab = Lab::new();
         let (mut held, run) = Held::new(&lab, self.phase);
@@ -135,6 +174,7 @@ impl Row {
 struct Held<'a> {
     suite: Generated,
     id: String,
+    disk: Disk,
     /// A resume waits for this lock, as for the suite processes of the earlier program.
     processes: Option<File>,
     /// A pipe in the place of a report. Writing waits for a reader.
@@ -172,7 +212,8 @@ impl<'a> Held<'a> {
         assert!(
             pipe.iter().all(|pipe| Command::new("mkfifo").arg(pipe).status().unwrap().success())
         );
-        let mut run = suite.start(&format!("run -f run.yaml {flags}"));
+        let disk = Disk::new(&suite.scratch);
+        let mut run = suite.start(&format!("{} run -f run.yaml {flags}", disk.variables()));
         assert!(
             ["starting", "reports"].contains(&phase) || suite.pauses(&mut run),
             "{:?}",
@@ -184,14 +225,14 @@ impl<'a> Held<'a> {
             run.signal(SIGTERM);
             let _ = run.wait().expect(2);
             processes = Some(lock(&results.path().join(".multibeam/alive.lock")));
-            run = suite.start("run --resume");
+            run = suite.start(&format!("{} run --resume", disk.variables()));
         }
         let stored = || fs::read_to_string(results.path().join(".multibeam/phase.json")).ok();
         wait_for(phase, || stored().filter(|stored| stored.contains(phase)));
         wait_for("the summary", || {
             (pipe.is_none() || results.path().join("run.json").exists()).then_some(())
         });
-        (Self { id: results.run(), suite, processes, pipe, _cluster: cluster }, run)
+        (Self { id: results.run(), suite, disk, processes, pipe, _cluster: cluster }, run)
     }
 
     /// Removes the obstacles that no request to the run can overcome.

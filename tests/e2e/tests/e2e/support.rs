@@ -1,6 +1,7 @@
 //! Helpers for several tests: clusters, services, networks, and processes.
 
 pub(crate) mod collector;
+pub(crate) mod disk;
 pub(crate) mod generated;
 pub(crate) mod github;
 pub(crate) mod lab;

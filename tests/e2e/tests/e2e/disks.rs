@@ -1,0 +1,183 @@
+//! Results on a disk that stalls, on a network drive, and on one that several hosts share.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use multibeam_e2e::wait_for;
+use multibeam_rt::walk::files_below;
+use nix::sys::signal::Signal::{SIGINT, SIGKILL, SIGTERM};
+use serde_json::Value;
+
+use crate::support::disk::{Disk, WAITING};
+use crate::support::generated::{Generated, it, synchronized};
+use crate::support::processes::wait_until_gone;
+
+/// A suite with a teardown, whose first spec pauses once, and the command that runs it on the disk.
+fn paused_suite(settings: &[([&str; 2], &str)]) -> (Generated, Disk, String) {
+    let suite = Generated::new(&[
+        synchronized("SynchronizedBeforeSuite", &[], &[]),
+        it("waits", &["pause"]),
+        it("reads", &[]),
+        it("writes", &[]),
+        synchronized("SynchronizedAfterSuite", &["step=teardown"], &[]),
+    ]);
+    suite.run_file(|file| {
+        let file = settings.iter().fold(file, |file, (key, value)| file.set(key, *value));
+        file.processes(2).target("t", &["a"])
+    });
+    let disk = Disk::new(&suite.scratch);
+    let line = format!("{} run -f run.yaml", disk.variables());
+    (suite, disk, line)
+}
+
+fn teardowns(suite: &Generated) -> usize {
+    suite.events("run").iter().filter(|event| event["does"] == "step=teardown").count()
+}
+
+fn assert_ran_once(suite: &Generated) {
+    assert_eq!((suite.runs_of("It").len(), teardowns(suite)), (3, 1));
+    assert_eq!(suite.results().target("t")["lostAttempts"], Value::Array(Vec::new()));
+    assert_eq!(suite.results().report("t").count("passed"), 3);
+}
+
+#[test]
+fn slow_a_run_outlasts_a_stall_that_is_longer_than_all_its_limits() {
+    let (suite, disk, line) =
+        paused_suite(&[(["specTimeout", "default"], "20s"), (["limits", "grace"], "1s")]);
+    let run = suite.start_paused(&line);
+    disk.stall();
+    suite.go_on();
+    run.wait_for_text(WAITING);
+    // Longer than the watchdog of a replica waits, and than a lease lasts.
+    std::thread::sleep(Duration::from_secs(35));
+    disk.recover();
+    assert!(!run.wait().expect(0).stdout.contains("hung"));
+    assert_ran_once(&suite);
+}
+
+#[test]
+fn a_run_waits_for_the_disk_while_it_opens_its_ledger() {
+    let (suite, disk, line) = paused_suite(&[]);
+    std::fs::create_dir(suite.scratch.path().join("suite")).unwrap();
+    suite.go_on();
+    disk.stall();
+    let run = suite.start(&line);
+    run.wait_for_text(WAITING);
+    disk.recover();
+    let _ = run.wait().expect(0);
+    assert_ran_once(&suite);
+}
+
+#[test]
+fn a_process_whose_start_waits_for_the_disk_holds_up_nothing_else() {
+    let (suite, disk, line) = paused_suite(&[]);
+    disk.stall();
+    let mut run = suite.start(&format!("DISK=frozen TOKIO_WORKER_THREADS=1 {line}"));
+    wait_for("the start of a process", || {
+        suite.scratch.path().join("stall.seen").exists().then_some(())
+    });
+    // The coordinator answers this on the only thread of the runtime.
+    suite.output("status", 0);
+    disk.recover();
+    assert!(suite.pauses(&mut run));
+    suite.go_on();
+    let _ = run.wait().expect(0);
+    assert_ran_once(&suite);
+}
+
+#[test]
+fn ctrl_c_tears_the_suite_down_while_the_disk_stalls() {
+    let (suite, disk, line) = paused_suite(&[]);
+    let run = suite.start_paused(&line);
+    disk.stall();
+    run.signal(SIGINT);
+    wait_for("the teardown", || (teardowns(&suite) == 1).then_some(()));
+    disk.recover();
+    let _ = run.wait().expect(2);
+    suite.go_on();
+    suite.output("run --resume", 0);
+}
+
+#[test]
+fn a_second_signal_ends_the_wait_for_the_disk() {
+    let (suite, disk, line) = paused_suite(&[]);
+    let run = suite.start_paused(&line);
+    disk.stall();
+    run.signal(SIGTERM);
+    run.wait_for_text(WAITING);
+    run.signal_again(SIGTERM);
+    assert!(run.wait().expect(2).stderr.contains("interrupted while waiting for the disk"));
+    suite.go_on();
+    suite.output("run --resume", 0);
+}
+
+#[test]
+fn a_run_is_stopped_and_resumed_on_nfs() {
+    let (suite, disk, line) = paused_suite(&[]);
+    let on_nfs = |line: &str| format!("DISK=nfs {} {line}", disk.variables());
+    let run = suite.start_paused(&on_nfs(&line));
+    suite.output(&on_nfs("stop"), 0);
+    let _ = run.wait().expect(2);
+    suite.go_on();
+    suite.output(&on_nfs("run --resume"), 0);
+}
+
+#[test]
+fn a_file_system_without_locks_or_sockets_is_refused_with_the_way_out() {
+    let (suite, disk, line) = paused_suite(&[]);
+    let refused = |lack: &str, line: &str, cause: &str| {
+        let said = suite.output(&format!("DISK={lack} {} {line}", disk.variables()), 4);
+        assert!(
+            said.contains(cause) && said.contains("a local directory with --results"),
+            "{said}"
+        );
+    };
+    refused("no-locks", &line, "has no file locks");
+    refused("no-sockets", &line, "cannot use the socket");
+    assert!(suite.runs_of("It").is_empty());
+
+    // A run that was copied there can be read.
+    let _ = suite.interrupt(&line, SIGINT).expect(2);
+    refused("no-locks", "run --resume", "has no file locks");
+    suite.output(&format!("DISK=no-locks {} logs", disk.variables()), 0);
+}
+
+/// The content of all files of a run, except for the output of its processes.
+fn files(suite: &Generated) -> BTreeMap<PathBuf, Option<Vec<u8>>> {
+    let run = suite.results().path().to_owned();
+    let names = files_below(&run).filter(|name| !name.starts_with(".multibeam/workers"));
+    names.map(|name| (name.clone(), std::fs::read(run.join(name)).ok())).collect()
+}
+
+#[test]
+fn another_host_only_reads_a_run_that_has_not_ended() {
+    let (suite, disk, line) = paused_suite(&[]);
+    let there = |line: &str| format!("DISK=other-host {} {line}", disk.variables());
+    let run = suite.start_paused(&line);
+    let status = suite.output(&there("status"), 0);
+    assert!(status.contains("cannot tell") && !status.contains("died"), "{status}");
+    suite.output("stop", 0);
+    let _ = run.wait().expect(2);
+
+    // The other host cannot tell a killed run from a live one, and here nothing else changes the files.
+    std::fs::remove_file(suite.scratch.path().join("suite/paused")).unwrap();
+    let run = suite.start_paused("run --resume");
+    run.signal(SIGKILL);
+    let _ = run.wait();
+    wait_until_gone(suite.scratch.path());
+    let before = files(&suite);
+    for reader in ["status", "status --json", "logs", "runs", "results --to copy"] {
+        suite.output(&there(reader), 0);
+    }
+    for writer in ["results", "report", "stop", "cancel", "run --resume"] {
+        let said = suite.output(&there(writer), 3);
+        assert!(
+            said.contains("may be in progress on the host") && said.contains("--force"),
+            "{said}"
+        );
+    }
+    assert!(files(&suite) == before, "the run was changed");
+    suite.go_on();
+    suite.output(&there("run --resume --force"), 0);
+}

@@ -1,0 +1,175 @@
+//! Logins that end during a run, and exec plugins that prompt or fail.
+
+use std::fs;
+use std::time::{Duration, Instant};
+
+use multibeam_apiserver::Reply;
+use multibeam_e2e::{Program, RunFile};
+use serde_json::{Value, json};
+
+use crate::support::generated::{Generated, it, marked, node};
+use crate::support::lab::{Cluster, Lab, target};
+
+/// The token of [`Lab::cluster`].
+const FIRST: &str = "sesame-open";
+
+const ADVICE: &str = "write new credentials to";
+
+fn accept_only(cluster: &Cluster<'_>, token: &str) {
+    let header = Some(format!("Bearer {token}"));
+    let refusal = || Reply::failure(401, "Unauthorized", "Unauthorized");
+    cluster.server.on(move |asked, _| (asked.authorization != header).then(refusal));
+}
+
+/// Starts six specs that need the credentials, and waits until one of them pauses before its request.
+fn start(
+    cluster: &Cluster<'_>,
+    mark: Option<&str>,
+    change: impl FnOnce(RunFile) -> RunFile,
+) -> (Generated, Program) {
+    let mut nodes = Vec::from_iter((1..=6).map(|number| {
+        let spec =
+            it(&format!("asks {number}"), &[if number == 3 { "pause+request" } else { "request" }]);
+        mark.into_iter().fold(spec, |spec, mark| marked(mark, spec))
+    }));
+    nodes.push(node("AfterSuite", &["request"]));
+    let suite = Generated::new(&nodes);
+    suite.run_file(|file| change(file).target_json(target("t", &[cluster])));
+    let run = suite.start_paused("run -f run.yaml");
+    (suite, run)
+}
+
+fn lost(suite: &Generated) -> usize {
+    suite.results().target("t")["lostAttempts"].as_array().unwrap().len()
+}
+
+#[test]
+fn specs_wait_while_the_credentials_are_refused() {
+    for (mark, next) in
+        [(Some("Serial"), FIRST), (Some("Serial"), "sesame-new"), (None, "sesame-new")]
+    {
+        let lab = Lab::new();
+        let cluster = lab.cluster("a");
+        let (suite, run) = start(&cluster, mark, |file| file);
+        accept_only(&cluster, "nothing");
+        suite.go_on();
+        run.wait_for_output(ADVICE);
+        run.wait_for_output("lost:");
+        cluster.server.kubeconfig(&format!("{{token: {next}}}"));
+        accept_only(&cluster, next);
+        let done = run.wait().expect(0);
+        assert!(!(done.stdout + &done.stderr).contains("sesame"));
+        assert_eq!((suite.runs_of("It").len(), lost(&suite)), (7, 1), "{mark:?} {next}");
+    }
+}
+
+#[test]
+fn processes_are_restarted_if_the_token_is_replaced_without_a_gap() {
+    let lab = Lab::new();
+    let cluster = lab.cluster("a");
+    let (suite, run) = start(&cluster, Some("Serial"), |file| file);
+    cluster.server.kubeconfig("{token: sesame-new}");
+    accept_only(&cluster, "sesame-new");
+    run.wait_for_output("credentials of its cluster were replaced");
+    suite.go_on();
+    let _ = run.wait().expect(0);
+    assert_eq!(lost(&suite), 1);
+}
+
+#[test]
+fn a_run_that_gives_up_on_a_login_can_be_resumed() {
+    let lab = Lab::new();
+    let cluster = lab.cluster("a");
+    let (suite, run) =
+        start(&cluster, Some("Serial"), |file| file.set(&["limits", "clusterUnreadyGiveUp"], "2s"));
+    accept_only(&cluster, "sesame-new");
+    suite.go_on();
+    let done = run.wait().expect(4);
+    assert!(done.stdout.contains(ADVICE) && (done.stdout + &done.stderr).contains("--resume"));
+    cluster.server.kubeconfig("{token: sesame-new}");
+    suite.output("run --resume", 0);
+    assert_eq!(suite.results().report("t").count("passed"), 6);
+}
+
+#[test]
+fn a_refusal_that_only_a_spec_gets_is_its_failure() {
+    let lab = Lab::new();
+    let cluster = lab.cluster("a");
+    let (suite, run) = start(&cluster, None, |file| file);
+    cluster
+        .server
+        .on(|asked, _| (asked.path == "/spec").then(|| Reply::failure(401, "Unauthorized", "")));
+    suite.go_on();
+    let _ = run.wait().expect(1);
+    assert_eq!((suite.runs_of("It").len(), lost(&suite)), (6, 0));
+}
+
+/// Gives a cluster an exec plugin that runs a script, and then prints a token that has expired already.
+fn use_plugin(cluster: &Cluster<'_>, script: &str) {
+    let status = json!({"token": FIRST, "expirationTimestamp": "2020-01-01T00:00:00Z"});
+    let script = format!(
+        "cd {}; {script}; echo '{}'",
+        cluster.server.dir.path().display(),
+        json!({"status": status})
+    );
+    let exec: Value = json!({"apiVersion": "client.authentication.k8s.io/v1beta1", "command": "sh", "args": ["-c", script]});
+    cluster.server.kubeconfig(&json!({"exec": exec}).to_string());
+}
+
+#[test]
+fn the_prompt_of_an_exec_plugin_is_shown_while_it_waits() {
+    let lab = Lab::new();
+    let cluster = lab.cluster("a");
+    let prompt = "Open https://login.example/device and enter the code ABCD";
+    use_plugin(
+        &cluster,
+        &format!("[ -e done ] || printf '{prompt}' >&2; until [ -e done ]; do sleep 0.1; done"),
+    );
+    let suite = Generated::new(&[it("passes", &[])]);
+    let run =
+        suite.start(&format!("run --suite ./s.test --kubeconfig {}", cluster.kubeconfig.display()));
+    run.wait_for_text(prompt);
+    fs::write(cluster.server.dir.path().join("done"), "").unwrap();
+    let _ = run.wait().expect(0);
+}
+
+#[test]
+fn slow_a_prompt_in_the_middle_of_a_run_is_an_outage() {
+    let lab = Lab::new();
+    let cluster = lab.cluster("a");
+    use_plugin(
+        &cluster,
+        "[ -e ended ] && echo open https://id.example/ >&2; while [ -e ended ]; do sleep 0.1; done",
+    );
+    let (suite, run) = start(&cluster, None, |file| file);
+    let ended = cluster.server.dir.path().join("ended");
+    fs::write(&ended, "").unwrap();
+    run.wait_for_text("open https://id.example/");
+    run.wait_for_output("The exec plugin waits for a login");
+    fs::remove_file(ended).unwrap();
+    run.wait_for_output("credentials of its cluster were replaced");
+    suite.go_on();
+    let _ = run.wait().expect(0);
+}
+
+#[test]
+fn slow_a_failing_exec_plugin_is_started_once_in_ten_seconds() {
+    let lab = Lab::new();
+    let cluster = lab.cluster("a");
+    use_plugin(
+        &cluster,
+        "if [ -e broken ]; then echo >> broken; echo the session has expired >&2; exit 1; fi",
+    );
+    let (suite, run) = start(&cluster, None, |file| file);
+    let (broken, begun) = (cluster.server.dir.path().join("broken"), Instant::now());
+    fs::write(&broken, "").unwrap();
+    run.wait_for_output("the session has expired");
+    // The worker asks the cluster several times a second.
+    std::thread::sleep(Duration::from_secs(4));
+    let starts = fs::read(&broken).unwrap().len() as u64;
+    assert!(starts <= 1 + begun.elapsed().as_secs() / 10, "{starts} starts");
+    fs::remove_file(broken).unwrap();
+    run.wait_for_output("is available again");
+    suite.go_on();
+    let _ = run.wait().expect(0);
+}

@@ -1,0 +1,140 @@
+//! The versions, sizes, and habits of managed clusters, and of clusters in containers.
+
+use multibeam_apiserver::Reply;
+use serde_json::{Value, json};
+
+use crate::support::generated::{Generated, it};
+use crate::support::lab::{Cluster, Lab, target};
+
+fn flags(clusters: &[Cluster<'_>]) -> String {
+    let flag = |cluster: &Cluster<'_>| {
+        // Clusters are named after their contexts.
+        let text = std::fs::read_to_string(&cluster.kubeconfig).unwrap();
+        std::fs::write(&cluster.kubeconfig, text.replace(": lab", &format!(": {}", cluster.name)))
+            .unwrap();
+        format!(" --kubeconfig {}", cluster.kubeconfig.display())
+    };
+    clusters.iter().map(flag).collect()
+}
+
+#[test]
+fn builds_of_one_release_share_the_specs_only_if_a_run_file_says_so() {
+    let lab = Lab::new();
+    let clusters = [("east", 12), ("west", 13)].map(|(name, build)| {
+        let cluster = lab.cluster(name);
+        cluster.server.objects(|objects| objects.git_version = format!("v1.38.0-gke.{build}"));
+        cluster
+    });
+    let suite = Generated::new(&[it("a", &["meet=east,west"]), it("b", &["meet=east,west"])]);
+    let joined = |certified: bool| {
+        suite.run_file(|file| {
+            file.set(&["certified"], certified).target_json(target("gke", &clusters.each_ref()))
+        });
+        suite.output("run -f run.yaml", if certified { 4 } else { 0 })
+    };
+    assert!(joined(false).contains("they share the specs"));
+    assert_eq!(suite.runs_of("It").len(), 2);
+    assert!(
+        joined(true).contains("in a certified run, all clusters of a target must have one version")
+    );
+
+    let said = suite.output(&format!("run --suite ./s.test{}", flags(&clusters)), 0);
+    assert!(said.contains("because their builds differ") && said.contains("--save"), "{said}");
+    assert_eq!(suite.runs_of("It").len(), 2 + 4);
+}
+
+#[test]
+fn a_version_without_a_suite_gets_the_newest_patch_of_the_release_that_it_serves() {
+    let tags = ["v1.32.9", "v1.32.13", "v1.32.14-rc.0", "v1.33.0", "v1.33.3"];
+    let images = tags.map(|tag| {
+        json!({"mediaType": "application/vnd.oci.image.manifest.v1+json", "size": 2,
+            "digest": format!("sha256:{}", "0".repeat(64)),
+            "annotations": {"org.opencontainers.image.ref.name": format!("localhost:1/conformance:{tag}")}})
+    });
+    for (version, emulated, release, note) in [
+        ("v1.32.100-akslts", "32", "v1.32.13", Some("the newest patch of its release")),
+        ("v1.33.3-gke.1000", "32", "v1.32.13", Some("emulates v1.32")),
+        ("v1.33.0-gke.1000", "33", "v1.33.0", None),
+    ] {
+        let (lab, suite) = (Lab::new(), Generated::new(&[]));
+        let cluster = lab.cluster("a");
+        let answer =
+            json!({"gitVersion": version, "emulationMajor": "1", "emulationMinor": emulated});
+        cluster
+            .server
+            .on(move |asked, _| (asked.path == "/version").then(|| Reply::json(200, &answer)));
+        suite
+            .scratch
+            .write("index.json", &json!({"schemaVersion": 2, "manifests": images}).to_string());
+        let flags = flags(std::slice::from_ref(&cluster));
+        // The images have no content.
+        let ended =
+            suite.start(&format!("run --mode quick --registry ./ --save saved.yaml{flags}")).wait();
+        assert!(suite.read("saved.yaml").contains(&format!("{{release: {release}}}")), "{ended:?}");
+        assert_eq!(
+            ended.stderr.contains("so it gets") || ended.stderr.contains("gets that of"),
+            note.is_some()
+        );
+        assert!(ended.stderr.contains(note.unwrap_or_default()), "{ended:?}");
+    }
+}
+
+/// The line of `plan` about clusters whose two nodes each report one host with so many CPUs.
+fn first_limit(names: &[&'static str], cpus: u32, labels: &Value) -> String {
+    let lab = Lab::new();
+    let clusters = Vec::from_iter(names.iter().map(|name| lab.cluster(name)));
+    let size = json!({"cpu": cpus.to_string(), "memory": format!("{}Gi", 4 * cpus), "pods": "110"});
+    let status = json!({"allocatable": size, "nodeInfo": {"bootID": "one-boot"},
+        "conditions": [{"type": "Ready", "status": "True"}]});
+    for (cluster, name) in clusters.iter().flat_map(|cluster| [(cluster, "a"), (cluster, "b")]) {
+        let node = json!({"metadata": {"labels": labels}, "status": status});
+        cluster.server.objects(|objects| objects.put(&format!("/api/v1/nodes/{name}"), node));
+    }
+    let suite = Generated::new(&[it("passes", &[])]);
+    let said =
+        suite.output(&format!("plan --suite ./s.test --processes auto{}", flags(&clusters)), 0);
+    said.lines().find(|line| line.contains("starting with")).expect(&said).to_owned()
+}
+
+#[test]
+fn the_first_limit_follows_the_cpus_that_nodes_really_have() {
+    let (kind, minikube) = (json!({}), json!({"minikube.k8s.io/name": "minikube"}));
+    for (names, cpus, labels, limit) in [
+        (&["a"][..], 32, &kind, 48),
+        (&["a"], 32, &minikube, 6),
+        (&["a"], 96, &kind, 55),
+        (&["a", "b"], 96, &kind, 110),
+        (&["a", "b", "c", "d", "e", "f"], 96, &kind, 144),
+    ] {
+        let line = first_limit(names, cpus, labels);
+        assert!(line.contains(&format!("starting with {limit} ")), "{line}");
+    }
+}
+
+#[test]
+fn webhooks_are_cleaned_up_although_aks_has_edited_them() {
+    const WEBHOOKS: &str = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
+    let writer = |manager: &str, second: u32| {
+        json!({"manager": manager, "operation": "Update", "time": format!("2026-01-01T00:00:0{second}Z"),
+            "fieldsType": "FieldsV1", "fieldsV1": {"f:webhooks": {}}})
+    };
+    let (spec, enforcer) =
+        (writer("e2e.test.mb-abcd-1-2-1", 0), |second| writer("admissionsenforcer", second));
+    let lab = Lab::new();
+    let cluster = lab.cluster("a");
+    for (name, writers) in [
+        ("same-second", json!([enforcer(0), spec])),
+        ("next-second", json!([spec, enforcer(1)])),
+        ("of-a-user", json!([enforcer(0), writer("helm", 0)])),
+    ] {
+        let metadata =
+            json!({"creationTimestamp": "2026-01-01T00:00:00Z", "managedFields": writers});
+        cluster.server.objects(|objects| {
+            objects.put(&format!("{WEBHOOKS}/{name}"), json!({"metadata": metadata}))
+        });
+    }
+    Generated::new(&[])
+        .output(&format!("clean --yes --kubeconfig {}", cluster.kubeconfig.display()), 0);
+    let has = |name| cluster.server.objects(|objects| objects.has(&format!("{WEBHOOKS}/{name}")));
+    assert_eq!(["same-second", "next-second", "of-a-user"].map(has), [false, false, true]);
+}

@@ -1,0 +1,41 @@
+//! Disks that stall, or lack something. `disk.c` lists them.
+
+use std::path::PathBuf;
+use std::process::Command;
+
+use multibeam_e2e::Scratch;
+
+/// What a run says while its disk stalls.
+pub(crate) const WAITING: &str = "waiting for the disk";
+
+/// The disk of the programs that are started with [`Self::variables`].
+pub(crate) struct Disk {
+    library: PathBuf,
+    stall: PathBuf,
+}
+
+impl Disk {
+    pub(crate) fn new(scratch: &Scratch) -> Self {
+        let source = scratch.write("disk.c", include_str!("disk.c"));
+        let library = source.with_extension("so");
+        let mut cc = Command::new("cc");
+        cc.args(["-shared", "-fPIC", "-Wall", "-Werror", "-o"])
+            .args([&library, &source])
+            .arg("-ldl");
+        assert!(cc.status().unwrap().success());
+        Self { library, stall: scratch.path().join("stall") }
+    }
+
+    /// The beginning of a command line.
+    pub(crate) fn variables(&self) -> String {
+        format!("LD_PRELOAD={} DISK_STALL={}", self.library.display(), self.stall.display())
+    }
+
+    pub(crate) fn stall(&self) {
+        std::fs::write(&self.stall, "").unwrap();
+    }
+
+    pub(crate) fn recover(&self) {
+        std::fs::remove_file(&self.stall).unwrap();
+    }
+}
