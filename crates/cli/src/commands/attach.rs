@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use multibeam_results::summary::Summary;
 use multibeam_runner::page;
-use multibeam_runner::runs::access::RunAccess;
+use multibeam_runner::runs::access::{RunAccess, require_this_host};
 use multibeam_runner::runs::conclusion::{conclude, of_service};
 use multibeam_runner::runs::paste::RunAt;
 use multibeam_runner::runs::read::RunResults;
@@ -42,6 +42,7 @@ pub(super) async fn run(args: AttachArgs, color: ColorChoice) -> Result<Exit, Cl
         | RunAccess::Finishing(run, _)
         | RunAccess::Idle(run) => run,
     };
+    require_this_host(&directory)?;
     if !directory.summary().exists() {
         return Err(
             CliError::input("the run is not running").hint("`multibeam results` shows its results")

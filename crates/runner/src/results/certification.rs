@@ -234,3 +234,24 @@ pub(crate) fn record(run: &mut RunJson, directory: &Path) {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use multibeam_results::compat::UNCERTIFIED;
+
+    use super::*;
+
+    #[test]
+    fn a_target_of_several_builds_cannot_be_certified() {
+        let run = RunJson { not_certifiable: vec![UNCERTIFIED.to_owned()], ..RunJson::default() };
+        for (builds, is_mixed) in [(["gke.1", "gke.1"], false), (["gke.1", "gke.2"], true)] {
+            let place = tempfile::tempdir().unwrap();
+            let log = builds.map(|build| format!("kube-apiserver version: v1.36.2-{build}\n"));
+            std::fs::write(place.path().join(LOG), log.concat()).unwrap();
+            std::fs::write(place.path().join(JUNIT), "<testsuites/>").unwrap();
+            let (evidence, target) = (evidence(place.path()).unwrap(), TargetJson::default());
+            let checked = judge(&run, &target, &evidence, &Request::default(), &Lists::default());
+            assert_eq!(format!("{checked:?}").contains("run different builds"), is_mixed);
+        }
+    }
+}

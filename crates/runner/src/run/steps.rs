@@ -241,7 +241,12 @@ async fn in_this_process(
             enter(owner, Step::CleanUp.into());
         }
         let closed = OptionFuture::from(embedded.map(|parts| parts.end(claim))).await;
-        // If both fail, the error has both messages.
+        // If both fail, the error has both messages. A wait for the disk that was given up is reported once.
+        let is_repeated = |closed: &Result<(), Error>| {
+            collected.is_err()
+                && closed.as_ref().is_err_and(|error| error.kind() == ErrorKind::Interrupted)
+        };
+        let closed = closed.filter(|closed| !is_repeated(closed));
         let ended = both(collected, closed.unwrap_or(Ok(())))?;
         let mut ended = run_plugins(run, plugins.as_ref(), ended, front).await?;
         let examined = examine_results(run, &mut ended, control).await;

@@ -156,7 +156,10 @@ fn another_host_only_reads_a_run_that_has_not_ended() {
     let there = |line: &str| format!("DISK=other-host {} {line}", disk.variables());
     let run = suite.start_paused(&line);
     let status = suite.output(&there("status"), 0);
-    assert!(status.contains("cannot tell") && !status.contains("died"), "{status}");
+    assert!(
+        status.contains("cannot tell") && status.contains("--force") && !status.contains("died"),
+        "{status}"
+    );
     suite.output("stop", 0);
     let _ = run.wait().expect(2);
 
@@ -170,7 +173,7 @@ fn another_host_only_reads_a_run_that_has_not_ended() {
     for reader in ["status", "status --json", "logs", "runs", "results --to copy"] {
         suite.output(&there(reader), 0);
     }
-    for writer in ["results", "report", "stop", "cancel", "run --resume"] {
+    for writer in ["results", "report", "attach", "stop", "cancel", "run --resume"] {
         let said = suite.output(&there(writer), 3);
         assert!(
             said.contains("may be in progress on the host") && said.contains("--force"),

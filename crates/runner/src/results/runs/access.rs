@@ -171,7 +171,11 @@ pub async fn own_to_read(directory: &RunDirectory, notices: &Notices) -> Result<
 }
 
 /// Checks that no other host may be writing to the directory of a run.
-pub(crate) fn require_this_host(directory: &RunDirectory) -> Result<(), Error> {
+///
+/// # Errors
+/// Names that host.
+#[doc(hidden)]
+pub fn require_this_host(directory: &RunDirectory) -> Result<(), Error> {
     let Some(host) = other_host(directory).filter(|host| host.has_same_files) else {
         return Ok(());
     };
