@@ -237,6 +237,18 @@ impl Cluster {
         }
     }
 
+    /// Like [`Self::ready`], but also asks for something that needs a login. A proxy may let anybody check the health.
+    #[doc(hidden)]
+    pub async fn ready_for_user(&self, deadline: Duration) -> Readiness {
+        match self.ready(deadline).await {
+            Readiness::Ready => match self.probe("/api", deadline).await {
+                Ok(denied @ Readiness::Denied { .. }) => denied,
+                _ => Readiness::Ready,
+            },
+            other => other,
+        }
+    }
+
     async fn probe(&self, path: &str, deadline: Duration) -> Result<Readiness, ClusterError> {
         let answer = self.connection.get_within(path, Patience::None, deadline).await?;
         Ok(match answer.status {

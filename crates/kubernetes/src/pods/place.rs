@@ -3,6 +3,7 @@
 use std::fmt::Debug;
 use std::time::Duration;
 
+use futures::future::OptionFuture;
 use k8s_openapi::api::core::v1::{Namespace, Node, Pod, Secret, ServiceAccount};
 use k8s_openapi::api::rbac::v1::ClusterRoleBinding;
 use kube::api::{ListParams, PostParams};
@@ -172,7 +173,12 @@ impl RunPods {
         let nodes = Api::<Node>::all(self.client());
         let nodes = self.ask("list the nodes", nodes.list(&ListParams::default())).await;
         let nodes = nodes.map(|list| list.items).unwrap_or_default();
-        let requested = Requested::read(&self.cluster).await.unwrap_or_default();
+        // Room matters only beside tainted nodes, and a large cluster has many pods.
+        let has_taints =
+            nodes.iter().any(|node| node.spec.as_ref().is_some_and(|spec| spec.taints.is_some()));
+        let requested =
+            OptionFuture::from(has_taints.then(|| Requested::read(&self.cluster))).await;
+        let requested = requested.and_then(Result::ok).unwrap_or_default();
         let has_room = |node: &NodeView| {
             requested.has_room(node, &worker.settings.cpu, &worker.settings.memory)
         };

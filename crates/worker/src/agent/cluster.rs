@@ -14,7 +14,8 @@ use multibeam_kubernetes::{
 };
 use multibeam_model::link::{ClusterIdentity, PrepareError};
 use multibeam_model::{RunId, cleanup};
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
+use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::credentials::CredentialsDirectory;
@@ -142,6 +143,7 @@ pub(super) struct ClusterLink {
     kubeconfig: PathBuf,
     probing: Probing,
     login: Mutex<LoginHistory>,
+    requests: Mutex<JoinSet<()>>,
     /// Changes whenever the credentials that suite processes have got are out of date.
     replacements: watch::Sender<()>,
     _credentials: CredentialsDirectory,
@@ -162,8 +164,16 @@ impl ClusterLink {
         })?;
         let kubeconfig = cluster.share(credentials.path()).await;
         let kubeconfig = kubeconfig.map_err(|error| environment(error.to_string()))?;
-        let (login, replacements) = Default::default();
-        Ok(Self { cluster, kubeconfig, probing, login, replacements, _credentials: credentials })
+        let (login, requests, replacements) = Default::default();
+        Ok(Self {
+            cluster,
+            kubeconfig,
+            probing,
+            login,
+            requests,
+            replacements,
+            _credentials: credentials,
+        })
     }
 
     pub(super) fn cluster(&self) -> &Cluster {
@@ -198,21 +208,31 @@ impl ClusterLink {
 
     /// Checks the readiness of the cluster once.
     async fn check(&self) -> Readiness {
-        let (cluster, deadline) = (self.cluster.clone(), self.probing.deadline);
-        // The request has a task of its own, because the plugin that it has started has to go on.
-        let asked = async { tokio::spawn(async move { cluster.ready(deadline).await }).await };
         let readiness = tokio::select! {
             biased;
             () = self.cluster.awaits_login() => {
                 Readiness::Denied { reason: "The exec plugin waits for a login".to_owned() }
             }
-            asked = asked => asked.unwrap_or_else(|error| Readiness::Unreachable { reason: error.to_string() }),
+            readiness = self.ask_in_background() => readiness,
         };
         let short = self.probing.spacing * self.probing.looks.saturating_sub(1);
         if self.login().note(Instant::now(), &readiness, self.cluster.login(), short) {
             self.replacements.send_replace(());
         }
         readiness
+    }
+
+    /// Asks for the readiness in a task of its own, so that an exec plugin goes on if the caller stops waiting.
+    async fn ask_in_background(&self) -> Readiness {
+        let (cluster, deadline) = (self.cluster.clone(), self.probing.deadline);
+        let (sender, answer) = oneshot::channel();
+        {
+            let mut requests = self.requests.lock().unwrap_or_else(PoisonError::into_inner);
+            while requests.try_join_next().is_some() {}
+            requests
+                .spawn(async move { drop(sender.send(cluster.ready_for_user(deadline).await)) });
+        }
+        answer.await.expect("the task answers, unless it has panicked")
     }
 
     fn login(&self) -> MutexGuard<'_, LoginHistory> {

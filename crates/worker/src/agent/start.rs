@@ -28,6 +28,7 @@ use super::probe::Probes;
 use super::process::idle_waits::IdleWaits;
 use super::ship::Shipper;
 use super::target::{REPO_LIST_VARIABLE, Target};
+use super::tell::RemarkSender;
 use crate::guard::clock::BootMillis;
 use crate::memory::MemoryWatch;
 use crate::suite::last_words;
@@ -57,6 +58,7 @@ pub(super) struct Context {
     pub(super) lease: watch::Receiver<BootMillis>,
     pub(super) shipper: Shipper,
     pub(super) files: Uploader,
+    pub(super) remarks: RemarkSender,
     pub(super) probes: Probes,
     pub(super) idle_waits: IdleWaits,
     pub(super) reports: Arc<EndReports>,

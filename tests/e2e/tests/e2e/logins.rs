@@ -18,7 +18,10 @@ const ADVICE: &str = "write new credentials to";
 fn accept_only(cluster: &Cluster<'_>, token: &str) {
     let header = Some(format!("Bearer {token}"));
     let refusal = || Reply::failure(401, "Unauthorized", "Unauthorized");
-    cluster.server.on(move |asked, _| (asked.authorization != header).then(refusal));
+    // As behind a proxy that lets anybody check the health.
+    cluster.server.on(move |asked, _| {
+        (asked.authorization != header && asked.path != "/readyz").then(refusal)
+    });
 }
 
 /// Starts six specs that need the credentials, and waits until one of them pauses before its request.
@@ -72,7 +75,7 @@ fn processes_are_restarted_if_the_token_is_replaced_without_a_gap() {
     accept_only(&cluster, "sesame-new");
     run.wait_for_output("credentials of its cluster were replaced");
     suite.go_on();
-    let _ = run.wait().expect(0);
+    assert!(run.wait().expect(0).stdout.contains("restarted, without their after-suite"));
     assert_eq!(lost(&suite), 1);
 }
 

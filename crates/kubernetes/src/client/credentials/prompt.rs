@@ -74,7 +74,10 @@ impl<'a> Prompt<'a> {
     pub(super) fn advance(&mut self) {
         if self.show_at.take().is_none() {
             self.awaits_login.send_replace(true);
-            return self.is_repeated.then(|| self.show(&self.shown)).unwrap_or_default();
+            if self.is_repeated {
+                self.show(&self.shown);
+            }
+            return;
         }
         // A secret may have begun in an earlier part.
         let whole = without_secrets(&String::from_utf8_lossy(&self.bytes), &self.secrets);

@@ -1,6 +1,7 @@
 //! What a cluster has free for specs, and how long its pods take to start. Nothing is changed.
 
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -74,9 +75,11 @@ fn machine_of(node: &NodeView) -> Option<&str> {
 /// The CPUs that this program may use, if it runs on a machine. Nodes that a CI job starts in its own container have the
 /// same quota, but report the whole machine.
 fn own_quota(machine: &str) -> f64 {
-    let boot_id = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
+    static BOOT_ID: LazyLock<String> = LazyLock::new(|| {
+        std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default()
+    });
     let cpus =
-        (boot_id.trim() == machine).then(std::thread::available_parallelism).and_then(Result::ok);
+        (BOOT_ID.trim() == machine).then(std::thread::available_parallelism).and_then(Result::ok);
     cpus.map_or(f64::INFINITY, |cpus| cpus.get() as f64)
 }
 

@@ -2,7 +2,7 @@
 
 use tokio::task::JoinSet;
 
-use super::Shell;
+use super::{Done, Shell};
 use crate::driver::Driver;
 
 impl Shell {
@@ -18,6 +18,17 @@ impl Shell {
         self.kill_reason = Some(
             "it was restarted, because the credentials of its cluster were replaced".to_owned(),
         );
+        if self.context.process.number.is_first() {
+            let warning = format!(
+                "the credentials of cluster {} were replaced, so its suite processes were killed and restarted, without their after-suite",
+                self.context.cluster_name
+            );
+            let remarks = self.context.remarks.clone();
+            self.tasks.spawn(async move {
+                remarks.warn(warning).await;
+                Done::Answered
+            });
+        }
         // It must not begin another spec.
         self.waits = JoinSet::new();
         self.control.kill().await;

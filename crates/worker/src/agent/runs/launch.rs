@@ -52,6 +52,7 @@ impl Runs {
         }
         let span = process_span(&run, process, &shared.config, context);
         let directory = shared.config.data.join(&run.0).join(process.to_string());
+        let remarks = RemarkSender::new(shared.coordinator.clone(), run.clone(), start.target);
         let probe = shared.link().map(|link| Job {
             run: run.clone(),
             process,
@@ -59,11 +60,12 @@ impl Runs {
             cluster: link.cluster().clone(),
             guard: shared.config.guard.clone(),
             directory: directory.clone(),
-            remarks: RemarkSender::new(shared.coordinator.clone(), run.clone(), start.target),
+            remarks: remarks.clone(),
             news: shared.news.clone(),
         });
         let context = Context {
             directory,
+            remarks,
             idle_waits: process::idle_waits::IdleWaits::new(probe.clone()),
             probes: Probes::new(probe.clone()),
             guard: shared.config.guard.clone(),
