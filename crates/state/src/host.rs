@@ -16,7 +16,7 @@ pub(crate) struct Host {
 
 impl Host {
     pub(crate) fn this() -> Self {
-        let name = nix::unistd::gethostname().unwrap_or_default().to_string_lossy().into_owned();
+        let name = hostname::get().unwrap_or_default().to_string_lossy().into_owned();
         let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
         Self { name, boot: boot.trim().to_owned() }
     }
