@@ -50,5 +50,5 @@ pub mod internal {
     pub use crate::names::{OFFICIAL, suite_name, suite_tag};
     pub use crate::registry::web::download;
     pub use crate::scratch::Scratch;
-    pub use crate::suite::{substitute_patch, suite_image};
+    pub use crate::suite::{binaries, substitute_patch, suite_image};
 }

@@ -161,7 +161,8 @@ pub fn suite_image(source: &SuiteSource, tag: &str, cache: &Path) -> Result<Stri
 }
 
 /// The source's folder, if that has the binaries themselves.
-pub(crate) fn binaries(source: &SuiteSource) -> Option<&Path> {
+#[must_use]
+pub fn binaries(source: &SuiteSource) -> Option<&Path> {
     match source {
         SuiteSource::Directory(folder) if folder.join(E2E_TEST).is_file() => Some(folder),
         _ => None,

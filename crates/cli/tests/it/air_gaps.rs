@@ -61,6 +61,8 @@ fn images(home: &Path, args: &[&str], expected: i32) -> String {
     let cache = tempfile::tempdir().unwrap();
     let mut command = multibeam(home);
     command.arg("images").args(args).env("XDG_CACHE_HOME", cache.path());
+    // The official registry is the default, and must not be reached.
+    command.env("HTTPS_PROXY", format!("http://{ORIGIN}")).env("NO_PROXY", "localhost,127.0.0.1");
     let (code, stdout, stderr) = run(command.env("DOCKER_CONFIG", home.join("docker")));
     assert_eq!(code, expected, "{args:?}: {stdout}{stderr}");
     stdout + &stderr
@@ -134,6 +136,41 @@ fn a_vendor_tag_counts_as_its_own_release_only() {
     layout(&at.join("two"), &["v1.37.1-acme.10", "v1.37.1-acme.9"].map(release).concat());
     assert_serves(at, "two", "v1.37.1", "v1.37.1-acme.10");
     assert_serves(at, "two", "v1.37.1-acme.9", "v1.37.1-acme.9");
+}
+
+#[test]
+fn an_image_with_the_tag_of_another_release_is_refused() {
+    let home = tempfile::tempdir().unwrap();
+    let at = home.path();
+    layout(&at.join("wrong"), &[(format!("{ORIGIN}/conformance:v1.37.1"), "v1.36.2")]);
+    let registry = ImageRegistry::start(at);
+    let remote = registry.as_ref().map(|registry| format!("{}/corp", registry.address()));
+    for place in ["./copy".to_owned()].into_iter().chain(remote) {
+        images(at, &["mirror", "--from", "wrong", &place], 0);
+        let said = images(at, &["list", "--release", "v1.37.1", "--registry", &place], 3);
+        assert!(said.contains("has that of v1.36.2"), "{place}: {said}");
+    }
+}
+
+#[test]
+fn the_official_registry_replaces_a_missing_suite_but_not_a_damaged_one() {
+    let home = tempfile::tempdir().unwrap();
+    let at = home.path();
+    let mirror = |from, code| {
+        images(at, &["mirror", "--release", "v1.37.1", "--from", from, "--dry-run", "./to"], code)
+    };
+    layout(&at.join("other"), &release("v1.36.2"));
+    let said = mirror("other", 4);
+    assert!(said.contains("cannot reach the registry registry.k8s.io"), "{said}");
+
+    layout(&at.join("damaged"), &release("v1.37.1"));
+    let blobs = fs::read_dir(at.join("damaged/blobs/sha256")).unwrap().map(Result::unwrap);
+    let layer = blobs.max_by_key(|blob| blob.metadata().unwrap().len()).unwrap().path();
+    let mut bytes = fs::read(&layer).unwrap();
+    bytes[520] ^= 1;
+    fs::write(layer, bytes).unwrap();
+    let said = mirror("damaged", 4);
+    assert!(said.contains("is damaged") && !said.contains("registry.k8s.io"), "{said}");
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use multibeam_conformance::Minor;
-use multibeam_images::internal::{OFFICIAL, suite_image, suite_name, suite_tag};
+use multibeam_images::internal::{OFFICIAL, binaries, suite_image, suite_name, suite_tag};
 use multibeam_images::{ImageError, Progress, SuiteFiles, SuiteSource, release_of, stays, suite};
 use multibeam_text::clean;
 use multibeam_text::size;
@@ -65,15 +65,15 @@ pub async fn get(
             Progress::Unpacking => format!("unpacking the suite of {release}"),
         }));
     };
-    let cache = cache::directory(notices);
-    let found = suite(source, release, &cache, shown).await;
+    let found = suite(source, release, &cache::directory(notices), shown).await;
     notices.send(Notice::ProgressEnded);
     let found = found?;
     if !found.cached {
         notices.info(format_args!("got the suite of {release} from {}", clean(&found.image)));
     }
     if suite_tag(&found.image).is_none_or(|tag| tag == release) {
-        let was_seen = found.cached && found.e2e_test.starts_with(&cache);
+        // Binaries in a user's folder can change at any time.
+        let was_seen = found.cached && binaries(source).is_none();
         required::keep(&found.e2e_test, release, is_official(&found, release), was_seen, notices)
             .await;
     }
@@ -118,24 +118,25 @@ impl ImagesSuite {
         from: Option<&Path>,
         notices: &Notices,
     ) -> Result<Self, Error> {
-        let near = from.filter(|_| registry == OFFICIAL);
+        let near = from.filter(|path| registry == OFFICIAL && path.exists());
         let near = near.and_then(|path| SuiteSource::parse(path.to_str()?).ok());
-        let found = match &near {
-            Some(near) => get(near, tag, notices).await.ok(),
+        let found = match near {
+            Some(near) => match get(&near, tag, notices).await {
+                Ok(files) => Some((near, files)),
+                Err(ImageError::Missing { .. } | ImageError::NoSuite(_)) => None,
+                Err(error) => return Err(with_hint(error)),
+            },
             None => None,
         };
-        let (source, files) = if let Some(both) = near.zip(found) {
-            both
+        let (source, files) = if let Some(found) = found {
+            found
         } else {
             let source = SuiteSource::parse(registry)?;
             let files = download(&source, tag, notices).await?;
             (source, files)
         };
-        // A folder with binaries, or a single image without a tag, is taken for any release.
-        let own = match source {
-            SuiteSource::Registry(_) => None,
-            _ => release(&files.e2e_test).await?,
-        };
+        // A tag can be wrong, and a folder with binaries or a single image without a tag is taken for any release.
+        let own = release(&files.e2e_test).await?;
         if let Some(own) = own.filter(|own| Minor::parse(own) != Minor::parse(tag)) {
             let place = clean(&files.image);
             return Err(Error::input(format!(
