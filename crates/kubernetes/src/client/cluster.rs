@@ -254,7 +254,7 @@ impl Cluster {
         Ok(match answer.status {
             200..300 => Readiness::Ready,
             401 => Readiness::Denied {
-                reason: self.connection.facts.refused("get /readyz", 401, "").to_string(),
+                reason: self.connection.facts.refused(&format!("get {path}"), 401, "").to_string(),
             },
             status => Readiness::NotReady {
                 status,

@@ -129,6 +129,15 @@ echo "session for $PASS expired ($2), eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJtZSJ9.c2ln
     assert!(server.log().is_empty());
 }
 
+#[tokio::test]
+async fn a_message_that_arrives_after_the_exit_of_a_plugin_is_quoted() {
+    let server = StandIn::start().await;
+    let script =
+        "(while kill -0 $$ 2>/dev/null; do :; done; echo 'run login' >&2) >/dev/null & exit 3";
+    let text = refused(&server.access(&plugin(&server, script)), patient()).await.to_string();
+    assert!(text.contains("run login"), "{text}");
+}
+
 const EXPIRED: &str = "2020-01-01T00:00:00Z";
 
 #[tokio::test]

@@ -26,6 +26,7 @@ use multibeam_runner::runs::status;
 use multibeam_runner::snapshot::SNAPSHOTS;
 use multibeam_runner::suites::cache;
 use multibeam_runner::{Error, Notices};
+use multibeam_text::version::ClusterVersion;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
@@ -66,11 +67,13 @@ pub(super) fn access(place: &Place) -> Access {
     Access { cluster: String::new(), kubeconfig, context: place.context.clone() }
 }
 
-pub(super) async fn connect(place: &Place) -> Result<(Cluster, Identity), ClusterError> {
+pub(super) async fn connect(
+    place: &Place,
+) -> Result<(Cluster, Identity, ClusterVersion), ClusterError> {
     let timeouts = Timeouts { request: IDENTITY_TIMEOUT, ..Timeouts::default() };
     let cluster = Cluster::open(&access(place), timeouts).await?;
-    let identity = cluster.identify().await?;
-    Ok((cluster, identity))
+    let (identity, version) = cluster.identify_with_version().await?;
+    Ok((cluster, identity, version))
 }
 
 pub(super) fn unanswered(error: &ClusterError) -> Error {
@@ -96,7 +99,7 @@ impl Current {
         let current = Self::at_address(place, notices)?;
         let Some(run) = current.get() else { return Ok(current) };
         match connect(place).await {
-            Ok((_, cluster)) => current.keep_only_run_of(&cluster)?,
+            Ok((_, cluster, _)) => current.keep_only_run_of(&cluster)?,
             Err(error) if error.is_transient() || run.is_under_way() => {
                 let error = unanswered(&error);
                 notices

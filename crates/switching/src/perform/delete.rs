@@ -43,7 +43,7 @@ pub(super) async fn delete(
         notices.info(format_args!("the results of the run stay in {path}"));
     }
     let cluster = async {
-        let (cluster, _) = connect(place).await?;
+        let (cluster, ..) = connect(place).await?;
         if let Some(run) = &run {
             delete_namespaces(&cluster, &run.directory.name()).await?;
         }

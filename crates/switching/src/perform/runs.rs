@@ -34,7 +34,7 @@ pub(super) async fn start(
     if current.get().is_none_or(|run| !run.is_under_way()) {
         current.forget()?;
     }
-    let (server, cluster) = connect(place).await.map_err(|error| unanswered(&error))?;
+    let (_, cluster, version) = connect(place).await.map_err(|error| unanswered(&error))?;
     current.keep_only_run_of(&cluster)?;
     if current.get().is_some() {
         return Err(
@@ -45,8 +45,7 @@ pub(super) async fn start(
         fs::create_dir_all(directory).map_err(|error| unwritten(directory, error))?;
     }
     let downloads = download_plugins(&mut native, notices).await?;
-    let release = server.version().await.ok().and_then(|version| version.suite_release());
-    place_suite(&mut native, &release.unwrap_or_default(), notices).await;
+    place_suite(&mut native, &version.suite_release().unwrap_or_default(), notices).await;
     // A dry run is always detached, and has a place of its own.
     let is_dry = native.is_dry_run();
     let results = if is_dry { dry_runs(notices) } else { current.results.clone() };

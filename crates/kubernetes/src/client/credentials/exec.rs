@@ -26,6 +26,9 @@ const GROUP: &str = "client.authentication.k8s.io/";
 /// How many times as long as usual a plugin may take that has asked the user to open an address.
 const PROMPT_PATIENCE: u32 = 5;
 
+/// How long to wait for the rest of a failed plugin's message. A browser that it has started may keep the pipe open.
+const STDERR_TIMEOUT: Duration = Duration::from_secs(2);
+
 /// What is wrong with a plugin. No message quotes its output, which contains the token.
 #[derive(Debug, thiserror::Error)]
 enum PluginError {
@@ -99,7 +102,7 @@ async fn output(
     let mut stderr = child.stderr.take().expect("it is piped").take(ANSWER_BYTES as u64 + 1);
     let mut ended = std::pin::pin!(async {
         let stdout = printed(stdout).await?;
-        Ok((child.wait().await?, stdout))
+        io::Result::Ok((child.wait().await?, stdout))
     });
     let mut is_open = true;
     loop {
@@ -113,8 +116,14 @@ async fn output(
                 check_size(&prompt.bytes)?;
                 prompt.note_output();
             }
-            // A browser that it has started may keep standard error open.
-            ended = &mut ended => return ended,
+            ended = &mut ended => {
+                let (status, stdout) = ended?;
+                if !status.success() {
+                    let rest = async { while let Ok(1..) = stderr.read_buf(&mut prompt.bytes).await {} };
+                    let _ = tokio::time::timeout(STDERR_TIMEOUT, rest).await;
+                }
+                return Ok((status, stdout));
+            }
             () = sleep_until(begun + limit) => {
                 let what = format!("gave no credentials within {} s", limit.as_secs_f64());
                 return Err(io::Error::new(io::ErrorKind::TimedOut, what));
