@@ -17,4 +17,4 @@ pub use owner::{Owner, has_run_here};
 #[doc(hidden)]
 pub use phase::{Activity, Phase, Step};
 #[doc(hidden)]
-pub use store::{OtherHost, is_observable, observe, other_host};
+pub use store::{OtherHost, is_observable, observe, other_host, writing_host};

@@ -55,14 +55,26 @@ impl Owner {
     /// # Errors
     /// When its phase has an unknown format, or its run may be in progress on another host.
     pub fn try_claim(directory: &RunDirectory) -> io::Result<Option<Self>> {
-        match store::other_host(directory) {
-            Some(host) if host.has_same_files => Err(io::Error::other(format!(
-                "its run may be in progress on the host {}",
-                host.name
-            ))),
-            Some(_) => Ok(Some(Self::visiting(directory))),
-            None => Self::try_take_over(directory),
+        match store::writing_host(directory) {
+            Some(host) => {
+                Err(io::Error::other(format!("its run may be in progress on the host {host}")))
+            }
+            None => Self::try_claim_to_read(directory),
         }
+    }
+
+    /// Like [`Self::try_claim`], for a command that only reads. For the run of another host, it takes no lock and
+    /// changes nothing.
+    ///
+    /// # Errors
+    /// When its phase has an unknown format.
+    pub fn try_claim_to_read(directory: &RunDirectory) -> io::Result<Option<Self>> {
+        let phase = match store::other_host(directory) {
+            None => return Self::try_take_over(directory),
+            Some(host) if host.has_same_files => Phase::Active(Activity::Running),
+            Some(_) => store::observe(directory),
+        };
+        Ok(Some(Self::new(directory, phase, false, None)))
     }
 
     /// Like [`Self::try_claim`], for a user who knows that no other host runs the run any more.
@@ -113,16 +125,6 @@ impl Owner {
     #[must_use]
     pub fn unlocked(path: &Path) -> Self {
         Self::new(&RunDirectory::at(path), Phase::Ended, false, None)
-    }
-
-    /// Takes no lock and changes nothing, to read a run that may be in progress on another host.
-    #[must_use]
-    pub fn visiting(directory: &RunDirectory) -> Self {
-        let phase = match store::other_host(directory) {
-            Some(host) if host.has_same_files => Phase::Active(Activity::Running),
-            _ => store::observe(directory),
-        };
-        Self::new(directory, phase, false, None)
     }
 
     /// Whether other processes are kept out. Otherwise the ledger must not be opened, because that writes to it.

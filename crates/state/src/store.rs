@@ -53,6 +53,12 @@ pub fn other_host(directory: &RunDirectory) -> Option<OtherHost> {
     Some(OtherHost { name: host.name, has_same_files: lock == inode(directory) })
 }
 
+/// The name of another host that may still be writing to this very directory.
+#[must_use]
+pub fn writing_host(directory: &RunDirectory) -> Option<String> {
+    other_host(directory).filter(|host| host.has_same_files).map(|host| host.name)
+}
+
 /// The phase of the run in a directory. Without a stored one that can be read, it follows from the other files.
 #[must_use]
 pub fn observe(directory: &RunDirectory) -> Phase {

@@ -16,7 +16,7 @@ use multibeam_runner::files::{private_scratch, read};
 use multibeam_runner::location::Location;
 use multibeam_runner::notice::Notices;
 use multibeam_runner::page;
-use multibeam_runner::runs::access::{RunAccess, own_to_read, still_starting};
+use multibeam_runner::runs::access::{RunAccess, still_starting};
 use multibeam_runner::runs::conclusion::add_findings;
 use multibeam_runner::runs::fetch::{fetch_all, summary};
 use multibeam_runner::runs::list::{Listed, served_summaries, summaries};
@@ -145,9 +145,7 @@ impl Source {
                 tokio::task::block_in_place(|| log_from_files(&directory, &wanted))
             }
             RunAccess::Idle(directory) => {
-                let stored =
-                    Stored::of(&own_to_read(&directory, &self.notices).await?, &self.notices)
-                        .await?;
+                let stored = Stored::wait_and_open(&directory, &self.notices).await?;
                 let tail = read_log(&stored.results, &stored.record.run.0, wanted).await;
                 stored.close().await;
                 tail

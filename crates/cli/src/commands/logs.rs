@@ -7,7 +7,7 @@ use multibeam_model::SpecState;
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
 use multibeam_proto::aggregator::v1::{FollowRequest, FollowResponse};
 use multibeam_rt::endpoints::Endpoints;
-use multibeam_runner::runs::access::{RunAccess, own_to_read, still_starting};
+use multibeam_runner::runs::access::{RunAccess, still_starting};
 use multibeam_runner::runs::fetch::summary;
 use multibeam_runner::runs::find::has_only_files;
 use multibeam_runner::runs::log::{Filter, INDENT, from_files, state_of};
@@ -35,9 +35,9 @@ pub(super) async fn run(args: LogsArgs) -> Result<Exit, CliError> {
             ),
             RunAccess::Starting(run) => return Err(still_starting(&run).into()),
             RunAccess::Finishing(run, _) => Source::Files(run.name()),
-            RunAccess::Idle(run) => Source::Ledger(Box::new(
-                Stored::of(&own_to_read(&run, notices).await?, notices).await?,
-            )),
+            RunAccess::Idle(run) => {
+                Source::Ledger(Box::new(Stored::wait_and_open(&run, notices).await?))
+            }
         })
     };
     let access = RunAccess::find(&location, args.run.as_deref(), notices).await?;

@@ -4,7 +4,7 @@ use std::future::pending;
 use std::time::Duration;
 
 use multibeam_results::layout::RunDirectory;
-use multibeam_state::{Activity, Owner, Phase, Step, observe, other_host};
+use multibeam_state::{Activity, Owner, Phase, Step, observe, writing_host};
 use multibeam_text::clean;
 use tokio::time::{Instant, sleep};
 
@@ -162,12 +162,11 @@ pub async fn own(directory: &RunDirectory, notices: &Notices) -> Result<Owner, E
 ///
 /// # Errors
 /// When its run is in progress.
-#[doc(hidden)]
-pub async fn own_to_read(directory: &RunDirectory, notices: &Notices) -> Result<Owner, Error> {
-    match other_host(directory) {
-        Some(_) => Ok(Owner::visiting(directory)),
-        None => take_over(directory, notices).await,
-    }
+pub(crate) async fn own_to_read(
+    directory: &RunDirectory,
+    notices: &Notices,
+) -> Result<Owner, Error> {
+    wait_for_claim(directory, Owner::try_claim_to_read, notices).await
 }
 
 /// Checks that no other host may be writing to the directory of a run.
@@ -176,10 +175,10 @@ pub async fn own_to_read(directory: &RunDirectory, notices: &Notices) -> Result<
 /// Names that host.
 #[doc(hidden)]
 pub fn require_this_host(directory: &RunDirectory) -> Result<(), Error> {
-    let Some(host) = other_host(directory).filter(|host| host.has_same_files) else {
+    let Some(host) = writing_host(directory) else {
         return Ok(());
     };
-    let (run, host) = (directory.name(), clean(&host.name));
+    let (run, host) = (directory.name(), clean(&host));
     let resume = command(&["run", "--resume", &run, "--force"], RunAt::Here(directory.results()));
     Err(Error::input(format!("run {run} may be in progress on the host {host}")).hint(format!(
         "use this command there; if its process is gone, `{resume}` continues it here"
@@ -188,11 +187,19 @@ pub fn require_this_host(directory: &RunDirectory) -> Result<(), Error> {
 
 /// Like [`own`], whatever other hosts may be doing.
 pub(crate) async fn take_over(directory: &RunDirectory, notices: &Notices) -> Result<Owner, Error> {
+    wait_for_claim(directory, Owner::try_take_over, notices).await
+}
+
+async fn wait_for_claim(
+    directory: &RunDirectory,
+    try_claim: fn(&RunDirectory) -> std::io::Result<Option<Owner>>,
+    notices: &Notices,
+) -> Result<Owner, Error> {
     let (path, run) = (directory.path(), directory.name());
     let mut unmentioned = Some(Instant::now());
     loop {
-        if let Some(owner) = Owner::try_take_over(directory)
-            .map_err(|error| unread(ErrorKind::Input, path, error))?
+        if let Some(owner) =
+            try_claim(directory).map_err(|error| unread(ErrorKind::Input, path, error))?
         {
             return Ok(owner);
         }

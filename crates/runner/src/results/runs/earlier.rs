@@ -12,7 +12,7 @@ use multibeam_results::RunJson;
 use multibeam_results::layout::REPORT;
 use multibeam_rt::endpoints::Endpoints;
 
-use super::access::{RunAccess, own_to_read, still_starting};
+use super::access::{RunAccess, still_starting};
 use super::conclusion::written;
 use super::fetch;
 use super::read::read;
@@ -44,7 +44,7 @@ impl Ledger {
             }
             RunAccess::Idle(directory) => directory,
         };
-        let stored = Stored::of(&own_to_read(&directory, notices).await?, notices).await?;
+        let stored = Stored::wait_and_open(&directory, notices).await?;
         Ok(Self { results: stored.results.clone(), run: directory.name(), stored: Some(stored) })
     }
 

@@ -66,6 +66,15 @@ impl Stored {
         Self::of(&owner.map_err(in_use)??, &notices).await
     }
 
+    /// Like [`Self::open`], but waits for as long as another command uses the run.
+    ///
+    /// # Errors
+    /// When the run is in progress, or its ledger is damaged or lacks it.
+    #[doc(hidden)]
+    pub async fn wait_and_open(directory: &RunDirectory, notices: &Notices) -> Result<Self, Error> {
+        Self::of(&own_to_read(directory, notices).await?, notices).await
+    }
+
     /// Opens the ledger of a run that the caller owns.
     ///
     /// # Errors

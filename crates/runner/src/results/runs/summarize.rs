@@ -6,7 +6,7 @@ use multibeam_reader::own::{absence, expected, state};
 use multibeam_results::layout::RunDirectory;
 use multibeam_results::problem::Kind;
 use multibeam_results::summary::{Interruption, RunState, Summary};
-use multibeam_state::{has_run_here, other_host};
+use multibeam_state::{has_run_here, writing_host};
 
 use super::conclusion::conclude;
 use super::paste::{RunAt, command};
@@ -83,7 +83,7 @@ fn with_resume(mut summary: Summary<'static>, directory: &RunDirectory) -> Summa
         || summary.has_lost_cluster())
         && has_run_here(directory)
     {
-        let force = other_host(directory).filter(|host| host.has_same_files).map(|_| "--force");
+        let force = writing_host(directory).map(|_| "--force");
         let name = directory.name();
         let words = Vec::from_iter(["run", "--resume", &name].into_iter().chain(force));
         summary.resume = Some(command(&words, RunAt::Here(directory.results())));
