@@ -36,7 +36,6 @@ pub(crate) fn settle(command: &mut Command) -> Result<(), CliError> {
         Command::Runs(args) => settle_one(&mut args.location),
         Command::Run(args) if args.resume.is_some() || args.rerun_failed.is_some() => {
             if let (Some(file), None) = (&args.file, &args.location.endpoint)
-                && args.rerun_failed.is_some()
                 && can_be_read_twice(file)
             {
                 args.location.results = args.location.results.take().or(results_of(file));

@@ -15,6 +15,9 @@ use crate::limits::{ARCHIVE, HEADER, JSON};
 use crate::manifest::Digest;
 use crate::unpack::{Budget, Compression, compression, too_much};
 
+/// The size of a header in a tar archive.
+const TAR_BLOCK: u64 = 512;
+
 /// How many links lead from one name in an archive to a file, at most.
 const HOPS: usize = 40;
 
@@ -178,6 +181,7 @@ pub(crate) fn read_small(path: &Path) -> io::Result<Vec<u8>> {
 pub(crate) fn open_archive(path: &Path, scratch: &Path) -> io::Result<Files> {
     let archive = Piece::open(path)?;
     if archive.compression()?.is_none() {
+        require_tar(path, &read_head(archive.reader(), TAR_BLOCK)?)?;
         return Files::archive(File::open(path)?);
     }
     let plain = scratch.join("archive.tar");
@@ -185,4 +189,22 @@ pub(crate) fn open_archive(path: &Path, scratch: &Path) -> io::Result<Files> {
     Budget::new(ARCHIVE).unpack(archive.reader(), |content, _| io::copy(content, &mut copy))?;
     copy.flush()?;
     Files::archive(File::open(plain)?)
+}
+
+/// Says what is wrong with a file that does not start like a tar archive.
+fn require_tar(path: &Path, start: &[u8]) -> io::Result<()> {
+    let is_whole = start.len() as u64 == TAR_BLOCK;
+    let is_empty = start.iter().all(|byte| *byte == 0);
+    if is_empty || is_whole && tar::Header::from_byte_slice(start).cksum().is_ok() {
+        return Ok(());
+    }
+    Err(io::Error::other(if start.starts_with(b"\x7fELF") || start.starts_with(b"#!") {
+        let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty());
+        let directory = directory.unwrap_or(Path::new(".")).display();
+        format!(
+            "it is a binary, not an image archive (hint: name its directory, {directory}, or pass it to --suite)"
+        )
+    } else {
+        "it is not a tar archive".to_owned()
+    }))
 }

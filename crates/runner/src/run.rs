@@ -13,6 +13,7 @@ mod control;
 mod describe;
 mod dry;
 mod follow;
+mod given_flags;
 mod guard;
 mod handle;
 mod masked;

@@ -60,7 +60,7 @@ use link::{Link, Received};
 pub use multibeam_kubernetes::Server;
 #[doc(hidden)]
 pub use nodes::own_flags;
-pub use prepare::{check_binary, discover_suite, has_no_specs};
+pub use prepare::{UnusableSuite, check_binary, discover_suite, has_no_specs, try_discover_suite};
 pub use rejoin::serve_and_rejoin;
 #[doc(hidden)]
 pub use rejoin::serve_with_setup;

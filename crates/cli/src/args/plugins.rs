@@ -8,7 +8,7 @@ use multibeam_runner::plugins::{PluginVariable, Plugins};
 
 /// The plugins of a run.
 #[derive(Args, Clone, Debug, Default)]
-#[group(conflicts_with_all = ["resume", "rerun_failed"])]
+#[group(conflicts_with = "rerun_failed")]
 pub struct PluginArgs {
     /// Run this plugin in Sonobuoy's format, or all in this directory, after the suite. If no flag selects
     /// specs, only plugins run. Can be repeated.

@@ -7,7 +7,7 @@ use clap::Args;
 pub struct PodArgs {
     /// Run the workers as pods in the clusters, instead of on this machine. `pods` in the run file does the
     /// same, and has more settings.
-    #[arg(long, conflicts_with = "resume")]
+    #[arg(long)]
     pub in_cluster: bool,
 
     /// With --in-cluster: an existing namespace for the pods, prepared with `multibeam init --example pods`.

@@ -104,7 +104,7 @@ pub struct RunArgs {
 
     /// Run the specs that this mode selects. The run file must not select specs itself.
     #[arg(long, value_enum, value_name = "NAME",
-          conflicts_with_all = ["resume", "rerun_failed", "focus", "skip"])]
+          conflicts_with_all = ["rerun_failed", "focus", "skip"])]
     pub mode: Option<ModeArg>,
 
     /// Start the run and exit. It continues in the background or, with --endpoint, on the coordinator.
@@ -123,9 +123,9 @@ pub struct RunArgs {
     #[arg(long)]
     pub plain: bool,
 
-    /// Resume an unfinished run. Default: the newest one. Specs that have a result are not run again.
-    #[arg(long, value_name = "RUN", conflicts_with_all = ["file", "rerun_failed"],
-          conflicts_with_all = INSTEAD_OF_A_FILE)]
+    /// Resume an unfinished run. Default: the newest one. Specs that have a result are not run again. The
+    /// flags of its first command may be repeated.
+    #[arg(long, value_name = "RUN")]
     pub resume: Option<Option<String>>,
 
     /// With --resume: also resume a run that was cancelled, or one that died on another host. Specs that a cancel
@@ -147,12 +147,12 @@ pub struct RunArgs {
     pub seed: Option<i64>,
 
     /// Stop the run if the probe finds that a cluster is broken.
-    #[arg(long, conflicts_with_all = ["resume", "no_probe"])]
+    #[arg(long, conflicts_with = "no_probe")]
     pub require_ready: bool,
 
     /// Do not probe the clusters when running Kubernetes' suite. The probe creates two namespaces with up to 12
     /// pods per node, some as root or with host ports, and a webhook, a CRD, and a PersistentVolume.
-    #[arg(long, conflicts_with = "resume")]
+    #[arg(long)]
     pub no_probe: bool,
 
     /// What to run without a run file.
@@ -172,7 +172,7 @@ pub struct RunArgs {
     pub plugins: PluginArgs,
 
     /// At the end, save the objects, logs, and journals of each cluster, without secrets.
-    #[arg(long, conflicts_with = "resume")]
+    #[arg(long)]
     pub snapshot: bool,
 
     /// How the snapshot gets journals.

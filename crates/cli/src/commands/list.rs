@@ -27,7 +27,7 @@ pub(super) fn run(args: &ListArgs, color: ColorChoice) -> Result<Exit, CliError>
         .seed(args.seed)
         .shard((&args.shards).into());
     let loading = async {
-        let (mut loaded, shards) = wanted.notices(notices()).describe(extent).await?;
+        let (mut loaded, shards) = wanted.notices(notices()).describe_specs(extent).await?;
         let targets = chosen(&loaded.run, args.target.as_deref())?;
         loaded.releases.retain(|one| targets.contains(&one.target));
         fetch(&mut loaded, &notices()).await?;

@@ -50,16 +50,17 @@ pub(super) async fn run(args: RunArgs, added: Added, color: ColorChoice) -> Resu
 }
 
 fn describe(args: &RunArgs, mut added: Added) -> Result<Run, CliError> {
-    let run = match (&args.resume, &args.rerun_failed, &args.file) {
-        (Some(run), ..) => Run::resume(run.clone(), args.force),
-        (_, Some(run), file) => Run::from_failures(
+    let names_nothing =
+        args.selection.is_empty() && args.mode.is_none() && args.plugins.plugin.is_empty();
+    let run = match (&args.rerun_failed, &args.file) {
+        (Some(run), file) => Run::from_failures(
             run.clone(),
             args.spec.clone(),
             file.clone(),
             (&args.selection).into(),
         ),
-        (.., Some(file)) => Run::from_file(file),
-        _ if args.selection.is_empty() && args.mode.is_none() && args.plugins.plugin.is_empty() => {
+        (None, Some(file)) => Run::from_file(file),
+        _ if names_nothing && args.resume.is_none() => {
             return Err(with_run_file(nothing_named().into(), "run", true));
         }
         _ => Run::from_selection((&args.selection).into()),
@@ -70,7 +71,7 @@ fn describe(args: &RunArgs, mut added: Added) -> Result<Run, CliError> {
     let clusters =
         args.file.as_ref().map(|_| (&args.selection.clusters).into()).unwrap_or_default();
     let run = run.only_target(added.target.take(), clusters);
-    Ok(added
+    let run = added
         .apply(run)
         .at((&args.location).into())
         .mode(args.mode.map(Into::into))
@@ -86,7 +87,11 @@ fn describe(args: &RunArgs, mut added: Added) -> Result<Run, CliError> {
         .plugins((&args.plugins).into())
         .snapshot(args.snapshot.then(|| (&args.journals).into()))
         .detached(args.detach)
-        .notices(notices()))
+        .notices(notices());
+    Ok(match &args.resume {
+        Some(id) => run.into_resume(id.clone(), args.force),
+        None => run,
+    })
 }
 
 /// Leaves a run to a coordinator service, or to a process in the background.

@@ -50,7 +50,7 @@ pub(super) async fn for_this_process(
     }
     let ((), suites) = tokio::join!(clusters, catalogs(spec, seed, origin, notices));
     let suites = suites?;
-    let changing = ChangingNames::find(spec, &suites, origin, notices).await?;
+    let changing = ChangingNames::find(spec, &suites, notices).await?;
     warn_of_gaps(spec, &suites, notices);
     warn_of_host(spec, &suites, notices);
     for (targets, suite) in suites {

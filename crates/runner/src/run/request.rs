@@ -14,6 +14,7 @@ use multibeam_state::Owner;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
+use super::given_flags::FlagDigests;
 use super::options::Options;
 use crate::addons::triage::examine::Criteria;
 use crate::results::runs::{expected, fetch};
@@ -43,6 +44,9 @@ pub(crate) struct Request {
     /// What the run is meant to have, if it belongs into a history.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) expected: Option<Expected>,
+    /// The flags that have described the run, which a resume may repeat.
+    #[serde(default, skip_serializing_if = "FlagDigests::is_empty")]
+    pub(super) flags: FlagDigests,
 }
 
 impl Request {
@@ -56,6 +60,7 @@ impl Request {
             tries_of: None,
             skips: BTreeMap::new(),
             expected: None,
+            flags: FlagDigests::default(),
         }
     }
 

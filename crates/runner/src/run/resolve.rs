@@ -9,6 +9,7 @@ use multibeam_text::list;
 use super::conflicts::{self, Circumstances};
 use super::context::Contexts;
 use super::describe::{Run, Source};
+use super::given_flags::GivenFlags;
 use super::opening::{Opening, record};
 use super::options::Options;
 use super::request::Request;
@@ -47,6 +48,7 @@ pub struct Resolved {
     pub(super) request: Request,
     /// The run to resume; `None` for the newest.
     pub(super) resumes: Option<String>,
+    pub(super) flags: GivenFlags,
     pub(super) coverage_sources: Option<Sources>,
     pub(super) changing_names: ChangingNames,
     pub(super) contexts: Contexts,
@@ -66,6 +68,7 @@ pub(super) async fn resolve(
     mut run: Run,
     opening: Option<&mut Opening>,
 ) -> Result<Resolved, Error> {
+    let flags = GivenFlags::of(&run);
     let is_dry = compat::take_dry_run(&mut run);
     run.settle_options()?;
     run.check_target()?;
@@ -103,7 +106,7 @@ pub(super) async fn resolve(
         Source::Resume { .. } if run.plugins != Plugins::default() => {
             return Err(cannot_change("--plugin"));
         }
-        Source::Resume { run: id, force } => {
+        Source::Resume { run: id, force, .. } => {
             resumes.clone_from(id);
             Start::Resume { force: *force }
         }
@@ -153,6 +156,7 @@ pub(super) async fn resolve(
         }
         request.is_certified = spec.certified;
         request.variables = variables(spec);
+        request.flags = flags.digests(spec, &run.notices);
     }
     request.criteria.notes = request.options.notes.as_deref().map(past::notes_text).transpose()?;
     Ok(Resolved {
@@ -161,6 +165,7 @@ pub(super) async fn resolve(
         rerun,
         request,
         resumes,
+        flags,
         coverage_sources: None,
         changing_names: ChangingNames::default(),
         contexts: Contexts::default(),
@@ -181,12 +186,29 @@ impl Run {
     /// # Errors
     /// When the description has mistakes, or the run has none.
     #[doc(hidden)]
-    pub async fn describe(mut self, extent: Extent) -> Result<(Loaded, Settings), Error> {
+    pub async fn describe(self, extent: Extent) -> Result<(Loaded, Settings), Error> {
+        self.describe_for(Purpose::Run, extent).await
+    }
+
+    /// Like [`Self::describe`], for a front end that only lists the specs. A suite that is named then needs no cluster.
+    ///
+    /// # Errors
+    /// The same.
+    #[doc(hidden)]
+    pub async fn describe_specs(self, extent: Extent) -> Result<(Loaded, Settings), Error> {
+        self.describe_for(Purpose::List, extent).await
+    }
+
+    async fn describe_for(
+        mut self,
+        purpose: Purpose,
+        extent: Extent,
+    ) -> Result<(Loaded, Settings), Error> {
         self.settle_options()?;
         let Source::Described(path, wanted) = &self.source else {
             return Err(Error::input("expected a run file or a selection"));
         };
-        let loaded = self.read(path.as_deref(), wanted, Purpose::Run, extent).await?;
+        let loaded = self.read(path.as_deref(), wanted, purpose, extent).await?;
         let options = self.options.or(&loaded.options)?;
         if let Some(rounds) = options.repeat {
             self.notices.note(format_args!("this is one of the {rounds} rounds of `repeat`"));
@@ -260,8 +282,10 @@ impl Resolved {
     ) -> Result<(), Error> {
         let given = &self.request.options;
         let too_late = Options { shard: None, ..given.clone() }.too_late(&first.options)?;
-        if is_whole && !too_late.is_empty() {
-            return Err(cannot_change(&list(&too_late)));
+        let mut refused = self.flags.differing_from(&first.flags);
+        refused.extend(too_late.iter().filter(|_| is_whole).cloned());
+        if !refused.is_empty() {
+            return Err(cannot_change(&list(&refused)));
         }
         for flag in too_late {
             self.notices.warn(format_args!(
@@ -283,8 +307,9 @@ impl Resolved {
 }
 
 fn cannot_change(flags: &str) -> Error {
-    Error::input(format!("{flags} cannot change a run that has already started"))
-        .hint("a resumed run keeps its original settings")
+    Error::input(format!("{flags} cannot change a run that has already started")).hint(
+        "a resumed run keeps its original settings; to resume with them, leave out what differs",
+    )
 }
 
 /// Names the settings that have no effect on services.

@@ -76,9 +76,38 @@ pub async fn discover_suite(
     seed: i64,
     certified: bool,
 ) -> Result<Discovery, String> {
+    let found = try_discover_suite(guard, suite, binary, cache, seed, certified).await;
+    found.map_err(|error| error.message)
+}
+
+/// Why a suite cannot be run.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct UnusableSuite {
+    /// What is wrong and what to do about it, for the user.
+    pub message: String,
+    /// Whether its filters select no spec.
+    pub selects_nothing: bool,
+}
+
+/// Like [`discover_suite`], with a typed error.
+///
+/// # Errors
+/// The same.
+#[doc(hidden)]
+pub async fn try_discover_suite(
+    guard: &GuardProgram,
+    suite: &SuiteSpec,
+    binary: Option<&Path>,
+    cache: &Path,
+    seed: i64,
+    certified: bool,
+) -> Result<Discovery, UnusableSuite> {
     let options = discovery_of(suite, binary, cache, seed, certified);
-    let found =
-        discover(guard, &options).await.map_err(|error| explain(suite, &options, &error))?;
+    let found = discover(guard, &options).await.map_err(|error| UnusableSuite {
+        message: explain(suite, &options, &error),
+        selects_nothing: matches!(error, DiscoverError::NothingSelected { .. }),
+    })?;
     share_with_workers(&found);
     Ok(found)
 }

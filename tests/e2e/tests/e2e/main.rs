@@ -23,6 +23,7 @@ mod ended_runs;
 mod endings;
 mod evidence;
 mod faults;
+mod flag_errors;
 mod flags;
 mod gate;
 mod ginkgo_command;

@@ -28,7 +28,6 @@ impl ChangingNames {
     pub(crate) async fn find(
         spec: &RunSpec,
         known: &[(Vec<usize>, Catalog)],
-        origin: Origin<'_>,
         notices: &Notices,
     ) -> Result<Self, Error> {
         let is_shard = spec.targets.iter().any(|target| Shard::of(&target.labels).is_some());
@@ -41,7 +40,8 @@ impl ChangingNames {
         {
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
-        let again = catalogs(spec, *seed, origin, notices).await?;
+        // The first discovery has reported what concerns the run file.
+        let again = catalogs(spec, *seed, Origin::EarlierRun, notices).await?;
         let places =
             first().zip(&again).flat_map(|(first, (_, second))| changing_places(first, second));
         Ok(Self(places.collect()))

@@ -11,7 +11,15 @@ use crate::support::notice::{Notice, Notices};
 /// # Errors
 /// When there is no content: the error has all findings.
 pub fn usable<T>(content: Option<T>, found: Diagnostics, notices: &Notices) -> Result<T, Error> {
-    let found = Findings::from(found);
+    usable_with(content, found.into(), notices)
+}
+
+/// Like [`usable`], for findings that need not be in a file.
+pub(crate) fn usable_with<T>(
+    content: Option<T>,
+    found: Findings,
+    notices: &Notices,
+) -> Result<T, Error> {
     let Some(content) = content else { return Err(found.into()) };
     notices.send(Notice::Findings(&found));
     Ok(content)

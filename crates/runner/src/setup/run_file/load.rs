@@ -7,7 +7,7 @@ use multibeam_model::run::RunSpec;
 use multibeam_results::context::Skip;
 use multibeam_runfile::bounds::MAX_FILE_BYTES;
 use multibeam_runfile::{
-    Code, Contents, Coverage, Diagnostics, Mention, Mode, PluginList, RunFile, Severity,
+    Code, Contents, Coverage, Diagnostic, Diagnostics, Mention, Mode, PluginList, RunFile, Severity,
 };
 
 use super::cell::Cell;
@@ -19,7 +19,7 @@ use crate::run::options::Options;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::read_start;
 use crate::support::location::Location;
-use crate::support::notice::Notices;
+use crate::support::notice::{Notice, Notices};
 
 /// A run file that has been read.
 #[derive(Clone, Debug)]
@@ -49,6 +49,10 @@ pub struct Loaded {
     pub(crate) skips: BTreeMap<String, Vec<Skip>>,
     /// The names of the targets whose suites were fetched from Kubernetes' own registry.
     pub(crate) official_suites: BTreeSet<String>,
+    /// The flags that select its specs, if flags stand for the file.
+    pub(crate) filter_flags: Vec<String>,
+    /// The warning that a certified run selects all specs. It waits until they are counted.
+    whole_suite: Option<Diagnostic>,
 }
 
 /// A target with the suite of a release.
@@ -68,6 +72,14 @@ impl Loaded {
     /// The results directory: that of the location, or else from the run file.
     pub fn results_at<'a>(&'a self, location: &'a Location) -> &'a Path {
         location.results.as_deref().unwrap_or(&self.results)
+    }
+
+    /// Sends the warning that [`usable_for_discovery`] has held back, with `counts` after its message.
+    pub(crate) fn warn_of_whole_suite(&self, counts: &str, notices: &Notices) {
+        if let Some(mut warning) = self.whole_suite.clone() {
+            warning.message += counts;
+            notices.send(Notice::Findings(&Diagnostics::new(&self.name, vec![warning]).into()));
+        }
     }
 }
 
@@ -122,7 +134,21 @@ pub(crate) fn load_cell(
     let all_targets = contents.examined.run.iter().flat_map(target_names).collect();
     cell.narrow(&mut contents)?;
     let (loaded, found) = examine_contents(contents, name, &directory, extent);
-    Ok(Loaded { all_targets, ..usable(loaded, found, notices)? })
+    Ok(Loaded { all_targets, ..usable_for_discovery(loaded, found, extent, notices)? })
+}
+
+/// Like [`usable`], for a command that goes on to read the specs if the suites are on this host.
+pub(crate) fn usable_for_discovery(
+    mut loaded: Option<Loaded>,
+    mut found: Diagnostics,
+    extent: Extent,
+    notices: &Notices,
+) -> Result<Loaded, Error> {
+    if let Some(loaded) = loaded.as_mut().filter(|file| extent.suites && file.run.pods.is_none()) {
+        let at = found.items.iter().position(|item| item.code == Code::WholeSuite);
+        loaded.whole_suite = at.map(|at| found.items.remove(at));
+    }
+    usable(loaded, found, notices)
 }
 
 fn target_names(file: &RunFile) -> BTreeSet<String> {
@@ -187,6 +213,8 @@ fn examine_contents(
         mentions,
         all_targets: target_names(&file),
         official_suites: BTreeSet::new(),
+        filter_flags: Vec::new(),
+        whole_suite: None,
         options: options.unwrap_or_default().anchored(directory),
         skips: skips.into_iter().map(|(target, skips)| (target, explained(skips))).collect(),
     });

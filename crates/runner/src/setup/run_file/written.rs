@@ -2,11 +2,15 @@
 //! file, and `--save` keeps it.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 use std::time::Duration;
 
-use multibeam_runfile::{AUTO_PROCESSES, HumanDuration, MAX_PLAIN_NAME, Mode, is_target_name};
+use multibeam_runfile::{
+    AUTO_PROCESSES, Diagnostics, HumanDuration, MAX_PLAIN_NAME, Mode, is_target_name,
+};
+use multibeam_text::shell::with_value;
 use multibeam_text::version::ClusterVersion;
+
+use crate::support::error::Findings;
 
 /// What the flags describe.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -21,6 +25,8 @@ pub(crate) struct Described {
     pub(crate) mode: Option<Mode>,
     /// Go regular expressions.
     pub(crate) focus: Vec<String>,
+    /// Whether the user has given the focus.
+    pub(crate) has_own_focus: bool,
     /// Go regular expressions.
     pub(crate) skip: Vec<String>,
     pub(crate) settings: Settings,
@@ -73,6 +79,19 @@ pub(crate) struct Known {
     pub(crate) release: Option<String>,
 }
 
+/// The text of a run file that stands for flags.
+#[derive(Debug, Default)]
+pub(crate) struct GeneratedFile {
+    lines: Vec<Line>,
+}
+
+#[derive(Debug)]
+struct Line {
+    /// The flag that the line stands for, as a message names it; empty if there is none.
+    flag: String,
+    text: String,
+}
+
 // === impl Described ===
 
 impl Described {
@@ -116,89 +135,151 @@ impl Described {
         ))
     }
 
-    /// The text of the run file.
-    pub(crate) fn text(&self) -> String {
-        let mut out = "apiVersion: multibeam.dev/v1\nkind: Run\n".to_owned();
-        let certified = self.mode.is_some_and(Mode::certifies);
-        if certified {
-            out += "certified: true\n";
+    /// The flags that select the specs, as the user has given them.
+    pub(crate) fn filters(&self) -> Vec<String> {
+        let focus = self.focus.iter().filter(|_| self.has_own_focus);
+        let filters = (focus.map(|pattern| with_value("--focus", pattern)))
+            .chain(self.skip.iter().map(|pattern| with_value("--skip", pattern)))
+            .chain(
+                self.settings.label_filter.iter().map(|text| with_value("--label-filter", text)),
+            );
+        filters.collect()
+    }
+
+    /// The run file.
+    pub(crate) fn file(&self) -> GeneratedFile {
+        let mut file = GeneratedFile::default();
+        file.add("", "apiVersion: multibeam.dev/v1");
+        file.add("", "kind: Run");
+        if self.mode.is_some_and(Mode::certifies) {
+            file.add("", "certified: true");
         }
-        let Settings { name, labels, label_filter, timeout, seed, fail_fast, env, args } =
-            &self.settings;
-        out.extend(name.iter().map(|name| format!("name: {}\n", scalar(name))));
-        out.extend(seed.map(|seed| format!("seed: {seed}\n")));
-        out.extend(fail_fast.then_some("failFast: true\n"));
+        let Settings { name, labels, seed, fail_fast, .. } = &self.settings;
+        name.iter().for_each(|name| file.add("--name", format!("name: {}", scalar(name))));
+        seed.inspect(|seed| file.add("--seed", format!("seed: {seed}")));
+        if *fail_fast {
+            file.add("--fail-fast", "failFast: true");
+        }
         match self.processes {
-            Some(AUTO_PROCESSES) => out += "defaults: {processes: auto}\n",
-            Some(processes) => _ = writeln!(out, "defaults: {{processes: {processes}}}"),
+            Some(AUTO_PROCESSES) => file.add("--processes", "defaults: {processes: auto}"),
+            Some(number) => file.add("--processes", format!("defaults: {{processes: {number}}}")),
             None => {}
+        }
+        if let Some(mirror) = self.registry.as_ref().filter(|_| !self.has_suites_only) {
+            file.add("--registry", format!("images: {{mirror: {}}}", scalar(mirror)));
+        }
+        let suite = self.suite_keys();
+        if !suite.lines.is_empty() && !self.has_only_plugins {
+            file.add("", "suite:");
+            file.lines.extend(suite.lines);
+        }
+        if !self.plugins.is_empty() {
+            file.add("--plugin", "plugins:");
+        }
+        for path in &self.plugins {
+            // A path has no references, and JSON is YAML.
+            file.add("--plugin", format!("  - path: {}", serde_json::Value::from(path.as_str())));
+            let timeout = self.plugin_timeout;
+            timeout.inspect(|limit| file.add("--plugin-timeout", format!("    timeout: {limit}")));
+        }
+        file.add("", "targets:");
+        for (target, clusters) in self.targets() {
+            let flag = if name.as_ref() == Some(&target) { "--name" } else { "" };
+            file.add(flag, format!("  - name: {}", scalar(&target)));
+            if let (None, Some(release), false) =
+                (&self.suite, &clusters[0].release, self.has_only_plugins)
+            {
+                file.add("", format!("    suite: {{release: {}}}", scalar(release)));
+            }
+            file.add_map("--label", "    ", "labels", labels);
+            file.add("", "    clusters:");
+            for cluster in clusters {
+                file.add("", format!("      - name: {}", scalar(&cluster.name)));
+                let parts = [("kubeconfig", &cluster.kubeconfig), ("context", &cluster.context)];
+                for (key, value) in parts {
+                    if let Some(value) = value {
+                        file.add(format!("--{key}"), format!("        {key}: {}", scalar(value)));
+                    }
+                }
+            }
+        }
+        file
+    }
+
+    /// The lines below the key `suite`.
+    fn suite_keys(&self) -> GeneratedFile {
+        let mut file = GeneratedFile::default();
+        match &self.suite {
+            Some(Suite::Binary(path)) => file.add("--suite", format!("  binary: {}", scalar(path))),
+            Some(Suite::Release(tag)) => file.add("--suite", format!("  release: {}", scalar(tag))),
+            None => {}
+        }
+        if let Some(path) = self.registry.as_ref().filter(|_| self.has_suites_only) {
+            file.add("--registry", format!("  registry: {}", scalar(path)));
         }
         let (focus, skip) = match self.mode {
             Some(mode) => (mode.focus(), mode.skip()),
             None => (self.focus.clone(), self.skip.clone()),
         };
-        let mut suite = String::new();
-        match &self.suite {
-            Some(Suite::Binary(path)) => _ = writeln!(suite, "  binary: {}", scalar(path)),
-            Some(Suite::Release(release)) => _ = writeln!(suite, "  release: {}", scalar(release)),
-            None => {}
-        }
-        match &self.registry {
-            Some(path) if self.has_suites_only => {
-                let _ = writeln!(suite, "  registry: {}", scalar(path));
+        let Settings { label_filter, timeout, env, args, .. } = &self.settings;
+        for (key, values) in [("focus", &focus), ("skip", &skip), ("args", args)] {
+            if !values.is_empty() {
+                file.add("", format!("  {key}:"));
             }
-            Some(mirror) => _ = writeln!(out, "images: {{mirror: {}}}", scalar(mirror)),
-            None => {}
-        }
-        for (key, patterns) in [("focus", &focus), ("skip", &skip), ("args", args)] {
-            if !patterns.is_empty() {
-                let _ = writeln!(suite, "  {key}:");
-                suite.extend(patterns.iter().map(|pattern| format!("    - {}\n", scalar(pattern))));
+            for value in values {
+                // An argument may be a secret, and findings name it anyway.
+                let is_filter = key != "args";
+                let flag = is_filter.then(|| with_value(&format!("--{key}"), value));
+                file.add(flag.unwrap_or_default(), format!("    - {}", scalar(value)));
             }
         }
-        suite.extend(label_filter.iter().map(|text| format!("  labelFilter: {}\n", scalar(text))));
-        suite.extend(timeout.map(|time| format!("  timeout: {}s\n", time.as_secs().max(1))));
-        suite += &map("  ", "env", env);
-        if !suite.is_empty() && !self.has_only_plugins {
-            let _ = write!(out, "suite:\n{suite}");
+        if let Some(text) = label_filter {
+            file.add(
+                with_value("--label-filter", text),
+                format!("  labelFilter: {}", scalar(text)),
+            );
         }
-        for (at, path) in self.plugins.iter().enumerate() {
-            // A path has no references, and JSON is YAML.
-            let path = serde_json::Value::from(path.as_str());
-            let _ = writeln!(out, "{}  - path: {path}", if at == 0 { "plugins:\n" } else { "" });
-            self.plugin_timeout.inspect(|limit| _ = writeln!(out, "    timeout: {limit}"));
-        }
-        out += "targets:\n";
-        for (name, clusters) in self.targets() {
-            let _ = writeln!(out, "  - name: {}", scalar(&name));
-            if let (None, Some(release), false) =
-                (&self.suite, &clusters[0].release, self.has_only_plugins)
-            {
-                let _ = writeln!(out, "    suite: {{release: {}}}", scalar(release));
-            }
-            out += &map("    ", "labels", labels);
-            out += "    clusters:\n";
-            for cluster in clusters {
-                let _ = writeln!(out, "      - name: {}", scalar(&cluster.name));
-                let parts = [("kubeconfig", &cluster.kubeconfig), ("context", &cluster.context)];
-                for (key, value) in parts {
-                    if let Some(value) = value {
-                        let _ = writeln!(out, "        {key}: {}", scalar(value));
-                    }
-                }
-            }
-        }
-        out
+        timeout.inspect(|time| {
+            file.add("--timeout", format!("  timeout: {}s", time.as_secs().max(1)))
+        });
+        file.add_map("--env", "  ", "env", env);
+        file
     }
 }
 
-/// A key with a map as its value; nothing for an empty one.
-fn map(indent: &str, key: &str, entries: &BTreeMap<String, String>) -> String {
-    let head = (!entries.is_empty()).then(|| format!("{indent}{key}:\n"));
-    let line = |(name, value): (&String, &String)| {
-        format!("{indent}  {}: {}\n", scalar(name), scalar(value))
-    };
-    head.into_iter().chain(entries.iter().map(line)).collect()
+// === impl GeneratedFile ===
+
+impl GeneratedFile {
+    fn add(&mut self, flag: impl Into<String>, text: impl Into<String>) {
+        self.lines.push(Line { flag: flag.into(), text: text.into() });
+    }
+
+    /// Adds a key with a map as its value, unless that is empty.
+    fn add_map(&mut self, flag: &str, indent: &str, key: &str, map: &BTreeMap<String, String>) {
+        if !map.is_empty() {
+            self.add(flag, format!("{indent}{key}:"));
+        }
+        for (name, value) in map {
+            self.add(flag, format!("{indent}  {}: {}", scalar(name), scalar(value)));
+        }
+    }
+
+    pub(crate) fn text(&self) -> String {
+        self.lines.iter().flat_map(|line| [&line.text, "\n"]).collect()
+    }
+
+    /// Turns findings about its lines, which the user has never seen, into findings about the flags.
+    pub(crate) fn blame_flags(&self, found: &Diagnostics) -> Findings {
+        let mut unplaced = Vec::from_iter(found.items.iter().map(|item| {
+            let line = self.lines.get(item.line - 1).filter(|line| !line.flag.is_empty());
+            let flag = line.map(|line| format!("{}: ", line.flag)).unwrap_or_default();
+            let hint = item.hint.as_ref().map(|hint| format!(" (hint: {hint})"));
+            let first = format!("{flag}{}{}", item.message, hint.unwrap_or_default());
+            (item.severity, [&[first], &*item.detail].concat().join("\n"))
+        }));
+        unplaced.dedup();
+        Findings { unplaced, in_file: None }
+    }
 }
 
 /// The name of a target that runs a binary: `./e2e/my.test` is `my`.
@@ -252,7 +333,7 @@ mod tests {
     }
 
     fn read(described: &Described, mode: Option<Mode>) -> multibeam_runfile::RunFile {
-        let text = described.text();
+        let text = described.file().text();
         multibeam_runfile::parse_as("flags", &text, mode)
             .unwrap_or_else(|found| panic!("{found}\n{text}"))
             .run

@@ -7,9 +7,8 @@ use futures::stream::{self, StreamExt as _};
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::run::{RunSpec, SuiteSpec};
 use multibeam_runfile::Code;
-use multibeam_text::clean;
-use multibeam_text::count;
-use multibeam_worker::agent::{discover_suite, has_no_specs};
+use multibeam_text::{clean, count, plural};
+use multibeam_worker::agent::{UnusableSuite, has_no_specs, try_discover_suite};
 use multibeam_worker::discover::Discovery;
 use multibeam_worker::suite::process::GuardProgram;
 
@@ -60,7 +59,7 @@ pub async fn discover_all(
             let name = name_of(suite);
             let begun = Instant::now();
             notices.step(format_args!("reading the specs of {name}"));
-            let result = discover_suite(guard, suite, None, cache, seed, run.certified).await;
+            let result = try_discover_suite(guard, suite, None, cache, seed, run.certified).await;
             if let Ok(discovery) = &result {
                 notices.step(looked_into(&name, discovery, begun.elapsed()));
             }
@@ -75,12 +74,17 @@ pub async fn discover_all(
         [(suite, _)] => format!("reading the specs of {}", name_of(suite)),
         many => format!("reading the specs of {} suites", many.len()),
     };
-    let results: Vec<Result<Discovery, String>> = notices.while_waiting(&what, work).await;
+    let results: Vec<Result<Discovery, UnusableSuite>> = notices.while_waiting(&what, work).await;
     let (mut found, mut wrong) = (Vec::new(), Vec::new());
+    let file = if let Origin::RunFile(file) = origin { Some(file) } else { None };
+    let filter_flags = file.map_or(&[][..], |file| &file.filter_flags);
     for (result, (_, targets)) in results.into_iter().zip(suites) {
         match result {
             Ok(discovery) => found.push(discovery),
-            Err(error) => {
+            Err(error) if error.selects_nothing && !filter_flags.is_empty() => {
+                wrong.push((None, format!("{}: {}", filter_flags.join(" "), error.message)));
+            }
+            Err(UnusableSuite { message: error, .. }) => {
                 let names: Vec<&str> =
                     targets.iter().map(|index| run.targets[*index].name.as_str()).collect();
                 let place = names.first().and_then(|first| origin.binary(first));
@@ -94,7 +98,28 @@ pub async fn discover_all(
             }
         }
     }
-    origin.refuse(Code::BadSuite, wrong).map(|()| found)
+    origin.refuse(Code::BadSuite, wrong)?;
+    if let Some(file) = file.filter(|_| run.certified) {
+        file.warn_of_whole_suite(&beyond_conformance(run, suites, &found), notices);
+    }
+    Ok(found)
+}
+
+/// Says how many specs of the suites without a filter are not conformance tests, for the end of a message.
+fn beyond_conformance(run: &RunSpec, suites: &[Shared<'_>], found: &[Discovery]) -> String {
+    let unfiltered = suites.iter().zip(found).filter(|((suite, _), _)| {
+        suite.focus.is_empty()
+            && suite.label_filter.as_ref().is_none_or(|text| text.trim().is_empty())
+    });
+    let counts = unfiltered.map(|((_, targets), Discovery { catalog, .. })| {
+        let selected = catalog.specs.iter().filter(|spec| spec.is_selected());
+        let others = selected.filter(|spec| !spec.match_text().contains("[Conformance]")).count();
+        let names = Vec::from_iter(targets.iter().map(|index| run.targets[*index].name.as_str()));
+        let all = count(catalog.selected_specs(), "spec");
+        let are_not = plural(others, "is not a conformance test", "are not conformance tests");
+        format!("; {others} of the {all} of {} {are_not}", naming(&names))
+    });
+    counts.collect()
 }
 
 /// Discovers the suites of all targets. Each comes with the indices of its targets.

@@ -22,7 +22,8 @@ use super::images::{release, source};
 use crate::run::options::Options;
 use crate::setup::run_file::clusters::{Chosen, Clusters, choose};
 use crate::setup::run_file::disk::Extent;
-use crate::setup::run_file::load::{Loaded, Source, load_source};
+use crate::setup::run_file::findings::usable_with;
+use crate::setup::run_file::load::{Loaded, Source, examine, usable_for_discovery};
 use crate::setup::run_file::written::{Described, Known, Settings, Suite};
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::{read, write_new};
@@ -37,6 +38,8 @@ pub(crate) enum Purpose {
     Run,
     /// Earlier failures will select the specs.
     Rerun,
+    /// Only the specs are wanted.
+    List,
 }
 
 /// How long a cluster may take to say which release it has.
@@ -96,7 +99,9 @@ pub async fn load(
 ) -> Result<Loaded, Error> {
     let mut options = Options::default();
     options.mode = mode;
-    read_run(file, selection, &options, Purpose::Run, extent, notices).await
+    let loaded = read_run(file, selection, &options, Purpose::Run, extent, notices).await?;
+    loaded.warn_of_whole_suite("", notices);
+    Ok(loaded)
 }
 
 /// Does the work of [`load`]. A file that is saved gets the options too.
@@ -109,17 +114,23 @@ pub(crate) async fn read_run(
     notices: &Notices,
 ) -> Result<Loaded, Error> {
     let Some(file) = file else {
-        let (text, mode) = describe(selection, options, purpose, extent, notices).await?;
+        let described = describe(selection, options, purpose, extent, notices).await?;
         let name = selection.save.as_ref().map(|path| path.display().to_string());
-        let source = Source::written(name.unwrap_or_else(|| NAME.to_owned()), text.clone())?;
-        let loaded = load_source(source, mode, extent, notices)?;
+        let (file, name) = (described.file(), name.unwrap_or_else(|| NAME.to_owned()));
+        let text = file.text();
+        let (loaded, found) = examine(Source::written(name, text.clone())?, described.mode, extent);
+        let mut loaded = usable_with(loaded, file.blame_flags(&found), notices)?;
+        // Later findings get no position either.
+        loaded.mentions.clear();
+        loaded.filter_flags = described.filters();
         if let Some(path) = &selection.save {
             save(path, &(text + &options.lines()?))?;
             notices.info(format_args!("saved as {}", path.display()));
         }
         return Ok(loaded);
     };
-    load_source(Source::read(file)?, options.mode, extent, notices)
+    let (loaded, found) = examine(Source::read(file)?, options.mode, extent);
+    usable_for_discovery(loaded, found, extent, notices)
 }
 
 /// The error of `multibeam run` without a run file or flags. A conformance suite disrupts its cluster, so it does
@@ -139,8 +150,7 @@ pub fn nothing_named() -> Error {
     Error::input("expected a cluster, a run file, or a suite").hint(hint)
 }
 
-/// Turns the flags into the text of a run file, and says what was understood. The mode is the one that the flags
-/// select in the end.
+/// Works out what the flags describe, and says what was understood.
 ///
 /// # Errors
 /// When a flag is wrong, or a cluster cannot be asked for its release.
@@ -150,7 +160,7 @@ async fn describe(
     purpose: Purpose,
     extent: Extent,
     notices: &Notices,
-) -> Result<(String, Option<Mode>), Error> {
+) -> Result<Described, Error> {
     let (args, settings) = &settled(args)?;
     let suite = args.suite.as_deref().map(suite).transpose()?;
     // Other suites than Kubernetes' need no cluster, unless the user names one.
@@ -159,8 +169,8 @@ async fn describe(
         Some(Suite::Binary(path)) => release(Path::new(path)).await?.is_none(),
         _ => false,
     };
-    let named = args.names_clusters();
-    let mut clusters = if foreign && !named {
+    let only_lists = purpose == Purpose::List && suite.is_some() && args.save.is_none();
+    let mut clusters = if (foreign || only_lists) && !args.names_clusters() {
         vec![Known { name: "local".to_owned(), ..Known::default() }]
     } else {
         known(args, choose(&args.clusters)?, notices).await?
@@ -208,6 +218,7 @@ async fn describe(
         has_suites_only,
         mode,
         focus,
+        has_own_focus: !only_skips,
         skip: args.skip.clone(),
         settings: Settings { seed: options.seed.or(settings.seed), ..settings.clone() },
         is_rerun,
@@ -221,7 +232,7 @@ async fn describe(
         notices.info(understood(&described, &target, &clusters));
     }
     described.note_on_builds().filter(|_| !has_only_plugins).inspect(|note| notices.note(note));
-    Ok((described.text(), mode))
+    Ok(described)
 }
 
 /// Gives clusters whose own release has no suite the newest patch of that release. Unless this host `fetches` the

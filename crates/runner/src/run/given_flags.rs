@@ -1,0 +1,171 @@
+//! The flags that have described a run. A resume may repeat them, because people add `--resume` to their last command.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use multibeam_model::run::RunSpec;
+use multibeam_model::secrets::{ENCRYPTED, mask_line};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+
+use super::describe::{Run, Source};
+use crate::addons::plugins::Plugins;
+use crate::services::secrets::{decrypted_text, encrypted_text};
+use crate::setup::run_file::clusters::Clusters;
+use crate::setup::suites::selection::Selection;
+use crate::support::files::read_text;
+use crate::support::notice::Notices;
+
+/// What messages call the arguments after `--`.
+const ARGUMENTS: &str = "the suite's arguments";
+
+/// The values of the flags that select specs, clusters, and plugins, by the name that messages give each flag. A flag
+/// without values cannot be compared.
+#[derive(Default)]
+pub(super) struct GivenFlags(BTreeMap<&'static str, Vec<String>>);
+
+/// The SHA-256 of the values of each flag. It is encrypted if they contain a secret, which could otherwise be guessed.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct FlagDigests(BTreeMap<String, String>);
+
+impl GivenFlags {
+    pub(super) fn of(run: &Run) -> Self {
+        let mut flags = Self::default();
+        match &run.source {
+            Source::Described(file, selection) => flags.add_description(file.as_deref(), selection),
+            Source::FailuresOf { run, only, file, flags: selection } => {
+                flags.add("--rerun-failed", [run]);
+                flags.add("--spec", only);
+                flags.add_description(file.as_deref(), selection);
+            }
+            Source::Resume { repeated: Some(first), .. } => return Self::of(first),
+            Source::Spec(_) | Source::Tries(_) | Source::Resume { .. } => {}
+        }
+        flags.add("--target", &run.target);
+        flags.add_clusters(&run.clusters);
+        let Plugins { paths, env, timeout, sidecar_image: _ } = &run.plugins;
+        flags.add_paths("--plugin", paths);
+        let env = env.iter().flat_map(|one| [one.plugin.clone(), pair(&one.name, &one.value)]);
+        flags.add("--plugin-env", env);
+        flags.add("--plugin-timeout", timeout.map(|time| time.as_millis()));
+        flags
+    }
+
+    fn add_description(&mut self, file: Option<&Path>, selection: &Selection) {
+        // No `..`, so that a new flag cannot be forgotten.
+        let Selection {
+            clusters,
+            suite,
+            registry,
+            focus,
+            skip,
+            label_filter,
+            labels,
+            name,
+            flake_attempts,
+            timeout,
+            fail_fast,
+            env,
+            args,
+            processes,
+            plugins,
+            plugin_timeout,
+            save: _,
+        } = selection;
+        if let Some(path) = file {
+            self.0.entry("--file").or_default();
+            // A pipe can be read only once.
+            if let Some(text) = path.is_file().then(|| read_text(path).ok()).flatten() {
+                self.add("--file", text.lines());
+                self.add_paths("--file", &[path.to_owned()]);
+            }
+        }
+        self.add_clusters(clusters);
+        self.add("--suite", suite);
+        self.add("--registry", registry);
+        self.add("--focus", focus);
+        self.add("--skip", skip);
+        self.add("--label-filter", label_filter);
+        self.add("--label", labels.iter().map(|(key, value)| pair(key, value)));
+        self.add("--name", name);
+        self.add("--flake-attempts", flake_attempts);
+        self.add("--timeout", timeout.map(|time| time.as_millis()));
+        self.add("--fail-fast", fail_fast.then_some(true));
+        self.add("--env", env.iter().map(|(name, value)| pair(name, value)));
+        self.add(ARGUMENTS, args);
+        self.add("--processes", processes);
+        self.add_paths("--plugin", plugins);
+        self.add("--plugin-timeout", plugin_timeout.map(|time| time.as_millis()));
+    }
+
+    fn add_clusters(&mut self, Clusters { kubeconfig, context }: &Clusters) {
+        self.add_paths("--kubeconfig", kubeconfig);
+        self.add("--context", context);
+    }
+
+    fn add_paths(&mut self, flag: &'static str, paths: &[PathBuf]) {
+        let absolute = |path: &PathBuf| std::path::absolute(path).unwrap_or_else(|_| path.clone());
+        self.add(flag, paths.iter().map(|path| absolute(path).display().to_string()));
+    }
+
+    fn add(&mut self, flag: &'static str, values: impl IntoIterator<Item = impl ToString>) {
+        for value in values {
+            self.0.entry(flag).or_default().push(value.to_string());
+        }
+    }
+
+    /// The digests to store for a run.
+    pub(super) fn digests(&self, run: &RunSpec, notices: &Notices) -> FlagDigests {
+        let mut has_secret = false;
+        for target in &run.targets {
+            target.suite.clone().replace_secrets(|_, _| {
+                has_secret = true;
+                String::new()
+            });
+        }
+        let comparable = self.0.iter().filter(|(_, values)| !values.is_empty());
+        let digests = comparable.map(|(flag, values)| {
+            let is_secret = match *flag {
+                "--env" | ARGUMENTS => has_secret,
+                // These can also have secrets of plugins, or of targets that do not run.
+                "--file" => has_secret || values.iter().any(|line| mask_line(line) != *line),
+                "--plugin-env" => true,
+                _ => false,
+            };
+            let digest = digest(values);
+            ((*flag).to_owned(), if is_secret { encrypted_text(&digest, notices) } else { digest })
+        });
+        FlagDigests(digests.collect())
+    }
+
+    /// The flags that are not known to have had the same values in the first command.
+    pub(super) fn differing_from(&self, first: &FlagDigests) -> Vec<String> {
+        let first = |flag: &str| match first.0.get(flag)? {
+            stored if stored.starts_with(ENCRYPTED) => decrypted_text(stored).ok(),
+            stored => Some(stored.clone()),
+        };
+        let differing = self.0.iter().filter(|(flag, values)| first(flag) != Some(digest(values)));
+        differing.map(|(flag, _)| (*flag).to_owned()).collect()
+    }
+}
+
+/// The values may be secrets.
+impl std::fmt::Debug for GivenFlags {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_list().entries(self.0.keys()).finish()
+    }
+}
+
+impl FlagDigests {
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}
+
+fn pair(name: &str, value: &str) -> String {
+    format!("{name}={value}")
+}
+
+fn digest(values: &[String]) -> String {
+    hex::encode(Sha256::digest(values.join("\0")))
+}
