@@ -36,6 +36,14 @@ pub mod reports {
     include!("gen/multibeam.reports.v1.rs");
 }
 
+/// What a running spec does.
+#[doc(hidden)]
+#[allow(missing_docs, reason = "generated; the .proto files hold the documentation")]
+#[allow(clippy::pedantic, clippy::nursery, unreachable_pub)]
+pub mod progress {
+    include!("gen/multibeam.progress.v1.rs");
+}
+
 /// What the process of a run answers on its control socket.
 #[doc(hidden)]
 #[allow(missing_docs, reason = "generated; the .proto files hold the documentation")]

@@ -174,7 +174,8 @@ impl Task {
                 let _ = reply.send(self.runs.get(&run).and_then(|run| run.served_by(target)));
             }
             ToHub::Told { run, target, told } => self.with_run(&run, |run| match told {
-                Told::Remark(remark) => run.show_remark(target, remark),
+                Told::Remark(remark) => run.show_remark(target, remark, false),
+                Told::Cause { cause } => run.show_remark(target, cause, true),
                 Told::Finding { cluster, finding } => run.found(target, &cluster, finding, now),
             }),
             ToHub::ClusterVersion { run, target, reply } => {

@@ -24,6 +24,8 @@ mod ledger;
 mod messages;
 mod metrics;
 pub mod plan;
+#[doc(hidden)]
+pub mod progress;
 mod proxy;
 mod reconcile;
 mod run;

@@ -5,12 +5,14 @@
 
 mod needed;
 mod probed;
+mod suspected;
 
 use std::sync::LazyLock;
 
 use multibeam_model::Timestamp;
 use multibeam_model::spec_text::is_disruptive;
 use multibeam_probe::needs::{Checkup, OWN_PODS, Unmet};
+use multibeam_probe::suspicion::Suspicions;
 use regex::Regex;
 
 use crate::record::{Evidence, IncidentKind, Obstacle, ObstacleKind as Kind, Spec};
@@ -91,6 +93,8 @@ pub struct Seen<'a> {
     pub unmet: &'a [Unmet],
     /// The checkups of the cluster, the oldest first.
     pub checkups: &'a [Checkup],
+    /// What was still suspected of the cluster at the end. A check that has passed meanwhile may only have been slow.
+    pub suspicions: Option<&'a Suspicions>,
 }
 
 /// The cause of the failure of the spec with this name, from all sources. This is the one place that ranks them.
@@ -129,6 +133,7 @@ pub fn explain(
         .or(stated)
         .or_else(|| repeated_refusal(name, failed))
         .or_else(|| vanished_pod(failed, seen.spec))
+        .or_else(|| suspected::cause(failed, seen))
 }
 
 /// Whether a spec has lacked places for its pods while a probe had some.

@@ -3,6 +3,7 @@
 use multibeam_model::Timestamp;
 use multibeam_probe::Probed;
 use multibeam_probe::needs::{Checkup, Unmet};
+use multibeam_probe::suspicion::Suspicions;
 use serde::{Deserialize, Serialize};
 
 /// The version of the format.
@@ -42,6 +43,9 @@ pub struct Needs {
     /// The checkups of the cluster so far.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub checkups: Vec<Checkup>,
+    /// What a probe has suspected last, if one ever has.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub suspicions: Option<Suspicions>,
 }
 
 /// All keys of the file.

@@ -11,13 +11,15 @@ pub use admission::{dry_run, name_mutators};
 use futures::future::{join_all, join3};
 use jiff::Timestamp;
 use multibeam_probe::needs::{Believed, Checkup, NEEDS, Unmet};
+use multibeam_probe::suspicion::Certainty;
 pub use objects::{objects_in, seconds_ago};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use trials::{Outcomes, Trials};
 
 use crate::client::{Cluster, said};
 use crate::diagnosis::doctor::room::Places;
-use crate::diagnosis::doctor::{Finding, Severity, Wanted, diagnose_in_run, some};
+use crate::diagnosis::doctor::{Finding, Severity, UNPROBED, Wanted, diagnose_in_run, some};
+use crate::diagnosis::probe::overtime::Overtime;
 use crate::diagnosis::probe::{ProbeSettings, UNPROBED_ADVICE};
 use crate::pods::namespace::{Purpose, Scratch};
 
@@ -59,9 +61,11 @@ pub async fn try_needs(
     cluster: &Cluster,
     settings: &ProbeSettings,
     places: &Places,
+    overtime: &Overtime,
     stop: impl Future<Output = ()>,
 ) -> Tried {
-    let deadline = sleep(settings.deadline);
+    let usual = settings.deadline;
+    let settings = &ProbeSettings { deadline: overtime.limit(usual), ..settings.clone() };
     let scratch = Scratch::new(cluster, Purpose::Checkup, settings.secret.clone());
     let outcomes = Mutex::new(Outcomes::default());
     let trials = Trials::new(cluster, &scratch, settings, places, &outcomes);
@@ -71,14 +75,23 @@ pub async fn try_needs(
         created?;
         trials.run().await
     };
-    let error = tokio::select! {
-        biased;
-        () = stop => None,
-        ended = work => ended.err(),
-        () = deadline => None,
+    let outcomes = || outcomes.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut publish = overtime.publisher(|all| &mut all.unmet);
+    let mut review = |is_last: bool| {
+        let [suspected, proven] =
+            [Certainty::Suspected, Certainty::Proven].map(|certainty| outcomes().faults(certainty));
+        let has_answer = !proven.is_empty() && proven.len() == suspected.len();
+        publish(suspected, is_last);
+        has_answer || overtime.has_network_fault()
     };
-    let mut checkup =
-        Checkup { at: now(), ..outcomes.lock().unwrap_or_else(PoisonError::into_inner).checkup() };
+    let (error, is_stopped) = tokio::select! {
+        biased;
+        () = stop => (None, true),
+        ended = work => (ended.err(), false),
+        () = overtime.run_out(usual, || review(false)) => (None, false),
+    };
+    review(!is_stopped);
+    let mut checkup = Checkup { at: now(), ..outcomes().checkup() };
     checkup.untried.extend(error.map(|error| ("all".to_owned(), said(&error))));
     let name = &scratch.name;
     let outside = [
@@ -132,7 +145,7 @@ impl Tried {
             has_other_fault || findings.iter().any(|finding| finding.severity == Severity::Error);
         if let Some(why) = untried.values().next().filter(|_| !has_fault) {
             findings.push(Finding {
-                check: "unprobed",
+                check: UNPROBED,
                 severity: Severity::Warning,
                 what: format!(
                     "these spec requirements were not checked: {}",

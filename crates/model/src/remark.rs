@@ -34,6 +34,8 @@ pub enum Remark {
 pub enum Told {
     /// For the watchers.
     Remark(Remark),
+    /// For the watchers: a note on a spec that names a fault which load does not explain.
+    Cause { cause: Remark },
     /// For the scheduler.
     Finding { cluster: String, finding: Finding },
 }

@@ -9,11 +9,14 @@ use std::time::Duration;
 use multibeam_text::{clean, shorten};
 use serde_json::Value;
 
+use crate::diagnose::diagnose;
+use crate::fault::Fault;
 use crate::observation::{Check, NO_ANSWER, Observation, Observations, Outcome, Path};
 use crate::pod::{State, failing_probe, words};
 use crate::script::{Answer, Command, answers, script};
 use crate::site::{Role, Service, Site};
 use crate::state::{condition, items};
+use crate::suspicion::Certainty;
 use plan::Pods;
 
 /// How much of the time between two answers of the API server counts. The rest is the cluster being slow.
@@ -21,6 +24,9 @@ const LONGEST_STEP: Duration = Duration::from_secs(2);
 
 /// How long a command waits at most, in seconds. It begins with one, because a new Service takes a moment.
 const LONGEST_WAIT: u64 = 5;
+
+/// How long a command waits at most on a node whose client is too slow to answer itself, in seconds.
+const LONGEST_STARVED_WAIT: u64 = 10;
 
 /// How many characters are kept of a check's error message.
 const SAID: usize = 400;
@@ -33,6 +39,10 @@ pub struct Board {
     patience: Duration,
     /// The time during which the API server has answered.
     age: Duration,
+    /// The age at which the pods of the first node ran, or had a reason not to.
+    pod_start: Option<Duration>,
+    /// The least time that commands get, by the index of each node whose client has failed to answer itself.
+    starved: BTreeMap<usize, u64>,
     entries: BTreeMap<Path, Entry>,
     /// The nodes whose pods run, by index.
     running: BTreeMap<usize, Pods>,
@@ -72,8 +82,8 @@ impl Board {
     /// A board without checks. A check counts as broken when it has failed for `patience`.
     #[must_use]
     pub fn new(site: Site, patience: Duration) -> Self {
-        let (age, entries, running, serving) = Default::default();
-        Self { site, patience, age, entries, running, serving }
+        let (age, pod_start, starved, entries, running, serving) = Default::default();
+        Self { site, patience, age, pod_start, starved, entries, running, serving }
     }
 
     /// Notes that a check has worked. No later failure changes that.
@@ -118,8 +128,15 @@ impl Board {
     /// How a check stands.
     #[must_use]
     pub fn outcome(&self, path: &Path) -> Outcome {
+        self.outcome_with(path, Certainty::Proven)
+    }
+
+    fn outcome_with(&self, path: &Path, certainty: Certainty) -> Outcome {
+        let pod_start = self.pod_start.unwrap_or(self.age);
+        let pod_start = if path.check.waits_for_cluster() { pod_start } else { Duration::ZERO };
+        let needed = certainty.failing_time(self.patience, pod_start);
         match self.entries.get(path) {
-            Some(entry) if entry.outcome != Outcome::Open || entry.failing < self.patience => {
+            Some(entry) if entry.outcome != Outcome::Open || entry.failing < needed => {
                 entry.outcome
             }
             Some(_) => Outcome::Failed,
@@ -170,6 +187,7 @@ impl Board {
                 return;
             }
         };
+        self.pod_start.get_or_insert(self.age);
         // The kubelet has been failing since the beginning, not since it has proved that.
         self.set(at(Check::Start), Outcome::Open, &stuck, false).failing = self.age;
     }
@@ -178,6 +196,7 @@ impl Board {
         if self.running.contains_key(&index) {
             return;
         }
+        self.pod_start.get_or_insert(self.age);
         self.running.insert(index, Pods { server, has_endpoints: false });
         let node = self.site.nodes[index].clone();
         for check in [Check::Exec, Check::Logs, Check::Proxy] {
@@ -241,7 +260,9 @@ impl Board {
         let failing = failing.map(|entry| entry.failing.as_secs()).max().unwrap_or_default();
         let (paths, mut commands): (Vec<_>, Vec<_>) = planned.into_iter().unzip();
         commands.push(plan::own_server(node));
-        Some(Round { node, paths, commands, seconds: (1 + failing / 2).min(LONGEST_WAIT) })
+        let least = self.starved.get(&node).copied().unwrap_or_default();
+        let seconds = (1 + failing / 2).min(LONGEST_WAIT).max(least);
+        Some(Round { node, paths, commands, seconds })
     }
 
     /// Takes the output of a round, which has ended this long after the one before it.
@@ -251,6 +272,8 @@ impl Board {
         let is_fit = matches!(answers.pop().flatten(), Some(Answer::Right(_)));
         if is_fit {
             self.serving.insert(self.site.nodes[round.node].name.clone());
+        } else {
+            self.starved.insert(round.node, (2 * round.seconds).min(LONGEST_STARVED_WAIT));
         }
         let step = since.min(Duration::from_secs(round.seconds) + LONGEST_STEP);
         for (path, answer) in round.paths.into_iter().zip(answers) {
@@ -284,6 +307,19 @@ impl Board {
     /// What is known by now.
     #[must_use]
     pub fn observations(&self) -> Observations {
+        self.observations_with(Certainty::Proven)
+    }
+
+    /// The faults that the checks show with this certainty.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn faults(&self, certainty: Certainty) -> Vec<Fault> {
+        let mut faults = diagnose(&self.observations_with(certainty));
+        faults.retain(|fault| !fault.is_minor);
+        faults
+    }
+
+    fn observations_with(&self, certainty: Certainty) -> Observations {
         let mut paths: BTreeSet<Path> = self.entries.keys().cloned().collect();
         for (index, node) in self.site.nodes.iter().enumerate() {
             if self.outcome(&Path::at(Check::Exec, &node.name)) == Outcome::Passed {
@@ -292,7 +328,7 @@ impl Board {
             }
         }
         let observe = |path: Path| Observation {
-            outcome: self.outcome(&path),
+            outcome: self.outcome_with(&path, certainty),
             said: self.entries.get(&path).map(|entry| entry.said.clone()).unwrap_or_default(),
             path,
         };

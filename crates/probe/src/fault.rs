@@ -150,6 +150,14 @@ impl Kind {
     }
 }
 
+/// Whether the spec with this name needs a part of the network that a probe checks.
+#[must_use]
+pub fn needs_network(spec: &str) -> bool {
+    let kinds = [Kind::AcrossNodes, Kind::ApiServerToPod, Kind::Udp, Kind::NodePorts, Kind::Dns];
+    let specs = kinds.into_iter().filter_map(Kind::specs).flatten();
+    specs.flat_map(|(_, parts)| *parts).any(|part| spec.contains(part))
+}
+
 impl Fault {
     /// Whether the spec with this text needs what is broken, or what follows from that. `None` if the text does not
     /// tell: then it depends on whether the spec has pods, and where.

@@ -7,7 +7,7 @@
 //! All else that specs need of a cluster is in the table of `needs`, with the steps that try it.
 //!
 //! Slow is not broken. A check fails only if it has never passed, and has failed for a long time during which the
-//! cluster answered otherwise. Whatever else does not pass is one of the [`doubts`].
+//! cluster answered otherwise. Halfway there, it is a suspicion. Whatever else does not pass is one of the [`doubts`].
 
 #[doc(hidden)]
 pub mod admission;
@@ -25,6 +25,8 @@ mod script;
 mod site;
 #[doc(hidden)]
 pub mod state;
+#[doc(hidden)]
+pub mod suspicion;
 mod words;
 
 #[cfg(test)]
@@ -32,6 +34,8 @@ mod tests;
 
 pub use board::{Board, Round};
 pub use diagnose::{Probed, diagnose, doubts, untried};
+#[doc(hidden)]
+pub use fault::needs_network;
 pub use fault::{Fault, Kind};
 pub use mode::Mode;
 pub use observation::{Check, Family, Observation, Observations, Outcome, Path};

@@ -132,6 +132,17 @@ impl Check {
     pub(crate) fn only_explains(self) -> bool {
         matches!(self, Self::Kubelet | Self::DnsService | Self::DnsServer | Self::Resolver)
     }
+
+    /// Whether the check fails until a part of the cluster has acted on something new, which load delays. The others
+    /// either work from the start, or have a reason from the cluster.
+    pub(crate) fn waits_for_cluster(self) -> bool {
+        let is_dns = matches!(
+            self,
+            Self::Dns | Self::DnsTcp | Self::DnsDomain | Self::DnsService | Self::DnsServer
+        );
+        let is_direct = matches!(self, Self::Tcp | Self::Large | Self::Udp | Self::ApiService);
+        !(is_dns || is_direct || matches!(self, Self::Create | Self::Start))
+    }
 }
 
 impl Family {

@@ -117,6 +117,7 @@ pub fn known(failure: &Failure, evidence: Option<Found<'_>>) -> Option<Proven> {
         cluster,
         unmet: &[],
         checkups: &[],
+        suspicions: None,
     });
     explained(failure, seen, true)
 }

@@ -18,7 +18,7 @@ pub struct Collected {
     clusters: BTreeMap<String, Evidence>,
     /// By the squeezed text of the spec.
     specs: BTreeMap<String, Vec<Failed>>,
-    /// The checkups of each cluster, by its name.
+    /// The checkups and the latest suspicions of each cluster, by its name.
     needs: BTreeMap<String, Needs>,
     /// The files that went with their coordinator.
     pub(crate) lost: Option<LeftOut>,
@@ -74,13 +74,15 @@ impl Collected {
     #[doc(hidden)]
     pub fn add_record(&mut self, folder: &str, Record { evidence: file, mut needs }: Record) {
         let name = &file.cluster;
-        let known = &mut self.needs.entry(name.clone()).or_default().checkups;
+        let Needs { checkups: known, suspicions, .. } = self.needs.entry(name.clone()).or_default();
         for checkup in needs.checkups.drain(..) {
             if !known.contains(&checkup) {
                 known.push(checkup);
             }
         }
         known.sort_by_key(|checkup| checkup.at);
+        *suspicions =
+            suspicions.take().into_iter().chain(needs.suspicions.take()).max_by_key(|all| all.at);
         let new = || Evidence { cluster: name.clone(), ..Evidence::default() };
         self.clusters.entry(name.clone()).or_insert_with(new).add(&file);
         if let Some(spec) = file.spec {
@@ -103,8 +105,9 @@ impl Collected {
     /// All that the cause of a failure is found in.
     pub(crate) fn seen(&self, failure: &Failure) -> Option<Seen<'_>> {
         let Failed { cluster, spec, needs, .. } = self.find(failure)?;
-        let checkups = &self.needs.get(cluster)?.checkups;
-        Some(Seen { spec, cluster: self.clusters.get(cluster)?, unmet: &needs.unmet, checkups })
+        let Needs { checkups, suspicions, .. } = self.needs.get(cluster)?;
+        let (suspicions, cluster) = (suspicions.as_ref(), self.clusters.get(cluster)?);
+        Some(Seen { spec, cluster, unmet: &needs.unmet, checkups, suspicions })
     }
 
     fn find(&self, failure: &Failure) -> Option<&Failed> {

@@ -1,6 +1,7 @@
 //! Starts and stops a coordinator: the service that decides which spec runs on which worker.
 
 use multibeam_coordinator::files::FilesService;
+use multibeam_coordinator::progress::ProgressService;
 use multibeam_coordinator::{CoordinatorService, Hub, ResultsProxy};
 use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::aggregator::v1::results_server::ResultsServer;
@@ -79,6 +80,7 @@ pub async fn serve(
     });
     let service = CoordinatorService::new(hub.clone(), host);
     let files = FilesService::temporary(service.clone());
+    let progress = ProgressService::server(service.clone());
     let service = CoordinatorServer::new(service)
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
@@ -110,6 +112,7 @@ pub async fn serve(
         .layer(roles::coordinator().accept_plaintext(plaintext))
         .add_service(service)
         .add_service(files)
+        .add_service(progress)
         .add_service(results);
     let cutter = incoming.cutter();
     let served = router.serve_with_incoming_shutdown(incoming, spawner.drain().requested());

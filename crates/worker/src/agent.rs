@@ -28,6 +28,7 @@ mod own_pods;
 mod prepare;
 mod probe;
 mod process;
+mod progress;
 mod rejoin;
 mod runs;
 mod setup;
@@ -188,8 +189,9 @@ impl Agent {
             .max_decoding_message_size(limit)
             .max_encoding_message_size(limit);
         let (news_tx, news) = mpsc::channel(NEWS_QUEUE);
-        let files = files::Uploader::new(coordinators.clone());
-        let runs = Runs::new(config.clone(), setup, coordinator, ledger, reports, files, news_tx);
+        let endpoints = coordinators.clone();
+        let runs =
+            Runs::new(config.clone(), setup, coordinator, ledger, reports, endpoints, news_tx);
         Self { config, runs, coordinators, news }
     }
 

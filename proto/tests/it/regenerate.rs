@@ -3,13 +3,14 @@
 use std::fs;
 use std::path::Path;
 
-const PROTOS: [&str; 7] = [
+const PROTOS: [&str; 8] = [
     "multibeam/aggregator/v1/aggregator.proto",
     "multibeam/aggregator/v1/raft.proto",
     "multibeam/control/v1/control.proto",
     "multibeam/coordinator/v1/coordinator.proto",
     "multibeam/coordinator/v1/files.proto",
     "multibeam/coordinator/v1/link.proto",
+    "multibeam/progress/v1/progress.proto",
     "multibeam/reports/v1/reports.proto",
 ];
 
@@ -38,6 +39,7 @@ fn generated_code_is_current() {
             "multibeam.aggregator.v1.rs",
             "multibeam.control.v1.rs",
             "multibeam.coordinator.v1.rs",
+            "multibeam.progress.v1.rs",
             "multibeam.reports.v1.rs"
         ]
     );

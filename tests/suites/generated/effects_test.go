@@ -216,6 +216,8 @@ func act(ctx SpecContext, does string, id int) {
 		}
 	case "request":
 		request()
+	case "print":
+		GinkgoWriter.Println(value)
 	case "step":
 		By(value)
 	case "meet":

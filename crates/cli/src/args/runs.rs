@@ -36,7 +36,7 @@ pub struct LogsArgs {
     /// Print only the log of this target.
     #[arg(long, value_name = "NAME")]
     pub target: Option<String>,
-    /// Print only specs whose name contains this text.
+    /// Print only specs whose name contains this text. For a running spec, print its current step and output so far.
     #[arg(long, value_name = "TEXT")]
     pub spec: Option<String>,
     /// Print only specs that failed.

@@ -11,14 +11,16 @@ use multibeam_runner::runs::access::{RunAccess, still_starting};
 use multibeam_runner::runs::fetch::summary;
 use multibeam_runner::runs::find::has_only_files;
 use multibeam_runner::runs::log::{Filter, INDENT, from_files, state_of};
+use multibeam_runner::runs::running_log::RunningSpecs;
 use multibeam_runner::runs::stored::Stored;
+use multibeam_runner::services::served::Served;
 use multibeam_text::ci::AsText;
 use tonic::Streaming;
 
 use crate::args::LogsArgs;
 use crate::error::{CliError, Exit};
 use crate::notices::notices;
-use crate::terminal::{OutputError, clean, note, without_colours};
+use crate::terminal::{OutputError, clean, count, note, without_colours};
 
 /// Prints the log of a run up to now, or follows it.
 pub(super) async fn run(args: LogsArgs) -> Result<Exit, CliError> {
@@ -30,9 +32,12 @@ pub(super) async fn run(args: LogsArgs) -> Result<Exit, CliError> {
     // Nothing is printed here, because this may be repeated.
     let source = |access| async move {
         Ok::<_, CliError>(match access {
-            RunAccess::Service(served) | RunAccess::Running(_, served) => Source::Coordinator(
-                Box::new(open(&served.results, &served.run, args, args.follow).await?),
-            ),
+            RunAccess::Service(served) | RunAccess::Running(_, served) => {
+                // First, so that a spec which ends meanwhile is in the log.
+                let running = running_lines(&served, args).await;
+                let log = open(&served.results, &served.run, args, args.follow).await?;
+                Source::Coordinator(Box::new(Log { running, ..log }))
+            }
             RunAccess::Starting(run) => return Err(still_starting(&run).into()),
             RunAccess::Finishing(run, _) => Source::Files(run.name()),
             RunAccess::Idle(run) => {
@@ -85,6 +90,28 @@ fn print_files(run: Option<&str>, args: &LogsArgs) -> Result<Exit, CliError> {
 struct Log {
     lines: Streaming<FollowResponse>,
     targets: Vec<String>,
+    /// The lines about the specs that are still running.
+    running: Vec<String>,
+}
+
+/// Shows the running specs that `--spec` names. Those who follow all specs get a note on how to see one.
+async fn running_lines(served: &Served, args: &LogsArgs) -> Vec<String> {
+    if args.failed || args.spec.is_none() && !args.follow {
+        return Vec::new();
+    }
+    let filter = Filter { target: args.target.as_deref(), spec: args.spec.as_deref() };
+    // The log itself says what is wrong with the run.
+    let Ok(running) = RunningSpecs::find(served, filter).await else { return Vec::new() };
+    if args.spec.is_some() {
+        return running.lines(served).await;
+    }
+    if running.count() > 0 {
+        note(format_args!(
+            "{} running. Each is printed when it finishes; `multibeam logs --spec TEXT` shows one now",
+            count(running.count(), "spec")
+        ));
+    }
+    Vec::new()
 }
 
 async fn open(
@@ -108,13 +135,17 @@ async fn open(
     let request =
         FollowRequest { run: run.to_owned(), target, spec: args.spec.clone(), until_now: !follow };
     let lines = results.clone().follow(request).await?.into_inner();
-    Ok(Log { lines, targets })
+    Ok(Log { lines, targets, running: Vec::new() })
 }
 
 async fn print(mut log: Log, args: &LogsArgs) -> Result<Exit, CliError> {
     let mut out = AsText::new(Waiting(io::stdout().lock()));
     let on_terminal = io::stdout().is_terminal();
-    let (mut printed, mut wanted) = (false, true);
+    let (mut printed, mut wanted) = (!log.running.is_empty(), true);
+    // A log that is followed has no end after which they could come.
+    for line in log.running.extract_if(.., |_| args.follow) {
+        print_line(&mut out, line, on_terminal)?;
+    }
     while let Some(part) = log.lines.message().await? {
         for line in part.lines {
             if args.failed && !line.starts_with(INDENT) {
@@ -126,6 +157,7 @@ async fn print(mut log: Log, args: &LogsArgs) -> Result<Exit, CliError> {
             }
         }
     }
+    log.running.into_iter().try_for_each(|line| print_line(&mut out, line, on_terminal))?;
     Ok(finish(args, printed))
 }
 

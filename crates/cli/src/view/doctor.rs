@@ -101,6 +101,7 @@ pub(crate) fn text(
         let verdict = match diagnosis.findings.first().map(|finding| finding.severity) {
             Some(Severity::Error) => (Role::Bad, "not ready"),
             _ if diagnosis.is_starting() => (Role::Warn, "starting"),
+            _ if diagnosis.is_inconclusive() => (Role::Warn, "inconclusive"),
             _ => (Role::Good, "ready"),
         };
         let probed = cluster.probed.as_ref().map(|seen| format!(", {} probed", seen.nodes.len()));

@@ -15,7 +15,7 @@ const MAX_WARNINGS: usize = 200;
 
 impl ActiveRun {
     /// Shows a remark of a worker of this target, unless watchers know it or it comes too late.
-    pub(crate) fn show_remark(&mut self, target: TargetId, remark: Remark) {
+    pub(crate) fn show_remark(&mut self, target: TargetId, remark: Remark, is_cause: bool) {
         let status = &self.status;
         match remark {
             _ if self.has_shown_end() => {}
@@ -30,9 +30,10 @@ impl ActiveRun {
                 if wait.attempt.target != target || status.note_of(wait.process) == wait.note {
                     return;
                 }
-                // Under overload every pod is slow, so one note on a spec is enough.
-                let is_repeat =
-                    !wait.note.is_empty() && self.noted.insert(wait.process, since) == Some(since);
+                // Under overload every pod is slow, so one such note on a spec is enough.
+                let is_repeat = !is_cause
+                    && !wait.note.is_empty()
+                    && self.noted.insert(wait.process, since) == Some(since);
                 let session = self.sessions.get(&wait.process.session);
                 if !(is_repeat && session.is_some_and(|of| self.scheduler.is_overloaded(of.1))) {
                     self.show(What::SpecWaiting(wait));

@@ -16,7 +16,7 @@ const MIN_NAME: usize = 5;
 
 /// The unmet need that a failure fits best, and at least so well.
 pub(super) fn cause(failed: Failed<'_>, seen: Seen<'_>, least: Fit) -> Option<Proven> {
-    let Seen { spec, cluster, unmet, checkups } = seen;
+    let Seen { spec, cluster, unmet, checkups, .. } = seen;
     let own = unmet.iter().map(|unmet| (unmet, String::new()));
     let shared = around(checkups, spec.from, failed.at).into_iter();
     let shared = shared

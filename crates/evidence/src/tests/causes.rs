@@ -95,7 +95,7 @@ fn explained_in(
 ) -> String {
     let spec = json!({"name": name, "pods": [{"name": "web", "node": "a", "state": state}]});
     let (spec, cluster) = (from_value(spec).unwrap(), from_value(json!({})).unwrap());
-    let seen = Seen { spec: &spec, cluster: &cluster, unmet, checkups: &[] };
+    let seen = Seen { spec: &spec, cluster: &cluster, unmet, checkups: &[], suspicions: None };
     let found = explain(name, Failed { message, log, at: at(200) }, &[], Some(seen), is_kubernetes);
     found.map(|cause| cause.title).unwrap_or_default()
 }

@@ -71,6 +71,7 @@ fn title(name: &str, message: &str, checkups: &[Value]) -> String {
         cluster: &evidence,
         unmet: &[],
         checkups: &needs.checkups,
+        suspicions: needs.suspicions.as_ref(),
     };
     explain(name, Failed { message, log: "", at: at(200) }, &[], Some(seen), true)
         .map(|cause| cause.title)
@@ -102,6 +103,34 @@ fn a_need_is_unmet_until_a_checkup_finds_it_met() {
     assert!(!has_cause(&[broken(50), met(90)]));
     assert!(!has_cause(&[broken(50), met(230)]));
     assert!(!has_cause(&[met(50), broken(900)]));
+}
+
+#[test]
+fn a_suspicion_of_that_time_is_the_likely_cause_of_the_specs_that_it_fits() {
+    let title = |name: &str, since: u64| {
+        let pods = json!([{"name": "web", "node": "a", "state": "Running"}]);
+        let spec = json!({"name": name, "from": 100 * SECOND, "namespaces": ["own"], "pods": pods});
+        let fault = json!({"kind": "dns", "nodes": [], "what": "DNS does not answer", "proof": "timed out",
+            "follows": [], "followKinds": [], "specs": "", "advice": "", "isMinor": false});
+        let suspicions = json!({"since": since * 1_000, "at": 999_000, "faults": [fault], "unmet": [{"kind": "host-ports"}]});
+        let file = json!({"format": 1, "cluster": "west", "spec": spec, "suspicions": suspicions});
+        let Record { evidence, needs } = &Record::read(file.to_string().as_bytes()).unwrap();
+        let (spec, suspicions) = (evidence.spec.as_ref().unwrap(), needs.suspicions.as_ref());
+        let seen = Seen { spec, cluster: evidence, unmet: &[], checkups: &[], suspicions };
+        let message = "client rate limiter Wait returned an error: context deadline exceeded";
+        let cause = explain(name, Failed { message, log: "", at: at(200) }, &[], Some(seen), true);
+        cause.map(|cause| cause.title).unwrap_or_default()
+    };
+    let dns = "[sig-network] DNS should provide DNS for services";
+    for since in [150, 400] {
+        assert_eq!(title(dns, since), "Likely cause on west: DNS does not answer");
+        assert_eq!(
+            title(HOST_PORT, since),
+            "Likely cause on west: Host ports do not lead to their pods"
+        );
+    }
+    assert_eq!(title("[sig-apps] Job should run", 150), "");
+    assert_eq!(title(dns, 900), "", "that says nothing about the failure");
 }
 
 #[test]
@@ -141,6 +170,7 @@ fn a_refusal_in_the_log_counts_only_if_the_spec_met_it_again_and_again() {
             cluster: &Default::default(),
             unmet: &[],
             checkups: &[],
+            suspicions: None,
         };
         explain(
             "a spec",

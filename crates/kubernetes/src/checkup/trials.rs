@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use futures::future::{join_all, join3};
@@ -12,6 +12,7 @@ use kube::api::ListParams;
 use multibeam_probe::needs::{
     BROKEN_OFF, Checkup, NEEDS, Need, Request, SETUP, Scope, Step, Unmet, Variables, Verdict,
 };
+use multibeam_probe::suspicion::Certainty;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -66,10 +67,25 @@ pub(super) struct Trials<'a> {
     /// Many trials make the same request, such as for the state of a pod. They share its answer.
     answers: Mutex<BTreeMap<Request, Arc<LastAnswer>>>,
     scripts: Semaphore,
+    begun: Instant,
+    /// How long it took until the pod of the first node answered, or was given up.
+    pod_start: OnceLock<Duration>,
 }
 
 impl Outcomes {
     pub(super) fn checkup(&self) -> Checkup {
+        self.checkup_with(Certainty::Proven)
+    }
+
+    /// The needs that are unmet with this certainty, without those that a healthy cluster may leave unmet.
+    pub(super) fn faults(&self, certainty: Certainty) -> Vec<Unmet> {
+        let is_fault = |need: &Need| need.fields.is_empty() && !need.only_explains;
+        let mut unmet = self.checkup_with(certainty).unmet;
+        unmet.retain(|unmet| unmet.need().is_some_and(is_fault));
+        unmet
+    }
+
+    fn checkup_with(&self, certainty: Certainty) -> Checkup {
         let mut checkup = Checkup::default();
         if let Some(unmet) = &self.admission {
             let is_met = |need: &&Need| {
@@ -89,7 +105,12 @@ impl Outcomes {
                 match verdict {
                     Verdict::Right => {}
                     Verdict::Wrong(said) => wrong.push((node.clone(), said)),
-                    Verdict::Unknown(said) | Verdict::Impossible(said) => open = Some(said),
+                    Verdict::Suspected(said) if certainty == Certainty::Suspected => {
+                        wrong.push((node.clone(), said));
+                    }
+                    Verdict::Suspected(said)
+                    | Verdict::Unknown(said)
+                    | Verdict::Impossible(said) => open = Some(said),
                 }
             }
             if let Some((_, said)) = wrong.first() {
@@ -125,6 +146,8 @@ impl<'a> Trials<'a> {
             outcomes,
             answers: Mutex::default(),
             scripts: Semaphore::new(MAX_SCRIPTS),
+            begun: Instant::now(),
+            pod_start: OnceLock::new(),
         }
     }
 
@@ -168,6 +191,9 @@ impl<'a> Trials<'a> {
         if !self.set_up(&SETUP.namespace, &of_api, "", &mut variables).await {
             return Ok(());
         }
+        if nodes.is_empty() {
+            self.pod_start.get_or_init(|| Duration::ZERO);
+        }
         let on_node = async |index: usize| {
             let (mut variables, name) = (variables.clone(), &nodes[index].name);
             variables.set("NODE", name);
@@ -176,7 +202,9 @@ impl<'a> Trials<'a> {
             let own = Vec::from_iter(
                 needs(Scope::EachNode).chain(needs(Scope::OneNode).filter(|_| index == 0)),
             );
-            if self.set_up(&SETUP.node, &own, name, &mut variables).await {
+            let is_set_up = self.set_up(&SETUP.node, &own, name, &mut variables).await;
+            self.pod_start.get_or_init(|| self.begun.elapsed());
+            if is_set_up {
                 self.try_all(&own, name, &variables).await;
             }
         };
@@ -201,10 +229,10 @@ impl<'a> Trials<'a> {
         variables: &mut Variables,
     ) -> bool {
         let note = |verdict: Verdict| {
-            let verdict = if let Verdict::Wrong(said) = verdict {
-                Verdict::Impossible(said)
-            } else {
-                verdict
+            let verdict = match verdict {
+                Verdict::Wrong(said) => Verdict::Impossible(said),
+                Verdict::Suspected(said) => Verdict::Unknown(said),
+                other => other,
             };
             needs.iter().for_each(|need| self.note(need, node, verdict.clone()));
         };
@@ -243,7 +271,13 @@ impl<'a> Trials<'a> {
                 note(Verdict::Impossible(NO_ROOM.to_owned()));
                 return false;
             }
-            let patience = self.settings.patience.mul_f32(if step.is_queued { 1.5 } else { 1.0 });
+            let needed = |certainty: Certainty| {
+                let time = certainty.failing_time(
+                    self.settings.patience,
+                    self.pod_start.get().copied().unwrap_or_else(|| self.begun.elapsed()),
+                );
+                time.mul_f32(if step.is_queued { 1.5 } else { 1.0 })
+            };
             let (mut wrong_for, mut last) = (Duration::ZERO, Instant::now());
             loop {
                 let limit = if step.must_answer { MAX_TIME_PER_ANSWER } else { Duration::MAX };
@@ -253,14 +287,26 @@ impl<'a> Trials<'a> {
                     None => Verdict::Unknown("no answer".to_owned()),
                 };
                 let took = std::mem::replace(&mut last, Instant::now()).elapsed();
+                let is_suspected = wrong_for >= needed(Certainty::Suspected);
                 match verdict {
+                    Verdict::Right if is_suspected => {
+                        note(Verdict::Unknown("it timed out".to_owned()));
+                        break;
+                    }
                     Verdict::Right => break,
                     Verdict::Wrong(said) if step.may_be_slow => note(Verdict::Unknown(said)),
-                    Verdict::Wrong(said) if !step.is_final && wrong_for < patience => {
+                    Verdict::Wrong(said)
+                        if !step.is_final && wrong_for < needed(Certainty::Proven) =>
+                    {
                         wrong_for += took.min(MAX_TIME_PER_ANSWER);
-                        note(Verdict::Unknown(said));
+                        note(if is_suspected {
+                            Verdict::Suspected(said)
+                        } else {
+                            Verdict::Unknown(said)
+                        });
                     }
-                    Verdict::Unknown(_) => note(verdict),
+                    Verdict::Unknown(_) if is_suspected => {}
+                    Verdict::Unknown(_) | Verdict::Suspected(_) => note(verdict),
                     Verdict::Wrong(_) | Verdict::Impossible(_) => {
                         note(verdict);
                         return false;

@@ -35,6 +35,9 @@ pub const NO_WAIT_FOR_PODS: &str = "--minStartupPods=-1";
 /// The [`Finding::check`] for a cluster that may still be starting.
 const STARTING: &str = "starting";
 
+/// The [`Finding::check`] for a check of the probe that has no answer.
+pub(crate) const UNPROBED: &str = "unprobed";
+
 /// What the cluster is to be used for.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Wanted {
@@ -113,6 +116,13 @@ impl Diagnosis {
     #[must_use]
     pub fn is_starting(&self) -> bool {
         self.findings.iter().any(|finding| finding.check == STARTING)
+    }
+
+    /// Whether a check has no answer, because the cluster was too slow or the user lacks a permission.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_inconclusive(&self) -> bool {
+        self.findings.iter().any(|finding| [UNPROBED, "unseen"].contains(&finding.check))
     }
 
     /// Whether a run is bound to fail, or to give no certificate.

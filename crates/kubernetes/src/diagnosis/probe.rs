@@ -6,21 +6,26 @@
 mod checks;
 mod look;
 mod objects;
+#[doc(hidden)]
+pub mod overtime;
 
-use std::sync::Mutex;
+use std::sync::atomic::Ordering;
+use std::sync::{Mutex, OnceLock};
 use std::time::Duration;
 
 use futures::future::join;
-use multibeam_probe::{Board, Observations, diagnose, doubts};
-use tokio::time::{Instant, sleep_until, timeout};
+use multibeam_probe::suspicion::Certainty;
+use multibeam_probe::{Board, Fault, Observations, diagnose, doubts};
+use tokio::time::timeout;
 
 use crate::client::Cluster;
 use crate::diagnosis::doctor::room::{Company, Places, Room};
-use crate::diagnosis::doctor::{Finding, Severity};
+use crate::diagnosis::doctor::{Finding, Severity, UNPROBED};
 use crate::pods::namespace::{Purpose, Scratch};
 use crate::pods::pull_secret::PullSecret;
 use checks::Checks;
 use look::ProbeError;
+use overtime::Overtime;
 
 /// How long the API server may take to accept the deletions.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(20);
@@ -39,7 +44,7 @@ pub struct ProbeSettings {
     pub domain: String,
     /// How long a check has to fail before it counts as broken.
     pub patience: Duration,
-    /// When the probe ends in any case.
+    /// When [`probe`] ends in any case.
     pub deadline: Duration,
     /// How often the pods are looked at.
     pub poll: Duration,
@@ -78,37 +83,51 @@ pub async fn probe(
     settings: &ProbeSettings,
     stop: impl Future<Output = ()>,
 ) -> Probe {
-    probe_in(cluster, settings, &Room::read(cluster, Company::Nobody).await.network, stop).await
+    let places = Room::read(cluster, Company::Nobody).await.network;
+    probe_in(cluster, settings, &places, &Overtime::default(), stop).await
 }
 
-/// [`probe`], on the nodes that have places for it.
+/// [`probe`], on the nodes that have places for it, and with more time while it is inconclusive.
 #[doc(hidden)]
 pub async fn probe_in(
     cluster: &Cluster,
     settings: &ProbeSettings,
     places: &Places,
+    overtime: &Overtime,
     stop: impl Future<Output = ()>,
 ) -> Probe {
-    let deadline = Instant::now() + settings.deadline;
+    let usual = settings.deadline;
+    let settings = &ProbeSettings { deadline: overtime.limit(usual), ..settings.clone() };
     let scratch = Scratch::new(cluster, Purpose::Probe, settings.secret.clone());
-    let mut board = None;
+    let board = OnceLock::new();
     // Not given up halfway: the namespace might come into being after its deletion.
     let created = scratch.create().await;
     let work = async {
         created?;
         let site = look::site(cluster, &scratch, &settings.domain, places).await?;
-        let board = board.insert(Mutex::new(Board::new(site.clone(), settings.patience)));
+        let board = board.get_or_init(|| Mutex::new(Board::new(site.clone(), settings.patience)));
         Checks { cluster, scratch: &scratch, settings, places, site: &site, board }.run().await;
         Ok(())
+    };
+    let faults = |certainty| board.get().map(|board| checks::lock(board).faults(certainty));
+    let mut publish = overtime.publisher(|all| &mut all.faults);
+    let mut review = |is_last: bool| {
+        let [suspected, proven] = [Certainty::Suspected, Certainty::Proven]
+            .map(|certainty| faults(certainty).unwrap_or_default());
+        overtime.has_network_fault.store(!proven.is_empty(), Ordering::Relaxed);
+        let has_answer = !proven.is_empty() && is_same(&proven, &suspected);
+        publish(suspected, is_last);
+        has_answer
     };
     let (ended, is_stopped) = tokio::select! {
         biased;
         () = stop => (Err(ProbeError::Stopped), true),
         ended = work => (ended, false),
-        () = sleep_until(deadline) => (Err(ProbeError::Timeout), false),
+        () = overtime.run_out(usual, || review(false)) => (Err(ProbeError::Timeout), false),
     };
-    let seen = match board {
-        Some(board) => checks::lock(&board).observations(),
+    review(!is_stopped);
+    let seen = match board.get() {
+        Some(board) => checks::lock(board).observations(),
         None => Observations::none(ended.err().map(|error| error.to_string()).unwrap_or_default()),
     };
     let removed = async {
@@ -118,6 +137,11 @@ pub async fn probe_in(
     };
     let _ = timeout(REMOVAL_TIMEOUT, removed).await;
     Probe { seen, is_stopped, scratch, poll: settings.poll }
+}
+
+/// Whether two lists have the same faults on the same nodes. More of what follows from them does not matter.
+fn is_same(one: &[Fault], other: &[Fault]) -> bool {
+    one.iter().map(|fault| &fault.what).eq(other.iter().map(|fault| &fault.what))
 }
 
 impl Probe {
@@ -137,7 +161,7 @@ impl Probe {
             todo: fault.advice,
         });
         let doubts = doubts(&self.seen).into_iter().map(|what| Finding {
-            check: "unprobed",
+            check: UNPROBED,
             severity: Severity::Warning,
             what,
             why: "the probe may have missed a fault".to_owned(),

@@ -21,9 +21,14 @@ async fn tried(server: &StandIn) -> Checkup {
         deadline: LONG,
         ..ProbeSettings::new("agnhost:1".into(), None, None)
     };
-    let tried =
-        try_needs(&server.connect().await, &settings, &Places::default(), std::future::pending())
-            .await;
+    let tried = try_needs(
+        &server.connect().await,
+        &settings,
+        &Places::default(),
+        &Default::default(),
+        std::future::pending(),
+    )
+    .await;
     assert_eq!(tried.left_after(LONG).await, None);
     tried.checkup
 }

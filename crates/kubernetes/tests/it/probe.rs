@@ -4,8 +4,11 @@ use std::time::Duration;
 
 use http::Method;
 use multibeam_kubernetes::PullSecret;
-use multibeam_kubernetes::probe::{ProbeSettings, probe};
+use multibeam_kubernetes::doctor::room::Places;
+use multibeam_kubernetes::probe::overtime::Overtime;
+use multibeam_kubernetes::probe::{ProbeSettings, probe, probe_in};
 use serde_json::{Value, json};
+use tokio::sync::watch;
 
 use crate::stand_in::{Entrance, Reply, StandIn};
 
@@ -76,6 +79,23 @@ async fn faults_are_found_side_by_side_with_harmless_pods() {
         assert_eq!(pod["automountServiceAccountToken"], false);
         assert_eq!(pod["imagePullSecrets"], json!([{"name": "logins"}]));
     }
+}
+
+#[tokio::test]
+async fn an_inconclusive_probe_goes_on_after_its_usual_time_and_publishes_what_it_finds() {
+    let server = cluster().await;
+    let settings =
+        ProbeSettings { deadline: Duration::ZERO, ..settings(Duration::from_millis(20)) };
+    let cluster = server.connect().await;
+    let probed = probe(&cluster, &settings, std::future::pending()).await;
+    assert!(probed.findings().iter().all(|finding| finding.check == "unprobed"));
+
+    let suspicions = watch::Sender::default();
+    let overtime = Overtime::new(suspicions.clone());
+    let probed =
+        probe_in(&cluster, &settings, &Places::default(), &overtime, std::future::pending()).await;
+    assert_eq!(probed.findings()[0].check, "probe");
+    assert_eq!(suspicions.borrow().faults[0].what, probed.findings()[0].what);
 }
 
 #[tokio::test]

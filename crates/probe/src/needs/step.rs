@@ -68,6 +68,8 @@ pub enum Verdict {
     Right,
     /// The cluster does not do what the step expects, or not yet.
     Wrong(String),
+    /// It has not for a while, but the cluster may be slow.
+    Suspected(String),
     /// The cluster is busy.
     Unknown(String),
     /// The user lacks a right, or the image a program, or the pod is gone.

@@ -10,6 +10,7 @@ use crate::diagnose::{diagnose, doubts};
 use crate::fault::Kind;
 use crate::observation::{Check, Path};
 use crate::site::{Node, Role, Service, Site};
+use crate::suspicion::Certainty;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -38,7 +39,13 @@ fn pods(nodes: usize, status: impl Fn(usize) -> Value) -> Value {
 
 /// A board on which only the checks of the clients are left.
 fn running(nodes: usize) -> Board {
+    running_after(nodes, 0)
+}
+
+/// Like [`running`], with pods that took so many seconds to start.
+fn running_after(nodes: usize, seconds: u64) -> Board {
     let mut board = board(nodes);
+    (0..seconds).for_each(|_| board.tick(SECOND));
     let status = |node| {
         let ips = Vec::from_iter(addresses(1, node).iter().map(|ip| json!({"ip": ip})));
         json!({"podIPs": ips, "containerStatuses": [{"state": {"running": {}}}],
@@ -55,6 +62,80 @@ fn running(nodes: usize) -> Board {
     board
 }
 
+/// Makes one round on each node. `fails` gets the client's node, a command, and the seconds for which that may wait.
+fn make_rounds(
+    board: &mut Board,
+    nodes: usize,
+    each: u64,
+    fails: impl Fn(usize, &str, u64) -> bool,
+) {
+    for node in 0..nodes {
+        let Some(round) = board.round(node) else { continue };
+        // All that a command of this client may expect.
+        let servers = Vec::from_iter((0..nodes).map(|node| Role::Server.pod(node))).join(" ");
+        let [v4, v6] = addresses(2, node)[..] else { unreachable!() };
+        let right = format!("0 client-{node} {servers} 10.2.99.1 {v4} {v6}");
+        let script = round.script();
+        let wait = script.lines().next().unwrap().strip_prefix("W=").unwrap().parse().unwrap();
+        let answer = |line: &str| {
+            let (number, command) = line.strip_prefix("t ")?.split_once(' ')?;
+            Some(format!(
+                "{number} {}\n",
+                if fails(node, command, wait) { "28 timeout" } else { &right }
+            ))
+        };
+        let output: String = script.lines().filter_map(answer).collect();
+        board.heard(round, &output, Duration::from_secs(each));
+    }
+}
+
+/// The second at which a fault is first suspected and first proven on a busy cluster: its pods took 40 s to start, a
+/// round takes 10 s, and every answer 3 s. `fails` gets the time since the pods run, and a command.
+fn on_a_busy_cluster(fails: impl Fn(u64, &str) -> bool) -> [Option<(u64, Kind)>; 2] {
+    let (mut board, mut found) = (running_after(2, 40), [None; 2]);
+    for now in (10..=200).step_by(10) {
+        make_rounds(&mut board, 2, 10, |_, command, wait| wait < 3 || fails(now, command));
+        for (first, certainty) in found.iter_mut().zip([Certainty::Suspected, Certainty::Proven]) {
+            *first = first.or(board.faults(certainty).first().map(|fault| (now, fault.kind)));
+        }
+    }
+    assert!(board.is_settled());
+    found
+}
+
+#[test]
+fn on_a_busy_cluster_a_fault_is_suspected_and_then_proven() {
+    let dns = on_a_busy_cluster(|_, command| command.starts_with("ask"));
+    assert_eq!(dns, [Some((50, Kind::Dns)), Some((60, Kind::Dns))]);
+    let services = on_a_busy_cluster(|_, command| is_of_new_service(command));
+    assert_eq!(services, [Some((80, Kind::Services)), Some((130, Kind::Services))]);
+}
+
+#[test]
+fn a_busy_cluster_whose_services_work_late_is_not_suspected() {
+    assert_eq!(on_a_busy_cluster(|_, _| false), [None; 2]);
+    assert_eq!(
+        on_a_busy_cluster(|now, command| now <= 70 && is_of_new_service(command)),
+        [None; 2]
+    );
+}
+
+#[test]
+fn a_scheduler_is_not_suspected_while_pods_are_as_slow() {
+    let suspects = |mut board: Board| {
+        board.fail(Path::at(Check::Schedule, ""), None);
+        (0..30).for_each(|_| board.tick(SECOND));
+        !board.faults(Certainty::Suspected).is_empty()
+    };
+    let mut starting = board(1);
+    starting.tick(SECOND);
+    assert_eq!([suspects(running(1)), suspects(starting)], [true, false]);
+}
+
+fn is_of_new_service(command: &str) -> bool {
+    ["10.2.0.1", "10.2.1.1", "fd00:2:", ":3000"].iter().any(|address| command.contains(address))
+}
+
 /// Runs rounds that take `each` for 50 s. `fails` gets the time, the client's node, and a command.
 fn run(
     nodes: usize,
@@ -63,22 +144,7 @@ fn run(
 ) -> (Vec<String>, Vec<String>) {
     let mut board = running(nodes);
     for now in (0..50).step_by(each.try_into().unwrap()) {
-        for node in 0..nodes {
-            let Some(round) = board.round(node) else { continue };
-            // All that a command of this client may expect.
-            let servers = Vec::from_iter((0..nodes).map(|node| Role::Server.pod(node))).join(" ");
-            let [v4, v6] = addresses(2, node)[..] else { unreachable!() };
-            let right = format!("0 client-{node} {servers} 10.2.99.1 {v4} {v6}");
-            let answer = |line: &str| {
-                let (number, command) = line.strip_prefix("t ")?.split_once(' ')?;
-                Some(format!(
-                    "{number} {}\n",
-                    if fails(now, node, command) { "28 timeout" } else { &right }
-                ))
-            };
-            let output: String = round.script().lines().filter_map(answer).collect();
-            board.heard(round, &output, Duration::from_secs(each));
-        }
+        make_rounds(&mut board, nodes, each, |node, command, _| fails(now, node, command));
         if board.is_settled() {
             break;
         }

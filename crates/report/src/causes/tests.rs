@@ -34,8 +34,13 @@ fn title(failed: &Value, cluster: &Value) -> Option<String> {
         log: Log { before: text("log"), ..Log::default() },
         ..Failure::default()
     };
-    let seen =
-        Seen { spec: &spec, cluster: &cluster, unmet: &own.unmet, checkups: &shared.checkups };
+    let seen = Seen {
+        spec: &spec,
+        cluster: &cluster,
+        unmet: &own.unmet,
+        checkups: &shared.checkups,
+        suspicions: None,
+    };
     explained(&failure, Some(seen), true).map(|cause| cause.title)
 }
 

@@ -19,6 +19,8 @@ pub mod paste;
 mod process;
 pub mod read;
 pub mod report_file;
+#[doc(hidden)]
+pub mod running_log;
 pub mod scrub;
 pub mod status;
 pub mod stop;

@@ -7,6 +7,7 @@ use multibeam_aggregator::Handle;
 use multibeam_aggregator::render::Feed;
 use multibeam_aggregator::services::{embedded_ledger_server, reports_server, results_server};
 use multibeam_coordinator::files::FilesService;
+use multibeam_coordinator::progress::ProgressService;
 use multibeam_coordinator::{CoordinatorService, Hub};
 use multibeam_history::History;
 use multibeam_model::measurement::Measurement;
@@ -246,6 +247,7 @@ async fn begin(
     };
     let targets = spec.targets.iter().map(|target| directory.path().join(&target.dir_name));
     let files = FilesService::into_results(service.clone(), targets.collect());
+    let progress = ProgressService::server(service.clone());
     let coordinator = service.clone();
     spawner.spawn_until_drain("stalls", service.clone().follow_stalls(parts.disk.stalls()));
     let service = CoordinatorServer::new(service)
@@ -255,6 +257,7 @@ async fn begin(
         .layer(roles::coordinator())
         .add_service(service.clone())
         .add_service(files.clone())
+        .add_service(progress.clone())
         .add_service(results_server(ledger.clone()));
     let served = router.serve_with_incoming_shutdown(incoming, spawner.drain().requested());
     spawn_server(spawner, "coordinator", (), served);
@@ -264,6 +267,7 @@ async fn begin(
         .layer(roles::control_socket())
         .add_service(control)
         .add_service(files.clone())
+        .add_service(progress.clone())
         .add_service(service.clone())
         .add_service(results_server(ledger.clone()));
     let served = router.serve_with_incoming_shutdown(connections, spawner.drain().requested());
@@ -292,6 +296,7 @@ async fn begin(
         .layer(ExtractLayer)
         .add_service(service)
         .add_service(files)
+        .add_service(progress)
         .add_service(embedded_ledger_server(ledger.clone()))
         .add_service(reports_server(ledger.clone()));
     let answers = router.serve_with_incoming_shutdown(opened, spawner.drain().requested());

@@ -8,6 +8,7 @@ use multibeam_rt::limits;
 const COORDINATOR: &str = "/multibeam.coordinator.v1.Coordinator";
 const PUT_FILE: &str = "/multibeam.coordinator.v1.Files/Put";
 const GET_FILES: &str = "/multibeam.coordinator.v1.Files/Get";
+const PROGRESS: &str = "/multibeam.progress.v1.Progress";
 const LEDGER: &str = "/multibeam.aggregator.v1.Ledger";
 const RESULTS: &str = "/multibeam.aggregator.v1.Results";
 const REPORTS: &str = "/multibeam.reports.v1.Reports";
@@ -18,6 +19,7 @@ const RAFT: &str = "/multibeam.aggregator.v1.Raft";
 pub fn coordinator() -> RequireRole {
     let mut rules = RequireRole::new().allow(RESULTS, &[Role::User]);
     rules = rules.allow(PUT_FILE, &[Role::Worker]).allow(GET_FILES, &[Role::User]);
+    rules = rules.allow(PROGRESS, &[Role::Worker]).allow(format!("{PROGRESS}/Ask"), &[Role::User]);
     for call in ["Work", "UploadCatalog", "Tell"] {
         rules = rules.allow(format!("{COORDINATOR}/{call}"), &[Role::Worker]);
     }
@@ -41,6 +43,8 @@ pub fn pods() -> RequireRole {
         format!("{COORDINATOR}/UploadCatalog"),
         format!("{COORDINATOR}/Tell"),
         format!("{LEDGER}/Report"),
+        format!("{PROGRESS}/Listen"),
+        format!("{PROGRESS}/Answer"),
         PUT_FILE.to_owned(),
         REPORTS.to_owned(),
     ];

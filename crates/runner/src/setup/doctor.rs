@@ -1,6 +1,7 @@
 //! Whether clusters are ready for a suite: judged from their API servers, and optionally with pods.
 
 use std::collections::BTreeMap;
+use std::future::pending;
 use std::time::{Duration, Instant};
 
 use futures::future::{join, join_all};
@@ -9,6 +10,7 @@ use multibeam_kubernetes::checkup::try_needs;
 use multibeam_kubernetes::doctor::room::{Company, Room};
 use multibeam_kubernetes::doctor::{await_start, cluster_domain, diagnose_after_wait};
 use multibeam_kubernetes::host::missing_for_official_suite;
+use multibeam_kubernetes::probe::overtime::{self, Overtime};
 use multibeam_kubernetes::probe::{ProbeSettings, probe_in};
 use multibeam_kubernetes::pull::{PullSettings, Unpulled, pull};
 use multibeam_kubernetes::{
@@ -18,6 +20,7 @@ use multibeam_probe::{Observations, agnhost, dns_domain};
 use multibeam_text::count;
 use multibeam_worker::agent::{host, own_flags};
 use tokio::sync::watch;
+use tokio::time::sleep;
 
 use crate::setup::run_file::clusters::without_cluster;
 use crate::setup::run_file::load::Loaded;
@@ -320,12 +323,29 @@ async fn try_one(
             cluster.name()
         ));
     }
-    let network = probe_in(cluster, settings, &room.network, stop());
-    let (probed, tried) =
-        room.share(network, try_needs(cluster, settings, &room.trials, stop())).await;
+    let overtime = Overtime::new(watch::Sender::default());
+    let network = probe_in(cluster, settings, &room.network, &overtime, stop());
+    let needs = try_needs(cluster, settings, &room.trials, &overtime, stop());
+    let announce_overtime = async {
+        let turns = if room.is_short { 2 } else { 1 };
+        sleep(turns * settings.deadline + REMOVAL).await;
+        let (name, minutes) = (cluster.name(), (turns * overtime::LIMIT).as_secs() / 60);
+        notices.info(format_args!(
+            "{name}: some checks are inconclusive, so they are repeated for up to {minutes} minutes"
+        ));
+        pending().await
+    };
+    let (probed, tried) = tokio::select! {
+        both = room.share(network, needs) => both,
+        never = announce_overtime => never,
+    };
     let findings = probed.findings();
     let of_needs = tried.findings(!findings.is_empty());
-    diagnosis.add(findings.into_iter().chain(of_needs));
+    let mut findings = [findings, of_needs].concat();
+    if findings.iter().all(|finding| finding.severity != Severity::Error) {
+        findings.splice(..0, overtime.findings());
+    }
+    diagnosis.add(findings);
     let left = if room.is_short { REMOVAL } else { WHOLE_PROBE.saturating_sub(began.elapsed()) };
     let time = left.min(REMOVAL);
     let left = join(probed.left_after(time), tried.left_after(time)).await;

@@ -138,8 +138,9 @@ impl Observer {
         // A fault that the last probe found may be gone by now, and then it is not the cause.
         let had_fault =
             context.target.probed.borrow().last().is_some_and(|probe| !probe.faults.is_empty());
-        let had_unmet = context.target.lacks_need_of(&spec.name);
-        let piles_up = context.watcher.count_failure(now) || had_fault || had_unmet;
+        let had_unmet = context.target.unmet_need_of(&spec.name).is_some();
+        let is_suspected = !context.target.suspicions.borrow().is_empty();
+        let piles_up = context.watcher.count_failure(now) || had_fault || had_unmet || is_suspected;
         while self.collecting.try_join_next().is_some() {}
         let shared_room = context.target.own_pods.were_there_since(from);
         self.collecting.spawn(async move {
@@ -157,7 +158,9 @@ impl Observer {
             let has_faults = seen.evidence.probes.iter().any(|probe| !probe.faults.is_empty())
                 || seen.needs.checkups.iter().any(|checkup| !checkup.unmet.is_empty());
             // A probe that finds nothing matters, too: it shows that a fault was over.
-            let matters = has_faults || !seen.evidence.incidents.is_empty();
+            let matters = has_faults
+                || seen.needs.suspicions.is_some()
+                || !seen.evidence.incidents.is_empty();
             if matters && context.watcher.mark_sent((context.run.clone(), context.target_id), &seen)
             {
                 let json = serde_json::to_string_pretty(&seen).unwrap_or_default();
@@ -182,10 +185,11 @@ impl Context {
             incidents,
             probes: self.target.probed.borrow().clone(),
         };
-        Record {
-            evidence,
-            needs: Needs { unmet: Vec::new(), checkups: self.target.checkups.borrow().clone() },
-        }
+        let mut suspicions = self.target.suspicions.borrow().clone();
+        suspicions.unmet.iter_mut().for_each(|unmet| unmet.proof = self.masked(&unmet.proof));
+        let suspicions = Some(suspicions).filter(|all| all.at > 0);
+        let checkups = self.target.checkups.borrow().clone();
+        Record { evidence, needs: Needs { unmet: Vec::new(), checkups, suspicions } }
     }
 
     /// Warns that something in the cluster cannot be read.

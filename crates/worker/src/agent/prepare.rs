@@ -213,6 +213,8 @@ async fn target(
         images: Default::default(),
         agnhost: Default::default(),
         checkups: Default::default(),
+        suspicions: Default::default(),
+        progress_requests: Default::default(),
         warned: Default::default(),
     })
 }

@@ -9,6 +9,9 @@
 //!
 //! The trials are about conformance specs. If none is selected, they wait for the first failure.
 //!
+//! A probe that is inconclusive gets more time, as long as specs run beside it or one has failed. A late spec that needs
+//! an answer begins another.
+//!
 //! On small nodes, a probe leaves out what does not fit beside the specs. If a spec then fails, a whole probe follows
 //! the parallel specs. A required probe goes before them instead.
 
@@ -16,9 +19,10 @@ mod job;
 mod occasion;
 
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, PoisonError};
+use std::sync::{Arc, MutexGuard, PoisonError};
+use std::time::Duration;
 
-use multibeam_probe::Mode;
+use multibeam_probe::{Mode, needs_network};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -28,7 +32,10 @@ pub(super) use self::occasion::Begun;
 use self::occasion::Occasion;
 
 /// How many probes a worker makes for a target.
-const MAX_PROBES: usize = 20;
+const MAX_PROBES: usize = 40;
+
+/// How long a spec runs before it can begin a probe.
+const LATE: Duration = Duration::from_secs(60);
 
 /// From this many parallel groups on, a run is long enough to wait for the probe of a cluster that gets none of them.
 const MANY_GROUPS: usize = 50;
@@ -41,6 +48,8 @@ pub(super) struct Probes {
     /// What to probe after the serial specs, if one of them fails.
     pub(super) after_serial: Option<Arc<Job>>,
     has_serial_failure: bool,
+    /// Whether the user requires the answer of the probe in progress. That holds only for the first one.
+    is_required: bool,
     /// Whether the process was assigned a parallel group.
     pub(super) has_had_group: bool,
     tasks: JoinSet<()>,
@@ -111,20 +120,46 @@ impl Probes {
 
     /// Probes again, unless the last probe has only just begun, or serial specs have.
     pub(super) fn again(&mut self) {
+        self.repeat(Occasion::ManyFailures);
+    }
+
+    /// Probes again if the spec with this name is late, and needs something that may be broken.
+    pub(super) fn check_on(&mut self, spec: &str, running_for: Duration) {
+        let (Some(job), Some(late_for)) = (&self.job, running_for.checked_sub(LATE)) else {
+            return;
+        };
+        let Some(since) = Instant::now().checked_sub(late_for) else { return };
+        if !begun_probes(job).is_idle_since(since) {
+            return;
+        }
+        let probed = job.target.probed.borrow();
+        let last = probed.last();
+        if last.iter().flat_map(|last| &last.faults).any(|fault| fault.breaks(spec) == Some(true)) {
+            return;
+        }
+        let is_network = needs_network(spec);
+        let needs_trials = job.target.has_unchecked_need(spec);
+        let is_open = needs_trials || is_network && last.is_none_or(|last| !last.doubts.is_empty());
+        drop(probed);
+        if is_open || is_network {
+            self.repeat(Occasion::LateSpec { since, is_open, needs_trials });
+        }
+    }
+
+    fn repeat(&mut self, occasion: Occasion) {
         let Some(job) = self.job.clone() else { return };
         self.asked.send_modify(|asked| asked.is_alone = false);
         if job.target.probed.borrow().len() < MAX_PROBES {
-            self.start(job, Occasion::ManyFailures);
+            self.start(job, occasion);
         }
     }
 
     /// Starts a probe if it is due. Returns whether it was.
     fn start(&mut self, job: Arc<Job>, occasion: Occasion) -> bool {
-        let mut begun = job.target.begun_probes.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut begun = begun_probes(&job);
         let is_first = begun.is_empty();
-        if !begun.add_if_due(occasion, Instant::now()) {
-            return false;
-        }
+        let Some(in_progress) = begun.add_if_due(occasion, Instant::now()) else { return false };
+        self.is_required = occasion == Occasion::AtStart && job.mode() == Mode::Require;
         let (job, asked) = (Arc::clone(&job), self.asked.clone());
         // Only one probe at a time fits a small cluster.
         let earlier = (occasion == Occasion::AfterSpecs).then(|| std::mem::take(&mut self.tasks));
@@ -133,7 +168,11 @@ impl Probes {
                 while earlier.join_next().await.is_some() {}
                 asked.send_modify(|asked| asked.is_alone = true);
             }
-            job.run(occasion, is_first, asked).await;
+            job.run(occasion, is_first, asked.clone()).await;
+            if asked.borrow().stop {
+                begun_probes(&job).note_stop();
+            }
+            drop(in_progress);
         });
         true
     }
@@ -164,7 +203,7 @@ impl Probes {
             && !self.has_had_group
             && job.target.catalog.selected_groups().count() >= MANY_GROUPS;
         let has_failures = job.target.has_failures.load(Ordering::Relaxed);
-        if job.mode() != Mode::Require && !has_failures {
+        if !self.is_required && !has_failures {
             self.asked.send_modify(|asked| {
                 asked.stop_trials = true;
                 asked.stop |= !begins_with_serial;
@@ -208,4 +247,8 @@ impl Probes {
         // Not even a panic of a probe changes a result.
         while self.tasks.join_next().await.is_some() {}
     }
+}
+
+fn begun_probes(job: &Job) -> MutexGuard<'_, Begun> {
+    job.target.begun_probes.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -37,7 +37,6 @@ use crate::driver::{Driver, Input, Output, Ticket};
 use crate::spool::Loss;
 use crate::suite::last_words::ErrorPipe;
 use crate::suite::process::Control;
-use crate::suite::progress;
 use crate::suite::server::Incoming;
 
 /// How long a process may take to notice that it should abort, after it has read that answer. It only has to
@@ -223,7 +222,7 @@ impl Shell {
                         Request::DidRun(report) => self.observe(report),
                         Request::SuiteWillBegin(_) => self.begin(),
                         Request::Abort => self.context.target.is_aborted.store(true, Relaxed),
-                        Request::ProgressReport(report) => progress::publish(report.clone()),
+                        Request::ProgressReport(report) => self.pass_on_progress(report),
                         // Ginkgo asks before each node.
                         Request::ShouldAbort => self.errors.follow(started.handle.pid()),
                         _ => {}
@@ -301,12 +300,17 @@ impl Shell {
                 _ = ticks.tick() => {
                     self.release_for_teardown(&driver).await;
                     self.check_assumed_interrupt(&driver).await;
+                    self.probe_if_late(&driver);
                     let Some(input) = self.stop_if_hung(&driver).await else { continue };
                     input
                 }
                 Ok(()) = self.context.lease.changed() => {
                     let lease = *self.context.lease.borrow();
                     self.control.renew(lease).await;
+                    continue;
+                }
+                () = self.context.progress.requested() => {
+                    self.request_progress(started.handle.pid()).await;
                     continue;
                 }
                 Ok(()) = loss.changed() => {

@@ -19,6 +19,7 @@ use multibeam_model::run::Limits;
 use multibeam_model::{Epoch, Moment, ProcessId, RunId, SessionId, TargetId};
 use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
+use multibeam_proto::progress::progress_client::ProgressClient;
 use multibeam_rt::backoff::{Backoff, random, retry};
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::trace::{Inject, TARGET, child_of};
@@ -75,7 +76,7 @@ impl Runs {
         coordinator: CoordinatorClient<Endpoints>,
         ledger: LedgerClient<Inject<Endpoints>>,
         reports: EndReports,
-        files: Uploader,
+        coordinators: Endpoints,
         news: mpsc::Sender<WorkerMessage>,
     ) -> Self {
         let heard = lease::now();
@@ -92,7 +93,8 @@ impl Runs {
             tools,
             coordinator,
             ledger,
-            files,
+            files: Uploader::new(coordinators.clone()),
+            progress: ProgressClient::new(coordinators),
             news,
             targets: Mutex::default(),
             cluster: Mutex::default(),

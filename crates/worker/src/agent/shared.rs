@@ -14,6 +14,7 @@ use multibeam_model::{Epoch, ProcessId, RunId, TargetId};
 use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
 use multibeam_proto::coordinator::v1::UploadCatalogRequest;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
+use multibeam_proto::progress::progress_client::ProgressClient;
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::trace::Inject;
 use tokio::sync::{OnceCell, mpsc, watch};
@@ -43,6 +44,7 @@ pub(super) struct Shared {
     pub(super) coordinator: CoordinatorClient<Endpoints>,
     pub(super) ledger: LedgerClient<Inject<Endpoints>>,
     pub(super) files: Uploader,
+    pub(super) progress: ProgressClient<Endpoints>,
     pub(super) news: mpsc::Sender<WorkerMessage>,
     pub(super) targets: Mutex<BTreeMap<(RunId, TargetId), Arc<Target>>>,
     /// The connection for the present run. Between two runs, the cluster may be made anew.

@@ -26,6 +26,7 @@ use super::host::needs_kuberc_off;
 use super::originals::Originals;
 use super::probe::Probes;
 use super::process::idle_waits::IdleWaits;
+use super::progress::ProgressLink;
 use super::ship::Shipper;
 use super::target::{REPO_LIST_VARIABLE, Target};
 use super::tell::RemarkSender;
@@ -60,6 +61,7 @@ pub(super) struct Context {
     pub(super) files: Uploader,
     pub(super) remarks: RemarkSender,
     pub(super) probes: Probes,
+    pub(super) progress: ProgressLink,
     pub(super) idle_waits: IdleWaits,
     pub(super) reports: Arc<EndReports>,
     /// The cluster's name in run files.

@@ -13,7 +13,8 @@ use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
 use multibeam_model::GroupId;
 use multibeam_model::compat::runs_as_ginkgo;
 use multibeam_model::run::{Limits, SuiteSpec};
-use multibeam_probe::needs::{Checkup, Need, Unmet};
+use multibeam_probe::needs::{Checkup, NEEDS, Need, Unmet};
+use multibeam_probe::suspicion::Suspicions;
 
 use super::nodes::NodeFlags;
 use super::own_pods::OwnPods;
@@ -71,6 +72,10 @@ pub(super) struct Target {
     pub(super) probed: tokio::sync::watch::Sender<Vec<multibeam_probe::Probed>>,
     /// Which needs of specs those probes have found met, the oldest first.
     pub(super) checkups: tokio::sync::watch::Sender<Vec<Checkup>>,
+    /// What the latest of those probes suspects.
+    pub(super) suspicions: tokio::sync::watch::Sender<Suspicions>,
+    /// The requests of users for the progress of its specs, while one of its processes runs.
+    pub(super) progress_requests: super::progress::SharedRequests,
     /// Whether placeholder pods could not be started. They are not tried again.
     pub(super) lacks_placeholders: AtomicBool,
     /// What the suite prints for `--list-images`, once somebody has asked.
@@ -95,14 +100,28 @@ impl Target {
         timeouts.find(|timeout| timeout.applies(&text, labels)).map(|timeout| timeout.limit)
     }
 
-    /// Whether the spec with this name has a need that the latest checkup of it has found unmet.
-    pub(super) fn lacks_need_of(&self, spec: &str) -> bool {
+    /// A need of the spec with this name that the latest checkup of it has found unmet.
+    pub(super) fn unmet_need_of(&self, spec: &str) -> Option<&'static Need> {
         let mut unmet = Vec::new();
         for checkup in self.checkups.borrow().iter() {
             unmet.retain(|need: &&Need| !checkup.met.contains(&need.id));
             unmet.extend(checkup.unmet.iter().filter_map(Unmet::need));
         }
-        unmet.iter().any(|need| need.is_needed_by(spec))
+        unmet.into_iter().find(|need| need.is_needed_by(spec))
+    }
+
+    /// Whether the spec with this name has a need for which no trial has had an outcome, and another one may.
+    pub(super) fn has_unchecked_need(&self, spec: &str) -> bool {
+        const MAX_TRIES: usize = 3;
+        let checkups = self.checkups.borrow();
+        let is_open = |Need { id, .. }: &Need| {
+            let has_outcome = |checkup: &Checkup| {
+                checkup.met.contains(id) || checkup.unmet.iter().any(|one| one.kind == *id)
+            };
+            let tries = checkups.iter().filter(|checkup| checkup.untried.contains_key(id)).count();
+            tries < MAX_TRIES && !checkups.iter().any(has_outcome)
+        };
+        NEEDS.iter().any(|need| !need.expect.is_empty() && is_open(need) && need.is_needed_by(spec))
     }
 
     /// How many selected specs cannot pass without a need.

@@ -36,13 +36,22 @@ impl RemarkSender {
         self.send(&Told::Remark(remark.clone())).await;
     }
 
+    /// Like [`Self::tell`], for a note on a spec that names a fault which load does not explain.
+    pub(super) async fn tell_cause(&self, cause: Remark) {
+        // Coordinators before 0.7 refuse it.
+        if !self.send(&Told::Cause { cause: cause.clone() }).await {
+            self.tell(&cause).await;
+        }
+    }
+
     /// Sends a finding for the scheduler.
     pub(super) async fn found(&self, cluster: &str, finding: Finding) {
         self.send(&Told::Finding { cluster: cluster.to_owned(), finding }).await;
     }
 
-    /// A run can do without all this, and older coordinators do not know it, so a failure is only logged.
-    async fn send(&self, remark: &Told) {
+    /// A run can do without all this, and older coordinators do not know it, so a failure is only logged. Returns whether
+    /// it has arrived.
+    async fn send(&self, remark: &Told) -> bool {
         let request = TellRequest {
             run: self.run.0.clone(),
             target: self.target.0,
@@ -52,8 +61,10 @@ impl RemarkSender {
             let (mut client, request) = (self.client.clone(), request.clone());
             async move { client.tell(request).await }
         });
-        if !matches!(tokio::time::timeout(SEND_TIMEOUT, sent).await, Ok(Ok(_))) {
+        let has_arrived = matches!(tokio::time::timeout(SEND_TIMEOUT, sent).await, Ok(Ok(_)));
+        if !has_arrived {
             tracing::info!(?remark, "the coordinator did not take a remark");
         }
+        has_arrived
     }
 }

@@ -1,6 +1,8 @@
 //! Evidence of failed specs, from the watch of a cluster to the files and the page.
 
-use multibeam_apiserver::Reply;
+use std::collections::BTreeSet;
+
+use multibeam_apiserver::{Asked, Reply};
 use multibeam_e2e::{RunFile, Scratch, wait_for};
 use serde_json::{Value, json};
 
@@ -14,9 +16,16 @@ pub(crate) fn one_failure(cluster: &Cluster<'_>) -> RunFile {
 
 /// Lets each watch repeat all objects of its kind, and gives every container a log.
 pub(crate) fn offer_watches(cluster: &Cluster<'_>) {
-    cluster.server.on(|asked, objects| {
+    offer_watches_with(cluster, |_| Reply::text(200, "logging in with password=sesame\n"));
+}
+
+fn offer_watches_with(
+    cluster: &Cluster<'_>,
+    mut log: impl FnMut(&Asked) -> Reply + Send + 'static,
+) {
+    cluster.server.on(move |asked, objects| {
         if asked.path.ends_with("/log") {
-            return Some(Reply::text(200, "logging in with password=sesame\n"));
+            return Some(log(asked));
         }
         if asked.method != "GET" || !asked.path.ends_with('s') {
             return None;
@@ -98,6 +107,41 @@ fn a_failure_has_the_objects_and_logs_of_its_own_namespace_without_secrets() {
         Value::Null,
         "the failure has nothing to do with the node"
     );
+}
+
+#[test]
+fn slow_the_logs_of_a_late_spec_outlive_its_pods() {
+    let (lab, scratch) = (Lab::new(), Scratch::new());
+    let cluster = lab.cluster("lab-a");
+    let mut read = BTreeSet::new();
+    // The pod is gone after each of its logs was read once.
+    let logs = move |asked: &Asked| match (read.insert(asked.query.contains("quiet")), &asked.query)
+    {
+        (false, _) => Reply::failure(404, "NotFound", "pods \"web\" not found"),
+        (true, query) if query.contains("quiet") => Reply::text(200, ""),
+        (true, _) => Reply::text(200, "retrying\n"),
+    };
+    offer_watches_with(&cluster, logs);
+    let file = scratch.run_file("run.yaml", scratch.gated(one_failure(&cluster)));
+    let program = scratch.start(["run", "--plain", "-f", file.to_str().unwrap()]);
+    cluster.leave_as_a_running_spec("own", &scratch);
+    wait_until_seen(&cluster, "/api/v1/namespaces");
+    let containers =
+        ["main", "quiet", "last"].map(|name| json!({"name": name, "state": {"running": {}}}));
+    let pod = json!({"status": {"phase": "Running", "containerStatuses": containers}});
+    cluster.server.objects(|objects| objects.put("/api/v1/namespaces/own/pods/web", pod));
+    let has_read_all =
+        || cluster.server.log().iter().any(|asked| asked.query.contains("container=last"));
+    wait_for("the logs", || has_read_all().then_some(()));
+    scratch.write("gate.parallel", "");
+    let _ = program.wait().expect(1);
+
+    let folders = std::fs::read_dir(scratch.results().target_dir("t").join("evidence")).unwrap();
+    let mut paths = folders.map(|entry| entry.unwrap().path().join("logs"));
+    let logs = paths.find(|path| path.exists()).unwrap();
+    let log = |name| std::fs::read_to_string(logs.join(format!("web.{name}.log"))).unwrap();
+    assert!(log("main").starts_with("retrying\n[this log was read before the spec failed"));
+    assert!(log("quiet").starts_with("[this log was empty"));
 }
 
 #[test]

@@ -46,6 +46,7 @@ mod records;
 mod report_dir;
 mod results_directory;
 mod resume;
+mod running_specs;
 mod same_as_ginkgo;
 mod same_on_services;
 mod secrets;

@@ -53,6 +53,23 @@ north
 }
 
 #[test]
+fn a_cluster_with_an_inconclusive_check_is_not_called_ready() {
+    for check in ["unprobed", "unseen"] {
+        let mut west = examined().remove(1);
+        let (what, why, todo) = ("cannot tell".to_owned(), String::new(), String::new());
+        let finding = Finding { check, severity: Severity::Warning, what, why, todo };
+        west.outcome.as_mut().unwrap().add([finding]);
+        let mut out = Vec::new();
+        text(&mut out, &[west], Style::PLAIN, 50).unwrap();
+        let out = String::from_utf8(out).unwrap();
+        assert!(
+            out.starts_with("west  v1.36.2, 2 nodes  inconclusive\n  warning  cannot tell"),
+            "{out}"
+        );
+    }
+}
+
+#[test]
 fn the_json_has_every_cluster() {
     let mut out = Vec::new();
     json(&mut out, &examined()).unwrap();

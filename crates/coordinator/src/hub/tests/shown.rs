@@ -170,7 +170,7 @@ async fn a_loss_is_shown_when_the_ledger_has_it_and_a_void_one_never() {
 }
 
 #[tokio::test]
-async fn under_overload_a_spec_gets_one_note_on_what_it_waits_for() {
+async fn under_overload_a_spec_gets_one_note_on_what_it_waits_for_and_its_cause() {
     let shown = |pod_wait| {
         let (mut hub, bench) = (hub(), Bench::new());
         go_on(&mut hub, &bench);
@@ -182,9 +182,9 @@ async fn under_overload_a_spec_gets_one_note_on_what_it_waits_for() {
         let started = What::SpecStarted { attempt, process: PROCESS, cluster, spec: "a".into() };
         performed(&mut hub, vec![opened, started], Vec::new(), &bench);
         let mut events = watch(&mut hub, "r").events;
-        for note in ["pod 1", "pod 2", "", "pod 3"] {
-            let note = Waiting { process: PROCESS, attempt, note: note.into() };
-            hub.with_run(&"r".into(), |run| run.show_remark(TARGET, Remark::Waiting(note)));
+        for note in ["pod 1", "pod 2", "", "pod 3", "cause"] {
+            let remark = Remark::Waiting(Waiting { process: PROCESS, attempt, note: note.into() });
+            hub.with_run(&"r".into(), |run| run.show_remark(TARGET, remark, note == "cause"));
         }
         let notes = std::iter::from_fn(|| events.try_recv().ok()).map(|event| match event.what {
             What::SpecWaiting(wait) => wait.note,
@@ -192,8 +192,8 @@ async fn under_overload_a_spec_gets_one_note_on_what_it_waits_for() {
         });
         Vec::from_iter(notes)
     };
-    assert_eq!(shown(0), ["pod 1", "pod 2", "", "pod 3"]);
-    assert_eq!(shown(20), ["pod 1", ""]);
+    assert_eq!(shown(0), ["pod 1", "pod 2", "", "pod 3", "cause"]);
+    assert_eq!(shown(20), ["pod 1", "", "cause"]);
 }
 
 #[tokio::test]

@@ -64,9 +64,8 @@ pub(super) async fn read_ahead(context: Arc<Context>, mut running: Receiver<Runn
         }
         let Running { since, logs, .. } = running.borrow().clone();
         let sources = context.snapshot(since, now()).logs();
-        let options = LogOptions { lines: 100, bytes: 16 << 10, ..WHOLE };
-        for source in sources.into_iter().take(OWN_LOGS / 2) {
-            if let Ok(text) = read(&context, &source, options).await {
+        for source in sources.into_iter().take(OWN_LOGS) {
+            if let Ok(text) = read(&context, &source, WHOLE).await {
                 let mut logs = logs.0.lock().unwrap_or_else(PoisonError::into_inner);
                 if logs.len() < OWN_LOGS || logs.contains_key(&source) {
                     logs.insert(source, text);
@@ -91,6 +90,7 @@ pub(super) async fn collect(
         && evidence.incidents.is_empty()
         && evidence.probes.is_empty()
         && needs.checkups.is_empty()
+        && needs.suspicions.is_none()
     {
         return;
     }
@@ -194,9 +194,9 @@ async fn logs(
         let within = if source.namespace == SYSTEM { "kube-system/" } else { "" };
         let previous = if source.previous { ".previous" } else { "" };
         let file = format!("logs/{within}{}.{}{previous}.log", source.pod, source.container);
-        let earlier = ahead.remove(&source).filter(|log| !log.is_empty());
-        let earlier = earlier.map(|text| {
-            text + "[this log was read before the spec failed, and may lack its end]\n"
+        let earlier = ahead.remove(&source).map(|text| match text.as_str() {
+            "" => "[this log was empty when it was last read, before the spec failed]\n".to_owned(),
+            _ => text + "[this log was read before the spec failed, and may lack its end]\n",
         });
         match read.or_else(|why| earlier.ok_or(why)) {
             Ok(text) => files.push((file, text)),

@@ -33,7 +33,7 @@ pub(super) async fn warn_of_gaps(context: Arc<Context>) {
 /// the coordinator may ignore it until the spec is late, and another coordinator may take over.
 pub(super) async fn report_waits(context: Arc<Context>, mut running: Receiver<Running>) {
     let Context { watcher, run, owner, process, remarks, .. } = &*context;
-    let (mut had_note, mut checks) = (false, 0_u32);
+    let (mut had_note, mut had_cause, mut checks) = (false, false, 0_u32);
     loop {
         // Each check copies the spec's objects, and most specs that get this old only sleep.
         let is_asleep = !had_note && running.borrow().attempt.is_some() && checks > 8;
@@ -48,7 +48,8 @@ pub(super) async fn report_waits(context: Arc<Context>, mut running: Receiver<Ru
             watcher.share_wait(run, owner, None);
             continue;
         };
-        let (note, cluster_fault) = describe_wait(&context, attempt, since).unwrap_or_default();
+        let Note { text: note, cluster_fault, is_cause } =
+            describe_wait(&context, attempt, since).unwrap_or_default();
         if let Some(specs) = watcher.share_wait(run, owner, cluster_fault)
             && let Some((what, _)) = cluster_fault
         {
@@ -56,39 +57,70 @@ pub(super) async fn report_waits(context: Arc<Context>, mut running: Receiver<Ru
             let summary = format!("cluster {cluster}: {specs} specs wait for the same reason");
             remarks.warn(format!("{summary}. {what}, such as {note}")).await;
         }
+        if std::mem::replace(&mut had_cause, is_cause) && !is_cause {
+            // The coordinator may ignore the next note, and the cause must not stay.
+            let note = String::new();
+            remarks.tell(&Remark::Waiting(Waiting { process: *process, attempt, note })).await;
+        }
         let has_note = !note.is_empty();
         let waiting = Waiting { process: *process, attempt, note };
-        if has_note && cluster_fault.is_none() {
-            // The spec may have caused this wait on purpose.
-            remarks.tell(&Remark::WaitingIfLate(waiting)).await;
+        // The spec may have caused a wait on purpose. An empty note withdraws the one before it.
+        let remark = match cluster_fault {
+            None if has_note => Remark::WaitingIfLate(waiting),
+            _ => Remark::Waiting(waiting),
+        };
+        if is_cause {
+            remarks.tell_cause(remark).await;
         } else if has_note || had_note {
-            // An empty note withdraws the one before it.
-            remarks.tell(&Remark::Waiting(waiting)).await;
+            remarks.tell(&remark).await;
         }
         had_note = has_note;
     }
 }
 
-/// Describes what a spec waits for now, with the title of the fault if the cluster is to blame.
-fn describe_wait(
-    context: &Context,
-    attempt: AttemptId,
-    since: Timestamp,
-) -> Option<(String, Option<Title>)> {
+/// What a spec waits for.
+#[derive(Debug, Default)]
+struct Note {
+    text: String,
+    /// The fault, if the spec's own objects show that the cluster is to blame.
+    cluster_fault: Option<Title>,
+    /// Whether it names a fault that load does not explain.
+    is_cause: bool,
+}
+
+/// Describes what a spec waits for now.
+fn describe_wait(context: &Context, attempt: AttemptId, since: Timestamp) -> Option<Note> {
     let (spec, now) = (context.target.first_spec(attempt.group), now());
     let mut current = obstacles(&context.snapshot(since, now));
     current.retain(|obstacle| obstacle.until == now);
     // Faults of the cluster come first. A pull that is in progress is worth a note, but it is no fault.
-    for obstacle in current.iter().filter(|obstacle| obstacle.kind != ObstacleKind::Pulling) {
-        if let Some(fault) = title(obstacle, spec) {
-            return Some((context.masked(&obstacle.text()), Some(fault)));
-        }
+    let mut faults = current.iter().filter(|obstacle| obstacle.kind != ObstacleKind::Pulling);
+    if let Some((obstacle, fault)) = faults.find_map(|one| Some((one, title(one, spec)?))) {
+        let is_cause =
+            !matches!(obstacle.kind, ObstacleKind::NoKubelet | ObstacleKind::NoScheduler);
+        return Some(Note {
+            text: context.masked(&obstacle.text()),
+            cluster_fault: Some(fault),
+            is_cause,
+        });
     }
-    if let Some(obstacle) = current.first() {
-        return Some((context.masked(&obstacle.text()), None));
+    let probed = probed_cause(context, spec).map(|text| (text, true));
+    let (text, is_cause) =
+        probed.or_else(|| Some((context.masked(&current.first()?.text()), false)))?;
+    Some(Note { text, cluster_fault: None, is_cause })
+}
+
+/// What the probes of the cluster have found or suspect that keeps the spec with this name from passing.
+fn probed_cause(context: &Context, spec: &str) -> Option<String> {
+    let (target, cluster) = (&context.target, context.watcher.cluster.name());
+    let probes = target.probed.borrow();
+    let mut faults = probes.last().into_iter().flat_map(|probe| &probe.faults);
+    let fault = faults.find(|fault| fault.breaks(spec) == Some(true)).map(|fault| &fault.what);
+    match fault.or_else(|| Some(&target.unmet_need_of(spec)?.fault)) {
+        Some(what) => Some(format!("on {cluster}, the probe has found that {what}")),
+        None => Some(format!(
+            "likely cause on {cluster}: {}",
+            target.suspicions.borrow().against(spec)?
+        )),
     }
-    // The spec's own objects show nothing, but the last probe of the cluster may explain the wait.
-    let probes = context.target.probed.borrow();
-    let fault = probes.last()?.faults.iter().find(|fault| fault.breaks(spec) == Some(true))?;
-    Some((format!("the probe has found that {}", fault.what), None))
 }

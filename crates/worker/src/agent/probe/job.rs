@@ -10,6 +10,7 @@ use futures::future::{OptionFuture, join, join3};
 use multibeam_ginkgo::argv::given::value_of;
 use multibeam_kubernetes::checkup::{read_needs, try_needs};
 use multibeam_kubernetes::doctor::room::{Company, Places, Room};
+use multibeam_kubernetes::probe::overtime::Overtime;
 use multibeam_kubernetes::probe::{ProbeSettings, probe_in};
 use multibeam_kubernetes::{Cluster, PullSecret};
 use multibeam_model::link::{ProcessNews, WorkerMessage};
@@ -20,6 +21,7 @@ use multibeam_probe::{Mode, Observations, Probed, agnhost, diagnose, doubts, unt
 use multibeam_rt::clock::wall_ns;
 use multibeam_text::count;
 use tokio::sync::{mpsc, watch};
+use tokio::time::sleep;
 
 use super::{Asked, Occasion};
 use crate::agent::blocking::using_disk;
@@ -31,14 +33,14 @@ use crate::suite::process::{GuardProgram, Launch, spawn};
 /// How long a check has to fail. A cluster is never as busy as at the beginning of a run.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// When a probe ends in any case.
+/// When a probe ends, unless it is inconclusive.
 const DEADLINE: Duration = Duration::from_secs(90);
 
 /// How long serial specs wait for the empty namespace to go.
 const REMOVAL: Duration = Duration::from_secs(20);
 
-/// How long the suite may take to list its images.
-const LISTING: Duration = Duration::from_secs(30);
+/// How long the suite may take to list its images. It needs seconds of CPU time, which a busy host stretches.
+const LISTING: Duration = Duration::from_secs(120);
 
 /// How much is read of that list, and of the file with logins.
 const READ: u64 = 4 << 20;
@@ -96,7 +98,7 @@ impl Job {
         };
         let _ = self.target.agnhost.set(settings.image.clone());
         self.tell_needs(read, false).await;
-        let skips_trials = is_start && self.defers_trials();
+        let skips_trials = is_start && self.defers_trials() || !occasion.has_trials();
         if skips_trials {
             // So their pods are not counted.
             room.trials = Places::default();
@@ -109,12 +111,20 @@ impl Job {
             )).await;
         }
         let taken = self.target.own_pods.take(room.pods());
+        let overtime = Overtime::new(self.target.suspicions.clone());
         let network = async {
             if room.network.is_none() && !asked.borrow().is_alone {
                 return None;
             }
-            let probed =
-                probe_in(&self.cluster, &settings, &room.network, until(|asked| asked.stop)).await;
+            // Serial specs wait for the usual time only, unless a spec has failed.
+            let holds_up_specs = async {
+                sleep(DEADLINE).await;
+                until(|asked| asked.stop_trials).await;
+            };
+            let stop = async {
+                tokio::select! { () = until(|asked| asked.stop) => {} () = holds_up_specs => {} }
+            };
+            let probed = probe_in(&self.cluster, &settings, &room.network, &overtime, stop).await;
             if !probed.is_stopped || !diagnose(&probed.seen).is_empty() {
                 self.tell(&probed.seen, is_first).await;
             }
@@ -125,7 +135,9 @@ impl Job {
             if skips_trials || is_stopped(&asked.borrow()) {
                 return None;
             }
-            let tried = try_needs(&self.cluster, &settings, &room.trials, until(is_stopped)).await;
+            let tried =
+                try_needs(&self.cluster, &settings, &room.trials, &overtime, until(is_stopped))
+                    .await;
             self.tell_needs(tried.checkup.clone(), is_first && self.mode() == Mode::Require).await;
             Some(tried)
         };

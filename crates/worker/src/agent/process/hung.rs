@@ -95,6 +95,11 @@ impl HungWatch {
         self.waits_with
     }
 
+    /// How long the spec has run; `None` between two specs.
+    pub(super) fn running_for(&mut self) -> Option<Duration> {
+        self.waits_with.is_none().then(|| self.running_for.read())
+    }
+
     /// Notes that a request was answered.
     pub(super) fn answered(&mut self, ticket: Ticket) {
         if self.waits_with.take_if(|waiting| *waiting == ticket).is_some() {

@@ -17,6 +17,7 @@ use crate::agent::holds::mark_of;
 use crate::agent::nodes::await_nodes;
 use crate::agent::probe::{Job, Probes};
 use crate::agent::process;
+use crate::agent::progress::ProgressLink;
 use crate::agent::ship::Shipper;
 use crate::agent::start::Context;
 use crate::agent::tell::RemarkSender;
@@ -68,6 +69,12 @@ impl Runs {
             remarks,
             idle_waits: process::idle_waits::IdleWaits::new(probe.clone()),
             probes: Probes::new(probe.clone()),
+            progress: ProgressLink::new(
+                &shared,
+                &run,
+                process,
+                (start.target, &target.progress_requests),
+            ),
             guard: shared.config.guard.clone(),
             memory: shared.config.limits.memory.clone(),
             lease: self.lease.subscribe(),

@@ -1,0 +1,112 @@
+//! The log of specs that are still running: their current step, what they wait for, and their output so far.
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use multibeam_model::spec_text::finds;
+use multibeam_model::status::{RunStatus, RunningSpec, SessionStatus};
+use multibeam_pages::short;
+use multibeam_proto::progress::progress_client::ProgressClient;
+use multibeam_proto::progress::{AskRequest, Report};
+use multibeam_rt::clock::wall_ns;
+use tonic::{Code, Status};
+
+use super::log::{Filter, INDENT};
+use super::status::current;
+use crate::services::served::Served;
+use crate::support::error::Error;
+
+/// How many specs are asked for their progress. Further ones are only named.
+const MAX_ASKED: usize = 16;
+
+/// The running specs that a filter selects.
+#[derive(Debug)]
+pub struct RunningSpecs {
+    status: RunStatus,
+    specs: Vec<(SessionStatus, RunningSpec)>,
+}
+
+impl RunningSpecs {
+    /// Asks the coordinator which specs run.
+    ///
+    /// # Errors
+    /// When it does not answer.
+    pub async fn find(served: &Served, filter: Filter<'_>) -> Result<Self, Error> {
+        let status = current(served).await?;
+        let sessions = status.sessions.values().filter(|session| {
+            filter.target.is_none_or(|name| target_name(&status, session) == name)
+        });
+        let specs = sessions.flat_map(|session| {
+            let running = session.running.iter();
+            let wanted =
+                running.filter(|one| filter.spec.is_none_or(|text| finds(text, &one.spec)));
+            wanted.map(|spec| (session.clone(), spec.clone()))
+        });
+        Ok(Self { specs: specs.collect(), status })
+    }
+
+    /// How many there are.
+    #[must_use]
+    pub fn count(&self) -> usize {
+        self.specs.len()
+    }
+
+    /// Asks each for its progress, and returns lines in the form of the run's log.
+    pub async fn lines(&self, served: &Served) -> Vec<String> {
+        let blocks = self.specs.iter().enumerate().map(|(index, (session, spec))| async move {
+            let (run, process) = (served.run.clone(), spec.process.to_string());
+            let request = AskRequest { run, target: session.target.0, process };
+            let report = match index {
+                ..MAX_ASKED => ProgressClient::new(served.endpoints.clone()).ask(request).await,
+                _ => Err(Status::aborted(format!("only {MAX_ASKED} specs are asked at once"))),
+            };
+            self.block(session, spec, report.map(tonic::Response::into_inner))
+        });
+        join_all(blocks).await.concat()
+    }
+
+    fn block(
+        &self,
+        session: &SessionStatus,
+        spec: &RunningSpec,
+        report: Result<Report, Status>,
+    ) -> Vec<String> {
+        let cluster = self.status.clusters.get(session.cluster.0 as usize);
+        let mut body =
+            Vec::from_iter(cluster.map(|cluster| format!("on cluster {}", cluster.name)));
+        let note = Some(self.status.note_of(spec.process)).filter(|note| !note.is_empty());
+        body.extend(note.map(|note| format!("waiting: {note}")));
+        match report {
+            Ok(report) => body.extend(describe(&report)),
+            Err(error) if matches!(error.code(), Code::Unimplemented | Code::PermissionDenied) => {
+                body.push(
+                    "no step or output: the coordinator is too old to ask for them".to_owned(),
+                );
+            }
+            Err(error) => body.push(format!("no step or output: {}", error.message())),
+        }
+        let age = Duration::from_nanos(u64::try_from(wall_ns() - spec.since.0).unwrap_or_default());
+        let target = target_name(&self.status, session);
+        let head = format!("[{target}] running {} [{}]", spec.spec, short(age));
+        let body = body.iter().flat_map(|text| text.lines()).map(|line| format!("{INDENT}{line}"));
+        std::iter::once(head).chain(body).collect()
+    }
+}
+
+fn target_name<'a>(status: &'a RunStatus, session: &SessionStatus) -> &'a str {
+    status.targets.get(session.target.0 as usize).map_or("", |target| &target.name)
+}
+
+/// The output comes first, so that the current step stays on the screen.
+fn describe(report: &Report) -> Vec<String> {
+    let Report { node, step, step_millis, location, details, output, is_output_cut } = report;
+    let mut lines =
+        Vec::from_iter(is_output_cut.then(|| "[earlier output is left out]".to_owned()));
+    lines.push(output.clone());
+    let time = short(Duration::from_millis(*step_millis));
+    lines.extend((!step.is_empty()).then(|| format!("current step, for {time}: {step}")));
+    let at = if location.is_empty() { String::new() } else { format!(" at {location}") };
+    lines.push(format!("in [{node}]{at}"));
+    lines.extend(details.iter().cloned());
+    lines
+}
