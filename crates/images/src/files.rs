@@ -188,6 +188,7 @@ pub(crate) fn open_archive(path: &Path, scratch: &Path) -> io::Result<Files> {
     let mut copy = BufWriter::with_capacity(1 << 18, File::create_new(&plain)?);
     Budget::new(ARCHIVE).unpack(archive.reader(), |content, _| io::copy(content, &mut copy))?;
     copy.flush()?;
+    require_tar(path, &read_head(File::open(&plain)?, TAR_BLOCK)?)?;
     Files::archive(File::open(plain)?)
 }
 

@@ -80,7 +80,10 @@ pub async fn try_needs(
     let mut review = |is_last: bool| {
         let [suspected, proven] =
             [Certainty::Suspected, Certainty::Proven].map(|certainty| outcomes().faults(certainty));
-        let has_answer = !proven.is_empty() && proven.len() == suspected.len();
+        let places = |all: &[Unmet]| {
+            Vec::from_iter(all.iter().map(|one| (one.kind.clone(), one.nodes.clone())))
+        };
+        let has_answer = !proven.is_empty() && places(&proven) == places(&suspected);
         publish(suspected, is_last);
         has_answer || overtime.has_network_fault()
     };

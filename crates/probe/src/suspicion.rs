@@ -1,6 +1,6 @@
 //! Suspicions: checks that keep failing, but not yet for long enough to prove a fault.
 //!
-//! A suspicion only explains a spec that is late or has failed. It causes no warning, and restricts no cluster.
+//! A suspicion only explains a spec that is late or has failed. It restricts no cluster.
 
 use std::time::Duration;
 

@@ -92,6 +92,8 @@ struct Log {
     targets: Vec<String>,
     /// The lines about the specs that are still running.
     running: Vec<String>,
+    /// Whether more specs may get a result.
+    is_in_progress: bool,
 }
 
 /// Shows the running specs that `--spec` names. Those who follow all specs get a note on how to see one.
@@ -121,6 +123,7 @@ async fn open(
     follow: bool,
 ) -> Result<Log, CliError> {
     let summary = summary(results, run).await?;
+    let is_in_progress = !follow && summary.verdict.is_none();
     let targets: Vec<String> = summary.targets.into_iter().map(|target| target.name).collect();
     let target = match &args.target {
         None => None,
@@ -135,7 +138,7 @@ async fn open(
     let request =
         FollowRequest { run: run.to_owned(), target, spec: args.spec.clone(), until_now: !follow };
     let lines = results.clone().follow(request).await?.into_inner();
-    Ok(Log { lines, targets, running: Vec::new() })
+    Ok(Log { lines, targets, running: Vec::new(), is_in_progress })
 }
 
 async fn print(mut log: Log, args: &LogsArgs) -> Result<Exit, CliError> {
@@ -158,7 +161,11 @@ async fn print(mut log: Log, args: &LogsArgs) -> Result<Exit, CliError> {
         }
     }
     log.running.into_iter().try_for_each(|line| print_line(&mut out, line, on_terminal))?;
-    Ok(finish(args, printed))
+    let exit = finish(args, printed);
+    if !printed && log.is_in_progress && args.spec.is_some() {
+        note("the specs of an Ordered container are logged when all of them have finished");
+    }
+    Ok(exit)
 }
 
 fn print_line(out: &mut impl Write, line: String, on_terminal: bool) -> Result<(), OutputError> {

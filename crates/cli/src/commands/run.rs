@@ -15,7 +15,7 @@ use crate::notices::notices;
 use crate::running::follow::{Signals, follow, stop_on_signal};
 use crate::running::last_line::LastLine;
 use crate::running::{background, end};
-use crate::terminal::print_line;
+use crate::terminal::{note, print_line};
 use crate::view::Look;
 
 /// Starts a new run from a run file or from the failures of an earlier run, or resumes one.
@@ -24,6 +24,11 @@ pub(super) async fn run(args: RunArgs, added: Added, color: ColorChoice) -> Resu
     if args.detach && args.web.is_some() {
         return Err(CliError::input("--detach exits immediately, so it cannot serve the web UI")
             .hint("leave out --web, and show the run with `multibeam web`"));
+    }
+    if args.resume.is_none() && args.selection.args.iter().any(|arg| arg == "--resume") {
+        note(
+            "--resume after `--` is an argument of the suite (hint: to resume a run, put it before `--`)",
+        );
     }
     args.web.map(Server::require_loopback).transpose()?;
     let look = Look { json: args.json, plain: args.plain, color };

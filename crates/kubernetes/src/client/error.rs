@@ -15,7 +15,7 @@ use jiff::Timestamp;
 pub enum ClusterError {
     /// No kubeconfig was named, and none is at the usual places.
     #[error(
-        "cluster `{cluster}`: no kubeconfig found, searched {}, expected a kubeconfig (hint: name one with `kubeconfig`, or set KUBECONFIG)",
+        "cluster `{cluster}`: no kubeconfig found, searched {}, expected a kubeconfig (hint: name one with `kubeconfig` or --kubeconfig, or set KUBECONFIG)",
         paths(.looked_at)
     )]
     NoKubeconfig {

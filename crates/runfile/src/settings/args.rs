@@ -91,7 +91,7 @@ pub(crate) fn is_flake_attempts(arg: &str) -> bool {
 /// Checks an environment variable.
 pub(crate) fn variable(name: &str) -> Option<Conflict> {
     let verdict = match name {
-        "KUBECONFIG" => UseKey("targets[].clusters[].kubeconfig"),
+        "KUBECONFIG" => UseKey("targets[].clusters[].kubeconfig, or the flag --kubeconfig"),
         "GINKGO_PARALLEL_PROTOCOL" => Own,
         _ => return None,
     };

@@ -1,6 +1,6 @@
 //! The flags that have described a run. A resume may repeat them, because people add `--resume` to their last command.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use multibeam_model::run::RunSpec;
@@ -81,17 +81,18 @@ impl GivenFlags {
             }
         }
         self.add_clusters(clusters);
-        self.add("--suite", suite);
-        self.add("--registry", registry);
-        self.add("--focus", focus);
-        self.add("--skip", skip);
+        // A release or a registry is compared as if it were a path.
+        self.add_paths("--suite", &Vec::from_iter(suite.iter().map(PathBuf::from)));
+        self.add_paths("--registry", &Vec::from_iter(registry.iter().map(PathBuf::from)));
+        self.add("--focus", BTreeSet::from_iter(focus));
+        self.add("--skip", BTreeSet::from_iter(skip));
         self.add("--label-filter", label_filter);
-        self.add("--label", labels.iter().map(|(key, value)| pair(key, value)));
+        self.add("--label", sorted_pairs(labels));
         self.add("--name", name);
         self.add("--flake-attempts", flake_attempts);
         self.add("--timeout", timeout.map(|time| time.as_millis()));
         self.add("--fail-fast", fail_fast.then_some(true));
-        self.add("--env", env.iter().map(|(name, value)| pair(name, value)));
+        self.add("--env", sorted_pairs(env));
         self.add(ARGUMENTS, args);
         self.add("--processes", processes);
         self.add_paths("--plugin", plugins);
@@ -160,6 +161,11 @@ impl FlagDigests {
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
+}
+
+/// Of two values for one name, the last counts.
+fn sorted_pairs(pairs: &[(String, String)]) -> impl Iterator<Item = String> {
+    BTreeMap::from_iter(pairs.iter().cloned()).into_iter().map(|(name, value)| pair(&name, &value))
 }
 
 fn pair(name: &str, value: &str) -> String {

@@ -39,7 +39,7 @@ pub(super) struct Observer {
     context: Arc<Context>,
     running: watch::Sender<Running>,
     /// The background tasks, which end when the observer is dropped.
-    _notes: JoinSet<()>,
+    notes: JoinSet<()>,
     collecting: JoinSet<()>,
     failures: u32,
 }
@@ -98,7 +98,7 @@ impl Observer {
         notes.spawn(notes::report_waits(Arc::clone(&context), running.subscribe()));
         notes.spawn(admission::try_dry_runs(Arc::clone(&context), running.subscribe()));
         notes.spawn(collect::read_ahead(Arc::clone(&context), running.subscribe()));
-        Some(Self { context, running, _notes: notes, collecting: JoinSet::new(), failures: 0 })
+        Some(Self { context, running, notes, collecting: JoinSet::new(), failures: 0 })
     }
 
     pub(super) fn on_news(&self, news: &ProcessNews) {
@@ -141,7 +141,8 @@ impl Observer {
         let had_unmet = context.target.unmet_need_of(&spec.name).is_some();
         let is_suspected = !context.target.suspicions.borrow().is_empty();
         let piles_up = context.watcher.count_failure(now) || had_fault || had_unmet || is_suspected;
-        while self.collecting.try_join_next().is_some() {}
+        while self.collecting.try_join_next().or_else(|| self.notes.try_join_next()).is_some() {}
+        self.notes.spawn(notes::warn_of_likely_cause(Arc::clone(&context), spec.name.clone()));
         let shared_room = context.target.own_pods.were_there_since(from);
         self.collecting.spawn(async move {
             collect(&context, &folder, spec, snapshot, ended, shared_room).await

@@ -18,7 +18,7 @@ use tonic::{Code, Status};
 use super::shared::Shared;
 
 /// How many bytes of a spec's output are sent, from its end.
-const OUTPUT_BYTES: usize = 256 << 10;
+const OUTPUT_BYTES: usize = 64 << 10;
 
 /// How many bytes of each other text are sent.
 const TEXT_BYTES: usize = 16 << 10;

@@ -22,9 +22,10 @@ fn a_mistake_in_a_flag_names_that_flag() {
             "--focus ConfigMapp --skip Slow",
             "error: --focus ConfigMapp --skip Slow: no spec selected",
         ),
-        ("--focus reads --focus 'a(b'", "error: --focus 'a(b': "),
+        ("--focus reads --focus 'a(b'", "error: --focus 'a(b': not a Go regular expression"),
         ("--skip '['", "error: --skip '[': "),
-        ("--label-filter 'a &&'", "error: --label-filter 'a &&': "),
+        ("--label-filter 'a &&'", "error: --label-filter 'a &&': nothing follows this, at `&&`"),
+        ("--mode quick", "error: --mode quick: no spec selected"),
         ("--name a/../b", "error: --name: "),
         ("--label 'A B=c'", "error: --label: "),
         ("--env KUBECONFIG=x", "error: --env: "),
@@ -73,8 +74,11 @@ fn a_resume_takes_the_flags_of_the_first_command_unless_they_differ() {
     ] {
         assert_has(&suite.output(&format!("run {flags} --resume"), 3), &[named]);
     }
-    suite.output(&format!("{first} --resume"), 0);
-    assert_eq!(suite.results().report("s").count("passed"), 2);
+    // This run does not start, so it does not replace the first.
+    assert_has(&suite.output(&format!("{first} -- --resume"), 3), &["put it before `--`"]);
+    let resumed = suite.output(&format!("{} --resume", first.replace("s.test", "./s.test")), 0);
+    assert_has(&resumed, &["run ended: passed"]);
+    assert_eq!(suite.runs_of("It").len(), 3);
 }
 
 #[test]

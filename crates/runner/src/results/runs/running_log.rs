@@ -74,8 +74,6 @@ impl RunningSpecs {
         let cluster = self.status.clusters.get(session.cluster.0 as usize);
         let mut body =
             Vec::from_iter(cluster.map(|cluster| format!("on cluster {}", cluster.name)));
-        let note = Some(self.status.note_of(spec.process)).filter(|note| !note.is_empty());
-        body.extend(note.map(|note| format!("waiting: {note}")));
         match report {
             Ok(report) => body.extend(describe(&report)),
             Err(error) if matches!(error.code(), Code::Unimplemented | Code::PermissionDenied) => {
@@ -85,6 +83,8 @@ impl RunningSpecs {
             }
             Err(error) => body.push(format!("no step or output: {}", error.message())),
         }
+        let note = Some(self.status.note_of(spec.process)).filter(|note| !note.is_empty());
+        body.extend(note.map(|note| format!("waiting: {note}")));
         let age = Duration::from_nanos(u64::try_from(wall_ns() - spec.since.0).unwrap_or_default());
         let target = target_name(&self.status, session);
         let head = format!("[{target}] running {} [{}]", spec.spec, short(age));

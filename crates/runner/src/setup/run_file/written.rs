@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use multibeam_runfile::{
-    AUTO_PROCESSES, Diagnostics, HumanDuration, MAX_PLAIN_NAME, Mode, is_target_name,
+    AUTO_PROCESSES, Code, Diagnostics, HumanDuration, MAX_PLAIN_NAME, Mode, is_target_name,
 };
 use multibeam_text::shell::with_value;
 use multibeam_text::version::ClusterVersion;
@@ -274,7 +274,19 @@ impl GeneratedFile {
             let line = self.lines.get(item.line - 1).filter(|line| !line.flag.is_empty());
             let flag = line.map(|line| format!("{}: ", line.flag)).unwrap_or_default();
             let hint = item.hint.as_ref().map(|hint| format!(" (hint: {hint})"));
-            let first = format!("{flag}{}{}", item.message, hint.unwrap_or_default());
+            // The flag takes the place of the key with which a message begins, and a quote that of the carets.
+            let keyed = item
+                .message
+                .split_once(": ")
+                .filter(|(key, _)| key.starts_with("suite.") && !key.contains(' '));
+            let message = keyed.map_or(&*item.message, |(_, rest)| rest);
+            let marked =
+                String::from_iter(item.source.chars().skip(item.column - 1).take(item.length));
+            let at = match item.code {
+                Code::BadPattern | Code::BadLabelFilter => format!(", at `{marked}`"),
+                _ => String::new(),
+            };
+            let first = format!("{flag}{message}{at}{}", hint.unwrap_or_default());
             (item.severity, [&[first], &*item.detail].concat().join("\n"))
         }));
         unplaced.dedup();

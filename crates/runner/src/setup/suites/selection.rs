@@ -123,6 +123,7 @@ pub(crate) async fn read_run(
         // Later findings get no position either.
         loaded.mentions.clear();
         loaded.filter_flags = described.filters();
+        loaded.filter_flags.extend(options.mode.map(|mode| format!("--mode {mode}")));
         if let Some(path) = &selection.save {
             save(path, &(text + &options.lines()?))?;
             notices.info(format_args!("saved as {}", path.display()));
@@ -292,7 +293,8 @@ fn suite(text: &str) -> Result<Suite, Error> {
         return Ok(Suite::Release(format!("v{numbers}")));
     }
     // Its working directory is that of the binary, so the path must not depend on that of this program.
-    let path = std::path::absolute(text).or_fail(ErrorKind::Input)?;
+    let path = std::path::absolute(text)
+        .map_err(|error| Error::input("--suite names no file or release").caused_by(error))?;
     check_binary(&path).map_err(Error::input)?;
     Ok(Suite::Binary(path.to_string_lossy().into_owned()))
 }

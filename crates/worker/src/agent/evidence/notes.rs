@@ -9,6 +9,7 @@ use multibeam_evidence::cause::title;
 use multibeam_evidence::obstacle::obstacles;
 use multibeam_evidence::record::ObstacleKind;
 use multibeam_evidence::titles::Title;
+use multibeam_kubernetes::probe::overtime;
 use multibeam_model::remark::{Remark, Waiting};
 use multibeam_model::{AttemptId, Timestamp};
 use tokio::sync::watch::Receiver;
@@ -78,6 +79,18 @@ pub(super) async fn report_waits(context: Arc<Context>, mut running: Receiver<Ru
     }
 }
 
+/// Warns as soon as a probe suspects something that a failed spec needs. A proven fault has its own warning.
+pub(super) async fn warn_of_likely_cause(context: Arc<Context>, spec: String) {
+    let mut suspicions = context.target.suspicions.subscribe();
+    let suspected = async { suspicions.wait_for(|all| all.against(&spec).is_some()).await.is_ok() };
+    if timeout(overtime::LIMIT, suspected).await == Ok(true)
+        && proven_cause(&context, &spec).is_none()
+        && let Some(cause) = likely_cause(&context, &spec)
+    {
+        context.remarks.warn(format!("specs have failed; {cause}")).await;
+    }
+}
+
 /// What a spec waits for.
 #[derive(Debug, Default)]
 struct Note {
@@ -104,23 +117,27 @@ fn describe_wait(context: &Context, attempt: AttemptId, since: Timestamp) -> Opt
             is_cause,
         });
     }
-    let probed = probed_cause(context, spec).map(|text| (text, true));
+    let probed = proven_cause(context, spec)
+        .or_else(|| likely_cause(context, spec))
+        .map(|text| (text, true));
     let (text, is_cause) =
         probed.or_else(|| Some((context.masked(&current.first()?.text()), false)))?;
     Some(Note { text, cluster_fault: None, is_cause })
 }
 
-/// What the probes of the cluster have found or suspect that keeps the spec with this name from passing.
-fn probed_cause(context: &Context, spec: &str) -> Option<String> {
+/// What the probes of the cluster have found that keeps the spec with this name from passing.
+fn proven_cause(context: &Context, spec: &str) -> Option<String> {
     let (target, cluster) = (&context.target, context.watcher.cluster.name());
     let probes = target.probed.borrow();
     let mut faults = probes.last().into_iter().flat_map(|probe| &probe.faults);
     let fault = faults.find(|fault| fault.breaks(spec) == Some(true)).map(|fault| &fault.what);
-    match fault.or_else(|| Some(&target.unmet_need_of(spec)?.fault)) {
-        Some(what) => Some(format!("on {cluster}, the probe has found that {what}")),
-        None => Some(format!(
-            "likely cause on {cluster}: {}",
-            target.suspicions.borrow().against(spec)?
-        )),
-    }
+    let what = fault.or_else(|| Some(&target.unmet_need_of(spec)?.fault))?;
+    Some(format!("on {cluster}, the probe has found that {what}"))
+}
+
+/// Like [`proven_cause`], for what they suspect.
+fn likely_cause(context: &Context, spec: &str) -> Option<String> {
+    let (suspicions, cluster) =
+        (context.target.suspicions.borrow(), context.watcher.cluster.name());
+    Some(format!("likely cause on {cluster}: {}", suspicions.against(spec)?))
 }
