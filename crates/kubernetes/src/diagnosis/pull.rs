@@ -13,12 +13,13 @@ use futures::future::join_all;
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use kube::api::ListParams;
+use multibeam_text::count;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use crate::client::{Cluster, ClusterError, Patience, each};
 use crate::diagnosis::doctor::room::{Company, Places};
-use crate::diagnosis::doctor::{Finding, Severity, some};
+use crate::diagnosis::doctor::{Finding, Severity, UNPROBED, some};
 use crate::pods::namespace::{Purpose, Scratch};
 use crate::pods::pull_secret::PullSecret;
 use verdict::Verdict;
@@ -231,6 +232,13 @@ impl Pulled {
                 ),
             }
         };
-        images_of.into_iter().map(finding).collect()
+        let stopped = (self.untried > 0).then(|| Finding {
+            check: UNPROBED,
+            severity: Severity::Warning,
+            what: format!("{} stopped early", count(self.untried, "image pull")),
+            why: "a node may lack an image".to_owned(),
+            todo: "run the command again".to_owned(),
+        });
+        images_of.into_iter().map(finding).chain(stopped).collect()
     }
 }

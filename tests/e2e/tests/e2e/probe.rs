@@ -5,6 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use multibeam_apiserver::Reply;
 use multibeam_e2e::{Ended, Program, Scratch, suites, wait_for};
 use serde_json::{Value, json};
 
@@ -97,6 +98,24 @@ fn outside_of_conformance_the_trials_wait_for_a_failure() {
         }
         wait_for("the trials", || has_trials().then_some(()));
     }
+}
+
+#[test]
+fn slow_a_suspicion_that_fits_a_failed_spec_is_shown_before_it_is_proven() {
+    let (lab, scratch) = (Lab::new(), Scratch::new());
+    let cluster = lab.cluster("west");
+    // Without this, no trial would begin.
+    cluster.server.on(|asked, _| {
+        asked.path.ends_with("/kube-root-ca.crt").then(|| Reply::json(200, &json!({})))
+    });
+    let focus = "ResourceQuota should create a ResourceQuota and ensure its status";
+    let flags = ["--focus", focus, "--env=SHAPED_FAIL=."];
+    let suite = suites::shaped(suites::KUBERNETES);
+    let run = start(&scratch, &cluster, ready_node(), &suite, AGNHOST, &flags);
+    run.wait_for_text("warning: specs have failed; likely cause on ");
+    let stdout = run.stdout();
+    assert!(stdout.contains(": the controller `resourcequota` does not act"), "{stdout}");
+    assert!(!stdout.contains("selected spec may fail"), "{stdout}");
 }
 
 #[test]
