@@ -65,6 +65,7 @@ fn a_resume_takes_the_flags_of_the_first_command_unless_they_differ() {
     let first =
         "run --suite s.test --processes 1 --seed 3 --env 'API_TOKEN=$esame-4711' --skip none";
     let _ = suite.interrupt(first, SIGINT).expect(2);
+    let id = suite.results().run();
     let stored = suite.results().read(".multibeam/options.json");
     assert_has(&stored, &[r#""--env":"multibeam-encrypted:"#]);
     for (flags, named) in [
@@ -74,11 +75,9 @@ fn a_resume_takes_the_flags_of_the_first_command_unless_they_differ() {
     ] {
         assert_has(&suite.output(&format!("run {flags} --resume"), 3), &[named]);
     }
-    // This run does not start, so it does not replace the first.
-    assert_has(&suite.output(&format!("{first} -- --resume"), 3), &["put it before `--`"]);
     let resumed = suite.output(&format!("{} --resume", first.replace("s.test", "./s.test")), 0);
-    assert_has(&resumed, &["run ended: passed"]);
-    assert_eq!(suite.runs_of("It").len(), 3);
+    assert_has(&resumed, &[&format!("run {id}: passed")]);
+    assert_has(&suite.output(&format!("{first} -- --resume"), 3), &["put it before `--`"]);
 }
 
 #[test]

@@ -47,8 +47,7 @@ pub(crate) fn newest_open(results: &Path) -> Result<RunDirectory, Error> {
     let open = newer.drain(..=at).next_back().expect("the range is not empty");
     let expected = |run: &RunDirectory| own::expected(run.path()).ok().flatten();
     let Some(own) = expected(&open) else { return Ok(open) };
-    let mut started = newer.iter().filter(|run| own::absence(run).is_none());
-    match started.rfind(|run| expected(run).is_some_and(|other| other.is_like(&own))) {
+    match newer.iter().rfind(|run| expected(run).is_some_and(|other| other.is_like(&own))) {
         Some(newer) => {
             let (old, new) = (open.name(), newer.name());
             let resume = command(&["run", "--resume", &old], RunAt::Here(results));
