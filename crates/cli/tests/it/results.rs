@@ -225,12 +225,10 @@ fn a_mode_that_cannot_certify_says_so_once() {
     assert_eq!(code, 3);
     assert!(errors.contains("suite.focus selects different specs than --mode quick"), "{errors}");
     assert!(!home.path().join("results").exists(), "nothing was started");
-    // The specs of an existing run are already selected.
-    for other in ["--resume", "--rerun-failed"] {
-        let (code, _, errors) = run(home.path(), &["run", other, "RUN", "--mode", "quick"]);
-        assert_eq!(code, 3);
-        assert!(errors.contains("cannot be used with"), "{errors}");
-    }
+    // The specs of a rerun are already selected.
+    let (code, _, errors) = run(home.path(), &["run", "--rerun-failed", "RUN", "--mode", "quick"]);
+    assert_eq!(code, 3);
+    assert!(errors.contains("cannot be used with"), "{errors}");
     write("");
     let (code, _, errors) = run(home.path(), &["run", "-f", "run.yaml", "--mode", "quick"]);
     let note = "note: mode quick cannot be used for certification: it runs a single spec";

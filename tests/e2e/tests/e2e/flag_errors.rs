@@ -69,6 +69,7 @@ fn a_resume_takes_the_flags_of_the_first_command_unless_they_differ() {
     let stored = suite.results().read(".multibeam/options.json");
     assert_has(&stored, &[r#""--env":"multibeam-encrypted:"#]);
     for (flags, named) in [
+        ("--mode quick", "error: --mode cannot change"),
         ("--processes 2", "error: --processes cannot change"),
         ("--env API_TOKEN=other", "error: --env cannot change"),
         ("--suite s.test --focus reads --seed 4", "error: --focus and --seed cannot change"),
