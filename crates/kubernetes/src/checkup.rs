@@ -9,9 +9,7 @@ use std::time::Duration;
 
 pub use admission::{dry_run, name_mutators};
 use futures::future::{join_all, join3};
-use jiff::Timestamp;
 use multibeam_probe::needs::{Believed, Checkup, NEEDS, Unmet};
-use multibeam_probe::suspicion::Certainty;
 pub use objects::{objects_in, seconds_ago};
 use tokio::time::timeout;
 use trials::{Outcomes, Trials};
@@ -19,8 +17,9 @@ use trials::{Outcomes, Trials};
 use crate::client::{Cluster, said};
 use crate::diagnosis::doctor::room::Places;
 use crate::diagnosis::doctor::{Finding, Severity, UNPROBED, Wanted, diagnose_in_run, some};
-use crate::diagnosis::probe::overtime::Overtime;
+use crate::diagnosis::probe::overtime::{Ending, Overtime};
 use crate::diagnosis::probe::{ProbeSettings, UNPROBED_ADVICE};
+use crate::diagnosis::unix_millis;
 use crate::pods::namespace::{Purpose, Scratch};
 
 /// How long the API server may take to accept the deletions.
@@ -37,7 +36,7 @@ pub struct Tried {
 
 /// Makes the checks of `doctor` for a run. `release` is that of its suite. A cluster that does not answer shows nothing.
 pub async fn read_needs(cluster: &Cluster, release: Option<String>, is_start: bool) -> Checkup {
-    let mut checkup = Checkup { at: now(), ..Checkup::default() };
+    let mut checkup = Checkup { at: unix_millis(), ..Checkup::default() };
     let Ok(diagnosis) = diagnose_in_run(cluster, &Wanted { release, certified: true }).await else {
         return checkup;
     };
@@ -76,25 +75,12 @@ pub async fn try_needs(
         trials.run().await
     };
     let outcomes = || outcomes.lock().unwrap_or_else(PoisonError::into_inner);
-    let mut publish = overtime.publisher(|all| &mut all.unmet);
-    let mut review = |is_last: bool| {
-        let [suspected, proven] =
-            [Certainty::Suspected, Certainty::Proven].map(|certainty| outcomes().faults(certainty));
-        let places = |all: &[Unmet]| {
-            Vec::from_iter(all.iter().map(|one| (one.kind.clone(), one.nodes.clone())))
-        };
-        let has_answer = !proven.is_empty() && places(&proven) == places(&suspected);
-        publish(suspected, is_last);
-        has_answer || overtime.has_network_fault()
+    let unmet = |certainty| outcomes().faults(certainty);
+    let error = match overtime.supervise(usual, work, stop, unmet).await {
+        Ending::Finished(result) => result.err(),
+        Ending::TimedOut | Ending::Stopped => None,
     };
-    let (error, is_stopped) = tokio::select! {
-        biased;
-        () = stop => (None, true),
-        ended = work => (ended.err(), false),
-        () = overtime.run_out(usual, || review(false)) => (None, false),
-    };
-    review(!is_stopped);
-    let mut checkup = Checkup { at: now(), ..outcomes().checkup() };
+    let mut checkup = Checkup { at: unix_millis(), ..outcomes().checkup() };
     checkup.untried.extend(error.map(|error| ("all".to_owned(), said(&error))));
     let name = &scratch.name;
     let outside = [
@@ -160,9 +146,4 @@ impl Tried {
         }
         findings
     }
-}
-
-/// Milliseconds since 1970.
-fn now() -> u64 {
-    Timestamp::now().as_millisecond().try_into().unwrap_or_default()
 }

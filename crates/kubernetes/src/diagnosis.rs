@@ -5,3 +5,8 @@ pub mod doctor;
 pub mod host;
 pub mod probe;
 pub mod pull;
+
+/// The current time in milliseconds since 1970.
+pub(crate) fn unix_millis() -> u64 {
+    jiff::Timestamp::now().as_millisecond().try_into().unwrap_or_default()
+}

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::fault::Fault;
-use crate::needs::Unmet;
+use crate::needs::{Need, Unmet};
 
 /// The most that a slow cluster multiplies the time for which a check has to fail.
 const MAX_STRETCH: u32 = 3;
@@ -16,14 +16,65 @@ const MAX_STRETCH: u32 = 3;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Suspicions {
-    /// When they last held or were withdrawn, in milliseconds since 1970; 0 if there never were any.
-    pub at: u64,
-    /// Since when something has been suspected without a break, likewise.
-    pub since: u64,
+    /// When they last held or were withdrawn, in milliseconds since 1970; `None` if there never were any.
+    pub at: Option<u64>,
     /// Of pods, nodes, and the network.
-    pub faults: Vec<Fault>,
+    pub faults: Vec<Suspicion<Fault>>,
     /// Of the other requirements of specs.
-    pub unmet: Vec<Unmet>,
+    pub unmet: Vec<Suspicion<Unmet>>,
+    /// Older files have one start time for all suspicions.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    since: Option<u64>,
+}
+
+/// One suspected fault or unmet requirement.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Suspicion<T> {
+    /// Since when it has been suspected without a break, in milliseconds since 1970.
+    since: Option<u64>,
+    /// What is suspected.
+    #[serde(flatten)]
+    pub problem: T,
+}
+
+/// A problem that one part of the probe can find.
+pub trait Problem: Clone {
+    /// The suspicions of this type.
+    fn list(all: &mut Suspicions) -> &mut Vec<Suspicion<Self>>;
+
+    /// Whether the same thing is broken, on whichever nodes.
+    fn has_same_kind(&self, other: &Self) -> bool;
+
+    /// Whether the same thing is broken on the same nodes.
+    fn has_same_extent(&self, other: &Self) -> bool;
+}
+
+impl Problem for Fault {
+    fn list(all: &mut Suspicions) -> &mut Vec<Suspicion<Self>> {
+        &mut all.faults
+    }
+
+    fn has_same_kind(&self, other: &Self) -> bool {
+        self.kind == other.kind
+    }
+
+    fn has_same_extent(&self, other: &Self) -> bool {
+        self.what == other.what
+    }
+}
+
+impl Problem for Unmet {
+    fn list(all: &mut Suspicions) -> &mut Vec<Suspicion<Self>> {
+        &mut all.unmet
+    }
+
+    fn has_same_kind(&self, other: &Self) -> bool {
+        self.kind == other.kind
+    }
+
+    fn has_same_extent(&self, other: &Self) -> bool {
+        self.kind == other.kind && self.nodes == other.nodes
+    }
 }
 
 /// How sure a probe is that a check fails.
@@ -55,12 +106,67 @@ impl Suspicions {
         self.faults.is_empty() && self.unmet.is_empty()
     }
 
+    /// Replaces the suspicions of one type. Those that continue keep their start time.
+    pub fn replace<T: Problem>(&mut self, problems: Vec<T>, now: u64) {
+        if !(self.is_empty() && problems.is_empty()) {
+            self.at = Some(now);
+        }
+        let list = T::list(self);
+        let suspicions = problems.into_iter().map(|problem| {
+            let earlier = list.iter().find(|earlier| earlier.problem.has_same_kind(&problem));
+            Suspicion { since: earlier.map_or(Some(now), |earlier| earlier.since), problem }
+        });
+        *list = suspicions.collect();
+    }
+
+    /// The problems of a list that were suspected by `deadline`, and when the last of them was first suspected.
+    #[must_use]
+    pub fn raised_by<T: Problem>(&self, list: &[Suspicion<T>], deadline: u64) -> (u64, Vec<T>) {
+        let since = |suspicion: &Suspicion<T>| suspicion.since.or(self.since).unwrap_or_default();
+        let raised = list.iter().filter(|suspicion| since(suspicion) <= deadline);
+        let at = raised.clone().map(since).max().unwrap_or_default();
+        (at, raised.map(|suspicion| suspicion.problem.clone()).collect())
+    }
+
     /// Describes the first suspected fault that the spec with this name cannot pass with.
     #[must_use]
     pub fn against(&self, spec: &str) -> Option<&str> {
-        let fault = self.faults.iter().find(|fault| fault.breaks(spec) == Some(true));
-        let mut needs = self.unmet.iter().filter_map(Unmet::need);
-        let need = || needs.find(|need| need.is_needed_by(spec)).map(|need| need.fault.as_str());
-        fault.map(|fault| fault.what.as_str()).or_else(need)
+        let faults = self.faults.iter().map(|suspicion| &suspicion.problem);
+        let needs = self.unmet.iter().filter_map(|suspicion| suspicion.problem.need());
+        blocker_of(spec, faults, needs)
+    }
+}
+
+/// Describes the first fault, or else the first unmet need, that the spec with this name cannot pass with.
+pub fn blocker_of<'a>(
+    spec: &str,
+    faults: impl IntoIterator<Item = &'a Fault>,
+    unmet: impl IntoIterator<Item = &'static Need>,
+) -> Option<&'a str> {
+    let fault = faults.into_iter().find(|fault| fault.breaks(spec) == Some(true));
+    let need = || unmet.into_iter().find(|need| need.is_needed_by(spec));
+    fault.map(|fault| fault.what.as_str()).or_else(|| Some(need()?.fault.as_str()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_suspicion_has_its_own_start_time() {
+        let [early, late] = ["host-ports", "webhooks"].map(|kind| Unmet::new(kind, ""));
+        let mut all = Suspicions::default();
+        all.replace(Vec::<Unmet>::new(), 5);
+        assert_eq!(all.at, None);
+        all.replace(vec![early.clone()], 10);
+        all.replace(vec![early.clone(), late.clone()], 900);
+        let mut all: Suspicions =
+            serde_json::from_str(&serde_json::to_string(&all).unwrap()).unwrap();
+        assert_eq!(all.raised_by(&all.unmet, 899), (10, vec![early.clone()]));
+        assert_eq!(all.raised_by(&all.unmet, 900), (900, vec![early.clone(), late.clone()]));
+
+        all.replace(vec![late.clone()], 910);
+        all.replace(vec![early, late.clone()], 920);
+        assert_eq!(all.raised_by(&all.unmet, 919), (900, vec![late]), "the other had a break");
     }
 }

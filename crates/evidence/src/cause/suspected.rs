@@ -2,17 +2,19 @@
 
 use multibeam_probe::Probed;
 use multibeam_probe::needs::Checkup;
-use multibeam_probe::suspicion::Suspicions;
 
 use super::{Failed, Fit, Proven, Seen, WAITED, needed, probed};
 use crate::record::Evidence;
 
 /// The likely cause of a failure.
 pub(super) fn cause(failed: Failed<'_>, seen: Seen<'_>) -> Option<Proven> {
-    let Suspicions { since: at, faults, unmet, .. } = seen.suspicions?.clone();
+    let suspicions = seen.suspicions?;
+    let deadline = u64::try_from(failed.at.0.saturating_add(probed::SOON) / 1_000_000).ok()?;
+    let (at, faults) = suspicions.raised_by(&suspicions.faults, deadline);
     let name = &seen.cluster.cluster;
     let probes = vec![Probed { at, faults, doubts: Vec::new() }];
     let cluster = &Evidence { cluster: name.clone(), probes, ..Evidence::default() };
+    let (at, unmet) = suspicions.raised_by(&suspicions.unmet, deadline);
     let checkups = &[Checkup { at, unmet, ..Checkup::default() }];
     let found = probed::cause(failed, WAITED.is_match(failed.message), seen.spec, cluster)
         .or_else(|| {

@@ -21,6 +21,7 @@ use crate::client::{Cluster, ClusterError, Patience, each, message};
 use crate::diagnosis::doctor::node::NodeView;
 use crate::diagnosis::doctor::room::{FIRST_TRIAL_PODS, Places};
 use crate::diagnosis::probe::ProbeSettings;
+use crate::diagnosis::unix_millis;
 use crate::observe::inspect::mask_text;
 use crate::pods::exec::{self, Ended};
 use crate::pods::namespace::Scratch;
@@ -181,7 +182,7 @@ impl<'a> Trials<'a> {
         let mut variables = Variables::default();
         variables.set("NS", &scratch.name);
         // Two checkups of one cluster may overlap. These ports are below node ports and ephemeral ones.
-        let port = 24_000 + super::now() % 500;
+        let port = 24_000 + unix_millis() % 500;
         variables.set("PORT", &port.to_string());
         variables.set("LOCAL_PORT", &(port + 500).to_string());
         variables.set("IMAGE", &settings.image);

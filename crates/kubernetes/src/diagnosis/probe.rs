@@ -9,13 +9,12 @@ mod objects;
 #[doc(hidden)]
 pub mod overtime;
 
-use std::sync::atomic::Ordering;
 use std::sync::{Mutex, OnceLock};
 use std::time::Duration;
 
 use futures::future::join;
 use multibeam_probe::suspicion::Certainty;
-use multibeam_probe::{Board, Fault, Observations, diagnose, doubts};
+use multibeam_probe::{Board, Observations, diagnose, doubts};
 use tokio::time::timeout;
 
 use crate::client::Cluster;
@@ -25,7 +24,7 @@ use crate::pods::namespace::{Purpose, Scratch};
 use crate::pods::pull_secret::PullSecret;
 use checks::Checks;
 use look::ProbeError;
-use overtime::Overtime;
+use overtime::{Ending, Overtime};
 
 /// How long the API server may take to accept the deletions.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(20);
@@ -42,7 +41,8 @@ pub struct ProbeSettings {
     pub secret: Option<PullSecret>,
     /// The domain that the suite expects: see [`multibeam_probe::dns_domain`].
     pub domain: String,
-    /// How long a check has to fail before it counts as broken.
+    /// How long a check has to fail before it counts as broken. If pods start slowly, a check that waits for kube-proxy
+    /// or a controller gets up to three times as long.
     pub patience: Duration,
     /// When [`probe`] ends in any case.
     pub deadline: Duration,
@@ -109,23 +109,15 @@ pub async fn probe_in(
         Checks { cluster, scratch: &scratch, settings, places, site: &site, board }.run().await;
         Ok(())
     };
-    let faults = |certainty| board.get().map(|board| checks::lock(board).faults(certainty));
-    let mut publish = overtime.publisher(|all| &mut all.faults);
-    let mut review = |is_last: bool| {
-        let [suspected, proven] = [Certainty::Suspected, Certainty::Proven]
-            .map(|certainty| faults(certainty).unwrap_or_default());
-        overtime.has_network_fault.store(!proven.is_empty(), Ordering::Relaxed);
-        let has_answer = !proven.is_empty() && is_same(&proven, &suspected);
-        publish(suspected, is_last);
-        has_answer
+    let faults = |certainty| {
+        board.get().map(|board| checks::lock(board).faults(certainty)).unwrap_or_default()
     };
-    let (ended, is_stopped) = tokio::select! {
-        biased;
-        () = stop => (Err(ProbeError::Stopped), true),
-        ended = work => (ended, false),
-        () = overtime.run_out(usual, || review(false)) => (Err(ProbeError::Timeout), false),
+    let (ended, is_stopped) = match overtime.supervise(usual, work, stop, faults).await {
+        Ending::Finished(ended) => (ended, false),
+        Ending::TimedOut => (Err(ProbeError::Timeout), false),
+        Ending::Stopped => (Err(ProbeError::Stopped), true),
     };
-    review(!is_stopped);
+    overtime.set_network_fault(!faults(Certainty::Proven).is_empty());
     let seen = match board.get() {
         Some(board) => checks::lock(board).observations(),
         None => Observations::none(ended.err().map(|error| error.to_string()).unwrap_or_default()),
@@ -137,11 +129,6 @@ pub async fn probe_in(
     };
     let _ = timeout(REMOVAL_TIMEOUT, removed).await;
     Probe { seen, is_stopped, scratch, poll: settings.poll }
-}
-
-/// Whether two lists have the same faults on the same nodes. More of what follows from them does not matter.
-fn is_same(one: &[Fault], other: &[Fault]) -> bool {
-    one.iter().map(|fault| &fault.what).eq(other.iter().map(|fault| &fault.what))
 }
 
 impl Probe {

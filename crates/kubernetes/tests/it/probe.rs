@@ -95,7 +95,7 @@ async fn an_inconclusive_probe_goes_on_after_its_usual_time_and_publishes_what_i
     let probed =
         probe_in(&cluster, &settings, &Places::default(), &overtime, std::future::pending()).await;
     assert_eq!(probed.findings()[0].check, "probe");
-    assert_eq!(suspicions.borrow().faults[0].what, probed.findings()[0].what);
+    assert_eq!(suspicions.borrow().faults[0].problem.what, probed.findings()[0].what);
 }
 
 #[tokio::test]

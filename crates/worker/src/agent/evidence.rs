@@ -136,11 +136,8 @@ impl Observer {
         let subject = snapshot.namespaces.first().map_or("failure", String::as_str);
         let folder = format!("{subject}-{}-{}", context.process, self.failures);
         // A fault that the last probe found may be gone by now, and then it is not the cause.
-        let had_fault =
-            context.target.probed.borrow().last().is_some_and(|probe| !probe.faults.is_empty());
-        let had_unmet = context.target.unmet_need_of(&spec.name).is_some();
-        let is_suspected = !context.target.suspicions.borrow().is_empty();
-        let piles_up = context.watcher.count_failure(now) || had_fault || had_unmet || is_suspected;
+        let piles_up = context.watcher.count_failure(now)
+            || context.target.may_blame_probe_finding(&spec.name);
         while self.collecting.try_join_next().or_else(|| self.notes.try_join_next()).is_some() {}
         self.notes.spawn(notes::warn_of_likely_cause(Arc::clone(&context), spec.name.clone()));
         let shared_room = context.target.own_pods.were_there_since(from);
@@ -187,8 +184,10 @@ impl Context {
             probes: self.target.probed.borrow().clone(),
         };
         let mut suspicions = self.target.suspicions.borrow().clone();
-        suspicions.unmet.iter_mut().for_each(|unmet| unmet.proof = self.masked(&unmet.proof));
-        let suspicions = Some(suspicions).filter(|all| all.at > 0);
+        for unmet in &mut suspicions.unmet {
+            unmet.problem.proof = self.masked(&unmet.problem.proof);
+        }
+        let suspicions = Some(suspicions).filter(|all| all.at.is_some());
         let checkups = self.target.checkups.borrow().clone();
         Record { evidence, needs: Needs { unmet: Vec::new(), checkups, suspicions } }
     }

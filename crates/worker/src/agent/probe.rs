@@ -129,18 +129,14 @@ impl Probes {
             return;
         };
         let Some(since) = Instant::now().checked_sub(late_for) else { return };
-        if !begun_probes(job).is_idle_since(since) {
-            return;
-        }
-        let probed = job.target.probed.borrow();
-        let last = probed.last();
-        if last.iter().flat_map(|last| &last.faults).any(|fault| fault.breaks(spec) == Some(true)) {
+        if !begun_probes(job).is_idle_since(since) || job.target.proven_blocker_of(spec).is_some() {
             return;
         }
         let is_network = needs_network(spec);
         let needs_trials = job.target.has_unchecked_need(spec);
-        let is_open = needs_trials || is_network && last.is_none_or(|last| !last.doubts.is_empty());
-        drop(probed);
+        let has_doubts =
+            job.target.probed.borrow().last().is_none_or(|last| !last.doubts.is_empty());
+        let is_open = needs_trials || is_network && has_doubts;
         if is_open || is_network {
             self.repeat(Occasion::LateSpec { since, is_open, needs_trials });
         }

@@ -14,7 +14,7 @@ use multibeam_model::GroupId;
 use multibeam_model::compat::runs_as_ginkgo;
 use multibeam_model::run::{Limits, SuiteSpec};
 use multibeam_probe::needs::{Checkup, NEEDS, Need, Unmet};
-use multibeam_probe::suspicion::Suspicions;
+use multibeam_probe::suspicion::{Suspicions, blocker_of};
 
 use super::nodes::NodeFlags;
 use super::own_pods::OwnPods;
@@ -100,14 +100,22 @@ impl Target {
         timeouts.find(|timeout| timeout.applies(&text, labels)).map(|timeout| timeout.limit)
     }
 
-    /// A need of the spec with this name that the latest checkup of it has found unmet.
-    pub(super) fn unmet_need_of(&self, spec: &str) -> Option<&'static Need> {
+    /// Describes a fault or an unmet need that the probes have proven, and that the spec with this name cannot pass with.
+    pub(super) fn proven_blocker_of(&self, spec: &str) -> Option<String> {
         let mut unmet = Vec::new();
         for checkup in self.checkups.borrow().iter() {
             unmet.retain(|need: &&Need| !checkup.met.contains(&need.id));
             unmet.extend(checkup.unmet.iter().filter_map(Unmet::need));
         }
-        unmet.into_iter().find(|need| need.is_needed_by(spec))
+        let probes = self.probed.borrow();
+        let faults = probes.last().into_iter().flat_map(|probe| &probe.faults);
+        blocker_of(spec, faults, unmet).map(str::to_owned)
+    }
+
+    /// Whether the failure of the spec with this name may be blamed on a finding of a probe.
+    pub(super) fn may_blame_probe_finding(&self, spec: &str) -> bool {
+        let has_fault = self.probed.borrow().last().is_some_and(|probe| !probe.faults.is_empty());
+        has_fault || !self.suspicions.borrow().is_empty() || self.proven_blocker_of(spec).is_some()
     }
 
     /// Whether the spec with this name has a need for which no trial has had an outcome, and another one may.

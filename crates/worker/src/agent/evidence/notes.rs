@@ -127,11 +127,7 @@ fn describe_wait(context: &Context, attempt: AttemptId, since: Timestamp) -> Opt
 
 /// What the probes of the cluster have found that keeps the spec with this name from passing.
 fn proven_cause(context: &Context, spec: &str) -> Option<String> {
-    let (target, cluster) = (&context.target, context.watcher.cluster.name());
-    let probes = target.probed.borrow();
-    let mut faults = probes.last().into_iter().flat_map(|probe| &probe.faults);
-    let fault = faults.find(|fault| fault.breaks(spec) == Some(true)).map(|fault| &fault.what);
-    let what = fault.or_else(|| Some(&target.unmet_need_of(spec)?.fault))?;
+    let (what, cluster) = (context.target.proven_blocker_of(spec)?, context.watcher.cluster.name());
     Some(format!("on {cluster}, the probe has found that {what}"))
 }
 
