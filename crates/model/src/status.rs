@@ -64,6 +64,14 @@ impl RunStatus {
         running.iter().find(|spec| spec.process == process && spec.attempt == attempt)
     }
 
+    /// The name of a target, or its number if the status does not know it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn target_name(&self, id: TargetId) -> String {
+        let target = self.targets.get(id.0 as usize);
+        target.map_or_else(|| format!("target {id}"), |target| target.name.clone())
+    }
+
     /// What the spec of a process waits for; empty if that is not known.
     #[must_use]
     pub fn note_of(&self, process: ProcessId) -> &str {

@@ -91,7 +91,7 @@ impl Narrator {
     fn note(&self, status: &RunStatus, what: &What) -> Option<Note> {
         let of_session = |session: &SessionId| {
             let (target, cluster) = self.sessions.get(session)?;
-            Some((target_name(status, *target), cluster_name(status, *cluster)))
+            Some((status.target_name(*target), cluster_name(status, *cluster)))
         };
         let unknown = || (String::new(), "?".to_owned());
         Some(match what {
@@ -109,7 +109,7 @@ impl Narrator {
             }
             What::WorkerAccepted { worker, target } => {
                 let text = format!("worker {worker} is no longer refused");
-                lasting(Role::Good, &target_name(status, *target), text)
+                lasting(Role::Good, &status.target_name(*target), text)
             }
             What::WorkerJoined { worker, cluster, slots } => {
                 let text = format!(
@@ -136,21 +136,21 @@ impl Narrator {
                 if *done > 0 {
                     text += &format!(", {done} done before");
                 }
-                passing(&target_name(status, *target), text)
+                passing(&status.target_name(*target), text)
             }
             What::TargetPlanned { target, planned } if planned.is_guess() => {
                 let text = "no time estimate: most specs have no timing history yet";
-                passing(&target_name(status, *target), text.to_owned())
+                passing(&status.target_name(*target), text.to_owned())
             }
             What::TargetPlanned { target, planned } => {
                 let expected = short(planned.expected);
                 let text = format!("estimated time: {expected}, longer on a busy host");
-                passing(&target_name(status, *target), text)
+                passing(&status.target_name(*target), text)
             }
             What::SessionOpened { target, cluster, processes, .. } => {
                 let cluster = cluster_name(status, *cluster);
                 let processes = count(*processes as usize, "process");
-                passing(&target_name(status, *target), format!("starting {processes} on {cluster}"))
+                passing(&status.target_name(*target), format!("starting {processes} on {cluster}"))
             }
             What::PhaseBegan { session, phase } => {
                 let (target, cluster) = of_session(session).unwrap_or_else(unknown);
@@ -182,7 +182,7 @@ impl Narrator {
             } if state.is_failure() => {
                 let cluster = cluster_name(status, *cluster);
                 let text = format!("{state}: {spec} ({cluster}, {})", exact(*run_time));
-                let subject = target_name(status, attempt.target);
+                let subject = status.target_name(attempt.target);
                 // Interrupted specs are expected after a cancel.
                 if status.cancelling && *state == SpecState::Interrupted {
                     passing(&subject, text)
@@ -193,14 +193,14 @@ impl Narrator {
             What::SpecWaiting(wait) if wait.note.is_empty() => return None,
             What::SpecWaiting(wait) => {
                 let text = format!("waiting: {}", status.running(wait.process, wait.attempt)?.spec);
-                passing(&target_name(status, wait.attempt.target), text).with(&wait.note)
+                passing(&status.target_name(wait.attempt.target), text).with(&wait.note)
             }
             What::SuiteNodeDone { session, node, state, message } if state.is_failure() => {
                 let (target, cluster) = of_session(session).unwrap_or_else(unknown);
                 lasting(Role::Bad, &target, format!("{state}: {node} ({cluster})")).with(message)
             }
             What::AttemptLost { attempt, spec, cause, given_up } => {
-                let subject = target_name(status, attempt.target);
+                let subject = status.target_name(attempt.target);
                 let again = if status.cancelling { "" } else { ", will be run again" };
                 let (role, next) =
                     if *given_up { (Role::Bad, ", given up") } else { (Role::Warn, again) };
@@ -242,7 +242,7 @@ impl Narrator {
                 lasting(Role::Warn, "", "warning".to_owned()).joined(message)
             }
             What::TargetEnded { target, verdict, cause } => {
-                let subject = target_name(status, *target);
+                let subject = status.target_name(*target);
                 let mut text = verdict.to_string();
                 if let Some(target) = status.targets.get(target.0 as usize) {
                     text += &format!(": {}", tally(target));
@@ -370,12 +370,6 @@ fn phase_text(phase: Phase) -> Option<&'static str> {
         Phase::Serial => Some("serial specs, one at a time,"),
         Phase::Starting | Phase::Draining | Phase::Done => None,
     }
-}
-
-/// A target's name; its number if the status does not know it.
-pub(crate) fn target_name(status: &RunStatus, id: TargetId) -> String {
-    let target = status.targets.get(id.0 as usize);
-    target.map_or_else(|| format!("target {id}"), |target| target.name.clone())
 }
 
 /// A cluster's name; its number if the status does not know it.

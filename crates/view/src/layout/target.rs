@@ -15,7 +15,7 @@ use super::words::{and_more, silent};
 use crate::apart::fit_apart;
 pub use crate::compat::{state, time};
 use crate::eta;
-use crate::narrator::{cluster_name, target_name, verdict_role};
+use crate::narrator::{cluster_name, verdict_role};
 use crate::style::{Line, Role};
 
 /// Columns of a progress bar.
@@ -346,7 +346,7 @@ pub fn cluster_line(status: &RunStatus, target: usize, id: ClusterId, now: Times
         (None, _) => match on_it().next() {
             Some(other) => {
                 line.push(Role::Dim, "busy with ");
-                line.push(Role::Plain, &target_name(status, other.target));
+                line.push(Role::Plain, &status.target_name(other.target));
             }
             None => line.push(Role::Dim, "idle"),
         },

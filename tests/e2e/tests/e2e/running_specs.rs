@@ -38,6 +38,7 @@ fn a_running_spec_shows_its_step_and_its_output_without_secrets() {
     let suite = suite();
     let run = suite.start_paused("run -f run.yaml");
     assert_shows_progress(&logs(&suite, ""));
+    assert_shows_progress(&suite.output("logs --spec '[It] resolves names'", 0));
     assert!(!suite.output("logs --spec counts", 0).contains("running"));
     let follower = suite.start("logs --follow");
     follower.wait_for_text("1 spec running");

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use multibeam_model::spec_text::finds;
+use multibeam_model::spec_id::{SpecList, Writer};
 use multibeam_model::status::{RunStatus, RunningSpec, SessionStatus};
 use multibeam_pages::short;
 use multibeam_proto::progress::progress_client::ProgressClient;
@@ -34,15 +34,17 @@ impl RunningSpecs {
     pub async fn find(served: &Served, filter: Filter<'_>) -> Result<Self, Error> {
         let status = current(served).await?;
         let sessions = status.sessions.values().filter(|session| {
-            filter.target.is_none_or(|name| target_name(&status, session) == name)
+            filter.target.is_none_or(|name| status.target_name(session.target) == name)
         });
-        let specs = sessions.flat_map(|session| {
-            let running = session.running.iter();
-            let wanted =
-                running.filter(|one| filter.spec.is_none_or(|text| finds(text, &one.spec)));
-            wanted.map(|spec| (session.clone(), spec.clone()))
-        });
-        Ok(Self { specs: specs.collect(), status })
+        let mut specs = Vec::from_iter(sessions.flat_map(|session| {
+            session.running.iter().map(|spec| (session.clone(), spec.clone()))
+        }));
+        if let Some(name) = filter.spec {
+            let list = SpecList::from_iter(specs.iter().map(|(_, running)| running.spec.as_str()));
+            let named = list.resolve(name, Writer::Person);
+            specs = named.into_iter().map(|index| specs[index].clone()).collect();
+        }
+        Ok(Self { specs, status })
     }
 
     /// How many there are.
@@ -86,15 +88,11 @@ impl RunningSpecs {
         let note = Some(self.status.note_of(spec.process)).filter(|note| !note.is_empty());
         body.extend(note.map(|note| format!("waiting: {note}")));
         let age = Duration::from_nanos(u64::try_from(wall_ns() - spec.since.0).unwrap_or_default());
-        let target = target_name(&self.status, session);
+        let target = self.status.target_name(session.target);
         let head = format!("[{target}] running {} [{}]", spec.spec, short(age));
         let body = body.iter().flat_map(|text| text.lines()).map(|line| format!("{INDENT}{line}"));
         std::iter::once(head).chain(body).collect()
     }
-}
-
-fn target_name<'a>(status: &'a RunStatus, session: &SessionStatus) -> &'a str {
-    status.targets.get(session.target.0 as usize).map_or("", |target| &target.name)
 }
 
 /// The output comes first, so that the current step stays on the screen.
