@@ -26,7 +26,7 @@ pub(super) struct Circumstances {
 /// Why a certified run is refused with notes, and what to do.
 pub(crate) fn notes_in_certified_run() -> Error {
     Error::input("a certified run takes no --notes: each of its specs has to pass")
-        .hint(r"leave out `certified: true`, or select the specs with --focus '\[Conformance\]'")
+        .hint(r"leave out --notes, or use --focus '\[Conformance\]' instead of the mode or key that asks for certification")
 }
 
 /// Refuses, by its name, the first option that could not take effect.

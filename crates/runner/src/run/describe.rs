@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use multibeam_model::run::RunSpec;
 
+use super::given_flags::GivenFlags;
 use super::options::Options;
 use crate::addons::plugins::Plugins;
 use crate::setup::run_file::clusters::Clusters;
@@ -53,8 +54,8 @@ pub(super) enum Source {
     Resume {
         run: Option<String>,
         force: bool,
-        /// The first command, if the user has repeated it.
-        repeated: Option<Box<Run>>,
+        /// The flags of the first command that the user has repeated.
+        repeated: GivenFlags,
     },
 }
 
@@ -95,15 +96,14 @@ impl Run {
 
     /// The rest of a run that has not ended; without an id, of the newest one. A cancelled run needs `force`.
     pub fn resume(run: Option<String>, force: bool) -> Self {
-        Self::new(Source::Resume { run, force, repeated: None })
+        Self::new(Source::Resume { run, force, repeated: GivenFlags::default() })
     }
 
     /// Like [`Self::resume`], with the options of this run. What it says about specs, clusters, and plugins has to be
     /// what the resumed run was started with.
     #[doc(hidden)]
     pub fn into_resume(self, run: Option<String>, force: bool) -> Self {
-        let Self { source, target, clusters, plugins, .. } = self;
-        let repeated = Some(Box::new(Self { target, clusters, plugins, ..Self::new(source) }));
+        let repeated = GivenFlags::of(&self);
         let Self { location, options, is_detached, notices, .. } = self;
         let source = Source::Resume { run, force, repeated };
         Self { location, options, is_detached, notices, ..Self::new(source) }

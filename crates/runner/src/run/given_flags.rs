@@ -21,7 +21,7 @@ const ARGUMENTS: &str = "the suite's arguments";
 
 /// The values of the flags that select specs, clusters, and plugins, by the name that messages give each flag. A flag
 /// without values cannot be compared.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct GivenFlags(BTreeMap<&'static str, Vec<String>>);
 
 /// The SHA-256 of the values of each flag. It is encrypted if they contain a secret, which could otherwise be guessed.
@@ -38,8 +38,8 @@ impl GivenFlags {
                 flags.add("--spec", only);
                 flags.add_description(file.as_deref(), selection);
             }
-            Source::Resume { repeated: Some(first), .. } => return Self::of(first),
-            Source::Spec(_) | Source::Tries(_) | Source::Resume { .. } => {}
+            Source::Resume { repeated, .. } => return repeated.clone(),
+            Source::Spec(_) | Source::Tries(_) => {}
         }
         flags.add("--target", &run.target);
         flags.add_clusters(&run.clusters);
@@ -70,7 +70,7 @@ impl GivenFlags {
             processes,
             plugins,
             plugin_timeout,
-            save: _,
+            save,
         } = selection;
         if let Some(path) = file {
             self.0.entry("--file").or_default();
@@ -95,6 +95,7 @@ impl GivenFlags {
         self.add("--env", sorted_pairs(env));
         self.add(ARGUMENTS, args);
         self.add("--processes", processes);
+        self.add_paths("--save", save.as_slice());
         self.add_paths("--plugin", plugins);
         self.add("--plugin-timeout", plugin_timeout.map(|time| time.as_millis()));
     }

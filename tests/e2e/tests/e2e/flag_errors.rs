@@ -71,6 +71,7 @@ fn a_resume_takes_the_flags_of_the_first_command_unless_they_differ() {
     for (flags, named) in [
         ("--mode quick", "error: --mode cannot change"),
         ("--processes 2", "error: --processes cannot change"),
+        ("--save new.yaml", "error: --save cannot change"),
         ("--env API_TOKEN=other", "error: --env cannot change"),
         ("--suite s.test --focus reads --seed 4", "error: --focus and --seed cannot change"),
     ] {
