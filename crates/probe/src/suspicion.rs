@@ -42,8 +42,8 @@ pub trait Problem: Clone {
     /// The suspicions of this type.
     fn list(all: &mut Suspicions) -> &mut Vec<Suspicion<Self>>;
 
-    /// Whether the same thing is broken, on whichever nodes.
-    fn has_same_kind(&self, other: &Self) -> bool;
+    /// Whether the same thing is broken on at least one of the same nodes.
+    fn overlaps(&self, other: &Self) -> bool;
 
     /// Whether the same thing is broken on the same nodes.
     fn has_same_extent(&self, other: &Self) -> bool;
@@ -54,8 +54,8 @@ impl Problem for Fault {
         &mut all.faults
     }
 
-    fn has_same_kind(&self, other: &Self) -> bool {
-        self.kind == other.kind
+    fn overlaps(&self, other: &Self) -> bool {
+        self.kind == other.kind && share_a_node(&self.nodes, &other.nodes)
     }
 
     fn has_same_extent(&self, other: &Self) -> bool {
@@ -68,13 +68,18 @@ impl Problem for Unmet {
         &mut all.unmet
     }
 
-    fn has_same_kind(&self, other: &Self) -> bool {
-        self.kind == other.kind
+    fn overlaps(&self, other: &Self) -> bool {
+        self.kind == other.kind && share_a_node(&self.nodes, &other.nodes)
     }
 
     fn has_same_extent(&self, other: &Self) -> bool {
         self.kind == other.kind && self.nodes == other.nodes
     }
+}
+
+/// An empty list stands for all nodes.
+fn share_a_node(one: &[String], other: &[String]) -> bool {
+    one.is_empty() || other.is_empty() || one.iter().any(|node| other.contains(node))
 }
 
 /// How sure a probe is that a check fails.
@@ -113,19 +118,18 @@ impl Suspicions {
         }
         let list = T::list(self);
         let suspicions = problems.into_iter().map(|problem| {
-            let earlier = list.iter().find(|earlier| earlier.problem.has_same_kind(&problem));
+            let earlier = list.iter().find(|earlier| earlier.problem.overlaps(&problem));
             Suspicion { since: earlier.map_or(Some(now), |earlier| earlier.since), problem }
         });
         *list = suspicions.collect();
     }
 
-    /// The problems of a list that were suspected by `deadline`, and when the last of them was first suspected.
+    /// The problems of a list that were suspected by `deadline`, each with its start time.
     #[must_use]
-    pub fn raised_by<T: Problem>(&self, list: &[Suspicion<T>], deadline: u64) -> (u64, Vec<T>) {
+    pub fn raised_by<T: Problem>(&self, list: &[Suspicion<T>], deadline: u64) -> Vec<(u64, T)> {
         let since = |suspicion: &Suspicion<T>| suspicion.since.or(self.since).unwrap_or_default();
         let raised = list.iter().filter(|suspicion| since(suspicion) <= deadline);
-        let at = raised.clone().map(since).max().unwrap_or_default();
-        (at, raised.map(|suspicion| suspicion.problem.clone()).collect())
+        raised.map(|suspicion| (since(suspicion), suspicion.problem.clone())).collect()
     }
 
     /// Describes the first suspected fault that the spec with this name cannot pass with.
@@ -162,11 +166,22 @@ mod tests {
         all.replace(vec![early.clone(), late.clone()], 900);
         let mut all: Suspicions =
             serde_json::from_str(&serde_json::to_string(&all).unwrap()).unwrap();
-        assert_eq!(all.raised_by(&all.unmet, 899), (10, vec![early.clone()]));
-        assert_eq!(all.raised_by(&all.unmet, 900), (900, vec![early.clone(), late.clone()]));
+        assert_eq!(all.raised_by(&all.unmet, 899), [(10, early.clone())]);
+        assert_eq!(all.raised_by(&all.unmet, 900), [(10, early.clone()), (900, late.clone())]);
 
         all.replace(vec![late.clone()], 910);
         all.replace(vec![early, late.clone()], 920);
-        assert_eq!(all.raised_by(&all.unmet, 919), (900, vec![late]), "the other had a break");
+        assert_eq!(all.raised_by(&all.unmet, 919), [(900, late)], "the other had a break");
+    }
+
+    #[test]
+    fn a_suspicion_starts_again_if_it_moves_to_other_nodes() {
+        let mut all = Suspicions::default();
+        for (now, nodes, since) in [(10, "a", 10), (20, "a b", 10), (30, "c", 30), (40, "", 30)] {
+            let nodes = nodes.split_whitespace().map(str::to_owned).collect();
+            let unmet = Unmet { nodes, ..Unmet::new("host-ports", "") };
+            all.replace(vec![unmet.clone()], now);
+            assert_eq!(all.raised_by(&all.unmet, now), [(since, unmet)]);
+        }
     }
 }
