@@ -48,7 +48,7 @@ pub(super) fn fit_into_pods(spec: &mut RunSpec) -> Result<(), Error> {
         if is_usual && Path::new(&suite.binary).file_name() != Path::new(&usual).file_name() {
             let what = format!("worker pods would run {usual}, not {}", suite.binary);
             return Err(Error::input(what)
-                .hint("name an image that has your suite with `pods.image` and `pods.suite`"));
+                .hint("only a run file can name a suite at another path of the image: set `pods.image` and `pods.suite`"));
         }
         if let Some(path) = &mut suite.images.docker_config {
             // A run that repeats the failures of another has both paths already.
