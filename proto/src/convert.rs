@@ -31,46 +31,46 @@ pub enum WireErrorKind {
 
 /// The path of a field. It is kept on the stack, so nothing is allocated unless there is an error.
 #[derive(Clone, Copy)]
-pub(crate) struct At<'a> {
-    parent: Option<&'a At<'a>>,
+pub(crate) struct FieldPath<'a> {
+    parent: Option<&'a FieldPath<'a>>,
     name: &'static str,
     index: Option<usize>,
 }
 
-impl At<'_> {
-    pub(crate) fn root(name: &'static str) -> At<'static> {
-        At { parent: None, name, index: None }
+impl FieldPath<'_> {
+    pub(crate) fn root(name: &'static str) -> FieldPath<'static> {
+        FieldPath { parent: None, name, index: None }
     }
 
     /// The field `name` of this message.
-    pub(crate) fn field(&self, name: &'static str) -> At<'_> {
-        At { parent: Some(self), name, index: None }
+    pub(crate) fn field(&self, name: &'static str) -> FieldPath<'_> {
+        FieldPath { parent: Some(self), name, index: None }
     }
 
     /// The element `index` of the list `name` in this message.
-    pub(crate) fn element(&self, name: &'static str, index: usize) -> At<'_> {
-        At { parent: Some(self), name, index: Some(index) }
+    pub(crate) fn element(&self, name: &'static str, index: usize) -> FieldPath<'_> {
+        FieldPath { parent: Some(self), name, index: Some(index) }
     }
 
     fn error(&self, kind: WireErrorKind) -> WireError {
         WireError { path: self.to_string(), kind }
     }
 
-    pub(crate) fn missing(&self) -> WireError {
+    pub(crate) fn missing_error(&self) -> WireError {
         self.error(WireErrorKind::Missing)
     }
 
-    pub(crate) fn unknown(&self, value: i32) -> WireError {
+    pub(crate) fn unknown_value_error(&self, value: i32) -> WireError {
         self.error(WireErrorKind::Unknown(value))
     }
 
     /// Unwraps a required sub-message.
     pub(crate) fn required<T>(&self, value: Option<T>) -> Result<T, WireError> {
-        value.ok_or_else(|| self.missing())
+        value.ok_or_else(|| self.missing_error())
     }
 }
 
-impl fmt::Display for At<'_> {
+impl fmt::Display for FieldPath<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(parent) = self.parent {
             write!(f, "{parent}.")?;
@@ -85,18 +85,18 @@ impl fmt::Display for At<'_> {
 
 /// Reads a part of a message; `at` is the path of `wire` in the whole message.
 pub(crate) trait FromWire<W>: Sized {
-    fn from_wire(wire: W, at: At<'_>) -> Result<Self, WireError>;
+    fn from_wire(wire: W, path: FieldPath<'_>) -> Result<Self, WireError>;
 }
 
 /// Reads a list, each element with its index in the path.
-pub(crate) fn list<W, M: FromWire<W>>(
+pub(crate) fn list_from_wire<W, M: FromWire<W>>(
     wires: Vec<W>,
-    at: &At<'_>,
+    path: &FieldPath<'_>,
     name: &'static str,
 ) -> Result<Vec<M>, WireError> {
     wires
         .into_iter()
         .enumerate()
-        .map(|(index, wire)| M::from_wire(wire, at.element(name, index)))
+        .map(|(index, wire)| M::from_wire(wire, path.element(name, index)))
         .collect()
 }

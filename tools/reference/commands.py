@@ -9,12 +9,12 @@ from tree import Command, Flag
 
 COMMON_FLAGS = ("--color", "--log", "--help", "--version")
 
-# The variants of `Purpose` and `Value` in the table of Ginkgo's flags.
+# The variants of `FlagPurpose` and `ValueType` in the table of Ginkgo's flags.
 GINKGO_PURPOSES = {
-    "Own": "Flags that Multibeam implements",
+    "Cli": "Flags that Multibeam implements",
     "Suite": "Flags passed to the suite",
     "Build": "Flags passed to `go test -c`",
-    "Foreign": "Flags that delegate the run to the `ginkgo` of your go.mod",
+    "Delegated": "Flags that delegate the run to the `ginkgo` of your go.mod",
     "Ignored": "Deprecated flags that are ignored",
 }
 GINKGO_VALUES = {"Switch": "", "Number": "number", "Time": "duration", "Text": "text", "List": "text; can be repeated"}
@@ -73,10 +73,10 @@ def commands_page(overview: str, commands: list[Command], front_ends: dict[str, 
 
 def ginkgo_page(source: str) -> Iterator[str]:
     """`source` is the Rust file with the table of flags. The help of `multibeam ginkgo` does not list them."""
-    body = source.partition("const TABLE")[2].partition("\n];")[0]
+    body = source.partition("const FLAGS")[2].partition("\n];")[0]
     entries = re.findall(r'\(\s*(\w+),\s*(\w+),\s*"([^"]+)"', body)
     if not entries or 2 * len(entries) != body.count('"'):
-        raise SystemExit(f"multibeam: expected Ginkgo's flags as (Purpose, Value, names) (hint: adapt {__file__})")
+        raise SystemExit(f"multibeam: expected Ginkgo's flags as (purpose, type, names) (hint: adapt {__file__})")
     rows: dict[str, list[list[str]]] = {purpose: [] for purpose in GINKGO_PURPOSES}
     for purpose, value, flags in entries:
         for flag in flags.split():

@@ -1,12 +1,12 @@
 //! The thread that owns this member's node and its disk.
 
-mod compacting;
+mod compaction;
 mod intake;
 mod perform;
 pub(crate) mod shared;
 mod space;
 mod start;
-mod watchdog;
+pub(crate) mod watchdog;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -23,41 +23,41 @@ use multibeam_rt::clock::now_us;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
-use crate::actor::shared::Shared;
+use crate::actor::shared::SharedLedgerState;
 use crate::error::LedgerError;
 use crate::peers::{PeerEvent, Peers};
 use crate::store::Disk;
 
-use compacting::Compacting;
-use space::Space;
-pub(crate) use space::is_large;
+use compaction::CompactionPhase;
+use space::DiskSpaceMonitor;
+pub(crate) use space::is_large_command;
 pub use start::{Aggregator, Membership, Setup};
-pub use watchdog::{Looks, STANDSTILL};
+pub use watchdog::{STANDSTILL, WatchdogSchedule};
 
 /// The step of the election clock ([`multibeam_ledger::node::NodeConfig`] counts in these).
 const TICK: Duration = Duration::from_millis(50);
 
 /// The pause between the ticks of a leader without a network. It has no heartbeats to send, and no election to fear.
-const LONE_TICK: Duration = Duration::from_millis(500);
+const STANDALONE_TICK: Duration = Duration::from_millis(500);
 
 /// How many events of other members are handled at once, before the results are written.
-const EVENTS: usize = 1024;
+const MAX_EVENTS_PER_BATCH: usize = 1024;
 
 /// In one of this many turns, the owner does a slice of the work that can wait, however busy it is. Otherwise
 /// the log would grow as long as the load lasts.
-const HOUSEKEEPING: u64 = 8;
+const HOUSEKEEPING_EVERY: u64 = 8;
 
 /// How long there must be nothing else to do before such a slice. The next commit also writes what slices
 /// have left since the last one, so they must not follow each other at once.
-const REST: Duration = Duration::from_millis(5);
+const HOUSEKEEPING_IDLE_TIME: Duration = Duration::from_millis(5);
 
 /// How long a member that shuts down waits for open requests, and for another one to lead.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);
 
 // The values of Limits::default; its fields explain them.
-const QUEUE: usize = 1024;
-const QUEUE_BYTES: u32 = 64 << 20;
-const PROPOSAL_BYTES: u32 = 48 << 20;
+const QUEUE_CAPACITY: usize = 1024;
+const MAX_QUEUE_BYTES: u32 = 64 << 20;
+const MAX_PROPOSAL_BYTES: u32 = 48 << 20;
 
 /// Limits of the queue in front of the owner thread.
 #[derive(Clone, Copy, Debug)]
@@ -75,16 +75,16 @@ pub struct Limits {
 impl Default for Limits {
     fn default() -> Self {
         Self {
-            queue: QUEUE,
-            queue_bytes: QUEUE_BYTES,
-            proposal_bytes: PROPOSAL_BYTES,
+            queue: QUEUE_CAPACITY,
+            queue_bytes: MAX_QUEUE_BYTES,
+            proposal_bytes: MAX_PROPOSAL_BYTES,
             reserve: true,
         }
     }
 }
 
 /// What waits in the queue.
-pub(crate) enum Message {
+pub(crate) enum OwnerRequest {
     /// Commands to commit.
     Propose {
         commands: Vec<(Command, Bytes)>,
@@ -95,111 +95,111 @@ pub(crate) enum Message {
     /// Encoded entries to commit that are no commands.
     Entries { entries: Vec<Bytes>, answer: oneshot::Sender<Answer>, budget: OwnedSemaphorePermit },
     /// A question that is not a proposal.
-    Ask { question: Question, answer: oneshot::Sender<Answer> },
+    Ask { question: NodeRequest, answer: oneshot::Sender<Answer> },
     /// Accept nothing more, finish what is waiting, and stop.
     Close,
 }
 
 /// A question to the node.
-pub(crate) enum Question {
+pub(crate) enum NodeRequest {
     Read,
-    Attend(Epoch),
-    Leave(Epoch),
+    Heartbeat(Epoch),
+    Resign(Epoch),
     Members { change: MemberChange, force: bool },
 }
 
 /// Somebody who waits for an answer.
-struct Waiting {
+struct PendingCaller {
     answer: oneshot::Sender<Answer>,
     _budget: Option<OwnedSemaphorePermit>,
 }
 
-struct Owner<D> {
+struct OwnerThread<D> {
     disk: D,
-    shared: Arc<Shared>,
+    shared: Arc<SharedLedgerState>,
     peers: Option<Peers>,
     /// The other members that `peers` knows.
-    known: Vec<(NodeId, String)>,
-    waiting: HashMap<Ticket, Waiting>,
-    tickets: u64,
+    peer_addresses: Vec<(NodeId, String)>,
+    pending_callers: HashMap<Ticket, PendingCaller>,
+    last_ticket: u64,
     applied: watch::Sender<u64>,
     /// A newer state for the disk.
-    compacting: Compacting,
+    compaction: CompactionPhase,
     /// Whether there may be disk work that can wait: a compaction, and what it leaves behind.
-    housekeeping: bool,
-    space: Space,
+    needs_housekeeping: bool,
+    space: DiskSpaceMonitor,
     /// Grows with each turn, and with the progress of the disk within a turn. The watchdog checks it.
     progress: Arc<AtomicU64>,
 }
 
-impl<D: Disk> Owner<D> {
+impl<D: Disk> OwnerThread<D> {
     async fn run(
         mut self,
-        mut queue: mpsc::Receiver<Message>,
+        mut queue: mpsc::Receiver<OwnerRequest>,
         mut events: mpsc::Receiver<PeerEvent>,
     ) -> Result<(), LedgerError> {
         let mut ticks = interval(TICK);
         // Ticks that were missed because this thread was held up must not count as silence of the others.
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
-        let (mut messages, mut news) = (Vec::new(), Vec::new());
-        let mut closing = None;
+        let (mut messages, mut peer_events) = (Vec::new(), Vec::new());
+        let mut shutdown_deadline = None;
         // The queue limits what can wait, so one batch takes all of it: callers that came during the last
         // flush share the next one.
-        let most = self.shared.limits.queue;
-        let mut turns = 0_u64;
+        let max_batch = self.shared.limits.queue;
+        let mut iterations = 0_u64;
         loop {
             let mut idle = false;
             tokio::select! {
                 biased;
                 _ = ticks.tick() => {
                     if self.peers.is_none() && self.shared.read_node().leads() {
-                        ticks.reset_after(LONE_TICK);
+                        ticks.reset_after(STANDALONE_TICK);
                     }
-                    self.handle(Input::Tick)?;
-                    self.look_at_room()?;
+                    self.feed_node(Input::Tick)?;
+                    self.check_disk_space()?;
                 }
                 // Before the events that may come in every turn: this one is rare, and without it, nothing is
                 // compacted.
-                made = self.compacting.made() => {
-                    made?;
-                    self.housekeeping = true;
+                encoded = self.compaction.wait_until_encoded() => {
+                    encoded?;
+                    self.needs_housekeeping = true;
                 }
-                count = events.recv_many(&mut news, EVENTS), if self.peers.is_some() => {
+                count = events.recv_many(&mut peer_events, MAX_EVENTS_PER_BATCH), if self.peers.is_some() => {
                     // The transport ends with its service. After that, no other member can be reached.
-                    if count == 0 && closing.is_none() {
+                    if count == 0 && shutdown_deadline.is_none() {
                         return Err(LedgerError::Stopped);
                     }
-                    for event in news.drain(..) {
-                        self.event(event)?;
+                    for event in peer_events.drain(..) {
+                        self.handle_peer_event(event)?;
                     }
                 }
-                count = queue.recv_many(&mut messages, most), if closing.is_none() => {
-                    let is_last = messages.iter().any(|message| matches!(message, Message::Close));
+                count = queue.recv_many(&mut messages, max_batch), if shutdown_deadline.is_none() => {
+                    let is_last = messages.iter().any(|message| matches!(message, OwnerRequest::Close));
                     let inputs: Vec<_> =
-                        messages.drain(..).filter_map(|message| self.input(message)).collect();
+                        messages.drain(..).filter_map(|message| self.input_for(message)).collect();
                     if is_last || count == 0 {
-                        closing = Some(tokio::time::Instant::now() + SHUTDOWN_TIMEOUT);
+                        shutdown_deadline = Some(tokio::time::Instant::now() + SHUTDOWN_TIMEOUT);
                     }
-                    self.handle_all(inputs)?;
-                    if closing.is_some() {
+                    self.feed_node_batch(inputs)?;
+                    if shutdown_deadline.is_some() {
                         // Senders that are too late learn this at once.
                         queue.close();
-                        self.handle(Input::Abdicate)?;
+                        self.feed_node(Input::Abdicate)?;
                     }
                 }
-                () = sleep(REST), if self.housekeeping => idle = true,
+                () = sleep(HOUSEKEEPING_IDLE_TIME), if self.needs_housekeeping => idle = true,
             }
             if let Some(damage) = self.disk.damage() {
                 return Err(damage.into());
             }
-            self.perform()?;
-            turns += 1;
+            self.perform_pending_io()?;
+            iterations += 1;
             self.progress.fetch_add(1, Ordering::Relaxed);
-            if self.housekeeping && (idle || turns.is_multiple_of(HOUSEKEEPING)) {
-                self.housekeeping = self.keep_house()?;
+            if self.needs_housekeeping && (idle || iterations.is_multiple_of(HOUSEKEEPING_EVERY)) {
+                self.needs_housekeeping = self.housekeeping_step()?;
             }
-            if let Some(latest) = closing
-                && (self.has_finished() || tokio::time::Instant::now() > latest)
+            if let Some(deadline) = shutdown_deadline
+                && (self.has_finished() || tokio::time::Instant::now() > deadline)
             {
                 while let Ok(message) = queue.try_recv() {
                     drop(message);
@@ -211,34 +211,37 @@ impl<D: Disk> Owner<D> {
 
     /// Whether nobody is waiting for this node any more, including the other members.
     fn has_finished(&self) -> bool {
-        let alone = self.known.is_empty();
-        self.waiting.is_empty() && (alone || !self.shared.read_node().leads())
+        let alone = self.peer_addresses.is_empty();
+        self.pending_callers.is_empty() && (alone || !self.shared.read_node().leads())
     }
 
-    fn handle(&mut self, input: Input) -> Result<(), LedgerError> {
-        self.handle_all([input])
+    fn feed_node(&mut self, input: Input) -> Result<(), LedgerError> {
+        self.feed_node_batch([input])
     }
 
     /// Handles all inputs without letting readers in between: there may be hundreds.
-    fn handle_all(&mut self, inputs: impl IntoIterator<Item = Input>) -> Result<(), LedgerError> {
+    fn feed_node_batch(
+        &mut self,
+        inputs: impl IntoIterator<Item = Input>,
+    ) -> Result<(), LedgerError> {
         let now = Moment(now_us());
         let mut node = self.shared.write_node();
         Ok(inputs.into_iter().try_for_each(|input| node.handle(now, input))?)
     }
 
-    fn ticket(
+    fn register_caller(
         &mut self,
         answer: oneshot::Sender<Answer>,
         budget: Option<OwnedSemaphorePermit>,
     ) -> Ticket {
-        self.tickets += 1;
-        let ticket = Ticket(self.tickets);
-        self.waiting.insert(ticket, Waiting { answer, _budget: budget });
+        self.last_ticket += 1;
+        let ticket = Ticket(self.last_ticket);
+        self.pending_callers.insert(ticket, PendingCaller { answer, _budget: budget });
         ticket
     }
 }
 
-impl<D> Drop for Owner<D> {
+impl<D> Drop for OwnerThread<D> {
     /// Releases the storage, so that another process can open it.
     fn drop(&mut self) {
         self.shared.close_reader();

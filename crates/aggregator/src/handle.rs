@@ -10,41 +10,41 @@ use multibeam_ledger::node::disk::NodeId;
 use multibeam_ledger::node::disk::ReadLog as _;
 use multibeam_ledger::node::io::Answer;
 use multibeam_ledger::node::members::MemberChange;
-use multibeam_model::attachment::{Attachment, Share};
+use multibeam_model::attachment::{Attachment, QuotaCategory};
 use multibeam_model::command::{Change, Command, Decision, Reply};
 use multibeam_model::record::{PayloadRef, RunLine, RunRecord};
-use multibeam_model::reopen::Reopen;
+use multibeam_model::reopen::ReopenEntry;
 use multibeam_model::{Epoch, RunId};
 use prometheus_client::metrics::histogram::Histogram;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
 use tokio::time::Instant;
 
-use crate::actor::shared::Shared;
-use crate::actor::{Message, Question, is_large};
+use crate::actor::shared::SharedLedgerState;
+use crate::actor::{NodeRequest, OwnerRequest, is_large_command};
 use crate::error::{Leader, LedgerError};
-use crate::metrics::{Writes, commit_times};
+use crate::metrics::{WriteMetrics, new_commit_time_histogram};
 
 /// How the ledger ended, once it has.
-pub(crate) type End = Option<Result<(), Arc<LedgerError>>>;
+pub(crate) type ExitResult = Option<Result<(), Arc<LedgerError>>>;
 
 /// A handle to a running ledger. Cheap to clone.
 #[derive(Clone)]
 pub struct Handle {
-    queue: mpsc::Sender<Message>,
-    shared: Arc<Shared>,
+    queue: mpsc::Sender<OwnerRequest>,
+    shared: Arc<SharedLedgerState>,
     applied: watch::Receiver<u64>,
-    stopped: watch::Receiver<End>,
+    stopped: watch::Receiver<ExitResult>,
     commit_times: Histogram,
 }
 
 impl Handle {
     pub(crate) fn new(
-        queue: mpsc::Sender<Message>,
-        shared: Arc<Shared>,
+        queue: mpsc::Sender<OwnerRequest>,
+        shared: Arc<SharedLedgerState>,
         applied: watch::Receiver<u64>,
-        stopped: watch::Receiver<End>,
+        stopped: watch::Receiver<ExitResult>,
     ) -> Self {
-        Self { queue, shared, applied, stopped, commit_times: commit_times() }
+        Self { queue, shared, applied, stopped, commit_times: new_commit_time_histogram() }
     }
 
     /// Proposes commands. They are applied in order and without others in between. When this returns, a
@@ -81,26 +81,33 @@ impl Handle {
         commands: Vec<(Command, Bytes)>,
     ) -> Result<Vec<Reply>, LedgerError> {
         let bytes = commands.iter().map(|(_, bytes)| bytes.len()).sum();
-        let is_large = commands.iter().any(|(command, _)| is_large(command));
-        self.commit(bytes, is_large, |answer, budget| Message::Propose { commands, answer, budget })
-            .await
+        let is_large = commands.iter().any(|(command, _)| is_large_command(command));
+        self.commit(bytes, is_large, |answer, budget| OwnerRequest::Propose {
+            commands,
+            answer,
+            budget,
+        })
+        .await
     }
 
     /// Proposes an encoded attachment, like a command.
     pub(crate) async fn attach(&self, bytes: Bytes) -> Result<Vec<Reply>, LedgerError> {
         let (attachment, _) = Attachment::decode(&bytes).map_err(LedgerError::Command)?;
-        let leads = self.shared.read_node().leads();
+        let is_leader = self.shared.read_node().leads();
         // A new leader may not know the run yet. Then the log decides.
         let declined = self.read(|ledger| {
-            ledger.run(&attachment.run).filter(|_| leads).and_then(|_| ledger.declines(&attachment))
+            ledger
+                .run(&attachment.run)
+                .filter(|_| is_leader)
+                .and_then(|_| ledger.precheck_attachment(&attachment))
         });
         if let Some(reply) = declined {
             return Ok(vec![reply]);
         }
         // The decisions of a run wait for its records.
-        let is_large = attachment.subject.share() != Share::Records;
+        let is_large = attachment.subject.quota_category() != QuotaCategory::Records;
         let bytes = Bytes::from(attachment.encode());
-        self.commit(bytes.len(), is_large, |answer, budget| Message::Entries {
+        self.commit(bytes.len(), is_large, |answer, budget| OwnerRequest::Entries {
             entries: vec![bytes],
             answer,
             budget,
@@ -111,40 +118,48 @@ impl Handle {
     /// Proposes encoded entries that reopen attempts, like commands.
     pub(crate) async fn reopen(&self, encoded: &[Bytes]) -> Result<Vec<Reply>, LedgerError> {
         // An entry that cannot be read would stop every node.
-        let checked = encoded.iter().map(|bytes| Ok(Bytes::from(Reopen::decode(bytes)?.encode())));
+        let checked =
+            encoded.iter().map(|bytes| Ok(Bytes::from(ReopenEntry::decode(bytes)?.encode())));
         let entries: Vec<Bytes> =
             checked.collect::<Result<_, _>>().map_err(LedgerError::Command)?;
         let bytes = entries.iter().map(Bytes::len).sum();
-        self.commit(bytes, false, |answer, budget| Message::Entries { entries, answer, budget })
-            .await
+        self.commit(bytes, false, |answer, budget| OwnerRequest::Entries {
+            entries,
+            answer,
+            budget,
+        })
+        .await
     }
 
     async fn commit(
         &self,
         bytes: usize,
         is_large: bool,
-        proposal: impl FnOnce(oneshot::Sender<Answer>, OwnedSemaphorePermit) -> Message,
+        proposal: impl FnOnce(oneshot::Sender<Answer>, OwnedSemaphorePermit) -> OwnerRequest,
     ) -> Result<Vec<Reply>, LedgerError> {
         let limits = self.shared.limits;
-        let most = limits.proposal_bytes.min(limits.queue_bytes);
-        let charge = u32::try_from(bytes).ok().filter(|&bytes| bytes <= most);
-        let charge = charge.ok_or(LedgerError::TooLarge { bytes, most })?;
-        if self.is_short() && self.shared.read_node().leads() && is_large {
+        let max_bytes = limits.proposal_bytes.min(limits.queue_bytes);
+        let permits = u32::try_from(bytes).ok().filter(|&bytes| bytes <= max_bytes);
+        let permits = permits.ok_or(LedgerError::TooLarge { bytes, most: max_bytes })?;
+        if self.is_disk_nearly_full() && self.shared.read_node().leads() && is_large {
             return Err(LedgerError::Short);
         }
-        let begun = Instant::now();
-        let answer = self.unless_stopped(async {
-            let budget = Arc::clone(&self.shared.budget).acquire_many_owned(charge).await.ok()?;
-            let (answer, answered) = oneshot::channel();
+        let started = Instant::now();
+        let answer = self.await_answer_or_stop(async {
+            let budget = Arc::clone(&self.shared.queue_byte_budget)
+                .acquire_many_owned(permits)
+                .await
+                .ok()?;
+            let (answer, receiver) = oneshot::channel();
             self.queue.send(proposal(answer, budget)).await.ok()?;
-            answered.await.ok()
+            receiver.await.ok()
         });
         match answer.await? {
             Answer::Replies(replies) => {
-                self.commit_times.observe(begun.elapsed().as_secs_f64());
+                self.commit_times.observe(started.elapsed().as_secs_f64());
                 Ok(replies)
             }
-            other => Err(self.error(other)),
+            other => Err(self.error_from_answer(other)),
         }
     }
 
@@ -153,10 +168,11 @@ impl Handle {
     ///
     /// # Errors
     /// [`LedgerError::NotLeader`] if no leader could be asked, or [`LedgerError::Stopped`].
-    pub async fn current(&self) -> Result<(), LedgerError> {
-        match self.ask(Question::Read).await? {
+    #[doc(hidden)]
+    pub async fn wait_until_current(&self) -> Result<(), LedgerError> {
+        match self.ask(NodeRequest::Read).await? {
             Answer::Readable => Ok(()),
-            other => Err(self.error(other)),
+            other => Err(self.error_from_answer(other)),
         }
     }
 
@@ -164,8 +180,9 @@ impl Handle {
     ///
     /// # Errors
     /// [`LedgerError::NotLeader`] or [`LedgerError::Stopped`].
-    pub async fn attend(&self, epoch: Epoch) -> Result<Epoch, LedgerError> {
-        self.ask_for_epoch(Question::Attend(epoch), epoch).await
+    #[doc(hidden)]
+    pub async fn heartbeat(&self, epoch: Epoch) -> Result<Epoch, LedgerError> {
+        self.ask_for_epoch(NodeRequest::Heartbeat(epoch), epoch).await
     }
 
     /// Records that the coordinator of this epoch steps down, and returns the newest epoch.
@@ -173,14 +190,18 @@ impl Handle {
     /// # Errors
     /// [`LedgerError::NotLeader`] or [`LedgerError::Stopped`].
     pub async fn leave(&self, epoch: Epoch) -> Result<Epoch, LedgerError> {
-        self.ask_for_epoch(Question::Leave(epoch), epoch).await
+        self.ask_for_epoch(NodeRequest::Resign(epoch), epoch).await
     }
 
-    async fn ask_for_epoch(&self, question: Question, epoch: Epoch) -> Result<Epoch, LedgerError> {
+    async fn ask_for_epoch(
+        &self,
+        question: NodeRequest,
+        epoch: Epoch,
+    ) -> Result<Epoch, LedgerError> {
         match self.ask(question).await? {
             Answer::InOffice(Ok(())) => Ok(epoch),
             Answer::InOffice(Err(newest)) => Ok(newest),
-            other => Err(self.error(other)),
+            other => Err(self.error_from_answer(other)),
         }
     }
 
@@ -194,16 +215,17 @@ impl Handle {
         change: MemberChange,
         force: bool,
     ) -> Result<(), LedgerError> {
-        match self.ask(Question::Members { change, force }).await? {
-            Answer::Members(begun) => Ok(begun?),
-            other => Err(self.error(other)),
+        match self.ask(NodeRequest::Members { change, force }).await? {
+            Answer::Members(result) => Ok(result?),
+            other => Err(self.error_from_answer(other)),
         }
     }
 
     /// Whether this member's disk is nearly full. If it leads, it then accepts no reports and no new runs.
     #[must_use]
-    pub fn is_short(&self) -> bool {
-        self.shared.short.load(Ordering::Relaxed)
+    #[doc(hidden)]
+    pub fn is_disk_nearly_full(&self) -> bool {
+        self.shared.is_disk_nearly_full.load(Ordering::Relaxed)
     }
 
     /// A number that grows at least twice a second, unless the ledger waits for its disk. `None` once it has stopped.
@@ -223,28 +245,28 @@ impl Handle {
         self.commit_times.clone()
     }
 
-    pub(crate) fn writes(&self) -> Writes {
-        self.shared.writes.clone()
+    pub(crate) fn write_metrics(&self) -> WriteMetrics {
+        self.shared.write_metrics.clone()
     }
 
     /// Bytes of proposals that are waiting or in progress.
     pub(crate) fn queued_bytes(&self) -> u64 {
-        let free = self.shared.budget.available_permits();
+        let free = self.shared.queue_byte_budget.available_permits();
         (self.shared.limits.queue_bytes as usize).saturating_sub(free) as u64
     }
 
-    async fn ask(&self, question: Question) -> Result<Answer, LedgerError> {
-        self.unless_stopped(async {
-            let (answer, answered) = oneshot::channel();
-            self.queue.send(Message::Ask { question, answer }).await.ok()?;
-            answered.await.ok()
+    async fn ask(&self, question: NodeRequest) -> Result<Answer, LedgerError> {
+        self.await_answer_or_stop(async {
+            let (answer, receiver) = oneshot::channel();
+            self.queue.send(OwnerRequest::Ask { question, answer }).await.ok()?;
+            receiver.await.ok()
         })
         .await
     }
 
     /// Waits for the owner's answer. An owner that is stuck never gives one, and does not release those who
     /// wait for it either.
-    async fn unless_stopped(
+    async fn await_answer_or_stop(
         &self,
         answer: impl Future<Output = Option<Answer>>,
     ) -> Result<Answer, LedgerError> {
@@ -256,7 +278,7 @@ impl Handle {
     }
 
     /// The error for an answer without a result.
-    fn error(&self, answer: Answer) -> LedgerError {
+    fn error_from_answer(&self, answer: Answer) -> LedgerError {
         match answer {
             Answer::NotLeader(leader) => LedgerError::NotLeader { leader: self.leader(leader) },
             Answer::Busy => LedgerError::Busy,
@@ -274,7 +296,7 @@ impl Handle {
     }
 
     /// The error of a member that is not the leader.
-    pub(crate) fn not_leader(&self) -> LedgerError {
+    pub(crate) fn not_leader_error(&self) -> LedgerError {
         LedgerError::NotLeader { leader: self.leader(None) }
     }
 
@@ -286,7 +308,7 @@ impl Handle {
     }
 
     /// A run's record as this member has it; `None` if there is no such run. It may lag behind other members,
-    /// so call [`Handle::current`] first if that matters.
+    /// so call [`Handle::wait_until_current`] first if that matters.
     #[must_use]
     pub fn record(&self, run: &RunId) -> Option<Arc<RunRecord>> {
         self.read(|ledger| ledger.run(run).cloned())
@@ -298,9 +320,9 @@ impl Handle {
         self.read(|ledger| ledger.runs().map(RunRecord::line).collect())
     }
 
-    /// Reads the state. Nothing is applied while `look` runs, so it should be short.
-    pub fn read<T>(&self, look: impl FnOnce(&Ledger) -> T) -> T {
-        look(self.shared.read_node().ledger())
+    /// Reads the state. Nothing is applied while `inspect` runs, so it should be short.
+    pub fn read<T>(&self, inspect: impl FnOnce(&Ledger) -> T) -> T {
+        inspect(self.shared.read_node().ledger())
     }
 
     /// The index of the last applied command, and every change of it.
@@ -314,16 +336,16 @@ impl Handle {
     ///
     /// # Errors
     /// If the storage fails, or the entry has no payload.
-    pub fn payload(&self, at: PayloadRef) -> Result<Vec<u8>, LedgerError> {
+    pub fn payload(&self, reference: PayloadRef) -> Result<Vec<u8>, LedgerError> {
         let mut payload = Vec::new();
-        for index in self.read(|ledger| ledger.places(at)) {
+        for index in self.read(|ledger| ledger.places(reference)) {
             payload.append(&mut self.bytes_at(index)?);
         }
         Ok(payload)
     }
 
     /// An entry of the log as it is stored. This reads the disk.
-    pub(crate) fn entry(&self, index: u64) -> Result<Bytes, LedgerError> {
+    pub(crate) fn read_log_entry(&self, index: u64) -> Result<Bytes, LedgerError> {
         let entry = self.shared.reader.entry(index);
         let entry = entry.map_err(|source| LedgerError::Entry { index, source })?;
         Ok(entry.ok_or(LedgerError::NoPayload { index })?.data)
@@ -331,7 +353,7 @@ impl Handle {
 
     /// The bytes that one command brought.
     fn bytes_at(&self, index: u64) -> Result<Vec<u8>, LedgerError> {
-        let command = Command::decode(&self.entry(index)?);
+        let command = Command::decode(&self.read_log_entry(index)?);
         let command =
             command.map_err(|source| LedgerError::Entry { index, source: source.into() })?;
         let Command::Run { change, .. } = command else {
@@ -354,7 +376,7 @@ impl Handle {
     pub async fn shutdown(&self) -> Result<(), Arc<LedgerError>> {
         tokio::select! {
             // Fails if it has already stopped.
-            _ = self.queue.send(Message::Close) => {}
+            _ = self.queue.send(OwnerRequest::Close) => {}
             // There may be no room in the queue if the owner is stuck.
             _ = self.stopped() => {}
         }
@@ -367,9 +389,9 @@ impl Handle {
     /// What stopped the ledger.
     pub async fn stopped(&self) -> Result<(), Arc<LedgerError>> {
         let mut stopped = self.stopped.clone();
-        let end = stopped.wait_for(Option::is_some).await;
-        match end.as_deref() {
-            Ok(Some(end)) => end.clone(),
+        let exit = stopped.wait_for(Option::is_some).await;
+        match exit.as_deref() {
+            Ok(Some(exit)) => exit.clone(),
             // The owner always reports its end. If it disappears without that, the ledger has stopped as
             // well.
             Ok(None) | Err(_) => Err(Arc::new(LedgerError::Stopped)),

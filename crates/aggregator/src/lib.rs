@@ -18,6 +18,7 @@
 //! ```
 
 mod actor;
+mod compat;
 mod error;
 mod handle;
 mod metrics;
@@ -27,9 +28,11 @@ pub mod retention;
 pub mod services;
 pub mod store;
 
-pub use actor::{Aggregator, Limits, Looks, Membership, STANDSTILL, Setup};
+pub use actor::{Aggregator, Limits, Membership, STANDSTILL, Setup, WatchdogSchedule};
 pub use error::{Leader, LedgerError};
 pub use handle::Handle;
 pub use multibeam_ledger::node::disk::NodeId;
 pub use multibeam_ledger::node::members::Member;
 pub use store::{Store, StoreError};
+
+pub use crate::compat::root_names::*;

@@ -15,32 +15,35 @@ use prometheus_client::registry::{Registry, Unit};
 use crate::handle::Handle;
 
 /// The histogram's buckets, in seconds: from a fast disk to an election.
-const BUCKETS: [f64; 9] = [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.2, 1.0, 5.0];
+const LATENCY_BUCKETS: [f64; 9] = [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.2, 1.0, 5.0];
 
 /// How long commits take.
-pub(crate) fn commit_times() -> Histogram {
-    Histogram::new(BUCKETS)
+pub(crate) fn new_commit_time_histogram() -> Histogram {
+    Histogram::new(LATENCY_BUCKETS)
 }
 
 /// The histogram's buckets for the number of entries in one write.
-const ENTRIES: [f64; 10] = [1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0, 512.0];
+const ENTRY_COUNT_BUCKETS: [f64; 10] = [1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0, 512.0];
 
 /// The writes that are synced: how long each takes, and how many entries share it.
 #[derive(Clone, Debug)]
-pub(crate) struct Writes {
+pub(crate) struct WriteMetrics {
     seconds: Histogram,
     entries: Histogram,
 }
 
-impl Default for Writes {
+impl Default for WriteMetrics {
     fn default() -> Self {
-        Self { seconds: Histogram::new(BUCKETS), entries: Histogram::new(ENTRIES) }
+        Self {
+            seconds: Histogram::new(LATENCY_BUCKETS),
+            entries: Histogram::new(ENTRY_COUNT_BUCKETS),
+        }
     }
 }
 
-impl Writes {
-    pub(crate) fn observe(&self, entries: usize, took: Duration) {
-        self.seconds.observe(took.as_secs_f64());
+impl WriteMetrics {
+    pub(crate) fn observe(&self, entries: usize, duration: Duration) {
+        self.seconds.observe(duration.as_secs_f64());
         self.entries.observe(entries as f64);
     }
 }
@@ -55,7 +58,7 @@ impl Handle {
             Unit::Seconds,
             self.commit_times(),
         );
-        let Writes { seconds, entries } = self.writes();
+        let WriteMetrics { seconds, entries } = self.write_metrics();
         registry.register_with_unit(
             "ledger_write",
             "Time of a synced write to this member's disk",
@@ -63,20 +66,19 @@ impl Handle {
             seconds,
         );
         registry.register("ledger_write_entries", "Entries that share a synced write", entries);
-        registry.register_collector(Box::new(MemberStatus(self.clone())));
+        registry.register_collector(Box::new(StatusCollector(self.clone())));
     }
 }
 
 /// The status of a member, read at each request.
 #[derive(Debug)]
-struct MemberStatus(Handle);
+struct StatusCollector(Handle);
 
-impl Collector for MemberStatus {
+impl Collector for StatusCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let status = self.0.status();
         let others = status.members.iter().filter(|member| member.id != status.id);
-        let behind =
-            others.filter_map(|member| Some(status.commit.saturating_sub(member.matched?)));
+        let lag = others.filter_map(|member| Some(status.commit.saturating_sub(member.matched?)));
         let (mut running, mut ended, mut live, mut lost) = (0, 0, 0, 0);
         self.0.read(|ledger| {
             for run in ledger.runs() {
@@ -101,11 +103,11 @@ impl Collector for MemberStatus {
         gauge("raft_has_leader", "Whether a leader is known", u64::from(status.leader.is_some()))?;
         gauge("raft_commit_index", "The last entry on a majority's disks", status.commit)?;
         gauge("raft_applied_index", "The last entry in this member's state", status.applied)?;
-        let log = (status.last + 1).saturating_sub(status.first);
-        gauge("raft_log_entries", "Entries in this member's log", log)?;
+        let log_length = (status.last + 1).saturating_sub(status.first);
+        gauge("raft_log_entries", "Entries in this member's log", log_length)?;
         gauge("raft_voters", "Members that vote", voters as u64)?;
-        let behind = behind.max().unwrap_or(0);
-        gauge("raft_behind_entries", "How far the slowest member is behind the leader", behind)?;
+        let lag = lag.max().unwrap_or(0);
+        gauge("raft_behind_entries", "How far the slowest member is behind the leader", lag)?;
         gauge("ledger_queue_bytes", "Bytes of proposals in progress", self.0.queued_bytes())?;
         gauge("ledger_runs_under_way", "Runs that have not ended", running)?;
         gauge("ledger_runs_ended", "Ended runs that are kept", ended)?;

@@ -16,21 +16,21 @@ pub mod assemble;
 mod check;
 mod config;
 mod connect;
-mod cut;
 mod deliver;
 mod event;
 mod install;
 mod link;
 mod queue;
 mod send;
-mod send_state;
+mod send_snapshot;
 mod shared;
+mod split;
 pub mod sum;
 
 use std::sync::Arc;
 
 use multibeam_ledger::node::disk::{NodeId, ReadLog};
-use multibeam_ledger::node::io::{Outgoing, OutgoingState};
+use multibeam_ledger::node::io::{OutgoingMessage, OutgoingState};
 use multibeam_proto::aggregator::v1 as wire;
 use multibeam_proto::aggregator::v1::raft_server::{Raft, RaftServer};
 use multibeam_rt::access::Peer;
@@ -41,22 +41,24 @@ use tonic::{Request, Response, Status, Streaming};
 
 pub use check::Refusal;
 pub use config::{PeerConfig, PeerLimits, PeerTiming};
-pub use connect::{Connect, ConnectError, InMemory};
+pub use connect::{Connect, ConnectError, InMemoryNetwork};
 pub use event::{PeerEvent, Reply};
 
-use send_state::{Parcel, send_state};
-use shared::Shared;
+use send_snapshot::{SnapshotSource, send_snapshot};
+use shared::TransportState;
+
+pub use crate::compat::peers_names::*;
 
 /// Sends to the other members. Cheap to clone. All calls return at once and may come from any thread.
 #[derive(Clone)]
 pub struct Peers {
-    shared: Arc<Shared>,
+    shared: Arc<TransportState>,
 }
 
 /// Receives what other members send.
 #[derive(Clone)]
 pub struct RaftService {
-    shared: Arc<Shared>,
+    shared: Arc<TransportState>,
 }
 
 // === impl Peers ===
@@ -73,7 +75,7 @@ impl Peers {
         events: mpsc::Sender<PeerEvent>,
         spawner: Spawner,
     ) -> Self {
-        Self { shared: Arc::new(Shared::new(config, connect, events, spawner)) }
+        Self { shared: Arc::new(TransportState::new(config, connect, events, spawner)) }
     }
 
     /// The service that receives what other members send. The layer in front of it
@@ -81,16 +83,17 @@ impl Peers {
     #[must_use]
     pub fn server(&self) -> RaftServer<RaftService> {
         RaftServer::new(RaftService { shared: Arc::clone(&self.shared) })
-            .max_decoding_message_size(config::WIRE_BYTES)
+            .max_decoding_message_size(config::MAX_WIRE_BYTES)
     }
 
     /// Sets the members and their addresses; it does not matter whether this one is among them. Connections
     /// to the others are made at once and kept. Connections to nodes that are not members end when everything
     /// that is waiting was sent. May be called at any time.
-    pub fn members(&self, members: impl IntoIterator<Item = (NodeId, String)>) {
-        let own = self.shared.config.node;
-        let mut table = self.shared.table();
-        table.members = members.into_iter().filter(|(node, _)| *node != own).collect();
+    #[doc(hidden)]
+    pub fn set_members(&self, members: impl IntoIterator<Item = (NodeId, String)>) {
+        let local_node = self.shared.config.node;
+        let mut table = self.shared.lock_peer_table();
+        table.members = members.into_iter().filter(|(node, _)| *node != local_node).collect();
         let table = &mut *table;
         table.links.retain(|node, link| {
             let address = table.members.get(node);
@@ -102,24 +105,24 @@ impl Peers {
             false
         });
         for (node, address) in &table.members {
-            table.learned.remove(node);
+            table.non_member_addresses.remove(node);
             if !table.links.contains_key(node) {
-                table.links.insert(*node, send::start(&self.shared, *node, address.clone()));
+                table.links.insert(*node, send::start_link(&self.shared, *node, address.clone()));
             }
         }
     }
 
     /// Sends a message if possible; otherwise it is lost. Messages to the same node keep their order.
-    pub fn send(&self, outgoing: Outgoing) {
-        let Outgoing { to, message } = outgoing;
-        let mut table = self.shared.table();
+    pub fn send(&self, outgoing: OutgoingMessage) {
+        let OutgoingMessage { to, message } = outgoing;
+        let mut table = self.shared.lock_peer_table();
         let Some(address) = table.address(to).cloned() else {
             tracing::debug!(peer = %to, "no address for a message");
             return;
         };
         // A node that is not a member may have moved.
         if table.links.get(&to).is_none_or(|link| link.address != address)
-            && let Some(old) = table.links.insert(to, send::start(&self.shared, to, address))
+            && let Some(old) = table.links.insert(to, send::start_link(&self.shared, to, address))
         {
             old.abort();
         }
@@ -131,27 +134,28 @@ impl Peers {
     /// Has a state encoded on a thread of its own, sends it, and reports the result with
     /// [`PeerEvent::SnapshotSent`]. If another state is still on its way to the same member, that one is
     /// dropped without a report.
-    pub fn snapshot(
+    #[doc(hidden)]
+    pub fn send_snapshot(
         &self,
         to: NodeId,
-        make: impl FnOnce() -> OutgoingState + Send + 'static,
+        encode: impl FnOnce() -> OutgoingState + Send + 'static,
         log: Arc<dyn ReadLog + Send + Sync>,
     ) {
-        let mut table = self.shared.table();
-        if let Some(older) = table.states.remove(&to) {
+        let mut table = self.shared.lock_peer_table();
+        if let Some(older) = table.snapshot_tasks.remove(&to) {
             older.abort();
         }
         let address = table.address(to).cloned();
-        let parcel = Parcel { make: Box::new(make), log };
-        let sending = send_state(Arc::clone(&self.shared), to, address, parcel);
+        let source = SnapshotSource { encode: Box::new(encode), log };
+        let sending = send_snapshot(Arc::clone(&self.shared), to, address, source);
         let task = self.shared.spawn(format!("state for peer {to}"), sending);
-        table.states.insert(to, task);
+        table.snapshot_tasks.insert(to, task);
     }
 }
 
 impl std::fmt::Debug for Peers {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let table = self.shared.table();
+        let table = self.shared.lock_peer_table();
         f.debug_struct("Peers")
             .field("config", &self.shared.config)
             .field("members", &table.members)
@@ -162,7 +166,7 @@ impl std::fmt::Debug for Peers {
 // === impl RaftService ===
 
 /// How many answers of a call may wait for their reader.
-const ANSWERS_AHEAD: usize = 2;
+const RESPONSE_BUFFER_SIZE: usize = 2;
 
 #[tonic::async_trait]
 impl Raft for RaftService {
@@ -171,8 +175,10 @@ impl Raft for RaftService {
         request: Request<Streaming<wire::Envelope>>,
     ) -> Result<Response<wire::DeliverResponse>, Status> {
         let peer = request.extensions().get::<Peer>().cloned();
-        let end = deliver::deliver(&self.shared, peer.as_ref(), request.into_inner()).await;
-        end.map(Response::new)
+        let result =
+            deliver::receive_message_stream(&self.shared, peer.as_ref(), request.into_inner())
+                .await;
+        result.map(Response::new)
     }
 
     type InstallStream = ReceiverStream<Result<wire::InstallResponse, Status>>;
@@ -182,10 +188,14 @@ impl Raft for RaftService {
         request: Request<Streaming<wire::InstallRequest>>,
     ) -> Result<Response<Self::InstallStream>, Status> {
         let peer = request.extensions().get::<Peer>().cloned();
-        let (answers, stream) = mpsc::channel(ANSWERS_AHEAD);
-        let taking =
-            install::install(Arc::clone(&self.shared), peer, request.into_inner(), answers);
-        self.shared.spawn("incoming state".to_owned(), taking);
+        let (answers, stream) = mpsc::channel(RESPONSE_BUFFER_SIZE);
+        let receiving = install::receive_snapshot(
+            Arc::clone(&self.shared),
+            peer,
+            request.into_inner(),
+            answers,
+        );
+        self.shared.spawn("incoming state".to_owned(), receiving);
         Ok(Response::new(ReceiverStream::new(stream)))
     }
 }

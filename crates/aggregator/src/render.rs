@@ -10,7 +10,7 @@ mod processes;
 mod run_json;
 mod source;
 mod suite;
-mod unchecked;
+mod unchecked_skips;
 
 use std::io::Write;
 
@@ -19,7 +19,7 @@ use multibeam_ginkgo::catalog::Catalog;
 use multibeam_ginkgo::render::{
     Dialect, MatrixTarget, RenderError, console, json, junit, matrix_junit,
 };
-use multibeam_model::attachment::ATTACHMENTS;
+use multibeam_model::attachment::ATTACHMENTS_FILE_NAME;
 use multibeam_model::record::{PayloadRef, RunRecord};
 use multibeam_model::run::RunSpec;
 use multibeam_model::{RunId, TargetId};
@@ -46,7 +46,7 @@ pub const CATALOG: &str = "catalog.json";
 pub const UNCHECKED_SKIPS: &str = "unchecked-skips.json";
 
 /// The largest payload after decompression, in bytes: workers take no larger report from a suite.
-const PAYLOAD_BYTES: usize = 256 << 20;
+const MAX_PAYLOAD_BYTES: usize = 256 << 20;
 
 /// A file cannot be made.
 #[derive(Debug, thiserror::Error)]
@@ -145,31 +145,32 @@ pub fn render(
 ) -> Result<(), FileError> {
     let record = ledger.record(run).ok_or_else(|| FileError::NoRun { run: run.clone() })?;
     if let Some(target) = target.filter(|_| file == CATALOG) {
-        let catalog =
-            catalog(ledger, &record, target)?.ok_or(FileError::NotDiscovered { target })?;
+        let catalog = read_stored_catalog(ledger, &record, target)?
+            .ok_or(FileError::NotDiscovered { target })?;
         return Ok(out.write_all(&catalog.to_json()).map_err(RenderError::from)?);
     }
     if target.is_none() && file == UNCHECKED_SKIPS {
-        let skips = unchecked::unchecked_skips(&record, &run_spec(&record)?);
+        let skips = unchecked_skips::unchecked_skips(&record, &parse_run_spec(&record)?);
         return serde_json::to_writer(out, &skips)
             .map_err(|error| FileError::Summary(error.into()));
     }
-    if file == ATTACHMENTS {
+    if file == ATTACHMENTS_FILE_NAME {
         for index in ledger.read(|ledger| ledger.attachments(run, target)) {
-            let entry = ledger.entry(index).map_err(PayloadError::from)?;
+            let entry = ledger.read_log_entry(index).map_err(PayloadError::from)?;
             out.write_all(&entry).map_err(RenderError::from)?;
         }
         return Ok(());
     }
-    let known: &'static [&'static str] = if target.is_some() { &TARGET_FILES } else { &RUN_FILES };
-    if !known.contains(&file) {
-        return Err(FileError::NoFile { name: file.to_owned(), known });
+    let valid_names: &'static [&'static str] =
+        if target.is_some() { &TARGET_FILES } else { &RUN_FILES };
+    if !valid_names.contains(&file) {
+        return Err(FileError::NoFile { name: file.to_owned(), known: valid_names });
     }
-    let spec = run_spec(&record)?;
+    let spec = parse_run_spec(&record)?;
     let Some(target) = target else {
         return match file {
             RUN_JSON => {
-                let summary = run_json::summary(ledger, &record, &spec)?;
+                let summary = run_json::summarize_run(ledger, &record, &spec)?;
                 summary.write(out).map_err(FileError::Summary)
             }
             SPEC_JSON => Ok(out.write_all(&record.spec).map_err(RenderError::from)?),
@@ -177,7 +178,7 @@ pub fn render(
         };
     };
     if file == REQUIRED_TESTS {
-        return write_required(ledger, &record, target, out);
+        return write_required_tests(ledger, &record, target, out);
     }
     let report = TargetReport::open(ledger, &record, &spec, target)?;
     match file {
@@ -188,13 +189,14 @@ pub fn render(
     Ok(())
 }
 
-fn write_required(
+fn write_required_tests(
     ledger: &Handle,
     record: &RunRecord,
     target: TargetId,
     out: &mut dyn Write,
 ) -> Result<(), FileError> {
-    let catalog = catalog(ledger, record, target)?.ok_or(FileError::NotDiscovered { target })?;
+    let catalog =
+        read_stored_catalog(ledger, record, target)?.ok_or(FileError::NotDiscovered { target })?;
     if catalog.required_tests.is_empty() {
         return Err(FileError::NoRequiredTests { target });
     }
@@ -224,39 +226,42 @@ fn write_matrix(
 }
 
 /// The run as it was submitted.
-pub(crate) fn run_spec(record: &RunRecord) -> Result<RunSpec, FileError> {
+pub(crate) fn parse_run_spec(record: &RunRecord) -> Result<RunSpec, FileError> {
     serde_json::from_slice(&record.spec).map_err(FileError::Spec)
 }
 
 /// A payload as the suite sent it.
-pub(crate) fn payload(ledger: &Handle, at: PayloadRef) -> Result<Vec<u8>, PayloadError> {
-    let packed = ledger.payload(at)?;
-    let unpacked = multibeam_rt::packed::unpack(&packed, PAYLOAD_BYTES);
-    unpacked.map_err(|source| PayloadError::Decompress { index: at.index, source })
+pub(crate) fn read_payload(
+    ledger: &Handle,
+    reference: PayloadRef,
+) -> Result<Vec<u8>, PayloadError> {
+    let packed = ledger.payload(reference)?;
+    let unpacked = multibeam_rt::packed::unpack(&packed, MAX_PAYLOAD_BYTES);
+    unpacked.map_err(|source| PayloadError::Decompress { index: reference.index, source })
 }
 
 /// What discovery found out about a target, if it was admitted.
-fn admission(
+fn read_discovery_result(
     ledger: &Handle,
     record: &RunRecord,
     target: TargetId,
 ) -> Result<Option<Admission>, FileError> {
-    let Some(admitted) = record.targets.get(&target).and_then(|t| t.catalog.as_ref()) else {
+    let Some(stored) = record.targets.get(&target).and_then(|t| t.catalog.as_ref()) else {
         return Ok(None);
     };
-    let bytes = payload(ledger, admitted.payload)?;
+    let bytes = read_payload(ledger, stored.payload)?;
     Admission::decode(&bytes.into()).map(Some).map_err(FileError::Admission)
 }
 
 /// The catalog of a target, if one was admitted.
-pub(crate) fn catalog(
+pub(crate) fn read_stored_catalog(
     ledger: &Handle,
     record: &RunRecord,
     target: TargetId,
 ) -> Result<Option<Catalog>, FileError> {
-    Ok(admission(ledger, record, target)?.map(|admission| admission.catalog))
+    Ok(read_discovery_result(ledger, record, target)?.map(|admission| admission.catalog))
 }
 
-fn dialect(catalog: &Catalog) -> Dialect {
+fn ginkgo_report_dialect(catalog: &Catalog) -> Dialect {
     Dialect::new(catalog.ginkgo.effective())
 }

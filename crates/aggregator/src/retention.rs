@@ -10,27 +10,27 @@ use multibeam_rt::clock::wall_ns;
 use crate::handle::Handle;
 
 /// How often to look for old runs.
-const LOOK: Duration = Duration::from_secs(600);
+const CHECK_INTERVAL: Duration = Duration::from_secs(600);
 
 /// How many runs are removed at once, so that each command stays small.
-const AT_ONCE: usize = 100;
+const MAX_RUNS_PER_COMMAND: usize = 100;
 
-/// The ended runs that are older than `keep`, oldest first.
-fn expired(ledger: &Ledger, now: Timestamp, keep: Duration) -> Vec<RunId> {
-    let keep = i64::try_from(keep.as_nanos()).unwrap_or(i64::MAX);
-    let latest = now.0.saturating_sub(keep);
+/// The ended runs that are older than `retention`, oldest first.
+fn expired_runs(ledger: &Ledger, now: Timestamp, retention: Duration) -> Vec<RunId> {
+    let retention = i64::try_from(retention.as_nanos()).unwrap_or(i64::MAX);
+    let cutoff = now.0.saturating_sub(retention);
     let old = ledger.runs().filter_map(|run| Some((run.ended?, &run.run)));
-    let mut old: Vec<_> = old.filter(|(ended, _)| ended.0 < latest).collect();
+    let mut old: Vec<_> = old.filter(|(ended, _)| ended.0 < cutoff).collect();
     old.sort();
-    old.into_iter().take(AT_ONCE).map(|(_, run)| run.clone()).collect()
+    old.into_iter().take(MAX_RUNS_PER_COMMAND).map(|(_, run)| run.clone()).collect()
 }
 
 /// Removes old runs for as long as it is polled. Every member may do this: only the leader's proposal is
 /// accepted, and a repetition changes nothing.
-pub async fn run(ledger: Handle, keep: Duration) {
+pub async fn run(ledger: Handle, retention: Duration) {
     loop {
-        tokio::time::sleep(LOOK).await;
-        let runs = ledger.read(|ledger| expired(ledger, Timestamp(wall_ns()), keep));
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        let runs = ledger.read(|ledger| expired_runs(ledger, Timestamp(wall_ns()), retention));
         if runs.is_empty() {
             continue;
         }
@@ -71,7 +71,7 @@ mod tests {
                 apply(Command::Run { run, change });
             }
         }
-        let gone = expired(&ledger, Timestamp(1000), Duration::from_nanos(100));
+        let gone = expired_runs(&ledger, Timestamp(1000), Duration::from_nanos(100));
         assert_eq!(gone, [RunId::from("older"), RunId::from("old")]);
     }
 }

@@ -20,7 +20,7 @@ use tonic::Status;
 use crate::error::LedgerError;
 use crate::handle::Handle;
 use crate::render::FileError;
-use crate::store::Acquaintances;
+use crate::store::PeerIdentities;
 
 pub use forward::{Connect, Forward, LEADER};
 pub use group::GroupService;
@@ -30,7 +30,7 @@ pub use reports::reports_server;
 pub use results::ResultsService;
 
 /// How many chunks of a stream may wait for a slow reader.
-const CHUNKS_AHEAD: usize = 4;
+const MAX_BUFFERED_CHUNKS: usize = 4;
 
 /// The ledger's service, ready to be added to a server. `forward` leads to the other members of
 /// the group, if there are any.
@@ -57,9 +57,9 @@ fn server(service: LedgerService) -> LedgerServer<LedgerService> {
 pub fn group_server(
     ledger: Handle,
     forward: Option<Forward>,
-    acquaintances: Arc<Acquaintances>,
+    identities: Arc<PeerIdentities>,
 ) -> GroupServer<GroupService> {
-    GroupServer::new(GroupService::new(ledger, forward, acquaintances))
+    GroupServer::new(GroupService::new(ledger, forward, identities))
 }
 
 /// The results' service, ready to be added to a server.
@@ -74,7 +74,7 @@ fn chunk(data: bytes::Bytes) -> Chunk {
 }
 
 /// What a caller learns about a failure: its kind. Paths and causes are only for the log.
-fn ledger_status(error: &LedgerError) -> Status {
+fn ledger_error_to_status(error: &LedgerError) -> Status {
     match error {
         LedgerError::Command(_) => Status::invalid_argument(
             "a command cannot be read (hint: use the same version of multibeam everywhere)",
@@ -85,7 +85,7 @@ fn ledger_status(error: &LedgerError) -> Status {
         LedgerError::NotLeader { leader } => {
             let mut status = Status::unavailable(error.to_string());
             if let Some(leader) = leader {
-                forward::hint(status.metadata_mut(), leader);
+                forward::add_leader_address(status.metadata_mut(), leader);
             }
             status
         }
@@ -111,14 +111,16 @@ fn ledger_status(error: &LedgerError) -> Status {
 }
 
 /// What a caller learns about a failure to make a result file.
-fn file_status(error: &FileError) -> Status {
+fn file_error_to_status(error: &FileError) -> Status {
     match error {
         FileError::NoRun { .. }
         | FileError::NoTarget { .. }
         | FileError::NoRequiredTests { .. } => Status::not_found(error.to_string()),
         FileError::NoFile { .. } => Status::invalid_argument(error.to_string()),
         FileError::NotDiscovered { .. } => Status::failed_precondition(error.to_string()),
-        FileError::Payload(crate::render::PayloadError::Ledger(error)) => ledger_status(error),
+        FileError::Payload(crate::render::PayloadError::Ledger(error)) => {
+            ledger_error_to_status(error)
+        }
         FileError::Spec(_)
         | FileError::Admission(_)
         | FileError::DryRun(_)

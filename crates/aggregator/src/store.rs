@@ -1,39 +1,40 @@
 //! Where the ledger's log is stored.
 
-mod acquaintances;
-mod alone;
 mod backup;
+mod backup_format;
 mod check;
 mod content;
 mod dir;
 mod disk;
+mod disk_space;
 mod durable;
 mod engine;
+mod entry_set;
 mod frame;
 mod layout;
 #[cfg(feature = "fixtures")]
 mod memory_disk;
-mod places;
+mod peer_identities;
 mod prepare;
 mod reader;
-mod room;
-mod stream;
+mod standalone;
 mod tidy;
 
 use std::io;
 use std::path::PathBuf;
 
-pub use self::acquaintances::Acquaintances;
-pub use self::alone::{Alone, restore_alone};
 pub use self::backup::{backup, restore};
 pub use self::check::{Report, Summary, check};
 pub use self::disk::{Disk, Identity, SharedReader};
+pub use self::disk_space::DiskSpace;
+/// The earlier name of [`DiskSpace`].
+pub use self::disk_space::DiskSpace as Room;
 pub use self::durable::Store;
 #[cfg(feature = "fixtures")]
 pub use self::memory_disk::{MemoryDisk, Writes};
-pub use self::room::DiskSpace;
-/// The earlier name of [`DiskSpace`].
-pub use self::room::DiskSpace as Room;
+pub use self::peer_identities::PeerIdentities;
+pub use self::standalone::{SingleMemberGroup, restore_alone};
+pub use crate::compat::store_names::*;
 
 /// The store cannot be used.
 #[derive(Debug, thiserror::Error)]

@@ -11,10 +11,10 @@ use sha2::{Digest as _, Sha256};
 use crate::plan::Submission;
 
 /// Bytes that are hashed at a time.
-const CHUNK: usize = 64 << 10;
+const CHUNK_BYTES: usize = 64 << 10;
 
 /// Hex digits of a SHA-256.
-const SUM: usize = 64;
+const SHA256_HEX_LEN: usize = 64;
 
 /// Writes a compressed tar archive with the files of a submission in `vX.Y/PRODUCT`. All files get the time
 /// at which the target ended, so the same results give the same bytes.
@@ -44,7 +44,8 @@ impl Checksums {
     pub fn parse(text: &str) -> Self {
         let line = |line: &str| {
             let (sum, path) = line.split_once("  ")?;
-            let hex = sum.len() == SUM && sum.bytes().all(|byte| byte.is_ascii_hexdigit());
+            let hex =
+                sum.len() == SHA256_HEX_LEN && sum.bytes().all(|byte| byte.is_ascii_hexdigit());
             hex.then(|| (path.to_owned(), sum.to_owned()))
         };
         Self(text.lines().filter_map(line).collect())
@@ -62,7 +63,7 @@ impl Checksums {
     /// When the content cannot be read.
     pub fn add(&mut self, path: String, mut content: impl Read) -> io::Result<()> {
         let mut sum = Sha256::new();
-        let mut chunk = vec![0; CHUNK];
+        let mut chunk = vec![0; CHUNK_BYTES];
         loop {
             match content.read(&mut chunk)? {
                 0 => break,

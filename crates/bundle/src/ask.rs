@@ -2,7 +2,7 @@
 
 use std::io::{self, BufRead, Write};
 
-use crate::product_file::{Changes, FIELDS, ProductFile, directory_hint, is_directory};
+use crate::product_file::{FIELDS, ProductFile, ProductValues, directory_hint, is_directory_name};
 
 /// Why a question is asked again.
 #[derive(Debug, thiserror::Error)]
@@ -20,7 +20,7 @@ enum WrongAnswer {
 /// When the terminal cannot be read or written.
 pub fn ask(input: &mut impl BufRead, out: &mut impl Write) -> io::Result<Option<ProductFile>> {
     writeln!(out, "Describe the product. To skip an optional field, leave the answer empty.\n")?;
-    let mut common = Changes::default();
+    let mut values = ProductValues::default();
     for info in &FIELDS {
         let note = if info.needed { "" } else { " (optional)" };
         writeln!(out, "{}{note}", info.doc)?;
@@ -28,25 +28,30 @@ pub fn ask(input: &mut impl BufRead, out: &mut impl Write) -> io::Result<Option<
             "" if !info.needed => Ok(()),
             answer => info.check(answer).map_err(WrongAnswer::Field),
         };
-        let Some(answer) = question(input, out, info.name, check)? else { return Ok(None) };
+        let Some(answer) = prompt_until_valid(input, out, info.name, check)? else {
+            return Ok(None);
+        };
         if !answer.is_empty() {
-            common.fields.insert(info.name, answer);
+            values.fields.insert(info.name, answer);
         }
     }
     writeln!(out, "Directory of the product. Its submissions are vX.Y/DIRECTORY.")?;
-    let check = |answer: &str| is_directory(answer).then_some(()).ok_or(WrongAnswer::Directory);
-    let Some(directory) = question(input, out, "directory", check)? else { return Ok(None) };
-    common.directory = Some(directory);
+    let check =
+        |answer: &str| is_directory_name(answer).then_some(()).ok_or(WrongAnswer::Directory);
+    let Some(directory) = prompt_until_valid(input, out, "directory", check)? else {
+        return Ok(None);
+    };
+    values.directory = Some(directory);
     writeln!(
         out,
         "How to create a cluster, in Markdown. End with a line that has only a dot, or with Ctrl-D."
     )?;
-    let Some(setup) = lines(input, out)? else { return Ok(None) };
-    common.setup = Some(setup);
-    Ok(Some(ProductFile::new(common)))
+    let Some(setup) = read_setup_steps(input, out)? else { return Ok(None) };
+    values.setup = Some(setup);
+    Ok(Some(ProductFile::new(values)))
 }
 
-fn question(
+fn prompt_until_valid(
     input: &mut impl BufRead,
     out: &mut impl Write,
     name: &str,
@@ -55,25 +60,25 @@ fn question(
     loop {
         write!(out, "{name}: ")?;
         out.flush()?;
-        let Some(answer) = line(input)? else { return Ok(None) };
+        let Some(answer) = read_line(input)? else { return Ok(None) };
         let answer = answer.trim();
         match check(answer) {
             Ok(()) => return Ok(Some(answer.to_owned())),
-            Err(wrong) => writeln!(out, "  {wrong}")?,
+            Err(error) => writeln!(out, "  {error}")?,
         }
     }
 }
 
 /// Reads lines up to one with only a dot, or to the end of the input. Gives `None` if the input ends and all
 /// lines are blank.
-fn lines(input: &mut impl BufRead, out: &mut impl Write) -> io::Result<Option<String>> {
+fn read_setup_steps(input: &mut impl BufRead, out: &mut impl Write) -> io::Result<Option<String>> {
     let mut text = String::new();
     loop {
         write!(out, "setup> ")?;
         out.flush()?;
-        let Some(line) = line(input)? else {
-            let said = !text.trim().is_empty();
-            return Ok(said.then_some(text));
+        let Some(line) = read_line(input)? else {
+            let has_text = !text.trim().is_empty();
+            return Ok(has_text.then_some(text));
         };
         if line.trim_end() != "." {
             // A product file has no other control characters.
@@ -88,7 +93,7 @@ fn lines(input: &mut impl BufRead, out: &mut impl Write) -> io::Result<Option<St
 }
 
 /// The next line; `None` at the end of the input.
-fn line(input: &mut impl BufRead) -> io::Result<Option<String>> {
+fn read_line(input: &mut impl BufRead) -> io::Result<Option<String>> {
     let mut line = String::new();
     Ok((input.read_line(&mut line)? > 0).then_some(line))
 }
@@ -140,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_leaves_gets_nothing() {
+    fn input_that_ends_early_gives_no_product_file() {
         for left_at in ["boat", "turbo up"] {
             let part = &ANSWERS[..ANSWERS.find(left_at).unwrap()];
             assert_eq!(ask(&mut part.as_bytes(), &mut Vec::new()).unwrap(), None, "{left_at}");

@@ -2,11 +2,18 @@
 
 use multibeam_conformance::{Request, verify};
 
-use crate::readme::{Reproduction, text};
+use crate::readme::{Reproduction, render_readme};
 
 /// The text of README.md, for a suite of unknown origin and the built-in lists of required tests.
 #[must_use]
-pub fn readme(of: &Reproduction<'_>) -> String {
-    let request = Request { version: Some(of.submission.release.into()), ..Request::default() };
-    text(of, &verify(of.evidence, &request), false)
+pub fn readme(inputs: &Reproduction<'_>) -> String {
+    let request = Request { version: Some(inputs.submission.release.into()), ..Request::default() };
+    render_readme(inputs, &verify(inputs.evidence, &request), false)
+}
+
+// Released names of renamed items, grouped by the module that exports them.
+
+pub(crate) mod root_names {
+    pub use crate::plan::{placeholder_keys as of_the_example, unused_targets as unused};
+    pub use crate::product_file::ParsedProductFile as Parsed;
 }

@@ -24,14 +24,16 @@ mod run_file;
 mod tests;
 
 pub use compat::readme;
-pub use plan::{PlanError, Submission, example_keys, of_the_example, plan, unused};
+pub use plan::{PlanError, Submission, example_keys, placeholder_keys, plan, unused_targets};
 pub use product_file::{
-    EXAMPLE, FIELDS, FieldInfo, Parsed, Product, ProductFile, is_product_file, parse, schema,
-    schema_text,
+    EXAMPLE, FIELDS, FieldInfo, ParsedProductFile, Product, ProductFile, is_product_file, parse,
+    schema, schema_text,
 };
 pub use readme::Reproduction;
 #[doc(hidden)]
-pub use readme::text as readme_text;
+pub use readme::render_readme as readme_text;
+
+pub use crate::compat::root_names::*;
 
 /// The files of a submission, in the order in which they are listed.
 pub const FILES: [&str; 4] = ["PRODUCT.yaml", "README.md", "e2e.log", "junit_01.xml"];

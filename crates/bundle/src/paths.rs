@@ -1,7 +1,7 @@
 //! Removes the directories of the vendor's machine from what is published. They are private, and of no use to others.
 
 /// The flags of `e2e.test` with paths on the nodes, or with patterns.
-const KEPT: [&str; 9] = [
+const VERBATIM_FLAGS: [&str; 9] = [
     "cert-dir",
     "container-runtime-endpoint",
     "container-runtime-pid-file",
@@ -14,7 +14,7 @@ const KEPT: [&str; 9] = [
 ];
 
 /// `./NAME` for a path that leads out of the working directory.
-fn local(path: &str) -> String {
+fn portable_path(path: &str) -> String {
     let is_url = path.starts_with("//") && !path.starts_with("///");
     let is_outside = !is_url && ["/", "~/", "../"].iter().any(|start| path.starts_with(start));
     match path.rsplit('/').find(|name| !name.is_empty()) {
@@ -24,33 +24,37 @@ fn local(path: &str) -> String {
 }
 
 /// The arguments of a suite, with its files in the working directory.
-pub(crate) fn local_arguments(arguments: &[String]) -> Vec<String> {
+pub(crate) fn portable_arguments(arguments: &[String]) -> Vec<String> {
     let mut flag = "";
-    let mut all = Vec::new();
+    let mut rewritten = Vec::new();
     for argument in arguments {
         if argument.starts_with('-') {
             flag = argument.trim_start_matches('-').split('=').next().unwrap_or_default();
         }
-        all.push(if KEPT.contains(&flag) { argument.clone() } else { local_value(argument) });
+        rewritten.push(if VERBATIM_FLAGS.contains(&flag) {
+            argument.clone()
+        } else {
+            strip_directories_from_value(argument)
+        });
     }
-    all
+    rewritten
 }
 
 /// A value that may be a path with spaces, or a list of them.
-pub(crate) fn local_value(value: &str) -> String {
-    shorten(value, "=,:")
+pub(crate) fn strip_directories_from_value(value: &str) -> String {
+    strip_directories(value, "=,:")
 }
 
 /// A text with only the last name of each path.
 pub(crate) fn without_directories(text: &str) -> String {
-    shorten(text, "=,:;()[]'\"` \t\n")
+    strip_directories(text, "=,:;()[]'\"` \t\n")
 }
 
-fn shorten(text: &str, separators: &str) -> String {
+fn strip_directories(text: &str, separators: &str) -> String {
     let is_separator = |c: char| separators.contains(c);
     let part = |part: &str| {
         let word = part.trim_end_matches(is_separator);
-        local(word) + &part[word.len()..]
+        portable_path(word) + &part[word.len()..]
     };
     text.split_inclusive(is_separator).map(part).collect()
 }
@@ -76,7 +80,7 @@ mod tests {
             ),
         ] {
             let given = Vec::from_iter(given.iter().map(ToString::to_string));
-            assert_eq!(local_arguments(&given).join(" "), expected);
+            assert_eq!(portable_arguments(&given).join(" "), expected);
         }
         let cause = "panic at /home/me/src/a.go:12 (open \"/home/me/b\"), 1/2 done";
         assert_eq!(without_directories(cause), "panic at ./a.go:12 (open \"./b\"), 1/2 done");

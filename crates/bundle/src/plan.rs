@@ -66,7 +66,7 @@ pub enum PlanError {
     },
 }
 
-/// Plans a submission for each target, or only for those in `only` if there are any. The order is that of the
+/// Plans a submission for each target, or only for those in `selected_targets` if there are any. The order is that of the
 /// runs and their targets.
 ///
 /// # Errors
@@ -74,23 +74,31 @@ pub enum PlanError {
 pub fn plan<'a>(
     runs: &'a [RunJson],
     file: &ProductFile,
-    only: &[String],
+    selected_targets: &[String],
 ) -> Result<Vec<Submission<'a>>, PlanError> {
-    let all = || runs.iter().flat_map(|run| &run.targets).map(|target| target.name.as_str());
-    if let Some(name) = only.iter().find(|name| !all().any(|known| known == name.as_str())) {
-        let known = all().collect::<Vec<_>>().join(", ");
-        return Err(PlanError::Unknown { name: name.clone(), known });
+    let target_names =
+        || runs.iter().flat_map(|run| &run.targets).map(|target| target.name.as_str());
+    if let Some(name) = selected_targets
+        .iter()
+        .find(|name| !target_names().any(|existing| existing == name.as_str()))
+    {
+        let existing = target_names().collect::<Vec<_>>().join(", ");
+        return Err(PlanError::Unknown { name: name.clone(), known: existing });
     }
     let mut submissions = Vec::new();
-    let mut taken: BTreeMap<String, String> = BTreeMap::new();
+    let mut target_by_directory: BTreeMap<String, String> = BTreeMap::new();
     for (index, run) in runs.iter().enumerate() {
-        let wanted = |target: &&TargetJson| only.is_empty() || only.contains(&target.name);
-        for target in run.targets.iter().filter(wanted) {
+        let is_selected = |target: &&TargetJson| {
+            selected_targets.is_empty() || selected_targets.contains(&target.name)
+        };
+        for target in run.targets.iter().filter(is_selected) {
             let submission = submission(index, run, target, file)?;
-            let place = format!("{} of run {}", target.name, run.run);
-            if let Some(first) = taken.insert(submission.directory(), place.clone()) {
+            let target_label = format!("{} of run {}", target.name, run.run);
+            if let Some(first) =
+                target_by_directory.insert(submission.directory(), target_label.clone())
+            {
                 let directory = submission.directory();
-                return Err(PlanError::Twice { directory, first, second: place });
+                return Err(PlanError::Twice { directory, first, second: target_label });
             }
             submissions.push(submission);
         }
@@ -114,10 +122,10 @@ fn submission<'a>(
 
 /// Targets in the product file that are not in any of the runs.
 #[must_use]
-pub fn unused<'a>(runs: &[RunJson], file: &'a ProductFile) -> Vec<&'a str> {
-    let all = runs.iter().flat_map(|run| &run.targets);
-    let known: BTreeSet<&str> = all.map(|target| target.name.as_str()).collect();
-    file.targets().filter(|name| !known.contains(name)).collect()
+pub fn unused_targets<'a>(runs: &[RunJson], file: &'a ProductFile) -> Vec<&'a str> {
+    let targets = runs.iter().flat_map(|run| &run.targets);
+    let run_targets: BTreeSet<&str> = targets.map(|target| target.name.as_str()).collect();
+    file.targets().filter(|name| !run_targets.contains(name)).collect()
 }
 
 /// Keys of the product file for which submissions still have the value of [`EXAMPLE`], each once. Keys that
@@ -126,12 +134,12 @@ pub fn unused<'a>(runs: &[RunJson], file: &'a ProductFile) -> Vec<&'a str> {
 /// # Panics
 /// When the example is invalid, which a test would have found.
 #[must_use]
-pub fn of_the_example(submissions: &[Submission<'_>]) -> Vec<&'static str> {
+pub fn placeholder_keys(submissions: &[Submission<'_>]) -> Vec<&'static str> {
     let example = parse("", EXAMPLE.as_bytes()).expect("the example is good").file;
     let mut keys = Vec::new();
     for submission in submissions {
-        let like = example.product(submission.release, &submission.target.name);
-        for key in submission.product.in_common(&like) {
+        let example_product = example.product(submission.release, &submission.target.name);
+        for key in submission.product.keys_with_same_value(&example_product) {
             if !keys.contains(&key) {
                 keys.push(key);
             }
@@ -147,7 +155,7 @@ pub fn of_the_example(submissions: &[Submission<'_>]) -> Vec<&'static str> {
 #[must_use]
 pub fn example_keys(file: &ProductFile) -> Vec<&'static str> {
     let example = parse("", EXAMPLE.as_bytes()).expect("the example is good").file;
-    file.common.clone().into_product().in_common(&example.common.into_product())
+    file.common.clone().into_product().keys_with_same_value(&example.common.into_product())
 }
 
 impl Submission<'_> {

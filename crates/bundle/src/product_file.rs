@@ -11,14 +11,14 @@ use serde_json::Value;
 
 use table::FORMAT;
 pub use table::{FIELDS, FieldInfo};
-pub(crate) use table::{directory_hint, is_directory};
+pub(crate) use table::{directory_hint, is_directory_name};
 
 /// An example of a product file with comments. It is valid as it is.
 pub const EXAMPLE: &str = include_str!("../examples/product.yaml");
 
 /// A valid product file.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Parsed {
+pub struct ParsedProductFile {
     /// What it says.
     pub file: ProductFile,
     /// Probable mistakes.
@@ -30,14 +30,14 @@ pub struct Parsed {
 pub struct ProductFile {
     /// Releases that can be certified now; empty when the file does not say.
     pub qualifying: BTreeSet<Minor>,
-    pub(crate) common: Changes,
-    releases: BTreeMap<Minor, Changes>,
-    targets: BTreeMap<String, Changes>,
+    pub(crate) common: ProductValues,
+    releases: BTreeMap<Minor, ProductValues>,
+    targets: BTreeMap<String, ProductValues>,
 }
 
 /// The values in one part of the file.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Changes {
+pub(crate) struct ProductValues {
     pub(crate) directory: Option<String>,
     pub(crate) setup: Option<String>,
     pub(crate) fields: BTreeMap<&'static str, String>,
@@ -58,18 +58,18 @@ pub struct Product {
 ///
 /// # Errors
 /// All mistakes in the file, and the warnings.
-pub fn parse(file_name: &str, bytes: &[u8]) -> Result<Parsed, Diagnostics> {
-    let read = multibeam_document::parse(&FORMAT, file_name, bytes, |root, _| {
+pub fn parse(file_name: &str, bytes: &[u8]) -> Result<ParsedProductFile, Diagnostics> {
+    let parsed = multibeam_document::parse(&FORMAT, file_name, bytes, |root, _| {
         ProductFile::from_node(root)
     });
-    let (file, warnings) = read?;
-    Ok(Parsed { file, warnings })
+    let (file, warnings) = parsed?;
+    Ok(ParsedProductFile { file, warnings })
 }
 
 /// Whether a file says that it is a product file.
 #[must_use]
 pub fn is_product_file(bytes: &[u8]) -> bool {
-    multibeam_document::says(&FORMAT, bytes)
+    multibeam_document::declares_kind(&FORMAT, bytes)
 }
 
 /// The JSON schema (draft 2020-12) of product files, for editors.
@@ -89,7 +89,7 @@ pub fn schema_text() -> String {
 
 impl ProductFile {
     /// A file with the same values for all releases and targets.
-    pub(crate) fn new(common: Changes) -> Self {
+    pub(crate) fn new(common: ProductValues) -> Self {
         Self { common, ..Self::default() }
     }
 
@@ -98,13 +98,13 @@ impl ProductFile {
         let minor = |text: &str| Minor::of_directory(text);
         let qualifying = root.get("qualifying").map(Node::items).unwrap_or_default();
         let releases = entries(root, "releases")
-            .filter_map(|(key, node)| Some((minor(key)?, Changes::from_node(node))));
+            .filter_map(|(key, node)| Some((minor(key)?, ProductValues::from_node(node))));
         Self {
             qualifying: qualifying.iter().filter_map(Node::string).filter_map(minor).collect(),
-            common: Changes::from_node(root),
+            common: ProductValues::from_node(root),
             releases: releases.collect(),
             targets: entries(root, "targets")
-                .map(|(key, node)| (key.to_owned(), Changes::from_node(node)))
+                .map(|(key, node)| (key.to_owned(), ProductValues::from_node(node)))
                 .collect(),
         }
     }
@@ -113,11 +113,13 @@ impl ProductFile {
     /// the target override both.
     #[must_use]
     pub fn product(&self, release: Minor, target: &str) -> Product {
-        let mut changes = self.common.clone();
-        for more in [self.releases.get(&release), self.targets.get(target)].into_iter().flatten() {
-            changes.take(more.clone());
+        let mut values = self.common.clone();
+        for overrides in
+            [self.releases.get(&release), self.targets.get(target)].into_iter().flatten()
+        {
+            values.override_with(overrides.clone());
         }
-        changes.into_product()
+        values.into_product()
     }
 
     /// Targets that have values of their own in the file.
@@ -131,9 +133,9 @@ fn entries<'a>(root: &'a Node, key: &str) -> impl Iterator<Item = (&'a str, &'a 
     entries.iter().map(|entry| (entry.key.value.as_str(), &entry.value))
 }
 
-// === impl Changes ===
+// === impl ProductValues ===
 
-impl Changes {
+impl ProductValues {
     pub(crate) fn into_product(mut self) -> Product {
         let fields =
             FIELDS.iter().filter_map(|field| Some((field.name, self.fields.remove(field.name)?)));
@@ -155,7 +157,7 @@ impl Changes {
         }
     }
 
-    fn take(&mut self, other: Self) {
+    fn override_with(&mut self, other: Self) {
         self.directory = other.directory.or(self.directory.take());
         self.setup = other.setup.or(self.setup.take());
         self.fields.extend(other.fields);
@@ -168,14 +170,14 @@ impl Product {
     /// The value of a field; empty if it has none.
     #[must_use]
     pub fn field(&self, name: &str) -> &str {
-        let found = self.fields.iter().find(|(key, _)| *key == name);
-        found.map_or("", |(_, value)| value)
+        let entry = self.fields.iter().find(|(key, _)| *key == name);
+        entry.map_or("", |(_, value)| value)
     }
 
     /// Keys of the product file for which both have the same value, without those where this is likely a
     /// coincidence.
-    pub(crate) fn in_common(&self, other: &Self) -> Vec<&'static str> {
-        let fields = FIELDS.iter().filter(|info| info.is_telling()).map(|info| info.name);
+    pub(crate) fn keys_with_same_value(&self, other: &Self) -> Vec<&'static str> {
+        let fields = FIELDS.iter().filter(|info| info.identifies_product()).map(|info| info.name);
         let same =
             |name: &&str| !self.field(name).is_empty() && self.field(name) == other.field(name);
         let directory = (self.directory == other.directory).then_some("directory");

@@ -3,14 +3,14 @@
 use std::fmt::Write as _;
 
 use multibeam_conformance::rules::Status;
-use multibeam_conformance::{Checked, Verdict};
+use multibeam_conformance::{Verdict, VerificationReport};
 use multibeam_model::markdown::code;
 
 use crate::FILES;
 use crate::plan::Submission;
 
 /// The most findings of a rule that are listed.
-const SHOWN: usize = 5;
+const MAX_FINDINGS_SHOWN: usize = 5;
 
 /// The title that the CNCF's bot expects.
 #[must_use]
@@ -26,7 +26,7 @@ pub fn files(submission: &Submission<'_>) -> Vec<String> {
 
 /// The text: what is submitted, what was checked, and what only people can check.
 #[must_use]
-pub fn body(submission: &Submission<'_>, checked: &Checked) -> String {
+pub fn body(submission: &Submission<'_>, verification: &VerificationReport) -> String {
     let product = &submission.product;
     let field = |name| code(product.field(name));
     let mut out = format!(
@@ -36,13 +36,13 @@ pub fn body(submission: &Submission<'_>, checked: &Checked) -> String {
         field("vendor"),
         submission.release
     );
-    let passed = match checked.passed {
-        Some(passed) => format!("{passed} of {} required tests passed", checked.required),
+    let passed = match verification.passed {
+        Some(passed) => format!("{passed} of {} required tests passed", verification.required),
         None => "It is not known how many of the required tests passed".to_owned(),
     };
     let _ = writeln!(out, "{passed}. README.md says how to reproduce the results.\n");
-    if checked.verdict != Verdict::Verified {
-        problems(&mut out, checked);
+    if verification.verdict != Verdict::Verified {
+        write_problems(&mut out, verification);
     }
     out.push_str(
         "The submitter has to check:\n\n\
@@ -71,21 +71,27 @@ pub fn body(submission: &Submission<'_>, checked: &Checked) -> String {
 }
 
 /// The reasons why a submission is not verified. It was written with --force.
-fn problems(out: &mut String, checked: &Checked) {
-    let _ = writeln!(out, "**`multibeam verify` says: {}.** Found:\n", checked.verdict);
-    for outcome in &checked.outcomes {
+fn write_problems(out: &mut String, verification: &VerificationReport) {
+    let _ = writeln!(out, "**`multibeam verify` says: {}.** Found:\n", verification.verdict);
+    for outcome in &verification.outcomes {
         if let Status::CouldNotTell(reason) = &outcome.status {
             let _ = writeln!(out, "- {}: {}", code(outcome.rule.info().id), code(reason));
         }
     }
-    for outcome in checked.outcomes.iter().filter(|outcome| outcome.counts(checked.strict)) {
-        let found = outcome.findings();
-        for finding in found.iter().take(SHOWN) {
+    for outcome in
+        verification.outcomes.iter().filter(|outcome| outcome.counts(verification.strict))
+    {
+        let findings = outcome.findings();
+        for finding in findings.iter().take(MAX_FINDINGS_SHOWN) {
             let _ = writeln!(out, "- {}: {}", code(outcome.rule.info().id), code(&finding.message));
         }
-        if found.len() > SHOWN {
-            let _ =
-                writeln!(out, "- {}: {} more", code(outcome.rule.info().id), found.len() - SHOWN);
+        if findings.len() > MAX_FINDINGS_SHOWN {
+            let _ = writeln!(
+                out,
+                "- {}: {} more",
+                code(outcome.rule.info().id),
+                findings.len() - MAX_FINDINGS_SHOWN
+            );
         }
     }
     out.push('\n');

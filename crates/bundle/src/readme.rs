@@ -4,22 +4,24 @@ use std::fmt::Write as _;
 
 use multibeam_conformance::catalog::Origin;
 use multibeam_conformance::log::Component;
-use multibeam_conformance::{Checked, Evidence, Verdict};
+use multibeam_conformance::{Evidence, Verdict, VerificationReport};
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::markdown::{block, cell, code};
-use multibeam_results::compat::OWN_LIST;
+use multibeam_results::compat::REQUIRED_TESTS_UNKNOWN_NOTE;
 use multibeam_results::run_json::{LostAttemptJson, RunJson, SuiteJson, TargetJson};
 use multibeam_text::release::Tag;
 
-use crate::paths::{local_value, without_directories};
+use crate::paths::{strip_directories_from_value, without_directories};
 use crate::plan::Submission;
-use crate::run_file::{KUBECTL, command_line, portable, run_file, values};
+use crate::run_file::{
+    KUBECTL_PATH_FLAG, command_line, flag_values, render_run_file, with_portable_paths,
+};
 
 /// The most characters of a cause. The rest is output of a process.
-const CAUSE: usize = 200;
+const MAX_CAUSE_CHARS: usize = 200;
 
 /// How many specs of a lost attempt the README names.
-const NAMED: usize = 3;
+const MAX_SPECS_NAMED: usize = 3;
 
 /// What a README is made of.
 #[derive(Debug, Clone, Copy)]
@@ -32,50 +34,59 @@ pub struct Reproduction<'a> {
     pub evidence: &'a Evidence,
 }
 
-/// The text of README.md. `checked` says whether the results can be certified, and `is_official` whether the run took
+/// The text of README.md. `verification` says whether the results can be certified, and `is_official` whether the run took
 /// its suite from Kubernetes' own registry.
 #[must_use]
-pub fn text(of: &Reproduction<'_>, checked: &Checked, is_official: bool) -> String {
+pub fn render_readme(
+    inputs: &Reproduction<'_>,
+    verification: &VerificationReport,
+    is_official: bool,
+) -> String {
     let mut out = String::new();
-    let product = &of.submission.product;
+    let product = &inputs.submission.product;
     let title = format!("{} {}", product.field("name"), product.field("version"));
-    let _ = writeln!(out, "# {} for Kubernetes {}\n", plain(&title), of.submission.release);
+    let _ = writeln!(
+        out,
+        "# {} for Kubernetes {}\n",
+        escape_markdown(&title),
+        inputs.submission.release
+    );
     out.push_str(
         "How to reproduce the conformance results in this directory, and how they were \
          produced.\n\n",
     );
-    result(&mut out, checked);
+    write_result(&mut out, verification);
     let _ = writeln!(out, "## The cluster\n\n{}\n", product.setup.trim_end());
-    if let Some(suite) = &of.submission.target.suite {
-        the_run(&mut out, of, suite, is_official);
-        facts(&mut out, of, suite);
+    if let Some(suite) = &inputs.submission.target.suite {
+        write_run_instructions(&mut out, inputs, suite, is_official);
+        write_run_details(&mut out, inputs, suite);
     }
-    sharding(&mut out, of);
-    let once = notes(of.run, of.submission.target).next().is_none();
-    losses(&mut out, &of.submission.target.lost_attempts, once);
-    clean_ups(&mut out, of);
+    write_spec_distribution(&mut out, inputs);
+    let no_repeats = notes(inputs.run, inputs.submission.target).next().is_none();
+    write_lost_attempts(&mut out, &inputs.submission.target.lost_attempts, no_repeats);
+    write_clean_ups(&mut out, inputs);
     out.truncate(out.trim_end().len());
     out.push('\n');
     out
 }
 
-fn result(out: &mut String, checked: &Checked) {
-    let mut checked = checked.clone();
-    if let Some(Origin::File(path)) = &mut checked.origin {
+fn write_result(out: &mut String, verification: &VerificationReport) {
+    let mut verification = verification.clone();
+    if let Some(Origin::File(path)) = &mut verification.origin {
         *path = format!("the file {}", path.rsplit('/').next().unwrap_or_default());
     }
-    let passed = plain(&checked.tests_passed());
+    let passed = escape_markdown(&verification.describe_passed_tests());
     let _ = writeln!(
         out,
         "## The result\n\nThe tests were run and checked with Multibeam, a runner for Ginkgo suites: {passed}.\n"
     );
-    out.push_str(match checked.verdict {
+    out.push_str(match verification.verdict {
         Verdict::Verified => return,
         Verdict::NotVerified => "These results cannot be used for certification:\n\n",
         Verdict::CouldNotTell => "It is not known whether these results qualify:\n\n",
     });
-    for why in checked.reasons() {
-        let _ = writeln!(out, "- {}", code(&without_directories(&why)));
+    for reason in verification.rejection_reasons() {
+        let _ = writeln!(out, "- {}", code(&without_directories(&reason)));
     }
     out.push('\n');
 }
@@ -83,28 +94,33 @@ fn result(out: &mut String, checked: &Checked) {
 /// What is known about who built the suite, and where to get it.
 fn provenance(suite: &SuiteJson, is_official: bool) -> String {
     let version = suite.version.as_deref().unwrap_or("unknown");
-    let shown = code(version);
+    let formatted_version = code(version);
     match Tag::exact(version) {
         Some(tag) if is_official => format!(
-            "The suite is the unmodified `e2e.test` of Kubernetes {shown}. It and `kubectl` are in \
+            "The suite is the unmodified `e2e.test` of Kubernetes {formatted_version}. It and `kubectl` are in \
              `/usr/local/bin` of the image `registry.k8s.io/conformance:{tag}`."
         ),
         Some(_) => format!(
-            "The suite is an `e2e.test` that reports the version {shown}. This run has no record of \
+            "The suite is an `e2e.test` that reports the version {formatted_version}. This run has no record of \
              who built it. Its SHA-256 is given below, for comparison with the binary that \
              Kubernetes publishes for that release."
         ),
         None => format!(
-            "The suite is a custom build of `e2e.test`, with the version {shown}. It is not a \
+            "The suite is a custom build of `e2e.test`, with the version {formatted_version}. It is not a \
              binary that Kubernetes has released, so it has to be obtained from the vendor. Its \
              SHA-256 is given below."
         ),
     }
 }
 
-fn the_run(out: &mut String, of: &Reproduction<'_>, suite: &SuiteJson, is_official: bool) {
-    let suite = &portable(suite);
-    let clusters = of.submission.target.clusters.len();
+fn write_run_instructions(
+    out: &mut String,
+    inputs: &Reproduction<'_>,
+    suite: &SuiteJson,
+    is_official: bool,
+) {
+    let suite = &with_portable_paths(suite);
+    let clusters = inputs.submission.target.clusters.len();
     let _ = writeln!(
         out,
         "## The run\n\n{}\n\nOn each cluster, Multibeam starts the suite as the parallel processes \
@@ -116,14 +132,18 @@ fn the_run(out: &mut String, of: &Reproduction<'_>, suite: &SuiteJson, is_offici
             1 => "the cluster's kubeconfig (`cluster-1.kubeconfig`)".to_owned(),
             n => format!("the kubeconfigs of {n} such clusters (`cluster-1.kubeconfig` and so on)"),
         },
-        match values(suite, KUBECTL).last() {
+        match flag_values(suite, KUBECTL_PATH_FLAG).last() {
             Some(path) => format!("at {}", code(path)),
             None => "on the `PATH`".to_owned(),
         }
     );
-    let _ = writeln!(out, "{}", block("yaml", &run_file(of.run, of.submission.target, suite)));
-    environment(out, suite);
-    let mode = of.run.mode.as_ref().map(|mode| format!(" --mode {}", mode.name));
+    let _ = writeln!(
+        out,
+        "{}",
+        block("yaml", &render_run_file(inputs.run, inputs.submission.target, suite))
+    );
+    write_environment(out, suite);
+    let mode = inputs.run.mode.as_ref().map(|mode| format!(" --mode {}", mode.name));
     let command = format!("multibeam run -f run.yaml{}", mode.unwrap_or_default());
     let _ = writeln!(out, "{}", block("console", &command));
     out.push_str(
@@ -134,7 +154,7 @@ fn the_run(out: &mut String, of: &Reproduction<'_>, suite: &SuiteJson, is_offici
 }
 
 /// Lists environment variables, whose values are not in the run file: they may be secrets.
-fn environment(out: &mut String, suite: &SuiteJson) {
+fn write_environment(out: &mut String, suite: &SuiteJson) {
     let names: Vec<String> = suite.environment.iter().map(|name| code(name)).collect();
     let (variables, values) = match names.len() {
         0 => return,
@@ -149,27 +169,32 @@ fn environment(out: &mut String, suite: &SuiteJson) {
     );
 }
 
-fn facts(out: &mut String, of: &Reproduction<'_>, suite: &SuiteJson) {
-    let target = of.submission.target;
+fn write_run_details(out: &mut String, inputs: &Reproduction<'_>, suite: &SuiteJson) {
+    let target = inputs.submission.target;
     out.push_str("## What was run\n\n| | |\n|---|---|\n");
-    let mut row = |what: &str, value: String| {
-        let _ = writeln!(out, "| {what} | {value} |");
+    let mut row = |label: &str, value: String| {
+        let _ = writeln!(out, "| {label} | {value} |");
     };
-    row("API server", versions(of.evidence, Component::ApiServer));
+    row("API server", versions(inputs.evidence, Component::ApiServer));
     row("suite", cell(suite.version.as_deref().unwrap_or("unknown")));
     row("SHA-256 of the suite", cell(&suite.digest));
     row("Ginkgo", cell(&suite.ginkgo));
-    if !of.run.multibeam.is_empty() {
-        row("Multibeam", cell(&of.run.multibeam));
+    if !inputs.run.multibeam.is_empty() {
+        row("Multibeam", cell(&inputs.run.multibeam));
     }
-    row("run and target", format!("{}, {}", cell(&of.run.run), cell(&target.name)));
+    row("run and target", format!("{}, {}", cell(&inputs.run.run), cell(&target.name)));
     for (key, value) in &target.labels {
-        row(&cell(key), cell(&local_value(value)));
+        row(&cell(key), cell(&strip_directories_from_value(value)));
     }
     if let (Some(started), Some(ended)) = (&target.started, &target.ended) {
         row(
             "started and ended",
-            format!("{} and {}, {}", time(started), time(ended), took(started, ended)),
+            format!(
+                "{} and {}, {}",
+                format_time(started),
+                format_time(ended),
+                format_elapsed(started, ended)
+            ),
         );
     }
     if let Some(specs) = &target.specs {
@@ -181,11 +206,12 @@ fn facts(out: &mut String, of: &Reproduction<'_>, suite: &SuiteJson) {
     out.push('\n');
 }
 
-fn sharding(out: &mut String, of: &Reproduction<'_>) {
-    let target = of.submission.target;
+fn write_spec_distribution(out: &mut String, inputs: &Reproduction<'_>) {
+    let target = inputs.submission.target;
     out.push_str("## How the specs were distributed\n\n");
     let clusters: Vec<String> = target.clusters.iter().map(|cluster| code(cluster)).collect();
-    let processes = of.evidence.read_junit().and_then(|(_, junit)| junit.property("ParallelTotal"));
+    let processes =
+        inputs.evidence.parsed_junit().and_then(|(_, junit)| junit.property("ParallelTotal"));
     let processes = processes.map_or(String::new(), |(total, _)| {
         format!(
             ", with {} suite {}",
@@ -194,7 +220,7 @@ fn sharding(out: &mut String, of: &Reproduction<'_>) {
         )
     });
     let _ = match clusters.as_slice() {
-        [one] => writeln!(out, "All specs ran on one cluster, {one}{processes}."),
+        [only_cluster] => writeln!(out, "All specs ran on one cluster, {only_cluster}{processes}."),
         all => writeln!(
             out,
             "Each spec ran on one of {} interchangeable clusters, {}{processes}.",
@@ -209,36 +235,36 @@ fn sharding(out: &mut String, of: &Reproduction<'_>) {
     );
     out.push_str("| session | cluster | |\n|---:|---|---|\n");
     for session in &target.sessions {
-        let how = match session.lost {
+        let status = match session.lost {
             Some(false) => "complete",
             Some(true) => "lost; its unfinished specs ran in another session",
             None => "unfinished",
         };
-        let _ = writeln!(out, "| {} | {} | {how} |", session.session, cell(&session.cluster));
+        let _ = writeln!(out, "| {} | {} | {status} |", session.session, cell(&session.cluster));
     }
     out.push('\n');
-    for resumed in &of.run.resumed {
+    for resumed in &inputs.run.resumed {
         let _ = writeln!(
             out,
             "The run was interrupted, and resumed at {}. Specs that had a result were not run \
              again.\n",
-            time(resumed)
+            format_time(resumed)
         );
     }
-    for note in notes(of.run, target) {
-        let _ = writeln!(out, "Note: {}.\n", plain(&without_directories(note)));
+    for note in notes(inputs.run, target) {
+        let _ = writeln!(out, "Note: {}.\n", escape_markdown(&without_directories(note)));
     }
-    let summary = of.evidence.read_log().and_then(|(_, log)| log.summary.as_ref()?.counts);
+    let summary = inputs.evidence.parsed_log().and_then(|(_, log)| log.summary.as_ref()?.counts);
     if let Some(flaked) = summary.map(|counts| counts.flaked).filter(|flaked| *flaked > 0) {
         let _ = writeln!(out, "Specs that passed only at a later attempt: {flaked}.\n");
     }
 }
 
-/// `once`: whether Ginkgo itself runs every spec only once.
-fn losses(out: &mut String, lost: &[LostAttemptJson], once: bool) {
+/// `no_repeats`: whether Ginkgo itself runs every spec only once.
+fn write_lost_attempts(out: &mut String, lost: &[LostAttemptJson], no_repeats: bool) {
     out.push_str("## Lost attempts\n\n");
     if lost.is_empty() {
-        out.push_str(if once { "None: every spec ran once.\n\n" } else { "None.\n\n" });
+        out.push_str(if no_repeats { "None: every spec ran once.\n\n" } else { "None.\n\n" });
         return;
     }
     out.push_str(
@@ -248,23 +274,25 @@ fn losses(out: &mut String, lost: &[LostAttemptJson], once: bool) {
     );
     for attempt in lost {
         let mut specs: Vec<String> =
-            attempt.specs.iter().take(NAMED).map(|spec| cell(spec)).collect();
-        if attempt.specs.len() > NAMED {
-            specs.push(format!("and {} more", attempt.specs.len() - NAMED));
+            attempt.specs.iter().take(MAX_SPECS_NAMED).map(|spec| cell(spec)).collect();
+        if attempt.specs.len() > MAX_SPECS_NAMED {
+            specs.push(format!("and {} more", attempt.specs.len() - MAX_SPECS_NAMED));
         }
         let cluster = attempt.cluster.as_deref().map_or("unknown".to_owned(), cell);
-        let cause: String = without_directories(&attempt.cause).chars().take(CAUSE).collect();
-        let again = if attempt.last { "no" } else { "yes" };
-        let _ = writeln!(out, "| {} | {cluster} | {} | {again} |", specs.join(", "), cell(&cause));
+        let cause: String =
+            without_directories(&attempt.cause).chars().take(MAX_CAUSE_CHARS).collect();
+        let was_rerun = if attempt.last { "no" } else { "yes" };
+        let _ =
+            writeln!(out, "| {} | {cluster} | {} | {was_rerun} |", specs.join(", "), cell(&cause));
     }
     out.push('\n');
 }
 
-fn clean_ups(out: &mut String, of: &Reproduction<'_>) {
+fn write_clean_ups(out: &mut String, inputs: &Reproduction<'_>) {
     out.push_str("## Clean-ups\n\n");
-    let clusters = &of.submission.target.clusters;
+    let clusters = &inputs.submission.target.clusters;
     let cleaned: Vec<_> =
-        of.run.cleaned.iter().filter(|cleaned| clusters.contains(&cleaned.cluster)).collect();
+        inputs.run.cleaned.iter().filter(|cleaned| clusters.contains(&cleaned.cluster)).collect();
     if cleaned.iter().all(|cleaned| cleaned.removed.is_empty()) {
         out.push_str("Multibeam removed nothing from the clusters.\n\n");
         return;
@@ -283,19 +311,22 @@ fn clean_ups(out: &mut String, of: &Reproduction<'_>) {
 
 /// The notes of the run about a target. A better list of required tests may be known by now.
 fn notes<'a>(run: &'a RunJson, target: &'a TargetJson) -> impl Iterator<Item = &'a str> {
-    run.notes.iter().filter_map(|note| target.remark(note)).filter(|note| *note != OWN_LIST)
+    run.notes
+        .iter()
+        .filter_map(|note| target.strip_name_prefix(note))
+        .filter(|note| *note != REQUIRED_TESTS_UNKNOWN_NOTE)
 }
 
 /// All versions of a component in the log.
 fn versions(evidence: &Evidence, component: Component) -> String {
-    let lines = evidence.read_log().map(|(_, log)| log.versions.as_slice()).unwrap_or_default();
-    let of = lines.iter().filter(|line| line.component == component);
-    let all: Vec<String> = of.map(|line| cell(&line.version)).collect();
-    if all.is_empty() { "not in the log".to_owned() } else { all.join(", ") }
+    let lines = evidence.parsed_log().map(|(_, log)| log.versions.as_slice()).unwrap_or_default();
+    let matching = lines.iter().filter(|line| line.component == component);
+    let version_cells: Vec<String> = matching.map(|line| cell(&line.version)).collect();
+    if version_cells.is_empty() { "not in the log".to_owned() } else { version_cells.join(", ") }
 }
 
 /// A line of text in which all Markdown is escaped.
-fn plain(text: &str) -> String {
+fn escape_markdown(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {
         if "\\`*_[]<>#|&".contains(c) {
@@ -306,12 +337,12 @@ fn plain(text: &str) -> String {
     out
 }
 
-fn time(time: &GoTime) -> String {
-    let whole = GoTime::from_unix(time.to_unix().0, 0);
-    whole.unwrap_or(*time).to_string()
+fn format_time(time: &GoTime) -> String {
+    let whole_seconds = GoTime::from_unix(time.to_unix().0, 0);
+    whole_seconds.unwrap_or(*time).to_string()
 }
 
-fn took(from: &GoTime, to: &GoTime) -> String {
+fn format_elapsed(from: &GoTime, to: &GoTime) -> String {
     let seconds = (to.to_unix().0 - from.to_unix().0).max(0);
     match seconds {
         0..60 => format!("{seconds} s"),

@@ -4,50 +4,51 @@
 use multibeam_ginkgo::argv::given::take;
 use multibeam_results::run_json::{RunJson, SuiteJson, TargetJson};
 
-use crate::paths::local_arguments;
+use crate::paths::portable_arguments;
 
 /// The seed is a setting of the whole run, and each process gets it.
-const SEED: &str = "--ginkgo.seed=";
+const SEED_FLAG: &str = "--ginkgo.seed=";
 
 /// Flags that have settings of their own in a run file.
-const LISTS: [(&str, &str); 2] = [("--ginkgo.focus=", "focus"), ("--ginkgo.skip=", "skip")];
+const LIST_FLAGS: [(&str, &str); 2] = [("--ginkgo.focus=", "focus"), ("--ginkgo.skip=", "skip")];
 const LABEL_FILTER: &str = "--ginkgo.label-filter=";
 
 /// The flag for the path of `kubectl`, if it is not on the `PATH`.
-pub(crate) const KUBECTL: &str = "--kubectl-path=";
+pub(crate) const KUBECTL_PATH_FLAG: &str = "--kubectl-path=";
 
 /// The suite as others can start it.
-pub(crate) fn portable(suite: &SuiteJson) -> SuiteJson {
+pub(crate) fn with_portable_paths(suite: &SuiteJson) -> SuiteJson {
     let mut arguments = suite.arguments.clone();
     if let Some(path) = take(&mut arguments, &["kubectl-path"]).pop() {
         let path = if path.starts_with('/') { "./kubectl" } else { &path };
-        arguments.push(format!("{KUBECTL}{path}"));
+        arguments.push(format!("{KUBECTL_PATH_FLAG}{path}"));
     }
-    SuiteJson { arguments: local_arguments(&arguments), ..suite.clone() }
+    SuiteJson { arguments: portable_arguments(&arguments), ..suite.clone() }
 }
 
 /// A run file for the same run, on clusters with the same names. Strings are written as JSON, which is also
 /// valid YAML.
-pub(crate) fn run_file(run: &RunJson, target: &TargetJson, suite: &SuiteJson) -> String {
+pub(crate) fn render_run_file(run: &RunJson, target: &TargetJson, suite: &SuiteJson) -> String {
     let mut text = String::from("apiVersion: multibeam.dev/v1\nkind: Run\n");
     // With a mode, the specs are selected on the command line and not in the file.
-    let by_mode = run.mode.is_some();
-    if run.asks_for_certificate() && !by_mode {
+    let has_mode = run.mode.is_some();
+    if run.asks_for_certificate() && !has_mode {
         text.push_str("certified: true\n");
     }
     text.push_str(&format!("seed: {}\nsuite:\n  binary: ./e2e.test\n", run.seed));
-    for (flag, key) in LISTS {
-        list(&mut text, key, &values(suite, flag), by_mode);
+    for (flag, key) in LIST_FLAGS {
+        write_list(&mut text, key, &flag_values(suite, flag), has_mode);
     }
-    if let Some(filter) = values(suite, LABEL_FILTER).first().filter(|_| !by_mode) {
+    if let Some(filter) = flag_values(suite, LABEL_FILTER).first().filter(|_| !has_mode) {
         text.push_str(&format!("  labelFilter: {}\n", quoted(filter)));
     }
-    let own = |argument: &&str| {
-        let flags = LISTS.iter().map(|(flag, _)| *flag).chain([SEED, LABEL_FILTER]);
+    let has_no_setting = |argument: &&str| {
+        let flags = LIST_FLAGS.iter().map(|(flag, _)| *flag).chain([SEED_FLAG, LABEL_FILTER]);
         !flags.into_iter().any(|flag| argument.starts_with(flag))
     };
-    let others: Vec<&str> = suite.arguments.iter().map(String::as_str).filter(own).collect();
-    list(&mut text, "args", &others, false);
+    let extra_args: Vec<&str> =
+        suite.arguments.iter().map(String::as_str).filter(has_no_setting).collect();
+    write_list(&mut text, "args", &extra_args, false);
     text.push_str(&format!("targets:\n  - name: {}\n    clusters:\n", quoted(&target.name)));
     for (number, cluster) in (1..).zip(&target.clusters) {
         let kubeconfig = format!("./cluster-{number}.kubeconfig");
@@ -59,18 +60,18 @@ pub(crate) fn run_file(run: &RunJson, target: &TargetJson, suite: &SuiteJson) ->
 
 /// The suite's command line, quoted for a shell.
 pub(crate) fn command_line(suite: &SuiteJson) -> String {
-    let words = suite.arguments.iter().map(|argument| shell_word(argument));
-    let words: Vec<String> = words.collect();
-    format!("./e2e.test --kubeconfig=./cluster-1.kubeconfig {}", words.join(" "))
+    let quoted_args = suite.arguments.iter().map(|argument| shell_quote(argument));
+    let quoted_args: Vec<String> = quoted_args.collect();
+    format!("./e2e.test --kubeconfig=./cluster-1.kubeconfig {}", quoted_args.join(" "))
 }
 
 /// The values of a flag among the suite's arguments, in their order.
-pub(crate) fn values<'a>(suite: &'a SuiteJson, flag: &str) -> Vec<&'a str> {
+pub(crate) fn flag_values<'a>(suite: &'a SuiteJson, flag: &str) -> Vec<&'a str> {
     suite.arguments.iter().filter_map(|argument| argument.strip_prefix(flag)).collect()
 }
 
-fn list(text: &mut String, key: &str, values: &[&str], left_out: bool) {
-    if values.is_empty() || left_out {
+fn write_list(text: &mut String, key: &str, values: &[&str], omit: bool) {
+    if values.is_empty() || omit {
         return;
     }
     let values: Vec<String> = values.iter().map(|value| quoted(value)).collect();
@@ -83,7 +84,7 @@ fn quoted(text: &str) -> String {
 
 /// Quotes a word for a POSIX shell, if that is necessary. (`shlex` would also quote `--flag=value`, which makes
 /// long command lines hard to read.)
-fn shell_word(text: &str) -> String {
+fn shell_quote(text: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "-_=./:,@%+".contains(c);
     if !text.is_empty() && text.chars().all(plain) {
         return text.to_owned();
@@ -96,13 +97,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_stay_words() {
-        assert_eq!(shell_word("--provider=skeleton"), "--provider=skeleton");
+    fn shell_quoting_keeps_each_argument_one_word() {
+        assert_eq!(shell_quote("--provider=skeleton"), "--provider=skeleton");
         assert_eq!(
-            shell_word(r"--ginkgo.focus=\[Conformance\]"),
+            shell_quote(r"--ginkgo.focus=\[Conformance\]"),
             r"'--ginkgo.focus=\[Conformance\]'"
         );
-        assert_eq!(shell_word("it's $HOME"), r"'it'\''s $HOME'");
-        assert_eq!(shell_word(""), "''");
+        assert_eq!(shell_quote("it's $HOME"), r"'it'\''s $HOME'");
+        assert_eq!(shell_quote(""), "''");
     }
 }

@@ -7,12 +7,14 @@ use multibeam_conformance::Minor;
 use multibeam_conformance::catalog::Lists;
 use multibeam_results::run_json::timestamp;
 use multibeam_results::{RunJson, TargetJson};
-use multibeam_runner::certification::{Obstacle, is_most_of, release};
+use multibeam_runner::certification::{
+    CertificationObstacle, covers_most_required_tests, suite_release,
+};
 use multibeam_runner::model::outcome::Verdict;
 
 /// What a target was run for. The later variants take precedence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Purpose {
+pub(crate) enum RunPurpose {
     /// A smoke test, a rerun, or another suite.
     Other,
     /// A shard of a certified run, or a target whose suite did not start.
@@ -23,11 +25,12 @@ pub(crate) enum Purpose {
     Certified,
 }
 
-impl Purpose {
-    pub(crate) fn of(run: &RunJson, target: &TargetJson, lists: &Lists) -> Self {
-        let has_most = is_most_of(target, |specs| specs.selected, lists);
-        match (run.asks_for_certificate(), Obstacle::of(run, target), has_most) {
-            (true, Some(Obstacle::Shard(_)), _) | (true, None, None) => Self::Partial,
+impl RunPurpose {
+    pub(crate) fn classify(run: &RunJson, target: &TargetJson, lists: &Lists) -> Self {
+        let has_most_tests = covers_most_required_tests(target, |specs| specs.selected, lists);
+        match (run.asks_for_certificate(), CertificationObstacle::find(run, target), has_most_tests)
+        {
+            (true, Some(CertificationObstacle::Shard(_)), _) | (true, None, None) => Self::Partial,
             (true, None, Some(true)) => Self::Certified,
             (false, None, Some(true)) => Self::Complete,
             _ => Self::Other,
@@ -39,9 +42,9 @@ impl Purpose {
 struct Candidate<'a> {
     run: &'a RunJson,
     target: &'a TargetJson,
-    purpose: Purpose,
+    purpose: RunPurpose,
     /// The release and the directory of its submission; `None` if its release is unknown.
-    place: Option<(Minor, String)>,
+    destination: Option<(Minor, String)>,
 }
 
 impl Candidate<'_> {
@@ -55,36 +58,43 @@ impl Candidate<'_> {
     }
 
     /// Whether it has passed after the last certified run of its submission did not.
-    fn is_fix(&self, all: &[Self]) -> bool {
-        let has_passed = |one: &Self| one.target.verdict == Some(Verdict::Passed);
-        let certified = all.iter().filter(|other| {
-            other.purpose == Purpose::Certified
-                && other.place == self.place
+    fn is_fix(&self, candidates: &[Self]) -> bool {
+        let has_passed = |candidate: &Self| candidate.target.verdict == Some(Verdict::Passed);
+        let certified = candidates.iter().filter(|other| {
+            other.purpose == RunPurpose::Certified
+                && other.destination == self.destination
                 && self.is_later_than(other)
         });
         let last = certified.max_by_key(|other| timestamp(&other.run.started));
         has_passed(self) && last.is_some_and(|last| !has_passed(last))
     }
 
-    fn replaces(&self, other: &Self, all: &[Self]) -> bool {
-        let has_name = self.target.name == other.target.name;
-        if other.place.is_none() {
-            return has_name && self.labels() == other.labels() && self.is_later_than(other);
+    fn replaces(&self, other: &Self, candidates: &[Self]) -> bool {
+        let has_same_name = self.target.name == other.target.name;
+        if other.destination.is_none() {
+            return has_same_name && self.labels() == other.labels() && self.is_later_than(other);
         }
-        let is_rival = |a: &Self, b: &Self| a.place == b.place && a.labels() == b.labels();
+        let is_same_submission =
+            |a: &Self, b: &Self| a.destination == b.destination && a.labels() == b.labels();
         // A target may be named after the version of its cluster. Names only tell the targets of one run apart.
-        let is_alone = |one: &Self| {
-            all.iter().filter(|of| of.run.run == one.run.run && is_rival(of, one)).count() == 1
+        let is_unique_in_run = |candidate: &Self| {
+            candidates
+                .iter()
+                .filter(|entry| {
+                    entry.run.run == candidate.run.run && is_same_submission(entry, candidate)
+                })
+                .count()
+                == 1
         };
-        is_rival(self, other)
-            && (has_name || is_alone(self) && is_alone(other))
+        is_same_submission(self, other)
+            && (has_same_name || is_unique_in_run(self) && is_unique_in_run(other))
             && (self.purpose, self.is_later_than(other)) > (other.purpose, false)
     }
 
     /// Why it is not submitted.
-    fn left_out(&self, all: &[Self], is_named: bool) -> Option<String> {
+    fn exclusion_note(&self, candidates: &[Self], is_named: bool) -> Option<String> {
         let (name, run) = (&self.target.name, &self.run.run);
-        let better = all.iter().filter(|other| other.replaces(self, all));
+        let better = candidates.iter().filter(|other| other.replaces(self, candidates));
         let best = better.max_by_key(|other| (other.purpose, timestamp(&other.run.started)));
         if let Some(best) = best.filter(|best| best.is_later_than(self)) {
             let other = Some(&best.target.name).filter(|other| *other != name);
@@ -96,41 +106,54 @@ impl Candidate<'_> {
             ));
         }
         // Within a run that was meant for certification, every target counts.
-        let meant = || all.iter().filter(|other| other.purpose > Purpose::Other);
-        let is_spare =
-            !is_named && meant().next().is_some() && meant().all(|of| of.run.run != *run);
-        (best.is_some() || is_spare).then(|| {
+        let for_certification =
+            || candidates.iter().filter(|other| other.purpose > RunPurpose::Other);
+        let is_superfluous = !is_named
+            && for_certification().next().is_some()
+            && for_certification().all(|entry| entry.run.run != *run);
+        (best.is_some() || is_superfluous).then(|| {
             format!("{name} of run {run} is left out, because it was not meant for certification")
         })
     }
 }
 
-/// The runs without the targets that are not to be submitted, and a note for each of those. `only` has the names of the
+/// The runs without the targets that are not to be submitted, and a note for each of those. `selected_targets` has the names of the
 /// wanted targets, unless all are wanted.
-pub(crate) fn choose(
+pub(crate) fn choose_targets(
     runs: &[RunJson],
-    file: &ProductFile,
-    only: &[String],
-    lists: &Lists,
+    product_file: &ProductFile,
+    selected_targets: &[String],
+    test_lists: &Lists,
 ) -> (Vec<RunJson>, Vec<String>) {
     let targets = runs.iter().flat_map(|run| run.targets.iter().map(move |target| (run, target)));
-    let wanted = targets.filter(|(_, target)| only.is_empty() || only.contains(&target.name));
-    let mut all = Vec::from_iter(wanted.map(|(run, target)| {
-        let place = |minor| (minor, file.product(minor, &target.name).directory);
-        let place = release(target).map(|release| place(release.minor));
-        Candidate { run, target, purpose: Purpose::of(run, target, lists), place }
+    let selected = targets.filter(|(_, target)| {
+        selected_targets.is_empty() || selected_targets.contains(&target.name)
+    });
+    let mut candidates = Vec::from_iter(selected.map(|(run, target)| {
+        let destination = |minor| (minor, product_file.product(minor, &target.name).directory);
+        let destination = suite_release(target).map(|release| destination(release.minor));
+        Candidate {
+            run,
+            target,
+            purpose: RunPurpose::classify(run, target, test_lists),
+            destination,
+        }
     }));
-    for at in 0..all.len() {
-        if all[at].purpose == Purpose::Complete && all[at].is_fix(&all) {
-            all[at].purpose = Purpose::Certified;
+    for index in 0..candidates.len() {
+        if candidates[index].purpose == RunPurpose::Complete
+            && candidates[index].is_fix(&candidates)
+        {
+            candidates[index].purpose = RunPurpose::Certified;
         }
     }
     let (mut chosen, mut notes) = (runs.to_vec(), Vec::new());
-    for one in &all {
-        let Some(note) = one.left_out(&all, !only.is_empty()) else { continue };
+    for candidate in &candidates {
+        let Some(note) = candidate.exclusion_note(&candidates, !selected_targets.is_empty()) else {
+            continue;
+        };
         notes.push(note);
-        for run in chosen.iter_mut().filter(|run| run.run == one.run.run) {
-            run.targets.retain(|target| target.name != one.target.name);
+        for run in chosen.iter_mut().filter(|run| run.run == candidate.run.run) {
+            run.targets.retain(|target| target.name != candidate.target.name);
         }
     }
     (chosen, notes)
@@ -139,7 +162,7 @@ pub(crate) fn choose(
 #[cfg(test)]
 mod tests {
     use multibeam_fixtures::run_json::run_json;
-    use multibeam_results::compat::UNCERTIFIED;
+    use multibeam_results::compat::UNCERTIFIED_REASON;
 
     use super::*;
 
@@ -161,13 +184,14 @@ mod tests {
                     run["run"] = at.to_string().into();
                     run["started"] = format!("2026-01-0{}T00:00:00Z", at + 1).into();
                     let mut run = RunJson::read(run.to_string().as_bytes()).unwrap();
-                    run.not_certifiable.extend((!is_certified).then(|| UNCERTIFIED.to_owned()));
+                    run.not_certifiable
+                        .extend((!is_certified).then(|| UNCERTIFIED_REASON.to_owned()));
                     run.targets[0].verdict =
                         Some(if *has_passed { Verdict::Passed } else { Verdict::Failed });
                     run
                 },
             ));
-            let (mut chosen, notes) = choose(&runs, &file, &[], &Lists::default());
+            let (mut chosen, notes) = choose_targets(&runs, &file, &[], &Lists::default());
             chosen.retain(|run| !run.targets.is_empty());
             assert_eq!(chosen, [runs[expected].clone()], "{history:?}");
             assert_eq!(notes.len(), runs.len() - 1);

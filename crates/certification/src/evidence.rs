@@ -4,53 +4,57 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use multibeam_conformance::catalog::Lists;
-use multibeam_conformance::{Checked, Evidence, Online, Request, urls, verify_with};
+use multibeam_conformance::{
+    Evidence, LinkResponses, Request, VerificationReport, urls, verify_with,
+};
 use multibeam_results::layout::RUN_JSON;
 use multibeam_results::plugins::PLUGIN_JSON;
 use multibeam_results::{RunJson, TargetJson};
 use multibeam_runner::blocking::block_on;
-use multibeam_runner::certification::{Obstacle, judge};
+use multibeam_runner::certification::{CertificationObstacle, verify_certifiability};
 use multibeam_runner::error::{Error, ErrorKind, OrFail as _};
 use multibeam_runner::notice::Notices;
 use multibeam_runner::runs::read::{Checksums, RunResults};
-use multibeam_text::clean;
+use multibeam_text::sanitize_line;
 
 use super::online;
+pub use crate::compat::evidence_names::*;
 
 /// The paths to read, and whether every target of the named runs has results. Of a run only the directories
 /// of its targets are read, not what was exported next to them.
-pub fn places(paths: &[PathBuf], notices: &Notices) -> (Vec<PathBuf>, bool) {
-    let mut places = Vec::new();
-    let (mut whole, mut parts) = (true, BTreeSet::new());
+pub fn result_paths(paths: &[PathBuf], notices: &Notices) -> (Vec<PathBuf>, bool) {
+    let mut expanded = Vec::new();
+    let (mut is_complete, mut ineligible) = (true, BTreeSet::new());
     for path in paths {
         let Some(RunResults { summary, .. }) = RunResults::of(path) else {
             // It may be the directory of a target, or a file in it.
-            let owner = owner(path).or_else(|| owner(path.canonicalize().ok()?.parent()?));
-            parts.extend(owner.and_then(|(run, target)| only_a_part(&run, &target)));
-            places.push(path.clone());
+            let owner = owning_run_and_target(path)
+                .or_else(|| owning_run_and_target(path.canonicalize().ok()?.parent()?));
+            ineligible.extend(owner.and_then(|(run, target)| ineligibility_reason(&run, &target)));
+            expanded.push(path.clone());
             continue;
         };
         for target in &summary.for_certificate().targets {
-            parts.extend(only_a_part(&summary, target));
+            ineligible.extend(ineligibility_reason(&summary, target));
             let directory = path.join(&target.dir);
             if target.suite.is_some() && directory.is_dir() {
-                places.push(directory);
+                expanded.push(directory);
             } else {
-                whole = false;
+                is_complete = false;
                 notices.note(format_args!(
                     "target {} of run {} has no results to verify",
-                    clean(&target.name),
-                    clean(&summary.run)
+                    sanitize_line(&target.name),
+                    sanitize_line(&summary.run)
                 ));
             }
         }
     }
-    parts.iter().for_each(|why| notices.note(why));
-    (places, whole && parts.is_empty())
+    ineligible.iter().for_each(|reason| notices.note(reason));
+    (expanded, is_complete && ineligible.is_empty())
 }
 
 /// The run and the target to which a directory belongs.
-fn owner(directory: &Path) -> Option<(RunJson, TargetJson)> {
+fn owning_run_and_target(directory: &Path) -> Option<(RunJson, TargetJson)> {
     let directory = directory.canonicalize().ok()?;
     let run = RunResults::of(directory.parent()?)?.summary;
     let target = run.targets.iter().find(|target| directory.ends_with(&target.dir))?.clone();
@@ -60,9 +64,13 @@ fn owner(directory: &Path) -> Option<(RunJson, TargetJson)> {
 /// Whether the results in a place can be certified. If they are in a run of Multibeam, its summary counts too.
 #[doc(hidden)]
 #[must_use]
-pub fn check(evidence: &Evidence, request: &Request, lists: &Lists) -> Checked {
-    match owner(Path::new(&evidence.place)) {
-        Some((run, target)) => judge(&run, &target, evidence, request, lists),
+pub fn verify_for_certification(
+    evidence: &Evidence,
+    request: &Request,
+    lists: &Lists,
+) -> VerificationReport {
+    match owning_run_and_target(Path::new(&evidence.place)) {
+        Some((run, target)) => verify_certifiability(&run, &target, evidence, request, lists),
         None => verify_with(evidence, request, lists),
     }
 }
@@ -72,31 +80,33 @@ pub fn check(evidence: &Evidence, request: &Request, lists: &Lists) -> Checked {
 /// # Errors
 /// Names the first file that is damaged.
 #[doc(hidden)]
-pub fn check_undamaged(evidence: &[Evidence]) -> Result<(), Error> {
-    for place in
+pub fn verify_run_checksums(evidence: &[Evidence]) -> Result<(), Error> {
+    for directory in
         evidence.iter().filter_map(|evidence| Path::new(&evidence.place).canonicalize().ok())
     {
-        let Some(run) = place.parent() else { continue };
-        let is_read = |name: &str| name == RUN_JSON || run.join(name).parent() == Some(&place);
+        let Some(run) = directory.parent() else { continue };
+        let is_read = |name: &str| name == RUN_JSON || run.join(name).parent() == Some(&directory);
         Checksums::read(run)?.check(is_read)?;
     }
     Ok(())
 }
 
 /// Says that a target is a shard, is repeated, or skips idle waits. It may have all required tests all the same.
-pub(crate) fn only_a_part(run: &RunJson, target: &TargetJson) -> Option<String> {
-    let is_part = |why: &Obstacle| !matches!(why, Obstacle::Rerun(_) | Obstacle::Mode(_));
-    let why = Obstacle::of(run, target).filter(is_part)?;
-    Some(format!("run {} cannot be used for certification: {why}", clean(&run.run)))
+pub(crate) fn ineligibility_reason(run: &RunJson, target: &TargetJson) -> Option<String> {
+    let is_disqualifying = |obstacle: &CertificationObstacle| {
+        !matches!(obstacle, CertificationObstacle::Rerun(_) | CertificationObstacle::Mode(_))
+    };
+    let obstacle = CertificationObstacle::find(run, target).filter(is_disqualifying)?;
+    Some(format!("run {} cannot be used for certification: {obstacle}", sanitize_line(&run.run)))
 }
 
 /// Skips results without conformance tests, and those of plugins, unless there are no others.
-pub fn of_conformance(mut evidence: Vec<Evidence>, notices: &Notices) -> Vec<Evidence> {
-    let is_of_plugin = |found: &Evidence| {
-        Path::new(&found.place).ancestors().any(|folder| folder.join(PLUGIN_JSON).is_file())
+pub fn conformance_results(mut evidence: Vec<Evidence>, notices: &Notices) -> Vec<Evidence> {
+    let is_from_plugin = |result: &Evidence| {
+        Path::new(&result.place).ancestors().any(|dir| dir.join(PLUGIN_JSON).is_file())
     };
-    if !evidence.iter().all(is_of_plugin) {
-        evidence.retain(|found| !is_of_plugin(found));
+    if !evidence.iter().all(is_from_plugin) {
+        evidence.retain(|result| !is_from_plugin(result));
     }
     let (others, evidence): (Vec<_>, Vec<_>) =
         evidence.into_iter().partition(Evidence::is_of_other_tests);
@@ -104,8 +114,9 @@ pub fn of_conformance(mut evidence: Vec<Evidence>, notices: &Notices) -> Vec<Evi
         return others;
     }
     for other in others {
-        let place = clean(&other.place);
-        notices.note(format_args!("{place} contains no conformance tests, so it is not verified"));
+        let location = sanitize_line(&other.place);
+        notices
+            .note(format_args!("{location} contains no conformance tests, so it is not verified"));
     }
     evidence
 }
@@ -114,7 +125,9 @@ pub fn of_conformance(mut evidence: Vec<Evidence>, notices: &Notices) -> Vec<Evi
 ///
 /// # Errors
 /// When the system's certificates cannot be read.
-pub fn ask(evidence: &[Evidence]) -> Result<Online, Error> {
-    let all: BTreeSet<String> = evidence.iter().flat_map(urls).map(str::to_owned).collect();
-    block_on(online::ask(all)).or_fail(ErrorKind::Environment)?.or_fail(ErrorKind::Environment)
+pub fn check_urls(evidence: &[Evidence]) -> Result<LinkResponses, Error> {
+    let unique_urls: BTreeSet<String> = evidence.iter().flat_map(urls).map(str::to_owned).collect();
+    block_on(online::check_urls(unique_urls))
+        .or_fail(ErrorKind::Environment)?
+        .or_fail(ErrorKind::Environment)
 }

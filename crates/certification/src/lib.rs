@@ -7,6 +7,7 @@
 
 pub mod bundle;
 mod choice;
+mod compat;
 pub mod evidence;
 pub mod lists;
 mod online;

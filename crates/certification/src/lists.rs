@@ -8,23 +8,25 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use multibeam_conformance::catalog::{Catalog, CatalogError, Lists, Origin};
-use multibeam_conformance::limits::SMALL_FILE;
-use multibeam_conformance::{Evidence, Minor, Release, Request, lacking_list};
+use multibeam_conformance::limits::MAX_SMALL_FILE_BYTES;
+use multibeam_conformance::{Evidence, Minor, Release, Request, release_needing_list};
 use multibeam_files::read_head;
 use multibeam_images::{ImageError, release_of};
 use multibeam_runner::blocking::block_on;
 use multibeam_runner::error::{Error, ErrorKind, OrFail as _, with_causes};
 use multibeam_runner::notice::Notices;
-use multibeam_runner::suites::images::{self, get, source};
-use multibeam_runner::suites::required::known;
-use multibeam_text::clean;
+use multibeam_runner::suites::images::{self, fetch_suite, suite_source};
+use multibeam_runner::suites::required::required_test_lists;
+use multibeam_text::sanitize_line;
 use tokio::io::AsyncReadExt as _;
+
+pub use crate::compat::lists_names::*;
 
 /// How long a suite may take to print its list. Usually that takes a second.
 const LIST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The flag that makes a suite print its list.
-const QUESTION: &str = "--list-conformance-tests";
+const LIST_FLAG: &str = "--list-conformance-tests";
 
 /// Why a list cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -48,7 +50,7 @@ pub enum SourceError {
         source: io::Error,
     },
     /// The suite has not printed a list in time.
-    #[error("`{path} {QUESTION}` did not print a list within {} s", LIST_TIMEOUT.as_secs())]
+    #[error("`{path} {LIST_FLAG}` did not print a list within {} s", LIST_TIMEOUT.as_secs())]
     TooSlow {
         /// Which.
         path: PathBuf,
@@ -107,8 +109,8 @@ pub enum SourceError {
 /// When the file or binary has no usable list.
 pub fn named_list(suite: Option<&Path>, required: Option<&Path>) -> Result<Option<Catalog>, Error> {
     let catalog = match (suite, required) {
-        (Some(suite), _) => Some(self::suite(suite)),
-        (None, Some(file)) => Some(self::file(file)),
+        (Some(suite), _) => Some(self::from_binary(suite)),
+        (None, Some(file)) => Some(self::from_yaml_file(file)),
         (None, None) => None,
     };
     catalog.transpose().or_fail(ErrorKind::Input)
@@ -119,7 +121,7 @@ pub fn named_list(suite: Option<&Path>, required: Option<&Path>) -> Result<Optio
 ///
 /// # Errors
 /// When there are several releases.
-pub fn of_one_release(releases: &BTreeSet<Minor>, hint: &str) -> Result<(), Error> {
+pub fn require_single_release(releases: &BTreeSet<Minor>, hint: &str) -> Result<(), Error> {
     if releases.len() <= 1 {
         return Ok(());
     }
@@ -136,10 +138,10 @@ pub fn of_one_release(releases: &BTreeSet<Minor>, hint: &str) -> Result<(), Erro
 ///
 /// # Errors
 /// When there is none.
-pub fn named(name: &str, notices: &Notices) -> Result<Catalog, SourceError> {
+pub fn load_list_by_name(name: &str, notices: &Notices) -> Result<Catalog, SourceError> {
     match Release::parse(name) {
         Some(release) if !Path::new(name).is_file() => from_release(name, release, notices),
-        _ => any_file(Path::new(name)),
+        _ => load_list_from_file(Path::new(name)),
     }
 }
 
@@ -150,17 +152,18 @@ pub fn lists_for(
     online: bool,
     notices: &Notices,
 ) -> Lists {
-    let lacking = evidence.iter().filter_map(|evidence| lacking_list(evidence, request));
-    let lacking = BTreeSet::from_iter(lacking);
-    for &release in lacking.iter().filter(|_| online) {
-        if let Some(Err(error)) =
-            known().suite_to_ask(release).map(|tag| from_suite(release, &tag, notices))
+    let missing = evidence.iter().filter_map(|evidence| release_needing_list(evidence, request));
+    let missing = BTreeSet::from_iter(missing);
+    for &release in missing.iter().filter(|_| online) {
+        if let Some(Err(error)) = required_test_lists()
+            .suite_to_ask(release)
+            .map(|tag| from_suite(release, &tag, notices))
         {
-            notices.note(clean(&with_causes(&error)));
+            notices.note(sanitize_line(&with_causes(&error)));
         }
     }
-    let lists = known();
-    let overruled = lacking.iter().find(|release| lists.get(release.minor).is_some());
+    let lists = required_test_lists();
+    let overruled = missing.iter().find(|release| lists.get(release.minor).is_some());
     if let Some(Release { minor, .. }) = overruled.filter(|_| request.catalog.is_some()) {
         notices.note(format_args!(
             "--suite is ignored, because the required tests of {minor} are known (hint: --required takes any list)"
@@ -174,7 +177,7 @@ pub fn lists_for(
 /// # Errors
 /// When there is none.
 fn from_release(name: &str, release: Release, notices: &Notices) -> Result<Catalog, SourceError> {
-    let lists = known();
+    let lists = required_test_lists();
     let Some(tag) = lists.suite_to_ask(release) else {
         return lists.get(release).ok_or_else(|| not_built_in(release));
     };
@@ -182,39 +185,43 @@ fn from_release(name: &str, release: Release, notices: &Notices) -> Result<Catal
     let tag = release_of(name).unwrap_or(tag);
     from_suite(release, &tag, notices).or_else(|error| {
         let Some(earlier) = lists.get(release) else { return Err(error) };
-        notices.note(format_args!("using {}: {}", earlier.origin, clean(&with_causes(&error))));
+        notices.note(format_args!(
+            "using {}: {}",
+            earlier.origin,
+            sanitize_line(&with_causes(&error))
+        ));
         Ok(earlier)
     })
 }
 
 /// Gets the suite with this tag as `run` does, which also keeps its list.
 fn from_suite(release: Release, tag: &str, notices: &Notices) -> Result<Catalog, SourceError> {
-    let got = block_on(async {
-        let files = get(&source(None)?, tag, notices).await?;
-        Ok((images::release(&files.e2e_test).await.ok().flatten(), files))
+    let fetched = block_on(async {
+        let files = fetch_suite(&suite_source(None)?, tag, notices).await?;
+        Ok((images::query_suite_release(&files.e2e_test).await.ok().flatten(), files))
     });
-    let got = got.map_err(|source| SourceError::Start { path: tag.into(), source })?;
-    let (found, files) = got.map_err(|why| SourceError::NoSuite {
+    let fetched = fetched.map_err(|source| SourceError::Start { path: tag.into(), source })?;
+    let (actual, files) = fetched.map_err(|why| SourceError::NoSuite {
         release,
         why: Box::new(why),
-        known: known().source_of_newest(),
+        known: required_test_lists().source_of_newest(),
     })?;
-    if let Some(found) = found.filter(|found| found != tag) {
+    if let Some(actual) = actual.filter(|actual| actual != tag) {
         return Err(SourceError::OtherSuite {
             path: files.e2e_test,
             wanted: tag.to_owned(),
-            found,
+            found: actual,
         });
     }
-    let lists = known();
-    let kept = lists.get(release).filter(|_| lists.suite_to_ask(release).is_none());
-    kept.map_or_else(|| suite(&files.e2e_test), Ok)
+    let lists = required_test_lists();
+    let cached = lists.get(release).filter(|_| lists.suite_to_ask(release).is_none());
+    cached.map_or_else(|| from_binary(&files.e2e_test), Ok)
 }
 
 fn not_built_in(release: Release) -> SourceError {
-    let (minor, known) = (release.minor, Catalog::built_in_minors());
-    let oldest = known.first().copied().unwrap_or(minor);
-    let newest = known.last().copied().unwrap_or(minor);
+    let (minor, built_in) = (release.minor, Catalog::built_in_minors());
+    let oldest = built_in.first().copied().unwrap_or(minor);
+    let newest = built_in.last().copied().unwrap_or(minor);
     SourceError::Unknown { minor, oldest, newest }
 }
 
@@ -222,59 +229,65 @@ fn not_built_in(release: Release) -> SourceError {
 ///
 /// # Errors
 /// When it is neither.
-pub fn any_file(path: &Path) -> Result<Catalog, SourceError> {
-    let read = |source| SourceError::Read { path: path.to_owned(), source };
-    let head = File::open(path).and_then(|file| read_head(file, 4)).map_err(read)?;
-    if head.starts_with(b"\x7fELF") || head.starts_with(b"#!") { suite(path) } else { file(path) }
+pub fn load_list_from_file(path: &Path) -> Result<Catalog, SourceError> {
+    let read_error = |source| SourceError::Read { path: path.to_owned(), source };
+    let head = File::open(path).and_then(|file| read_head(file, 4)).map_err(read_error)?;
+    if head.starts_with(b"\x7fELF") || head.starts_with(b"#!") {
+        from_binary(path)
+    } else {
+        from_yaml_file(path)
+    }
 }
 
 /// The list of a conformance.yaml.
 ///
 /// # Errors
 /// When it is not one.
-fn file(path: &Path) -> Result<Catalog, SourceError> {
-    let read = |source| SourceError::Read { path: path.to_owned(), source };
+fn from_yaml_file(path: &Path) -> Result<Catalog, SourceError> {
+    let read_error = |source| SourceError::Read { path: path.to_owned(), source };
     // One byte over the limit, so that the parser can report a file that is too large.
-    let bytes = File::open(path).and_then(|file| read_head(file, SMALL_FILE + 1)).map_err(read)?;
-    parsed(path, Origin::File(path.display().to_string()), &bytes)
+    let bytes = File::open(path)
+        .and_then(|file| read_head(file, MAX_SMALL_FILE_BYTES + 1))
+        .map_err(read_error)?;
+    parse_catalog(path, Origin::File(path.display().to_string()), &bytes)
 }
 
 /// The list that a suite binary prints. This needs no cluster.
 ///
 /// # Errors
 /// When it prints none.
-fn suite(path: &Path) -> Result<Catalog, SourceError> {
-    let start = |source| SourceError::Start { path: path.to_owned(), source };
+fn from_binary(path: &Path) -> Result<Catalog, SourceError> {
+    let start_error = |source| SourceError::Start { path: path.to_owned(), source };
     // With the full path, so that a bare name means a file in this directory and not a program on the PATH.
-    let program = std::fs::canonicalize(path).map_err(start)?;
+    let binary = std::fs::canonicalize(path).map_err(start_error)?;
     let bytes = block_on(async {
-        match tokio::time::timeout(LIST_TIMEOUT, printed(&program)).await {
-            Ok(printed) => printed.map_err(start),
+        match tokio::time::timeout(LIST_TIMEOUT, list_output(&binary)).await {
+            Ok(output) => output.map_err(start_error),
             Err(_) => Err(SourceError::TooSlow { path: path.to_owned() }),
         }
     });
-    let bytes = bytes.map_err(start)??;
-    parsed(path, Origin::Binary(path.display().to_string()), &bytes)
+    let bytes = bytes.map_err(start_error)??;
+    parse_catalog(path, Origin::Binary(path.display().to_string()), &bytes)
 }
 
 /// Everything that the program prints on standard output. It is killed when this future is dropped.
-async fn printed(program: &Path) -> io::Result<Vec<u8>> {
-    let mut command = tokio::process::Command::new(program);
-    command.arg(QUESTION).env_remove("KUBECONFIG").kill_on_drop(true);
+async fn list_output(binary: &Path) -> io::Result<Vec<u8>> {
+    let mut command = tokio::process::Command::new(binary);
+    command.arg(LIST_FLAG).env_remove("KUBECONFIG").kill_on_drop(true);
     let mut child =
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
     let mut bytes = Vec::new();
     if let Some(output) = child.stdout.take() {
-        output.take(SMALL_FILE + 1).read_to_end(&mut bytes).await?;
+        output.take(MAX_SMALL_FILE_BYTES + 1).read_to_end(&mut bytes).await?;
     }
     // With more output than that, the program would block until somebody reads on.
-    if bytes.len() as u64 <= SMALL_FILE {
+    if bytes.len() as u64 <= MAX_SMALL_FILE_BYTES {
         child.wait().await?;
     }
     Ok(bytes)
 }
 
-fn parsed(path: &Path, origin: Origin, bytes: &[u8]) -> Result<Catalog, SourceError> {
+fn parse_catalog(path: &Path, origin: Origin, bytes: &[u8]) -> Result<Catalog, SourceError> {
     let text = multibeam_conformance::text::lossy(bytes);
     let failed = |source| SourceError::Content { path: path.to_owned(), source };
     Catalog::parse(origin, &text).map_err(failed)

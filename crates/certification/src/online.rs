@@ -8,4 +8,4 @@ mod urls;
 mod tests;
 
 pub(crate) use newest::newest_release;
-pub(crate) use urls::ask;
+pub(crate) use urls::check_urls;

@@ -10,23 +10,23 @@ use multibeam_bundle::{
     FILES, Reproduction, Submission, archive, product_yaml, pull_request, readme_text,
 };
 use multibeam_conformance::catalog::{Catalog, Lists, Origin};
-use multibeam_conformance::{Checked, Minor, PullRequest, Request, Verdict, input};
-use multibeam_reader::own::contexts;
+use multibeam_conformance::{Minor, PullRequest, Request, Verdict, VerificationReport, input};
+use multibeam_reader::own::read_contexts;
 use multibeam_results::layout::{JUNIT, LOG};
 use multibeam_results::{Input, RunJson};
-use multibeam_runner::certification::{evidence, judge};
-use multibeam_runner::error::{Error, both};
-use multibeam_runner::files::{MAX_TEXT, read, unwritten, write_whole};
+use multibeam_runner::certification::{read_evidence, verify_certifiability};
+use multibeam_runner::error::{Error, combine_results};
+use multibeam_runner::files::{MAX_TEXT, read, write_creating_dirs, write_error};
 use multibeam_runner::notice::Notices;
 
-use super::evidence::ask;
+use super::evidence::check_urls;
 use super::lists::lists_for;
 
 /// The directory for texts of pull requests. They are not part of a submission, which has exactly four files.
-const PULL_REQUESTS: &str = "pull-requests";
+const PULL_REQUESTS_DIR: &str = "pull-requests";
 
 /// Checksums of what was archived.
-const SUMS: &str = "SHA256SUMS";
+const CHECKSUMS_FILE: &str = "SHA256SUMS";
 
 /// Which submissions to make, and how.
 #[derive(Clone, Debug, Default)]
@@ -57,173 +57,195 @@ pub struct Settings {
 
 /// The result for one submission.
 #[derive(Debug)]
-pub struct Made {
+pub struct SubmissionOutcome {
     /// What its checks found.
-    pub checked: Checked,
+    pub checked: VerificationReport,
     /// Where it is; `None` if it was refused.
     pub directory: Option<PathBuf>,
 }
 
 /// Writes submissions.
-pub(super) struct Writer<'a> {
+pub(super) struct SubmissionWriter<'a> {
     pub(super) args: &'a Settings,
     pub(super) notices: &'a Notices,
     /// The settings for the verification, which are the same for all submissions.
     pub(super) request: Request,
 }
 
-impl Writer<'_> {
+impl SubmissionWriter<'_> {
     /// Makes a submission from the target's files in the run's directory, and adds its checksums.
-    pub(super) fn make(
+    pub(super) fn create(
         &self,
         submission: &Submission<'_>,
         run: &RunJson,
-        results: &Path,
-        sums: &mut Checksums,
-    ) -> Result<Made, Error> {
-        let to = &self.args.to;
-        let place = to.join(submission.directory());
+        run_dir: &Path,
+        checksums: &mut Checksums,
+    ) -> Result<SubmissionOutcome, Error> {
+        let output_dir = &self.args.to;
+        let destination = output_dir.join(submission.directory());
         // The rules look at the directory's name, so it is the final one, inside a directory that nobody
         // takes for a submission.
-        let staging = to.join(format!(".{}.part", submission.name()));
+        let staging = output_dir.join(format!(".{}.part", submission.name()));
         let staged = staging.join(submission.directory());
-        gone(&staging, fs::remove_dir_all(&staging))?;
-        let made = self.fill(submission, run, results, &staged).and_then(|(required, lists)| {
-            let checked = self.check(submission, run, required, &lists, &staged, &place)?;
-            if checked.verdict != Verdict::Verified && !self.args.force {
-                if place.exists() {
-                    let place = place.display();
-                    self.notices.warn(format_args!("{place} still has an earlier submission"));
+        ignore_not_found(&staging, fs::remove_dir_all(&staging))?;
+        let outcome = self.stage_files(submission, run, run_dir, &staged).and_then(
+            |(required_tests, lists)| {
+                let report = self.verify_staged(
+                    submission,
+                    run,
+                    required_tests,
+                    &lists,
+                    &staged,
+                    &destination,
+                )?;
+                if report.verdict != Verdict::Verified && !self.args.force {
+                    if destination.exists() {
+                        let destination = destination.display();
+                        self.notices
+                            .warn(format_args!("{destination} still has an earlier submission"));
+                    }
+                    return Ok(SubmissionOutcome { checked: report, directory: None });
                 }
-                return Ok(Made { checked, directory: None });
-            }
-            replace(&staged, &place)?;
-            // An archive from an earlier call would not match the new files.
-            let (archive, inside) = (archive_of(submission), submission.directory() + "/");
-            let before = to.join(&archive);
-            gone(&before, fs::remove_file(&before))?;
-            sums.retain(|path| path != archive && !path.starts_with(&inside));
-            self.describe(submission, &checked)?;
-            if self.args.archive {
-                self.archive(submission, &place, sums)?;
-            }
-            Ok(Made { checked, directory: Some(place) })
-        });
-        both(made, gone(&staging, fs::remove_dir_all(&staging)))
+                move_to_destination(&staged, &destination)?;
+                // An archive from an earlier call would not match the new files.
+                let (archive, directory_prefix) =
+                    (archive_name(submission), submission.directory() + "/");
+                let old_archive = output_dir.join(&archive);
+                ignore_not_found(&old_archive, fs::remove_file(&old_archive))?;
+                checksums.retain(|path| path != archive && !path.starts_with(&directory_prefix));
+                self.write_pull_request_text(submission, &report)?;
+                if self.args.archive {
+                    self.write_archive(submission, &destination, checksums)?;
+                }
+                Ok(SubmissionOutcome { checked: report, directory: Some(destination) })
+            },
+        );
+        combine_results(outcome, ignore_not_found(&staging, fs::remove_dir_all(&staging)))
     }
 
     /// Writes the files, and gives the list of the target's suite and the known lists.
-    fn fill(
+    fn stage_files(
         &self,
         submission: &Submission<'_>,
         run: &RunJson,
-        results: &Path,
+        run_dir: &Path,
         staged: &Path,
     ) -> Result<(Option<Catalog>, Lists), Error> {
-        let from = results.join(&submission.target.dir);
-        let evidence = &evidence(&from)?;
+        let target_dir = run_dir.join(&submission.target.dir);
+        let evidence = &read_evidence(&target_dir)?;
         let request = Request { version: Some(submission.release.into()), ..self.request.clone() };
         let lists =
             lists_for(std::slice::from_ref(evidence), &request, self.args.online, self.notices);
-        let checked = judge(run, submission.target, evidence, &request, &lists);
-        let contexts = contexts(&from);
-        let is_official = !contexts.is_empty() && contexts.iter().all(|of| of.has_official_suite);
-        let readme =
-            readme_text(&Reproduction { submission, run, evidence }, &checked, is_official);
-        text(&staged.join("README.md"), &readme)?;
-        text(&staged.join("PRODUCT.yaml"), &product_yaml::text(&submission.product))?;
+        let report = verify_certifiability(run, submission.target, evidence, &request, &lists);
+        let contexts = read_contexts(&target_dir);
+        let is_official =
+            !contexts.is_empty() && contexts.iter().all(|context| context.has_official_suite);
+        let readme = readme_text(&Reproduction { submission, run, evidence }, &report, is_official);
+        write_text(&staged.join("README.md"), &readme)?;
+        write_text(&staged.join("PRODUCT.yaml"), &product_yaml::text(&submission.product))?;
         for name in [LOG, JUNIT] {
             let copied = staged.join(name);
-            fs::copy(from.join(name), &copied).map_err(|error| unwritten(&copied, error))?;
+            fs::copy(target_dir.join(name), &copied)
+                .map_err(|error| write_error(&copied, error))?;
         }
         // A submission does not have this file, so the request has to say that it is only the suite's.
-        let mut own = evidence.read_required().cloned();
-        own.iter_mut().for_each(|own| own.origin = Origin::Binary(submission.target.name.clone()));
-        Ok((own, lists))
+        let mut suite_list = evidence.parsed_required_tests().cloned();
+        suite_list.iter_mut().for_each(|suite_list| {
+            suite_list.origin = Origin::Binary(submission.target.name.clone())
+        });
+        Ok((suite_list, lists))
     }
 
-    fn check(
+    fn verify_staged(
         &self,
         submission: &Submission<'_>,
         run: &RunJson,
-        required: Option<Catalog>,
+        required_tests: Option<Catalog>,
         lists: &Lists,
         staged: &Path,
-        place: &Path,
-    ) -> Result<Checked, Error> {
-        let mut found = input::collect(&[staged.to_owned()])?;
-        let online = self.args.online.then(|| ask(&found)).transpose()?;
-        let evidence = found.first_mut().ok_or_else(|| nothing(staged))?;
-        evidence.place = place.display().to_string();
+        destination: &Path,
+    ) -> Result<VerificationReport, Error> {
+        let mut collected = input::collect(&[staged.to_owned()])?;
+        let url_responses = self.args.online.then(|| check_urls(&collected)).transpose()?;
+        let evidence = collected.first_mut().ok_or_else(|| no_results_error(staged))?;
+        evidence.place = destination.display().to_string();
         let pull_request = PullRequest {
             title: Some(pull_request::title(submission)),
             files: Some(pull_request::files(submission)),
             commits: None,
         };
         let request = self.request.clone();
-        let catalog = request.catalog.or(required);
-        let request = Request { pull_request, catalog, online, ..request };
-        Ok(judge(run, submission.target, evidence, &request, lists))
+        let catalog = request.catalog.or(required_tests);
+        let request = Request { pull_request, catalog, online: url_responses, ..request };
+        Ok(verify_certifiability(run, submission.target, evidence, &request, lists))
     }
 
     /// Writes the title and text of the pull request.
-    fn describe(&self, submission: &Submission<'_>, checked: &Checked) -> Result<(), Error> {
-        let directory = self.args.to.join(PULL_REQUESTS).join(submission.name());
-        text(&directory.join("title.txt"), &format!("{}\n", pull_request::title(submission)))?;
-        text(&directory.join("body.md"), &pull_request::body(submission, checked))
-    }
-
-    fn archive(
+    fn write_pull_request_text(
         &self,
         submission: &Submission<'_>,
-        place: &Path,
-        sums: &mut Checksums,
+        report: &VerificationReport,
     ) -> Result<(), Error> {
-        let unread = |error: io::Error| {
-            Error::environment(format!("cannot read {}: {error}", place.display()))
+        let directory = self.args.to.join(PULL_REQUESTS_DIR).join(submission.name());
+        write_text(
+            &directory.join("title.txt"),
+            &format!("{}\n", pull_request::title(submission)),
+        )?;
+        write_text(&directory.join("body.md"), &pull_request::body(submission, report))
+    }
+
+    fn write_archive(
+        &self,
+        submission: &Submission<'_>,
+        destination: &Path,
+        checksums: &mut Checksums,
+    ) -> Result<(), Error> {
+        let read_error = |error: io::Error| {
+            Error::environment(format!("cannot read {}: {error}", destination.display()))
         };
-        let opened = FILES.map(|name| File::open(place.join(name)));
-        let mut files = opened.into_iter().collect::<io::Result<Vec<File>>>().map_err(unread)?;
+        let opened = FILES.map(|name| File::open(destination.join(name)));
+        let mut files =
+            opened.into_iter().collect::<io::Result<Vec<File>>>().map_err(read_error)?;
         let mut inputs = Vec::new();
         for (name, file) in FILES.into_iter().zip(&mut files) {
-            let bytes = file.metadata().map_err(unread)?.len();
+            let bytes = file.metadata().map_err(read_error)?.len();
             inputs.push(Input { name, bytes, content: file });
         }
-        let name = archive_of(submission);
+        let name = archive_name(submission);
         let path = self.args.to.join(&name);
-        write_whole(&path, |out| archive::write(submission, &mut inputs, out))?;
-        let of_files =
-            FILES.map(|name| (format!("{}/{name}", submission.directory()), place.join(name)));
-        for (name, path) in of_files.into_iter().chain([(name, path)]) {
-            File::open(path).and_then(|file| sums.add(name, file)).map_err(unread)?;
+        write_creating_dirs(&path, |out| archive::write(submission, &mut inputs, out))?;
+        let archived_files = FILES
+            .map(|name| (format!("{}/{name}", submission.directory()), destination.join(name)));
+        for (name, path) in archived_files.into_iter().chain([(name, path)]) {
+            File::open(path).and_then(|file| checksums.add(name, file)).map_err(read_error)?;
         }
         Ok(())
     }
 }
 
 /// Moves a submission to its place. An earlier submission there is replaced, but other files are not.
-fn replace(staged: &Path, place: &Path) -> Result<(), Error> {
-    let failed = |error: io::Error| unwritten(place, error);
-    if place.exists() {
-        for entry in fs::read_dir(place).map_err(failed)? {
+fn move_to_destination(staged: &Path, destination: &Path) -> Result<(), Error> {
+    let failed = |error: io::Error| write_error(destination, error);
+    if destination.exists() {
+        for entry in fs::read_dir(destination).map_err(failed)? {
             let name = entry.map_err(failed)?.file_name();
-            if !FILES.iter().any(|known| name == *known) {
+            if !FILES.iter().any(|expected| name == *expected) {
                 return Err(Error::input(format!(
                     "{} contains {}, which is not part of a submission (hint: move it away, or choose another directory with --to)",
-                    place.display(),
+                    destination.display(),
                     Path::new(&name).display()
                 )));
             }
         }
-        fs::remove_dir_all(place).map_err(failed)?;
+        fs::remove_dir_all(destination).map_err(failed)?;
     }
-    fs::create_dir_all(place.parent().unwrap_or(place)).map_err(failed)?;
-    fs::rename(staged, place).map_err(failed)
+    fs::create_dir_all(destination.parent().unwrap_or(destination)).map_err(failed)?;
+    fs::rename(staged, destination).map_err(failed)
 }
 
 /// The checksums of earlier calls.
-pub(super) fn checksums(to: &Path) -> Result<Checksums, Error> {
-    let path = to.join(SUMS);
+pub(super) fn read_checksums(output_dir: &Path) -> Result<Checksums, Error> {
+    let path = output_dir.join(CHECKSUMS_FILE);
     match read(&path, MAX_TEXT) {
         Ok(text) => Ok(Checksums::parse(&String::from_utf8_lossy(&text))),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Checksums::default()),
@@ -232,32 +254,32 @@ pub(super) fn checksums(to: &Path) -> Result<Checksums, Error> {
 }
 
 /// Writes the checksums of all files that still exist.
-pub(super) fn write_checksums(to: &Path, mut sums: Checksums) -> Result<(), Error> {
-    sums.retain(|file| to.join(file).is_file());
-    let path = to.join(SUMS);
-    if sums.is_empty() {
-        return gone(&path, fs::remove_file(&path));
+pub(super) fn write_checksums(output_dir: &Path, mut checksums: Checksums) -> Result<(), Error> {
+    checksums.retain(|file| output_dir.join(file).is_file());
+    let path = output_dir.join(CHECKSUMS_FILE);
+    if checksums.is_empty() {
+        return ignore_not_found(&path, fs::remove_file(&path));
     }
-    text(&path, &sums.to_string())
+    write_text(&path, &checksums.to_string())
 }
 
 /// Writes a small file, and the directories above it.
-fn text(path: &Path, content: &str) -> Result<(), Error> {
-    write_whole(path, |out| Ok(out.write_all(content.as_bytes())?))
+fn write_text(path: &Path, content: &str) -> Result<(), Error> {
+    write_creating_dirs(path, |out| Ok(out.write_all(content.as_bytes())?))
 }
 
-fn archive_of(submission: &Submission<'_>) -> String {
+fn archive_name(submission: &Submission<'_>) -> String {
     format!("{}.tar.gz", submission.name())
 }
 
 /// Checks a removal. It is not an error if there was nothing to remove.
-fn gone(path: &Path, removed: io::Result<()>) -> Result<(), Error> {
+fn ignore_not_found(path: &Path, removed: io::Result<()>) -> Result<(), Error> {
     match removed {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(unwritten(path, error)),
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(write_error(path, error)),
         _ => Ok(()),
     }
 }
 
-fn nothing(path: &Path) -> Error {
+fn no_results_error(path: &Path) -> Error {
     Error::input(format!("expected results in {}", path.display()))
 }

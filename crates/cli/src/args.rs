@@ -79,14 +79,14 @@ pub use worker::WorkerArgs;
 /// Run a Ginkgo suite in parallel on several clusters, and get one report per target.
 #[derive(Debug, Parser)]
 #[command(name = "multibeam", version = env!("MULTIBEAM_VERSION"), propagate_version = true, max_term_width = 100)]
-#[command(help_template = help::overview(), override_usage = "multibeam <COMMAND> [OPTIONS]")]
+#[command(help_template = help::top_level_template(), override_usage = "multibeam <COMMAND> [OPTIONS]")]
 #[command(subcommands = [deploy::DeployArgs::command()])]
 #[command(after_help = "\
 Quick start: multibeam run --kubeconfig FILE runs the conformance suite of the cluster's release.
 Options: --color WHEN, --log FILTER, --version. See `multibeam COMMAND --help` for a command's options.
 Exit status of run, attach, and status --watch: 0 passed, 1 specs failed, 2 incomplete,
 3 invalid input, 4 environment error.")]
-struct Line {
+struct CommandLine {
     /// What to do.
     #[command(subcommand)]
     command: Command,
@@ -114,8 +114,8 @@ pub struct Cli {
     pub log: Option<String>,
 }
 
-impl Line {
-    fn read(matches: &clap::ArgMatches) -> Result<Cli, clap::Error> {
+impl CommandLine {
+    fn parse_cli(matches: &clap::ArgMatches) -> Result<Cli, clap::Error> {
         let Self { command, color, log } = Self::from_arg_matches(matches)?;
         Ok(Cli { command, color, log })
     }
@@ -243,9 +243,9 @@ pub fn front_end(args: &[std::ffi::OsString]) -> Option<Cli> {
 #[doc(hidden)]
 #[derive(Debug)]
 #[non_exhaustive]
-pub enum Parsed {
+pub enum ParsedCommandLine {
     /// One of [`Command`], with its newer flags.
-    Command(Box<Cli>, added::Added),
+    Command(Box<Cli>, added::AddedFlags),
     /// `multibeam deploy`, with the values of `--color` and `--log`.
     Deploy(deploy::DeployArgs, ColorChoice, Option<String>),
 }
@@ -255,17 +255,20 @@ pub enum Parsed {
 /// # Errors
 /// When it is wrong, or asks for help.
 #[doc(hidden)]
-pub fn parse_line(args: Vec<std::ffi::OsString>) -> Result<Parsed, clap::Error> {
+pub fn parse_line(args: Vec<std::ffi::OsString>) -> Result<ParsedCommandLine, clap::Error> {
     if let Some(cli) = front_end(&args) {
-        return Ok(Parsed::Command(cli.into(), added::Added::default()));
+        return Ok(ParsedCommandLine::Command(cli.into(), added::AddedFlags::default()));
     }
     let matches = Cli::command().try_get_matches_from(without_empty_filters(args))?;
     let Some(flags) = matches.subcommand_matches("deploy") else {
-        return Ok(Parsed::Command(Line::read(&matches)?.into(), added::Added::read(&matches)?));
+        return Ok(ParsedCommandLine::Command(
+            CommandLine::parse_cli(&matches)?.into(),
+            added::AddedFlags::read(&matches)?,
+        ));
     };
     let color = matches.get_one("color").copied().unwrap_or(ColorChoice::Auto);
     let log = matches.get_one("log").cloned();
-    Ok(Parsed::Deploy(deploy::DeployArgs::from_arg_matches(flags)?, color, log))
+    Ok(ParsedCommandLine::Deploy(deploy::DeployArgs::from_arg_matches(flags)?, color, log))
 }
 
 /// Like [`parse_line`], but only for those of [`Command`].
@@ -273,8 +276,8 @@ pub fn parse_line(args: Vec<std::ffi::OsString>) -> Result<Parsed, clap::Error> 
 /// # Errors
 /// When it is wrong, asks for help, or has a newer command.
 #[doc(hidden)]
-pub fn parse(args: Vec<std::ffi::OsString>) -> Result<(Cli, added::Added), clap::Error> {
-    let Parsed::Command(cli, added) = parse_line(args)? else {
+pub fn parse(args: Vec<std::ffi::OsString>) -> Result<(Cli, added::AddedFlags), clap::Error> {
+    let ParsedCommandLine::Command(cli, added) = parse_line(args)? else {
         let message = "this binary cannot forward the command (hint: call multibeam::run_from)";
         return Err(clap::Error::raw(clap::error::ErrorKind::InvalidSubcommand, message));
     };
@@ -287,33 +290,34 @@ pub fn did_you_mean(error: &clap::Error) -> Option<String> {
     if error.kind() != clap::error::ErrorKind::UnknownArgument {
         return None;
     }
-    let Some(ContextValue::String(found)) = error.get(ContextKind::InvalidArg) else {
+    let Some(ContextValue::String(argument)) = error.get(ContextKind::InvalidArg) else {
         return None;
     };
-    let is_file = [".yaml", ".yml"].iter().any(|end| found.ends_with(end));
-    (is_file && !found.starts_with('-')).then(|| format!("(hint: did you mean `-f {found}`?)"))
+    let is_file = [".yaml", ".yml"].iter().any(|extension| argument.ends_with(extension));
+    (is_file && !argument.starts_with('-'))
+        .then(|| format!("(hint: did you mean `-f {argument}`?)"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn mistake(line: &[&str]) -> clap::Error {
+    fn parse_error(line: &[&str]) -> clap::Error {
         Cli::try_parse_from([&["multibeam"], line].concat()).unwrap_err()
     }
 
     #[test]
-    fn a_run_file_without_its_flag_is_known_for_one() {
-        let hint = did_you_mean(&mistake(&["run", "run.yaml"]));
+    fn a_run_file_without_its_flag_gets_a_hint() {
+        let hint = did_you_mean(&parse_error(&["run", "run.yaml"]));
         assert_eq!(hint.as_deref(), Some("(hint: did you mean `-f run.yaml`?)"));
         for other in [&["run", "now"][..], &["run", "--nope.yaml"], &["export"]] {
-            assert_eq!(did_you_mean(&mistake(other)), None, "{other:?}");
+            assert_eq!(did_you_mean(&parse_error(other)), None, "{other:?}");
         }
     }
 
     #[test]
-    fn the_usage_of_run_has_all_its_ways() {
-        let usage = mistake(&["run", "--nope"]).to_string();
+    fn the_usage_of_run_lists_all_forms() {
+        let usage = parse_error(&["run", "--nope"]).to_string();
         for way in
             ["--kubeconfig <FILE>...", "--file <FILE>", "--resume [RUN]", "--rerun-failed <RUN>"]
         {

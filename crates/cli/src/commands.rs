@@ -40,38 +40,43 @@ mod worker;
 
 use std::path::{Path, PathBuf};
 
-use crate::args::added::Added;
+use crate::args::added::AddedFlags;
 use multibeam_runner::runs::find::note_failed_start;
 use multibeam_runner::runs::scrub::{scrub, scrub_tree};
 use multibeam_switching::Tool;
 
-use crate::args::{Cli, Command, HistoryCommand, Parsed, RunLocation};
-use crate::default_results::settle;
+use crate::args::{Cli, Command, HistoryCommand, ParsedCommandLine, RunLocation};
+use crate::default_results::resolve_results_dir;
 use crate::error::{CliError, Exit};
-use crate::notices::notices;
-use crate::runtime::{self, Log};
-use crate::terminal::color_errors;
+use crate::notices::stderr_notices;
+use crate::runtime::{self, LogSettings};
+use crate::terminal::set_stderr_color;
 
 /// Runs a command line.
-pub(crate) fn dispatch_line(line: Parsed) -> Result<Exit, CliError> {
+pub(crate) fn dispatch_command_line(line: ParsedCommandLine) -> Result<Exit, CliError> {
     match line {
-        Parsed::Command(cli, added) => dispatch(*cli, added),
-        Parsed::Deploy(args, color, filter) => {
-            color_errors(color);
-            runtime::run(Log { filter, level: "error", service: "multibeam" }, deploy::run(args))
+        ParsedCommandLine::Command(cli, added_flags) => dispatch(*cli, added_flags),
+        ParsedCommandLine::Deploy(args, color, filter) => {
+            set_stderr_color(color);
+            runtime::run(
+                LogSettings { filter, level: "error", service: "multibeam" },
+                deploy::run(args),
+            )
         }
     }
 }
 
 /// Runs one of [`Command`].
-pub(crate) fn dispatch(cli: Cli, added: Added) -> Result<Exit, CliError> {
+pub(crate) fn dispatch(cli: Cli, added_flags: AddedFlags) -> Result<Exit, CliError> {
     let Cli { mut command, color, log } = cli;
-    color_errors(color);
-    settle(&mut command)?;
-    let searches = matches!(command, Command::Grid(_) | Command::History(_));
-    let clean = if searches { scrub_tree } else { scrub };
-    opened(&command).into_iter().for_each(|path| clean(path, &notices()));
-    takes_newest(&command).into_iter().for_each(|results| note_failed_start(results, &notices()));
+    set_stderr_color(color);
+    resolve_results_dir(&mut command)?;
+    let is_recursive = matches!(command, Command::Grid(_) | Command::History(_));
+    let scrub_path = if is_recursive { scrub_tree } else { scrub };
+    input_paths(&command).into_iter().for_each(|path| scrub_path(path, &stderr_notices()));
+    results_dir_of_newest_run(&command)
+        .into_iter()
+        .for_each(|results| note_failed_start(results, &stderr_notices()));
     let (level, service) = match &command {
         Command::Coordinator(_) => ("info", "multibeam-coordinator"),
         Command::Aggregator(args) if args.command.is_none() => ("info", "multibeam-aggregator"),
@@ -80,21 +85,21 @@ pub(crate) fn dispatch(cli: Cli, added: Added) -> Result<Exit, CliError> {
         // The view shows what happens in a run. The log is for debugging.
         _ => ("error", "multibeam"),
     };
-    let log = Log { filter: log, level, service };
+    let log = LogSettings { filter: log, level, service };
     match command {
         Command::Init(args) => init::run(&args),
         Command::Check(args) => check::run(&args),
-        Command::List(args) if added.matrix => list::matrix(&args),
+        Command::List(args) if added_flags.matrix => list::print_matrix(&args),
         Command::List(args) => list::run(&args, color),
-        Command::Plan(args) => plan::run(&args, added.skip_idle_waits, color),
+        Command::Plan(args) => plan::run(&args, added_flags.skip_idle_waits, color),
         Command::Pki(args) => pki::run(&args),
         Command::Install(args) => install::run(&args),
         Command::Completions(args) => completions::run(&args),
         Command::Man(args) => man::run(&args),
         Command::Report(args) => runtime::run(log, report::run(args)),
-        Command::Merge(args) => merge::run(args, &added, color),
+        Command::Merge(args) => merge::run(args, &added_flags, color),
         Command::Compare(args) => compare::run(&args, color),
-        Command::Grid(args) => grid::run(&args, added.strict, color),
+        Command::Grid(args) => grid::run(&args, added_flags.strict, color),
         Command::Export(args) => export::run(&args),
         Command::Verify(args) => verify::run(&args, color),
         Command::Bundle(args) => bundle::run(&args, color),
@@ -102,7 +107,7 @@ pub(crate) fn dispatch(cli: Cli, added: Added) -> Result<Exit, CliError> {
         Command::Coverage(args) => coverage::run(&args, color),
         Command::Doctor(args) => runtime::run(log, doctor::run(args, color)),
         Command::Clean(args) => runtime::run(log, clean::run(args, color)),
-        Command::Run(args) => runtime::run(log, run::run(*args, added, color)),
+        Command::Run(args) => runtime::run(log, run::run(*args, added_flags, color)),
         Command::Ginkgo(args) => runtime::run(log, ginkgo::run(args)),
         Command::Status(args) => runtime::run(log, status::run(args, color)),
         Command::Logs(args) => runtime::run(log, logs::run(args)),
@@ -118,20 +123,20 @@ pub(crate) fn dispatch(cli: Cli, added: Added) -> Result<Exit, CliError> {
         Command::Hydrophone(args) => runtime::run(log, switching::run(Tool::Hydrophone, args)),
         Command::Coordinator(args) => runtime::run(log, coordinator::run(args)),
         Command::Aggregator(args) => runtime::run(log, aggregator::run(*args)),
-        Command::Worker(args) => runtime::run(log, worker::run(args, added.registry)),
+        Command::Worker(args) => runtime::run(log, worker::run(args, added_flags.registry)),
     }
 }
 
 /// The results directory of a command that is to show or use the newest run there.
-fn takes_newest(command: &Command) -> Option<&Path> {
-    fn here(location: &RunLocation) -> Option<&Path> {
+fn results_dir_of_newest_run(command: &Command) -> Option<&Path> {
+    fn local_paths(location: &RunLocation) -> Option<&Path> {
         location.endpoint.is_none().then(|| location.results())
     }
     match command {
-        Command::Status(args) if args.run.is_none() => here(&args.location),
-        Command::Logs(args) if args.run.is_none() => here(&args.location),
-        Command::Results(args) if args.run.is_none() => here(&args.location),
-        Command::Attach(args) if args.run.is_none() => here(&args.location),
+        Command::Status(args) if args.run.is_none() => local_paths(&args.location),
+        Command::Logs(args) if args.run.is_none() => local_paths(&args.location),
+        Command::Results(args) if args.run.is_none() => local_paths(&args.location),
+        Command::Attach(args) if args.run.is_none() => local_paths(&args.location),
         Command::Report(args) if args.runs.is_empty() && !args.github => Some(&args.results),
         Command::Compare(args) if args.runs.is_empty() => Some(&args.results),
         Command::Export(args) if args.run.is_none() => Some(&args.results),
@@ -141,27 +146,30 @@ fn takes_newest(command: &Command) -> Option<&Path> {
 }
 
 /// The places where a command opens runs. `run` is left out: the runner cleans its results directory.
-fn opened(command: &Command) -> Vec<&Path> {
-    fn here(location: &RunLocation) -> Vec<&Path> {
+fn input_paths(command: &Command) -> Vec<&Path> {
+    fn local_paths(location: &RunLocation) -> Vec<&Path> {
         location.endpoint.is_none().then(|| location.results()).into_iter().collect()
     }
-    fn named<'a>(results: &'a Path, runs: impl IntoIterator<Item = &'a String>) -> Vec<&'a Path> {
+    fn run_paths<'a>(
+        results: &'a Path,
+        runs: impl IntoIterator<Item = &'a String>,
+    ) -> Vec<&'a Path> {
         runs.into_iter().map(Path::new).chain([results]).collect()
     }
     fn paths(paths: &[PathBuf]) -> Vec<&Path> {
         paths.iter().map(PathBuf::as_path).collect()
     }
     match command {
-        Command::Status(args) => here(&args.location),
-        Command::Logs(args) => here(&args.location),
-        Command::Results(args) => here(&args.location),
-        Command::Runs(args) => here(&args.location),
-        Command::Web(args) => here(&args.location),
-        Command::Report(args) => named(&args.results, &args.runs),
-        Command::Compare(args) => named(&args.results, args.runs.iter().chain(&args.earlier)),
-        Command::Export(args) => named(&args.results, &args.run),
-        Command::Bundle(args) => named(&args.results, &args.runs),
-        Command::Grid(args) if args.paths.is_empty() => here(&args.location),
+        Command::Status(args) => local_paths(&args.location),
+        Command::Logs(args) => local_paths(&args.location),
+        Command::Results(args) => local_paths(&args.location),
+        Command::Runs(args) => local_paths(&args.location),
+        Command::Web(args) => local_paths(&args.location),
+        Command::Report(args) => run_paths(&args.results, &args.runs),
+        Command::Compare(args) => run_paths(&args.results, args.runs.iter().chain(&args.earlier)),
+        Command::Export(args) => run_paths(&args.results, &args.run),
+        Command::Bundle(args) => run_paths(&args.results, &args.runs),
+        Command::Grid(args) if args.paths.is_empty() => local_paths(&args.location),
         Command::Grid(args) => paths(&args.paths),
         Command::Verify(args) => paths(&args.paths),
         Command::History(args) => match &args.command {

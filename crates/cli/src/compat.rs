@@ -1,7 +1,7 @@
 //! The entry points of earlier releases.
 
 use crate::args::Cli;
-use crate::args::added::Added;
+use crate::args::added::AddedFlags;
 use crate::commands::dispatch;
 use crate::error::Exit;
 
@@ -9,11 +9,11 @@ use crate::error::Exit;
 /// `--repeat` and `--notes`.
 #[must_use]
 pub fn run(cli: Cli) -> Exit {
-    run_with_added(cli, Added::default())
+    run_with_added(cli, AddedFlags::default())
 }
 
 /// Runs a command with all flags that [`parse`](crate::args::parse) has read.
 #[must_use]
-pub fn run_with_added(cli: Cli, added: Added) -> Exit {
+pub fn run_with_added(cli: Cli, added: AddedFlags) -> Exit {
     dispatch(cli, added).unwrap_or_else(|error| error.print_now().exit())
 }

@@ -3,20 +3,24 @@
 use std::path::{Path, PathBuf};
 
 use multibeam_runfile::DEFAULT_RESULTS_DIR;
-use multibeam_runner::run_file::disk::Extent;
+use multibeam_runner::run_file::disk::PathChecks;
 use multibeam_runner::run_file::load::{Source, examine, load};
 
 use crate::args::suggest::run_file_tip;
 use crate::args::{Command, ConformanceArgs, ConformanceCommand, HistoryCommand, RunLocation};
 use crate::error::CliError;
-use crate::notices::notices;
+use crate::notices::stderr_notices;
 
 /// The usual run file.
-const RUN_FILE: &str = "run.yaml";
+const DEFAULT_RUN_FILE: &str = "run.yaml";
 
-/// Adds a hint to the error of a command that `is_bare`: it names neither a run file nor what to run.
-pub(crate) fn with_run_file(error: CliError, command: &str, is_bare: bool) -> CliError {
-    run_file_tip(command).into_iter().filter(|_| is_bare).fold(error, CliError::hint)
+/// Adds a hint to the error of a command that `selects_nothing`: it names neither a run file nor what to run.
+pub(crate) fn with_run_file_hint(
+    error: CliError,
+    command: &str,
+    selects_nothing: bool,
+) -> CliError {
+    run_file_tip(command).into_iter().filter(|_| selects_nothing).fold(error, CliError::hint)
 }
 
 /// Sets the results directory where the user has not named one, so that all commands that are called in one
@@ -24,33 +28,34 @@ pub(crate) fn with_run_file(error: CliError, command: &str, is_bare: bool) -> Cl
 ///
 /// # Errors
 /// When a run file that the user names cannot be used.
-pub(crate) fn settle(command: &mut Command) -> Result<(), CliError> {
+pub(crate) fn resolve_results_dir(command: &mut Command) -> Result<(), CliError> {
     match command {
-        Command::Status(args) => settle_one(&mut args.location),
-        Command::Logs(args) => settle_one(&mut args.location),
-        Command::Results(args) => settle_one(&mut args.location),
-        Command::Attach(args) => settle_one(&mut args.location),
-        Command::Web(args) => settle_one(&mut args.location),
-        Command::Stop(args) => settle_one(&mut args.location),
-        Command::Cancel(args) => settle_one(&mut args.location),
-        Command::Runs(args) => settle_one(&mut args.location),
+        Command::Status(args) => resolve_location(&mut args.location),
+        Command::Logs(args) => resolve_location(&mut args.location),
+        Command::Results(args) => resolve_location(&mut args.location),
+        Command::Attach(args) => resolve_location(&mut args.location),
+        Command::Web(args) => resolve_location(&mut args.location),
+        Command::Stop(args) => resolve_location(&mut args.location),
+        Command::Cancel(args) => resolve_location(&mut args.location),
+        Command::Runs(args) => resolve_location(&mut args.location),
         Command::Run(args) if args.resume.is_some() || args.rerun_failed.is_some() => {
             if let (Some(file), None) = (&args.file, &args.location.endpoint)
                 && can_be_read_twice(file)
             {
-                args.location.results = args.location.results.take().or(results_of(file));
+                args.location.results =
+                    args.location.results.take().or(configured_results_dir(file));
             }
-            settle_one(&mut args.location);
+            resolve_location(&mut args.location);
         }
-        Command::Report(args) => settle_usual(&mut args.results),
-        Command::Merge(args) => settle_usual(&mut args.results),
-        Command::Compare(args) => settle_usual(&mut args.results),
-        Command::Coverage(args) => settle_usual(&mut args.results),
-        Command::Grid(args) => settle_one(&mut args.location),
-        Command::Export(args) => settle_usual(&mut args.results),
-        Command::Bundle(args) => settle_usual(&mut args.results),
+        Command::Report(args) => resolve_if_default(&mut args.results),
+        Command::Merge(args) => resolve_if_default(&mut args.results),
+        Command::Compare(args) => resolve_if_default(&mut args.results),
+        Command::Coverage(args) => resolve_if_default(&mut args.results),
+        Command::Grid(args) => resolve_location(&mut args.location),
+        Command::Export(args) => resolve_if_default(&mut args.results),
+        Command::Bundle(args) => resolve_if_default(&mut args.results),
         Command::Conformance(ConformanceArgs { command: ConformanceCommand::Stats(args) }) => {
-            settle_one(&mut args.location);
+            resolve_location(&mut args.location);
         }
         Command::History(args) => {
             let location = match &mut args.command {
@@ -59,10 +64,10 @@ pub(crate) fn settle(command: &mut Command) -> Result<(), CliError> {
                 HistoryCommand::Import(args) => &mut args.location,
             };
             if let Some(file) = &args.file {
-                let loaded = load(file, None, Extent::NOTHING, &notices())?;
-                location.results = Some(loaded.results_at(&(&*location).into()).to_owned());
+                let run_file = load(file, None, PathChecks::NOTHING, &stderr_notices())?;
+                location.results = Some(run_file.results_at(&(&*location).into()).to_owned());
             }
-            settle_one(location);
+            resolve_location(location);
         }
         _ => {}
     }
@@ -70,9 +75,9 @@ pub(crate) fn settle(command: &mut Command) -> Result<(), CliError> {
 }
 
 /// The results directory of a run file. A file with mistakes is reported by the commands that run it.
-fn results_of(file: &Path) -> Option<PathBuf> {
-    let (loaded, _) = examine(Source::read(file).ok()?, None, Extent::NOTHING);
-    Some(loaded?.results_at(&Default::default()).to_owned())
+fn configured_results_dir(file: &Path) -> Option<PathBuf> {
+    let (run_file, _) = examine(Source::read(file).ok()?, None, PathChecks::NOTHING);
+    Some(run_file?.results_at(&Default::default()).to_owned())
 }
 
 /// Whether a file keeps its content for the run after a first read. Standard input and pipes do not.
@@ -80,27 +85,28 @@ pub(crate) fn can_be_read_twice(file: &Path) -> bool {
     file != Path::new("-") && file.is_file()
 }
 
-fn settle_one(location: &mut RunLocation) {
+fn resolve_location(location: &mut RunLocation) {
     if location.endpoint.is_none() {
-        location.results.get_or_insert_with(|| found(Path::new("")));
+        location.results.get_or_insert_with(|| find_results_dir(Path::new("")));
     }
 }
 
-fn settle_usual(results: &mut PathBuf) {
+fn resolve_if_default(results: &mut PathBuf) {
     if results == Path::new(DEFAULT_RESULTS_DIR) {
-        *results = found(Path::new(""));
+        *results = find_results_dir(Path::new(""));
     }
 }
 
 /// The directory `results`. If it does not exist, but a run file does, that decides.
-fn found(here: &Path) -> PathBuf {
-    let usual = here.join(DEFAULT_RESULTS_DIR);
-    if usual.exists() {
-        return usual;
+fn find_results_dir(base: &Path) -> PathBuf {
+    let default_dir = base.join(DEFAULT_RESULTS_DIR);
+    if default_dir.exists() {
+        return default_dir;
     }
-    let wanted = results_of(&here.join(RUN_FILE));
-    let other = wanted.filter(|wanted| std::path::absolute(&usual).ok().as_ref() != Some(wanted));
-    other.unwrap_or(usual)
+    let configured = configured_results_dir(&base.join(DEFAULT_RUN_FILE));
+    let custom_dir = configured
+        .filter(|configured| std::path::absolute(&default_dir).ok().as_ref() != Some(configured));
+    custom_dir.unwrap_or(default_dir)
 }
 
 #[cfg(test)]
@@ -115,14 +121,14 @@ mod tests {
 
     #[test]
     fn the_run_file_decides_when_the_usual_directory_is_missing() {
-        let here = tempfile::tempdir().unwrap();
-        let usual = here.path().join("results");
-        assert_eq!(found(here.path()), usual);
+        let working_dir = tempfile::tempdir().unwrap();
+        let default_dir = working_dir.path().join("results");
+        assert_eq!(find_results_dir(working_dir.path()), default_dir);
         let text = "apiVersion: multibeam.dev/v1\nkind: Run\nresults: {dir: runs}\nsuite: {binary: x}\n\
                     targets: [{name: t, clusters: [{name: a}]}]\n";
-        std::fs::write(here.path().join("run.yaml"), text).unwrap();
-        assert_eq!(found(here.path()), here.path().join("runs"));
-        std::fs::create_dir(&usual).unwrap();
-        assert_eq!(found(here.path()), usual);
+        std::fs::write(working_dir.path().join("run.yaml"), text).unwrap();
+        assert_eq!(find_results_dir(working_dir.path()), working_dir.path().join("runs"));
+        std::fs::create_dir(&default_dir).unwrap();
+        assert_eq!(find_results_dir(working_dir.path()), default_dir);
     }
 }

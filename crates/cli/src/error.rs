@@ -17,7 +17,7 @@ pub(crate) use multibeam_runner::error::with_causes;
 use multibeam_runner::runs::fetch::FetchError;
 use tonic::{Code, Status};
 
-use crate::terminal::{OutputError, clean_lines, finding_styles, print_error};
+use crate::terminal::{OutputError, diagnostic_styles, print_stderr, sanitize_lines};
 
 /// The exit status of the program. `multibeam --help` lists them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -91,9 +91,9 @@ pub enum CliError {
 pub struct Failure {
     exit: Exit,
     /// Where the error happened, printed in a line before the error.
-    within: Option<String>,
+    context: Option<String>,
     /// The message, with its causes.
-    what: String,
+    message: String,
     /// What to do about it, each printed in a line after the error.
     hints: Vec<String>,
 }
@@ -102,24 +102,24 @@ pub struct Failure {
 
 impl CliError {
     /// The input is wrong.
-    pub(crate) fn input(what: impl Into<String>) -> Self {
-        Self::new(Exit::INPUT, what)
+    pub(crate) fn input(message: impl Into<String>) -> Self {
+        Self::new(Exit::INPUT, message)
     }
 
     /// A disk, a network, or a cluster failed.
-    pub(crate) fn environment(what: impl Into<String>) -> Self {
-        Self::new(Exit::ENVIRONMENT, what)
+    pub(crate) fn environment(message: impl Into<String>) -> Self {
+        Self::new(Exit::ENVIRONMENT, message)
     }
 
-    pub(crate) fn new(exit: Exit, what: impl Into<String>) -> Self {
-        Self::Failed(Failure { exit, within: None, what: what.into(), hints: Vec::new() })
+    pub(crate) fn new(exit: Exit, message: impl Into<String>) -> Self {
+        Self::Failed(Failure { exit, context: None, message: message.into(), hints: Vec::new() })
     }
 
     /// An error and its causes.
     pub(crate) fn from_error(exit: Exit, error: &dyn Error) -> Self {
-        let what = with_causes(error);
+        let message = with_causes(error);
         // Otherwise an empty line would follow.
-        Self::new(exit, what.strip_suffix('\n').unwrap_or(&what))
+        Self::new(exit, message.strip_suffix('\n').unwrap_or(&message))
     }
 
     /// Adds a hint: what to do about it.
@@ -133,9 +133,9 @@ impl CliError {
 
     /// Adds where it happened, such as `in results/junit_01.xml`.
     #[must_use]
-    pub(crate) fn within(mut self, place: impl Into<String>) -> Self {
+    pub(crate) fn context(mut self, context: impl Into<String>) -> Self {
         if let Self::Failed(failure) = &mut self {
-            failure.within = Some(place.into());
+            failure.context = Some(context.into());
         }
         self
     }
@@ -168,7 +168,7 @@ impl CliError {
     /// may take long. The error is not printed again at the end.
     #[must_use]
     pub(crate) fn print_now(self) -> Self {
-        print_error(&self);
+        print_stderr(&self);
         Self::Printed(self.exit())
     }
 }
@@ -178,7 +178,7 @@ impl CliError {
 impl fmt::Display for CliError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Failed(failure) => f.write_str(&clean_lines(&failure.to_string())),
+            Self::Failed(failure) => f.write_str(&sanitize_lines(&failure.to_string())),
             Self::Findings(text) => f.write_str(text),
             Self::Several(first, others) => {
                 write!(f, "{first}")?;
@@ -200,11 +200,11 @@ impl IntoResponse for CliError {
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { within, what, hints, .. } = self;
-        if let Some(within) = within {
-            writeln!(f, "{within}:")?;
+        let Self { context, message, hints, .. } = self;
+        if let Some(context) = context {
+            writeln!(f, "{context}:")?;
         }
-        writeln!(f, "error: {what}")?;
+        writeln!(f, "error: {message}")?;
         hints.iter().try_for_each(|hint| writeln!(f, "  (hint: {hint})"))
     }
 }
@@ -214,11 +214,11 @@ impl From<&multibeam_runner::Error> for CliError {
         let exit = error.kind().into();
         let first = match error.findings() {
             _ if error.is_announced() => Self::Printed(exit),
-            Some(found) => Self::Findings(found.render(&finding_styles())),
+            Some(diagnostics) => Self::Findings(diagnostics.render(&diagnostic_styles())),
             None => Self::Failed(Failure {
                 exit,
-                within: error.place().map(str::to_owned),
-                what: error.message().to_owned(),
+                context: error.place().map(str::to_owned),
+                message: error.message().to_owned(),
                 hints: error.hints().to_vec(),
             }),
         };
@@ -267,13 +267,13 @@ impl<T, E: Error> OrFail<T> for Result<T, E> {
 }
 
 /// The result of some work and of what had to follow it in any case. No error is dropped.
-pub(crate) fn both<T>(
-    work: Result<T, CliError>,
-    after: Result<(), CliError>,
+pub(crate) fn combine_results<T>(
+    task_result: Result<T, CliError>,
+    cleanup_result: Result<(), CliError>,
 ) -> Result<T, CliError> {
-    match (work, after) {
+    match (task_result, cleanup_result) {
         (Err(first), Err(later)) => Err(first.and(later)),
-        (work, after) => after.and(work),
+        (task_result, cleanup_result) => cleanup_result.and(task_result),
     }
 }
 
@@ -282,23 +282,23 @@ mod tests {
     use super::*;
 
     #[derive(Debug, thiserror::Error)]
-    enum Wrapped {
+    enum WrappingError {
         #[error("cannot connect")]
-        Silent(#[source] io::Error),
+        OmitsSource(#[source] io::Error),
         #[error("cannot connect: {0}")]
-        Repeating(#[source] io::Error),
+        IncludesSource(#[source] io::Error),
     }
 
     #[test]
     fn an_error_of_a_clean_up_does_not_hide_the_one_before_it() {
         let (wrong, full) = (|| CliError::input("wrong"), || CliError::environment("full"));
-        let error = both::<()>(Err(wrong()), Err(full())).unwrap_err();
+        let error = combine_results::<()>(Err(wrong()), Err(full())).unwrap_err();
         assert_eq!(
             (error.exit(), &*error.to_string()),
             (Exit::INPUT, "error: wrong\nerror: full\n")
         );
-        assert_eq!(both(Ok(1), Err(full())).unwrap_err().exit(), Exit::ENVIRONMENT);
-        assert_eq!(both::<()>(Err(wrong()), Ok(())).unwrap_err().exit(), Exit::INPUT);
+        assert_eq!(combine_results(Ok(1), Err(full())).unwrap_err().exit(), Exit::ENVIRONMENT);
+        assert_eq!(combine_results::<()>(Err(wrong()), Ok(())).unwrap_err().exit(), Exit::INPUT);
     }
 
     #[tokio::test]
@@ -311,9 +311,9 @@ mod tests {
     }
 
     #[test]
-    fn a_cause_is_told_once() {
+    fn a_cause_is_printed_once() {
         let cause = || io::Error::other("no such host");
-        for error in [Wrapped::Silent(cause()), Wrapped::Repeating(cause())] {
+        for error in [WrappingError::OmitsSource(cause()), WrappingError::IncludesSource(cause())] {
             assert_eq!(with_causes(&error), "cannot connect: no such host");
             let printed = CliError::from_error(Exit::INPUT, &error).to_string();
             assert_eq!(printed, "error: cannot connect: no such host\n");
@@ -321,31 +321,31 @@ mod tests {
     }
 
     #[test]
-    fn an_error_says_where_what_and_what_to_do() {
-        let error = CliError::environment("no results").within("in run r").hint("wait");
+    fn an_error_has_context_message_and_hints() {
+        let error = CliError::environment("no results").context("in run r").hint("wait");
         assert_eq!(error.to_string(), "in run r:\nerror: no results\n  (hint: wait)\n");
         assert_eq!(error.exit(), Exit::ENVIRONMENT);
     }
 
     #[test]
-    fn foreign_text_is_not_obeyed_and_keeps_its_lines() {
-        let said = "it printed:\n\u{1b}[2J\tx";
-        let error = io::Error::other(format!("{said}\n"));
+    fn untrusted_text_is_escaped_and_keeps_its_lines() {
+        let untrusted_text = "it printed:\n\u{1b}[2J\tx";
+        let error = io::Error::other(format!("{untrusted_text}\n"));
         for error in [
             CliError::from_error(Exit::INPUT, &error),
-            CliError::input(said),
-            CliError::from(Status::internal(said)),
+            CliError::input(untrusted_text),
+            CliError::from(Status::internal(untrusted_text)),
         ] {
             assert_eq!(error.to_string(), "error: it printed:\n\\u{1b}[2J  x\n");
         }
     }
 
     #[test]
-    fn nobody_is_told_of_an_output_that_nobody_reads() {
-        let gone = CliError::from(OutputError(io::ErrorKind::BrokenPipe.into()));
-        assert_eq!((gone.exit(), gone.to_string().as_str()), (Exit::SUCCESS, ""));
-        let full = CliError::from(OutputError(io::ErrorKind::StorageFull.into()));
-        assert_eq!(full.exit(), Exit::ENVIRONMENT);
-        assert!(full.to_string().starts_with("error: cannot write the output: "));
+    fn a_closed_output_pipe_is_not_reported() {
+        let closed_pipe = CliError::from(OutputError(io::ErrorKind::BrokenPipe.into()));
+        assert_eq!((closed_pipe.exit(), closed_pipe.to_string().as_str()), (Exit::SUCCESS, ""));
+        let disk_full = CliError::from(OutputError(io::ErrorKind::StorageFull.into()));
+        assert_eq!(disk_full.exit(), Exit::ENVIRONMENT);
+        assert!(disk_full.to_string().starts_with("error: cannot write the output: "));
     }
 }

@@ -45,10 +45,10 @@ pub use running::background::leave_terminal;
 /// # Errors
 /// When the line is wrong, or asks for help. Nothing was printed then.
 pub fn run_from(args: impl IntoIterator<Item = impl Into<OsString>>) -> Result<Exit, clap::Error> {
-    let words: Vec<OsString> = args.into_iter().map(Into::into).collect();
-    let line =
-        args::parse_line(words.clone()).map_err(|error| args::suggest::improve(error, &words))?;
-    Ok(commands::dispatch_line(line).unwrap_or_else(failed))
+    let argv: Vec<OsString> = args.into_iter().map(Into::into).collect();
+    let line = args::parse_line(argv.clone())
+        .map_err(|error| args::suggest::add_suggestions(error, &argv))?;
+    Ok(commands::dispatch_command_line(line).unwrap_or_else(failed))
 }
 
 /// Prints an error that ends the program, and gives the exit status.
@@ -60,17 +60,17 @@ pub fn failed(error: CliError) -> Exit {
 /// Prints the help, the version, or what is wrong with the command line, and gives the exit status.
 #[doc(hidden)]
 #[must_use]
-pub fn not_parsed(error: &clap::Error) -> Exit {
+pub fn print_parse_error(error: &clap::Error) -> Exit {
     // Clap chooses the colours for a terminal, but would not wait for the reader of a pipe. That reader may be gone.
     if error.use_stderr() && !io::stderr().is_terminal() {
-        terminal::print_error(error);
+        terminal::print_stderr(error);
     } else if !error.use_stderr() && !io::stdout().is_terminal() {
         let _ = terminal::print_text(&error.to_string());
     } else {
         let _ = error.print();
     }
     if let Some(hint) = args::did_you_mean(error) {
-        terminal::print_error(format_args!("  {hint}\n"));
+        terminal::print_stderr(format_args!("  {hint}\n"));
     }
     if error.use_stderr() { Exit::INPUT } else { Exit::SUCCESS }
 }

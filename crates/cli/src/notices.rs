@@ -2,27 +2,30 @@
 
 use std::io::{self, IsTerminal as _};
 
-use multibeam_runner::doctor::Examined;
+use multibeam_runner::doctor::ClusterCheckReport;
 use multibeam_runner::{Notice, Notices};
 
 use crate::error::CliError;
-use crate::terminal::{Meter, columns, error_style, finding_styles, note, print_error, say, warn};
-use crate::view::doctor::text;
+use crate::terminal::{
+    ProgressMeter, diagnostic_styles, print_message, print_note, print_stderr, stderr_style,
+    terminal_width, warn,
+};
+use crate::view::doctor::write_findings_text;
 
 /// Prints notices on standard error.
-pub(crate) fn notices() -> Notices {
-    let meter = Meter::default();
+pub(crate) fn stderr_notices() -> Notices {
+    let progress = ProgressMeter::default();
     Notices::new(move |notice| match notice {
-        Notice::Info(text) => say(text),
-        Notice::Note(text) => note(text),
+        Notice::Info(text) => print_message(text),
+        Notice::Note(text) => print_note(text),
         Notice::Warning(text) | Notice::Stall(text) => warn(text),
-        Notice::Step(text) if !io::stderr().is_terminal() => say(text),
-        Notice::Progress(text) => meter.show(|| text.to_owned()),
-        Notice::ProgressEnded => meter.clear(),
-        Notice::Findings(found) => print_error(found.render(&finding_styles())),
-        Notice::Failure(error) => print_error(CliError::from(error)),
+        Notice::Step(text) if !io::stderr().is_terminal() => print_message(text),
+        Notice::Progress(text) => progress.show(|| text.to_owned()),
+        Notice::ProgressEnded => progress.clear(),
+        Notice::Findings(diagnostics) => print_stderr(diagnostics.render(&diagnostic_styles())),
+        Notice::Failure(error) => print_stderr(CliError::from(error)),
         Notice::Clusters(clusters) => {
-            let examined = clusters.into_iter().map(|(name, diagnosis)| Examined {
+            let reports = clusters.into_iter().map(|(name, diagnosis)| ClusterCheckReport {
                 name,
                 server: None,
                 outcome: Ok(diagnosis),
@@ -30,8 +33,15 @@ pub(crate) fn notices() -> Notices {
                 probed: None,
             });
             let mut out = Vec::new();
-            if text(&mut out, &Vec::from_iter(examined), error_style(), columns()).is_ok() {
-                print_error(String::from_utf8_lossy(&out));
+            if write_findings_text(
+                &mut out,
+                &Vec::from_iter(reports),
+                stderr_style(),
+                terminal_width(),
+            )
+            .is_ok()
+            {
+                print_stderr(String::from_utf8_lossy(&out));
             }
         }
         _ => {}

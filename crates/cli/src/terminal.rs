@@ -4,14 +4,20 @@ mod meter;
 mod notice;
 mod output;
 
-pub(crate) use meter::Meter;
-pub(crate) use multibeam_pages::{exact, short};
+pub(crate) use meter::ProgressMeter;
+pub(crate) use multibeam_pages::{precise_duration, short_duration};
 pub(crate) use multibeam_runner::clock::now;
 pub(crate) use multibeam_runner::shown_path::shown_path;
-pub(crate) use multibeam_text::{clean, clean_lines, count, pad, size, width, without_colours};
+pub(crate) use multibeam_text::{
+    count, pad, sanitize_line, sanitize_lines, size, width, without_colours,
+};
 pub use multibeam_view::Style;
 pub(crate) use multibeam_view::{Line, Role, between, fit_apart, offset, paint_table};
-pub(crate) use notice::{color_errors, error_style, finding_styles, note, print_error, say, warn};
+pub(crate) use notice::{
+    diagnostic_styles, print_message, print_note, print_stderr, set_stderr_color, stderr_style,
+    warn,
+};
 pub(crate) use output::{
-    OutputError, columns, print, print_data, print_line, print_text, style, write_json,
+    OutputError, print, print_line, print_text, print_verbatim, stdout_style, terminal_width,
+    write_json,
 };

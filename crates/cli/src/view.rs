@@ -7,13 +7,13 @@
 pub(crate) mod catalog;
 pub(crate) mod clean;
 pub(crate) mod coverage;
+mod display_options;
 pub(crate) mod doctor;
 pub(crate) mod grid;
 pub(crate) mod history;
 pub(crate) mod job;
 mod json;
 mod live;
-mod look;
 pub(crate) mod members;
 pub(crate) mod pieces;
 mod plain;
@@ -24,8 +24,8 @@ mod watch;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use display_options::DisplayOptions;
 pub use live::{LiveView, Size};
-pub(crate) use look::Look;
 pub use multibeam_view::summary::summary;
 pub use plain::PlainView;
 pub use watch::View;

@@ -11,9 +11,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 use crate::explain::Explanation;
-use crate::history::Steadiness;
+use crate::history::FailureTrend;
 use crate::input::Run;
-use table::Table;
+use table::OutcomeTable;
 
 /// The version of a comparison's JSON. It goes up when an older reader would be misled.
 pub const FORMAT: u32 = 1;
@@ -79,9 +79,9 @@ pub struct Comparison {
     /// The failing specs, grouped by targets and message. Groups with an explanation come first.
     pub groups: Vec<Group>,
     /// Specs that pass now, but failed before or needed further attempts.
-    pub unsteady: Vec<Unsteady>,
+    pub unsteady: Vec<UnstableSpec>,
     /// Specs with a result in only some of the targets.
-    pub uneven: Vec<Uneven>,
+    pub uneven: Vec<PartiallyRunSpecs>,
 }
 
 /// The counts of a target.
@@ -147,13 +147,13 @@ pub struct TargetHistory {
     pub target: String,
     /// The result of the comparison.
     #[serde(flatten)]
-    pub steadiness: Steadiness,
+    pub steadiness: FailureTrend,
 }
 
 /// A spec that passes now, but did not always.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Unsteady {
+pub struct UnstableSpec {
     /// Its full text.
     pub spec: String,
     /// Its earlier results, by target.
@@ -163,7 +163,7 @@ pub struct Unsteady {
 /// Specs that have results only in some targets, and all in the same ones.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Uneven {
+pub struct PartiallyRunSpecs {
     /// The targets where the specs have a result.
     pub ran: Vec<String>,
     /// The targets where only other specs have a result.
@@ -172,44 +172,45 @@ pub struct Uneven {
     pub specs: Vec<String>,
 }
 
-/// Compares the targets of `runs`. `earlier` runs show what is flaky. `only` limits the labels that can
+/// Compares the targets of `runs`. `earlier` runs show what is flaky. `allowed_labels` limits the labels that can
 /// explain something. The order of runs, targets, and labels makes no difference.
 ///
 /// # Errors
-/// If there are no targets, a run or target is given twice, or no target has one of the labels in `only`.
+/// If there are no targets, a run or target is given twice, or no target has one of the labels in `allowed_labels`.
 pub fn compare(
     runs: &[Run],
     earlier: &[Run],
-    only: Option<&[String]>,
+    allowed_labels: Option<&[String]>,
 ) -> Result<Comparison, CompareError> {
-    let table = Table::new(runs, earlier)?;
+    let table = OutcomeTable::new(runs, earlier)?;
     let labels = table.labels();
-    let keys = keys(&labels, only)?;
-    let (groups, differing, failing_everywhere) = failures::groups(&table, &labels, &keys);
+    let keys = select_label_keys(&labels, allowed_labels)?;
+    let (groups, differing, failing_everywhere) =
+        failures::group_failing_specs(&table, &labels, &keys);
     Ok(Comparison {
         format: FORMAT,
         runs: table.runs.iter().map(|run| run.id.clone()).collect(),
-        earlier: table.earlier.iter().map(|run| run.id.clone()).collect(),
+        earlier: table.earlier_runs.iter().map(|run| run.id.clone()).collect(),
         targets: table.summaries(&labels),
         specs: table.tests.len(),
         differing,
         failing_everywhere,
         groups,
-        unsteady: failures::unsteady(&table),
-        uneven: uneven::uneven(&table),
+        unsteady: failures::unstable_specs(&table),
+        uneven: uneven::partially_run_specs(&table),
         labels: keys,
     })
 }
 
-fn keys(
+fn select_label_keys(
     labels: &[BTreeMap<String, String>],
-    only: Option<&[String]>,
+    allowed_labels: Option<&[String]>,
 ) -> Result<Vec<String>, CompareError> {
-    let known: BTreeSet<&String> = labels.iter().flat_map(BTreeMap::keys).collect();
-    let known: Vec<String> = known.into_iter().cloned().collect();
-    let Some(only) = only else { return Ok(known) };
-    if let Some(key) = only.iter().find(|key| !known.contains(key)) {
-        return Err(CompareError::NoLabel { key: key.clone(), known });
+    let available: BTreeSet<&String> = labels.iter().flat_map(BTreeMap::keys).collect();
+    let available: Vec<String> = available.into_iter().cloned().collect();
+    let Some(allowed_labels) = allowed_labels else { return Ok(available) };
+    if let Some(key) = allowed_labels.iter().find(|key| !available.contains(key)) {
+        return Err(CompareError::NoLabel { key: key.clone(), known: available });
     }
-    Ok(known.into_iter().filter(|key| only.contains(key)).collect())
+    Ok(available.into_iter().filter(|key| allowed_labels.contains(key)).collect())
 }

@@ -14,9 +14,10 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use crate::bits::Bits;
-use term::{Choice, choices};
-pub use term::{Term, Test};
+use crate::bits::TargetSet;
+pub use crate::compat::explain_names::*;
+use term::{EquivalentTerms, candidate_terms};
+pub use term::{LabelPredicate, Term};
 
 /// Most terms of a condition. More would describe single targets.
 pub const MAX_TERMS: usize = 3;
@@ -26,15 +27,15 @@ pub const MAX_TERMS: usize = 3;
 pub const MOST_TERMS: usize = MAX_TERMS;
 
 /// Most other conditions that are listed beside the best one.
-const MAX_ALSO: usize = 3;
+const MAX_ALTERNATIVES: usize = 3;
 
 /// How many combinations are tried for a pattern of failures. A matrix of eight labels with five values
 /// each needs far fewer.
-const BUDGET: usize = 100_000;
+const MAX_COMBINATIONS: usize = 100_000;
 
 /// If a condition has counter-examples, a second term must at least halve their number. Otherwise it would
 /// describe a coincidence rather than a cause.
-const WORTH_A_TERM: usize = 2;
+const MIN_IMPROVEMENT_FACTOR: usize = 2;
 
 /// Terms that must all be true.
 pub type Condition = Vec<Term>;
@@ -80,21 +81,25 @@ pub enum Explanation<T> {
 pub(crate) struct Explainer<'a> {
     labels: Vec<&'a BTreeMap<String, String>>,
     keys: &'a [String],
-    known: BTreeMap<(Bits, Bits), Explanation<usize>>,
+    cache: BTreeMap<(TargetSet, TargetSet), Explanation<usize>>,
 }
 
 impl<'a> Explainer<'a> {
     /// An explainer for targets with these labels. Only those in `keys` can explain something.
     pub(crate) fn new(labels: Vec<&'a BTreeMap<String, String>>, keys: &'a [String]) -> Self {
-        Self { labels, keys, known: BTreeMap::new() }
+        Self { labels, keys, cache: BTreeMap::new() }
     }
 
     /// Explains a spec that fails in some targets and passes in others.
-    pub(crate) fn explain(&mut self, failing: &Bits, passing: &Bits) -> Explanation<usize> {
+    pub(crate) fn explain(
+        &mut self,
+        failing: &TargetSet,
+        passing: &TargetSet,
+    ) -> Explanation<usize> {
         let pattern = (failing.clone(), passing.clone());
         let (labels, keys) = (&self.labels, self.keys);
         let explain = || explain(labels, keys, failing, passing);
-        self.known.entry(pattern).or_insert_with(explain).clone()
+        self.cache.entry(pattern).or_insert_with(explain).clone()
     }
 }
 
@@ -130,79 +135,99 @@ impl<T> Explanation<T> {
 fn explain(
     labels: &[&BTreeMap<String, String>],
     keys: &[String],
-    failing: &Bits,
-    passing: &Bits,
+    failing: &TargetSet,
+    passing: &TargetSet,
 ) -> Explanation<usize> {
     if passing.is_empty() {
         return Explanation::Everywhere;
     }
-    let choices = choices(labels, keys, &failing.or(passing), failing);
-    let mut budget = BUDGET;
-    let found = separated(&choices, failing, passing, &mut budget);
-    found.unwrap_or_else(|| partly(&choices, failing, passing, budget > 0))
+    let choices = candidate_terms(labels, keys, &failing.union(passing), failing);
+    let mut budget = MAX_COMBINATIONS;
+    let exact = exact_explanation(&choices, failing, passing, &mut budget);
+    exact.unwrap_or_else(|| closest_explanation(&choices, failing, passing, budget > 0))
 }
 
 /// The shortest condition that is true of exactly the failing targets.
-fn separated(
-    choices: &[Choice],
-    failing: &Bits,
-    passing: &Bits,
+fn exact_explanation(
+    choices: &[EquivalentTerms],
+    failing: &TargetSet,
+    passing: &TargetSet,
     budget: &mut usize,
 ) -> Option<Explanation<usize>> {
     // Such a condition cannot have a term that is not true of every failing target. It does not need a term
     // if another one about the same label is true of fewer targets.
-    let covering: Vec<&Choice> =
-        choices.iter().filter(|choice| choice.on.covers(failing)).collect();
-    let outdone = |choice: &Choice| {
-        covering
-            .iter()
-            .any(|o| choice.on != o.on && choice.on.covers(&o.on) && o.can_stand_for(choice))
+    let covering: Vec<&EquivalentTerms> =
+        choices.iter().filter(|choice| choice.targets.is_superset(failing)).collect();
+    let is_dominated = |choice: &EquivalentTerms| {
+        covering.iter().any(|other| {
+            choice.targets != other.targets
+                && choice.targets.is_superset(&other.targets)
+                && other.can_replace(choice)
+        })
     };
-    let covering: Vec<&Choice> =
-        covering.iter().copied().filter(|choice| !outdone(choice)).collect();
-    for terms in 1..=MAX_TERMS {
-        let mut found = Vec::new();
-        combine(&covering, terms, &mut Vec::new(), None, budget, &mut |chosen, on| {
-            if on == failing {
-                found.extend(spell(chosen));
-            }
-        });
-        if !found.is_empty() {
-            let condition = found.remove(0);
-            found.truncate(MAX_ALSO);
-            let of_values = condition.iter().any(|term| matches!(term.test, Test::OneOf(_)));
-            let coincidence = (!of_values)
+    let covering: Vec<&EquivalentTerms> =
+        covering.iter().copied().filter(|choice| !is_dominated(choice)).collect();
+    for term_count in 1..=MAX_TERMS {
+        let mut conditions = Vec::new();
+        for_each_combination(
+            &covering,
+            term_count,
+            &mut Vec::new(),
+            None,
+            budget,
+            &mut |chosen, matched| {
+                if matched == failing {
+                    conditions.extend(expand_conditions(chosen));
+                }
+            },
+        );
+        if !conditions.is_empty() {
+            let condition = conditions.remove(0);
+            conditions.truncate(MAX_ALTERNATIVES);
+            let has_value_list =
+                condition.iter().any(|term| matches!(term.test, LabelPredicate::OneOf(_)));
+            let coincidence = (!has_value_list)
                 .then(|| {
                     let targets = failing.len() + passing.len();
-                    chance::coincidence(choices, terms, failing.len(), targets)
+                    chance::coincidence_probability(choices, term_count, failing.len(), targets)
                 })
                 .flatten();
-            return Some(Explanation::Separated { condition, also: found, coincidence });
+            return Some(Explanation::Separated { condition, also: conditions, coincidence });
         }
     }
     None
 }
 
-/// Calls `each` with every combination of this many choices, and the targets of which it is true.
-fn combine<'c>(
-    choices: &[&'c Choice],
-    terms: usize,
-    chosen: &mut Vec<&'c Choice>,
-    on: Option<&Bits>,
+/// Calls `visit` with every combination of this many choices, and the targets of which it is true.
+fn for_each_combination<'c>(
+    choices: &[&'c EquivalentTerms],
+    term_count: usize,
+    chosen: &mut Vec<&'c EquivalentTerms>,
+    matched: Option<&TargetSet>,
     budget: &mut usize,
-    each: &mut impl FnMut(&[&'c Choice], &Bits),
+    visit: &mut impl FnMut(&[&'c EquivalentTerms], &TargetSet),
 ) {
-    for (at, choice) in choices.iter().enumerate() {
+    for (index, choice) in choices.iter().enumerate() {
         if *budget == 0 {
             return;
         }
         *budget -= 1;
-        let on = on.map_or_else(|| choice.on.clone(), |on| on.and(&choice.on));
+        let matched = matched.map_or_else(
+            || choice.targets.clone(),
+            |matched| matched.intersection(&choice.targets),
+        );
         chosen.push(choice);
-        if terms == 1 {
-            each(chosen, &on);
+        if term_count == 1 {
+            visit(chosen, &matched);
         } else {
-            combine(&choices[at + 1..], terms - 1, chosen, Some(&on), budget, each);
+            for_each_combination(
+                &choices[index + 1..],
+                term_count - 1,
+                chosen,
+                Some(&matched),
+                budget,
+                visit,
+            );
         }
         chosen.pop();
     }
@@ -210,17 +235,17 @@ fn combine<'c>(
 
 /// The conditions for a combination of choices, the best first. There are none if its terms cannot all be
 /// about different labels.
-fn spell(chosen: &[&Choice]) -> Vec<Condition> {
-    let mut all = vec![Condition::new()];
+fn expand_conditions(chosen: &[&EquivalentTerms]) -> Vec<Condition> {
+    let mut conditions = vec![Condition::new()];
     for choice in chosen {
-        let longer = all.iter().flat_map(|begun| {
-            let is_new = |term: &&Term| begun.iter().all(|known| known.key != term.key);
+        let longer = conditions.iter().flat_map(|prefix| {
+            let is_new = |term: &&Term| prefix.iter().all(|existing| existing.key != term.key);
             let terms = choice.terms.iter().filter(is_new);
-            terms.map(|term| begun.iter().chain([term]).cloned().collect::<Condition>())
+            terms.map(|term| prefix.iter().chain([term]).cloned().collect::<Condition>())
         });
-        all = longer.take(MAX_ALSO + 1).collect();
+        conditions = longer.take(MAX_ALTERNATIVES + 1).collect();
     }
-    all
+    conditions
 }
 
 /// How well a condition distinguishes failing from passing targets.
@@ -231,54 +256,66 @@ struct Fit {
     /// the numbers of failing and of passing targets, which makes it a whole number.
     youden: i64,
     /// The number of counter-examples.
-    against: usize,
+    counter_examples: usize,
 }
 
 impl Fit {
-    fn new(on: &Bits, failing: &Bits, passing: &Bits) -> Self {
-        let number = |n: usize| i64::try_from(n).unwrap_or(i64::MAX);
-        let (with, wrong) = (on.shared(failing), on.shared(passing));
-        let youden = number(with * passing.len()).saturating_sub(number(wrong * failing.len()));
-        Self { youden, against: failing.len() - with + wrong }
+    fn new(matched: &TargetSet, failing: &TargetSet, passing: &TargetSet) -> Self {
+        let to_i64 = |n: usize| i64::try_from(n).unwrap_or(i64::MAX);
+        let (true_positives, false_positives) =
+            (matched.intersection_len(failing), matched.intersection_len(passing));
+        let youden = to_i64(true_positives * passing.len())
+            .saturating_sub(to_i64(false_positives * failing.len()));
+        Self { youden, counter_examples: failing.len() - true_positives + false_positives }
     }
 
     fn is_better_than(self, other: Self) -> bool {
-        (self.youden, other.against) > (other.youden, self.against)
+        (self.youden, other.counter_examples) > (other.youden, self.counter_examples)
     }
 }
 
 /// The condition that comes closest.
-fn partly(
-    choices: &[Choice],
-    failing: &Bits,
-    passing: &Bits,
+fn closest_explanation(
+    choices: &[EquivalentTerms],
+    failing: &TargetSet,
+    passing: &TargetSet,
     was_exhaustive: bool,
 ) -> Explanation<usize> {
-    let choices: Vec<&Choice> = choices.iter().collect();
-    let mut budget = BUDGET;
-    let mut best: Option<(Fit, Condition, Bits)> = None;
-    for terms in 1..=2 {
-        let before = best.as_ref().map(|(fit, _, _)| fit.against);
-        combine(&choices, terms, &mut Vec::new(), None, &mut budget, &mut |chosen, on| {
-            let fit = Fit::new(on, failing, passing);
-            let is_worth_it = before.is_none_or(|b| fit.against.saturating_mul(WORTH_A_TERM) <= b);
-            let is_better = best.as_ref().is_none_or(|(known, _, _)| fit.is_better_than(*known));
-            if fit.youden > 0
-                && is_worth_it
-                && is_better
-                && let Some(condition) = spell(chosen).into_iter().next()
-            {
-                best = Some((fit, condition, on.clone()));
-            }
-        });
+    let choices: Vec<&EquivalentTerms> = choices.iter().collect();
+    let mut budget = MAX_COMBINATIONS;
+    let mut best: Option<(Fit, Condition, TargetSet)> = None;
+    for term_count in 1..=2 {
+        let previous_misses = best.as_ref().map(|(fit, _, _)| fit.counter_examples);
+        for_each_combination(
+            &choices,
+            term_count,
+            &mut Vec::new(),
+            None,
+            &mut budget,
+            &mut |chosen, matched| {
+                let fit = Fit::new(matched, failing, passing);
+                let justifies_term = previous_misses.is_none_or(|b| {
+                    fit.counter_examples.saturating_mul(MIN_IMPROVEMENT_FACTOR) <= b
+                });
+                let is_better =
+                    best.as_ref().is_none_or(|(best_fit, _, _)| fit.is_better_than(*best_fit));
+                if fit.youden > 0
+                    && justifies_term
+                    && is_better
+                    && let Some(condition) = expand_conditions(chosen).into_iter().next()
+                {
+                    best = Some((fit, condition, matched.clone()));
+                }
+            },
+        );
     }
-    let Some((_, condition, on)) = best else { return Explanation::Nothing };
+    let Some((_, condition, matched)) = best else { return Explanation::Nothing };
     Explanation::Partly {
         condition,
-        failing_with: failing.and(&on).members(),
-        passing_with: passing.and(&on).members(),
-        failing_without: failing.without(&on).members(),
-        passing_without: passing.without(&on).members(),
+        failing_with: failing.intersection(&matched).members(),
+        passing_with: passing.intersection(&matched).members(),
+        failing_without: failing.difference(&matched).members(),
+        passing_without: passing.difference(&matched).members(),
         exhaustive: was_exhaustive && budget > 0,
     }
 }

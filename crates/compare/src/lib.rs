@@ -9,6 +9,7 @@
 
 mod bits;
 mod compare;
+mod compat;
 pub mod explain;
 #[doc(hidden)]
 pub mod gaps;
@@ -23,6 +24,8 @@ pub use multibeam_reader::formats::ginkgo as report;
 pub use multibeam_reader::outcomes as input;
 
 pub use compare::{
-    CompareError, Comparison, FORMAT, FailingSpec, Group, TargetHistory, TargetSummary, Uneven,
-    Unsteady, compare,
+    CompareError, Comparison, FORMAT, FailingSpec, Group, PartiallyRunSpecs, TargetHistory,
+    TargetSummary, UnstableSpec, compare,
 };
+
+pub use crate::compat::root_names::*;

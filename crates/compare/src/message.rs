@@ -10,12 +10,12 @@ use regex::{Captures, Regex};
 /// How many bytes of a message are compared. What follows is usually a dump of objects.
 const MAX_BYTES: usize = 8 << 10;
 
-/// What is replaced, the most specific first. [`PLACES`] has the replacements for all groups except `colons`.
+/// What is replaced, the most specific first. [`PLACEHOLDERS`] has the replacements for all groups except `colons`.
 ///
 /// Generated suffixes have the letters of Kubernetes' `rand.String` (apimachinery, `util/rand`), which
 /// leaves out vowels and characters that look like them. Deployments add a hash of 8 to 10 such letters
 /// before the 5 of the pod.
-static VARIABLE: LazyLock<Regex> = LazyLock::new(|| {
+static VARIABLE_PARTS: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(
         r"(?x)
           (?P<time>
@@ -36,8 +36,8 @@ static VARIABLE: LazyLock<Regex> = LazyLock::new(|| {
     .expect("the pattern is a constant, and a test compiles it")
 });
 
-/// The replacements for the groups of [`VARIABLE`].
-const PLACES: [(&str, &str); 8] = [
+/// The replacements for the groups of [`VARIABLE_PARTS`].
+const PLACEHOLDERS: [(&str, &str); 8] = [
     ("time", "<time>"),
     ("uuid", "<uuid>"),
     ("ip", "<ip>"),
@@ -53,18 +53,19 @@ const PLACES: [(&str, &str); 8] = [
 #[must_use]
 pub fn normalise(message: &str) -> String {
     let plain = without_colours(cut(message, MAX_BYTES));
-    let replaced = VARIABLE.replace_all(&plain, |found: &Captures<'_>| -> Cow<'static, str> {
-        let known = PLACES.iter().find(|(name, _)| found.name(name).is_some());
-        match known {
-            Some((_, place)) => Cow::Borrowed(*place),
-            None => Cow::Owned(colons(&found[0])),
-        }
-    });
+    let replaced =
+        VARIABLE_PARTS.replace_all(&plain, |captures: &Captures<'_>| -> Cow<'static, str> {
+            let group = PLACEHOLDERS.iter().find(|(name, _)| captures.name(name).is_some());
+            match group {
+                Some((_, placeholder)) => Cow::Borrowed(*placeholder),
+                None => Cow::Owned(mask_colon_separated(&captures[0])),
+            }
+        });
     replaced.trim().to_owned()
 }
 
 /// Replaces a text with colons, which can be an IPv6 address, a line and column, or part of a name.
-fn colons(text: &str) -> String {
+fn mask_colon_separated(text: &str) -> String {
     let bare = text.trim_end_matches(':');
     // "::" and "a::b" are also valid addresses, but usually something else.
     let has_digit = bare.bytes().any(|byte| byte.is_ascii_digit());

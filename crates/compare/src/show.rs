@@ -13,7 +13,7 @@ pub(crate) mod fixture;
 use serde::Serialize;
 
 use crate::compare::Comparison;
-use crate::gaps::Gaps;
+use crate::gaps::CoverageGaps;
 
 /// The comparison as JSON, one field per line.
 ///
@@ -30,13 +30,14 @@ pub fn json(comparison: &Comparison) -> String {
 /// If a map of the document has keys that are not text.
 #[doc(hidden)]
 #[must_use]
-pub fn json_with_gaps(document: &impl Serialize, gaps: &Gaps) -> String {
+pub fn json_with_gaps(document: &impl Serialize, gaps: &CoverageGaps) -> String {
     #[derive(Serialize)]
-    struct Both<'a, T> {
+    struct DocumentWithGaps<'a, T> {
         #[serde(flatten)]
         document: &'a T,
         #[serde(flatten)]
-        gaps: &'a Gaps,
+        gaps: &'a CoverageGaps,
     }
-    serde_json::to_string_pretty(&Both { document, gaps }).expect("all keys are text") + "\n"
+    serde_json::to_string_pretty(&DocumentWithGaps { document, gaps }).expect("all keys are text")
+        + "\n"
 }

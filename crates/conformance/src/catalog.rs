@@ -19,14 +19,15 @@ use std::fmt;
 use serde::ser::SerializeMap as _;
 use serde::{Serialize, Serializer};
 
-pub use age::{Outdated, outdated};
+pub use age::{OutdatedLists, outdated};
 pub use lists::Lists;
 #[doc(hidden)]
-pub use lists::Required;
+pub use lists::RequiredTests;
 pub use parse::CatalogError;
 pub use test::Test;
-pub(crate) use test::{CONFORMANCE, SIG};
+pub(crate) use test::{CONFORMANCE_TAG, SIG_PREFIX};
 
+pub use crate::compat::catalog_names::*;
 use crate::{Minor, Release};
 
 /// The conformance tests of one build of Kubernetes.
@@ -59,9 +60,9 @@ impl Catalog {
     pub fn built_in(release: impl Into<Release>) -> Option<Self> {
         let release = release.into();
         let mut catalog = Self::new(Origin::BuiltIn(release), []);
-        for (test, dropped) in built_in::tests(release) {
-            if let Some(by) = dropped.filter(|_| release.patch.is_none()) {
-                catalog.dropped.insert(test.text.clone(), by);
+        for (test, dropped) in built_in::tests_of_release(release) {
+            if let Some(dropped_in) = dropped.filter(|_| release.patch.is_none()) {
+                catalog.dropped.insert(test.text.clone(), dropped_in);
             }
             catalog.tests.insert(test.text.clone(), test);
         }
@@ -71,7 +72,7 @@ impl Catalog {
     /// The releases with built-in lists, oldest first.
     #[must_use]
     pub fn built_in_minors() -> Vec<Minor> {
-        built_in::minors()
+        built_in::minor_releases()
     }
 
     /// Reads a conformance.yaml, or the output of `--list-conformance-tests`, which is the same.
@@ -80,7 +81,7 @@ impl Catalog {
     /// If the text is not YAML, or not a list of tests.
     pub fn parse(origin: Origin, text: &str) -> Result<Self, CatalogError> {
         let (tests, descriptions): (Vec<Test>, Vec<String>) =
-            parse::tests(text)?.into_iter().unzip();
+            parse::parse_tests(text)?.into_iter().unzip();
         let descriptions = tests.iter().map(|test| test.text.clone()).zip(descriptions).collect();
         Ok(Self { descriptions, ..Self::new(origin, tests) })
     }
@@ -94,7 +95,7 @@ impl Catalog {
     }
 
     /// Whether a suite binary has printed it.
-    pub(crate) fn is_of_binary(&self) -> bool {
+    pub(crate) fn is_from_binary(&self) -> bool {
         matches!(self.origin, Origin::Binary(_))
     }
 
@@ -148,16 +149,16 @@ impl fmt::Display for Origin {
 impl Serialize for Origin {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut map = serializer.serialize_map(None)?;
-        let (kind, of) = match self {
+        let (kind, source) = match self {
             Self::Binary(name) => ("binary", name.clone()),
             Self::File(name) => ("file", name.clone()),
             Self::BuiltIn(release) => ("built-in", release.minor.to_string()),
         };
         map.serialize_entry("kind", kind)?;
-        map.serialize_entry("of", &of)?;
+        map.serialize_entry("of", &source)?;
         if let Self::BuiltIn(release) = self {
             map.serialize_entry("patch", &release.patch)?;
-            map.serialize_entry("made", &age::MADE.to_string())?;
+            map.serialize_entry("made", &age::LAST_UPDATED.to_string())?;
         }
         map.end()
     }

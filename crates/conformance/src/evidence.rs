@@ -10,7 +10,7 @@ use crate::product::{Product, ProductError};
 
 /// Whether a place claims to be a complete submission.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
+pub enum EvidenceKind {
     /// A directory `vX.Y/PRODUCT`, or one with the files that only a submission has.
     Submission,
     /// The results of a run: `e2e.log` and `junit_01.xml`.
@@ -53,9 +53,9 @@ pub struct Evidence {
     pub place: String,
     /// Its real path, so that a place that is given twice is found only once. Empty for files that were named
     /// one by one.
-    pub(crate) lies_at: PathBuf,
+    pub(crate) canonical_path: PathBuf,
     /// What it claims to be.
-    pub kind: Kind,
+    pub kind: EvidenceKind,
     /// Release and product, if the directory is called `vX.Y/PRODUCT`.
     pub folder: Option<(Minor, String)>,
     /// All files in it, including those in subdirectories.
@@ -76,11 +76,11 @@ pub struct Evidence {
 
 impl Evidence {
     /// A place without files.
-    pub(crate) fn new(place: String) -> Self {
+    pub(crate) fn new(directory: String) -> Self {
         Self {
-            place,
-            lies_at: PathBuf::new(),
-            kind: Kind::Results,
+            place: directory,
+            canonical_path: PathBuf::new(),
+            kind: EvidenceKind::Results,
             folder: None,
             files: Vec::new(),
             junit: None,
@@ -97,7 +97,7 @@ impl Evidence {
     pub fn path(&self, name: &str) -> String {
         match self.place.as_str() {
             "" => name.to_owned(),
-            place => format!("{place}/{name}"),
+            directory => format!("{directory}/{name}"),
         }
     }
 
@@ -105,36 +105,37 @@ impl Evidence {
     /// another plugin in a Sonobuoy tarball.
     #[must_use]
     pub fn is_of_other_tests(&self) -> bool {
-        self.kind == Kind::Results
+        self.kind == EvidenceKind::Results
             && self.log.is_none()
             && self
-                .read_junit()
+                .parsed_junit()
                 .is_some_and(|(_, junit)| !junit.cases.iter().any(Case::is_conformance))
     }
 
     /// The JUnit file, if it could be read.
     #[must_use]
-    pub fn read_junit(&self) -> Option<(&str, &Junit)> {
+    pub fn parsed_junit(&self) -> Option<(&str, &Junit)> {
         self.junit.as_ref().and_then(|(name, junit)| Some((name.as_str(), junit.as_ref().ok()?)))
     }
 
     /// The log, if it could be read.
     #[must_use]
-    pub fn read_log(&self) -> Option<(&str, &Log)> {
+    pub fn parsed_log(&self) -> Option<(&str, &Log)> {
         self.log.as_ref().and_then(|(name, log)| Some((name.as_str(), log.as_ref().ok()?)))
     }
 
     /// The required tests according to the suite that ran, if they could be read. Those in a submission are
     /// ignored, because the people who submit it could have changed them.
     #[must_use]
-    pub fn read_required(&self) -> Option<&Catalog> {
-        let (_, required) = self.required.as_ref().filter(|_| self.kind == Kind::Results)?;
+    pub fn parsed_required_tests(&self) -> Option<&Catalog> {
+        let (_, required) =
+            self.required.as_ref().filter(|_| self.kind == EvidenceKind::Results)?;
         required.as_ref().ok()
     }
 
     /// PRODUCT.yaml, if it could be read.
     #[must_use]
-    pub fn read_product(&self) -> Option<(&str, &Product)> {
+    pub fn parsed_product(&self) -> Option<(&str, &Product)> {
         let (name, product) = self.product.as_ref()?;
         Some((name, product.as_ref().ok()?))
     }

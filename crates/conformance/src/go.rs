@@ -7,9 +7,9 @@ mod mail;
 mod number;
 mod url;
 
-pub(crate) use mail::is_address;
+pub(crate) use mail::is_email_address;
 pub(crate) use number::{is_float, is_integer};
-pub(crate) use url::{is_request_uri, scheme};
+pub(crate) use url::{is_request_uri, url_scheme};
 
 #[cfg(test)]
 mod tests;

@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 pub use error::{EntryFault, InputError};
 
 use crate::evidence::Evidence;
-use collector::{Collector, Reading};
+use collector::{EvidenceCollector, JunitMode};
 
 /// Reads all paths, and returns the evidence for each place, in the order of the paths. Single files in the
 /// same directory are one place. If several paths lead to the same place, it is returned only for the first.
@@ -26,7 +26,7 @@ use collector::{Collector, Reading};
 /// # Errors
 /// If a path cannot be read, is of an unknown kind, or has nothing to verify.
 pub fn collect(paths: &[PathBuf]) -> Result<Vec<Evidence>, InputError> {
-    read(paths, Reading::AsTheBot)
+    read(paths, JunitMode::Strict)
 }
 
 /// Reads results that are to be shown, and not verified: all JUnit files of each place, also those of a shape
@@ -35,88 +35,92 @@ pub fn collect(paths: &[PathBuf]) -> Result<Vec<Evidence>, InputError> {
 /// # Errors
 /// As [`collect`].
 pub fn results(path: &Path) -> Result<Vec<Evidence>, InputError> {
-    read(&[path.to_owned()], Reading::AllResults)
+    read(&[path.to_owned()], JunitMode::AllResults)
 }
 
-fn read(paths: &[PathBuf], reading: Reading) -> Result<Vec<Evidence>, InputError> {
-    let mut all = Vec::new();
-    let mut known = BTreeSet::new();
-    let mut add = |found: Vec<Evidence>| {
-        let new = |evidence: &Evidence| known.insert(evidence.lies_at.clone());
-        all.extend(found.into_iter().filter(new));
+fn read(paths: &[PathBuf], mode: JunitMode) -> Result<Vec<Evidence>, InputError> {
+    let mut all_evidence = Vec::new();
+    let mut seen = BTreeSet::new();
+    let mut add = |batch: Vec<Evidence>| {
+        let is_new = |evidence: &Evidence| seen.insert(evidence.canonical_path.clone());
+        all_evidence.extend(batch.into_iter().filter(is_new));
     };
-    let mut bare: Vec<(PathBuf, Vec<&PathBuf>)> = Vec::new();
+    let mut files_by_parent: Vec<(PathBuf, Vec<&PathBuf>)> = Vec::new();
     for path in paths {
-        let io = |source| InputError::Io { path: path.display().to_string(), source };
-        let metadata = fs::metadata(path).map_err(io)?;
+        let io_error = |source| InputError::Io { path: path.display().to_string(), source };
+        let metadata = fs::metadata(path).map_err(io_error)?;
         if metadata.is_dir() {
-            add(directory::read(path, reading)?);
+            add(directory::read(path, mode)?);
         } else if !metadata.is_file() {
             return Err(InputError::Special { path: path.display().to_string() });
-        } else if let Some(mut found) =
-            archive::read(File::open(path).map_err(io)?, &path.display().to_string(), reading)?
+        } else if let Some(mut batch) =
+            archive::read(File::open(path).map_err(io_error)?, &path.display().to_string(), mode)?
         {
-            let file = fs::canonicalize(path).map_err(io)?;
-            for evidence in &mut found {
-                evidence.lies_at = file.join(&evidence.lies_at);
+            let file = fs::canonicalize(path).map_err(io_error)?;
+            for evidence in &mut batch {
+                evidence.canonical_path = file.join(&evidence.canonical_path);
             }
-            add(found);
+            add(batch);
         } else {
-            let real = fs::canonicalize(path).map_err(io)?;
-            let parent = real.parent().unwrap_or(Path::new("/")).to_owned();
-            match bare.iter_mut().find(|(known, _)| *known == parent) {
+            let canonical = fs::canonicalize(path).map_err(io_error)?;
+            let parent = canonical.parent().unwrap_or(Path::new("/")).to_owned();
+            match files_by_parent.iter_mut().find(|(seen, _)| *seen == parent) {
                 Some((_, files)) => files.push(path),
-                None => bare.push((parent, vec![path])),
+                None => files_by_parent.push((parent, vec![path])),
             }
         }
     }
-    for (_, files) in bare {
-        let shown = files.first().and_then(|file| file.parent()).unwrap_or(Path::new(""));
-        all.push(bare_files(shown, &files, reading)?);
+    for (_, files) in files_by_parent {
+        let display_path = files.first().and_then(|file| file.parent()).unwrap_or(Path::new(""));
+        all_evidence.push(read_single_files(display_path, &files, mode)?);
     }
-    Ok(all)
+    Ok(all_evidence)
 }
 
-/// Reads a tar archive, plain or compressed, from a stream; `shown` is its name in messages. Returns `None`
+/// Reads a tar archive, plain or compressed, from a stream; `display_path` is its name in messages. Returns `None`
 /// if it does not begin like an archive.
 ///
 /// # Errors
 /// If it is damaged, refused, or has nothing to verify.
-pub fn archive(input: impl Read, shown: &str) -> Result<Option<Vec<Evidence>>, InputError> {
-    archive::read(input, shown, Reading::AsTheBot)
+pub fn archive(input: impl Read, display_path: &str) -> Result<Option<Vec<Evidence>>, InputError> {
+    archive::read(input, display_path, JunitMode::Strict)
 }
 
-/// Calls `each` with the path and the content of every file in a tar archive, with the same limits and refusals as
+/// Calls `visit_file` with the path and the content of every file in a tar archive, with the same limits and refusals as
 /// [`archive`]. Returns false if the stream does not begin like an archive.
 ///
 /// # Errors
 /// If it is damaged or refused.
 pub fn archive_files(
     input: impl Read,
-    shown: &str,
-    each: &mut dyn FnMut(&str, &mut dyn Read),
+    display_path: &str,
+    visit_file: &mut dyn FnMut(&str, &mut dyn Read),
 ) -> Result<bool, InputError> {
-    let mut counter = Collector::new(shown.to_owned(), Reading::AllResults);
-    archive::visit(input, shown, &mut |entry| {
+    let mut counter = EvidenceCollector::new(display_path.to_owned(), JunitMode::AllResults);
+    archive::visit_entries(input, display_path, &mut |entry| {
         let Some((path, _, content)) = entry else { return counter.count_entry() };
         counter.count_file(path)?;
-        each(path, content);
+        visit_file(path, content);
         Ok(())
     })
 }
 
 /// Reads files that were named one by one.
-fn bare_files(parent: &Path, files: &[&PathBuf], reading: Reading) -> Result<Evidence, InputError> {
-    let here = if parent.as_os_str().is_empty() { Path::new(".") } else { parent };
-    let mut collector = Collector::new(here.display().to_string(), reading);
+fn read_single_files(
+    parent: &Path,
+    files: &[&PathBuf],
+    mode: JunitMode,
+) -> Result<Evidence, InputError> {
+    let directory = if parent.as_os_str().is_empty() { Path::new(".") } else { parent };
+    let mut collector = EvidenceCollector::new(directory.display().to_string(), mode);
     for path in files {
-        let shown = path.display().to_string();
-        let io = |source| InputError::Io { path: shown.clone(), source };
+        let display_path = path.display().to_string();
+        let io_error = |source| InputError::Io { path: display_path.clone(), source };
         let name = path.file_name().map(|name| name.to_string_lossy().into_owned());
         let name = name.unwrap_or_default();
-        let file = File::open(path).map_err(io)?;
-        let size = file.metadata().map_err(io)?.len();
-        collector.bare_file(&name, size, file)?;
+        let file = File::open(path).map_err(io_error)?;
+        let size = file.metadata().map_err(io_error)?.len();
+        collector.add_single_file(&name, size, file)?;
     }
-    collector.only_place(parent)
+    collector.finish_single_files(parent)
 }

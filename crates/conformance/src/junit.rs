@@ -4,12 +4,12 @@
 //! root other than `<testsuites>`, and counters and times of a suite that are not numbers. Only cases
 //! directly below a suite count, and only suites directly below the root.
 
+mod case_text;
 mod elements;
 mod error;
 mod facts;
 mod markup;
 mod names;
-mod printed;
 mod source;
 mod text;
 mod xml;
@@ -18,14 +18,15 @@ use std::io::Read;
 
 use multibeam_ginkgo::report::GoTime;
 
+pub use case_text::{Excerpt, FailedCaseText};
 pub use elements::{Elements, Step};
 pub use error::JunitError;
-pub use facts::{Counted, Junit, SuiteFacts, is_spec, required_name};
-pub use printed::{Excerpt, Printed};
-use xml::{Tag, Token, Xml};
+pub use facts::{Junit, JunitCaseCounts, SuiteFacts, is_spec, required_name};
+use xml::{Tag, Token, XmlParser};
 
+pub use crate::compat::junit_names::*;
 use crate::go;
-use crate::limits::{CASES, MESSAGE};
+use crate::limits::{MAX_CASES, MAX_MESSAGE_BYTES};
 
 /// How a case ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,7 +59,7 @@ pub struct Case {
     /// The `message` of its failure or error, shortened if it is long; empty if there is none.
     pub message: String,
     /// The texts within it, if it failed and has any.
-    pub printed: Option<Box<Printed>>,
+    pub printed: Option<Box<FailedCaseText>>,
 }
 
 /// The counters of a header. Those that are missing, or are not numbers, are `None`.
@@ -102,15 +103,15 @@ pub enum Item {
 
 /// Reads a JUnit file as a stream. The memory that it needs does not depend on the size of the file.
 pub struct JunitReader<R> {
-    xml: Xml<R>,
+    xml: XmlParser<R>,
     /// The open elements.
-    open: Vec<Element>,
+    open_elements: Vec<Element>,
     case: Option<Case>,
-    cases: u64,
+    case_count: u64,
     /// Whether a suite may be the root, or lie in another one.
     is_tolerant: bool,
     /// The name of the suite that began last.
-    suite: String,
+    suite_name: String,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -127,9 +128,16 @@ enum Element {
 impl<R: Read> JunitReader<R> {
     /// A reader that starts at the first byte of a file.
     pub fn new(input: R) -> Self {
-        let xml = Xml::new(input);
+        let xml = XmlParser::new(input);
         let suite = String::new();
-        Self { xml, open: Vec::new(), case: None, cases: 0, is_tolerant: false, suite }
+        Self {
+            xml,
+            open_elements: Vec::new(),
+            case: None,
+            case_count: 0,
+            is_tolerant: false,
+            suite_name: suite,
+        }
     }
 
     /// A reader for files that the CNCF's bot never sees: a suite may also be the root, or lie in another suite.
@@ -142,47 +150,47 @@ impl<R: Read> JunitReader<R> {
     /// # Errors
     /// If the bot cannot read the file.
     pub fn next_item(&mut self) -> Result<Option<Item>, JunitError> {
-        if self.xml.is_at_begin() {
-            self.refuse_other_encodings()?;
+        if self.xml.is_at_start() {
+            self.reject_utf16()?;
         }
         loop {
             match self.xml.next()? {
                 Token::Start => {
-                    if let Some(item) = self.start()? {
+                    if let Some(item) = self.handle_start_tag()? {
                         return Ok(Some(item));
                     }
                 }
                 Token::End => {
                     if let Some(case) = &mut self.case {
-                        self.xml.keeper.end(|| case.printed.get_or_insert_default());
+                        self.xml.capture.end(|| case.printed.get_or_insert_default());
                     }
-                    if self.open.pop() == Some(Element::Case)
+                    if self.open_elements.pop() == Some(Element::Case)
                         && let Some(case) = self.case.take()
                     {
-                        return self.counted(case).map(Some);
+                        return self.count_case(case).map(Some);
                     }
                     // Go stops reading at the end of the root, and ignores what follows.
-                    if self.open.is_empty() {
+                    if self.open_elements.is_empty() {
                         return Ok(None);
                     }
                 }
-                Token::Eof => return Err(self.xml.ends_early(self.open.len())),
+                Token::Eof => return Err(self.xml.eof_between_tags(self.open_elements.len())),
             }
         }
     }
 
-    fn counted(&mut self, case: Case) -> Result<Item, JunitError> {
-        self.cases += 1;
-        if self.cases > CASES {
-            let what = format!("more than {CASES} cases");
-            return Err(JunitError::Limit { line: case.line, what });
+    fn count_case(&mut self, case: Case) -> Result<Item, JunitError> {
+        self.case_count += 1;
+        if self.case_count > MAX_CASES {
+            let description = format!("more than {MAX_CASES} cases");
+            return Err(JunitError::Limit { line: case.line, what: description });
         }
         Ok(Item::Case(case))
     }
 
     /// Refuses UTF-16, because "not XML" would not tell what is wrong with the file.
-    fn refuse_other_encodings(&mut self) -> Result<(), JunitError> {
-        let encoding = match self.xml.ahead()? {
+    fn reject_utf16(&mut self) -> Result<(), JunitError> {
+        let encoding = match self.xml.lookahead()? {
             [0xff, 0xfe, ..] | [b'<', 0, ..] => "UTF-16 (little endian)",
             [0xfe, 0xff, ..] | [0, b'<', ..] => "UTF-16 (big endian)",
             _ => return Ok(()),
@@ -191,19 +199,19 @@ impl<R: Read> JunitReader<R> {
     }
 
     /// Handles the element that has just begun.
-    fn start(&mut self) -> Result<Option<Item>, JunitError> {
+    fn handle_start_tag(&mut self) -> Result<Option<Item>, JunitError> {
         let tag = &self.xml.tag;
         let line = tag.line;
-        let text = |name| tag.text(name).to_owned();
-        let (element, item) = match (self.open.last(), tag.name()) {
-            (None, "testsuites") => (Element::Root, Some(Item::Root(header(tag)))),
+        let text = |name| tag.attribute(name).to_owned();
+        let (element, item) = match (self.open_elements.last(), tag.name()) {
+            (None, "testsuites") => (Element::Root, Some(Item::Root(parse_header(tag)))),
             (None | Some(Element::Suite), "testsuite") if self.is_tolerant => {
-                (Element::Suite, Some(Item::Suite(header(tag))))
+                (Element::Suite, Some(Item::Suite(parse_header(tag))))
             }
             (None, name) => return Err(JunitError::Root { line, name: name.to_owned() }),
             (Some(Element::Root), "testsuite") => {
-                refuse_other_numbers(tag)?;
-                (Element::Suite, Some(Item::Suite(header(tag))))
+                validate_numeric_attributes(tag)?;
+                (Element::Suite, Some(Item::Suite(parse_header(tag))))
             }
             (Some(Element::Suite), "properties") => (Element::Properties, None),
             (Some(Element::Properties), "property") => {
@@ -213,20 +221,20 @@ impl<R: Read> JunitReader<R> {
             (Some(Element::Suite), "testcase") => {
                 let (name, time) = (text("name"), text("time"));
                 let (state, message) = (CaseState::Passed, String::new());
-                let class = match tag.text("classname") {
+                let class = match tag.attribute("classname") {
                     _ if !self.is_tolerant => "",
-                    "" => self.suite.as_str(),
+                    "" => self.suite_name.as_str(),
                     class => class,
                 };
-                let class = class[..class.floor_char_boundary(MESSAGE)].to_owned();
+                let class = class[..class.floor_char_boundary(MAX_MESSAGE_BYTES)].to_owned();
                 self.case = Some(Case { name, class, line, state, time, message, printed: None });
                 (Element::Case, None)
             }
             (Some(Element::Case), name) => {
                 if let Some(case) = self.case.as_mut() {
-                    case.take(name, tag.text("message"));
+                    case.apply_child(name, tag.attribute("message"));
                     if case.state.is_failure() {
-                        self.xml.keeper.begin(name);
+                        self.xml.capture.start(name);
                     }
                 }
                 (Element::Other, None)
@@ -234,18 +242,18 @@ impl<R: Read> JunitReader<R> {
             _ => (Element::Other, None),
         };
         if element == Element::Suite {
-            self.suite = text("name");
+            self.suite_name = text("name");
         }
-        self.open.push(element);
+        self.open_elements.push(element);
         Ok(item)
     }
 }
 
-fn header(tag: &Tag) -> Header {
-    let number = |name| tag.text(name).trim().parse().ok();
+fn parse_header(tag: &Tag) -> Header {
+    let number = |name| tag.attribute(name).trim().parse().ok();
     Header {
         line: tag.line,
-        begun: GoTime::parse(&format!("{}Z", tag.text("timestamp"))).map(|t| t.to_unix().0),
+        begun: GoTime::parse(&format!("{}Z", tag.attribute("timestamp"))).map(|t| t.to_unix().0),
         tests: number("tests"),
         disabled: number("disabled"),
         skipped: number("skipped"),
@@ -255,7 +263,7 @@ fn header(tag: &Tag) -> Header {
 }
 
 /// Refuses attributes that must be numbers for the bot's decoder, but are not.
-fn refuse_other_numbers(tag: &Tag) -> Result<(), JunitError> {
+fn validate_numeric_attributes(tag: &Tag) -> Result<(), JunitError> {
     for (key, value) in tag.attributes() {
         let (name, is_number) = match key {
             "tests" => ("tests", go::is_integer(value)),
@@ -274,10 +282,10 @@ fn refuse_other_numbers(tag: &Tag) -> Result<(), JunitError> {
 
 impl Case {
     /// Handles an element within the case.
-    fn take(&mut self, element: &str, message: &str) {
-        let state = self.state.with(element, message);
+    fn apply_child(&mut self, element: &str, message: &str) {
+        let state = self.state.after_child(element, message);
         if state != self.state && state.is_failure() {
-            message[..message.floor_char_boundary(MESSAGE)].clone_into(&mut self.message);
+            message[..message.floor_char_boundary(MAX_MESSAGE_BYTES)].clone_into(&mut self.message);
         }
         self.state = state;
     }
@@ -288,7 +296,7 @@ impl Case {
 impl CaseState {
     /// The state after an element within the case. As for the bot, `<skipped>` has priority over all
     /// others, and `<failure>` over `<error>`.
-    fn with(self, element: &str, message: &str) -> Self {
+    fn after_child(self, element: &str, message: &str) -> Self {
         match (self, element) {
             (Self::Skipped | Self::Pending, _) => self,
             (_, "skipped") if message == "pending" => Self::Pending,

@@ -25,8 +25,12 @@ pub mod text;
 mod verify;
 mod yaml;
 
-pub use evidence::{Evidence, FileKind, Kind, ListedFile, Readme};
+pub use evidence::{Evidence, EvidenceKind, FileKind, ListedFile, Readme};
 pub use multibeam_text::release::{Minor, Release};
-pub use request::{Claim, ClaimSource, Online, PullRequest, Request, UrlAnswer};
+pub use request::{Claim, ClaimSource, LinkResponses, PullRequest, Request, UrlAnswer};
 pub use rules::qualifying_with;
-pub use verify::{Checked, Verdict, claim, lacking_list, urls, verify, verify_with};
+pub use verify::{
+    Verdict, VerificationReport, claim, release_needing_list, urls, verify, verify_with,
+};
+
+pub use crate::compat::root_names::*;

@@ -1,37 +1,39 @@
 //! How much of a file is accepted, because it may be hostile. Real submissions stay far below all of these.
 
+pub use crate::compat::limits_names::*;
+
 /// Bytes of an XML tag with its attributes, and of the names of all open elements.
-pub const XML_PIECE: u64 = 16 << 20;
+pub const MAX_XML_TAG_BYTES: u64 = 16 << 20;
 
 /// Depth of nested XML elements. JUnit files have four levels, and Go reads no more than this many.
 pub const XML_DEPTH: usize = 10_000;
 
 /// Cases of a JUnit file.
-pub const CASES: u64 = 1_000_000;
+pub const MAX_CASES: u64 = 1_000_000;
 
 /// Bytes of all names that are kept from one file: of the cases that ran, or of the specs in a log.
-pub const NAME_BYTES: usize = 24 << 20;
+pub const MAX_TOTAL_NAME_BYTES: usize = 24 << 20;
 
 /// Bytes of the message of a failed case that are kept.
-pub const MESSAGE: usize = 4 << 10;
+pub const MAX_MESSAGE_BYTES: usize = 4 << 10;
 
 /// Bytes that are kept of the text of a failure in a JUnit file.
-pub const FAILURE_TEXT: usize = 16 << 10;
+pub const MAX_FAILURE_TEXT_BYTES: usize = 16 << 10;
 
 /// Bytes that are kept of the log of a failed case.
-pub const OUTPUT_TEXT: usize = 128 << 10;
+pub const MAX_OUTPUT_TEXT_BYTES: usize = 128 << 10;
 
 /// Bytes that are kept of all these texts in a file.
-pub const TEXTS: usize = 8 << 20;
+pub const MAX_TOTAL_TEXT_BYTES: usize = 8 << 20;
 
 /// Suites of a JUnit file, and kept properties of each of them.
-pub const SUITES: usize = 1_000;
+pub const MAX_SUITES: usize = 1_000;
 
 /// Bytes of a log line that are read; the rest of the line is skipped.
-pub const LINE: usize = 64 << 10;
+pub const MAX_LINE_BYTES: usize = 64 << 10;
 
 /// Bytes of a PRODUCT.yaml, README.md, or conformance.yaml.
-pub const SMALL_FILE: u64 = 4 << 20;
+pub const MAX_SMALL_FILE_BYTES: u64 = 4 << 20;
 
 /// YAML nodes of one file.
 pub const YAML_NODES: usize = 100_000;
@@ -40,23 +42,23 @@ pub const YAML_NODES: usize = 100_000;
 pub const YAML_DEPTH: usize = 16;
 
 /// Entries of one archive or directory tree.
-pub const ENTRIES: usize = 100_000;
+pub const MAX_ENTRIES: usize = 100_000;
 
 /// Bytes of the paths of all files of one archive or directory tree.
-pub const PATHS: usize = 16 << 20;
+pub const MAX_TOTAL_PATH_BYTES: usize = 16 << 20;
 
 /// Depth of a directory tree.
 pub const TREE_DEPTH: usize = 24;
 
 /// Bytes of an archive after decompression.
-pub const ARCHIVE: u64 = 8 << 30;
+pub const MAX_ARCHIVE_BYTES: u64 = 8 << 30;
 
-/// Decompressed bytes for each compressed byte of an archive, once there are more than [`RATIO_FROM`] of
+/// Decompressed bytes for each compressed byte of an archive, once there are more than [`RATIO_EXEMPT_BYTES`] of
 /// them. Logs reach about 30.
-pub const RATIO: u64 = 250;
+pub const MAX_COMPRESSION_RATIO: u64 = 250;
 
 /// Decompressed bytes up to which the ratio is not checked.
-pub const RATIO_FROM: u64 = 64 << 20;
+pub const RATIO_EXEMPT_BYTES: u64 = 64 << 20;
 
 /// Bytes of the header of an archive's entry. Long names, for example, are read into memory.
-pub const HEADERS: u64 = 1 << 20;
+pub const MAX_ENTRY_HEADER_BYTES: u64 = 1 << 20;

@@ -15,15 +15,15 @@ use multibeam_ginkgo::report::NodeType;
 
 pub use summary::{Counts, Summary};
 
-use crate::catalog::{CONFORMANCE, SIG};
-use crate::limits::NAME_BYTES;
+use crate::catalog::{CONFORMANCE_TAG, SIG_PREFIX};
+use crate::limits::MAX_TOTAL_NAME_BYTES;
 use line::Lines;
 
 /// How many versions are kept, and how many lines with flakes.
-const KEPT: usize = 64;
+const MAX_KEPT_LINES: usize = 64;
 
 /// Node types that Ginkgo puts into the text of a failed spec, to show where it failed.
-const MARKS: [NodeType; 8] = [
+const FAILED_NODE_MARKERS: [NodeType; 8] = [
     NodeType::It,
     NodeType::BeforeEach,
     NodeType::JustBeforeEach,
@@ -35,7 +35,8 @@ const MARKS: [NodeType; 8] = [
 ];
 
 /// How the heading of a failed spec begins.
-const FAILURES: [&str; 5] = ["FAILED]", "PANICKED]", "TIMEDOUT]", "INTERRUPTED]", "ABORTED]"];
+const FAILURE_HEADINGS: [&str; 5] =
+    ["FAILED]", "PANICKED]", "TIMEDOUT]", "INTERRUPTED]", "ABORTED]"];
 
 /// Why a file is not a log.
 #[derive(Debug, thiserror::Error)]
@@ -46,7 +47,7 @@ pub enum LogError {
     Encoding(&'static str),
     /// One of the [`limits`](crate::limits) is exceeded.
     #[error(
-        "more than {NAME_BYTES} bytes of spec texts, more than in any log of a conformance run"
+        "more than {MAX_TOTAL_NAME_BYTES} bytes of spec texts, more than in any log of a conformance run"
     )]
     Limit,
     /// The file cannot be read.
@@ -117,14 +118,14 @@ impl Log {
     /// If it is not a log, or cannot be read.
     pub fn read(input: impl Read) -> Result<Self, LogError> {
         let mut lines = Lines::new(input);
-        let mut scan = Scan::new();
-        if let Some(encoding) = lines.other_encoding().map_err(LogError::Read)? {
+        let mut scanner = LogScanner::new();
+        if let Some(encoding) = lines.detect_utf16().map_err(LogError::Read)? {
             return Err(LogError::Encoding(encoding));
         }
         while let Some((number, text)) = lines.next_line().map_err(LogError::Read)? {
-            scan.line(number, text)?;
+            scanner.scan_line(number, text)?;
         }
-        Ok(scan.log)
+        Ok(scanner.log)
     }
 
     /// Whether the log names conformance tests that passed. Without `-v`, Ginkgo prints dots, and names only the specs
@@ -133,54 +134,58 @@ impl Log {
     pub fn is_verbose(&self) -> bool {
         self.specs
             .iter()
-            .any(|(text, mention)| mention.outcome.is_none() && text.contains(CONFORMANCE))
+            .any(|(text, mention)| mention.outcome.is_none() && text.contains(CONFORMANCE_TAG))
     }
 }
 
 /// Searches each line for specs, versions, and summaries.
-struct Scan {
+struct LogScanner {
     log: Log,
-    kept: usize,
-    conformance: Finder<'static>,
-    version: Finder<'static>,
+    spec_text_bytes: usize,
+    conformance_tag_finder: Finder<'static>,
+    version_finder: Finder<'static>,
     /// A summary whose counts are on the next line.
-    pending: Option<Summary>,
+    pending_summary: Option<Summary>,
     /// What the previous line says about the spec on this line.
-    heading: Option<LoggedOutcome>,
+    heading_outcome: Option<LoggedOutcome>,
 }
 
-impl Scan {
+impl LogScanner {
     fn new() -> Self {
         Self {
             log: Log::default(),
-            kept: 0,
-            conformance: Finder::new(CONFORMANCE),
-            version: Finder::new(" version: "),
-            pending: None,
-            heading: None,
+            spec_text_bytes: 0,
+            conformance_tag_finder: Finder::new(CONFORMANCE_TAG),
+            version_finder: Finder::new(" version: "),
+            pending_summary: None,
+            heading_outcome: None,
         }
     }
 
-    fn line(&mut self, number: u64, text: &[u8]) -> Result<(), LogError> {
+    fn scan_line(&mut self, number: u64, text: &[u8]) -> Result<(), LogError> {
         self.log.lines = number;
-        if let Some(begun) = self.pending.take() {
-            self.log.summary = Some(begun.with_counts_of(&lossy(text)));
+        if let Some(summary) = self.pending_summary.take() {
+            self.log.summary = Some(summary.with_counts_of(&lossy(text)));
         }
-        let heading = self.heading.take();
+        let heading = self.heading_outcome.take();
         match text.first() {
-            Some(b'[') if self.is_spec(text) => self.spec(number, text, heading)?,
+            Some(b'[') if self.is_spec(text) => self.record_spec(number, text, heading)?,
             Some(b'S' | b'F' | b'P') => {
                 if text.starts_with(b"S [SKIPPED]") || text.starts_with(b"P [PENDING]") {
-                    self.heading = Some(LoggedOutcome::DidNotRun);
+                    self.heading_outcome = Some(LoggedOutcome::DidNotRun);
                 }
-                self.summary(number, text);
+                self.scan_summary(number, text);
             }
             // The first byte of "•" and "↺", which begin the heading of a spec.
-            Some(0xe2) => self.heading(number, text),
+            Some(0xe2) => self.scan_heading(number, text),
             _ => {}
         }
-        if let Some(at) = self.version.find(text) {
-            self.version(number, &text[..at], &text[at + self.version.needle().len()..]);
+        if let Some(at) = self.version_finder.find(text) {
+            self.record_version(
+                number,
+                &text[..at],
+                &text[at + self.version_finder.needle().len()..],
+            );
         }
         Ok(())
     }
@@ -188,23 +193,24 @@ impl Scan {
     fn is_spec(&self, text: &[u8]) -> bool {
         // A failed spec has the type of its failed node before that node's text. Without containers, that
         // is the beginning of the line.
-        let begin = text.strip_prefix(b"[It] ").unwrap_or(text);
-        begin.starts_with(SIG.as_bytes()) || self.conformance.find(text).is_some()
+        let unmarked = text.strip_prefix(b"[It] ").unwrap_or(text);
+        unmarked.starts_with(SIG_PREFIX.as_bytes())
+            || self.conformance_tag_finder.find(text).is_some()
     }
 
-    fn heading(&mut self, number: u64, text: &[u8]) {
+    fn scan_heading(&mut self, number: u64, text: &[u8]) {
         if text.starts_with("↺ [FLAKEY TEST".as_bytes()) {
-            if self.log.flaked.len() < KEPT {
+            if self.log.flaked.len() < MAX_KEPT_LINES {
                 self.log.flaked.push(number);
             }
         } else if let Some(rest) = text.strip_prefix("• [".as_bytes())
-            && FAILURES.iter().any(|word| rest.starts_with(word.as_bytes()))
+            && FAILURE_HEADINGS.iter().any(|word| rest.starts_with(word.as_bytes()))
         {
-            self.heading = Some(LoggedOutcome::Failed);
+            self.heading_outcome = Some(LoggedOutcome::Failed);
         }
     }
 
-    fn summary(&mut self, number: u64, text: &[u8]) {
+    fn scan_summary(&mut self, number: u64, text: &[u8]) {
         // Nearly all lines of a log end here.
         if !(text.starts_with(b"SUCCESS! -") || text.starts_with(b"FAIL! -")) {
             return;
@@ -212,12 +218,12 @@ impl Scan {
         let summary = Summary::read(number, &lossy(text));
         self.log.after_summary = None;
         if summary.counts.is_none() {
-            self.pending = Some(summary.clone());
+            self.pending_summary = Some(summary.clone());
         }
         self.log.summary = Some(summary);
     }
 
-    fn version(&mut self, line: u64, before: &[u8], after: &[u8]) {
+    fn record_version(&mut self, line: u64, before: &[u8], after: &[u8]) {
         let component = if before.ends_with(b"kube-apiserver") {
             Component::ApiServer
         } else if before.ends_with(b"e2e test") {
@@ -227,31 +233,32 @@ impl Scan {
         };
         let version = lossy(after).split_whitespace().next().unwrap_or_default().to_owned();
         let versions = &mut self.log.versions;
-        let known = versions.iter().any(|v| v.component == component && v.version == version);
-        if !known && versions.len() < KEPT {
+        let is_duplicate =
+            versions.iter().any(|v| v.component == component && v.version == version);
+        if !is_duplicate && versions.len() < MAX_KEPT_LINES {
             versions.push(VersionLine { component, version, line });
         }
     }
 
-    fn spec(
+    fn record_spec(
         &mut self,
         number: u64,
         text: &[u8],
         outcome: Option<LoggedOutcome>,
     ) -> Result<(), LogError> {
         let text = lossy(text);
-        if is_of_the_failure_list(&text) {
+        if is_failure_list_entry(&text) {
             return Ok(());
         }
         if self.log.summary.is_some() {
             self.log.after_summary.get_or_insert(number);
         }
-        let text = without_marks(text.trim_end());
+        let text = without_node_marker(text.trim_end());
         match self.log.specs.get_mut(&text) {
             Some(mention) => mention.outcome = mention.outcome.or(outcome),
             None => {
-                self.kept += text.len();
-                if self.kept > NAME_BYTES {
+                self.spec_text_bytes += text.len();
+                if self.spec_text_bytes > MAX_TOTAL_NAME_BYTES {
                     return Err(LogError::Limit);
                 }
                 self.log.specs.insert(text, Mention { line: number, outcome });
@@ -266,15 +273,15 @@ fn lossy(text: &[u8]) -> std::borrow::Cow<'_, str> {
 }
 
 /// Whether a line is in the list of failures before the summary: `[FAIL] [sig-...] ...`.
-fn is_of_the_failure_list(text: &str) -> bool {
+fn is_failure_list_entry(text: &str) -> bool {
     ["[FAIL] ", "[PANICKED!] ", "[TIMEDOUT] ", "[INTERRUPTED] ", "[ABORTED] "]
         .iter()
         .any(|word| text.starts_with(word))
 }
 
 /// The text without the type of the node that failed.
-fn without_marks(text: &str) -> String {
-    for node in MARKS {
+fn without_node_marker(text: &str) -> String {
+    for node in FAILED_NODE_MARKERS {
         let mark = format!(" [{node}] ");
         // Without containers, the text begins with the type.
         if let Some(after) = text.strip_prefix(mark.trim_start()) {

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 
+pub use crate::compat::product_names::*;
 use crate::go;
 use crate::text::decode;
 use crate::yaml::{
-    self, MERGE, Node, Value, YamlError, is_boolean, is_infinite, is_large, is_null, is_number,
+    self, MERGE_KEY, Node, Value, YamlError, fits_only_u64, is_boolean, is_non_finite, is_null,
+    is_number,
 };
 
 /// The required fields.
@@ -27,10 +29,10 @@ pub const OPTIONAL: [&str; 2] = ["repo_url", "product_logo_url"];
 pub const TYPES: [&str; 3] = ["distribution", "hosted platform", "installer"];
 
 /// The schemes of web pages.
-const WEB: [&str; 2] = ["http", "https"];
+const HTTP_SCHEMES: [&str; 2] = ["http", "https"];
 
 /// The file extensions of vector graphics that are accepted for a logo.
-const VECTOR: [&str; 3] = ["svg", "ai", "eps"];
+const VECTOR_EXTENSIONS: [&str; 3] = ["svg", "ai", "eps"];
 
 /// Why a file is not a PRODUCT.yaml.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -104,32 +106,32 @@ impl Product {
         let root = yaml::load(&text)?.ok_or(ProductError::Shape)?;
         let Value::Map(pairs) = root.value else { return Err(ProductError::Shape) };
         let mut product = Self::default();
-        product.take(pairs)?;
+        product.add_fields(pairs)?;
         Ok(product)
     }
 
     /// Adds fields. Mappings after `<<` are merged into this one. In a list of them the first has priority,
     /// so it is added last.
-    fn take(&mut self, pairs: Vec<(Node, Node)>) -> Result<(), ProductError> {
+    fn add_fields(&mut self, pairs: Vec<(Node, Node)>) -> Result<(), ProductError> {
         for (key, value) in pairs {
             let line = key.line;
             match (key.value, value.value) {
-                (Value::Scalar { text, plain: true }, Value::Map(pairs)) if text == MERGE => {
-                    self.take(pairs)?;
+                (Value::Scalar { text, plain: true }, Value::Map(pairs)) if text == MERGE_KEY => {
+                    self.add_fields(pairs)?;
                 }
-                (Value::Scalar { text, plain: true }, Value::List(items)) if text == MERGE => {
+                (Value::Scalar { text, plain: true }, Value::List(items)) if text == MERGE_KEY => {
                     for item in items.into_iter().rev() {
                         let Value::Map(pairs) = item.value else { return Err(ProductError::Shape) };
-                        self.take(pairs)?;
+                        self.add_fields(pairs)?;
                     }
                 }
-                (Value::Scalar { text, plain: true }, _) if text == MERGE || is_null(&text) => {
+                (Value::Scalar { text, plain: true }, _) if text == MERGE_KEY || is_null(&text) => {
                     return Err(ProductError::Shape);
                 }
-                (Value::Scalar { text, plain: true }, _) if is_large(&text) => {
+                (Value::Scalar { text, plain: true }, _) if fits_only_u64(&text) => {
                     return Err(ProductError::Number { line, text });
                 }
-                (_, Value::Scalar { text, plain: true }) if is_infinite(&text) => {
+                (_, Value::Scalar { text, plain: true }) if is_non_finite(&text) => {
                     return Err(ProductError::Number { line, text });
                 }
                 (Value::Scalar { text: name, .. }, value) => {
@@ -156,7 +158,7 @@ impl Product {
 
     /// The fields that count. If a name occurs several times, this is the last one.
     #[must_use]
-    pub fn counting(&self) -> Vec<&Field> {
+    pub fn effective_fields(&self) -> Vec<&Field> {
         let mut names = BTreeSet::new();
         let mut fields = Vec::new();
         for field in self.fields.iter().rev() {
@@ -213,34 +215,34 @@ pub fn is_url(text: &str) -> bool {
 /// Whether a URL names a server. A link that people can open does.
 #[must_use]
 pub fn has_host(url: &str) -> bool {
-    let rest = go::scheme(url).and_then(|scheme| url[scheme.len()..].strip_prefix("://"));
+    let rest = go::url_scheme(url).and_then(|scheme| url[scheme.len()..].strip_prefix("://"));
     rest.is_some_and(|rest| !rest.is_empty() && !rest.starts_with(['/', '?', '#', ':']))
 }
 
 /// The scheme of a URL, in lower case, if it is not that of a web page. The bot accepts all schemes, but only
 /// asks HTTP servers.
 #[must_use]
-pub fn other_scheme(url: &str) -> Option<String> {
-    let scheme = go::scheme(url)?.to_ascii_lowercase();
-    (!WEB.contains(&scheme.as_str())).then_some(scheme)
+pub fn non_http_scheme(url: &str) -> Option<String> {
+    let scheme = go::url_scheme(url)?.to_ascii_lowercase();
+    (!HTTP_SCHEMES.contains(&scheme.as_str())).then_some(scheme)
 }
 
 /// Whether the bot accepts a text as an e-mail address, with or without a name before it.
 #[must_use]
 pub fn is_email(text: &str) -> bool {
-    go::is_address(text)
+    go::is_email_address(text)
 }
 
 /// The file extension in the URL of a logo, in lower case, if it is not that of a vector graphic. A URL
 /// without an extension can lead to anything.
 #[must_use]
-pub fn other_graphic(url: &str) -> Option<String> {
-    let scheme = go::scheme(url)?;
+pub fn non_vector_extension(url: &str) -> Option<String> {
+    let scheme = go::url_scheme(url)?;
     let path = url[scheme.len()..].strip_prefix("://")?.split(['?', '#']).next()?;
     let (_, path) = path.split_once('/')?;
-    let (_, ending) = path.rsplit('/').next()?.rsplit_once('.')?;
-    let ending = ending.to_lowercase();
-    (!VECTOR.contains(&ending.as_str())).then_some(ending)
+    let (_, extension) = path.rsplit('/').next()?.rsplit_once('.')?;
+    let extension = extension.to_lowercase();
+    (!VECTOR_EXTENSIONS.contains(&extension.as_str())).then_some(extension)
 }
 
 #[cfg(test)]
@@ -277,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn yaml_takes_some_versions_for_other_types() {
+    fn unquoted_versions_can_parse_as_non_strings() {
         for text in ["1.30", "7", "1e3", "0x1F", "0o17", "1_000", "yes", "Off", "-1.5", "010"] {
             assert!(is_number(text) || is_boolean(text), "{text}");
         }
@@ -298,13 +300,16 @@ mod tests {
         for nowhere in ["https://", "https:///a", "/path", "mailto:a@b.c"] {
             assert!(is_url(nowhere) && !has_host(nowhere), "{nowhere}");
         }
-        assert_eq!(other_scheme("FTP://a/b").as_deref(), Some("ftp"));
+        assert_eq!(non_http_scheme("FTP://a/b").as_deref(), Some("ftp"));
         for page in ["https://a", "HTTP://a", "yoyo.dyne"] {
-            assert_eq!(other_scheme(page), None, "{page}");
+            assert_eq!(non_http_scheme(page), None, "{page}");
         }
-        assert_eq!(other_graphic("https://a.dyne/logo.PNG?raw=true").as_deref(), Some("png"));
+        assert_eq!(
+            non_vector_extension("https://a.dyne/logo.PNG?raw=true").as_deref(),
+            Some("png")
+        );
         for good in ["https://a.dyne/logo.SVG?raw=true", "https://a.dyne/logo"] {
-            assert_eq!(other_graphic(good), None);
+            assert_eq!(non_vector_extension(good), None);
         }
     }
 

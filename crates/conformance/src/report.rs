@@ -16,12 +16,12 @@ pub use conformance::{
 };
 pub use json::document;
 pub use paint::Paint;
-use paint::Role;
+use paint::TextStyle;
 pub use text::rules_text;
 
-use crate::catalog::Outdated;
+use crate::catalog::OutdatedLists;
 use crate::rules::{Outcome, Rule, Status};
-use crate::verify::{Checked, Verdict};
+use crate::verify::{Verdict, VerificationReport};
 
 /// How to print.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,13 +42,17 @@ pub enum Format {
 ///
 /// # Errors
 /// If the output cannot be written.
-pub fn write(out: &mut impl Write, format: Format, all: &[Checked]) -> io::Result<()> {
+pub fn write(
+    out: &mut impl Write,
+    format: Format,
+    verifications: &[VerificationReport],
+) -> io::Result<()> {
     match format {
-        Format::Text(paint) => text::write(out, paint, all),
-        Format::Json => json::write(out, all),
-        Format::Junit => junit::write(out, all),
-        Format::Sarif => sarif::write(out, all),
-        Format::Github => github::write(out, all),
+        Format::Text(paint) => text::write(out, paint, verifications),
+        Format::Json => json::write(out, verifications),
+        Format::Junit => junit::write(out, verifications),
+        Format::Sarif => sarif::write(out, verifications),
+        Format::Github => github::write(out, verifications),
     }
 }
 
@@ -59,27 +63,29 @@ pub fn write(out: &mut impl Write, format: Format, all: &[Checked]) -> io::Resul
 pub fn outdated_text(
     out: &mut impl Write,
     paint: Paint,
-    outdated: Option<&Outdated>,
+    outdated: Option<&OutdatedLists>,
 ) -> io::Result<()> {
     match outdated {
-        Some(outdated) => writeln!(out, "\n{}: {outdated}", paint.paint(Role::Warn, "warning")),
+        Some(outdated) => {
+            writeln!(out, "\n{}: {outdated}", paint.paint(TextStyle::Warn, "warning"))
+        }
         None => Ok(()),
     }
 }
 
 /// The worst verdict; [`Verdict::CouldNotTell`] without any places.
 #[must_use]
-pub fn verdict(all: &[Checked]) -> Verdict {
-    all.iter().map(|checked| checked.verdict).max().unwrap_or(Verdict::CouldNotTell)
+pub fn verdict(verifications: &[VerificationReport]) -> Verdict {
+    verifications.iter().map(|report| report.verdict).max().unwrap_or(Verdict::CouldNotTell)
 }
 
 /// What the built-in lists lack, if a verdict depends on them.
-fn outdated(all: &[Checked]) -> Option<&Outdated> {
-    all.iter().find_map(|checked| checked.outdated.as_ref())
+fn outdated_warning(verifications: &[VerificationReport]) -> Option<&OutdatedLists> {
+    verifications.iter().find_map(|report| report.outdated.as_ref())
 }
 
 /// The rules that were not checked, grouped by the reason, in the order of the table.
-fn not_checked(outcomes: &[Outcome]) -> Vec<(&str, Vec<Rule>)> {
+fn unchecked_rules_by_reason(outcomes: &[Outcome]) -> Vec<(&str, Vec<Rule>)> {
     let mut order = Vec::new();
     let mut by_reason: BTreeMap<&str, Vec<Rule>> = BTreeMap::new();
     for outcome in outcomes {

@@ -25,7 +25,7 @@ pub struct Request {
     /// What is known about the pull request.
     pub pull_request: PullRequest,
     /// The answers of web servers; `None` if they were not asked.
-    pub online: Option<Online>,
+    pub online: Option<LinkResponses>,
     /// Whether warnings count as well.
     pub strict: bool,
 }
@@ -43,7 +43,7 @@ pub struct PullRequest {
 
 /// The answers of web servers to HEAD requests.
 #[derive(Debug, Clone, Default)]
-pub struct Online {
+pub struct LinkResponses {
     /// The answers, by URL.
     pub answers: BTreeMap<String, UrlAnswer>,
 }

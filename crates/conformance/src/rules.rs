@@ -17,18 +17,18 @@ mod release;
 mod table;
 mod tests;
 
-pub(crate) use context::Context;
-use outcome::Sink;
+pub(crate) use context::RuleContext;
+use outcome::OutcomeSink;
 pub use outcome::{Finding, Outcome, Status};
-pub(crate) use product::urls;
+pub(crate) use product::product_urls;
 #[doc(hidden)]
-pub use release::qualification;
+pub use release::check_release_qualifies;
 pub use release::qualifying_with;
 pub use table::{Info, Level, Origin, Rule};
 
 /// Checks all rules. Returns an outcome for each, in the order of [`Rule::ALL`].
-pub(crate) fn check(context: &Context<'_>) -> Vec<Outcome> {
-    let mut sink = Sink::default();
+pub(crate) fn check(context: &RuleContext<'_>) -> Vec<Outcome> {
+    let mut sink = OutcomeSink::default();
     pull_request::check(context, &mut sink);
     files::check(context, &mut sink);
     release::check(context, &mut sink);

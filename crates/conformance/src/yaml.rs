@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use libyaml_safer::{Event, EventData, Parser, ScalarStyle};
 
 use crate::limits::{YAML_DEPTH, YAML_NODES};
-pub(crate) use tag::{MERGE, is_boolean, is_infinite, is_large, is_null, is_number};
+pub(crate) use tag::{MERGE_KEY, fits_only_u64, is_boolean, is_non_finite, is_null, is_number};
 
 /// Why a YAML document cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -53,18 +53,18 @@ pub(crate) fn load(text: &str) -> Result<Option<Node>, YamlError> {
     parser.set_input_string(&mut bytes);
     let mut loader = Loader::default();
     loop {
-        let event = parser.parse().map_err(|error| explain(&error))?;
+        let event = parser.parse().map_err(|error| to_yaml_error(&error))?;
         if matches!(event.data, EventData::DocumentEnd { .. } | EventData::StreamEnd) {
             return Ok(loader.root);
         }
-        refuse_what_go_does(&event, &text)?;
-        loader.take(event)?;
+        check_go_compatibility(&event, &text)?;
+        loader.handle_event(event)?;
     }
 }
 
 /// Refuses what libyaml accepts, but its port to Go does not: a later version than 1.1, and the escape
 /// `\/`, which JSON has.
-fn refuse_what_go_does(event: &Event, text: &str) -> Result<(), YamlError> {
+fn check_go_compatibility(event: &Event, text: &str) -> Result<(), YamlError> {
     let message = match &event.data {
         EventData::DocumentStart { version_directive: Some(version), .. }
             if (version.major, version.minor) != (1, 1) =>
@@ -74,9 +74,11 @@ fn refuse_what_go_does(event: &Event, text: &str) -> Result<(), YamlError> {
         EventData::Scalar { style: ScalarStyle::DoubleQuoted, value, .. }
             if value.contains('/') && text.contains("\\/") =>
         {
-            let at = |mark: libyaml_safer::Mark| usize::try_from(mark.index).unwrap_or(usize::MAX);
-            let written = text.get(at(event.start_mark)..at(event.end_mark)).unwrap_or_default();
-            if !written.replace("\\\\", "").contains("\\/") {
+            let offset =
+                |mark: libyaml_safer::Mark| usize::try_from(mark.index).unwrap_or(usize::MAX);
+            let source_text =
+                text.get(offset(event.start_mark)..offset(event.end_mark)).unwrap_or_default();
+            if !source_text.replace("\\\\", "").contains("\\/") {
                 return Ok(());
             }
             "the escape \\/, expected / without a \\".to_owned()
@@ -94,11 +96,12 @@ fn without_commas_in_tags(text: &str) -> Cow<'_, str> {
         return Cow::Borrowed(text);
     }
     let mut out = String::with_capacity(text.len());
-    let mut begins = true;
+    let mut next_starts_node = true;
     for word in text.split_inclusive(char::is_whitespace) {
-        let first = begins;
+        let starts_node = next_starts_node;
         let last = word.trim_end().chars().next_back();
-        begins = word.ends_with('\n') || last.map_or(begins, |last| ":,[{-?".contains(last));
+        next_starts_node =
+            word.ends_with('\n') || last.map_or(next_starts_node, |last| ":,[{-?".contains(last));
         let Some((before, tag)) = word.split_once('!') else {
             out.push_str(word);
             continue;
@@ -108,14 +111,15 @@ fn without_commas_in_tags(text: &str) -> Cow<'_, str> {
             Some(tag) => tag.split_once('>').map_or("", |(_, rest)| rest),
             None => tag,
         };
-        let is_tag = (first || !before.is_empty()) && before.chars().all(|c| "[{,".contains(c));
+        let is_tag =
+            (starts_node || !before.is_empty()) && before.chars().all(|c| "[{,".contains(c));
         out.push_str(&word[..word.len() - rest.len()]);
         out.push_str(&rest.replace(',', if is_tag { "." } else { " ," }));
     }
     Cow::Owned(out)
 }
 
-fn explain(error: &libyaml_safer::Error) -> YamlError {
+fn to_yaml_error(error: &libyaml_safer::Error) -> YamlError {
     let line = error.problem_mark().map_or(1, |mark| mark.line + 1);
     let message = match error.context() {
         Some(context) if !context.is_empty() => format!("{context}, {}", error.problem()),
@@ -127,14 +131,14 @@ fn explain(error: &libyaml_safer::Error) -> YamlError {
 #[derive(Default)]
 struct Loader {
     root: Option<Node>,
-    open: Vec<Open>,
-    nodes: usize,
+    open_collections: Vec<OpenCollection>,
+    node_count: usize,
     /// Values with an anchor, which aliases can repeat.
     anchors: BTreeMap<String, Node>,
 }
 
 /// A list or mapping that is still being read. In a mapping, keys and values alternate.
-struct Open {
+struct OpenCollection {
     line: u64,
     is_map: bool,
     anchor: Option<String>,
@@ -144,7 +148,7 @@ struct Open {
 // === impl Loader ===
 
 impl Loader {
-    fn take(&mut self, event: Event) -> Result<(), YamlError> {
+    fn handle_event(&mut self, event: Event) -> Result<(), YamlError> {
         let line = event.start_mark.line + 1;
         match event.data {
             EventData::Alias { anchor } => {
@@ -153,19 +157,19 @@ impl Loader {
                     return Err(YamlError { line, message });
                 };
                 let value = node.value.clone();
-                self.nodes += value.size();
-                self.done(Node { line, value }, None)
+                self.node_count += value.size();
+                self.add_node(Node { line, value }, None)
             }
             EventData::Scalar { anchor, tag, value, plain_implicit, .. } => {
-                let value = tag::scalar(tag.as_deref(), value, plain_implicit, line)?;
-                self.done(Node { line, value }, anchor)
+                let value = tag::resolve_scalar(tag.as_deref(), value, plain_implicit, line)?;
+                self.add_node(Node { line, value }, anchor)
             }
             EventData::SequenceStart { anchor, .. } => self.open(line, false, anchor),
             EventData::MappingStart { anchor, .. } => self.open(line, true, anchor),
-            EventData::SequenceEnd | EventData::MappingEnd => match self.open.pop() {
+            EventData::SequenceEnd | EventData::MappingEnd => match self.open_collections.pop() {
                 Some(mut open) => {
                     let anchor = open.anchor.take();
-                    self.done(open.close(), anchor)
+                    self.add_node(open.close(), anchor)
                 }
                 None => Ok(()),
             },
@@ -174,23 +178,23 @@ impl Loader {
     }
 
     fn open(&mut self, line: u64, is_map: bool, anchor: Option<String>) -> Result<(), YamlError> {
-        if self.open.len() >= YAML_DEPTH {
+        if self.open_collections.len() >= YAML_DEPTH {
             return Err(YamlError { line, message: format!("nested deeper than {YAML_DEPTH}") });
         }
-        self.open.push(Open { line, is_map, anchor, items: Vec::new() });
+        self.open_collections.push(OpenCollection { line, is_map, anchor, items: Vec::new() });
         Ok(())
     }
 
-    fn done(&mut self, node: Node, anchor: Option<String>) -> Result<(), YamlError> {
-        self.nodes += 1;
-        if self.nodes > YAML_NODES {
+    fn add_node(&mut self, node: Node, anchor: Option<String>) -> Result<(), YamlError> {
+        self.node_count += 1;
+        if self.node_count > YAML_NODES {
             let message = format!("more than {YAML_NODES} values");
             return Err(YamlError { line: node.line, message });
         }
         if let Some(anchor) = anchor {
             self.anchors.insert(anchor, node.clone());
         }
-        match self.open.last_mut() {
+        match self.open_collections.last_mut() {
             Some(open) => open.items.push(node),
             None => self.root = Some(node),
         }
@@ -198,9 +202,9 @@ impl Loader {
     }
 }
 
-// === impl Open ===
+// === impl OpenCollection ===
 
-impl Open {
+impl OpenCollection {
     fn close(self) -> Node {
         let value = if self.is_map {
             let mut items = self.items.into_iter();
@@ -282,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_port_to_go_refuses_is_refused() {
+    fn input_that_the_go_port_rejects_is_rejected() {
         assert!(load("a: \"https:\\/\\/b\"\n").unwrap_err().message.contains("without a"));
         assert!(load("a: \"b\\\\/c\"\nb: c\\/d\n").is_ok());
         assert!(load("%YAML 1.1\n---\na: b\n").is_ok());

@@ -5,7 +5,9 @@
 
 use std::time::Duration;
 
-use multibeam_model::attachment::{ATTACHMENTS, Attachment, MAX_PAYLOAD_BYTES, RUN_ROOM, Subject};
+use multibeam_model::attachment::{
+    ATTACHMENTS_FILE_NAME, Attachment, AttachmentSubject, MAX_PAYLOAD_BYTES, RUN_ATTACHMENT_QUOTA,
+};
 use multibeam_model::command::{Refusal, Reply};
 use multibeam_model::timeline::Timeline;
 use multibeam_model::{RunId, TargetId};
@@ -26,48 +28,56 @@ const MAX_CONTENT_BYTES: usize = MAX_FILE_BYTES + (4 << 10);
 
 /// An attachment of a run that is not compressed yet.
 #[derive(Debug)]
-pub(crate) struct Content {
-    pub(crate) subject: Subject,
+pub(crate) struct UncompressedAttachment {
+    pub(crate) subject: AttachmentSubject,
     pub(crate) version: u64,
     pub(crate) bytes: Vec<u8>,
 }
 
 /// What became of an attachment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Stored {
-    Yes,
-    NoRoom,
+pub(crate) enum AttachOutcome {
+    Stored,
+    NoSpace,
     /// The aggregators are too old, or did not answer in time.
-    No,
+    NotStored,
 }
 
 impl Ledger {
     /// Like [`Ledger::attach`], for a caller that cannot wait through an outage.
-    pub(crate) async fn try_attach(&self, run: &RunId, content: Content) -> Stored {
-        timeout(LEDGER_TIMEOUT, self.attach(run, content)).await.unwrap_or(Stored::No)
+    pub(crate) async fn try_attach(
+        &self,
+        run: &RunId,
+        content: UncompressedAttachment,
+    ) -> AttachOutcome {
+        timeout(LEDGER_TIMEOUT, self.attach(run, content)).await.unwrap_or(AttachOutcome::NotStored)
     }
 
     /// Stores an attachment, unless the run ends together with this coordinator. This waits until
     /// an aggregator answers.
-    pub(crate) async fn attach(&self, run: &RunId, content: Content) -> Stored {
-        if !self.takes_attachments {
-            return Stored::No;
+    pub(crate) async fn attach(
+        &self,
+        run: &RunId,
+        content: UncompressedAttachment,
+    ) -> AttachOutcome {
+        if !self.stores_attachments {
+            return AttachOutcome::NotStored;
         }
-        let Content { subject, version, bytes } = content;
+        let UncompressedAttachment { subject, version, bytes } = content;
         let Ok(Ok(payload)) = spawn_blocking(move || zstd::bulk::compress(&bytes, 3)).await else {
-            return Stored::No;
+            return AttachOutcome::NotStored;
         };
         if payload.len() > MAX_PAYLOAD_BYTES {
-            return Stored::NoRoom;
+            return AttachOutcome::NoSpace;
         }
         let entry = Attachment { run: run.clone(), subject, version, payload }.encode();
         let replies = self.propose_encoded(vec![entry.into()]).await;
         match replies.as_deref() {
-            Ok([Reply::Done | Reply::Duplicate]) => Stored::Yes,
-            Ok([Reply::Refused(Refusal::Conflict)]) => Stored::NoRoom,
+            Ok([Reply::Done | Reply::Duplicate]) => AttachOutcome::Stored,
+            Ok([Reply::Refused(Refusal::Conflict)]) => AttachOutcome::NoSpace,
             _ => {
                 tracing::info!(%run, ?subject, ?replies, "the ledger did not take an attachment");
-                Stored::No
+                AttachOutcome::NotStored
             }
         }
     }
@@ -78,11 +88,12 @@ impl Ledger {
         run: &RunId,
         target: Option<TargetId>,
     ) -> Result<Vec<Attachment>, Status> {
-        if !self.takes_attachments {
+        if !self.stores_attachments {
             return Ok(Vec::new());
         }
         let target = target.map(|target| target.0);
-        let request = FetchRequest { run: run.0.clone(), target, file: ATTACHMENTS.to_owned() };
+        let request =
+            FetchRequest { run: run.0.clone(), target, file: ATTACHMENTS_FILE_NAME.to_owned() };
         let fetched = retry(Backoff::SERVICE, random, || self.fetch_attachments(request.clone()));
         let bytes = match timeout(LEDGER_TIMEOUT, fetched).await {
             Ok(Err(status)) if matches!(status.code(), Code::InvalidArgument | Code::NotFound) => {
@@ -91,14 +102,15 @@ impl Ledger {
             Ok(fetched) => fetched?,
             Err(_) => return Err(Status::unavailable("no aggregator answers")),
         };
-        let mut all = Vec::new();
-        let mut rest = &bytes[..];
-        while !rest.is_empty() {
-            let (attachment, after) = Attachment::decode(rest).map_err(unreadable)?;
-            all.push(attachment);
-            rest = after;
+        let mut attachments = Vec::new();
+        let mut undecoded = &bytes[..];
+        while !undecoded.is_empty() {
+            let (attachment, after) =
+                Attachment::decode(undecoded).map_err(attachment_read_error)?;
+            attachments.push(attachment);
+            undecoded = after;
         }
-        Ok(all)
+        Ok(attachments)
     }
 
     async fn fetch_attachments(&self, request: FetchRequest) -> Result<Vec<u8>, Status> {
@@ -107,8 +119,8 @@ impl Ledger {
         while let Some(chunk) = chunks.message().await? {
             bytes.extend_from_slice(&chunk.data);
             // Each attachment also has a header.
-            if bytes.len() > 2 * RUN_ROOM {
-                return Err(unreadable("there are too many"));
+            if bytes.len() > 2 * RUN_ATTACHMENT_QUOTA {
+                return Err(attachment_read_error("there are too many"));
             }
         }
         Ok(bytes)
@@ -118,22 +130,25 @@ impl Ledger {
     pub(crate) async fn timeline(&self, run: &RunId) -> Result<Timeline, Status> {
         let mut timeline = Timeline::default();
         for attachment in self.attachments(run, None).await? {
-            timeline.add(from_json(&attachment)?);
+            timeline.add(parse_json_attachment(&attachment)?);
         }
         Ok(timeline)
     }
 }
 
 /// The content of an attachment.
-pub(crate) fn unpack(attachment: &Attachment) -> Result<Vec<u8>, Status> {
-    multibeam_rt::packed::unpack(&attachment.payload, MAX_CONTENT_BYTES).map_err(unreadable)
+pub(crate) fn decompress_attachment(attachment: &Attachment) -> Result<Vec<u8>, Status> {
+    multibeam_rt::packed::unpack(&attachment.payload, MAX_CONTENT_BYTES)
+        .map_err(attachment_read_error)
 }
 
 /// The content of an attachment that is JSON.
-pub(crate) fn from_json<T: serde::de::DeserializeOwned>(json: &Attachment) -> Result<T, Status> {
-    serde_json::from_slice(&unpack(json)?).map_err(unreadable)
+pub(crate) fn parse_json_attachment<T: serde::de::DeserializeOwned>(
+    attachment: &Attachment,
+) -> Result<T, Status> {
+    serde_json::from_slice(&decompress_attachment(attachment)?).map_err(attachment_read_error)
 }
 
-pub(crate) fn unreadable(why: impl std::fmt::Display) -> Status {
-    Status::internal(format!("the attachments of the run cannot be read: {why}"))
+pub(crate) fn attachment_read_error(reason: impl std::fmt::Display) -> Status {
+    Status::internal(format!("the attachments of the run cannot be read: {reason}"))
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use multibeam_model::event::{Event, What};
+use multibeam_model::event::{Event, EventKind};
 use multibeam_model::{Moment, Timestamp};
 use multibeam_rt::clock::{Stopwatch, wall_ns};
 
@@ -37,9 +37,9 @@ impl Clock {
     }
 
     fn elapsed(&mut self) -> Duration {
-        let read = self.stopwatch.read();
-        self.skipped = self.stopped_at.map_or(self.skipped, |at| read.saturating_sub(at));
-        read.saturating_sub(self.skipped)
+        let total = self.stopwatch.read();
+        self.skipped = self.stopped_at.map_or(self.skipped, |at| total.saturating_sub(at));
+        total.saturating_sub(self.skipped)
     }
 
     /// Waits until a moment, or for ever without one. After a pause it ends early.
@@ -53,12 +53,12 @@ impl Clock {
 }
 
 /// An event that happens now.
-pub(crate) fn event(what: What) -> Event {
-    Event { at: wall(), what }
+pub(crate) fn timestamped_event(kind: EventKind) -> Event {
+    Event { at: wall_time(), what: kind }
 }
 
 /// The wall clock, for reports only.
-pub(crate) fn wall() -> Timestamp {
+pub(crate) fn wall_time() -> Timestamp {
     Timestamp(wall_ns())
 }
 
@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_stopped_clock_goes_on_where_it_stood() {
+    async fn a_stopped_clock_resumes_at_the_same_reading() {
         let mut clock = Clock::start();
         for (is_stopped, reading) in
             [(false, 1), (true, 1), (true, 1), (false, 2), (true, 2), (false, 3)]

@@ -11,13 +11,13 @@ use tokio::sync::mpsc;
 use tonic::Status;
 use tracing::{Instrument as _, Span};
 
-use crate::effects::{Effect, Performed};
+use crate::effects::{CommitOutcome, Effect};
 use crate::ledger::Ledger;
-use crate::messages::ToHub;
+use crate::messages::HubMessage;
 use crate::reconcile::{self, LedgerReplies};
 
 /// How many decisions go into one request. With more, the first ones would only have to wait.
-const BATCH: usize = 256;
+const MAX_BATCH_DECISIONS: usize = 256;
 
 /// Commits the effects of a run until the run is forgotten.
 pub(crate) async fn run(
@@ -25,18 +25,18 @@ pub(crate) async fn run(
     run: RunId,
     epoch: Epoch,
     mut effects: mpsc::UnboundedReceiver<Effect>,
-    hub: mpsc::Sender<ToHub>,
+    hub: mpsc::Sender<HubMessage>,
 ) {
     let committer = Committer { ledger, run, epoch };
     let mut held_back = None;
     while let Some(batch) = next_batch(&mut held_back, &mut effects).await {
-        let performed = committer.commit(batch).await.unwrap_or_else(|status| Performed {
-            refused_for_good: Some(status.message().to_owned()),
-            ..Performed::default()
+        let outcome = committer.commit(batch).await.unwrap_or_else(|status| CommitOutcome {
+            permanent_refusal: Some(status.message().to_owned()),
+            ..CommitOutcome::default()
         });
-        let fenced = performed.newest.is_some() || performed.refused_for_good.is_some();
-        let to_hub = ToHub::Performed { run: committer.run.clone(), performed };
-        if hub.send(to_hub).await.is_err() || fenced {
+        let must_stop = outcome.newer_epoch.is_some() || outcome.permanent_refusal.is_some();
+        let to_hub = HubMessage::Committed { run: committer.run.clone(), outcome };
+        if hub.send(to_hub).await.is_err() || must_stop {
             return;
         }
     }
@@ -52,19 +52,19 @@ async fn next_batch(
         Some(effect) => effect,
         None => effects.recv().await?,
     };
-    let mut verdicts_only = reconcile::is_verdict(&first);
-    let mut decisions = first.decisions.len();
+    let mut verdicts_only = reconcile::contains_verdict(&first);
+    let mut decision_count = first.decisions.len();
     let mut batch = vec![first];
-    while decisions < BATCH
+    while decision_count < MAX_BATCH_DECISIONS
         && let Ok(effect) = effects.try_recv()
     {
-        let verdict = reconcile::is_verdict(&effect);
-        if verdict && !verdicts_only {
+        let has_verdict = reconcile::contains_verdict(&effect);
+        if has_verdict && !verdicts_only {
             *held_back = Some(effect);
             break;
         }
-        verdicts_only &= verdict;
-        decisions += effect.decisions.len();
+        verdicts_only &= has_verdict;
+        decision_count += effect.decisions.len();
         batch.push(effect);
     }
     Some(batch)
@@ -82,19 +82,21 @@ impl Committer {
     ///
     /// # Errors
     /// If the ledger will never accept it.
-    async fn commit(&self, mut batch: Vec<Effect>) -> Result<Performed, Status> {
+    async fn commit(&self, mut batch: Vec<Effect>) -> Result<CommitOutcome, Status> {
         for effect in &mut batch {
-            self.record_all(std::mem::take(&mut effect.records)).await;
+            self.propose_records(std::mem::take(&mut effect.records)).await;
             for content in std::mem::take(&mut effect.attachments) {
                 self.ledger.attach(&self.run, content).await;
             }
         }
         let mut record = None;
-        if batch.iter().any(reconcile::is_verdict) {
-            let mut found = self.record().await?;
-            batch.iter_mut().for_each(|effect| reconcile::correct_verdicts(effect, &found));
-            batch.iter().for_each(|effect| reconcile::add_ends(effect, &mut found));
-            record = Some(found);
+        if batch.iter().any(reconcile::contains_verdict) {
+            let mut current_record = self.read_run_record().await?;
+            batch
+                .iter_mut()
+                .for_each(|effect| reconcile::correct_verdicts(effect, &current_record));
+            batch.iter().for_each(|effect| reconcile::add_target_ends(effect, &mut current_record));
+            record = Some(current_record);
         }
         let decisions = batch.iter().flat_map(|effect| &effect.decisions);
         let commands: Vec<Command> = decisions
@@ -110,19 +112,19 @@ impl Committer {
                 self.ledger.propose(&commands).instrument(span).await?
             }
         };
-        let (mut performed, answers) = perform(batch, replies);
-        if performed.newest.is_none() {
-            if answers.show_seals() {
-                record = Some(self.record().await?);
+        let (mut outcome, ledger_replies) = process_replies(batch, replies);
+        if outcome.newer_epoch.is_none() {
+            if ledger_replies.reveal_sealed_attempts() {
+                record = Some(self.read_run_record().await?);
             }
-            performed.answers = answers.inputs(record.as_ref());
+            outcome.scheduler_inputs = ledger_replies.into_scheduler_inputs(record.as_ref());
         }
-        performed.record = record.map(Arc::new);
-        Ok(performed)
+        outcome.record = record.map(Arc::new);
+        Ok(outcome)
     }
 
     /// Sends records, one by one because they are large. Ledgers of earlier versions do not accept them.
-    async fn record_all(&self, records: Vec<Command>) {
+    async fn propose_records(&self, records: Vec<Command>) {
         for record in records {
             if let Err(status) = self.ledger.propose(&[record]).await {
                 let message = status.message();
@@ -132,61 +134,61 @@ impl Committer {
         }
     }
 
-    async fn record(&self) -> Result<RunRecord, Status> {
-        retry(Backoff::SERVICE, random, || self.ledger.record(&self.run)).await
+    async fn read_run_record(&self) -> Result<RunRecord, Status> {
+        retry(Backoff::SERVICE, random, || self.ledger.read_run_record(&self.run)).await
     }
 }
 
 /// Turns the ledger's replies into what is to be done next.
-fn perform(batch: Vec<Effect>, replies: Vec<Reply>) -> (Performed, LedgerReplies) {
-    let mut performed = Performed::default();
-    let mut answers = LedgerReplies::default();
+fn process_replies(batch: Vec<Effect>, replies: Vec<Reply>) -> (CommitOutcome, LedgerReplies) {
+    let mut outcome = CommitOutcome::default();
+    let mut ledger_replies = LedgerReplies::default();
     let mut replies = replies.into_iter();
     for effect in batch {
-        let refused_before = answers.refused.len();
+        let refused_before = ledger_replies.refused.len();
         for decision in effect.decisions {
             match (replies.next(), &decision) {
                 (Some(Reply::Refused(Refusal::OldEpoch { newest })), _) => {
-                    performed.newest = Some(newest);
+                    outcome.newer_epoch = Some(newest);
                 }
-                (Some(Reply::Refused(why)), Decision::HandOut { attempt, .. }) => {
-                    answers.refused.push((*attempt, why));
+                (Some(Reply::Refused(refusal)), Decision::HandOut { attempt, .. }) => {
+                    ledger_replies.refused.push((*attempt, refusal));
                 }
                 (
                     Some(Reply::AlreadySealed),
                     Decision::Lose { attempt, .. } | Decision::Return { attempt },
-                ) => answers.voided.push(*attempt),
+                ) => ledger_replies.already_sealed.push(*attempt),
                 // Its own assignment was refused.
                 (
                     Some(Reply::Refused(_)),
                     Decision::Lose { attempt, .. } | Decision::Return { attempt },
-                ) => answers.taken.push(*attempt),
-                (Some(Reply::Refused(why)), decision) => {
-                    let kind = kind(decision);
-                    tracing::error!(kind, %why, "the ledger refused a decision");
+                ) => ledger_replies.ended.push(*attempt),
+                (Some(Reply::Refused(refusal)), decision) => {
+                    let kind = decision_kind(decision);
+                    tracing::error!(kind, why = %refusal, "the ledger refused a decision");
                 }
-                (Some(_), Decision::HandOut { .. }) => performed.handed_out += 1,
+                (Some(_), Decision::HandOut { .. }) => outcome.assignments += 1,
                 (Some(_), Decision::Lose { attempt, .. } | Decision::Return { attempt }) => {
-                    answers.taken.push(*attempt);
-                    performed.ended.push(decision);
+                    ledger_replies.ended.push(*attempt);
+                    outcome.ended_attempts.push(decision);
                 }
                 _ => {}
             }
         }
-        if performed.newest.is_some() {
+        if outcome.newer_epoch.is_some() {
             break;
         }
-        if answers.refused.len() == refused_before {
-            performed.sends.extend(effect.sends);
+        if ledger_replies.refused.len() == refused_before {
+            outcome.worker_messages.extend(effect.worker_messages);
         }
-        performed.events.extend(effect.events);
-        drop(effect.farewell);
+        outcome.events.extend(effect.events);
+        drop(effect.shutdown_ack);
     }
-    (performed, answers)
+    (outcome, ledger_replies)
 }
 
 /// The kind of a decision, for the log. The whole decision may be long.
-fn kind(decision: &Decision) -> &'static str {
+fn decision_kind(decision: &Decision) -> &'static str {
     match decision {
         Decision::AdmitCatalog { .. } => "catalog",
         Decision::OpenSession { .. } => "open session",

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use multibeam_model::command::Command;
 use multibeam_model::command::Decision;
-use multibeam_model::event::What;
+use multibeam_model::event::EventKind;
 use multibeam_model::link::CoordinatorMessage;
 use multibeam_model::record::RunRecord;
 use multibeam_model::{Epoch, WorkerId};
@@ -13,8 +13,8 @@ use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
 use tracing::Span;
 
-use crate::attachments::Content;
-use crate::workers::Farewell;
+use crate::attachments::UncompressedAttachment;
+use crate::workers::ShutdownAck;
 
 /// Something that a run wants done. Effects are performed in order.
 #[derive(Debug, Default)]
@@ -22,34 +22,34 @@ pub(crate) struct Effect {
     /// Records for the ledger, sent first. Nothing depends on whether it accepts them.
     pub(crate) records: Vec<Command>,
     /// The same for attachments.
-    pub(crate) attachments: Vec<Content>,
+    pub(crate) attachments: Vec<UncompressedAttachment>,
     /// Decisions that have to be durable before anything else.
     pub(crate) decisions: Vec<Decision>,
     /// Messages to send once all of them have taken effect.
-    pub(crate) sends: Vec<(WorkerId, CoordinatorMessage)>,
+    pub(crate) worker_messages: Vec<(WorkerId, CoordinatorMessage)>,
     /// Events to show after that.
-    pub(crate) events: Vec<What>,
+    pub(crate) events: Vec<EventKind>,
     /// Held back until then, too.
-    pub(crate) farewell: Option<Arc<Farewell>>,
+    pub(crate) shutdown_ack: Option<Arc<ShutdownAck>>,
     /// The span that the effect is traced under.
     pub(crate) span: Option<Span>,
 }
 
 /// Where a run's effects go.
 #[derive(Debug)]
-pub(crate) struct Effects {
-    to: mpsc::UnboundedSender<Effect>,
+pub(crate) struct EffectSender {
+    sender: mpsc::UnboundedSender<Effect>,
     committer: AbortHandle,
 }
 
-impl Effects {
-    pub(crate) fn new(to: mpsc::UnboundedSender<Effect>, committer: AbortHandle) -> Self {
-        Self { to, committer }
+impl EffectSender {
+    pub(crate) fn new(sender: mpsc::UnboundedSender<Effect>, committer: AbortHandle) -> Self {
+        Self { sender, committer }
     }
 
     pub(crate) fn send(&self, effect: Effect) {
         // The committer ends only when this coordinator is no longer active.
-        let _ = self.to.send(effect);
+        let _ = self.sender.send(effect);
     }
 
     /// Ends the committer, even while it waits for the ledger.
@@ -60,22 +60,22 @@ impl Effects {
 
 /// The result of a batch of [`Effect`]s.
 #[derive(Debug, Default)]
-pub(crate) struct Performed {
+pub(crate) struct CommitOutcome {
     /// Messages to send now.
-    pub(crate) sends: Vec<(WorkerId, CoordinatorMessage)>,
+    pub(crate) worker_messages: Vec<(WorkerId, CoordinatorMessage)>,
     /// Events to show now.
-    pub(crate) events: Vec<What>,
+    pub(crate) events: Vec<EventKind>,
     /// Inputs for the scheduler, in order: losses and returns that had no effect, those that took effect, and
     /// assignments that were refused, whose orders are not sent.
-    pub(crate) answers: Vec<Input>,
+    pub(crate) scheduler_inputs: Vec<Input>,
     /// The ledger's record of the run, if it was read.
     pub(crate) record: Option<Arc<RunRecord>>,
     /// Losses and returns that took effect.
-    pub(crate) ended: Vec<Decision>,
+    pub(crate) ended_attempts: Vec<Decision>,
     /// How many assignments took effect.
-    pub(crate) handed_out: u64,
+    pub(crate) assignments: u64,
     /// The epoch of a newer coordinator, if there is one.
-    pub(crate) newest: Option<Epoch>,
+    pub(crate) newer_epoch: Option<Epoch>,
     /// Why the aggregator permanently refuses this coordinator, if it does.
-    pub(crate) refused_for_good: Option<String>,
+    pub(crate) permanent_refusal: Option<String>,
 }

@@ -18,24 +18,24 @@ use tokio::sync::{broadcast, mpsc, oneshot, watch};
 use tokio::time::Instant;
 use tonic::Status;
 
-use crate::hub::{Task, Until};
+use crate::hub::{HubTask, StopSignals};
 use crate::ledger::Ledger;
 use crate::messages::ActiveHub;
-use crate::messages::ToHub;
+use crate::messages::HubMessage;
 use crate::metrics::CoordinatorMetrics;
 use crate::takeover;
 
 /// How often the active coordinator says that it is alive, and how often a standby tries to take over.
-const ATTENDANCE: Duration = Duration::from_secs(5);
-const CLAIM: Duration = Duration::from_secs(3);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
+const CLAIM_INTERVAL: Duration = Duration::from_secs(3);
 
 /// How long a coordinator that shuts down tries to tell the ledger. If that fails, the next one has to wait
 /// until this one has been silent for long enough.
-const LEAVING: Duration = Duration::from_secs(3);
+const RESIGN_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long a coordinator grants leases after the ledger has confirmed that it is the active one. This is
 /// shorter than the 15 s of silence after which the ledger admits another one.
-pub(crate) const CONFIRMED: Duration = Duration::from_secs(10);
+pub(crate) const CONFIRMATION_VALIDITY: Duration = Duration::from_secs(10);
 
 /// Why a coordinator cannot serve.
 #[derive(Debug, thiserror::Error)]
@@ -53,7 +53,7 @@ pub struct Hub {
     role: watch::Receiver<Role>,
     metrics: CoordinatorMetrics,
     /// Whether [`Hub::standing`] has returned anything yet.
-    has_logged: bool,
+    has_reported_role: bool,
 }
 
 /// Whether this coordinator is active or on standby.
@@ -81,18 +81,19 @@ impl Hub {
         let claimed = ledger.claim(name, true).await;
         let claimed = claimed.map_err(|status| HubError::Claim(status.message().to_owned()))?;
         let epoch = claimed.map_err(|other| HubError::Claim(format!("{} is active", other.0)))?;
-        let (inbox, messages) = mpsc::channel(Task::QUEUE);
+        let (inbox, messages) = mpsc::channel(HubTask::INBOX_CAPACITY);
         let active = ActiveHub { epoch, inbox };
         let metrics = CoordinatorMetrics::default();
-        let task = Task::new(ledger.clone(), &active, None, metrics.clone());
+        let task = HubTask::new(ledger.clone(), &active, None, metrics.clone());
         let (role_tx, role) = watch::channel(Role::Active(active));
         let drain = spawner.drain();
         spawner.spawn("hub", async move {
-            let until = Until { fenced: std::future::pending(), shutdown: drain.requested() };
-            task.run(messages, until).await;
+            let stop_signals =
+                StopSignals { fenced: std::future::pending(), shutdown: drain.requested() };
+            task.run(messages, stop_signals).await;
             role_tx.send_replace(Role::Standby("none".to_owned()));
         });
-        Ok(Self { spawner: spawner.clone(), ledger, role, metrics, has_logged: false })
+        Ok(Self { spawner: spawner.clone(), ledger, role, metrics, has_reported_role: false })
     }
 
     /// Waits on standby at the ledger behind `aggregator`. Once no other coordinator is active, it takes over
@@ -106,7 +107,7 @@ impl Hub {
         take_over: bool,
         spawner: &Spawner,
     ) -> Self {
-        let ledger = Ledger::of_service(aggregator);
+        let ledger = Ledger::for_service(aggregator);
         let unknown = Role::Standby("not known yet".to_owned());
         let (role_tx, role) = watch::channel(unknown);
         let metrics = CoordinatorMetrics::default();
@@ -122,7 +123,7 @@ impl Hub {
         spawner.spawn("hub", async move {
             candidate.run(drain).await;
         });
-        Self { spawner: spawner.clone(), ledger, role, metrics, has_logged: false }
+        Self { spawner: spawner.clone(), ledger, role, metrics, has_reported_role: false }
     }
 
     /// Registers `coordinator_*`: what is in progress while it is active, and how much it has assigned and lost.
@@ -134,13 +135,13 @@ impl Hub {
     /// otherwise the name of the active one, or why that is not known. The first call returns at once.
     pub async fn role_changed(&mut self) -> Option<String> {
         // The sender lives as long as the hub's task. After that, nothing changes.
-        if self.has_logged && self.role.changed().await.is_err() {
+        if self.has_reported_role && self.role.changed().await.is_err() {
             std::future::pending::<()>().await;
         }
-        self.has_logged = true;
+        self.has_reported_role = true;
         match &*self.role.borrow_and_update() {
             Role::Active(_) => None,
-            Role::Standby(who) => Some(who.clone()),
+            Role::Standby(active_name) => Some(active_name.clone()),
         }
     }
 
@@ -150,19 +151,19 @@ impl Hub {
         self.role_changed().await
     }
 
-    /// Waits until the reason why this coordinator cannot reach its ledger differs from `known`, and returns
+    /// Waits until the reason why this coordinator cannot reach its ledger differs from `previous`, and returns
     /// it. `None` means that the ledger can be reached.
-    pub async fn ledger_trouble(&self, known: Option<&str>) -> Option<String> {
-        self.ledger.outage_changed(known).await
+    pub async fn ledger_trouble(&self, previous: Option<&str>) -> Option<String> {
+        self.ledger.outage_changed(previous).await
     }
 
     /// Waits until this coordinator is active. Gives the ids of the runs that end meanwhile.
     #[doc(hidden)]
-    pub async fn ends(&self) -> broadcast::Receiver<RunId> {
+    pub async fn subscribe_to_run_ends(&self) -> broadcast::Receiver<RunId> {
         let mut role = self.role.clone();
         loop {
             role.mark_unchanged();
-            if let Ok(ends) = self.ask(|reply| ToHub::Ends { reply }).await {
+            if let Ok(ends) = self.ask(|reply| HubMessage::SubscribeToRunEnds { reply }).await {
                 return ends;
             }
             if role.changed().await.is_err() {
@@ -175,7 +176,13 @@ impl Hub {
     #[cfg(test)]
     pub(crate) fn from_active(active: ActiveHub, ledger: Ledger, spawner: Spawner) -> Self {
         let (_, role) = watch::channel(Role::Active(active));
-        Self { spawner, ledger, role, metrics: CoordinatorMetrics::default(), has_logged: false }
+        Self {
+            spawner,
+            ledger,
+            role,
+            metrics: CoordinatorMetrics::default(),
+            has_reported_role: false,
+        }
     }
 
     /// The hub itself.
@@ -185,17 +192,17 @@ impl Hub {
     pub(crate) fn active(&self) -> Result<ActiveHub, Status> {
         match &*self.role.borrow() {
             Role::Active(active) => Ok(active.clone()),
-            Role::Standby(who) => {
+            Role::Standby(active_name) => {
                 let mut status = Status::unavailable(match self.ledger.outage() {
                     Some(outage) => format!(
                         "{outage} (hint: a coordinator becomes active when a majority of the aggregators is up)"
                     ),
                     None => format!(
-                        "this coordinator is on standby; active coordinator: {who} (hint: give the addresses of all coordinators, and the active one is found)"
+                        "this coordinator is on standby; active coordinator: {active_name} (hint: give the addresses of all coordinators, and the active one is found)"
                     ),
                 });
-                let yes = tonic::metadata::MetadataValue::from_static("true");
-                status.metadata_mut().insert(multibeam_proto::STANDBY, yes);
+                let flag = tonic::metadata::MetadataValue::from_static("true");
+                status.metadata_mut().insert(multibeam_proto::STANDBY, flag);
                 Err(status)
             }
         }
@@ -204,9 +211,9 @@ impl Hub {
     /// Asks the hub something.
     pub(crate) async fn ask<T>(
         &self,
-        make: impl FnOnce(oneshot::Sender<T>) -> ToHub,
+        make_request: impl FnOnce(oneshot::Sender<T>) -> HubMessage,
     ) -> Result<T, Status> {
-        self.active()?.ask(make).await
+        self.active()?.ask(make_request).await
     }
 }
 
@@ -235,7 +242,7 @@ impl Candidate {
                     self.serve(epoch, &mut shutdown).await;
                     // The shutdown may have ended it, and such a future must not be polled again.
                     if drain.is_requested() {
-                        self.leave(epoch).await;
+                        self.resign(epoch).await;
                         return;
                     }
                     // The one that is active now took over on purpose.
@@ -249,27 +256,27 @@ impl Candidate {
             }
             tokio::select! {
                 () = &mut shutdown => return,
-                () = tokio::time::sleep(CLAIM) => {}
+                () = tokio::time::sleep(CLAIM_INTERVAL) => {}
             }
         }
     }
 
-    fn stand_by(&self, who: &str) {
+    fn stand_by(&self, active_name: &str) {
         self.role.send_if_modified(|role| {
-            let known = matches!(role, Role::Standby(before) if before == who);
-            if !known {
-                tracing::info!(in_office = who, "on standby");
-                *role = Role::Standby(who.to_owned());
+            let is_unchanged = matches!(role, Role::Standby(before) if before == active_name);
+            if !is_unchanged {
+                tracing::info!(in_office = active_name, "on standby");
+                *role = Role::Standby(active_name.to_owned());
             }
-            !known
+            !is_unchanged
         });
     }
 
     /// Lets another coordinator take over at once. The processes continue, but their leases are not renewed
     /// any more.
-    async fn leave(&self, epoch: Epoch) {
+    async fn resign(&self, epoch: Epoch) {
         self.role.send_replace(Role::Standby("none".to_owned()));
-        match tokio::time::timeout(LEAVING, self.ledger.leave(epoch)).await {
+        match tokio::time::timeout(RESIGN_TIMEOUT, self.ledger.resign(epoch)).await {
             Ok(Ok(())) => tracing::info!(%epoch, "gave up the active role"),
             Ok(Err(status)) => {
                 tracing::warn!(code = ?status.code(), message = status.message(), "cannot give up the active role");
@@ -281,25 +288,25 @@ impl Candidate {
     /// Serves until a newer coordinator is active or the program ends.
     async fn serve(&self, epoch: Epoch, mut shutdown: impl Future<Output = ()> + Unpin) {
         tracing::info!(%epoch, "became the active coordinator");
-        let (inbox, messages) = mpsc::channel(Task::QUEUE);
+        let (inbox, messages) = mpsc::channel(HubTask::INBOX_CAPACITY);
         let active = ActiveHub { epoch, inbox };
         let (confirmed_tx, confirmed) = watch::channel(Instant::now());
         let metrics = self.metrics.clone();
-        let mut task = Task::new(self.ledger.clone(), &active, Some(confirmed), metrics);
-        let attendance = attend(&self.ledger, epoch, confirmed_tx);
-        tokio::pin!(attendance);
+        let mut task = HubTask::new(self.ledger.clone(), &active, Some(confirmed), metrics);
+        let heartbeats = send_heartbeats(&self.ledger, epoch, confirmed_tx);
+        tokio::pin!(heartbeats);
         // If this one forced its way in, the previous one may have granted leases a moment ago.
-        let margin = if self.take_over { CONFIRMED } else { Duration::ZERO };
-        task.expect_other_renewals(margin);
-        let open = retry(Backoff::SERVICE, random, || {
-            takeover::open_runs(&self.ledger, &self.host, margin)
+        let margin = if self.take_over { CONFIRMATION_VALIDITY } else { Duration::ZERO };
+        task.set_predecessor_lease_margin(margin);
+        let unfinished_runs = retry(Backoff::SERVICE, random, || {
+            takeover::load_unfinished_runs(&self.ledger, &self.host, margin)
         });
-        let open = tokio::select! {
+        let unfinished_runs = tokio::select! {
             () = &mut shutdown => return,
-            () = &mut attendance => return,
-            open = open => open,
+            () = &mut heartbeats => return,
+            unfinished_runs = unfinished_runs => unfinished_runs,
         };
-        match open {
+        match unfinished_runs {
             Ok(runs) => task.take_over(runs),
             Err(status) => {
                 tracing::error!(code = ?status.code(), message = status.message(), "cannot read the runs in progress from the ledger");
@@ -307,18 +314,18 @@ impl Candidate {
             }
         }
         self.role.send_replace(Role::Active(active));
-        task.run(messages, Until { fenced: attendance, shutdown }).await;
+        task.run(messages, StopSignals { fenced: heartbeats, shutdown }).await;
         tracing::info!(%epoch, "stopped being the active coordinator");
     }
 }
 
 /// Tells the ledger that this coordinator is alive, until a newer one is active.
-async fn attend(ledger: &Ledger, epoch: Epoch, confirmed: watch::Sender<Instant>) {
+async fn send_heartbeats(ledger: &Ledger, epoch: Epoch, confirmed: watch::Sender<Instant>) {
     loop {
-        let asked = Instant::now();
-        match tokio::time::timeout(ATTENDANCE, ledger.attend(epoch)).await {
+        let sent_at = Instant::now();
+        match tokio::time::timeout(HEARTBEAT_INTERVAL, ledger.heartbeat(epoch)).await {
             Ok(Ok(newest)) if newest == epoch => {
-                confirmed.send_replace(asked);
+                confirmed.send_replace(sent_at);
             }
             Ok(Ok(newest)) => {
                 tracing::warn!(%epoch, %newest, "a newer coordinator is active");
@@ -329,7 +336,7 @@ async fn attend(ledger: &Ledger, epoch: Epoch, confirmed: watch::Sender<Instant>
             }
             Err(_) => tracing::warn!("cannot confirm the active role: no answer"),
         }
-        tokio::time::sleep_until(asked + ATTENDANCE).await;
+        tokio::time::sleep_until(sent_at + HEARTBEAT_INTERVAL).await;
     }
 }
 
@@ -348,9 +355,13 @@ mod tests {
         let mut hub = Hub::stand_by(aggregator, name, "host".to_owned(), false, &tasks.spawner());
         while hub.role_changed().await.is_some() {}
         assert_eq!(hub.active().unwrap().epoch, Epoch(1));
-        assert_eq!(ledger.left(), Vec::<u64>::new(), "it stays active as long as it serves");
+        assert_eq!(
+            ledger.resigned_epochs(),
+            Vec::<u64>::new(),
+            "it stays active as long as it serves"
+        );
         let forced = tasks.shutdown(Duration::from_secs(60)).await.unwrap();
-        assert_eq!((ledger.left(), forced), (vec![1], vec![]));
+        assert_eq!((ledger.resigned_epochs(), forced), (vec![1], vec![]));
         assert!(hub.active().is_err());
     }
 }

@@ -28,11 +28,11 @@ struct Inner {
     /// How often a run was read.
     reads: u64,
     /// The fake ledger accepts only the first format, as if not all of its members were upgraded.
-    old: bool,
+    is_old_version: bool,
     /// The epochs whose coordinators have said that they shut down.
-    left: Vec<u64>,
+    resigned_epochs: Vec<u64>,
     /// How many more proposals find no leader.
-    outage: u32,
+    failing_proposals: u32,
     /// How many attachments have arrived.
     attachments: usize,
 }
@@ -54,30 +54,30 @@ impl FakeLedger {
     }
 
     /// From now on the fake ledger accepts only what the first version knew.
-    pub(crate) fn be_old(&self) {
-        self.inner().old = true;
+    pub(crate) fn simulate_old_version(&self) {
+        self.inner().is_old_version = true;
     }
 
     /// The next proposals find no leader.
-    pub(crate) fn be_away_for(&self, proposals: u32) {
-        self.inner().outage = proposals;
+    pub(crate) fn fail_next_proposals(&self, proposals: u32) {
+        self.inner().failing_proposals = proposals;
     }
 
-    pub(crate) fn attachments(&self) -> usize {
+    pub(crate) fn attachment_count(&self) -> usize {
         self.inner().attachments
     }
 
     /// How many specs the fake ledger remembers.
-    pub(crate) fn remembers(&self) -> usize {
+    pub(crate) fn specs_in_history(&self) -> usize {
         self.inner().state.history().specs()
     }
 
-    pub(crate) fn reads(&self) -> u64 {
+    pub(crate) fn run_read_count(&self) -> u64 {
         self.inner().reads
     }
 
-    pub(crate) fn left(&self) -> Vec<u64> {
-        self.inner().left.clone()
+    pub(crate) fn resigned_epochs(&self) -> Vec<u64> {
+        self.inner().resigned_epochs.clone()
     }
 
     pub(crate) fn record(&self, run: &RunId) -> Arc<RunRecord> {
@@ -98,15 +98,15 @@ impl Service for FakeLedger {
         request: Request<wire::ProposeRequest>,
     ) -> Result<Response<wire::ProposeResponse>, Status> {
         let commands = request.into_inner().commands;
-        if self.inner().old && commands.iter().any(|bytes| bytes[0] > 1) {
+        if self.inner().is_old_version && commands.iter().any(|bytes| bytes[0] > 1) {
             return Err(Status::failed_precondition("not accepted yet"));
         }
-        if self.inner().outage > 0 {
-            self.inner().outage -= 1;
+        if self.inner().failing_proposals > 0 {
+            self.inner().failing_proposals -= 1;
             return Err(Status::unavailable("no leader"));
         }
         let reply = |entry: &[u8]| {
-            if Attachment::is_in(entry) {
+            if Attachment::is_attachment(entry) {
                 self.inner().attachments += 1;
                 return Reply::Done;
             }
@@ -167,7 +167,7 @@ impl Service for FakeLedger {
         let wire::AttendRequest { epoch, leaves } = request.into_inner();
         let mut inner = self.inner();
         if leaves {
-            inner.left.push(epoch);
+            inner.resigned_epochs.push(epoch);
         }
         let newest = inner.state.epoch().0;
         Ok(Response::new(wire::AttendResponse { newest }))

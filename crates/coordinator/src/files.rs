@@ -23,13 +23,13 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
-use self::durable::Held;
-use self::folder::{AddError, FOLDERS, TargetFolder, is_allowed};
-use crate::attachments::Content;
+use self::durable::LocalOnlyFiles;
+use self::folder::{AddError, SUBDIRECTORIES, TargetFolder, is_acceptable_file};
+use crate::attachments::UncompressedAttachment;
 use crate::service::CoordinatorService;
 
 /// How many bytes of files a coordinator service keeps. Those of the oldest runs make room.
-const KEPT_BYTES: u64 = 4 << 30;
+const MAX_LOCAL_BYTES: u64 = 4 << 30;
 
 /// The gRPC service that takes files from workers, and gives them to users.
 #[derive(Clone, Debug)]
@@ -41,11 +41,11 @@ pub struct FilesService {
 #[derive(Debug, Default)]
 struct Store {
     /// The directories of the targets of the only run. Without them, files are kept in `temporary`.
-    results: Vec<PathBuf>,
+    results_directories: Vec<PathBuf>,
     /// Made for the first file.
     temporary: Option<TempDir>,
     /// The oldest run first, because ids begin with the time.
-    folders: BTreeMap<(RunId, TargetId), (TargetFolder, Held)>,
+    directories: BTreeMap<(RunId, TargetId), (TargetFolder, LocalOnlyFiles)>,
 }
 
 impl FilesService {
@@ -55,7 +55,8 @@ impl FilesService {
         coordinator: CoordinatorService,
         results: Vec<PathBuf>,
     ) -> FilesServer<Self> {
-        let store = Arc::new(Mutex::new(Store { results, ..Store::default() }));
+        let store =
+            Arc::new(Mutex::new(Store { results_directories: results, ..Store::default() }));
         FilesServer::new(Self { coordinator, store })
             .max_decoding_message_size(MAX_MESSAGE_BYTES)
             .max_encoding_message_size(MAX_MESSAGE_BYTES)
@@ -89,17 +90,18 @@ impl Files for FilesService {
         let peer = request.extensions().get::<Peer>().cloned();
         let PutFileRequest { run, target, file } = request.into_inner();
         let (run, target, file) = (RunId(run), TargetId(target), file.unwrap_or_default());
-        self.coordinator.may_send(peer, &run, target, "files").await?;
+        self.coordinator.authorize_upload(peer, &run, target, "files").await?;
         let hub = &self.coordinator.hub;
-        let is_offered = hub.ledger.takes_attachments && is_allowed(&file.path, &file.data);
-        if is_offered && durable::store(hub, &run, target, &file).await {
+        let should_try_ledger =
+            hub.ledger.stores_attachments && is_acceptable_file(&file.path, &file.data);
+        if should_try_ledger && durable::store_in_ledger(hub, &run, target, &file).await {
             return Ok(Response::new(PutFileResponse {}));
         }
         let key = (run.clone(), target);
         match self.with_store(move |store| store.add(key, &file)).await? {
-            Ok(left_out) => {
-                if let Some(left_out) = left_out {
-                    hub.ledger.try_attach(&run, left_out).await;
+            Ok(local_file_list) => {
+                if let Some(local_file_list) = local_file_list {
+                    hub.ledger.try_attach(&run, local_file_list).await;
                 }
                 Ok(Response::new(PutFileResponse {}))
             }
@@ -116,21 +118,25 @@ impl Files for FilesService {
         let GetFilesRequest { run, target } = request.into_inner();
         let key = (RunId(run), TargetId(target));
         let attachments = self.coordinator.hub.ledger.attachments(&key.0, Some(key.1)).await?;
-        let (found, own) = self.with_store(move |store| store.held(&key)).await?.unzip();
+        let (local_directory, local_holder) =
+            self.with_store(move |store| store.directory_and_holder(&key)).await?.unzip();
         let (sender, stream) = mpsc::channel(1);
         // Not joined: it ends with the last file, or when nobody reads.
         tokio::task::spawn_blocking(move || {
-            let held = found.iter().flat_map(|folder| read_all(folder));
-            let mut files = durable::files(&attachments, own).chain(held);
+            let local_files =
+                local_directory.iter().flat_map(|directory| read_target_files(directory));
+            let mut files =
+                durable::files_from_attachments(&attachments, local_holder).chain(local_files);
             files.all(|file| sender.blocking_send(file).is_ok())
         });
         Ok(Response::new(ReceiverStream::new(stream)))
     }
 }
 
-fn read_all(directory: &Path) -> impl Iterator<Item = Result<TargetFile, Status>> {
-    let paths = FOLDERS.iter().flat_map(|folder| {
-        files_below(&directory.join(folder)).map(move |path| Path::new(folder).join(path))
+fn read_target_files(directory: &Path) -> impl Iterator<Item = Result<TargetFile, Status>> {
+    let paths = SUBDIRECTORIES.iter().flat_map(|subdirectory| {
+        files_below(&directory.join(subdirectory))
+            .map(move |path| Path::new(subdirectory).join(path))
     });
     paths.map(|path| {
         let data = fs::read(directory.join(&path))?.into();
@@ -144,38 +150,47 @@ impl Store {
         &mut self,
         key: (RunId, TargetId),
         file: &TargetFile,
-    ) -> Result<Option<Content>, AddError> {
-        if !self.folders.contains_key(&key) {
-            let directory = match self.results.get(key.1.0 as usize) {
+    ) -> Result<Option<UncompressedAttachment>, AddError> {
+        if !self.directories.contains_key(&key) {
+            let directory = match self.results_directories.get(key.1.0 as usize) {
                 Some(directory) => directory.clone(),
                 None => self.new_directory()?,
             };
-            self.folders.insert(key.clone(), (TargetFolder::at(directory), Held::new()));
+            self.directories
+                .insert(key.clone(), (TargetFolder::at(directory), LocalOnlyFiles::new()));
         }
         while self.temporary.is_some()
-            && self.folders.values().map(|(folder, _)| folder.bytes()).sum::<u64>() > KEPT_BYTES
+            && self
+                .directories
+                .values()
+                .map(|(target_directory, _)| target_directory.total_bytes())
+                .sum::<u64>()
+                > MAX_LOCAL_BYTES
         {
-            let oldest = self.folders.keys().find(|other| other.0 != key.0).cloned();
-            let oldest = oldest.and_then(|key| self.folders.remove(&key)).ok_or(AddError::Full)?;
+            let oldest = self.directories.keys().find(|other| other.0 != key.0).cloned();
+            let oldest =
+                oldest.and_then(|key| self.directories.remove(&key)).ok_or(AddError::Full)?;
             fs::remove_dir_all(oldest.0.directory())?;
         }
-        let Some((folder, held)) = self.folders.get_mut(&key) else { return Ok(None) };
-        let before = folder.files();
-        folder.add(&file.path, &file.data)?;
-        Ok((folder.files() > before).then(|| held.add(key.1, file)))
+        let Some((target_directory, local_files)) = self.directories.get_mut(&key) else {
+            return Ok(None);
+        };
+        let before = target_directory.file_count();
+        target_directory.add(&file.path, &file.data)?;
+        Ok((target_directory.file_count() > before).then(|| local_files.add(key.1, file)))
     }
 
     /// Makes a directory for files. Its name is random, because users choose the ids of runs.
     fn new_directory(&mut self) -> std::io::Result<PathBuf> {
-        let mut private = tempfile::Builder::new();
-        private.prefix("multibeam-").permissions(fs::Permissions::from_mode(0o700));
-        let root = self.temporary.take().map_or_else(|| private.tempdir(), Ok)?;
+        let mut builder = tempfile::Builder::new();
+        builder.prefix("multibeam-").permissions(fs::Permissions::from_mode(0o700));
+        let root = self.temporary.take().map_or_else(|| builder.tempdir(), Ok)?;
         Ok(TempDir::new_in(self.temporary.insert(root))?.keep())
     }
 
     /// The directory with the files of a target, and the number under which they are held.
-    fn held(&self, key: &(RunId, TargetId)) -> Option<(PathBuf, u64)> {
-        let (folder, held) = self.folders.get(key)?;
-        Some((folder.directory().to_owned(), held.holder))
+    fn directory_and_holder(&self, key: &(RunId, TargetId)) -> Option<(PathBuf, u64)> {
+        let (directory, local_files) = self.directories.get(key)?;
+        Some((directory.directory().to_owned(), local_files.holder))
     }
 }

@@ -6,9 +6,9 @@ mod presence;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use multibeam_model::event::What;
+use multibeam_model::event::EventKind;
 use multibeam_model::link::CoordinatorMessage;
-use multibeam_model::remark::Told;
+use multibeam_model::remark::WorkerNotice;
 use multibeam_model::{Epoch, Moment, RunId, WorkerId};
 use multibeam_rt::background::in_background;
 use tokio::sync::{broadcast, mpsc, watch};
@@ -18,52 +18,52 @@ use tonic::Status;
 
 use crate::clock::Clock;
 use crate::committer::{self};
-use crate::effects::Effects;
-use crate::effects::Performed;
+use crate::effects::CommitOutcome;
+use crate::effects::EffectSender;
 use crate::ledger::Ledger;
 use crate::messages::ActiveHub;
-use crate::messages::ToHub;
+use crate::messages::HubMessage;
 use crate::metrics::CoordinatorMetrics;
-use crate::run::{ActiveRun, Begin};
+use crate::run::{ActiveRun, RunSetup};
 use crate::survivors::PendingResumes;
 use crate::workers::Workers;
 
 /// How many ended runs can still be watched. The ledger has all of them.
-const ENDED_RUNS: usize = 32;
+const MAX_ENDED_RUNS: usize = 32;
 
 /// How often leases are checked.
-const LEASE_CHECK: Duration = Duration::from_secs(1);
+const LEASE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Everything that an active coordinator takes care of.
-pub(crate) struct Task {
+pub(crate) struct HubTask {
     clock: Clock,
     ledger: Ledger,
     epoch: Epoch,
-    inbox: mpsc::Sender<ToHub>,
+    inbox: mpsc::Sender<HubMessage>,
     workers: Workers,
     runs: BTreeMap<RunId, ActiveRun>,
     pending_resumes: PendingResumes,
-    ends: broadcast::Sender<RunId>,
+    ended_runs: broadcast::Sender<RunId>,
     /// Committers of runs, and their forecasts.
     tasks: JoinSet<()>,
     /// When the ledger last confirmed that this coordinator is active; `None` if no other one can.
-    confirmed: Option<watch::Receiver<Instant>>,
+    role_confirmed_at: Option<watch::Receiver<Instant>>,
     /// The ledger has said that a newer coordinator is active.
     fenced: bool,
     metrics: CoordinatorMetrics,
 }
 
 /// What ends a hub.
-pub(crate) struct Until<F, S> {
+pub(crate) struct StopSignals<F, S> {
     /// Ready when a newer coordinator is active.
     pub(crate) fenced: F,
     /// Ready when the program ends.
     pub(crate) shutdown: S,
 }
 
-impl Task {
+impl HubTask {
     /// How many messages may wait for the hub. After that, streams have to wait.
-    pub(crate) const QUEUE: usize = 1024;
+    pub(crate) const INBOX_CAPACITY: usize = 1024;
 
     pub(crate) fn new(
         ledger: Ledger,
@@ -79,29 +79,29 @@ impl Task {
             workers: Workers::default(),
             runs: BTreeMap::new(),
             pending_resumes: PendingResumes::default(),
-            ends: broadcast::Sender::new(Self::QUEUE),
+            ended_runs: broadcast::Sender::new(Self::INBOX_CAPACITY),
             tasks: JoinSet::new(),
-            confirmed,
+            role_confirmed_at: confirmed,
             fenced: false,
             metrics,
         }
     }
 
-    /// See [`Workers::expect_other_renewals`].
-    pub(crate) fn expect_other_renewals(&mut self, after: Duration) {
-        self.workers.expect_other_renewals(after);
+    /// See [`Workers::set_predecessor_lease_margin`].
+    pub(crate) fn set_predecessor_lease_margin(&mut self, margin: Duration) {
+        self.workers.set_predecessor_lease_margin(margin);
     }
 
     /// Takes over the runs of an earlier coordinator. Runs with an open session keep their clusters, even if
     /// other runs wait for these, and cancelled runs end.
-    pub(crate) fn take_over(&mut self, runs: Vec<Begin>) {
+    pub(crate) fn take_over(&mut self, runs: Vec<RunSetup>) {
         let now = self.clock.now();
-        let at_once = runs.iter().filter(|begin| begin.begins_at_once());
-        let at_once: Vec<RunId> = at_once.map(|begin| begin.run.clone()).collect();
-        for begin in runs {
-            self.add(begin);
+        let skip_queue = runs.iter().filter(|setup| setup.skips_queue());
+        let skip_queue: Vec<RunId> = skip_queue.map(|setup| setup.run.clone()).collect();
+        for setup in runs {
+            self.add_run(setup);
         }
-        for run in at_once {
+        for run in skip_queue {
             self.activate(&run, now);
         }
         self.activate_runs(now);
@@ -109,11 +109,11 @@ impl Task {
 
     pub(crate) async fn run(
         mut self,
-        mut messages: mpsc::Receiver<ToHub>,
-        until: Until<impl Future<Output = ()>, impl Future<Output = ()>>,
+        mut messages: mpsc::Receiver<HubMessage>,
+        stop_signals: StopSignals<impl Future<Output = ()>, impl Future<Output = ()>>,
     ) {
-        let mut lease_check = tokio::time::interval(LEASE_CHECK);
-        let Until { fenced, shutdown } = until;
+        let mut lease_check = tokio::time::interval(LEASE_CHECK_INTERVAL);
+        let StopSignals { fenced, shutdown } = stop_signals;
         tokio::pin!(shutdown, fenced);
         while !self.fenced {
             let waiting = self.inbox.max_capacity() - self.inbox.capacity();
@@ -129,7 +129,7 @@ impl Task {
                 () = self.clock.sleep_until(deadline) => self.tick(),
                 _ = lease_check.tick() => {
                     self.expire_workers();
-                    self.notice_silence();
+                    self.report_silent_workers();
                     self.release_clusters();
                     self.update_forecasts();
                     self.runs.values_mut().for_each(ActiveRun::store_timeline);
@@ -147,119 +147,131 @@ impl Task {
         self.tasks.shutdown().await;
     }
 
-    fn handle(&mut self, message: ToHub) {
+    fn handle(&mut self, message: HubMessage) {
         let now = self.clock.now();
         match message {
-            ToHub::Connected { hello, stream, sender } => self.connect(hello, stream, sender, now),
-            ToHub::Said { worker, number, acknowledged, message } => {
-                if self.workers.heard(&worker, number, acknowledged, now) {
-                    self.said(&worker, message, now);
+            HubMessage::Connected { hello, stream, sender } => {
+                self.connect(hello, stream, sender, now)
+            }
+            HubMessage::FromWorker { worker, number, acknowledged, message } => {
+                if self.workers.accept_message(&worker, number, acknowledged, now) {
+                    self.on_worker_message(&worker, message, now);
                 }
             }
-            ToHub::Measured { worker, load } => {
-                self.workers.measured(&worker, load);
-                self.with_every_run(|run| run.measured(&worker, load, now));
+            HubMessage::LoadMeasured { worker, load } => {
+                self.workers.set_load(&worker, load);
+                self.with_every_run(|run| run.on_load_measured(&worker, load, now));
             }
-            ToHub::Disconnected { worker, stream } => self.workers.disconnect(&worker, stream),
-            ToHub::Catalog { run, target, sent } => {
-                self.with_run(&run, |run| run.catalog(target, *sent, now));
+            HubMessage::Disconnected { worker, stream } => self.workers.disconnect(&worker, stream),
+            HubMessage::Catalog { run, target, catalog } => {
+                self.with_run(&run, |run| run.on_catalog(target, *catalog, now));
                 self.update_forecast(&run, now);
             }
-            ToHub::ForecastDone { run, forecast } => {
-                self.with_run(&run, |run| run.forecast_done(forecast, now));
+            HubMessage::ForecastDone { run, forecast } => {
+                self.with_run(&run, |run| run.on_forecast_done(forecast, now));
                 // Even a short run should get its plan before it ends.
                 self.update_forecast(&run, now);
             }
-            ToHub::ServedBy { run, target, reply } => {
-                let _ = reply.send(self.runs.get(&run).and_then(|run| run.served_by(target)));
+            HubMessage::TargetClusters { run, target, reply } => {
+                let _ = reply
+                    .send(self.runs.get(&run).and_then(|run| run.target_cluster_names(target)));
             }
-            ToHub::Told { run, target, told } => self.with_run(&run, |run| match told {
-                Told::Remark(remark) => run.show_remark(target, remark, false),
-                Told::Cause { cause } => run.show_remark(target, cause, true),
-                Told::Finding { cluster, finding } => run.found(target, &cluster, finding, now),
+            HubMessage::Notice { run, target, notice } => self.with_run(&run, |run| match notice {
+                WorkerNotice::Remark(remark) => run.show_remark(target, remark, false),
+                WorkerNotice::Cause { cause } => run.show_remark(target, cause, true),
+                WorkerNotice::Finding { cluster, finding } => {
+                    run.on_finding(target, &cluster, finding, now)
+                }
             }),
-            ToHub::ClusterVersion { run, target, reply } => {
+            HubMessage::ClusterVersion { run, target, reply } => {
                 let _ = reply.send(self.runs.get(&run).and_then(|run| run.cluster_version(target)));
             }
-            ToHub::Performed { run, performed } => self.performed(&run, performed, now),
-            ToHub::Begin(begin, reply) => {
+            HubMessage::Committed { run, outcome } => self.on_committed(&run, outcome, now),
+            HubMessage::StartRun(setup, reply) => {
                 // The caller may be gone. The run begins anyway.
-                let _ = reply.send(self.begin(*begin, now));
+                let _ = reply.send(self.start_run(*setup, now));
             }
-            ToHub::Cancel { run, force } => {
+            HubMessage::Cancel { run, force } => {
                 self.with_run(&run, |run| run.cancel(force, now));
             }
-            ToHub::CutTeardownShort { run } => {
+            HubMessage::CutTeardownShort { run } => {
                 self.with_run(&run, |run| run.cut_teardown_short(now))
             }
-            ToHub::LedgerStalls(is_stalled) => self.clock.set_stopped(is_stalled),
-            ToHub::Abandon { run } => self.abandon(&run, now),
-            ToHub::AwaitSurvivors { survivors, reply } => {
+            HubMessage::LedgerStalled(is_stalled) => self.clock.set_stopped(is_stalled),
+            HubMessage::Abandon { run } => self.abandon(&run, now),
+            HubMessage::AwaitSurvivors { survivors, reply } => {
                 self.pending_resumes.add(survivors, reply);
-                self.pending_resumes.resolve(now, &self.workers);
+                self.pending_resumes.release_ready(now, &self.workers);
             }
-            ToHub::Queue { reply } => {
+            HubMessage::Queue { reply } => {
                 let waiting = self.runs.iter();
-                let waiting = waiting.filter_map(|(id, run)| Some((id.clone(), run.waits_for()?)));
+                let waiting =
+                    waiting.filter_map(|(id, run)| Some((id.clone(), run.blocking_run()?)));
                 let _ = reply.send(waiting.collect());
             }
-            ToHub::Timeline { run, reply } => {
+            HubMessage::Timeline { run, reply } => {
                 let _ = reply.send(self.runs.get(&run).map(ActiveRun::timeline));
             }
-            ToHub::Ends { reply } => drop(reply.send(self.ends.subscribe())),
-            ToHub::Watch { run, reply } => {
+            HubMessage::SubscribeToRunEnds { reply } => {
+                drop(reply.send(self.ended_runs.subscribe()))
+            }
+            HubMessage::Watch { run, reply } => {
                 let _ = reply.send(self.runs.get(&run).map(ActiveRun::watch));
             }
         }
     }
 
-    fn begin(&mut self, begin: Begin, now: Moment) -> Result<(), Status> {
-        let id = begin.run.clone();
-        if self.runs.get(&id).is_some_and(|run| !run.has_shown_end()) {
+    fn start_run(&mut self, setup: RunSetup, now: Moment) -> Result<(), Status> {
+        let id = setup.run.clone();
+        if self.runs.get(&id).is_some_and(|run| !run.has_published_end()) {
             return Err(Status::already_exists("this run is in progress"));
         }
-        self.add(begin);
+        self.add_run(setup);
         self.activate_runs(now);
         Ok(())
     }
 
-    fn add(&mut self, begin: Begin) {
-        let id = begin.run.clone();
-        let (effects, received) = mpsc::unbounded_channel();
+    fn add_run(&mut self, setup: RunSetup) {
+        let id = setup.run.clone();
+        let (effects, receiver) = mpsc::unbounded_channel();
         let committer = self.tasks.spawn(committer::run(
             self.ledger.clone(),
             id.clone(),
             self.epoch,
-            received,
+            receiver,
             self.inbox.clone(),
         ));
-        self.runs.insert(id, ActiveRun::new(begin, Effects::new(effects, committer)));
+        self.runs.insert(id, ActiveRun::new(setup, EffectSender::new(effects, committer)));
     }
 
     /// Begins every queued run whose clusters are free. Runs are considered in the order of their ids, which
     /// is the order in which they were started, so each one gets its turn.
     fn activate_runs(&mut self, now: Moment) {
-        let mut taken: BTreeMap<String, RunId> = BTreeMap::new();
-        let mut begin = Vec::new();
-        let under_way = |run: &ActiveRun| !run.is_queued() && !run.has_shown_end();
-        let mut absent = BTreeMap::new();
-        for (id, run) in self.runs.iter().filter(|(_, run)| under_way(run)) {
-            absent.insert(id.clone(), run.absent_clusters().join(", "));
-            taken.extend(run.needed_clusters().map(|name| (name.to_owned(), id.clone())));
+        let mut holders: BTreeMap<String, RunId> = BTreeMap::new();
+        let mut startable = Vec::new();
+        let is_running = |run: &ActiveRun| !run.is_queued() && !run.has_published_end();
+        let mut clusters_without_workers = BTreeMap::new();
+        for (id, run) in self.runs.iter().filter(|(_, run)| is_running(run)) {
+            clusters_without_workers.insert(id.clone(), run.clusters_without_workers().join(", "));
+            holders.extend(run.needed_clusters().map(|name| (name.to_owned(), id.clone())));
         }
         for (id, run) in self.runs.iter_mut().filter(|(_, run)| run.is_queued()) {
             let clusters: Vec<String> = run.cluster_names().map(str::to_owned).collect();
-            match clusters.iter().find_map(|name| Some((name, taken.get(name)?.clone()))) {
+            match clusters.iter().find_map(|name| Some((name, holders.get(name)?.clone()))) {
                 Some((cluster, holder)) => {
-                    run.wait_for(&holder, cluster, absent.get(&holder).map_or("", String::as_str));
+                    run.report_queued_behind(
+                        &holder,
+                        cluster,
+                        clusters_without_workers.get(&holder).map_or("", String::as_str),
+                    );
                 }
-                None => begin.push(id.clone()),
+                None => startable.push(id.clone()),
             }
             for cluster in clusters {
-                taken.entry(cluster).or_insert_with(|| id.clone());
+                holders.entry(cluster).or_insert_with(|| id.clone());
             }
         }
-        for id in begin {
+        for id in startable {
             self.activate(&id, now);
         }
     }
@@ -267,44 +279,47 @@ impl Task {
     fn activate(&mut self, id: &RunId, now: Moment) {
         self.with_run(id, |run| run.activate(now));
         let clusters = self.runs.get(id).into_iter().flat_map(ActiveRun::cluster_names);
-        let workers = clusters.flat_map(|name| self.workers.of_cluster(name));
-        let workers = workers.map(|(hello, unready)| (hello.clone(), unready.map(str::to_owned)));
-        for (hello, unready) in workers.collect::<Vec<_>>() {
-            self.with_run(id, |run| run.worker_joined(&hello, unready.as_deref(), now));
+        let workers = clusters.flat_map(|name| self.workers.in_cluster(name));
+        let workers = workers
+            .map(|(hello, unready_reason)| (hello.clone(), unready_reason.map(str::to_owned)));
+        for (hello, unready_reason) in workers.collect::<Vec<_>>() {
+            self.with_run(id, |run| run.on_worker_joined(&hello, unready_reason.as_deref(), now));
             if let Some(load) = self.workers.load(&hello.worker) {
-                self.with_run(id, |run| run.measured(&hello.worker, load, now));
+                self.with_run(id, |run| run.on_load_measured(&hello.worker, load, now));
             }
         }
     }
 
-    fn performed(&mut self, run: &RunId, performed: Performed, now: Moment) {
-        self.metrics.performed(&performed);
-        if let Some(newest) = performed.newest {
+    fn on_committed(&mut self, run: &RunId, outcome: CommitOutcome, now: Moment) {
+        self.metrics.count_committed(&outcome);
+        if let Some(newest) = outcome.newer_epoch {
             tracing::warn!(epoch = %self.epoch, %newest, "a newer coordinator is active");
             self.fenced = true;
             return;
         }
-        if let Some(reason) = &performed.refused_for_good {
+        if let Some(reason) = &outcome.permanent_refusal {
             tracing::error!(%run, %reason, "the ledger accepts no more decisions for this run");
             // For watchers, the stream ends before the run does. The processes are killed, because a
             // coordinator that resumes the run counts their attempts as lost.
             return self.abandon(run, now);
         }
-        for (worker, message) in performed.sends {
-            let contexts = self.runs.get(run).map(|run| run.contexts(&message));
+        for (worker, message) in outcome.worker_messages {
+            let contexts = self.runs.get(run).map(|run| run.trace_contexts(&message));
             self.workers.send(&worker, message, contexts.unwrap_or_default());
         }
-        let Performed { events, answers, ended, record, .. } = performed;
-        if events.iter().any(|event| matches!(event, What::RunEnded { .. })) {
+        let CommitOutcome {
+            events, scheduler_inputs: inputs, ended_attempts: ended, record, ..
+        } = outcome;
+        if events.iter().any(|event| matches!(event, EventKind::RunEnded { .. })) {
             // Nobody may listen.
-            let _ = self.ends.send(run.clone());
+            let _ = self.ended_runs.send(run.clone());
         }
         self.with_run(run, |run| {
-            run.trace_ended(&ended);
-            run.performed(events, answers, record.as_deref(), now);
+            run.close_attempt_spans(&ended);
+            run.on_committed(events, inputs, record.as_deref(), now);
         });
-        if self.runs.get(run).is_some_and(ActiveRun::has_shown_end) {
-            self.forget(run);
+        if self.runs.get(run).is_some_and(ActiveRun::has_published_end) {
+            self.retire_run(run);
             self.activate_runs(now);
         }
     }
@@ -329,17 +344,21 @@ impl Task {
     }
 
     /// Releases the workers of a run that has ended. The run can still be watched for a while.
-    fn forget(&mut self, id: &RunId) {
+    fn retire_run(&mut self, id: &RunId) {
         self.release_workers(id, ActiveRun::take_workers);
-        let ended = self.runs.iter().filter(|(_, run)| run.has_shown_end());
+        let ended = self.runs.iter().filter(|(_, run)| run.has_published_end());
         let ended: Vec<RunId> = ended.map(|(id, _)| id.clone()).collect();
-        for old in ended.iter().take(ended.len().saturating_sub(ENDED_RUNS)) {
+        for old in ended.iter().take(ended.len().saturating_sub(MAX_ENDED_RUNS)) {
             self.runs.remove(old);
         }
     }
 
-    fn release_workers(&mut self, id: &RunId, take: impl FnOnce(&mut ActiveRun) -> Vec<WorkerId>) {
-        let workers = self.runs.get_mut(id).map(take).unwrap_or_default();
+    fn release_workers(
+        &mut self,
+        id: &RunId,
+        take_workers: impl FnOnce(&mut ActiveRun) -> Vec<WorkerId>,
+    ) {
+        let workers = self.runs.get_mut(id).map(take_workers).unwrap_or_default();
         for worker in workers {
             let forget = CoordinatorMessage::Forget { run: id.clone() };
             self.workers.send(&worker, forget, Vec::new());
@@ -369,27 +388,27 @@ impl Task {
         let Some(request) = request else { return };
         let (run, inbox) = (id.clone(), self.inbox.clone());
         self.tasks.spawn(async move {
-            let played = in_background("forecast", request.priority(), || request.play()).await;
-            let forecast = played.inspect_err(|error| {
+            let result = in_background("forecast", request.priority(), || request.simulate()).await;
+            let forecast = result.inspect_err(|error| {
                 tracing::error!(%run, %error, "the forecast of a run failed");
             });
             // The hub may be gone.
-            let _ = inbox.send(ToHub::ForecastDone { run, forecast: forecast.ok() }).await;
+            let _ = inbox.send(HubMessage::ForecastDone { run, forecast: forecast.ok() }).await;
         });
     }
 
-    fn with_every_run(&mut self, act: impl Fn(&mut ActiveRun)) {
+    fn with_every_run(&mut self, action: impl Fn(&mut ActiveRun)) {
         for run in self.runs.keys().cloned().collect::<Vec<_>>() {
-            self.with_run(&run, &act);
+            self.with_run(&run, &action);
         }
     }
 
     /// Lets a run do something, and sends the messages that need no commit.
-    fn with_run(&mut self, id: &RunId, act: impl FnOnce(&mut ActiveRun)) {
+    fn with_run(&mut self, id: &RunId, action: impl FnOnce(&mut ActiveRun)) {
         let Some(run) = self.runs.get_mut(id) else { return };
-        act(run);
-        for (worker, message) in run.take_sends() {
-            let contexts = run.contexts(&message);
+        action(run);
+        for (worker, message) in run.take_outgoing_messages() {
+            let contexts = run.trace_contexts(&message);
             self.workers.send(&worker, message, contexts);
         }
     }

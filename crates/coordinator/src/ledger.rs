@@ -15,31 +15,31 @@ use multibeam_proto::aggregator::v1::{
     AttendRequest, Chunk, ListRunsRequest, ProposeRequest, ReadCatalogRequest, ReadHistoryRequest,
     ReadRunRequest, RunRow,
 };
-use multibeam_rt::backoff::{Backoff, innermost, random, retry};
+use multibeam_rt::backoff::{Backoff, random, retry, root_cause_message};
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::trace::Inject;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tonic::{Code, Status, Streaming};
 
-use crate::clock::wall;
+use crate::clock::wall_time;
 
 /// How long calls have to fail before the aggregators count as unreachable. An election takes less.
-const ELECTION: Duration = Duration::from_secs(5);
+const OUTAGE_THRESHOLD: Duration = Duration::from_secs(5);
 
 /// A client of the ledger that retries until it has an answer.
 #[derive(Clone, Debug)]
 pub(crate) struct Ledger {
     client: LedgerClient<Inject<Endpoints>>,
-    silence: Arc<watch::Sender<Silence>>,
+    failure_streak: Arc<watch::Sender<FailureStreak>>,
     pub(crate) results: ResultsClient<Endpoints>,
     /// False for the ledger of a run in one process, whose files go straight into its results.
-    pub(crate) takes_attachments: bool,
+    pub(crate) stores_attachments: bool,
 }
 
 /// A time in which no call was answered.
 #[derive(Clone, Debug, Default)]
-struct Silence {
+struct FailureStreak {
     since: Option<Instant>,
     reason: String,
     /// Whether it has lasted longer than an election.
@@ -47,9 +47,9 @@ struct Silence {
 }
 
 /// A claim was refused, because the coordinator with this name is active.
-pub(crate) struct OtherActive(pub(crate) String);
+pub(crate) struct ActiveCoordinatorName(pub(crate) String);
 
-impl Silence {
+impl FailureStreak {
     fn message(&self) -> Option<String> {
         self.is_outage.then(|| format!("no aggregator answers: {}", self.reason))
     }
@@ -62,51 +62,52 @@ impl Ledger {
         let client = LedgerClient::new(Inject::new(channel))
             .max_decoding_message_size(limit)
             .max_encoding_message_size(limit);
-        Self { client, silence: Arc::default(), results, takes_attachments: false }
+        Self { client, failure_streak: Arc::default(), results, stores_attachments: false }
     }
 
     /// The ledger of a coordinator service.
-    pub(crate) fn of_service(channel: Endpoints) -> Self {
-        Self { takes_attachments: true, ..Self::new(channel) }
+    pub(crate) fn for_service(channel: Endpoints) -> Self {
+        Self { stores_attachments: true, ..Self::new(channel) }
     }
 
     /// Why the aggregators cannot be reached, as a message; `None` while they answer.
     pub(crate) fn outage(&self) -> Option<String> {
-        self.silence.borrow().message()
+        self.failure_streak.borrow().message()
     }
 
-    /// Waits until [`Ledger::outage`] differs from `known`.
-    pub(crate) async fn outage_changed(&self, known: Option<&str>) -> Option<String> {
-        let mut silence = self.silence.subscribe();
-        let changed = silence.wait_for(|silence| silence.message().as_deref() != known).await;
-        changed.ok().and_then(|silence| silence.message())
+    /// Waits until [`Ledger::outage`] differs from `previous`.
+    pub(crate) async fn outage_changed(&self, previous: Option<&str>) -> Option<String> {
+        let mut streak = self.failure_streak.subscribe();
+        let changed = streak.wait_for(|streak| streak.message().as_deref() != previous).await;
+        changed.ok().and_then(|streak| streak.message())
     }
 
     /// Keeps track of whether calls are answered.
-    fn track<T>(&self, answer: Result<T, Status>) -> Result<T, Status> {
+    fn track_availability<T>(&self, answer: Result<T, Status>) -> Result<T, Status> {
         let unanswered = answer.as_ref().err().filter(|status| status.code() == Code::Unavailable);
-        let reason = unanswered.map(innermost);
-        self.silence.send_if_modified(|silence| {
-            let before = silence.message();
-            *silence = match reason {
+        let reason = unanswered.map(root_cause_message);
+        self.failure_streak.send_if_modified(|streak| {
+            let before = streak.message();
+            *streak = match reason {
                 Some(reason) => {
-                    let since = silence.since.unwrap_or_else(Instant::now);
-                    let is_outage = since.elapsed() >= ELECTION;
-                    Silence { since: Some(since), reason, is_outage }
+                    let since = streak.since.unwrap_or_else(Instant::now);
+                    let is_outage = since.elapsed() >= OUTAGE_THRESHOLD;
+                    FailureStreak { since: Some(since), reason, is_outage }
                 }
-                None => Silence::default(),
+                None => FailureStreak::default(),
             };
-            silence.message() != before
+            streak.message() != before
         });
         answer
     }
 
-    /// Like [`Ledger::track`], for a call that is not retried. The error names the reason.
+    /// Like [`Ledger::track_availability`], for a call that is not retried. The error names the reason.
     fn track_and_explain<T>(&self, answer: Result<T, Status>) -> Result<T, Status> {
-        self.track(answer).map_err(|status| match status.code() {
-            Code::Unavailable if status.source().is_some() => {
-                Status::unavailable(format!("no aggregator answers: {}", innermost(&status)))
-            }
+        self.track_availability(answer).map_err(|status| match status.code() {
+            Code::Unavailable if status.source().is_some() => Status::unavailable(format!(
+                "no aggregator answers: {}",
+                root_cause_message(&status)
+            )),
             _ => status,
         })
     }
@@ -123,7 +124,7 @@ impl Ledger {
         let replies = retry(Backoff::SERVICE, random, || {
             let mut client = self.client.clone();
             let request = ProposeRequest { commands: encoded.clone() };
-            async move { self.track(client.propose(request).await) }
+            async move { self.track_availability(client.propose(request).await) }
         });
         let replies = replies.await?.into_inner().replies;
         let replies: Result<Vec<Reply>, _> =
@@ -140,12 +141,13 @@ impl Ledger {
         &self,
         coordinator: &str,
         take_over: bool,
-    ) -> Result<Result<Epoch, OtherActive>, Status> {
-        let claim = Command::Claim { coordinator: coordinator.to_owned(), at: wall(), take_over };
+    ) -> Result<Result<Epoch, ActiveCoordinatorName>, Status> {
+        let claim =
+            Command::Claim { coordinator: coordinator.to_owned(), at: wall_time(), take_over };
         match self.propose(&[claim]).await?.pop() {
             Some(Reply::Claimed(epoch)) => Ok(Ok(epoch)),
             Some(Reply::Refused(Refusal::InOffice { coordinator })) => {
-                Ok(Err(OtherActive(coordinator)))
+                Ok(Err(ActiveCoordinatorName(coordinator)))
             }
             other => {
                 Err(Status::internal(format!("the aggregator answers a claim with {other:?}")))
@@ -154,21 +156,21 @@ impl Ledger {
     }
 
     /// Says that the coordinator of this epoch is alive. Returns the newest epoch.
-    pub(crate) async fn attend(&self, epoch: Epoch) -> Result<Epoch, Status> {
+    pub(crate) async fn heartbeat(&self, epoch: Epoch) -> Result<Epoch, Status> {
         let request = AttendRequest { epoch: epoch.0, leaves: false };
-        let attended = self.track(self.client.clone().attend(request).await)?;
-        Ok(Epoch(attended.into_inner().newest))
+        let response = self.track_availability(self.client.clone().attend(request).await)?;
+        Ok(Epoch(response.into_inner().newest))
     }
 
     /// Says that the coordinator of this epoch shuts down. After that it must not make decisions or grant
     /// leases, whether or not the call succeeds.
-    pub(crate) async fn leave(&self, epoch: Epoch) -> Result<(), Status> {
+    pub(crate) async fn resign(&self, epoch: Epoch) -> Result<(), Status> {
         let request = AttendRequest { epoch: epoch.0, leaves: true };
         self.client.clone().attend(request).await.map(drop)
     }
 
     /// The ledger's record of a run, with everything that it acknowledged before the call.
-    pub(crate) async fn record(&self, run: &RunId) -> Result<RunRecord, Status> {
+    pub(crate) async fn read_run_record(&self, run: &RunId) -> Result<RunRecord, Status> {
         let request =
             ReadRunRequest { run: run.0.clone(), stale: false, reads: RECORD_FORMAT.into() };
         let answer = self.track_and_explain(self.client.clone().read_run(request).await)?;
@@ -179,7 +181,7 @@ impl Ledger {
     /// The catalog of a target, as stored.
     pub(crate) async fn catalog(&self, run: &RunId, target: TargetId) -> Result<Vec<u8>, Status> {
         let request = ReadCatalogRequest { run: run.0.clone(), target: target.0 };
-        collect(
+        concatenate_chunks(
             self.track_and_explain(self.client.clone().read_catalog(request).await)?.into_inner(),
         )
         .await
@@ -194,7 +196,7 @@ impl Ledger {
     /// How long specs took in earlier runs, still encoded.
     pub(crate) async fn history_encoded(&self) -> Result<Vec<u8>, Status> {
         let request = ReadHistoryRequest { stale: false };
-        collect(
+        concatenate_chunks(
             self.track_and_explain(self.client.clone().read_history(request).await)?.into_inner(),
         )
         .await
@@ -208,7 +210,7 @@ impl Ledger {
 }
 
 /// All bytes of a stream.
-async fn collect(mut chunks: Streaming<Chunk>) -> Result<Vec<u8>, Status> {
+async fn concatenate_chunks(mut chunks: Streaming<Chunk>) -> Result<Vec<u8>, Status> {
     let mut bytes = Vec::new();
     while let Some(chunk) = chunks.message().await? {
         bytes.extend_from_slice(&chunk.data);

@@ -15,7 +15,7 @@ mod committer;
 mod compat;
 mod effects;
 mod election;
-mod expected;
+mod expected_durations;
 #[cfg(test)]
 mod fake;
 pub mod files;

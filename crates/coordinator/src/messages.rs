@@ -6,7 +6,7 @@ use std::time::Duration;
 use multibeam_model::Epoch;
 use multibeam_model::link::{Hello, WorkerMessage};
 use multibeam_model::load::Load;
-use multibeam_model::remark::Told;
+use multibeam_model::remark::WorkerNotice;
 use multibeam_model::timeline::Timeline;
 use multibeam_model::{RunId, TargetId, WorkerId};
 use tokio::sync::broadcast;
@@ -14,40 +14,40 @@ use tokio::sync::mpsc;
 use tokio::sync::oneshot;
 use tonic::Status;
 
-use crate::catalog::SentCatalog;
-use crate::effects::Performed;
-use crate::run::{Begin, Forecast, Watched};
-use crate::survivors::Survivors;
-use crate::workers::ToStream;
+use crate::catalog::ReceivedCatalog;
+use crate::effects::CommitOutcome;
+use crate::run::{Forecast, RunSetup, RunSubscription};
+use crate::survivors::SurvivingProcesses;
+use crate::workers::WorkerStreamSender;
 
 /// The largest catalog that is accepted, in bytes as it is sent: as much as fits into one command of the
 /// ledger.
-pub(crate) const PACKED_CATALOG_BYTES: usize = multibeam_proto::MAX_MESSAGE_BYTES / 2;
+pub(crate) const MAX_COMPRESSED_CATALOG_BYTES: usize = multibeam_proto::MAX_MESSAGE_BYTES / 2;
 
 /// A message to the hub.
 #[derive(Debug)]
-pub(crate) enum ToHub {
+pub(crate) enum HubMessage {
     /// A worker opened a stream.
-    Connected { hello: Hello, stream: u64, sender: ToStream },
+    Connected { hello: Hello, stream: u64, sender: WorkerStreamSender },
     /// A worker has sent a message.
-    Said { worker: WorkerId, number: u64, acknowledged: u64, message: WorkerMessage },
+    FromWorker { worker: WorkerId, number: u64, acknowledged: u64, message: WorkerMessage },
     /// A worker with `processes: auto` has sent a reading.
-    Measured { worker: WorkerId, load: Load },
+    LoadMeasured { worker: WorkerId, load: Load },
     /// A stream ended.
     Disconnected { worker: WorkerId, stream: u64 },
     /// A worker sent a target's catalog.
-    Catalog { run: RunId, target: TargetId, sent: Box<SentCatalog> },
+    Catalog { run: RunId, target: TargetId, catalog: Box<ReceivedCatalog> },
     /// Asks for the names of the clusters that serve a target. `None` if the run is not running or has no
     /// such target.
-    ServedBy { run: RunId, target: TargetId, reply: oneshot::Sender<Option<Vec<String>>> },
+    TargetClusters { run: RunId, target: TargetId, reply: oneshot::Sender<Option<Vec<String>>> },
     /// A worker of a target has something for the watchers or the scheduler.
-    Told { run: RunId, target: TargetId, told: Told },
+    Notice { run: RunId, target: TargetId, notice: WorkerNotice },
     /// Asks for the version of a target's clusters.
     ClusterVersion { run: RunId, target: TargetId, reply: oneshot::Sender<Option<String>> },
     /// Effects of a run are in the ledger.
-    Performed { run: RunId, performed: Performed },
+    Committed { run: RunId, outcome: CommitOutcome },
     /// A run is in the ledger and begins.
-    Begin(Box<Begin>, oneshot::Sender<Result<(), Status>>),
+    StartRun(Box<RunSetup>, oneshot::Sender<Result<(), Status>>),
     /// Somebody has cancelled a run. The ledger knows it already.
     Cancel { run: RunId, force: bool },
     /// Somebody kills a run although the ledger cannot be reached. Its processes have to be killed anyway.
@@ -55,9 +55,9 @@ pub(crate) enum ToHub {
     /// The user does not want to wait for the clean-up of a stopped run.
     CutTeardownShort { run: RunId },
     /// The ledger in this program has begun or ceased to wait for its disk.
-    LedgerStalls(bool),
+    LedgerStalled(bool),
     /// Asks to be told when no process of a run can be alive.
-    AwaitSurvivors { survivors: Survivors, reply: oneshot::Sender<()> },
+    AwaitSurvivors { survivors: SurvivingProcesses, reply: oneshot::Sender<()> },
     /// A forecast for a run is done, with the CPU time that it took. `None` if it failed.
     ForecastDone { run: RunId, forecast: Option<(Forecast, Duration)> },
     /// Asks which runs wait for their turn, and which run each of them waits for.
@@ -65,35 +65,35 @@ pub(crate) enum ToHub {
     /// Asks for the plan of a run, and when things went wrong.
     Timeline { run: RunId, reply: oneshot::Sender<Option<Timeline>> },
     /// Asks for the ids of the runs that end from now on.
-    Ends { reply: oneshot::Sender<broadcast::Receiver<RunId>> },
+    SubscribeToRunEnds { reply: oneshot::Sender<broadcast::Receiver<RunId>> },
     /// Asks for the state of a run and its next events.
-    Watch { run: RunId, reply: oneshot::Sender<Option<Watched>> },
+    Watch { run: RunId, reply: oneshot::Sender<Option<RunSubscription>> },
 }
 
 /// The hub of the active coordinator, for one epoch.
 #[derive(Clone, Debug)]
 pub(crate) struct ActiveHub {
     pub(crate) epoch: Epoch,
-    pub(crate) inbox: mpsc::Sender<ToHub>,
+    pub(crate) inbox: mpsc::Sender<HubMessage>,
 }
 
 impl ActiveHub {
     /// Asks the hub something.
     pub(crate) async fn ask<T>(
         &self,
-        make: impl FnOnce(oneshot::Sender<T>) -> ToHub,
+        make_request: impl FnOnce(oneshot::Sender<T>) -> HubMessage,
     ) -> Result<T, Status> {
         let (reply, answer) = oneshot::channel();
-        self.tell(make(reply)).await?;
-        answer.await.map_err(|_| inactive())
+        self.send(make_request(reply)).await?;
+        answer.await.map_err(|_| inactive_error())
     }
 
     /// Tells the hub something.
-    pub(crate) async fn tell(&self, message: ToHub) -> Result<(), Status> {
-        self.inbox.send(message).await.map_err(|_| inactive())
+    pub(crate) async fn send(&self, message: HubMessage) -> Result<(), Status> {
+        self.inbox.send(message).await.map_err(|_| inactive_error())
     }
 }
 
-fn inactive() -> Status {
+fn inactive_error() -> Status {
     Status::unavailable("this coordinator is no longer active")
 }

@@ -8,7 +8,7 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
-use crate::effects::Performed;
+use crate::effects::CommitOutcome;
 use crate::run::ActiveRun;
 
 /// The metrics of a coordinator over all epochs in which it is active. Cheap to clone.
@@ -16,10 +16,10 @@ use crate::run::ActiveRun;
 pub(crate) struct CoordinatorMetrics {
     epoch: Gauge,
     workers: Gauge,
-    runs_under_way: Gauge,
+    runs_in_progress: Gauge,
     runs_queued: Gauge,
     queue_messages: Gauge,
-    hand_outs: Counter,
+    assignments: Counter,
     attempts_lost: Counter,
     workers_lost: Counter,
 }
@@ -30,14 +30,14 @@ impl CoordinatorMetrics {
         for (name, help, gauge) in [
             ("epoch", "The epoch in which it is active; 0 while it is on standby", &self.epoch),
             ("workers", "Workers with a running lease", &self.workers),
-            ("runs_under_way", "Runs in progress", &self.runs_under_way),
+            ("runs_under_way", "Runs in progress", &self.runs_in_progress),
             ("runs_queued", "Runs that wait for a cluster", &self.runs_queued),
             ("queue_messages", "Messages that wait for the hub", &self.queue_messages),
         ] {
             registry.register(name, help, gauge.clone());
         }
         for (name, help, counter) in [
-            ("hand_outs", "Groups assigned to processes", &self.hand_outs),
+            ("hand_outs", "Groups assigned to processes", &self.assignments),
             ("attempts_lost", "Attempts that were lost", &self.attempts_lost),
             (
                 "workers_lost",
@@ -55,15 +55,15 @@ impl CoordinatorMetrics {
         epoch: Epoch,
         workers: usize,
         runs: &BTreeMap<RunId, ActiveRun>,
-        waiting: usize,
+        queued_messages: usize,
     ) {
-        let under_way = runs.values().filter(|run| !run.has_shown_end());
-        let (queued, begun): (Vec<_>, Vec<_>) = under_way.partition(|run| run.is_queued());
-        set(&self.epoch, usize::try_from(epoch.0).unwrap_or(usize::MAX));
-        set(&self.workers, workers);
-        set(&self.runs_under_way, begun.len());
-        set(&self.runs_queued, queued.len());
-        set(&self.queue_messages, waiting);
+        let unfinished = runs.values().filter(|run| !run.has_published_end());
+        let (queued, started): (Vec<_>, Vec<_>) = unfinished.partition(|run| run.is_queued());
+        set_gauge(&self.epoch, usize::try_from(epoch.0).unwrap_or(usize::MAX));
+        set_gauge(&self.workers, workers);
+        set_gauge(&self.runs_in_progress, started.len());
+        set_gauge(&self.runs_queued, queued.len());
+        set_gauge(&self.queue_messages, queued_messages);
     }
 
     /// Resets everything when the coordinator is no longer active.
@@ -72,17 +72,17 @@ impl CoordinatorMetrics {
     }
 
     /// Counts decisions that took effect in the ledger.
-    pub(crate) fn performed(&self, performed: &Performed) {
-        self.hand_outs.inc_by(performed.handed_out);
-        let lost = |decision: &&Decision| matches!(decision, Decision::Lose { .. });
-        self.attempts_lost.inc_by(performed.ended.iter().filter(lost).count() as u64);
+    pub(crate) fn count_committed(&self, outcome: &CommitOutcome) {
+        self.assignments.inc_by(outcome.assignments);
+        let is_loss = |decision: &&Decision| matches!(decision, Decision::Lose { .. });
+        self.attempts_lost.inc_by(outcome.ended_attempts.iter().filter(is_loss).count() as u64);
     }
 
-    pub(crate) fn worker_lost(&self) {
+    pub(crate) fn count_lost_worker(&self) {
         self.workers_lost.inc();
     }
 }
 
-fn set(gauge: &Gauge, value: usize) {
+fn set_gauge(gauge: &Gauge, value: usize) {
     gauge.set(i64::try_from(value).unwrap_or(i64::MAX));
 }

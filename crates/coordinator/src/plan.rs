@@ -16,6 +16,8 @@ use multibeam_model::{ClusterId, GroupId, TargetId};
 pub use multibeam_sched::Bounds;
 use multibeam_sched::Hints;
 
+pub use crate::compat::plan_names::*;
+
 /// The plan of a target: its groups with at least one selected spec.
 #[must_use]
 pub fn target_plan(
@@ -28,29 +30,30 @@ pub fn target_plan(
     let group = |id: usize, specs: &[SpecIndex], serial: bool| GroupPlan {
         id: group_id(id),
         serial,
-        reports: count(specs.len()),
-        expected: selected(catalog, specs)
-            .map(|spec| durations.expect(&catalog.full_text(spec)))
+        reports: to_u32(specs.len()),
+        expected: selected_specs(catalog, specs)
+            .map(|spec| durations.expected_duration(&catalog.full_text(spec)))
             .sum(),
         twin: None,
         avoid_first: false,
-        limit: limit(catalog, specs, &limits.spec_timeouts),
+        limit: spec_timeout(catalog, specs, &limits.spec_timeouts),
         tag_limits: tag_limits(catalog, specs, &limits.concurrency.by_tag),
     };
     let mut groups = Vec::new();
     for index in catalog.selected_groups() {
-        let place = index.0 as usize;
+        let position = index.0 as usize;
         groups.push(GroupPlan {
             avoid_first: shared_with_serial.contains(&index),
-            ..group(place, &catalog.groups[place], false)
+            ..group(position, &catalog.groups[position], false)
         });
     }
     let serial = Vec::from_iter(catalog.selected_serial_groups().map(|index| index.0 as usize));
-    let texts = serial.iter().map(|place| {
-        selected(catalog, &catalog.serial_groups[*place]).map(|id| catalog.spec(id).match_text())
+    let texts = serial.iter().map(|position| {
+        selected_specs(catalog, &catalog.serial_groups[*position])
+            .map(|id| catalog.spec(id).match_text())
     });
-    for (place, twin) in serial.iter().zip(twins(texts)) {
-        let plan = group(catalog.groups.len() + place, &catalog.serial_groups[*place], true);
+    for (position, twin) in serial.iter().zip(twin_numbers(texts)) {
+        let plan = group(catalog.groups.len() + position, &catalog.serial_groups[*position], true);
         groups.push(GroupPlan { twin: Some(twin), ..plan });
     }
     TargetPlan { target, groups }
@@ -70,12 +73,13 @@ pub fn plan_in_run(
     }
     // Only process 1 runs disruptive groups. No spec of Kubernetes has the text of a serial one.
     for group in plan.groups.iter_mut().filter(|group| !group.avoid_first) {
-        let specs = specs_of(catalog, group.id);
-        let is_unknown = !group.serial
+        let specs = specs_of_group(catalog, group.id);
+        let has_unknown_load = !group.serial
             && catalog.is_kubernetes()
-            && !selected(catalog, specs).any(|spec| durations.is_weighed(&catalog.full_text(spec)));
+            && !selected_specs(catalog, specs)
+                .any(|spec| durations.has_known_load(&catalog.full_text(spec)));
         let limit =
-            catalog.built_in_limit(specs).or(is_unknown.then_some(BuiltInLimit::UnknownLoad));
+            catalog.built_in_limit(specs).or(has_unknown_load.then_some(BuiltInLimit::UnknownLoad));
         group.tag_limits.extend(limit.map(|limit| limit as u32));
     }
     plan
@@ -84,18 +88,18 @@ pub fn plan_in_run(
 /// How much the durations of a target's groups vary, each as a fraction of the expected duration.
 #[must_use]
 pub fn target_spread(catalog: &Catalog, durations: &Durations) -> BTreeMap<GroupId, f64> {
-    let all = catalog.groups.iter().chain(&catalog.serial_groups);
+    let groups = catalog.groups.iter().chain(&catalog.serial_groups);
     let spread = |specs: &Vec<SpecIndex>| {
         let estimates =
-            selected(catalog, specs).map(|spec| durations.estimate(&catalog.full_text(spec)));
+            selected_specs(catalog, specs).map(|spec| durations.estimate(&catalog.full_text(spec)));
         // Specs are late or early independently of each other, so their variances add up.
-        let (expected, variance) = estimates.fold((0.0, 0.0), |(expected, variance), one| {
-            let spread = one.spread.as_secs_f64();
-            (expected + one.expected.as_secs_f64(), spread.mul_add(spread, variance))
+        let (expected, variance) = estimates.fold((0.0, 0.0), |(expected, variance), estimate| {
+            let spread = estimate.spread.as_secs_f64();
+            (expected + estimate.expected.as_secs_f64(), spread.mul_add(spread, variance))
         });
         (expected > 0.0).then(|| f64::sqrt(variance) / expected)
     };
-    let spreads = all.enumerate().filter_map(|(id, specs)| Some((group_id(id), spread(specs)?)));
+    let spreads = groups.enumerate().filter_map(|(id, specs)| Some((group_id(id), spread(specs)?)));
     spreads.collect()
 }
 
@@ -104,7 +108,7 @@ pub fn target_spread(catalog: &Catalog, durations: &Durations) -> BTreeMap<Group
 pub fn target_hints(catalog: &Catalog, durations: &Durations) -> Hints {
     let mut hints = Hints::default();
     for (id, specs) in catalog.groups.iter().chain(&catalog.serial_groups).enumerate() {
-        for text in selected(catalog, specs).map(|spec| catalog.full_text(spec)) {
+        for text in selected_specs(catalog, specs).map(|spec| catalog.full_text(spec)) {
             let weight = hints.weights.entry(group_id(id)).or_default();
             *weight = weight.max(durations.weight(&text));
             let is_guess = id < catalog.groups.len() && durations.estimate(&text).basis.is_guess();
@@ -115,24 +119,24 @@ pub fn target_hints(catalog: &Catalog, durations: &Durations) -> Hints {
 }
 
 /// The specs of a group. Serial groups are numbered after the parallel ones.
-pub(crate) fn specs_of(catalog: &Catalog, group: GroupId) -> &[SpecIndex] {
-    let place = group.0 as usize;
+pub(crate) fn specs_of_group(catalog: &Catalog, group: GroupId) -> &[SpecIndex] {
+    let position = group.0 as usize;
     let parallel = catalog.groups.len();
-    let specs = match place.checked_sub(parallel) {
-        None => catalog.groups.get(place),
-        Some(place) => catalog.serial_groups.get(place),
+    let specs = match position.checked_sub(parallel) {
+        None => catalog.groups.get(position),
+        Some(position) => catalog.serial_groups.get(position),
     };
     specs.map_or(&[], Vec::as_slice)
 }
 
 /// Numbers the innermost containers of the groups of unknown load. Suites other than Kubernetes'
 /// have no such groups, so their first run keeps the order of Ginkgo.
-pub(crate) fn containers(catalog: &Catalog, plan: &TargetPlan) -> BTreeMap<GroupId, u32> {
+pub(crate) fn container_numbers(catalog: &Catalog, plan: &TargetPlan) -> BTreeMap<GroupId, u32> {
     let mut numbers = BTreeMap::new();
-    let unknown = plan.groups.iter().filter(|group| group.has(BuiltInLimit::UnknownLoad));
+    let unknown = plan.groups.iter().filter(|group| group.has_limit(BuiltInLimit::UnknownLoad));
     let numbered = unknown.filter_map(|group| {
-        let first = specs_of(catalog, group.id).first()?;
-        let next = count(numbers.len());
+        let first = specs_of_group(catalog, group.id).first()?;
+        let next = to_u32(numbers.len());
         Some((group.id, *numbers.entry(&catalog.spec(*first).containers).or_insert(next)))
     });
     numbered.collect()
@@ -143,7 +147,7 @@ pub(crate) fn containers(catalog: &Catalog, plan: &TargetPlan) -> BTreeMap<Group
 #[must_use]
 pub fn is_mostly_guessed(catalog: &Catalog, durations: &Durations) -> bool {
     let groups = catalog.groups.iter().chain(&catalog.serial_groups);
-    let specs = groups.flat_map(|specs| selected(catalog, specs));
+    let specs = groups.flat_map(|specs| selected_specs(catalog, specs));
     let guessed =
         specs.filter(|spec| durations.estimate(&catalog.full_text(*spec)).basis.is_guess());
     2 * guessed.count() > catalog.selected_specs()
@@ -158,12 +162,12 @@ pub fn conditions(run: &RunSpec) -> Conditions {
 
 /// A run for a forecast: all its targets with their plans, and the workers that the run file names.
 #[must_use]
-pub fn scene(
+pub fn forecast_scenario(
     run: &RunSpec,
-    mut planned: impl FnMut(TargetId) -> (TargetPlan, BTreeMap<GroupId, f64>),
+    mut plan_target: impl FnMut(TargetId) -> (TargetPlan, BTreeMap<GroupId, f64>),
 ) -> Scenario {
     let targets = (0..).map(TargetId).zip(&run.targets).map(|(id, target)| {
-        let (plan, spread) = planned(id);
+        let (plan, spread) = plan_target(id);
         TargetScenario {
             name: target.name.clone(),
             clusters: target.clusters.iter().copied().map(ClusterId).collect(),
@@ -184,7 +188,7 @@ pub fn scene(
     }
 }
 
-fn selected<'a>(
+fn selected_specs<'a>(
     catalog: &'a Catalog,
     specs: &'a [SpecIndex],
 ) -> impl Iterator<Item = SpecIndex> + 'a {
@@ -192,12 +196,12 @@ fn selected<'a>(
 }
 
 /// The longest time that one spec of the group may take; `None` if one of them has no limit.
-pub(crate) fn limit(
+pub(crate) fn spec_timeout(
     catalog: &Catalog,
     specs: &[SpecIndex],
     timeouts: &[SpecTimeout],
 ) -> Option<Duration> {
-    let limits = selected(catalog, specs).map(|spec| {
+    let limits = selected_specs(catalog, specs).map(|spec| {
         let (text, labels) = (catalog.full_text(spec), &catalog.spec(spec).labels);
         timeouts.iter().find(|timeout| timeout.applies(&text, labels)).map(|timeout| timeout.limit)
     });
@@ -207,21 +211,22 @@ pub(crate) fn limit(
 /// The limits that apply to one of the group's specs.
 fn tag_limits(catalog: &Catalog, specs: &[SpecIndex], rules: &[TagLimit]) -> Vec<u32> {
     let applies = |rule: &TagLimit| {
-        selected(catalog, specs)
+        selected_specs(catalog, specs)
             .any(|spec| rule.applies(&catalog.full_text(spec), &catalog.spec(spec).labels))
     };
     (0..).zip(rules).filter(|(_, rule)| applies(rule)).map(|(index, _)| index).collect()
 }
 
 /// Numbers groups with these texts, so that those which share a text have the same number, also through a third one.
-fn twins(groups: impl Iterator<Item = impl Iterator<Item = String>>) -> Vec<u32> {
-    let (mut numbers, mut first_with) = (Vec::new(), BTreeMap::new());
-    for (place, texts) in groups.enumerate() {
-        numbers.push(count(place + 1));
+fn twin_numbers(groups: impl Iterator<Item = impl Iterator<Item = String>>) -> Vec<u32> {
+    let (mut numbers, mut first_group_by_text) = (Vec::new(), BTreeMap::new());
+    for (position, texts) in groups.enumerate() {
+        numbers.push(to_u32(position + 1));
         for text in texts {
-            let (first, own) = (numbers[*first_with.entry(text).or_insert(place)], numbers[place]);
-            if first != own {
-                for number in numbers.iter_mut().filter(|number| **number == own) {
+            let (first, current) =
+                (numbers[*first_group_by_text.entry(text).or_insert(position)], numbers[position]);
+            if first != current {
+                for number in numbers.iter_mut().filter(|number| **number == current) {
                     *number = first;
                 }
             }
@@ -230,11 +235,11 @@ fn twins(groups: impl Iterator<Item = impl Iterator<Item = String>>) -> Vec<u32>
     numbers
 }
 
-fn group_id(place: usize) -> GroupId {
-    GroupId(count(place))
+fn group_id(position: usize) -> GroupId {
+    GroupId(to_u32(position))
 }
 
-fn count(number: usize) -> u32 {
+fn to_u32(number: usize) -> u32 {
     u32::try_from(number).expect("a suite has fewer than 2^32 specs")
 }
 
@@ -252,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn only_in_kubernetes_suite_is_a_group_with_a_disruptive_spec_alone() {
+    fn disruptive_groups_run_alone_only_in_the_kubernetes_suite() {
         let spec = |leaf: &str| Spec {
             containers: Vec::new(),
             leaf: leaf.to_owned(),
@@ -283,18 +288,18 @@ mod tests {
         for group in &mut plan.groups[..4] {
             group.tag_limits.push(BuiltInLimit::UnknownLoad as u32);
         }
-        let numbers: Vec<u32> = containers(&catalog, &plan).into_values().collect();
+        let numbers: Vec<u32> = container_numbers(&catalog, &plan).into_values().collect();
         assert_eq!(numbers, [0, 1, 0, 1]);
     }
 
     #[test]
     fn groups_that_share_a_text_through_a_third_one_are_twins() {
         let groups = ["a", "b", "c", "ab", "c", "d"].map(|texts| texts.chars().map(String::from));
-        assert_eq!(twins(groups.into_iter()), [2, 2, 3, 2, 3, 6]);
+        assert_eq!(twin_numbers(groups.into_iter()), [2, 2, 3, 2, 3, 6]);
     }
 
     #[test]
-    fn the_first_limit_that_applies_counts_and_the_longest_of_a_group() {
+    fn a_spec_gets_the_first_matching_timeout_and_a_group_the_longest() {
         let spec = |leaf: &str, label: &str, selection| Spec {
             containers: Vec::new(),
             leaf: leaf.to_owned(),
@@ -314,7 +319,7 @@ mod tests {
         let rules = [tagged("[Slow]", secs(30)), tagged("Endless", secs(900))];
         let of = |specs: &[u32], rules: &[SpecTimeout]| {
             let specs: Vec<SpecIndex> = specs.iter().copied().map(SpecIndex).collect();
-            limit(&catalog, &specs, rules)
+            spec_timeout(&catalog, &specs, rules)
         };
         assert_eq!(of(&[1], &rules), Some(secs(30)), "by its label");
         assert_eq!(of(&[0, 1], &rules), None, "one has no limit");

@@ -17,7 +17,7 @@ use crate::service::CoordinatorService;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How many questions or answers may wait for a receiver. It loses the oldest ones beyond that.
-const MAX_WAITING: usize = 64;
+const MAX_QUEUED_MESSAGES: usize = 64;
 
 /// The gRPC service for the progress of running specs.
 #[derive(Clone, Debug)]
@@ -31,11 +31,11 @@ impl ProgressService {
     /// The service of a coordinator.
     #[must_use]
     pub fn server(coordinator: CoordinatorService) -> ProgressServer<Self> {
-        let questions = broadcast::Sender::new(MAX_WAITING);
+        let questions = broadcast::Sender::new(MAX_QUEUED_MESSAGES);
         ProgressServer::new(Self {
             coordinator,
             questions,
-            answers: broadcast::Sender::new(MAX_WAITING),
+            answers: broadcast::Sender::new(MAX_QUEUED_MESSAGES),
         })
     }
 
@@ -46,7 +46,9 @@ impl ProgressService {
         target: u32,
     ) -> Result<(), Status> {
         let peer = request.extensions().get::<Peer>().cloned();
-        self.coordinator.may_send(peer, &RunId(run.to_owned()), TargetId(target), "progress").await
+        self.coordinator
+            .authorize_upload(peer, &RunId(run.to_owned()), TargetId(target), "progress")
+            .await
     }
 }
 
@@ -87,7 +89,8 @@ impl Progress for ProgressService {
         let mut questions = self.questions.subscribe();
         self.require_worker(&request, &run, target).await?;
         let hub = &self.coordinator.hub;
-        let (inbox, (sender, stream)) = (hub.active()?.inbox.clone(), mpsc::channel(MAX_WAITING));
+        let (inbox, (sender, stream)) =
+            (hub.active()?.inbox.clone(), mpsc::channel(MAX_QUEUED_MESSAGES));
         // Ends with the stream, or when this coordinator is no longer the active one.
         hub.spawner.spawn_until_drain("questions for a worker", async move {
             loop {

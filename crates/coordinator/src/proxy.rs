@@ -14,7 +14,7 @@ use tokio_stream::Stream;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
-use crate::service::ending;
+use crate::service::shutdown_error;
 
 /// Forwards requests for files to the aggregator.
 #[derive(Clone, Debug)]
@@ -34,24 +34,24 @@ impl ResultsProxy {
 }
 
 /// How many aggregators are asked, one after the other: as many as the largest group has.
-const MEMBERS_ASKED: usize = 5;
+const MAX_ATTEMPTS: usize = 5;
 
 /// Repeats a call until a member answers. If one is gone, the next call goes to another one.
-async fn anywhere<T, F>(mut ask: impl FnMut() -> F) -> Result<Response<T>, Status>
+async fn with_failover<T, F>(mut call: impl FnMut() -> F) -> Result<Response<T>, Status>
 where
     F: Future<Output = Result<Response<T>, Status>>,
 {
-    for _ in 1..MEMBERS_ASKED {
-        match ask().await {
+    for _ in 1..MAX_ATTEMPTS {
+        match call().await {
             Err(status) if status.recovery() == Recovery::Retry => {}
             answer => return answer,
         }
     }
-    ask().await
+    call().await
 }
 
 /// How many messages of a followed log may wait for a slow reader.
-const AHEAD: usize = 4;
+const FOLLOW_BUFFER_SIZE: usize = 4;
 
 type BoxStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
@@ -65,8 +65,8 @@ impl Results for ResultsProxy {
         request: Request<FetchRequest>,
     ) -> Result<Response<Self::FetchStream>, Status> {
         let request = request.into_inner();
-        let asked = anywhere(|| async { self.client.clone().fetch(request.clone()).await });
-        let stream = asked.await?.into_inner();
+        let response = with_failover(|| async { self.client.clone().fetch(request.clone()).await });
+        let stream = response.await?.into_inner();
         Ok(Response::new(Box::pin(stream)))
     }
 
@@ -75,12 +75,13 @@ impl Results for ResultsProxy {
         request: Request<FollowRequest>,
     ) -> Result<Response<Self::FollowStream>, Status> {
         if self.spawner.drain().is_requested() {
-            return Err(ending());
+            return Err(shutdown_error());
         }
         let request = request.into_inner();
-        let asked = anywhere(|| async { self.client.clone().follow(request.clone()).await });
-        let mut lines = asked.await?.into_inner();
-        let (sender, stream) = mpsc::channel(AHEAD);
+        let response =
+            with_failover(|| async { self.client.clone().follow(request.clone()).await });
+        let mut lines = response.await?.into_inner();
+        let (sender, stream) = mpsc::channel(FOLLOW_BUFFER_SIZE);
         let drained = self.spawner.drain().requested();
         // A log may grow for hours. At shutdown, the reader has to get the rest from another coordinator.
         self.spawner.spawn("follower", async move {
@@ -89,16 +90,16 @@ impl Results for ResultsProxy {
                 let next = tokio::select! {
                     next = lines.message() => next.transpose(),
                     () = sender.closed() => return,
-                    () = &mut drained => Some(Err(ending())),
+                    () = &mut drained => Some(Err(shutdown_error())),
                 };
                 let Some(next) = next else { return };
-                let last = next.is_err();
+                let is_last = next.is_err();
                 let sent = tokio::select! {
                     sent = sender.send(next) => sent.is_ok(),
                     // A reader that is this slow only sees the end of the stream.
-                    () = &mut drained, if !last => false,
+                    () = &mut drained, if !is_last => false,
                 };
-                if last || !sent {
+                if is_last || !sent {
                     return;
                 }
             }

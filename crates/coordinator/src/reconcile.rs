@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use multibeam_model::command::{Decision, Refusal};
-use multibeam_model::event::What;
+use multibeam_model::event::EventKind;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::record::{AttemptRecord, AttemptState, RunRecord, TargetEnd};
 use multibeam_model::{AttemptId, TargetId};
@@ -17,30 +17,30 @@ use crate::effects::Effect;
 #[derive(Debug, Default)]
 pub(crate) struct LedgerReplies {
     /// Attempts that were lost or returned.
-    pub(crate) taken: Vec<AttemptId>,
+    pub(crate) ended: Vec<AttemptId>,
     /// Attempts that should have been, but had already been sealed.
-    pub(crate) voided: Vec<AttemptId>,
+    pub(crate) already_sealed: Vec<AttemptId>,
     /// Assignments that were refused.
     pub(crate) refused: Vec<(AttemptId, Refusal)>,
 }
 
 impl LedgerReplies {
     /// Whether the replies show seals that the scheduler may not know about.
-    pub(crate) fn show_seals(&self) -> bool {
-        let is_done = |(_, why): &(AttemptId, Refusal)| *why == Refusal::GroupDone;
-        !self.voided.is_empty() || self.refused.iter().any(is_done)
+    pub(crate) fn reveal_sealed_attempts(&self) -> bool {
+        let is_done = |(_, refusal): &(AttemptId, Refusal)| *refusal == Refusal::GroupDone;
+        !self.already_sealed.is_empty() || self.refused.iter().any(is_done)
     }
 
     /// The inputs for the scheduler, in order. Seals come first: otherwise the scheduler assumes that a group
     /// whose assignment was refused has passed, and may end a target because of that. `record` was read after
     /// the replies, if they [show seals](Self::show_seals).
-    pub(crate) fn inputs(self, record: Option<&RunRecord>) -> Vec<Input> {
-        let sealed = record.map(|record| self.sealed(record)).unwrap_or_default();
+    pub(crate) fn into_scheduler_inputs(self, record: Option<&RunRecord>) -> Vec<Input> {
+        let sealed = record.map(|record| self.sealed_attempts(record)).unwrap_or_default();
         let sealed = sealed.into_iter();
         let mut inputs: Vec<Input> =
             sealed.map(|(attempt, failed)| Input::LossVoided { attempt, failed }).collect();
-        if !self.taken.is_empty() {
-            inputs.push(Input::EndsTaken { attempts: self.taken });
+        if !self.ended.is_empty() {
+            inputs.push(Input::EndsTaken { attempts: self.ended });
         }
         if !self.refused.is_empty() {
             inputs.push(Input::CommitRefused { refused: self.refused });
@@ -50,21 +50,23 @@ impl LedgerReplies {
 
     /// The attempts that count although they were to be lost or returned, and whether a spec of each has
     /// failed.
-    fn sealed(&self, record: &RunRecord) -> BTreeMap<AttemptId, bool> {
-        let done = self.refused.iter().filter(|(_, why)| *why == Refusal::GroupDone);
+    fn sealed_attempts(&self, record: &RunRecord) -> BTreeMap<AttemptId, bool> {
+        let done = self.refused.iter().filter(|(_, refusal)| *refusal == Refusal::GroupDone);
         let earlier = done.flat_map(|(refused, _)| {
-            let attempts =
-                record.group(refused.target, refused.group).into_iter().flat_map(|of| &of.attempts);
+            let attempts = record
+                .group(refused.target, refused.group)
+                .into_iter()
+                .flat_map(|group| &group.attempts);
             let sealed = attempts.filter(|attempt| attempt.state == AttemptState::Sealed);
             sealed.map(|sealed| AttemptId { number: sealed.number, ..*refused })
         });
         let failed = |id: AttemptId| record.attempt(id).is_some_and(AttemptRecord::has_failed);
-        self.voided.iter().copied().chain(earlier).map(|id| (id, failed(id))).collect()
+        self.already_sealed.iter().copied().chain(earlier).map(|id| (id, failed(id))).collect()
     }
 }
 
 /// Whether an effect contains the verdict of a target or of the run.
-pub(crate) fn is_verdict(effect: &Effect) -> bool {
+pub(crate) fn contains_verdict(effect: &Effect) -> bool {
     let ends = |decision: &Decision| {
         matches!(decision, Decision::EndTarget { .. } | Decision::EndRun { .. })
     };
@@ -83,8 +85,8 @@ pub(crate) fn correct_verdicts(effect: &mut Effect, record: &RunRecord) {
     }
     for event in &mut effect.events {
         let (verdict, failed) = match event {
-            What::TargetEnded { target, verdict, .. } => (verdict, failed(target)),
-            What::RunEnded { verdict } => (verdict, record.targets.keys().any(failed)),
+            EventKind::TargetEnded { target, verdict, .. } => (verdict, failed(target)),
+            EventKind::RunEnded { verdict } => (verdict, record.targets.keys().any(failed)),
             _ => continue,
         };
         if failed {
@@ -94,7 +96,7 @@ pub(crate) fn correct_verdicts(effect: &mut Effect, record: &RunRecord) {
 }
 
 /// Adds the ends of targets that are about to be committed to a record.
-pub(crate) fn add_ends(effect: &Effect, record: &mut RunRecord) {
+pub(crate) fn add_target_ends(effect: &Effect, record: &mut RunRecord) {
     for decision in &effect.decisions {
         if let Decision::EndTarget { target, verdict, cause, at } = decision {
             let end = TargetEnd { verdict: *verdict, cause: cause.clone(), at: *at };
@@ -108,7 +110,7 @@ fn has_failed(record: &RunRecord, target: TargetId) -> bool {
     let groups = record.targets.get(&target).into_iter().flat_map(|target| target.groups.values());
     let mut reports = groups.flat_map(|group| group.best_reports().into_values());
     let sessions = record.sessions.iter().filter(|(_, session)| session.target == target);
-    let mut nodes = sessions.flat_map(|(id, _)| record.counting_nodes(*id));
+    let mut nodes = sessions.flat_map(|(id, _)| record.counted_nodes(*id));
     reports.any(|(_, report)| report.state.is_failure())
         || nodes.any(|(.., node)| node.state.is_failure())
 }

@@ -1,24 +1,24 @@
 //! One run. The news of its workers goes to the scheduler, and the scheduler's output goes to the ledger, the
 //! workers, and the watchers.
 
-mod counted;
 mod events;
 mod forecast;
 mod health;
 mod incidents;
+mod ledger_counts;
 mod measurements;
 mod perform;
 mod prepare;
 mod queue;
 mod refuse;
 mod restore;
-mod silent;
+mod silent_workers;
 mod skips;
 mod spans;
+mod subscription;
 mod suite;
 mod timeline;
 mod unconfirmed;
-mod watched;
 mod watchers;
 mod workers;
 
@@ -27,13 +27,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use forecast::Forecasts;
-use measurements::Measurements;
+use measurements::SpecDurationCollector;
 use multibeam_forecast::Environment;
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::command::Decision;
-use multibeam_model::event::{Event, What};
+use multibeam_model::event::{Event, EventKind};
 use multibeam_model::known::KnownFailures;
-use multibeam_model::link::{CoordinatorMessage, ProcessNews};
+use multibeam_model::link::{CoordinatorMessage, ProcessEvent};
 use multibeam_model::plan::TargetPlan;
 use multibeam_model::record::{CatalogRecord, RunRecord};
 use multibeam_model::run::RunSpec;
@@ -41,57 +41,57 @@ use multibeam_model::status::RunStatus;
 use multibeam_model::{
     ClusterId, Moment, ProcessId, RunId, SessionId, TargetId, Timestamp, WorkerId,
 };
-use multibeam_sched::{Input, Recovered, RunShape, Scheduler, TargetShape};
+use multibeam_sched::{Input, RecoveredRun, RunShape, Scheduler, TargetShape};
 use multibeam_text::version::ClusterVersion;
-use silent::SilentWorkers;
-use skips::Skips;
+use silent_workers::SilentWorkers;
+use skips::DeferredResults;
 use spans::Spans;
-use suite::Found;
+use suite::SuiteDigests;
 use tokio::sync::broadcast;
-use unconfirmed::Unconfirmed;
+use unconfirmed::UnconfirmedAttempts;
 
-use crate::catalog::SentCatalog;
+use crate::catalog::ReceivedCatalog;
 use crate::effects::Effect;
-use crate::effects::Effects;
-use crate::expected::Expected;
-use crate::plan::{conditions, scene};
+use crate::effects::EffectSender;
+use crate::expected_durations::ExpectedDurations;
+use crate::plan::{conditions, forecast_scenario};
 
 pub(crate) use forecast::Forecast;
-pub(crate) use watched::Watched;
+pub(crate) use subscription::RunSubscription;
 
 /// How many events a slow watcher may fall behind before it gets a new snapshot instead.
-const EVENTS: usize = 4096;
+const EVENT_BUFFER_SIZE: usize = 4096;
 
 /// How long the workers of a run may take to connect before watchers are told that it waits for them.
-const WORKERS_DUE: Duration = Duration::from_secs(5);
+const WORKER_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A run that is about to begin.
 #[derive(Debug)]
-pub(crate) struct Begin {
+pub(crate) struct RunSetup {
     pub(crate) run: RunId,
     pub(crate) spec: RunSpec,
-    pub(crate) expected: Expected,
+    pub(crate) expected_durations: ExpectedDurations,
     pub(crate) known_failures: KnownFailures,
     pub(crate) seed: i64,
     /// When the run was made.
-    pub(crate) created: Timestamp,
+    pub(crate) created_at: Timestamp,
     /// When the run was last resumed, if it was.
-    pub(crate) resumed: Option<Timestamp>,
+    pub(crate) resumed_at: Option<Timestamp>,
     /// The state that an earlier coordinator has left, for the scheduler.
-    pub(crate) recovered: Option<Recovered>,
+    pub(crate) recovered: Option<RecoveredRun>,
     /// The ledger's whole record of the run.
-    pub(crate) past: Option<Arc<RunRecord>>,
+    pub(crate) prior_record: Option<Arc<RunRecord>>,
     /// The catalogs that are already known: those of targets that have ended, and after a takeover all.
-    pub(crate) admitted: BTreeMap<TargetId, SentCatalog>,
+    pub(crate) stored_catalogs: BTreeMap<TargetId, ReceivedCatalog>,
     /// The name of the holder in the lock objects of the clusters.
-    pub(crate) holder: String,
+    pub(crate) lock_holder: String,
 }
 
-impl Begin {
+impl RunSetup {
     /// Whether the run begins without waiting for its clusters, because an earlier coordinator has left sessions open,
     /// or because it is cancelled and only has to end.
-    pub(crate) fn begins_at_once(&self) -> bool {
-        let takeover = self.recovered.as_ref().and_then(|past| past.takeover.as_ref());
+    pub(crate) fn skips_queue(&self) -> bool {
+        let takeover = self.recovered.as_ref().and_then(|recovered| recovered.takeover.as_ref());
         takeover
             .is_some_and(|takeover| !takeover.sessions.is_empty() || takeover.cancelled.is_some())
     }
@@ -102,44 +102,44 @@ impl Begin {
 pub(crate) struct ActiveRun {
     id: RunId,
     spec: RunSpec,
-    expected: Expected,
+    expected_durations: ExpectedDurations,
     known_failures: KnownFailures,
-    measurements: Measurements,
+    measurements: SpecDurationCollector,
     /// The start of the last spec of each process that had a note on what it waits for.
-    noted: BTreeMap<ProcessId, Timestamp>,
+    last_noted_spec: BTreeMap<ProcessId, Timestamp>,
     forecasts: Forecasts,
     seed: i64,
-    holder: String,
+    lock_holder: String,
     scheduler: Scheduler,
     targets: Vec<Target>,
     /// The cluster that each worker of this run belongs to.
     workers: BTreeMap<WorkerId, ClusterId>,
     sessions: BTreeMap<SessionId, (TargetId, ClusterId)>,
     /// The workers that cannot reach their API server.
-    unready: BTreeSet<WorkerId>,
+    unready_workers: BTreeSet<WorkerId>,
     /// The clusters whose API server went away during a disruptive spec.
-    disrupted: BTreeSet<ClusterId>,
+    disrupted_clusters: BTreeSet<ClusterId>,
     /// The identities of the clusters, and the cluster that had each of them first.
-    identities: BTreeMap<String, ClusterId>,
-    effects: Effects,
-    sends: Vec<(WorkerId, CoordinatorMessage)>,
+    clusters_by_uid: BTreeMap<String, ClusterId>,
+    effects: EffectSender,
+    outgoing_messages: Vec<(WorkerId, CoordinatorMessage)>,
     status: RunStatus,
-    recorder: timeline::Recorder,
+    timeline_recorder: timeline::Recorder,
     events: broadcast::Sender<Event>,
     /// The state before a resume or a takeover, for the scheduler.
-    recovered: Option<Recovered>,
+    recovered: Option<RecoveredRun>,
     /// The ledger's whole record from that time. It is shown when the run begins.
-    past: Option<Arc<RunRecord>>,
-    admitted: BTreeMap<TargetId, SentCatalog>,
-    unconfirmed: Unconfirmed,
-    skips: Skips,
+    prior_record: Option<Arc<RunRecord>>,
+    stored_catalogs: BTreeMap<TargetId, ReceivedCatalog>,
+    unconfirmed: UnconfirmedAttempts,
+    deferred_results: DeferredResults,
     /// Whether the run waits for its turn because another run uses one of its clusters.
     queued: bool,
     /// When the run was last resumed, if it was.
-    resumed: Option<Timestamp>,
-    silent: SilentWorkers,
+    resumed_at: Option<Timestamp>,
+    silent_workers: SilentWorkers,
     /// Until when more workers are expected; `None` after that. Then watchers are told which clusters have none.
-    workers_due: Option<Moment>,
+    connect_deadline: Option<Moment>,
     spans: Spans,
 }
 
@@ -149,60 +149,65 @@ struct Target {
     /// What discovery found, once that was sent to the ledger.
     catalog: Option<Arc<Catalog>>,
     /// The target's suite, and a worker that has it.
-    first: Option<(WorkerId, Found)>,
+    chosen_suite: Option<(WorkerId, SuiteDigests)>,
     /// The suites of workers that are not yet accepted or refused.
-    answers: BTreeMap<WorkerId, Found>,
+    pending_suites: BTreeMap<WorkerId, SuiteDigests>,
     /// All workers that have prepared the target.
-    ready: BTreeSet<WorkerId>,
+    prepared_workers: BTreeSet<WorkerId>,
     /// Workers that have another suite.
-    mismatched: BTreeSet<WorkerId>,
+    mismatched_workers: BTreeSet<WorkerId>,
     /// Workers that cannot prepare the target, and why.
-    unable: BTreeMap<WorkerId, String>,
+    prepare_errors: BTreeMap<WorkerId, String>,
     /// The clusters that were set aside.
-    set_aside: BTreeSet<ClusterId>,
+    unhealthy_clusters: BTreeSet<ClusterId>,
     /// Clusters that cannot serve the target.
-    out: BTreeSet<ClusterId>,
+    refused_clusters: BTreeSet<ClusterId>,
     /// The catalog that was in the ledger before a resume or a takeover.
-    admitted: Option<CatalogRecord>,
+    stored_catalog: Option<CatalogRecord>,
     /// The first worker that said the version of its cluster, and that version.
     version: Option<(String, ClusterVersion)>,
     /// The other builds of that version that users were warned of.
     other_builds: BTreeSet<ClusterVersion>,
     /// Whether the target cannot run.
-    refused: bool,
+    is_refused: bool,
     /// Whether the target had ended before a resume or a takeover, so that no worker has to prepare it.
-    over: bool,
+    already_ended: bool,
 }
 
 impl Target {
     /// A target, with the ledger's record of it from before a resume or a takeover.
-    fn new(past: Option<&RunRecord>, id: TargetId) -> Self {
-        let past = past.and_then(|record| record.targets.get(&id));
-        let admitted = past.and_then(|target| target.catalog.clone());
-        Self { admitted, over: past.is_some_and(|past| past.end.is_some()), ..Self::default() }
+    fn new(prior: Option<&RunRecord>, id: TargetId) -> Self {
+        let prior = prior.and_then(|record| record.targets.get(&id));
+        let stored_catalog = prior.and_then(|target| target.catalog.clone());
+        Self {
+            stored_catalog,
+            already_ended: prior.is_some_and(|prior| prior.end.is_some()),
+            ..Self::default()
+        }
     }
 }
 
 impl ActiveRun {
     /// A run that waits for its turn; see [`ActiveRun::activate`].
-    pub(crate) fn new(begin: Begin, effects: Effects) -> Self {
-        let Begin {
+    pub(crate) fn new(setup: RunSetup, effects: EffectSender) -> Self {
+        let RunSetup {
             run,
             spec,
-            expected,
+            expected_durations,
             known_failures,
             seed,
-            created,
-            resumed,
+            created_at,
+            resumed_at,
             recovered,
-            past,
-            admitted,
-            holder,
-        } = begin;
-        let warning = expected.warning.clone();
-        let unknown = |target| (TargetPlan { target, groups: Vec::new() }, BTreeMap::new());
+            prior_record,
+            stored_catalogs,
+            lock_holder,
+        } = setup;
+        let warning = expected_durations.warning.clone();
+        let empty_plan = |target| (TargetPlan { target, groups: Vec::new() }, BTreeMap::new());
         let assumed = Environment { loads: conditions(&spec).loads, ..Environment::default() };
-        let forecasts = Forecasts::new(scene(&spec, unknown), assumed, recovered.is_some());
+        let forecasts =
+            Forecasts::new(forecast_scenario(&spec, empty_plan), assumed, recovered.is_some());
         let shape = RunShape {
             targets: spec
                 .targets
@@ -217,59 +222,59 @@ impl ActiveRun {
             fail_fast: spec.fail_fast,
             certified: spec.certified,
         };
-        let started = What::RunStarted {
+        let started = EventKind::RunStarted {
             run: run.clone(),
             name: spec.name.clone(),
             certified: spec.certified && spec.rerun_of.is_none(),
             targets: shape.targets.iter().map(|target| target.name.clone()).collect(),
             clusters: shape.clusters.clone(),
             serves: shape.targets.iter().map(|target| target.clusters.clone()).collect(),
-            since: resumed.unwrap_or(created),
-            resumed: resumed.is_some(),
+            since: resumed_at.unwrap_or(created_at),
+            resumed: resumed_at.is_some(),
         };
         let mut scheduler = Scheduler::new(shape, recovered.clone());
         for (id, cluster) in (0..).map(ClusterId).zip(&spec.clusters) {
             scheduler.expect_slots(id, cluster.workers.saturating_mul(cluster.processes));
         }
         let mut this = Self {
-            spans: Spans::begin(&run, &spec, recovered.is_some()),
+            spans: Spans::start(&run, &spec, recovered.is_some()),
             targets: (0u32..)
                 .zip(&spec.targets)
-                .map(|(place, _)| Target::new(past.as_deref(), TargetId(place)))
+                .map(|(index, _)| Target::new(prior_record.as_deref(), TargetId(index)))
                 .collect(),
             scheduler,
             id: run,
             spec,
-            expected,
+            expected_durations,
             known_failures,
-            measurements: Measurements::default(),
-            noted: BTreeMap::new(),
+            measurements: SpecDurationCollector::default(),
+            last_noted_spec: BTreeMap::new(),
             forecasts,
             seed,
-            holder,
+            lock_holder,
             workers: BTreeMap::new(),
             sessions: BTreeMap::new(),
-            unready: BTreeSet::new(),
-            disrupted: BTreeSet::new(),
-            identities: BTreeMap::new(),
+            unready_workers: BTreeSet::new(),
+            disrupted_clusters: BTreeSet::new(),
+            clusters_by_uid: BTreeMap::new(),
             effects,
-            sends: Vec::new(),
+            outgoing_messages: Vec::new(),
             status: RunStatus::default(),
-            recorder: timeline::Recorder::default(),
-            events: broadcast::Sender::new(EVENTS),
+            timeline_recorder: timeline::Recorder::default(),
+            events: broadcast::Sender::new(EVENT_BUFFER_SIZE),
             recovered,
-            past,
-            admitted,
-            unconfirmed: Unconfirmed::default(),
-            skips: Skips::default(),
+            prior_record,
+            stored_catalogs,
+            unconfirmed: UnconfirmedAttempts::default(),
+            deferred_results: DeferredResults::default(),
             queued: true,
-            resumed,
-            silent: SilentWorkers::default(),
-            workers_due: None,
+            resumed_at,
+            silent_workers: SilentWorkers::default(),
+            connect_deadline: None,
         };
-        this.show(started);
+        this.publish(started);
         if let Some(message) = warning {
-            this.show(What::Warning { message });
+            this.publish(EventKind::Warning { message });
         }
         this
     }
@@ -282,11 +287,11 @@ impl ActiveRun {
     /// Begins the run, because its turn has come. Its time counts from here.
     pub(crate) fn activate(&mut self, now: Moment) {
         self.dequeue();
-        self.workers_due = Some(now + WORKERS_DUE);
+        self.connect_deadline = Some(now + WORKER_CONNECT_TIMEOUT);
         let (targets, clusters) = (self.spec.targets.len(), self.spec.clusters.len());
         tracing::info!(run = %self.id, name = self.spec.name, targets, clusters, "run started");
-        self.await_workers(now);
-        self.restore(now);
+        self.expect_workers_after_takeover(now);
+        self.restore_from_ledger(now);
         self.tick(now);
     }
 
@@ -295,19 +300,19 @@ impl ActiveRun {
     }
 
     /// The names of a target's clusters.
-    pub(crate) fn served_by(&self, target: TargetId) -> Option<Vec<String>> {
+    pub(crate) fn target_cluster_names(&self, target: TargetId) -> Option<Vec<String>> {
         let clusters = &self.spec.targets.get(target.0 as usize)?.clusters;
         let name = |cluster: &u32| self.cluster_name(ClusterId(*cluster)).to_owned();
         Some(clusters.iter().map(name).collect())
     }
 
     /// How long the run's workers may be silent before they are given up.
-    pub(crate) fn patience(&self) -> Duration {
-        self.spec.limits.patience()
+    pub(crate) fn worker_timeout(&self) -> Duration {
+        self.spec.limits.worker_loss_timeout()
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Moment> {
-        let deadlines = self.scheduler.next_deadline().into_iter().chain(self.workers_due);
+        let deadlines = self.scheduler.next_deadline().into_iter().chain(self.connect_deadline);
         deadlines.min().filter(|_| !self.queued && !self.is_over())
     }
 
@@ -317,7 +322,7 @@ impl ActiveRun {
     }
 
     /// Whether the run's end is in the ledger and was shown.
-    pub(crate) fn has_shown_end(&self) -> bool {
+    pub(crate) fn has_published_end(&self) -> bool {
         self.status.verdict.is_some()
     }
 
@@ -326,12 +331,12 @@ impl ActiveRun {
         self.effects.stop();
     }
 
-    pub(crate) fn watch(&self) -> Watched {
-        Watched { status: self.status.clone(), events: self.events.subscribe() }
+    pub(crate) fn watch(&self) -> RunSubscription {
+        RunSubscription { status: self.status.clone(), events: self.events.subscribe() }
     }
 
-    pub(crate) fn take_sends(&mut self) -> Vec<(WorkerId, CoordinatorMessage)> {
-        std::mem::take(&mut self.sends)
+    pub(crate) fn take_outgoing_messages(&mut self) -> Vec<(WorkerId, CoordinatorMessage)> {
+        std::mem::take(&mut self.outgoing_messages)
     }
 
     pub(crate) fn take_workers(&mut self) -> Vec<WorkerId> {
@@ -339,21 +344,21 @@ impl ActiveRun {
     }
 
     pub(crate) fn tick(&mut self, now: Moment) {
-        if self.workers_due.take_if(|at| *at <= now).is_some() {
+        if self.connect_deadline.take_if(|at| *at <= now).is_some() {
             self.warn_of_missing_workers();
-            self.refuse_clusters(now);
-            self.settle_suites(now);
+            self.exclude_clusters_without_usable_workers(now);
+            self.try_choose_suite_binaries(now);
         }
-        self.schedule(Input::Tick, now);
+        self.feed_scheduler(Input::Tick, now);
     }
 
     pub(crate) fn cancel(&mut self, force: bool, now: Moment) {
         // A queued run ends before it has begun.
         self.queued = false;
-        self.schedule(Input::Cancel { force }, now);
+        self.feed_scheduler(Input::Cancel { force }, now);
     }
 
-    pub(crate) fn cleaned_up(
+    pub(crate) fn on_cleaned_up(
         &mut self,
         worker: &WorkerId,
         process: ProcessId,
@@ -362,40 +367,46 @@ impl ActiveRun {
     ) {
         if let Some(cluster) = self.workers.get(worker).copied().filter(|_| !removed.is_empty()) {
             let decision = Decision::Clean { cluster, removed: removed.clone() };
-            let event = What::CleanedUp { cluster, removed };
-            self.effect(Effect {
+            let event = EventKind::CleanedUp { cluster, removed };
+            self.queue_effect(Effect {
                 decisions: vec![decision],
                 events: vec![event],
                 ..Effect::default()
             });
         }
-        self.schedule(Input::CleanedUp { process }, now);
+        self.feed_scheduler(Input::CleanedUp { process }, now);
     }
 
     /// Handles a worker's news about one of its processes.
-    pub(crate) fn news(&mut self, process: ProcessId, news: ProcessNews, now: Moment) {
-        self.trace(&news);
+    pub(crate) fn on_process_update(
+        &mut self,
+        process: ProcessId,
+        update: ProcessEvent,
+        now: Moment,
+    ) {
+        self.trace_process_update(&update);
         // Only the scheduler can tell whether the failure of a suite node counts.
-        let node = matches!(news, ProcessNews::SuiteNodeDone { .. }).then(|| news.clone());
-        if node.is_none() {
-            self.show_news(process, &news);
+        let suite_node_update =
+            matches!(update, ProcessEvent::SuiteNodeDone { .. }).then(|| update.clone());
+        if suite_node_update.is_none() {
+            self.show_process_update(process, &update);
         }
-        self.schedule(Input::Process { process, news }, now);
-        node.iter().for_each(|news| self.show_news(process, news));
+        self.feed_scheduler(Input::Process { process, news: update }, now);
+        suite_node_update.iter().for_each(|update| self.show_process_update(process, update));
     }
 
-    fn schedule(&mut self, input: Input, now: Moment) {
+    fn feed_scheduler(&mut self, input: Input, now: Moment) {
         if self.is_over() {
             return;
         }
-        let mut out = Vec::new();
-        self.scheduler.handle(now, input, &mut out);
-        self.perform_all(out);
+        let mut outputs = Vec::new();
+        self.scheduler.handle(now, input, &mut outputs);
+        self.execute_scheduler_outputs(outputs);
     }
 
     fn cluster_named(&self, name: &str) -> Option<ClusterId> {
-        let place = self.spec.clusters.iter().position(|cluster| cluster.name == name)?;
-        Some(ClusterId(u32::try_from(place).ok()?))
+        let index = self.spec.clusters.iter().position(|cluster| cluster.name == name)?;
+        Some(ClusterId(u32::try_from(index).ok()?))
     }
 
     fn cluster_name(&self, cluster: ClusterId) -> &str {
@@ -406,8 +417,8 @@ impl ActiveRun {
         self.spec.targets.get(target.0 as usize).map_or("?", |target| &target.name)
     }
 
-    fn effect(&self, mut effect: Effect) {
-        effect.span = Some(self.spans.run().clone());
+    fn queue_effect(&self, mut effect: Effect) {
+        effect.span = Some(self.spans.root().clone());
         self.effects.send(effect);
     }
 

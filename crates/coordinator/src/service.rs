@@ -2,10 +2,10 @@
 
 mod cancel;
 mod embedded;
-mod fresh;
 pub(crate) mod narrow;
+mod notices;
 mod resume;
-mod tell;
+mod run_defaults;
 mod watch;
 
 use std::collections::BTreeMap;
@@ -29,36 +29,36 @@ use tokio_stream::Stream;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
-pub use self::fresh::{new_run_id, random_seed};
-use crate::clock::wall;
+pub use self::run_defaults::{new_run_id, random_seed};
+use crate::clock::wall_time;
 use crate::election::Hub;
-use crate::expected::Expected;
-use crate::messages::{PACKED_CATALOG_BYTES, ToHub};
-use crate::run::Begin;
+use crate::expected_durations::ExpectedDurations;
+use crate::messages::{HubMessage, MAX_COMPRESSED_CATALOG_BYTES};
+use crate::run::RunSetup;
 use crate::spec::{read_known_failures, read_spec};
-use crate::workers::STREAM_QUEUE;
+use crate::workers::STREAM_CAPACITY;
 
 /// How many measurements of at most 128 KiB are proposed together. One at a time, a large import would wait for
 /// hundreds of commits. With all at once, everything else would have to wait.
-const MEASUREMENTS_AT_ONCE: usize = 32;
+const MEASUREMENT_BATCH_SIZE: usize = 32;
 
 /// The service of one coordinator.
 #[derive(Clone, Debug)]
 pub struct CoordinatorService {
     pub(crate) hub: Hub,
-    streams: Arc<AtomicU64>,
+    next_stream_id: Arc<AtomicU64>,
     /// The name of this host in the clusters' lock objects.
     host: String,
     /// Whether an earlier coordinator may have left processes running.
     has_predecessors: bool,
     /// Whether it resumes a run that is complete.
-    finishes: bool,
+    resumes_complete_runs: bool,
     /// Durations from elsewhere, in addition to those in the ledger.
-    known: Arc<History>,
+    extra_history: Arc<History>,
     /// The suites of the targets of its only run, if the ledger has their secrets encrypted.
     suites: Arc<[SuiteSpec]>,
     /// Leaves specs out of its only run, if that is a shard.
-    narrow: Option<Arc<dyn narrow::Narrow>>,
+    spec_filter: Option<Arc<dyn narrow::Narrow>>,
 }
 
 type BoxStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
@@ -67,52 +67,54 @@ impl CoordinatorService {
     /// The service for a hub.
     #[must_use]
     pub fn new(hub: Hub, host: String) -> Self {
-        let (streams, known, suites) = Default::default();
+        let (next_stream_id, extra_history, suites) = Default::default();
         Self {
             hub,
-            streams,
+            next_stream_id,
             host,
             has_predecessors: true,
-            finishes: false,
-            known,
+            resumes_complete_runs: false,
+            extra_history,
             suites,
-            narrow: None,
+            spec_filter: None,
         }
     }
 
-    async fn create(&self, run: String, spec_json: Vec<u8>) -> Result<RunId, Status> {
+    async fn create_run(&self, run: String, spec_json: Vec<u8>) -> Result<RunId, Status> {
         let _ = self.hub.active()?;
         let spec = self.with_secrets(read_spec(&spec_json)?);
         let known_failures = read_known_failures(&spec_json);
         let run = RunId(if run.is_empty() { new_run_id() } else { run });
         let seed = spec.seed.unwrap_or_else(random_seed);
-        let created = wall();
+        let created = wall_time();
         let create = Command::CreateRun { run: run.clone(), spec: spec_json, seed, at: created };
-        let stored = self.with_ledger(async {
+        let stored = self.fail_on_ledger_outage(async {
             // Slow things come first: once the run is in the ledger, it has to begin at once.
-            let expected = Expected::load(&self.hub.ledger, &self.known, &spec).await;
+            let expected_durations =
+                ExpectedDurations::load(&self.hub.ledger, &self.extra_history, &spec).await;
             let replies = self.hub.ledger.propose(&[create]).await?;
             // Several programs may submit the same run. It must not begin again for a late one.
-            if replies == [Reply::Duplicate] && self.hub.ledger.record(&run).await?.ended.is_some()
+            if replies == [Reply::Duplicate]
+                && self.hub.ledger.read_run_record(&run).await?.ended.is_some()
             {
                 return Err(Status::already_exists("this run has ended"));
             }
-            expect(replies)?;
-            Ok(expected)
+            check_replies(replies)?;
+            Ok(expected_durations)
         });
-        let expected = stored.await?;
-        self.begin(Begin {
+        let expected_durations = stored.await?;
+        self.start_run(RunSetup {
             run: run.clone(),
             spec,
-            expected,
+            expected_durations,
             known_failures,
             seed,
-            created,
-            resumed: None,
+            created_at: created,
+            resumed_at: None,
             recovered: None,
-            past: None,
-            admitted: BTreeMap::new(),
-            holder: self.host.clone(),
+            prior_record: None,
+            stored_catalogs: BTreeMap::new(),
+            lock_holder: self.host.clone(),
         })
         .await?;
         Ok(run)
@@ -120,31 +122,31 @@ impl CoordinatorService {
 
     /// Does something that needs the ledger. If no aggregator answers, the client is told so instead of having to
     /// wait.
-    async fn with_ledger<T>(
+    async fn fail_on_ledger_outage<T>(
         &self,
-        act: impl Future<Output = Result<T, Status>>,
+        operation: impl Future<Output = Result<T, Status>>,
     ) -> Result<T, Status> {
         tokio::select! {
-            done = act => done,
+            result = operation => result,
             Some(outage) = self.hub.ledger.outage_changed(None) => Err(Status::unavailable(format!(
                 "{outage} (hint: try again when a majority of the aggregators is up)"
             ))),
         }
     }
 
-    async fn begin(&self, begin: Begin) -> Result<(), Status> {
-        self.hub.ask(|reply| ToHub::Begin(Box::new(begin), reply)).await?
+    async fn start_run(&self, setup: RunSetup) -> Result<(), Status> {
+        self.hub.ask(|reply| HubMessage::StartRun(Box::new(setup), reply)).await?
     }
 
     /// Checks whether a worker may send the catalog or files of a target: its own cluster must serve that target.
-    pub(crate) async fn may_send(
+    pub(crate) async fn authorize_upload(
         &self,
         peer: Option<Peer>,
         run: &RunId,
         target: TargetId,
-        what: &str,
+        payload_kind: &str,
     ) -> Result<(), Status> {
-        let ask = |reply| ToHub::ServedBy { run: run.clone(), target, reply };
+        let ask = |reply| HubMessage::TargetClusters { run: run.clone(), target, reply };
         let clusters = self.hub.ask(ask).await?.ok_or_else(|| {
             Status::not_found(format!("run {run} is not running, or has no target {target}"))
         })?;
@@ -152,7 +154,7 @@ impl CoordinatorService {
             return Ok(());
         }
         Err(Status::permission_denied(format!(
-            "this certificate may not send the {what} of target {target} of run {run}, which runs on {} (hint: each worker needs the certificate of its own cluster)",
+            "this certificate may not send the {payload_kind} of target {target} of run {run}, which runs on {} (hint: each worker needs the certificate of its own cluster)",
             clusters.join(", ")
         )))
     }
@@ -171,7 +173,7 @@ impl Coordinator for CoordinatorService {
         let mut messages = request.into_inner();
         let first = messages.message().await?;
         let first = first.ok_or_else(|| Status::invalid_argument("expected a hello"))?;
-        let (.., WorkerMessage::Hello(mut hello), load) = parse(first)? else {
+        let (.., WorkerMessage::Hello(mut hello), load) = parse_worker_frame(first)? else {
             return Err(Status::invalid_argument("expected a hello as the first message"));
         };
         if !peer.is_some_and(|peer| peer.may_serve(&hello.cluster)) {
@@ -180,16 +182,16 @@ impl Coordinator for CoordinatorService {
                 hello.cluster, hello.cluster
             )));
         }
-        let (sender, stream) = mpsc::channel(STREAM_QUEUE);
-        let number = self.streams.fetch_add(1, Ordering::Relaxed);
+        let (sender, stream) = mpsc::channel(STREAM_CAPACITY);
+        let number = self.next_stream_id.fetch_add(1, Ordering::Relaxed);
         let worker = hello.worker.clone();
         // The stream belongs to this hub, and ends with it.
         let active = self.hub.active()?;
         let inbox = active.inbox.clone();
         hello.slots = load.map_or(hello.slots, |load| load.processes);
-        active.tell(ToHub::Connected { hello, stream: number, sender }).await?;
+        active.send(HubMessage::Connected { hello, stream: number, sender }).await?;
         if let Some(load) = load {
-            active.tell(ToHub::Measured { worker: worker.clone(), load }).await?;
+            active.send(HubMessage::LoadMeasured { worker: worker.clone(), load }).await?;
         }
         // Ends when the hub ends, or with the stream, and then tells the hub.
         self.hub.spawner.spawn("stream of a worker", async move {
@@ -199,16 +201,24 @@ impl Coordinator for CoordinatorService {
                     () = inbox.closed() => return,
                 };
                 let Ok(Some(frame)) = frame else { break };
-                let Ok((number, acknowledged, message, load)) = parse(frame) else { break };
-                let said = ToHub::Said { worker: worker.clone(), number, acknowledged, message };
-                let measured = load.map(|load| ToHub::Measured { worker: worker.clone(), load });
-                for message in measured.into_iter().chain([said]) {
+                let Ok((number, acknowledged, message, load)) = parse_worker_frame(frame) else {
+                    break;
+                };
+                let from_worker = HubMessage::FromWorker {
+                    worker: worker.clone(),
+                    number,
+                    acknowledged,
+                    message,
+                };
+                let measured =
+                    load.map(|load| HubMessage::LoadMeasured { worker: worker.clone(), load });
+                for message in measured.into_iter().chain([from_worker]) {
                     if inbox.send(message).await.is_err() {
                         return;
                     }
                 }
             }
-            let _ = inbox.send(ToHub::Disconnected { worker, stream: number }).await;
+            let _ = inbox.send(HubMessage::Disconnected { worker, stream: number }).await;
         });
         Ok(Response::new(ReceiverStream::new(stream)))
     }
@@ -222,19 +232,19 @@ impl Coordinator for CoordinatorService {
         let first = chunks.message().await?;
         let first = first.ok_or_else(|| Status::invalid_argument("expected a catalog"))?;
         let (run, target, digest) = (RunId(first.run), TargetId(first.target), first.digest);
-        self.may_send(peer, &run, target, "catalog").await?;
+        self.authorize_upload(peer, &run, target, "catalog").await?;
         let mut bytes = first.data.to_vec();
         while let Some(chunk) = chunks.message().await? {
-            if bytes.len() + chunk.data.len() > PACKED_CATALOG_BYTES {
+            if bytes.len() + chunk.data.len() > MAX_COMPRESSED_CATALOG_BYTES {
                 return Err(Status::invalid_argument(format!(
-                    "the catalog of target {target} is larger than the limit of {PACKED_CATALOG_BYTES} bytes"
+                    "the catalog of target {target} is larger than the limit of {MAX_COMPRESSED_CATALOG_BYTES} bytes"
                 )));
             }
             bytes.extend_from_slice(&chunk.data);
         }
-        let sent = self.read_catalog(&run, target, digest, bytes).await?;
-        let catalog = ToHub::Catalog { run, target, sent: Box::new(sent) };
-        self.hub.active()?.tell(catalog).await?;
+        let received = self.read_catalog(&run, target, digest, bytes).await?;
+        let catalog = HubMessage::Catalog { run, target, catalog: Box::new(received) };
+        self.hub.active()?.send(catalog).await?;
         Ok(Response::new(wire::UploadCatalogResponse {}))
     }
 
@@ -242,7 +252,7 @@ impl Coordinator for CoordinatorService {
         &self,
         request: Request<wire::TellRequest>,
     ) -> Result<Response<wire::TellResponse>, Status> {
-        self.take_remark(request).await.map(|()| Response::new(wire::TellResponse {}))
+        self.receive_notice(request).await.map(|()| Response::new(wire::TellResponse {}))
     }
 
     async fn submit(
@@ -252,7 +262,7 @@ impl Coordinator for CoordinatorService {
         let wire::SubmitRequest { spec_json, resume_run, force, run } = request.into_inner();
         let run = match resume_run {
             Some(run) => self.resume(RunId(run), force).await?,
-            None => self.create(run, spec_json.into()).await?,
+            None => self.create_run(run, spec_json.into()).await?,
         };
         Ok(Response::new(wire::SubmitResponse { run: run.0 }))
     }
@@ -262,14 +272,14 @@ impl Coordinator for CoordinatorService {
         request: Request<wire::WatchRequest>,
     ) -> Result<Response<Self::WatchStream>, Status> {
         let run = RunId(request.into_inner().run);
-        let watched = self.watched(&run).await?;
+        let subscription = self.subscribe(&run).await?;
         let (sender, stream) = mpsc::channel(64);
         let (this, drain) = (self.clone(), self.hub.spawner.drain());
         // Ends with the run, with the watcher, or with this coordinator.
         self.hub.spawner.spawn("watcher", async move {
             let end = tokio::select! {
-                end = this.stream(run, watched, &sender) => end,
-                () = drain.requested() => Err(ending()),
+                end = this.stream_events(run, subscription, &sender) => end,
+                () = drain.requested() => Err(shutdown_error()),
             };
             if let Err(status) = end {
                 // The watcher may be gone.
@@ -293,7 +303,7 @@ impl Coordinator for CoordinatorService {
         let _ = self.hub.active()?;
         let mut runs = self.hub.ledger.runs().await?;
         // Only this coordinator knows which of them are waiting.
-        let waits_for = self.hub.ask(|reply| ToHub::Queue { reply }).await?;
+        let waits_for = self.hub.ask(|reply| HubMessage::Queue { reply }).await?;
         for row in runs.iter_mut().filter(|row| row.state() == RunState::Running) {
             if let Some(behind) = waits_for.get(&RunId(row.run.clone())) {
                 row.set_state(RunState::Queued);
@@ -307,11 +317,11 @@ impl Coordinator for CoordinatorService {
         &self,
         request: Request<wire::StatusRequest>,
     ) -> Result<Response<wire::StatusResponse>, Status> {
-        let mut status = self.watched(&RunId(request.into_inner().run)).await?.status;
+        let mut status = self.subscribe(&RunId(request.into_inner().run)).await?.status;
         if status.verdict.is_none() {
             status.warnings.extend(self.hub.ledger.outage());
         }
-        let status_json = json(&status)?;
+        let status_json = to_json_bytes(&status)?;
         Ok(Response::new(wire::StatusResponse { status_json }))
     }
 
@@ -333,10 +343,10 @@ impl Coordinator for CoordinatorService {
         request: Request<wire::ReadTimelineRequest>,
     ) -> Result<Response<Self::ReadTimelineStream>, Status> {
         let run = RunId(request.into_inner().run);
-        let seen = self.hub.ask(|reply| ToHub::Timeline { run: run.clone(), reply }).await?;
+        let local = self.hub.ask(|reply| HubMessage::Timeline { run: run.clone(), reply }).await?;
         let mut timeline = self.hub.ledger.timeline(&run).await?;
-        seen.into_iter().for_each(|seen| timeline.add(seen));
-        Ok(in_chunks(json(&timeline)?))
+        local.into_iter().for_each(|local| timeline.add(local));
+        Ok(in_chunks(to_json_bytes(&timeline)?))
     }
 
     async fn learn(
@@ -348,9 +358,9 @@ impl Coordinator for CoordinatorService {
             .map_err(|error| Status::invalid_argument(error.to_string()))?;
         let measurements =
             history.measurements().into_iter().flat_map(Measurement::parts).map(Command::Learn);
-        self.with_ledger(async {
-            for together in measurements.collect::<Vec<_>>().chunks(MEASUREMENTS_AT_ONCE) {
-                expect(self.hub.ledger.propose(together).await?)?;
+        self.fail_on_ledger_outage(async {
+            for batch in measurements.collect::<Vec<_>>().chunks(MEASUREMENT_BATCH_SIZE) {
+                check_replies(self.hub.ledger.propose(batch).await?)?;
             }
             Ok(Response::new(wire::LearnResponse {}))
         })
@@ -360,11 +370,13 @@ impl Coordinator for CoordinatorService {
 
 /// The error for clients that follow something while this coordinator shuts down: they can continue at
 /// another one.
-pub(crate) fn ending() -> Status {
+pub(crate) fn shutdown_error() -> Status {
     Status::unavailable("this coordinator is shutting down (hint: ask the active one again)")
 }
 
-fn parse(frame: wire::WorkerMessage) -> Result<(u64, u64, WorkerMessage, Option<Load>), Status> {
+fn parse_worker_frame(
+    frame: wire::WorkerMessage,
+) -> Result<(u64, u64, WorkerMessage, Option<Load>), Status> {
     let (number, acknowledged, load) = (frame.number, frame.acknowledged, frame.load);
     let message = WorkerMessage::try_from(frame)
         .map_err(|error| Status::invalid_argument(error.to_string()))?;
@@ -376,19 +388,19 @@ fn in_chunks(bytes: bytes::Bytes) -> Response<BoxStream<multibeam_proto::aggrega
     Response::new(Box::pin(tokio_stream::iter(multibeam_proto::chunks(bytes).map(chunk))))
 }
 
-fn json<T: serde::Serialize>(value: &T) -> Result<bytes::Bytes, Status> {
+fn to_json_bytes<T: serde::Serialize>(value: &T) -> Result<bytes::Bytes, Status> {
     let json = serde_json::to_vec(value).map_err(|error| Status::internal(error.to_string()))?;
     Ok(json.into())
 }
 
 /// Turns the first refusal into an error of the call.
-fn expect(replies: Vec<Reply>) -> Result<(), Status> {
+fn check_replies(replies: Vec<Reply>) -> Result<(), Status> {
     for reply in replies {
-        if let Reply::Refused(why) = reply {
-            return Err(match why {
-                Refusal::NoSuchRun => Status::not_found(why.to_string()),
-                Refusal::RunExists => Status::already_exists(why.to_string()),
-                _ => Status::failed_precondition(why.to_string()),
+        if let Reply::Refused(refusal) = reply {
+            return Err(match refusal {
+                Refusal::NoSuchRun => Status::not_found(refusal.to_string()),
+                Refusal::RunExists => Status::already_exists(refusal.to_string()),
+                _ => Status::failed_precondition(refusal.to_string()),
             });
         }
     }

@@ -7,7 +7,7 @@ use multibeam_model::run::RunSpec;
 use tonic::Status;
 
 /// The longest time that a run may wait for anything. Run files allow a day.
-const LONGEST_WAIT: Duration = Duration::from_secs(30 * 86_400);
+const MAX_TIMEOUT: Duration = Duration::from_secs(30 * 86_400);
 
 /// A run's spec as the ledger keeps it. The numbers of its clusters are checked, because they are used as
 /// indexes later.
@@ -19,18 +19,18 @@ pub fn read_spec(bytes: &[u8]) -> Result<RunSpec, Status> {
     let spec: RunSpec = serde_json::from_slice(bytes)
         .map_err(|error| Status::invalid_argument(format!("the run cannot be read: {error}")))?;
     let limits = &spec.limits;
-    let waits =
+    let timeouts =
         [limits.lease, limits.heartbeat, limits.no_worker, limits.cluster_unready, limits.grace];
-    if waits.iter().any(|wait| *wait > LONGEST_WAIT) {
-        let days = LONGEST_WAIT.as_secs() / 86_400;
+    if timeouts.iter().any(|timeout| *timeout > MAX_TIMEOUT) {
+        let days = MAX_TIMEOUT.as_secs() / 86_400;
         return Err(Status::invalid_argument(format!(
             "the run waits too long: expected limits of at most {days} days"
         )));
     }
     let concurrency = &spec.limits.concurrency;
-    let none = |limit: u32| limit == 0;
-    if concurrency.per_cluster.is_some_and(none)
-        || concurrency.by_tag.iter().any(|rule| none(rule.at_once))
+    let is_zero = |limit: u32| limit == 0;
+    if concurrency.per_cluster.is_some_and(is_zero)
+        || concurrency.by_tag.iter().any(|rule| is_zero(rule.at_once))
     {
         let message = "the run's concurrency lets nothing run: expected limits of at least 1";
         return Err(Status::invalid_argument(message));
@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_lets_nothing_run_is_refused() {
+    fn a_concurrency_limit_of_zero_is_refused() {
         let read = |limits: &str| {
             let spec = format!(
                 r#"{{"name":"n","certified":false,"rerunOf":null,"failFast":false,"seed":null,"targets":[],"clusters":[],"matrixJunit":false,"limits":{{"attempts":3,"lease":{{"secs":60,"nanos":0}},"heartbeat":{{"secs":5,"nanos":0}},"noWorker":{{"secs":1,"nanos":0}},"clusterUnready":{{"secs":1,"nanos":0}},"grace":{{"secs":1,"nanos":0}},"specTimeouts":[],"spool":1,"cleanup":true{limits}}}}}"#

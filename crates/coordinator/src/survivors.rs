@@ -15,52 +15,52 @@ use crate::workers::Workers;
 
 /// The processes of a run whose end is not known.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Survivors {
+pub(crate) struct SurvivingProcesses {
     run: RunId,
     /// The workers that may have such processes.
     workers: BTreeSet<WorkerId>,
     /// How long the processes can live after the last renewal of their worker's lease.
-    patience: Duration,
+    worker_timeout: Duration,
 }
 
-impl Survivors {
+impl SurvivingProcesses {
     /// The processes that may be alive according to the record of a run: those that were ordered to start and
     /// whose end is not known, with or without an attempt, and those of live attempts. This is complete,
     /// because both are in the ledger before a worker gets an order.
-    pub(crate) fn from_record(record: &RunRecord, patience: Duration) -> Self {
+    pub(crate) fn from_record(record: &RunRecord, worker_timeout: Duration) -> Self {
         let open = record.sessions.values().filter(|session| session.closed.is_none());
         let processes = open.flat_map(|session| session.processes.values());
         let alive = processes.filter(|process| process.ended.is_none());
         let alive = alive.map(|process| process.worker.clone());
         let live = record.live().map(|(_, attempt)| attempt.worker.clone());
-        Self { run: record.run.clone(), workers: alive.chain(live).collect(), patience }
+        Self { run: record.run.clone(), workers: alive.chain(live).collect(), worker_timeout }
     }
 
     /// Whether none of the processes can be alive. `last_renewal` is [`Workers::last_renewal`] for the run.
-    fn are_gone(&self, now: Moment, last_renewal: impl Fn(&WorkerId) -> Option<Moment>) -> bool {
-        let is_over = |renewed: Moment| now.since(renewed) > self.patience;
-        self.workers.iter().all(|worker| last_renewal(worker).is_none_or(is_over))
+    fn have_exited(&self, now: Moment, last_renewal: impl Fn(&WorkerId) -> Option<Moment>) -> bool {
+        let has_expired = |renewed: Moment| now.since(renewed) > self.worker_timeout;
+        self.workers.iter().all(|worker| last_renewal(worker).is_none_or(has_expired))
     }
 }
 
 /// Resumes that wait until all survivors are gone.
 #[derive(Debug, Default)]
 pub(crate) struct PendingResumes {
-    waiting: Vec<(Survivors, oneshot::Sender<()>)>,
+    waiting: Vec<(SurvivingProcesses, oneshot::Sender<()>)>,
 }
 
 impl PendingResumes {
     /// Replies once the survivors are gone.
-    pub(crate) fn add(&mut self, survivors: Survivors, reply: oneshot::Sender<()>) {
+    pub(crate) fn add(&mut self, survivors: SurvivingProcesses, reply: oneshot::Sender<()>) {
         tracing::info!(run = %survivors.run, workers = ?survivors.workers, "waiting for processes that an earlier coordinator left running");
         self.waiting.push((survivors, reply));
     }
 
     /// Replies to the resumes whose survivors are gone. Has to be called when something about a worker has changed, and
     /// regularly, because leases also end by silence.
-    pub(crate) fn resolve(&mut self, now: Moment, workers: &Workers) {
+    pub(crate) fn release_ready(&mut self, now: Moment, workers: &Workers) {
         for (survivors, reply) in std::mem::take(&mut self.waiting) {
-            if survivors.are_gone(now, |worker| workers.last_renewal(worker, &survivors.run)) {
+            if survivors.have_exited(now, |worker| workers.last_renewal(worker, &survivors.run)) {
                 // The caller may be gone.
                 let _ = reply.send(());
             } else if !reply.is_closed() {

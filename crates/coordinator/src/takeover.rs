@@ -9,29 +9,29 @@ use multibeam_model::record::{CatalogRecord, RunRecord, TargetRecord};
 use multibeam_model::{RunId, TargetId};
 use multibeam_proto::aggregator::v1::RunState;
 use multibeam_rt::backoff::{Recover as _, Recovery};
-use multibeam_sched::Recovered;
+use multibeam_sched::RecoveredRun;
 use tonic::Status;
 
-use crate::catalog::SentCatalog;
+use crate::catalog::ReceivedCatalog;
 use crate::compat;
-use crate::expected::Expected;
+use crate::expected_durations::ExpectedDurations;
 use crate::ledger::Ledger;
-use crate::run::Begin;
+use crate::run::RunSetup;
 use crate::spec::{read_known_failures, read_spec};
 
 /// Reads all runs that have not ended. `margin` is how long an earlier coordinator may have granted leases after
 /// this one became active.
-pub(crate) async fn open_runs(
+pub(crate) async fn load_unfinished_runs(
     ledger: &Ledger,
-    holder: &str,
+    lock_holder: &str,
     margin: Duration,
-) -> Result<Vec<Begin>, Status> {
+) -> Result<Vec<RunSetup>, Status> {
     let rows = ledger.runs().await?;
-    let mut open = Vec::new();
+    let mut setups = Vec::new();
     for row in rows.into_iter().filter(|row| row.state() != RunState::Ended) {
         let run = RunId(row.run);
-        match open_run(ledger, &run, holder, margin).await {
-            Ok(begin) => open.extend(begin),
+        match load_unfinished_run(ledger, &run, lock_holder, margin).await {
+            Ok(setup) => setups.extend(setup),
             Err(status) if status.recovery() == Recovery::Retry => return Err(status),
             // The run stays as it is. Another version may be able to read it.
             Err(status) => {
@@ -39,53 +39,54 @@ pub(crate) async fn open_runs(
             }
         }
     }
-    Ok(open)
+    Ok(setups)
 }
 
-async fn open_run(
+async fn load_unfinished_run(
     ledger: &Ledger,
     run: &RunId,
-    holder: &str,
+    lock_holder: &str,
     margin: Duration,
-) -> Result<Option<Begin>, Status> {
-    let record = ledger.record(run).await?;
+) -> Result<Option<RunSetup>, Status> {
+    let record = ledger.read_run_record(run).await?;
     if record.ended.is_some() {
         return Ok(None);
     }
     let mut spec = read_spec(&record.spec)?;
-    let admitted = admitted(ledger, &record, |_| true).await?;
-    compat::ask_versions(&mut spec, &admitted);
-    let expected = Expected::load(ledger, &Arc::<History>::default(), &spec).await;
-    let recovered = Recovered::take_over(&record, spec.limits.patience() + margin);
+    let catalogs = load_catalogs(ledger, &record, |_| true).await?;
+    compat::enable_version_queries(&mut spec, &catalogs);
+    let expected_durations =
+        ExpectedDurations::load(ledger, &Arc::<History>::default(), &spec).await;
+    let recovered = RecoveredRun::take_over(&record, spec.limits.worker_loss_timeout() + margin);
     let sessions = recovered.takeover.as_ref().map(|takeover| takeover.sessions.len());
     let live = record.live().count();
     tracing::info!(%run, sessions, live, "taking over a run");
-    Ok(Some(Begin {
+    Ok(Some(RunSetup {
         run: run.clone(),
         known_failures: read_known_failures(&record.spec),
         seed: record.seed,
-        created: record.created,
-        resumed: record.resumed.last().copied(),
-        admitted,
-        past: Some(Arc::new(record)),
+        created_at: record.created,
+        resumed_at: record.resumed.last().copied(),
+        stored_catalogs: catalogs,
+        prior_record: Some(Arc::new(record)),
         recovered: Some(recovered),
-        expected,
-        holder: holder.to_owned(),
+        expected_durations,
+        lock_holder: lock_holder.to_owned(),
         spec,
     }))
 }
 
 /// The catalogs of the wanted targets that have one.
-pub(crate) async fn admitted(
+pub(crate) async fn load_catalogs(
     ledger: &Ledger,
     record: &RunRecord,
-    wanted: impl Fn(&TargetRecord) -> bool,
-) -> Result<BTreeMap<TargetId, SentCatalog>, Status> {
+    include: impl Fn(&TargetRecord) -> bool,
+) -> Result<BTreeMap<TargetId, ReceivedCatalog>, Status> {
     let mut catalogs = BTreeMap::new();
-    for (id, target) in record.targets.iter().filter(|(_, target)| wanted(target)) {
+    for (id, target) in record.targets.iter().filter(|(_, target)| include(target)) {
         let Some(CatalogRecord { digest, .. }) = target.catalog.clone() else { continue };
         let bytes = ledger.catalog(&record.run, *id).await?;
-        let read = tokio::task::spawn_blocking(move || SentCatalog::read(digest, bytes));
+        let read = tokio::task::spawn_blocking(move || ReceivedCatalog::read(digest, bytes));
         let catalog = read.await.map_err(|error| Status::internal(error.to_string()))?;
         catalogs.insert(*id, catalog);
     }

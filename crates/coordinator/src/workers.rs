@@ -16,20 +16,20 @@ use crate::clock::Clock;
 
 /// How many messages may wait for one stream. A worker that reads too slowly loses its stream, and gets
 /// everything again on the next one.
-pub(crate) const STREAM_QUEUE: usize = 1024;
+pub(crate) const STREAM_CAPACITY: usize = 1024;
 
 /// The sending half of a worker's stream.
-pub(crate) type ToStream = mpsc::Sender<Result<wire::CoordinatorMessage, Status>>;
+pub(crate) type WorkerStreamSender = mpsc::Sender<Result<wire::CoordinatorMessage, Status>>;
 
 /// All workers.
 #[derive(Debug, Default)]
 pub(crate) struct Workers {
-    known: BTreeMap<WorkerId, Worker>,
+    active: BTreeMap<WorkerId, Worker>,
     /// Workers that are gone, with the time when their leases were last renewed if their processes may be
     /// alive. Their attempts are lost, so they cannot come back under the same id.
     lost: BTreeMap<WorkerId, Option<Moment>>,
     /// The time since which no earlier coordinator can have renewed a lease.
-    sole_since: Moment,
+    exclusive_since: Moment,
 }
 
 /// One worker.
@@ -40,10 +40,10 @@ pub(crate) struct Worker {
     /// Messages with their trace contexts.
     outbox: Outbox<(CoordinatorMessage, Vec<String>)>,
     inbox: Inbox,
-    stream: Option<(u64, ToStream)>,
-    heard: Moment,
+    stream: Option<(u64, WorkerStreamSender)>,
+    last_heard: Moment,
     /// The last answer of its cluster, if the cluster is not ready.
-    unready: Option<String>,
+    unready_reason: Option<String>,
     /// The worker's last reading, if it has `processes: auto`.
     load: Option<Load>,
     /// Whether the worker has sent its inventory. Only news after the inventory is new to this coordinator.
@@ -54,28 +54,32 @@ pub(crate) struct Worker {
 
 /// The answer to a worker that shuts down. It is sent when this is dropped, and the stream ends.
 #[derive(Debug)]
-pub(crate) struct Farewell {
+pub(crate) struct ShutdownAck {
     worker: Worker,
     sent_at: Moment,
 }
 
-impl Farewell {
+impl ShutdownAck {
     /// The cluster of the worker.
     pub(crate) fn cluster(&self) -> &str {
         &self.worker.hello.cluster
     }
 }
 
-impl Drop for Farewell {
+impl Drop for ShutdownAck {
     fn drop(&mut self) {
-        self.worker.put(CoordinatorMessage::HeartbeatAck { sent_at: self.sent_at }, Vec::new(), 0);
+        self.worker.write_frame(
+            CoordinatorMessage::HeartbeatAck { sent_at: self.sent_at },
+            Vec::new(),
+            0,
+        );
     }
 }
 
 impl Workers {
     /// The number of workers with a lease.
     pub(crate) fn count(&self) -> usize {
-        self.known.len()
+        self.active.len()
     }
 
     /// Records that a worker has opened a stream. Returns whether the worker is new.
@@ -86,7 +90,7 @@ impl Workers {
         &mut self,
         hello: Hello,
         stream: u64,
-        sender: ToStream,
+        sender: WorkerStreamSender,
         epoch: Epoch,
         now: Moment,
     ) -> Result<bool, Status> {
@@ -98,33 +102,33 @@ impl Workers {
         if hello.epoch > epoch {
             return Err(Status::unavailable("a newer coordinator is active"));
         }
-        let new = !self.known.contains_key(&hello.worker);
-        let worker = self.known.entry(hello.worker.clone()).or_insert_with(|| Worker {
+        let is_new = !self.active.contains_key(&hello.worker);
+        let worker = self.active.entry(hello.worker.clone()).or_insert_with(|| Worker {
             hello: hello.clone(),
             outbox: Outbox::default(),
             inbox: Inbox::default(),
             stream: None,
-            heard: now,
-            unready: None,
+            last_heard: now,
+            unready_reason: None,
             load: None,
             has_inventory: false,
             processes: BTreeSet::new(),
         });
         worker.hello = hello;
-        worker.heard = now;
+        worker.last_heard = now;
         worker.stream = Some((stream, sender));
-        worker.put(CoordinatorMessage::Welcome { epoch }, Vec::new(), 0);
-        let again: Vec<_> =
+        worker.write_frame(CoordinatorMessage::Welcome { epoch }, Vec::new(), 0);
+        let to_resend: Vec<_> =
             worker.outbox.unacknowledged().map(|(number, m)| (number, m.clone())).collect();
-        for (number, (message, contexts)) in again {
-            worker.put(message, contexts, number);
+        for (number, (message, contexts)) in to_resend {
+            worker.write_frame(message, contexts, number);
         }
-        Ok(new)
+        Ok(is_new)
     }
 
     /// Records that a stream has ended. The worker may come back until its lease is over.
     pub(crate) fn disconnect(&mut self, worker: &WorkerId, stream: u64) {
-        if let Some(worker) = self.known.get_mut(worker)
+        if let Some(worker) = self.active.get_mut(worker)
             && worker.stream.as_ref().is_some_and(|(number, _)| *number == stream)
         {
             worker.stream = None;
@@ -132,15 +136,15 @@ impl Workers {
     }
 
     /// Notes that a message has arrived. Returns whether it is new.
-    pub(crate) fn heard(
+    pub(crate) fn accept_message(
         &mut self,
         worker: &WorkerId,
         number: u64,
         acknowledged: u64,
         now: Moment,
     ) -> bool {
-        let Some(worker) = self.known.get_mut(worker) else { return false };
-        worker.heard = now;
+        let Some(worker) = self.active.get_mut(worker) else { return false };
+        worker.last_heard = now;
         worker.outbox.acknowledge(acknowledged);
         number == 0 || worker.inbox.accept(number)
     }
@@ -149,11 +153,11 @@ impl Workers {
     /// left out.
     pub(crate) fn send(
         &mut self,
-        to: &WorkerId,
+        recipient: &WorkerId,
         message: CoordinatorMessage,
         contexts: Vec<String>,
     ) {
-        if let Some(worker) = self.known.get_mut(to) {
+        if let Some(worker) = self.active.get_mut(recipient) {
             if let CoordinatorMessage::Process { run, process, order } = &message {
                 if order.format() > worker.hello.format {
                     return;
@@ -163,7 +167,7 @@ impl Workers {
                 }
             }
             let number = worker.outbox.push((message.clone(), contexts.clone()));
-            worker.put(message, contexts, number);
+            worker.write_frame(message, contexts, number);
         }
     }
 
@@ -173,7 +177,7 @@ impl Workers {
         worker: &WorkerId,
         processes: &[(RunId, ListedProcess)],
     ) {
-        if let Some(worker) = self.known.get_mut(worker) {
+        if let Some(worker) = self.active.get_mut(worker) {
             worker.has_inventory = true;
             let alive = processes.iter().filter(|(_, process)| !process.has_ended());
             worker.processes.extend(alive.map(|(run, process)| (run.clone(), process.process)));
@@ -182,12 +186,12 @@ impl Workers {
 
     /// Whether a worker has sent its inventory, so that its news is new to this coordinator.
     pub(crate) fn has_inventory(&self, worker: &WorkerId) -> bool {
-        self.known.get(worker).is_some_and(|worker| worker.has_inventory)
+        self.active.get(worker).is_some_and(|worker| worker.has_inventory)
     }
 
     /// Records that a process is gone.
-    pub(crate) fn ended(&mut self, worker: &WorkerId, run: &RunId, process: ProcessId) {
-        if let Some(worker) = self.known.get_mut(worker) {
+    pub(crate) fn remove_process(&mut self, worker: &WorkerId, run: &RunId, process: ProcessId) {
+        if let Some(worker) = self.active.get_mut(worker) {
             worker.processes.remove(&(run.clone(), process));
         }
     }
@@ -196,98 +200,105 @@ impl Workers {
     /// processes of a run. If it never connected, this is when earlier coordinators can have granted their
     /// last lease.
     pub(crate) fn last_renewal(&self, worker: &WorkerId, run: &RunId) -> Option<Moment> {
-        match self.known.get(worker) {
-            Some(known) => {
-                let any = known.processes.iter().any(|(of, _)| of == run);
-                (any || !known.has_inventory).then(|| known.renewed(self.sole_since))
+        match self.active.get(worker) {
+            Some(state) => {
+                let has_processes =
+                    state.processes.iter().any(|(process_run, _)| process_run == run);
+                (has_processes || !state.has_inventory)
+                    .then(|| state.lease_renewed_at(self.exclusive_since))
             }
-            None => self.lost.get(worker).copied().unwrap_or(Some(self.sole_since)),
+            None => self.lost.get(worker).copied().unwrap_or(Some(self.exclusive_since)),
         }
     }
 
     /// Sends a message that is useless later, so it is not repeated.
-    pub(crate) fn send_now(&mut self, to: &WorkerId, message: CoordinatorMessage) {
-        if let Some(worker) = self.known.get_mut(to) {
-            worker.put(message, Vec::new(), 0);
+    pub(crate) fn send_once(&mut self, recipient: &WorkerId, message: CoordinatorMessage) {
+        if let Some(worker) = self.active.get_mut(recipient) {
+            worker.write_frame(message, Vec::new(), 0);
         }
     }
 
     /// Notes whether the cluster of a worker is ready, also for runs that begin later.
-    pub(crate) fn cluster_ready(&mut self, worker: &WorkerId, ready: bool, detail: &str) {
-        if let Some(worker) = self.known.get_mut(worker) {
-            worker.unready = (!ready).then(|| detail.to_owned());
+    pub(crate) fn set_cluster_ready(&mut self, worker: &WorkerId, ready: bool, detail: &str) {
+        if let Some(worker) = self.active.get_mut(worker) {
+            worker.unready_reason = (!ready).then(|| detail.to_owned());
         }
     }
 
     /// Notes the reading of a worker, for runs that begin later.
-    pub(crate) fn measured(&mut self, worker: &WorkerId, load: Load) {
-        if let Some(worker) = self.known.get_mut(worker) {
+    pub(crate) fn set_load(&mut self, worker: &WorkerId, load: Load) {
+        if let Some(worker) = self.active.get_mut(worker) {
             worker.load = Some(load);
         }
     }
 
     /// The last reading of a worker.
     pub(crate) fn load(&self, worker: &WorkerId) -> Option<Load> {
-        self.known.get(worker)?.load
+        self.active.get(worker)?.load
     }
 
     /// The workers of a cluster, each with the cluster's last answer to it if that was not "ready".
-    pub(crate) fn of_cluster<'a>(
+    pub(crate) fn in_cluster<'a>(
         &'a self,
         name: &'a str,
     ) -> impl Iterator<Item = (&'a Hello, Option<&'a str>)> {
-        let workers = self.known.values().filter(move |worker| worker.hello.cluster == name);
-        workers.map(|worker| (&worker.hello, worker.unready.as_deref()))
+        let workers = self.active.values().filter(move |worker| worker.hello.cluster == name);
+        workers.map(|worker| (&worker.hello, worker.unready_reason.as_deref()))
     }
 
     /// Notes that an earlier coordinator may have renewed leases for this long after this one became active.
-    pub(crate) fn expect_other_renewals(&mut self, after: Duration) {
-        self.sole_since = Clock::START + after;
+    pub(crate) fn set_predecessor_lease_margin(&mut self, margin: Duration) {
+        self.exclusive_since = Clock::START + margin;
     }
 
     /// The latest time at which the lease of a worker can have been renewed; `None` for an unknown worker.
-    pub(crate) fn renewed(&self, worker: &WorkerId) -> Option<Moment> {
-        self.known.get(worker).map(|worker| worker.renewed(self.sole_since))
+    pub(crate) fn lease_renewed_at(&self, worker: &WorkerId) -> Option<Moment> {
+        self.active.get(worker).map(|worker| worker.lease_renewed_at(self.exclusive_since))
     }
 
     /// Removes and returns the workers that were silent for longer than this.
-    pub(crate) fn expire(&mut self, patience: Duration, now: Moment) -> Vec<Hello> {
-        let silent = |worker: &Worker| now.since(worker.renewed(self.sole_since)) > patience;
-        let gone: Vec<WorkerId> = self
-            .known
+    pub(crate) fn remove_expired(&mut self, timeout: Duration, now: Moment) -> Vec<Hello> {
+        let silent =
+            |worker: &Worker| now.since(worker.lease_renewed_at(self.exclusive_since)) > timeout;
+        let expired: Vec<WorkerId> = self
+            .active
             .iter()
             .filter(|(_, worker)| silent(worker))
             .map(|(id, _)| id.clone())
             .collect();
-        gone.iter().filter_map(|id| self.remove(id)).collect()
+        expired.iter().filter_map(|id| self.remove(id)).collect()
     }
 
     /// Gives a worker up.
     pub(crate) fn remove(&mut self, worker: &WorkerId) -> Option<Hello> {
-        let removed = self.known.remove(worker)?;
-        self.lost.insert(worker.clone(), Some(removed.renewed(self.sole_since)));
+        let removed = self.active.remove(worker)?;
+        self.lost.insert(worker.clone(), Some(removed.lease_renewed_at(self.exclusive_since)));
         Some(removed.hello)
     }
 
     /// A worker shuts down, and all its processes have ended. If it has not sent its inventory, the message
     /// may be for an earlier coordinator, and the worker stays.
-    pub(crate) fn leave(&mut self, worker: &WorkerId, sent_at: Moment) -> Option<Farewell> {
+    pub(crate) fn remove_on_shutdown(
+        &mut self,
+        worker: &WorkerId,
+        sent_at: Moment,
+    ) -> Option<ShutdownAck> {
         if !self.has_inventory(worker) {
             return None;
         }
         self.lost.insert(worker.clone(), None);
-        Some(Farewell { worker: self.known.remove(worker)?, sent_at })
+        Some(ShutdownAck { worker: self.active.remove(worker)?, sent_at })
     }
 }
 
 impl Worker {
     /// The latest time at which its lease can have been renewed. A worker that has sent its inventory obeys
     /// only this coordinator. Before that, it may not even know that there is a new one.
-    fn renewed(&self, sole_since: Moment) -> Moment {
-        if self.has_inventory { self.heard } else { self.heard.max(sole_since) }
+    fn lease_renewed_at(&self, exclusive_since: Moment) -> Moment {
+        if self.has_inventory { self.last_heard } else { self.last_heard.max(exclusive_since) }
     }
 
-    fn put(&mut self, message: CoordinatorMessage, traceparents: Vec<String>, number: u64) {
+    fn write_frame(&mut self, message: CoordinatorMessage, traceparents: Vec<String>, number: u64) {
         let Some((_, stream)) = &self.stream else { return };
         let acknowledged = self.inbox.last();
         let frame =

@@ -9,13 +9,14 @@ use multibeam_conformance::Minor;
 use rusqlite::{Row, params};
 use serde::Serialize;
 
-use crate::store::{Store, StoreError, number, release};
+use crate::store::{Store, StoreError, decode_release, encode_release};
 
+pub use crate::compat::answers_names::*;
 pub use crate::store::{Answer, Cell};
-pub use changes::{Change, Progress, changes, gate, new};
-pub use requests::{Touch, Unmatched, Used};
+pub use changes::{Change, Progress, changes, gate, new_operations};
+pub use requests::{OperationUsage, UnmatchedRequests, UsageFilter};
 pub use summary::{Counts, Part, Summary, summary};
-pub use todo::todo;
+pub use todo::suggest_test;
 
 /// What an answer is about.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -92,7 +93,7 @@ impl Coverage {
         self.is_stable() && self.not_eligible.is_none()
     }
 
-    fn read(row: &Row<'_>) -> rusqlite::Result<Self> {
+    fn from_row(row: &Row<'_>) -> rusqlite::Result<Self> {
         Ok(Self {
             operation: row.get("endpoint")?,
             method: row.get::<_, String>("method")?.to_uppercase(),
@@ -102,7 +103,7 @@ impl Coverage {
             kind: row.get("k8s_kind")?,
             action: row.get("k8s_action")?,
             custom: row.get("custom")?,
-            since: release(row.get("first")?),
+            since: decode_release(row.get("first")?),
             not_eligible: row.get("reason")?,
             pending: row.get("pending")?,
             tested: row.get("tested")?,
@@ -115,7 +116,7 @@ impl Coverage {
 }
 
 /// The operations of a release, without deprecated ones, and who uses them in its runs.
-const COVERAGE: &str = "
+const COVERAGE_SQL: &str = "
 with used as (
   select h.operation, max(a.is_test) as tested, max(a.spec != 0 and t.conformance) as conformance,
     max(h.spec != a.spec) as credited, max(h.spec != a.spec and t.conformance) as credited_conformance,
@@ -139,23 +140,27 @@ impl Store {
     /// When there is no such run, or the release has no operations.
     pub fn scope(&self, release: Option<Minor>, run: Option<&str>) -> Result<Scope, StoreError> {
         let database = self.database();
-        let of_run = run.map(|run| {
-            let known = "select max(release) from runs
+        let run_release = run.map(|run| {
+            let newest_release = "select max(release) from runs
                          where instr(name || '/', ?1 || '/') = 1 and (?2 is null or release = ?2)";
-            let known: Option<i64> =
-                database.query_row(known, params![run, release.map(number)], |row| row.get(0))?;
-            known.ok_or_else(|| StoreError::Run(run.to_owned(), self.runs().unwrap_or_default()))
+            let newest_release: Option<i64> = database.query_row(
+                newest_release,
+                params![run, release.map(encode_release)],
+                |row| row.get(0),
+            )?;
+            newest_release
+                .ok_or_else(|| StoreError::Run(run.to_owned(), self.runs().unwrap_or_default()))
         });
-        let found = match (of_run.transpose()?, release) {
+        let release_number = match (run_release.transpose()?, release) {
             (Some(run), _) => run,
-            (None, Some(release)) => number(release),
+            (None, Some(release)) => encode_release(release),
             (None, None) => {
                 database.query_row("select release from newest", [], |row| row.get(0))?
             }
         };
-        let release = self::release(found);
-        let served = "select exists (select 1 from served where release = ?)";
-        if !database.query_row(served, [found], |row| row.get(0))? {
+        let release = self::decode_release(release_number);
+        let served_sql = "select exists (select 1 from served where release = ?)";
+        if !database.query_row(served_sql, [release_number], |row| row.get(0))? {
             return Err(StoreError::Operations(release));
         }
         Ok(Scope { release, run: run.map(str::to_owned) })
@@ -166,8 +171,8 @@ impl Store {
     /// # Errors
     /// When the store cannot be read.
     pub fn has_log(&self, release: Minor) -> Result<bool, StoreError> {
-        let any = "select exists (select 1 from runs where release = ?)";
-        Ok(self.database().query_row(any, [number(release)], |row| row.get(0))?)
+        let sql = "select exists (select 1 from runs where release = ?)";
+        Ok(self.database().query_row(sql, [encode_release(release)], |row| row.get(0))?)
     }
 
     /// Checks that the store can tell which operations of a release are new.
@@ -175,12 +180,13 @@ impl Store {
     /// # Errors
     /// When it knows no earlier release, or not the operations of this one.
     pub fn check_earlier(&self, release: Minor) -> Result<(), StoreError> {
-        if let Some(crate::store::Outdated::Operations { .. }) = self.outdated(release)? {
+        if let Some(crate::store::ReleaseFallback::Operations { .. }) = self.outdated(release)? {
             return Err(StoreError::Operations(release));
         }
-        let any = "select exists (select 1 from releases where release < ?)";
-        let any: bool = self.database().query_row(any, [number(release)], |row| row.get(0))?;
-        any.then_some(()).ok_or(StoreError::Oldest(release))
+        let has_earlier = "select exists (select 1 from releases where release < ?)";
+        let has_earlier: bool =
+            self.database().query_row(has_earlier, [encode_release(release)], |row| row.get(0))?;
+        has_earlier.then_some(()).ok_or(StoreError::Oldest(release))
     }
 
     /// The names of all runs, the newest first.
@@ -196,12 +202,12 @@ impl Store {
     /// # Errors
     /// When the store cannot be read.
     pub fn all_runs(&self) -> Result<Vec<Run>, StoreError> {
-        let mut read =
+        let mut statement =
             self.database().prepare("select * from runs order by begins desc, id desc")?;
-        let rows = read.query_map([], |row| {
+        let rows = statement.query_map([], |row| {
             Ok(Run {
                 name: row.get("name")?,
-                release: release(row.get("release")?),
+                release: decode_release(row.get("release")?),
                 requests: row.get("requests")?,
                 begins: row.get("begins")?,
                 ends: row.get("ends")?,
@@ -215,8 +221,9 @@ impl Store {
     /// # Errors
     /// When the store cannot be read.
     pub fn coverage(&self, scope: &Scope) -> Result<Vec<Coverage>, StoreError> {
-        let mut read = self.database().prepare(COVERAGE)?;
-        let rows = read.query_map(params![number(scope.release), scope.run], Coverage::read)?;
+        let mut statement = self.database().prepare(COVERAGE_SQL)?;
+        let rows = statement
+            .query_map(params![encode_release(scope.release), scope.run], Coverage::from_row)?;
         Ok(rows.collect::<Result<_, _>>()?)
     }
 }

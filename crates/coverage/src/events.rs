@@ -21,105 +21,111 @@ use std::thread;
 
 use serde::de::IgnoredAny;
 
-pub(crate) use archive::{Found, each_log, is_log};
-use blocks::{Block, Blocks};
-pub(crate) use digest::{Digest, Example, Key, digest};
-pub(crate) use fast_path::FastPath;
-pub use lines::reduce;
-pub(crate) use lines::{events, split};
-use open::{BEGIN, Input, begin};
+pub(crate) use archive::{LogCandidate, for_each_log, is_log_or_archive};
+use blocks::{Block, BlockReader};
+pub(crate) use digest::{BlockSummary, ExampleRequest, RequestKey, summarize_block};
+pub(crate) use fast_path::FastEventParser;
+pub use lines::redact_to_log_lines;
+pub(crate) use lines::{for_each_event, split_lines};
+use open::{BoxedReader, HEAD_BYTES, peek_head};
+pub(crate) use record::AuditRecord;
 pub use record::Problem;
-pub(crate) use record::Record;
+
+pub use crate::compat::events_names::*;
 
 /// The most threads that parse events. More would only wait for the thread that reads.
-const THREADS: usize = 8;
+const MAX_THREADS: usize = 8;
 
 /// How many blocks and answers wait for each thread.
-const WAITING: usize = 2;
+const QUEUE_CAPACITY: usize = 2;
 
 /// Converts a log to one event on each line, unless it has that form already.
-fn lines(input: Input) -> io::Result<Input> {
-    let (begin, input) = begin(input)?;
-    let depth = elements::depth(&begin);
-    let mut lines = begin.split(|byte| *byte == b'\n').filter(|line| !line.trim_ascii().is_empty());
+fn to_json_lines(input: BoxedReader) -> io::Result<BoxedReader> {
+    let (head, input) = peek_head(input)?;
+    let depth = elements::event_depth(&head);
+    let mut lines = head.split(|byte| *byte == b'\n').filter(|line| !line.trim_ascii().is_empty());
     let is_object = |line: &[u8]| {
         line.trim_ascii().starts_with(b"{") && serde_json::from_slice::<IgnoredAny>(line).is_ok()
     };
     let first = lines.next().unwrap_or_default();
-    let is_begun = serde_json::from_slice::<IgnoredAny>(first).is_err_and(|error| error.is_eof());
-    let is_spread = begin.len() > first.len() || depth > 0;
+    let is_incomplete =
+        serde_json::from_slice::<IgnoredAny>(first).is_err_and(|error| error.is_eof());
+    let is_multiline = head.len() > first.len() || depth > 0;
     // Amazon's Firehose puts nothing between two objects.
-    let is_joined = first.len() == BEGIN && first.starts_with(b"{") && !is_begun;
-    if depth == 1 || is_joined || is_begun && is_spread && !lines.any(is_object) {
-        return Ok(Box::new(elements::Elements::new(input, depth)));
+    let is_concatenated = first.len() == HEAD_BYTES && first.starts_with(b"{") && !is_incomplete;
+    if depth == 1 || is_concatenated || is_incomplete && is_multiline && !lines.any(is_object) {
+        return Ok(Box::new(elements::JsonLinesReader::new(input, depth)));
     }
     Ok(input)
 }
 
 /// What a thread is given.
 enum Work<T> {
-    Open(Block),
+    Unparsed(Block),
     /// Large blocks are read at once, so that only one of them is in memory.
-    Done(T),
+    Parsed(T),
 }
 
-/// Reads a log. Several threads call `look` with whole lines, and with how many were left out before them because
-/// they are too long. `take` gets the answers in the order of the file.
+/// Reads a log. Several threads call `parse` with whole lines, and with how many were left out before them because
+/// they are too long. `consume` gets the answers in the order of the file.
 ///
 /// # Errors
-/// What `take` fails with. The second result says whether the log itself could be read to its end.
-pub(crate) fn read<T: Send, E>(
-    input: Input,
-    look: impl Fn(&[u8], u64) -> T + Sync,
-    mut take: impl FnMut(T) -> Result<(), E>,
+/// What `consume` fails with. The second result says whether the log itself could be read to its end.
+pub(crate) fn parse_log_in_parallel<T: Send, E>(
+    input: BoxedReader,
+    parse: impl Fn(&[u8], u64) -> T + Sync,
+    mut consume: impl FnMut(T) -> Result<(), E>,
 ) -> Result<io::Result<()>, E> {
-    let mut blocks = match lines(input) {
-        Ok(input) => Blocks::new(input),
+    let mut blocks = match to_json_lines(input) {
+        Ok(input) => BlockReader::new(input),
         Err(error) => return Ok(Err(error)),
     };
-    let threads = thread::available_parallelism().map_or(1, |count| count.get().min(THREADS));
-    let look = &|block: Block| look(&block.text, block.too_long);
+    let threads = thread::available_parallelism().map_or(1, |count| count.get().min(MAX_THREADS));
+    let parse = &|block: Block| parse(&block.text, block.skipped_lines);
     thread::scope(|scope| {
-        let (mut to_read, mut digests) = (Vec::new(), Vec::new());
+        let (mut work_senders, mut result_receivers) = (Vec::new(), Vec::new());
         for _ in 0..threads {
-            let (give, get) = sync_channel(WAITING);
-            let (answer, answers) = sync_channel(WAITING);
+            let (work_sender, work_receiver) = sync_channel(QUEUE_CAPACITY);
+            let (result_sender, result_receiver) = sync_channel(QUEUE_CAPACITY);
             scope.spawn(move || {
-                for work in get {
-                    let found = match work {
-                        Work::Open(block) => look(block),
-                        Work::Done(found) => found,
+                for work in work_receiver {
+                    let parsed = match work {
+                        Work::Unparsed(block) => parse(block),
+                        Work::Parsed(parsed) => parsed,
                     };
-                    if answer.send(found).is_err() {
+                    if result_sender.send(parsed).is_err() {
                         break;
                     }
                 }
             });
-            to_read.push(give);
-            digests.push(answers);
+            work_senders.push(work_sender);
+            result_receivers.push(result_receiver);
         }
         // Each thread gets its blocks in turn, so the answers come in the order of the file.
         let reader = scope.spawn(move || {
-            let mut ended = Ok(());
-            for give in to_read.iter().cycle() {
+            let mut read_result = Ok(());
+            for work_sender in work_senders.iter().cycle() {
                 let block = blocks.next().or_else(|error| {
-                    ended = Err(error);
+                    read_result = Err(error);
                     blocks.next()
                 });
                 let Ok(Some(block)) = block else { break };
-                let work =
-                    if block.is_large() { Work::Done(look(block)) } else { Work::Open(block) };
-                if give.send(work).is_err() {
+                let work = if block.is_large() {
+                    Work::Parsed(parse(block))
+                } else {
+                    Work::Unparsed(block)
+                };
+                if work_sender.send(work).is_err() {
                     break;
                 }
             }
-            ended
+            read_result
         });
-        for answers in digests.iter().cycle() {
-            let Ok(digest) = answers.recv() else { break };
-            take(digest)?;
+        for result_receiver in result_receivers.iter().cycle() {
+            let Ok(parsed_block) = result_receiver.recv() else { break };
+            consume(parsed_block)?;
         }
-        drop(digests);
+        drop(result_receivers);
         Ok(reader.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
     })
 }

@@ -9,6 +9,7 @@
 //! socket, and no memory grows with the size of a log.
 
 pub mod answers;
+mod compat;
 pub mod events;
 pub mod live;
 pub mod matching;
@@ -23,4 +24,6 @@ mod store;
 #[cfg(test)]
 mod tests;
 
-pub use store::{Added, Log, Outdated, Store, StoreError, Trouble};
+pub use store::{ImportSummary, Log, ReleaseFallback, Store, StoreError, TruncatedFile};
+
+pub use crate::compat::root_names::*;

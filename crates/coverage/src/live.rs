@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 
 use crate::answers::Coverage;
-use crate::events::{Problem, digest};
+pub use crate::compat::live_names::*;
+use crate::events::{Problem, summarize_block};
 use crate::matching::Router;
-use crate::operations::{Method, Operation, known};
+use crate::operations::{Method, Operation, all_built_in};
 
 /// Reads audit events as they come, and tells which operations a user agent uses.
 #[derive(Debug)]
-pub struct Live {
+pub struct LiveCoverage {
     router: Router,
     coverage: Vec<Coverage>,
     /// The router has these after those of `coverage`.
@@ -22,7 +23,7 @@ pub struct Live {
 
 /// Something that was not told before.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum News {
+pub enum CoverageUpdate {
     /// The agent uses this operation. It says who used it before.
     Uses(Box<Coverage>),
     /// The agent uses this operation, which does not count.
@@ -31,7 +32,7 @@ pub enum News {
     Unmatched(String, &'static str),
 }
 
-impl Live {
+impl LiveCoverage {
     /// Watches user agents that contain a text. `coverage` is what other tests use.
     #[must_use]
     pub fn new(coverage: Vec<Coverage>, agent: &str) -> Self {
@@ -39,8 +40,9 @@ impl Live {
             let method = Method::named(&row.method.to_lowercase()).unwrap_or(Method::Get);
             (method, row.path.as_str())
         });
-        let all = known().into_iter().map(|known| known.operation);
-        let deprecated: Vec<Operation> = all.filter(|operation| operation.deprecated).collect();
+        let built_in_operations = all_built_in().into_iter().map(|built_in| built_in.operation);
+        let deprecated: Vec<Operation> =
+            built_in_operations.filter(|operation| operation.deprecated).collect();
         let router =
             Router::from_routes(routes.chain(
                 deprecated.iter().map(|operation| (operation.method, operation.path.as_str())),
@@ -53,34 +55,36 @@ impl Live {
     ///
     /// # Errors
     /// When there is no audit event in them.
-    pub fn read(&mut self, lines: &[u8]) -> Result<Vec<News>, Problem> {
-        let digest = digest(&self.router, None, lines, 0);
-        if let (0, Some((_, problem))) = (digest.events, digest.problems.first()) {
+    pub fn read(&mut self, lines: &[u8]) -> Result<Vec<CoverageUpdate>, Problem> {
+        let summary = summarize_block(&self.router, None, lines, 0);
+        if let (0, Some((_, problem))) = (summary.events, summary.problems.first()) {
             return Err(*problem);
         }
-        self.events += digest.events;
-        let mut news = Vec::new();
-        for (key, _) in &digest.keys {
-            if !digest.names.text(key.agent).contains(&self.agent) {
+        self.events += summary.events;
+        let mut updates = Vec::new();
+        for (key, _) in &summary.keys {
+            if !summary.interner.text(key.agent).contains(&self.agent) {
                 continue;
             }
-            match key.target {
+            match key.operation {
                 Ok(index) if self.used.insert(index) => {
-                    news.push(match index.checked_sub(self.coverage.len()) {
-                        Some(index) => News::Deprecated(self.deprecated[index].name.clone()),
-                        None => News::Uses(Box::new(self.coverage[index].clone())),
+                    updates.push(match index.checked_sub(self.coverage.len()) {
+                        Some(index) => {
+                            CoverageUpdate::Deprecated(self.deprecated[index].name.clone())
+                        }
+                        None => CoverageUpdate::Uses(Box::new(self.coverage[index].clone())),
                     });
                 }
                 Err((miss, request)) => {
-                    let request = digest.names.text(request);
+                    let request = summary.interner.text(request);
                     if self.unmatched.insert(request.to_owned()) {
-                        news.push(News::Unmatched(request.to_owned(), miss.reason()));
+                        updates.push(CoverageUpdate::Unmatched(request.to_owned(), miss.reason()));
                     }
                 }
                 Ok(_) => {}
             }
         }
-        Ok(news)
+        Ok(updates)
     }
 
     /// How many events were read, of all user agents.
@@ -101,7 +105,8 @@ impl Live {
     pub fn change(&self) -> [usize; 3] {
         let stable = || self.coverage.iter().enumerate().filter(|(_, row)| row.is_stable());
         let before = stable().filter(|(_, row)| row.tested).count();
-        let more = stable().filter(|(index, row)| !row.tested && self.used.contains(index)).count();
-        [before, more, stable().count()]
+        let newly_covered =
+            stable().filter(|(index, row)| !row.tested && self.used.contains(index)).count();
+        [before, newly_covered, stable().count()]
     }
 }

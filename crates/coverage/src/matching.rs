@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use crate::names::Map;
 use crate::operations::{Method, Operation, group_version};
-use crate::request::{is_head, path};
+use crate::request::{decoded_path, is_head_request};
 
 /// Why a request has no operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -35,17 +35,17 @@ pub struct Router {
 /// What can follow after some parts of a path.
 #[derive(Debug, Default)]
 struct Node {
-    fixed: Map<Box<str>, usize>,
+    fixed_children: Map<Box<str>, usize>,
     /// After one part with any text.
-    any: Option<usize>,
+    variable_child: Option<usize>,
     /// After all other parts, at least one.
-    rest: Option<usize>,
+    catch_all_child: Option<usize>,
     /// The operations of a path that ends here, by method.
-    ends: [Option<usize>; Method::ALL.len()],
+    operations: [Option<usize>; Method::ALL.len()],
 }
 
 /// The best route so far: its fixed and variable parts, and its operation.
-type Best = Option<([usize; 2], usize)>;
+type BestRoute = Option<([usize; 2], usize)>;
 
 // === impl Miss ===
 
@@ -81,8 +81,8 @@ impl Router {
     pub(crate) fn from_routes<'a>(routes: impl Iterator<Item = (Method, &'a str)>) -> Self {
         let mut router = Self { nodes: vec![Node::default()], groups: BTreeSet::new() };
         for (index, (method, path)) in routes.enumerate() {
-            let end = router.end(path);
-            router.nodes[end].ends[method as usize].get_or_insert(index);
+            let end = router.insert_path(path);
+            router.nodes[end].operations[method as usize].get_or_insert(index);
             if let Some((group, _)) = group_version(path) {
                 router.groups.insert(group.to_owned());
             }
@@ -91,21 +91,21 @@ impl Router {
     }
 
     /// The node where a path of the description ends.
-    fn end(&mut self, path: &str) -> usize {
-        let mut at = 0;
+    fn insert_path(&mut self, path: &str) -> usize {
+        let mut node_index = 0;
         for part in path.trim_matches('/').split('/') {
-            let new = self.nodes.len();
-            let node = &mut self.nodes[at];
-            at = match part {
-                "{path}" | "{logpath}" => *node.rest.get_or_insert(new),
-                part if part.starts_with('{') => *node.any.get_or_insert(new),
-                part => *node.fixed.entry(part.into()).or_insert(new),
+            let new_index = self.nodes.len();
+            let node = &mut self.nodes[node_index];
+            node_index = match part {
+                "{path}" | "{logpath}" => *node.catch_all_child.get_or_insert(new_index),
+                part if part.starts_with('{') => *node.variable_child.get_or_insert(new_index),
+                part => *node.fixed_children.entry(part.into()).or_insert(new_index),
             };
-            if at == new {
+            if node_index == new_index {
                 self.nodes.push(Node::default());
             }
         }
-        at
+        node_index
     }
 
     /// The operation that an audit event is about.
@@ -113,17 +113,17 @@ impl Router {
     /// # Errors
     /// Why there is none.
     pub fn find(&self, verb: &str, uri: &str) -> Result<usize, Miss> {
-        self.find_path(verb, &path(uri), is_head(uri))
+        self.find_path(verb, &decoded_path(uri), is_head_request(uri))
     }
 
     /// The index of the operation for a verb and the path of a request's URI.
     pub(crate) fn find_path(&self, verb: &str, path: &str, is_head: bool) -> Result<usize, Miss> {
         let method = method(verb).ok_or(Miss::Verb)?;
         let head = (is_head && verb == "get").then(|| self.route(path, Method::Head)).flatten();
-        head.or_else(|| self.route(path, method)).ok_or_else(|| self.why(path))
+        head.or_else(|| self.route(path, method)).ok_or_else(|| self.miss_reason(path))
     }
 
-    fn why(&self, path: &str) -> Miss {
+    fn miss_reason(&self, path: &str) -> Miss {
         if Method::ALL.into_iter().any(|method| self.route(path, method).is_some()) {
             return Miss::Method;
         }
@@ -152,27 +152,28 @@ impl Router {
         parts: Option<&str>,
         method: Method,
         [fixed, variable]: [usize; 2],
-        best: &mut Best,
+        best: &mut BestRoute,
     ) {
         let node = &self.nodes[at];
         let Some(parts) = parts else {
-            let end = node.ends[method as usize].map(|operation| ([fixed, variable], operation));
+            let end =
+                node.operations[method as usize].map(|operation| ([fixed, variable], operation));
             if end.is_some_and(|end| best.is_none_or(|best| end.0 > best.0)) {
                 *best = end;
             }
             return;
         };
-        let (part, others) = match memchr::memchr(b'/', parts.as_bytes()) {
+        let (part, remaining_parts) = match memchr::memchr(b'/', parts.as_bytes()) {
             Some(at) => (&parts[..at], Some(&parts[at + 1..])),
             None => (parts, None),
         };
-        if let Some(next) = node.fixed.get(part) {
-            self.walk(*next, others, method, [fixed + 1, variable], best);
+        if let Some(next) = node.fixed_children.get(part) {
+            self.walk(*next, remaining_parts, method, [fixed + 1, variable], best);
         }
-        if let Some(next) = node.any {
-            self.walk(next, others, method, [fixed, variable + 1], best);
+        if let Some(next) = node.variable_child {
+            self.walk(next, remaining_parts, method, [fixed, variable + 1], best);
         }
-        if let Some(next) = node.rest {
+        if let Some(next) = node.catch_all_child {
             self.walk(next, None, method, [fixed, variable + 1], best);
         }
     }

@@ -7,25 +7,25 @@ pub(crate) type Map<K, V> = HashMap<K, V, foldhash::fast::RandomState>;
 
 /// Texts with their numbers. The empty text is 0.
 #[derive(Debug)]
-pub(crate) struct Names {
+pub(crate) struct Interner {
     numbers: Map<Box<str>, u32>,
     texts: Vec<Box<str>>,
 }
 
-impl Default for Names {
+impl Default for Interner {
     fn default() -> Self {
         Self { numbers: Map::from_iter([("".into(), 0)]), texts: vec!["".into()] }
     }
 }
 
-impl Names {
+impl Interner {
     /// The number of a text.
-    pub(crate) fn number(&mut self, text: &str) -> u32 {
+    pub(crate) fn intern(&mut self, text: &str) -> u32 {
         if text.is_empty() {
             return 0;
         }
-        if let Some(known) = self.numbers.get(text) {
-            return *known;
+        if let Some(existing) = self.numbers.get(text) {
+            return *existing;
         }
         let number = u32::try_from(self.texts.len()).expect("callers keep fewer texts");
         self.numbers.insert(text.into(), number);

@@ -8,11 +8,13 @@ mod openapi;
 use std::collections::BTreeMap;
 use std::fmt;
 
-pub use built_in::{Known, built_in, known, releases};
-pub(crate) use excluded::list_for;
-pub use excluded::{Excluded, excluded};
+pub use built_in::{BuiltInOperation, all_built_in, built_in, releases};
+pub(crate) use excluded::exclusion_list_release;
+pub use excluded::{ExcludedOperation, excluded};
 pub use lists::names_in;
 pub use openapi::{Description, DescriptionError};
+
+pub use crate::compat::operations_names::*;
 
 /// An HTTP method that operations have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -156,7 +158,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_group_is_as_finished_as_its_best_version() {
+    fn a_group_has_the_level_of_its_most_stable_version() {
         let levels = Levels::of([
             "/apis/",
             "/apis/new.k8s.io/",

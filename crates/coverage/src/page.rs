@@ -8,16 +8,16 @@ use std::cmp::Reverse;
 use multibeam_pages::{Column, Figure, Markup, Page, badge, figures, filter, html, table, visible};
 
 use crate::answers::{Counts, Coverage, Progress, Summary};
-use map::{map, state};
-use releases::releases;
+use map::{render_map, state_and_legend};
+use releases::render_release_progress;
 
 /// Writes the page. All that the map shows is also in the table.
 #[must_use]
 pub fn page(summary: &Summary, coverage: &[Coverage], progress: &[Progress]) -> String {
-    let mut own: Vec<&Coverage> = coverage.iter().filter(|row| !row.custom).collect();
-    own.sort_by_key(|row| {
+    let mut built_in: Vec<&Coverage> = coverage.iter().filter(|row| !row.custom).collect();
+    built_in.sort_by_key(|row| {
         (
-            rank(row),
+            level_rank(row),
             &row.category,
             Reverse([row.conformance, row.tested, row.credited, row.is_eligible()]),
         )
@@ -31,15 +31,15 @@ pub fn page(summary: &Summary, coverage: &[Coverage], progress: &[Progress]) -> 
         .style(include_str!("page/page.css"))
         .script(include_str!("page/map.js"))
         .introduction(introduction(&summary.eligible))
-        .section("map", "Map", map(&own))
-        .section("releases", "Releases", releases(progress))
-        .section("operations", "Operations", operations(&own))
+        .section("map", "Map", render_map(&built_in))
+        .section("releases", "Releases", render_release_progress(progress))
+        .section("operations", "Operations", operations_table(&built_in))
         .render()
 }
 
 /// Stable operations come first.
-fn rank(of: &Coverage) -> usize {
-    ["stable", "beta", "alpha"].iter().position(|level| *level == of.level).unwrap_or(3)
+fn level_rank(row: &Coverage) -> usize {
+    ["stable", "beta", "alpha"].iter().position(|level| *level == row.level).unwrap_or(3)
 }
 
 fn introduction(counts: &Counts) -> Markup {
@@ -55,7 +55,7 @@ fn introduction(counts: &Counts) -> Markup {
     }
 }
 
-fn operations(own: &[&Coverage]) -> Markup {
+fn operations_table(built_in: &[&Coverage]) -> Markup {
     let columns = [
         Column::Text("Operation"),
         Column::Text("Used by"),
@@ -65,10 +65,10 @@ fn operations(own: &[&Coverage]) -> Markup {
         Column::Text("Since"),
     ];
     let rows = html! {
-        @for (at, row) in own.iter().enumerate() {
+        @for (at, row) in built_in.iter().enumerate() {
             tr id={ "o" (at) } tabindex="-1" {
                 th scope="row" { (visible(&row.operation)) }
-                td { (badge(state(row).0, state(row).1)) }
+                td { (badge(state_and_legend(row).0, state_and_legend(row).1)) }
                 td.number { (row.tests) }
                 td { (row.method) " " (visible(&row.path)) }
                 td { (row.level) }

@@ -5,10 +5,10 @@ use std::borrow::Cow;
 use percent_encoding::percent_decode_str;
 
 /// How much of an unknown path is kept.
-const SHOWN: usize = 200;
+const MAX_PATTERN_CHARS: usize = 200;
 
 /// The path of a request URI, decoded. An encoded slash separates like any other.
-pub(crate) fn path(uri: &str) -> Cow<'_, str> {
+pub(crate) fn decoded_path(uri: &str) -> Cow<'_, str> {
     let path = &uri[..memchr::memchr(b'?', uri.as_bytes()).unwrap_or(uri.len())];
     match memchr::memchr(b'%', path.as_bytes()) {
         Some(_) => percent_decode_str(path).decode_utf8_lossy(),
@@ -17,36 +17,37 @@ pub(crate) fn path(uri: &str) -> Cow<'_, str> {
 }
 
 /// HEAD is written as `get`. Only tests of proxies send it, and they name the method at the end.
-pub(crate) fn is_head(uri: &str) -> bool {
+pub(crate) fn is_head_request(uri: &str) -> bool {
     uri.strip_suffix("HEAD").is_some_and(|rest| rest.ends_with(['/', '=']))
 }
 
 /// A URI of the same operation and namespace, without the query and without what a proxy passes on.
-pub(crate) fn harmless(uri: &str) -> String {
-    let path = path(uri);
-    let (kept, passed) = path.split_at(proxied(&path));
-    let passed = if passed.trim_matches('/').is_empty() { "" } else { "-" };
-    let query = if is_head(uri) { "?method=HEAD" } else { "" };
-    format!("{}{passed}{query}", kept.replace('%', "%25").replace('?', "%3F"))
+pub(crate) fn redact_uri(uri: &str) -> String {
+    let path = decoded_path(uri);
+    let (kept, forwarded) = path.split_at(proxied_path_start(&path));
+    let forwarded = if forwarded.trim_matches('/').is_empty() { "" } else { "-" };
+    let query = if is_head_request(uri) { "?method=HEAD" } else { "" };
+    format!("{}{forwarded}{query}", kept.replace('%', "%25").replace('?', "%3F"))
 }
 
 /// Where the part of a path begins that a proxy passes on. A namespace or an object may be called `proxy` as well.
-fn proxied(path: &str) -> usize {
+fn proxied_path_start(path: &str) -> usize {
     const PROXY: &str = "/proxy";
     let is_name = |before: &str| {
-        let parts: Vec<&str> = within_version(before).into_iter().flatten().take(5).collect();
+        let parts: Vec<&str> =
+            segments_after_version(before).into_iter().flatten().take(5).collect();
         let parts = parts.strip_prefix(&["watch"]).unwrap_or(&parts);
         matches!(parts, [_] | ["namespaces", _, _])
     };
-    let mut places = path.match_indices(PROXY).map(|(at, _)| at);
-    let place =
-        places.find(|at| path[at + PROXY.len()..].starts_with('/') && !is_name(&path[..*at]));
-    place.map_or(path.len(), |at| at + PROXY.len() + 1)
+    let mut offsets = path.match_indices(PROXY).map(|(at, _)| at);
+    let offset =
+        offsets.find(|at| path[at + PROXY.len()..].starts_with('/') && !is_name(&path[..*at]));
+    offset.map_or(path.len(), |at| at + PROXY.len() + 1)
 }
 
 /// The namespace that a request is about, as API servers find it.
-pub(crate) fn namespace(path: &str) -> Option<&str> {
-    let mut parts = within_version(path)?;
+pub(crate) fn namespace_in_path(path: &str) -> Option<&str> {
+    let mut parts = segments_after_version(path)?;
     let mut first = parts.next()?;
     if first == "watch" {
         first = parts.next()?;
@@ -55,7 +56,7 @@ pub(crate) fn namespace(path: &str) -> Option<&str> {
 }
 
 /// The parts of a path after its group and version.
-fn within_version(path: &str) -> Option<std::str::Split<'_, char>> {
+fn segments_after_version(path: &str) -> Option<std::str::Split<'_, char>> {
     let mut parts = path.strip_prefix('/')?.split('/');
     match parts.next()? {
         "api" => parts.next()?,
@@ -66,12 +67,14 @@ fn within_version(path: &str) -> Option<std::str::Split<'_, char>> {
 }
 
 /// What unknown requests have in common: their path, with placeholders for names.
-pub(crate) fn shape(path: &str) -> String {
-    let whole = path.trim_end_matches('/');
-    let Some(parts) = within_version(whole) else { return path.chars().take(SHOWN).collect() };
+pub(crate) fn path_pattern(path: &str) -> String {
+    let trimmed = path.trim_end_matches('/');
+    let Some(parts) = segments_after_version(trimmed) else {
+        return path.chars().take(MAX_PATTERN_CHARS).collect();
+    };
     let parts: Vec<&str> = parts.collect();
     let length: usize = parts.iter().map(|part| part.len() + 1).sum();
-    let mut out = whole[..whole.len() - length].to_owned();
+    let mut out = trimmed[..trimmed.len() - length].to_owned();
     let mut rest = parts.as_slice();
     if let [verb @ ("watch" | "proxy"), more @ ..] = rest {
         out += &format!("/{verb}");
@@ -88,12 +91,12 @@ pub(crate) fn shape(path: &str) -> String {
         out.push('/');
         out.push_str(if at == 1 { "{name}" } else { part });
     }
-    out.chars().take(SHOWN).collect()
+    out.chars().take(MAX_PATTERN_CHARS).collect()
 }
 
 /// A path that may be stored: what a proxy passes on stays out, because it may contain a secret.
-pub(crate) fn storable(path: &str) -> &str {
-    &path[..proxied(path).min(path.floor_char_boundary(4 * SHOWN))]
+pub(crate) fn storable_path(path: &str) -> &str {
+    &path[..proxied_path_start(path).min(path.floor_char_boundary(4 * MAX_PATTERN_CHARS))]
 }
 
 #[cfg(test)]
@@ -101,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_namespace_is_where_api_servers_look_for_it() {
+    fn namespaces_are_extracted_as_api_servers_do() {
         for (uri, expected) in [
             ("/api/v1/namespaces/a/pods/b", Some("a")),
             ("/api/v1/namespaces/a", Some("a")),
@@ -112,12 +115,12 @@ mod tests {
             ("/logs/v1/namespaces/a", None),
             ("/apis/apps/namespaces/a/b", None),
         ] {
-            assert_eq!(namespace(&path(uri)), expected, "{uri}");
+            assert_eq!(namespace_in_path(&decoded_path(uri)), expected, "{uri}");
         }
     }
 
     #[test]
-    fn requests_for_the_same_thing_look_alike() {
+    fn requests_that_differ_only_in_names_have_the_same_pattern() {
         for (path, expected) in [
             ("/apis/x.io/v1/things", "/apis/x.io/v1/things"),
             ("/apis/x.io/v1/things/", "/apis/x.io/v1/things"),
@@ -135,15 +138,15 @@ mod tests {
             ("", ""),
             ("//", "//"),
         ] {
-            assert_eq!(shape(path), expected, "{path}");
+            assert_eq!(path_pattern(path), expected, "{path}");
         }
     }
 
     #[test]
-    fn what_a_proxy_passes_on_is_not_stored() {
-        assert_eq!(storable("/api/v1/nodes/n/proxy/login/secret"), "/api/v1/nodes/n/proxy/");
+    fn proxied_paths_are_not_stored() {
+        assert_eq!(storable_path("/api/v1/nodes/n/proxy/login/secret"), "/api/v1/nodes/n/proxy/");
         let named = "/api/v1/namespaces/proxy/pods/proxy/proxy/";
-        assert_eq!(storable(&format!("{named}proxy/secret")), named);
-        assert_eq!(storable(&"/é".repeat(1000)).len(), 4 * SHOWN - 1);
+        assert_eq!(storable_path(&format!("{named}proxy/secret")), named);
+        assert_eq!(storable_path(&"/é".repeat(1000)).len(), 4 * MAX_PATTERN_CHARS - 1);
     }
 }

@@ -3,30 +3,32 @@
 //! Kubernetes' test framework appends the text of the running spec: `e2e.test/v1.36.2 (linux/amd64) … -- TEXT`.
 
 /// What stands between program and spec. It can occur in the text of a spec as well, so only the first one counts.
-const BEFORE_TEXT: &str = " -- ";
+const SPEC_SEPARATOR: &str = " -- ";
 
 /// How the user agents of Kubernetes' suite begin.
-const SUITE: &str = "e2e.test";
+const SUITE_PREFIX: &str = "e2e.test";
 
 /// What stands between the name of a suite and the mark that a run gives each of its processes.
-const BEFORE_MARK: &str = ".mb-";
+const MARK_SEPARATOR: &str = ".mb-";
 
 /// The tag of conformance tests.
 const CONFORMANCE: &str = "[Conformance]";
 
 /// Whether a suite sent the request itself.
-pub(crate) fn is_test(agent: &str) -> bool {
-    agent.starts_with(SUITE) || agent.contains(BEFORE_TEXT) || mark(agent).is_some()
+pub(crate) fn is_suite_agent(agent: &str) -> bool {
+    agent.starts_with(SUITE_PREFIX)
+        || agent.contains(SPEC_SEPARATOR)
+        || process_mark(agent).is_some()
 }
 
 /// The mark of the suite process that sent the request.
-pub(crate) fn mark(agent: &str) -> Option<&str> {
-    agent.split('/').next()?.rsplit_once(BEFORE_MARK).map(|(_, mark)| mark)
+pub(crate) fn process_mark(agent: &str) -> Option<&str> {
+    agent.split('/').next()?.rsplit_once(MARK_SEPARATOR).map(|(_, mark)| mark)
 }
 
 /// The text of the spec that sent the request. Suites also send requests outside of specs.
-pub(crate) fn spec(agent: &str) -> Option<&str> {
-    agent.split_once(BEFORE_TEXT).map(|(_, text)| text.trim()).filter(|text| !text.is_empty())
+pub(crate) fn spec_in_agent(agent: &str) -> Option<&str> {
+    agent.split_once(SPEC_SEPARATOR).map(|(_, text)| text.trim()).filter(|text| !text.is_empty())
 }
 
 /// Whether a spec is a conformance test.
@@ -34,17 +36,17 @@ pub(crate) fn is_conformance(spec: &str) -> bool {
     spec.contains(CONFORMANCE)
 }
 
-/// The weight of a [`release`] that a part of the control plane names is at least this.
-pub(crate) const CONTROL_PLANE: u8 = 2;
+/// The weight of a [`weighted_version`] that a part of the control plane names is at least this.
+pub(crate) const CONTROL_PLANE_WEIGHT: u8 = 2;
 
 /// The release that a program names behind itself, such as `v1.36.2`, and how much that says about the API server:
 /// the server itself and the controllers are of its release, a suite nearly always.
-pub(crate) fn release(agent: &str) -> Option<(u8, &str)> {
+pub(crate) fn weighted_version(agent: &str) -> Option<(u8, &str)> {
     let (program, rest) = agent.split_once('/')?;
     let weight = match program {
         "kube-apiserver" => 3,
-        "kube-controller-manager" | "kube-scheduler" => CONTROL_PLANE,
-        program if program.starts_with(SUITE) => 1,
+        "kube-controller-manager" | "kube-scheduler" => CONTROL_PLANE_WEIGHT,
+        program if program.starts_with(SUITE_PREFIX) => 1,
         _ => return None,
     };
     let version = rest.split(' ').next()?;
@@ -60,23 +62,23 @@ mod tests {
         let agent = "e2e.test.mb-1-1-1/v1.36.2 (linux/amd64) kubernetes/98b3519 -- [sig-cli] Kubectl client \
                      Proxy server should support --unix-socket=/path -- x [Conformance]";
         let text = "[sig-cli] Kubectl client Proxy server should support --unix-socket=/path -- x [Conformance]";
-        assert_eq!(spec(agent), Some(text));
-        assert!(is_test(agent) && is_conformance(text));
-        assert_eq!(release(agent), Some((1, "v1.36.2")));
+        assert_eq!(spec_in_agent(agent), Some(text));
+        assert!(is_suite_agent(agent) && is_conformance(text));
+        assert_eq!(weighted_version(agent), Some((1, "v1.36.2")));
     }
 
     #[test]
     fn other_programs_have_no_spec() {
         for agent in ["", "kubectl/v1.36.2 (linux/amd64) kubernetes/98b3519", "curl/7.88.1"] {
             assert_eq!(
-                (is_test(agent), spec(agent), release(agent)),
+                (is_suite_agent(agent), spec_in_agent(agent), weighted_version(agent)),
                 (false, None, None),
                 "{agent}"
             );
         }
         let outside = "e2e.test/v1.36.2 (linux/amd64) kubernetes/98b3519";
-        assert_eq!((is_test(outside), spec(outside)), (true, None));
-        assert_eq!(release("kube-apiserver/v1.36.2 (x) y"), Some((3, "v1.36.2")));
-        assert_eq!(release("kube-scheduler/$Format"), None);
+        assert_eq!((is_suite_agent(outside), spec_in_agent(outside)), (true, None));
+        assert_eq!(weighted_version("kube-apiserver/v1.36.2 (x) y"), Some((3, "v1.36.2")));
+        assert_eq!(weighted_version("kube-scheduler/$Format"), None);
     }
 }

@@ -1,8 +1,8 @@
 //! The SQLite database of API coverage: opening it, and what can go wrong.
 
-mod add;
-mod age;
+pub(crate) mod add;
 mod api;
+pub(crate) mod fallback;
 mod files;
 mod seen;
 mod sql;
@@ -16,8 +16,8 @@ use std::time::Duration;
 use multibeam_conformance::Minor;
 use rusqlite::{Connection, OpenFlags, Transaction, TransactionBehavior};
 
-pub use add::{Added, Log, Trouble};
-pub use age::Outdated;
+pub use add::{ImportSummary, Log, TruncatedFile};
+pub use fallback::ReleaseFallback;
 pub use sql::{Answer, Cell};
 
 /// The tables.
@@ -27,10 +27,10 @@ const TABLES: &str = include_str!("store/schema.sql");
 const VIEWS: &str = include_str!("store/views.sql");
 
 /// Brings the tables of format 1 to the next one.
-const FROM_1: &str = include_str!("store/from_1.sql");
+const MIGRATION_FROM_V1: &str = include_str!("store/from_1.sql");
 
 /// Marks a database as a store.
-const APPLICATION: i64 = 0x4d62_636f;
+const APPLICATION_ID: i64 = 0x4d62_636f;
 
 /// The format of the tables. Earlier ones are read as they are, and converted by the first writer.
 const FORMAT: i64 = 2;
@@ -42,15 +42,15 @@ const BUSY_TIMEOUT: Duration = Duration::from_secs(600);
 #[derive(Debug)]
 pub struct Store {
     database: Connection,
-    /// A file that this program created and has not added to, and its [`version`] then.
-    unused: Option<(PathBuf, i64)>,
+    /// A file that this program created and has not added to, and its [`data_version`] then.
+    unused_file: Option<(PathBuf, i64)>,
     /// The directory of the file. All who write hold a shared lock on it, so that nobody removes a file that another
     /// has open. The file itself is left to the locks of SQLite.
     directory: Option<File>,
     /// Whether it has a write-ahead log, see [`Store::share`].
-    is_shared: bool,
+    is_in_wal_mode: bool,
     /// See [`Store::borrow_operations`].
-    may_borrow: bool,
+    may_borrow_operations: bool,
 }
 
 /// Why a store cannot be used.
@@ -126,10 +126,10 @@ pub enum StoreError {
 }
 
 /// Names that a user may have meant.
-fn hint(what: &str, known: &[String]) -> String {
-    match known {
+fn hint(label: &str, names: &[String]) -> String {
+    match names {
         [] => String::new(),
-        known => format!(" (hint: {what} are {})", known.join(", ")),
+        names => format!(" (hint: {label} are {})", names.join(", ")),
     }
 }
 
@@ -166,12 +166,12 @@ impl Store {
         if Path::new(&journal).exists() {
             // A writer may have been killed, and only another writer can undo its change.
             let writer = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_WRITE);
-            let _ = writer.and_then(|writer| version(&writer));
+            let _ = writer.and_then(|writer| data_version(&writer));
         }
         let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
         let database = Connection::open_with_flags(path, flags)?;
         database.busy_timeout(BUSY_TIMEOUT)?;
-        check(&database, path)?;
+        check_format(&database, path)?;
         Ok(Self::from_connection(database, None))
     }
 
@@ -191,20 +191,26 @@ impl Store {
     /// When the file is something else, or cannot be written.
     pub fn create(path: &Path) -> Result<Self, StoreError> {
         let directory =
-            File::open(path.with_file_name(".")).ok().filter(|folder| folder.lock_shared().is_ok());
+            File::open(path.with_file_name(".")).ok().filter(|handle| handle.lock_shared().is_ok());
         let database = Connection::open(path)?;
         database.busy_timeout(BUSY_TIMEOUT)?;
         let mut store = Self::from_connection(database, directory);
-        store.unused = store.prepare(path)?.map(|version| (path.to_owned(), version));
+        store.unused_file = store.prepare(path)?.map(|version| (path.to_owned(), version));
         // An earlier writer may not have been able to end it.
         let mode: String =
             store.database.pragma_query_value(None, "journal_mode", |row| row.get(0))?;
-        store.is_shared = mode == "wal";
+        store.is_in_wal_mode = mode == "wal";
         Ok(store)
     }
 
     fn from_connection(database: Connection, directory: Option<File>) -> Self {
-        Self { database, unused: None, directory, is_shared: false, may_borrow: false }
+        Self {
+            database,
+            unused_file: None,
+            directory,
+            is_in_wal_mode: false,
+            may_borrow_operations: false,
+        }
     }
 
     /// Lets this program write while others read, until the store is dropped. Otherwise a reader that takes its time,
@@ -215,49 +221,50 @@ impl Store {
     pub fn share(&mut self) -> Result<(), StoreError> {
         let is_unused = self.is_unused();
         self.database.pragma_update_and_check(None, "journal_mode", "wal", |_| Ok(()))?;
-        self.is_shared = true;
-        self.note_version(is_unused);
+        self.is_in_wal_mode = true;
+        self.refresh_unused_version(is_unused);
         Ok(())
     }
 
     /// Whether this program has created the file, and nobody has added to it.
     fn is_unused(&self) -> bool {
-        let now = version(&self.database).ok();
-        self.unused.as_ref().is_some_and(|(_, created)| now == Some(*created))
+        let now = data_version(&self.database).ok();
+        self.unused_file.as_ref().is_some_and(|(_, created)| now == Some(*created))
     }
 
-    /// A change of the journal mode changes the [`version`].
-    fn note_version(&mut self, is_unused: bool) {
-        let path = self.unused.take().filter(|_| is_unused).map(|(path, _)| path);
-        self.unused = path.zip(version(&self.database).ok());
+    /// A change of the journal mode changes the [`data_version`].
+    fn refresh_unused_version(&mut self, is_unused: bool) {
+        let path = self.unused_file.take().filter(|_| is_unused).map(|(path, _)| path);
+        self.unused_file = path.zip(data_version(&self.database).ok());
     }
 
-    /// Adds what every store has. Returns the [`version`] of a store that is new.
+    /// Adds what every store has. Returns the [`data_version`] of a store that is new.
     fn prepare(&mut self, path: &Path) -> Result<Option<i64>, StoreError> {
         // Only within a change is it certain that nobody else makes the tables.
-        let change = self.change().map_err(|error| unusable(error, path))?;
+        let transaction = self.write_transaction().map_err(|error| open_error(error, path))?;
         let is_new: bool =
-            change.query_row("select count(*) = 0 from sqlite_schema", [], |row| row.get(0))?;
+            transaction
+                .query_row("select count(*) = 0 from sqlite_schema", [], |row| row.get(0))?;
         if is_new {
-            change.execute_batch(TABLES)?;
-            change.execute_batch(VIEWS)?;
+            transaction.execute_batch(TABLES)?;
+            transaction.execute_batch(VIEWS)?;
         }
-        if check(&change, path)? < FORMAT {
-            convert(&change)?;
+        if check_format(&transaction, path)? < FORMAT {
+            migrate(&transaction)?;
         }
-        api::add_built_in(&change)?;
-        let version = version(&change)?;
-        change.commit()?;
+        api::add_built_in(&transaction)?;
+        let version = data_version(&transaction)?;
+        transaction.commit()?;
         Ok(is_new.then_some(version))
     }
 
     /// Lets the file stay.
-    fn keep(&mut self) {
-        self.unused = None;
+    fn mark_used(&mut self) {
+        self.unused_file = None;
     }
 
     /// Begins a change. Nobody else can write until it ends.
-    fn change(&mut self) -> rusqlite::Result<Transaction<'_>> {
+    fn write_transaction(&mut self) -> rusqlite::Result<Transaction<'_>> {
         self.database.transaction_with_behavior(TransactionBehavior::Immediate)
     }
 
@@ -269,16 +276,16 @@ impl Store {
 
 impl Drop for Store {
     fn drop(&mut self) {
-        if self.is_shared {
+        if self.is_in_wal_mode {
             // It is one file again, unless others have it open.
             let is_unused = self.is_unused();
             let _ = self.database.busy_timeout(Duration::ZERO);
             let _ = self.database.query_row("pragma wal_checkpoint(passive)", [], |_| Ok(()));
-            let ended =
+            let left_wal =
                 self.database.pragma_update_and_check(None, "journal_mode", "delete", |_| Ok(()));
-            self.note_version(is_unused && ended.is_ok());
+            self.refresh_unused_version(is_unused && left_wal.is_ok());
         }
-        if let (Some((path, _)), Some(directory)) = (&self.unused, &self.directory)
+        if let (Some((path, _)), Some(directory)) = (&self.unused_file, &self.directory)
             && directory.unlock().is_ok()
             && directory.try_lock().is_ok()
             && self.is_unused()
@@ -289,35 +296,35 @@ impl Drop for Store {
 }
 
 /// A number that changes when others change the database.
-fn version(database: &Connection) -> rusqlite::Result<i64> {
+fn data_version(database: &Connection) -> rusqlite::Result<i64> {
     database.pragma_query_value(None, "data_version", |row| row.get(0))
 }
 
 /// Brings a store of format 1 to today's. Views that users have added stay.
-fn convert(database: &Connection) -> rusqlite::Result<()> {
+fn migrate(database: &Connection) -> rusqlite::Result<()> {
     let views =
         VIEWS.lines().filter_map(|line| line.strip_prefix("create view ")?.split(' ').next());
     for view in views {
         database.execute_batch(&format!("drop view if exists {view}"))?;
     }
-    database.execute_batch(FROM_1)?;
+    database.execute_batch(MIGRATION_FROM_V1)?;
     database.execute_batch(VIEWS)?;
-    api::add_tests(database)
+    api::replace_conformance_tests(database)
 }
 
 /// The format of a database, if it is a store that this version can use.
-fn check(database: &Connection, path: &Path) -> Result<i64, StoreError> {
+fn check_format(database: &Connection, path: &Path) -> Result<i64, StoreError> {
     let pragma = |name| database.pragma_query_value(None, name, |row| row.get::<_, i64>(0));
-    if pragma("application_id").map_err(|error| unusable(error, path))? != APPLICATION {
+    if pragma("application_id").map_err(|error| open_error(error, path))? != APPLICATION_ID {
         return Err(StoreError::Foreign(path.to_owned()));
     }
     match pragma("user_version")? {
-        found @ 1..=FORMAT => Ok(found),
-        found => Err(StoreError::Newer { path: path.to_owned(), found }),
+        format_version @ 1..=FORMAT => Ok(format_version),
+        format_version => Err(StoreError::Newer { path: path.to_owned(), found: format_version }),
     }
 }
 
-fn unusable(error: rusqlite::Error, path: &Path) -> StoreError {
+fn open_error(error: rusqlite::Error, path: &Path) -> StoreError {
     match error.sqlite_error_code() {
         Some(rusqlite::ErrorCode::NotADatabase) => StoreError::Foreign(path.to_owned()),
         _ => error.into(),
@@ -325,12 +332,12 @@ fn unusable(error: rusqlite::Error, path: &Path) -> StoreError {
 }
 
 /// A release as a number that can be compared.
-pub(crate) fn number(release: Minor) -> i64 {
+pub(crate) fn encode_release(release: Minor) -> i64 {
     i64::from(release.major) * 1000 + i64::from(release.minor)
 }
 
 /// The release of a number.
-pub(crate) fn release(number: i64) -> Minor {
+pub(crate) fn decode_release(number: i64) -> Minor {
     let part = |number| u16::try_from(number).unwrap_or_default();
     Minor::new(part(number / 1000), part(number % 1000))
 }

@@ -20,18 +20,18 @@ const RENEWAL_WINDOW: Duration = Duration::from_secs(180 * 24 * 3600);
 const URGENT_WINDOW: Duration = Duration::from_secs(30 * 24 * 3600);
 
 /// A certificate authority in a directory, with what it has issued.
-pub(crate) struct Authority<'a> {
+pub(crate) struct DeploymentCa<'a> {
     directory: PathBuf,
     notices: &'a Notices,
     /// When the first of the certificates in use expires.
     pub(crate) expiry: Cell<Timestamp>,
 }
 
-impl<'a> Authority<'a> {
+impl<'a> DeploymentCa<'a> {
     /// Opens the authority in a directory, or makes one.
     pub(crate) fn open(directory: PathBuf, notices: &'a Notices) -> Result<Self, Error> {
         if !directory.join(AUTHORITY_CERTIFICATE).exists() {
-            pki::make_ca(&directory, pki::AUTHORITY_VALID).or_fail(ErrorKind::Input)?;
+            pki::make_ca(&directory, pki::CA_VALIDITY).or_fail(ErrorKind::Input)?;
             notices.info(format_args!("created a CA in {}", directory.display()));
         }
         Ok(Self { directory, notices, expiry: Cell::new(Timestamp::MAX) })
@@ -39,56 +39,61 @@ impl<'a> Authority<'a> {
 
     /// The files of a holder, which are made unless they are valid. `hosts` are the names of a
     /// server.
-    pub(crate) fn certify(
+    pub(crate) fn ensure_certificate(
         &self,
         role: Role,
         name: &str,
         hosts: &[String],
     ) -> Result<PemFiles, Error> {
-        let holder = Identity { role, name: name.to_owned() };
-        let files = pki::files_of(&self.directory, &holder);
+        let identity = Identity { role, name: name.to_owned() };
+        let files = pki::pem_files_for(&self.directory, &identity);
         let key = self.directory.join(AUTHORITY_KEY);
         let window = if key.exists() { RENEWAL_WINDOW } else { URGENT_WINDOW };
-        let soon = (SystemTime::now() + window).duration_since(UNIX_EPOCH);
-        let soon = soon.unwrap_or_default().as_secs();
-        let is_good = |found: Credentials| {
-            *found.identity() == holder && found.not_after().is_none_or(|end| end > soon)
+        let renewal_cutoff = (SystemTime::now() + window).duration_since(UNIX_EPOCH);
+        let renewal_cutoff = renewal_cutoff.unwrap_or_default().as_secs();
+        let is_valid = |existing: Credentials| {
+            *existing.identity() == identity
+                && existing.not_after().is_none_or(|expiry| expiry > renewal_cutoff)
         };
-        if Credentials::read(&files).is_ok_and(is_good) {
-            return self.in_use(files);
+        if Credentials::read(&files).is_ok_and(is_valid) {
+            return self.track_expiry(files);
         }
-        let shown = files.certificate.display();
+        let certificate_path = files.certificate.display();
         if !key.exists() {
-            return Err(Error::input(format!("expected {} to issue {shown}", key.display()))
-                .hint("put it back while this command runs"));
+            return Err(Error::input(format!(
+                "expected {} to issue {certificate_path}",
+                key.display()
+            ))
+            .hint("put it back while this command runs"));
         }
         let is_renewed = files.certificate.exists();
-        self.forget(role, name)?;
-        pki::issue(&self.directory, &holder, hosts, pki::VALID).or_fail(ErrorKind::Input)?;
+        self.remove_certificate(role, name)?;
+        pki::issue(&self.directory, &identity, hosts, pki::CERTIFICATE_VALIDITY)
+            .or_fail(ErrorKind::Input)?;
         if is_renewed {
-            self.notices.info(format_args!("renewed {shown}"));
+            self.notices.info(format_args!("renewed {certificate_path}"));
         }
-        self.in_use(files)
+        self.track_expiry(files)
     }
 
-    fn in_use(&self, files: PemFiles) -> Result<PemFiles, Error> {
-        let end = multibeam_trust::not_after(read_text(&files.certificate)?.as_bytes());
-        self.expiry.update(|first| end.map_or(first, |end| end.min(first)));
+    fn track_expiry(&self, files: PemFiles) -> Result<PemFiles, Error> {
+        let expiry = multibeam_trust::not_after(read_text(&files.certificate)?.as_bytes());
+        self.expiry.update(|earliest| expiry.map_or(earliest, |expiry| expiry.min(earliest)));
         Ok(files)
     }
 
     /// Removes the certificate and the key of a holder.
-    pub(crate) fn forget(&self, role: Role, name: &str) -> Result<(), Error> {
-        let files = pki::files_of(&self.directory, &Identity { role, name: name.to_owned() });
-        remove(&files.certificate).and_then(|_| remove(&files.key)).map(drop)
+    pub(crate) fn remove_certificate(&self, role: Role, name: &str) -> Result<(), Error> {
+        let files = pki::pem_files_for(&self.directory, &Identity { role, name: name.to_owned() });
+        remove_if_exists(&files.certificate).and_then(|_| remove_if_exists(&files.key)).map(drop)
     }
 }
 
 /// Removes a file, and says whether it was there.
-pub(crate) fn remove(path: &Path) -> Result<bool, Error> {
+pub(crate) fn remove_if_exists(path: &Path) -> Result<bool, Error> {
     match fs::remove_file(path) {
         Ok(()) => Ok(true),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(false),
-        Err(error) => Err(multibeam_runner::files::unwritten(path, error)),
+        Err(error) => Err(multibeam_runner::files::write_error(path, error)),
     }
 }

@@ -20,6 +20,6 @@ mod plan;
 mod site;
 
 #[doc(hidden)]
-pub use plan::Wanted;
+pub use plan::DeployOptions;
 #[doc(hidden)]
-pub use site::{Written, write};
+pub use site::{GeneratedSite, write};

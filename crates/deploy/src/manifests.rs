@@ -45,8 +45,8 @@ pub(crate) fn common() -> [(&'static str, &'static str); 5] {
 
 /// The service account of all workers, and the Deployment for one cluster.
 fn worker_parts() -> (&'static str, &'static str) {
-    let whole = manifest!("worker.yaml");
-    let objects = &whole[whole.find("apiVersion:").unwrap_or_default()..];
+    let template = manifest!("worker.yaml");
+    let objects = &template[template.find("apiVersion:").unwrap_or_default()..];
     objects.split_once("---\n").expect("worker.yaml has two objects")
 }
 
@@ -64,7 +64,8 @@ pub(crate) fn worker(Worker { cluster, name, .. }: &Worker, registry: &str) -> S
     };
     let memory = sized_for.div_ceil(PROCESSES_PER_GIB);
     let deployment = worker_parts().1;
-    let image = format!("image: conformance:{}", value(deployment, "image: conformance:"));
+    let image =
+        format!("image: conformance:{}", value_after_key(deployment, "image: conformance:"));
     let variable = format!("- {{name: MULTIBEAM_REGISTRY, value: {}}}", json!(registry));
     let changes = [
         ("memory: 2Gi", format!("memory: {memory}Gi")),
@@ -81,12 +82,12 @@ pub(crate) fn worker(Worker { cluster, name, .. }: &Worker, registry: &str) -> S
         ("cluster: east", format!("cluster: {}", json!(cluster.name))),
         ("--cluster=east", format!("--cluster={}", cluster.name)),
     ];
-    fill(deployment, &changes)
+    replace_in_lines(deployment, &changes)
 }
 
 /// The cluster of a Deployment that [`worker`] has made.
 pub(crate) fn cluster_of(deployment: &str) -> &str {
-    value(deployment, "- --cluster=")
+    value_after_key(deployment, "- --cluster=")
 }
 
 /// The CronJob, with its account and network policy.
@@ -96,7 +97,7 @@ pub(crate) fn nightly(Nightly { schedule, notes }: &Nightly) -> String {
         changes
             .push(("- --detach", "- --detach\n                - --notes=/file/notes".to_owned()));
     }
-    fill(manifest!("nightly.yaml"), &changes)
+    replace_in_lines(manifest!("nightly.yaml"), &changes)
 }
 
 /// A Secret with files. It has a fixed name, so that pods get new content without a restart.
@@ -119,10 +120,10 @@ pub(crate) fn secret(name: &str, cluster: Option<&str>, files: &[(&str, &[u8])])
 /// The kustomization of these files. An image without a tag or digest keeps the tag of the
 /// manifests.
 pub(crate) fn kustomization<'a>(files: impl Iterator<Item = &'a String>, image: &str) -> String {
-    let (named, digest) = image.split_once('@').unzip();
-    let named = named.unwrap_or(image);
-    let (name, tag) = named.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).unzip();
-    let keys = [("newName", name.or(Some(named))), ("newTag", tag), ("digest", digest)];
+    let (reference, digest) = image.split_once('@').unzip();
+    let reference = reference.unwrap_or(image);
+    let (name, tag) = reference.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).unzip();
+    let keys = [("newName", name.or(Some(reference))), ("newTag", tag), ("digest", digest)];
     let keys =
         keys.iter().filter_map(|(key, value)| Some(format!("    {key}: {}\n", json!((*value)?))));
     format!(
@@ -135,13 +136,13 @@ pub(crate) fn kustomization<'a>(files: impl Iterator<Item = &'a String>, image: 
 }
 
 /// The rest of the first line that begins with `key`.
-fn value<'a>(manifest: &'a str, key: &str) -> &'a str {
+fn value_after_key<'a>(manifest: &'a str, key: &str) -> &'a str {
     manifest.lines().find_map(|line| line.trim_start().strip_prefix(key)).unwrap_or_default()
 }
 
 /// Replaces a text in each line that has one. A line changes only once, so nothing is replaced in
 /// what was filled in.
-fn fill(manifest: &str, changes: &[(&str, String)]) -> String {
+fn replace_in_lines(manifest: &str, changes: &[(&str, String)]) -> String {
     let change = |line: &str| match changes.iter().find(|(old, _)| line.contains(old)) {
         Some((old, new)) => line.replace(old, new),
         None => line.to_owned(),

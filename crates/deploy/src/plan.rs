@@ -5,16 +5,16 @@ use std::path::{Path, PathBuf};
 
 use multibeam_images::SuiteSource;
 use multibeam_kubernetes::Access;
-use multibeam_kubernetes::kubeconfig::for_pod::for_pod;
+use multibeam_kubernetes::kubeconfig::for_pod::kubeconfig_for_pod;
 use multibeam_runfile::Mode;
 use multibeam_runner::error::OrFailWithSource as _;
 use multibeam_runner::files::read_text;
 use multibeam_runner::model::run::{ClusterSpec, PodSpec};
-use multibeam_runner::run_file::clusters::accesses;
-use multibeam_runner::run_file::disk::Extent;
-use multibeam_runner::run_file::load::{Loaded, Source, load_source};
-use multibeam_runner::suites::images::source;
-use multibeam_runner::{Clusters, Error, ErrorKind, Location, Notices, Run};
+use multibeam_runner::run_file::clusters::connection_settings;
+use multibeam_runner::run_file::disk::PathChecks;
+use multibeam_runner::run_file::load::{LoadedRunFile, Source, load_source};
+use multibeam_runner::suites::images::suite_source;
+use multibeam_runner::{ClusterSelection, Error, ErrorKind, Location, Notices, Run};
 use serde_json::json;
 
 use crate::credentials;
@@ -25,11 +25,11 @@ const RUN_FILE_MARK: &str =
 
 /// What the user asks for.
 #[derive(Clone, Debug)]
-pub struct Wanted {
+pub struct DeployOptions {
     /// The run file with the clusters.
     pub file: Option<PathBuf>,
     /// The clusters, if there is no run file.
-    pub clusters: Clusters,
+    pub clusters: ClusterSelection,
     /// The image with this program.
     pub image: String,
     /// When a CronJob submits the run, in the format of cron.
@@ -42,7 +42,7 @@ pub struct Wanted {
 pub(crate) struct Plan {
     pub(crate) run_file: PathBuf,
     /// The content of the run file.
-    pub(crate) run: Vec<u8>,
+    pub(crate) run_file_content: Vec<u8>,
     pub(crate) workers: Vec<Worker>,
     /// Where they get their suites.
     pub(crate) registry: String,
@@ -67,49 +67,52 @@ pub(crate) struct Nightly {
 }
 
 impl Plan {
-    pub(crate) async fn read(wanted: &Wanted, notices: &Notices) -> Result<Self, Error> {
-        check_words(wanted)?;
-        let run_file = wanted.file.clone().unwrap_or_else(|| wanted.to.join("run.yaml"));
-        let source = match &wanted.file {
+    pub(crate) async fn read(options: &DeployOptions, notices: &Notices) -> Result<Self, Error> {
+        check_image_and_schedule(options)?;
+        let run_file = options.file.clone().unwrap_or_else(|| options.to.join("run.yaml"));
+        let source = match &options.file {
             Some(file) if file == Path::new("-") || file.exists() && !file.is_file() => {
                 return Err(Error::input("expected the run file as a file that stays")
                     .hint("each run reads it again"));
             }
             Some(file) => Source::read(file)?,
-            None => describe(&wanted.clusters, &run_file)?,
+            None => generate_run_file(&options.clusters, &run_file)?,
         };
-        let run = source.bytes.clone();
-        if let Some(file) = &wanted.file {
-            check_for_services(file, wanted, notices).await?;
+        let run_file_content = source.bytes.clone();
+        if let Some(file) = &options.file {
+            check_for_services(file, options, notices).await?;
         }
         // Its warnings have been shown.
-        let loaded = load_source(source, None, Extent::NOTHING, &Notices::default())?;
-        let (workers, registry) = (workers(&loaded, notices)?, registry(&loaded)?);
-        warn_of_own_suites(&loaded, notices);
-        let nightly = wanted
-            .schedule
-            .clone()
-            .map(|schedule| notes(&run_file, &run).map(|notes| Nightly { schedule, notes }));
+        let parsed_file = load_source(source, None, PathChecks::NOTHING, &Notices::default())?;
+        let (workers, registry) = (workers(&parsed_file, notices)?, registry(&parsed_file)?);
+        warn_of_custom_suites(&parsed_file, notices);
+        let nightly = options.schedule.clone().map(|schedule| {
+            read_known_failures(&run_file, &run_file_content)
+                .map(|notes| Nightly { schedule, notes })
+        });
         Ok(Self {
             nightly: nightly.transpose()?,
             run_file,
-            run,
+            run_file_content,
             workers,
             registry,
-            has_mirror: loaded.mirror.is_some(),
+            has_mirror: parsed_file.mirror.is_some(),
         })
     }
 }
 
-fn check_words(Wanted { image, schedule, .. }: &Wanted) -> Result<(), Error> {
+fn check_image_and_schedule(
+    DeployOptions { image, schedule, .. }: &DeployOptions,
+) -> Result<(), Error> {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || "._-/:@[]".contains(c);
     if image.is_empty() || image.contains("://") || !image.chars().all(is_allowed) {
         let example = "registry.example.com/multibeam:TAG";
         return Err(Error::input(format!("expected an image such as {example}, got {image:?}")));
     }
     // The API server checks the rest.
-    let is_wrong = |text: &&String| !text.starts_with('@') && text.split_whitespace().count() != 5;
-    schedule.as_ref().filter(is_wrong).map_or(Ok(()), |text| {
+    let is_invalid =
+        |text: &&String| !text.starts_with('@') && text.split_whitespace().count() != 5;
+    schedule.as_ref().filter(is_invalid).map_or(Ok(()), |text| {
         Err(Error::input(format!("expected a schedule of five fields, as for cron, got {text:?}"))
             .hint("'0 2 * * *' is each night at 02:00 UTC"))
     })
@@ -117,7 +120,7 @@ fn check_words(Wanted { image, schedule, .. }: &Wanted) -> Result<(), Error> {
 
 /// A run file that certifies each cluster. They do not share a target, because their releases are
 /// not known here.
-fn describe(clusters: &Clusters, path: &Path) -> Result<Source, Error> {
+fn generate_run_file(clusters: &ClusterSelection, path: &Path) -> Result<Source, Error> {
     if path.exists() && !read_text(path)?.starts_with(RUN_FILE_MARK) {
         return Err(Error::input(format!("{} is yours, and is not replaced", path.display()))
             .hint("deploy it with -f, or move it away"));
@@ -127,7 +130,7 @@ fn describe(clusters: &Clusters, path: &Path) -> Result<Source, Error> {
         "{RUN_FILE_MARK}apiVersion: multibeam.dev/v1\nkind: Run\ncertified: true\n\
          suite:\n  focus: {focus}\ndefaults: {{processes: 8}}\ntargets:\n"
     );
-    for Access { cluster, kubeconfig, context } in accesses(None, clusters)? {
+    for Access { cluster, kubeconfig, context } in connection_settings(None, clusters)? {
         let kubeconfig = kubeconfig.ok_or_else(|| {
             Error::input(format!("the context of {cluster} is spread over several files"))
                 .hint("merge them with `kubectl config view --flatten`")
@@ -140,23 +143,27 @@ fn describe(clusters: &Clusters, path: &Path) -> Result<Source, Error> {
              kubeconfig: {kubeconfig}\n        context: {context}\n"
         );
     }
-    Source::written(path.display().to_string(), text)
+    Source::generated(path.display().to_string(), text)
 }
 
 /// Refuses now what would be refused at night.
-async fn check_for_services(file: &Path, wanted: &Wanted, notices: &Notices) -> Result<(), Error> {
-    let endpoint = Some(vec![wanted.to.display().to_string()]);
+async fn check_for_services(
+    file: &Path,
+    options: &DeployOptions,
+    notices: &Notices,
+) -> Result<(), Error> {
+    let endpoint = Some(vec![options.to.display().to_string()]);
     // No results are there, so none are touched.
     let results = Some(file.to_owned());
     let run = Run::from_file(file).at(Location { results, endpoint, ..Location::default() });
-    run.notices(notices.clone()).detached(wanted.schedule.is_some()).resolve().await.map(drop)
+    run.notices(notices.clone()).detached(options.schedule.is_some()).resolve().await.map(drop)
 }
 
 /// A worker for each cluster. The error names all that cannot have one.
-fn workers(loaded: &Loaded, notices: &Notices) -> Result<Vec<Worker>, Error> {
+fn workers(run_file: &LoadedRunFile, notices: &Notices) -> Result<Vec<Worker>, Error> {
     let mut workers: BTreeMap<String, Worker> = BTreeMap::new();
     let mut errors = Vec::new();
-    for cluster in &loaded.run.clusters {
+    for cluster in &run_file.run.clusters {
         match worker(cluster, notices).map(|new| workers.insert(new.name.clone(), new)) {
             Ok(None) => {}
             Ok(Some(other)) => errors.push(Error::input(format!(
@@ -174,15 +181,15 @@ fn worker(cluster: &ClusterSpec, notices: &Notices) -> Result<Worker, Error> {
         return Err(Error::input(format!("cluster `{}` has no kubeconfig", cluster.name))
             .hint("its worker needs one: name it in the run file"));
     }
-    let kubeconfig = for_pod(&cluster.into()).or_fail(ErrorKind::Input)?;
-    credentials::check(&cluster.name, &kubeconfig, notices)?;
+    let kubeconfig = kubeconfig_for_pod(&cluster.into()).or_fail(ErrorKind::Input)?;
+    credentials::check_expiry(&cluster.name, &kubeconfig, notices)?;
     let name = cluster.name.to_ascii_lowercase().replace(['.', '_'], "-");
     Ok(Worker { name: format!("worker-{name}"), cluster: cluster.clone(), kubeconfig })
 }
 
 /// The registry from which workers get Kubernetes' suite.
-fn registry(loaded: &Loaded) -> Result<String, Error> {
-    match source(loaded.mirror.as_deref())? {
+fn registry(run_file: &LoadedRunFile) -> Result<String, Error> {
+    match suite_source(run_file.mirror.as_deref())? {
         SuiteSource::Registry(registry) => Ok(registry),
         SuiteSource::Archive(path) | SuiteSource::Directory(path) => {
             Err(Error::input(format!("pods cannot get the suite from {}", path.display()))
@@ -191,10 +198,10 @@ fn registry(loaded: &Loaded) -> Result<String, Error> {
     }
 }
 
-fn warn_of_own_suites(loaded: &Loaded, notices: &Notices) {
-    let usual = PodSpec::default().suite;
-    let mut binaries = loaded.run.targets.iter().map(|target| &target.suite.binary);
-    if let Some(binary) = binaries.find(|binary| **binary != usual) {
+fn warn_of_custom_suites(run_file: &LoadedRunFile, notices: &Notices) {
+    let default_binary = PodSpec::default().suite;
+    let mut binaries = run_file.run.targets.iter().map(|target| &target.suite.binary);
+    if let Some(binary) = binaries.find(|binary| **binary != default_binary) {
         notices.warn(format_args!(
             "workers look for {binary} in their own image (hint: name an image that has it in \
              kustomization.yaml, or leave out `suite.binary` for Kubernetes' suite)"
@@ -203,8 +210,9 @@ fn warn_of_own_suites(loaded: &Loaded, notices: &Notices) {
 }
 
 /// The notes that a run file names. The CronJob needs them beside it.
-fn notes(file: &Path, run: &[u8]) -> Result<Option<String>, Error> {
-    let keys = multibeam_runfile::read_for_services("", run, None).scalars;
-    let named = keys.iter().find(|(key, ..)| key == "notes").and_then(|(_, path, _)| path.as_str());
-    named.map(|path| read_text(&file.with_file_name("").join(path))).transpose()
+fn read_known_failures(file: &Path, run_file_content: &[u8]) -> Result<Option<String>, Error> {
+    let settings = multibeam_runfile::read_for_services("", run_file_content, None).scalars;
+    let notes_path =
+        settings.iter().find(|(key, ..)| key == "notes").and_then(|(_, path, _)| path.as_str());
+    notes_path.map(|path| read_text(&file.with_file_name("").join(path))).transpose()
 }

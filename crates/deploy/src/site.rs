@@ -7,13 +7,13 @@ use std::path::{Path, PathBuf};
 
 use multibeam_files::AtomicFile;
 use multibeam_rt::identity::Role;
-use multibeam_runner::files::{read_text, unwritten, write_file};
-use multibeam_runner::services::site::{COORDINATOR_HOST, ENDPOINT_FILE, PKI, USER};
+use multibeam_runner::files::{read_text, write_error, write_file};
+use multibeam_runner::services::site::{COORDINATOR_HOST, DEFAULT_USER, ENDPOINT_FILE, PKI_DIR};
 use multibeam_runner::{Error, Notices};
 
-use crate::certificates::{Authority, remove};
+use crate::certificates::{DeploymentCa, remove_if_exists};
 use crate::manifests::{self, CLUSTER_LABEL, NAMESPACE, WORKER_IMAGE, WORKER_TAG, secret};
-use crate::plan::{Plan, Wanted};
+use crate::plan::{DeployOptions, Plan};
 
 const GENERATED: &str = "generated";
 const KUSTOMIZATION: &str = "kustomization.yaml";
@@ -25,10 +25,10 @@ const SECRETS: &str = "secrets.yaml";
 
 /// The name in the servers' certificates. Those of `multibeam pki issue` have another one, and
 /// other hosts.
-const SERVER: &str = "kubernetes";
+const SERVER_CERT_NAME: &str = "kubernetes";
 
 /// The files that are written once, and then belong to the user. The first one marks the directory.
-const OF_THE_USER: [(&str, &str); 2] = [
+const USER_FILES: [(&str, &str); 2] = [
     (
         ENDPOINT_FILE,
         "# Where `--endpoint DIRECTORY` finds the services. This file is never replaced.\n\
@@ -47,7 +47,7 @@ const OF_THE_USER: [(&str, &str); 2] = [
 
 /// What was written.
 #[derive(Clone, Debug)]
-pub struct Written {
+pub struct GeneratedSite {
     /// The clusters that have workers.
     pub clusters: Vec<String>,
     /// The run file for them.
@@ -64,27 +64,27 @@ pub struct Written {
 /// # Errors
 /// When the input is wrong; nothing is written then. Also when a certificate or a file cannot be
 /// made.
-pub async fn write(wanted: &Wanted, notices: &Notices) -> Result<Written, Error> {
-    let (to, generated) = (&wanted.to, wanted.to.join(GENERATED));
-    let is_taken = generated.exists() || to.join(KUSTOMIZATION).exists();
-    if to.is_file() || is_taken && !to.join(ENDPOINT_FILE).exists() {
-        return Err(Error::input(format!("{} is in use for something else", to.display()))
+pub async fn write(options: &DeployOptions, notices: &Notices) -> Result<GeneratedSite, Error> {
+    let (site_dir, generated) = (&options.to, options.to.join(GENERATED));
+    let is_taken = generated.exists() || site_dir.join(KUSTOMIZATION).exists();
+    if site_dir.is_file() || is_taken && !site_dir.join(ENDPOINT_FILE).exists() {
+        return Err(Error::input(format!("{} is in use for something else", site_dir.display()))
             .hint("name a new directory with --to"));
     }
-    let plan = Plan::read(wanted, notices).await?;
+    let plan = Plan::read(options, notices).await?;
 
-    fs::create_dir_all(to).map_err(|error| unwritten(to, error))?;
-    for (name, text) in OF_THE_USER.iter().filter(|(name, _)| !to.join(name).exists()) {
-        write_file(&to.join(name), text.as_bytes())?;
+    fs::create_dir_all(site_dir).map_err(|error| write_error(site_dir, error))?;
+    for (name, text) in USER_FILES.iter().filter(|(name, _)| !site_dir.join(name).exists()) {
+        write_file(&site_dir.join(name), text.as_bytes())?;
     }
-    private_folder(&to.join(PKI), "*")?;
-    private_folder(&generated, &format!("{SECRETS}*"))?;
-    let authority = Authority::open(to.join(PKI), notices)?;
-    authority.certify(Role::User, USER, &[])?;
+    create_private_dir(&site_dir.join(PKI_DIR), "*")?;
+    create_private_dir(&generated, &format!("{SECRETS}*"))?;
+    let authority = DeploymentCa::open(site_dir.join(PKI_DIR), notices)?;
+    authority.ensure_certificate(Role::User, DEFAULT_USER, &[])?;
     let secrets = secrets(&plan, &authority)?;
     let path = generated.join(SECRETS);
     let file = AtomicFile::new(&path, path.with_added_extension("partial")).mode(0o600);
-    file.write(secrets).map_err(|error| unwritten(&path, error))?;
+    file.write(secrets).map_err(|error| write_error(&path, error))?;
 
     let common = manifests::common().map(|(name, text)| (name.to_owned(), text.to_owned()));
     let mut files = BTreeMap::from(common);
@@ -94,16 +94,16 @@ pub async fn write(wanted: &Wanted, notices: &Notices) -> Result<Written, Error>
     }));
     files.extend(plan.nightly.iter().map(|nightly| (NIGHTLY.into(), manifests::nightly(nightly))));
     let kustomization =
-        manifests::kustomization(files.keys().chain([&SECRETS.into()]), &wanted.image);
+        manifests::kustomization(files.keys().chain([&SECRETS.into()]), &options.image);
     files.insert(KUSTOMIZATION.to_owned(), kustomization);
-    let deletions = remove_the_rest(&generated, &plan, &authority)?;
+    let deletions = remove_obsolete(&generated, &plan, &authority)?;
     for (name, text) in &files {
         write_file(&generated.join(name), text.as_bytes())?;
     }
-    if wanted.file.is_none() {
-        write_file(&plan.run_file, &plan.run)?;
+    if options.file.is_none() {
+        write_file(&plan.run_file, &plan.run_file_content)?;
     }
-    let patches = to.join(KUSTOMIZATION);
+    let patches = site_dir.join(KUSTOMIZATION);
     if plan.has_mirror && !read_text(&patches)?.contains(WORKER_IMAGE) {
         notices.warn(format_args!(
             "workers run in {WORKER_IMAGE}:{WORKER_TAG}, which `images mirror` does not copy (hint: copy it to your mirror, and add `images: [{{name: {WORKER_IMAGE}, newName: {}/buildpack-deps}}]` to {})",
@@ -111,21 +111,26 @@ pub async fn write(wanted: &Wanted, notices: &Notices) -> Result<Written, Error>
         ));
     }
     let clusters = plan.workers.into_iter().map(|worker| worker.cluster.name).collect();
-    Ok(Written { clusters, run_file: plan.run_file, deletions, expiry: authority.expiry.get() })
+    Ok(GeneratedSite {
+        clusters,
+        run_file: plan.run_file,
+        deletions,
+        expiry: authority.expiry.get(),
+    })
 }
 
 /// Makes a folder that only its owner can enter, and in which git ignores some files.
-fn private_folder(path: &Path, ignored: &str) -> Result<(), Error> {
-    let made = fs::create_dir_all(path);
-    let made = made.and_then(|()| fs::set_permissions(path, Permissions::from_mode(0o700)));
-    made.map_err(|error| unwritten(path, error))?;
+fn create_private_dir(path: &Path, ignored: &str) -> Result<(), Error> {
+    let result = fs::create_dir_all(path);
+    let result = result.and_then(|()| fs::set_permissions(path, Permissions::from_mode(0o700)));
+    result.map_err(|error| write_error(path, error))?;
     write_file(&path.join(".gitignore"), format!("{ignored}\n").as_bytes())
 }
 
 /// The Secrets that the manifests name.
-fn secrets(plan: &Plan, authority: &Authority<'_>) -> Result<String, Error> {
+fn secrets(plan: &Plan, authority: &DeploymentCa<'_>) -> Result<String, Error> {
     let tls = |owner: &str, role: Role, name: &str, hosts: &[String]| {
-        let files = authority.certify(role, name, hosts)?;
+        let files = authority.ensure_certificate(role, name, hosts)?;
         let ca = read_text(&files.authority)?;
         let (certificate, key) = (read_text(&files.certificate)?, read_text(&files.key)?);
         let data = [("ca.crt", &ca), ("tls.crt", &certificate), ("tls.key", &key)];
@@ -133,52 +138,54 @@ fn secrets(plan: &Plan, authority: &Authority<'_>) -> Result<String, Error> {
         let cluster = (role == Role::Worker).then_some(name);
         Ok::<_, Error>(secret(&format!("{owner}-tls"), cluster, &data))
     };
-    let mut all = tls("aggregator", Role::Aggregator, SERVER, &manifests::aggregator_hosts())?;
-    all += &tls("coordinator", Role::Coordinator, SERVER, &[COORDINATOR_HOST.to_owned()])?;
+    let mut yaml =
+        tls("aggregator", Role::Aggregator, SERVER_CERT_NAME, &manifests::aggregator_hosts())?;
+    yaml +=
+        &tls("coordinator", Role::Coordinator, SERVER_CERT_NAME, &[COORDINATOR_HOST.to_owned()])?;
     for worker in &plan.workers {
         let (name, cluster) = (&worker.name, &worker.cluster.name);
-        all += &tls(name, Role::Worker, cluster, &[])?;
+        yaml += &tls(name, Role::Worker, cluster, &[])?;
         let data = [("kubeconfig", &worker.kubeconfig[..])];
-        all += &secret(&format!("{name}-kubeconfig"), Some(cluster), &data);
+        yaml += &secret(&format!("{name}-kubeconfig"), Some(cluster), &data);
     }
     if let Some(nightly) = &plan.nightly {
-        all += &tls("nightly", Role::User, "nightly", &[])?;
+        yaml += &tls("nightly", Role::User, "nightly", &[])?;
         // The suite's variables and arguments may be secret.
-        let mut data = vec![("run.yaml", &plan.run[..])];
+        let mut data = vec![("run.yaml", &plan.run_file_content[..])];
         data.extend(nightly.notes.iter().map(|notes| ("notes", notes.as_bytes())));
-        all += &secret("nightly-file", None, &data);
+        yaml += &secret("nightly-file", None, &data);
     }
-    Ok(all)
+    Ok(yaml)
 }
 
 /// Removes the manifests and certificates of what is no longer wanted, and gives the commands that
 /// do so in the cluster.
-fn remove_the_rest(
+fn remove_obsolete(
     generated: &Path,
     plan: &Plan,
-    authority: &Authority<'_>,
+    authority: &DeploymentCa<'_>,
 ) -> Result<Vec<String>, Error> {
     let mut objects = Vec::new();
-    for entry in fs::read_dir(generated).map_err(|error| unwritten(generated, error))?.flatten() {
+    for entry in fs::read_dir(generated).map_err(|error| write_error(generated, error))?.flatten() {
         if !entry.file_name().to_string_lossy().starts_with("worker-") {
             continue;
         }
         let deployment = read_text(&entry.path())?;
         let cluster = manifests::cluster_of(&deployment);
         if plan.workers.iter().all(|worker| worker.cluster.name != cluster) {
-            authority.forget(Role::Worker, cluster)?;
-            remove(&entry.path())?;
-            let selector = multibeam_text::shell::word(&format!("{CLUSTER_LABEL}={cluster}"));
+            authority.remove_certificate(Role::Worker, cluster)?;
+            remove_if_exists(&entry.path())?;
+            let selector = multibeam_text::shell::quote_word(&format!("{CLUSTER_LABEL}={cluster}"));
             objects.push(format!("deployment,secret --selector {selector}"));
         }
     }
     objects.sort();
-    if plan.nightly.is_none() && remove(&generated.join(NIGHTLY))? {
-        authority.forget(Role::User, "nightly")?;
+    if plan.nightly.is_none() && remove_if_exists(&generated.join(NIGHTLY))? {
+        authority.remove_certificate(Role::User, "nightly")?;
         objects.push("cronjob/nightly secret/nightly-tls secret/nightly-file".to_owned());
     }
     Ok(objects
         .iter()
-        .map(|what| format!("kubectl --namespace {NAMESPACE} delete {what}"))
+        .map(|resources| format!("kubectl --namespace {NAMESPACE} delete {resources}"))
         .collect())
 }

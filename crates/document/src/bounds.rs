@@ -14,7 +14,7 @@ pub const MAX_DEPTH: usize = 24;
 pub const MAX_NODES: usize = 50_000;
 
 /// A string counts as one more node for this many bytes, so that aliases cannot multiply long strings either.
-pub(crate) const NODE_BYTES: usize = 256;
+pub(crate) const STRING_BYTES_PER_NODE: usize = 256;
 
 /// Longest single string, in bytes. Paths on Linux have at most 4,096, and the regular expressions
 /// that skip conformance specs a few hundred.

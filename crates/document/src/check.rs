@@ -8,48 +8,53 @@ use crate::table::{AUTO, Extra, OFF, Object, Rule, Ty};
 use crate::yaml::{Kind, Node, Pos, Span};
 
 /// Reports everything in the node that does not match the type.
-pub(crate) fn check(node: &Node, ty: &Ty, place: &str, sink: &mut Sink<'_>) {
+pub(crate) fn check(node: &Node, ty: &Ty, path: &str, sink: &mut Sink<'_>) {
     match ty {
         Ty::Const(text) => {
             if node.string() != Some(text) {
-                wrong_type(node, place, &quote(text), sink);
+                wrong_type(node, path, &quote(text), sink);
             }
         }
         Ty::Text => {
             if node.string().is_none() {
-                wrong_type(node, place, "a string", sink);
+                wrong_type(node, path, "a string", sink);
             }
         }
-        Ty::Ruled(rule) => ruled(node, rule, place, sink),
+        Ty::Ruled(rule) => check_string_rule(node, rule, path, sink),
         Ty::Scalar => {
             if node.scalar().is_none() {
-                wrong_type(node, place, "a string, number, or boolean", sink);
+                wrong_type(node, path, "a string, number, or boolean", sink);
             }
         }
         Ty::Bool => {
             if node.boolean().is_none() {
-                wrong_type(node, place, "true or false", sink);
+                wrong_type(node, path, "true or false", sink);
             }
         }
-        Ty::Int { min, max } => integer(node, (*min, *max), place, sink),
+        Ty::Int { min, max } => check_integer(node, (*min, *max), path, sink),
         Ty::IntOrAuto { .. } if node.string() == Some(AUTO) => {}
         Ty::IntOrAuto { min, max } => match node.integer() {
-            Some(_) => integer(node, (*min, *max), place, sink),
-            None => wrong_type(node, place, "a whole number or auto", sink),
+            Some(_) => check_integer(node, (*min, *max), path, sink),
+            None => wrong_type(node, path, "a whole number or auto", sink),
         },
-        Ty::Duration { min, max } => duration(node, (*min, *max), false, place, sink),
-        Ty::DurationOrOff { min, max } => duration(node, (*min, *max), true, place, sink),
-        Ty::Size { min, max } => size(node, (*min, *max), place, sink),
-        Ty::Choice(words) => {
-            if !node.string().is_some_and(|s| words.contains(&s)) {
-                let expected = words.join(" or ");
+        Ty::Duration { min, max } => check_duration(node, (*min, *max), false, path, sink),
+        Ty::DurationOrOff { min, max } => check_duration(node, (*min, *max), true, path, sink),
+        Ty::Size { min, max } => check_size(node, (*min, *max), path, sink),
+        Ty::Choice(choices) => {
+            if !node.string().is_some_and(|s| choices.contains(&s)) {
+                let expected = choices.join(" or ");
                 match node.string() {
-                    Some(found) => {
+                    Some(actual) => {
                         let message =
-                            format!("{place}: expected {expected}, found {}", quote(found));
-                        sink.error(Code::BadValue, node.span, message, suggest::hint(found, words));
+                            format!("{path}: expected {expected}, found {}", quote(actual));
+                        sink.error(
+                            Code::BadValue,
+                            node.span,
+                            message,
+                            suggest::hint(actual, choices),
+                        );
                     }
-                    None => wrong_type(node, place, &expected, sink),
+                    None => wrong_type(node, path, &expected, sink),
                 }
             }
         }
@@ -57,37 +62,44 @@ pub(crate) fn check(node: &Node, ty: &Ty, place: &str, sink: &mut Sink<'_>) {
             Kind::List(items) => {
                 if items.len() < *min {
                     let message =
-                        format!("{place}: the list is empty, but needs at least {min} entry");
+                        format!("{path}: the list is empty, but needs at least {min} entry");
                     sink.error(Code::BadValue, node.span, message, None);
                 }
                 for (index, node) in items.iter().enumerate() {
-                    check(node, item, &format!("{place}[{index}]"), sink);
+                    check(node, item, &format!("{path}[{index}]"), sink);
                 }
             }
-            _ => wrong_type(node, place, "a list", sink),
+            _ => wrong_type(node, path, "a list", sink),
         },
-        Ty::Object(object) => mapping(node, object, place, sink),
+        Ty::Object(object) => check_mapping(node, object, path, sink),
     }
 }
 
-fn mapping(node: &Node, object: &Object, place: &str, sink: &mut Sink<'_>) {
+fn check_mapping(node: &Node, object: &Object, path: &str, sink: &mut Sink<'_>) {
     let Kind::Map(entries) = &node.kind else {
-        wrong_type(node, place, "a mapping", sink);
+        wrong_type(node, path, "a mapping", sink);
         return;
     };
-    let below = |key: &str| match place {
+    let child_path = |key: &str| match path {
         "" => key.to_owned(),
-        _ => format!("{place}.{key}"),
+        _ => format!("{path}.{key}"),
     };
     for entry in entries {
         let key = entry.key.value.as_str();
         match (object.fields.iter().find(|f| f.key == key), object.extra) {
-            (Some(field), _) => check(&entry.value, &field.ty, &below(field.key), sink),
-            (None, Some(extra)) => own_key(entry, extra, &below(&cut(key)), sink),
+            (Some(field), _) => check(&entry.value, &field.ty, &child_path(field.key), sink),
+            (None, Some(extra)) => {
+                check_user_defined_key(entry, extra, &child_path(&shorten_key(key)), sink)
+            }
             (None, None) => {
-                let known: Vec<&str> = object.fields.iter().map(|f| f.key).collect();
+                let valid_keys: Vec<&str> = object.fields.iter().map(|f| f.key).collect();
                 let message = format!("unknown key {} in {}", quote(key), object.name);
-                sink.error(Code::UnknownKey, entry.key.span, message, suggest::hint(key, &known));
+                sink.error(
+                    Code::UnknownKey,
+                    entry.key.span,
+                    message,
+                    suggest::hint(key, &valid_keys),
+                );
             }
         }
     }
@@ -99,27 +111,32 @@ fn mapping(node: &Node, object: &Object, place: &str, sink: &mut Sink<'_>) {
                 Ty::Const(text) => format!("write {}: {text}", field.key),
                 _ => format!("{}: {}", field.key, first.trim_end_matches('.')),
             };
-            sink.error(Code::MissingKey, head(node), message, Some(hint));
+            sink.error(Code::MissingKey, start_span(node), message, Some(hint));
         }
     }
 }
 
-fn own_key(entry: &crate::yaml::Entry, extra: &Extra, place: &str, sink: &mut Sink<'_>) {
+fn check_user_defined_key(
+    entry: &crate::yaml::Entry,
+    extra: &Extra,
+    path: &str,
+    sink: &mut Sink<'_>,
+) {
     let key = entry.key.value.as_str();
     if !(extra.keys.allows)(key) {
         let message = format!("{} cannot be named {}", extra.keys.what, quote(key));
         sink.error(Code::BadName, entry.key.span, message, Some(extra.keys.rule.to_owned()));
     }
-    check(&entry.value, &extra.value, place, sink);
+    check(&entry.value, &extra.value, path, sink);
 }
 
 /// A key, short enough for a message.
-fn cut(key: &str) -> String {
+fn shorten_key(key: &str) -> String {
     crate::render::printable(&key.chars().take(40).collect::<String>())
 }
 
 /// The beginning of a node: what to point at when something is missing in it.
-fn head(node: &Node) -> Span {
+fn start_span(node: &Node) -> Span {
     match node.entries().first() {
         Some(entry) if !entry.merged => entry.key.span,
         _ => {
@@ -129,8 +146,8 @@ fn head(node: &Node) -> Span {
     }
 }
 
-fn wrong_type(node: &Node, place: &str, expected: &str, sink: &mut Sink<'_>) {
-    let found = match node.scalar() {
+fn wrong_type(node: &Node, path: &str, expected: &str, sink: &mut Sink<'_>) {
+    let actual = match node.scalar() {
         Some(text) => format!("{} ({})", node.describe(), quote(text)),
         None => node.describe().to_owned(),
     };
@@ -165,28 +182,28 @@ fn wrong_type(node: &Node, place: &str, expected: &str, sink: &mut Sink<'_>) {
     };
     let span = match node.kind {
         Kind::Scalar { .. } => node.span,
-        Kind::List(_) | Kind::Map(_) => head(node),
+        Kind::List(_) | Kind::Map(_) => start_span(node),
     };
-    let place = if place.is_empty() { "the file" } else { place };
-    sink.error(Code::WrongType, span, format!("{place}: expected {expected}, found {found}"), hint);
+    let path = if path.is_empty() { "the file" } else { path };
+    sink.error(Code::WrongType, span, format!("{path}: expected {expected}, found {actual}"), hint);
 }
 
-fn ruled(node: &Node, rule: &Rule, place: &str, sink: &mut Sink<'_>) {
+fn check_string_rule(node: &Node, rule: &Rule, path: &str, sink: &mut Sink<'_>) {
     match node.string() {
-        None => wrong_type(node, place, "a string", sink),
+        None => wrong_type(node, path, "a string", sink),
         Some(text) if !(rule.allows)(text) => {
-            let message = format!("{place}: {} is not {}", quote(text), rule.what);
+            let message = format!("{path}: {} is not {}", quote(text), rule.what);
             sink.error(Code::BadValue, node.span, message, Some(rule.hint.to_owned()));
         }
         Some(_) => {}
     }
 }
 
-fn integer(node: &Node, (min, max): (i64, i64), place: &str, sink: &mut Sink<'_>) {
+fn check_integer(node: &Node, (min, max): (i64, i64), path: &str, sink: &mut Sink<'_>) {
     match node.integer() {
-        None => wrong_type(node, place, "a whole number", sink),
+        None => wrong_type(node, path, "a whole number", sink),
         Some(n) if n < i128::from(min) || n > i128::from(max) => {
-            let message = format!("{place}: {n} is not between {min} and {max}");
+            let message = format!("{path}: {n} is not between {min} and {max}");
             sink.error(Code::BadValue, node.span, message, None);
         }
         Some(_) => {}
@@ -195,39 +212,45 @@ fn integer(node: &Node, (min, max): (i64, i64), place: &str, sink: &mut Sink<'_>
 
 type DurationBounds = (HumanDuration, HumanDuration);
 
-fn duration(node: &Node, (min, max): DurationBounds, off: bool, place: &str, sink: &mut Sink<'_>) {
-    let or_off = if off { " or off" } else { "" };
+fn check_duration(
+    node: &Node,
+    (min, max): DurationBounds,
+    allows_off: bool,
+    path: &str,
+    sink: &mut Sink<'_>,
+) {
+    let or_off = if allows_off { " or off" } else { "" };
     let Some(text) = unit_text(node) else {
-        return wrong_type(node, place, &format!("a duration such as 90s{or_off}"), sink);
+        return wrong_type(node, path, &format!("a duration such as 90s{or_off}"), sink);
     };
-    if off && text == OFF {
+    if allows_off && text == OFF {
         return;
     }
     match text.parse::<HumanDuration>() {
         Err(error) => {
-            let message = format!("{place}: {} is not a duration", quote(text));
+            let message = format!("{path}: {} is not a duration", quote(text));
             sink.error(Code::BadValue, node.span, message, Some(error.hint().to_owned()));
         }
-        Ok(found) if found < min || found > max => {
-            let message = format!("{place}: {found} is not between {min} and {max}");
-            let hint = off.then(|| "\"off\" means no limit".to_owned());
+        Ok(actual) if actual < min || actual > max => {
+            let message = format!("{path}: {actual} is not between {min} and {max}");
+            let hint = allows_off.then(|| "\"off\" means no limit".to_owned());
             sink.error(Code::BadValue, node.span, message, hint);
         }
         Ok(_) => {}
     }
 }
 
-fn size(node: &Node, (min, max): (ByteSize, ByteSize), place: &str, sink: &mut Sink<'_>) {
+fn check_size(node: &Node, (min, max): (ByteSize, ByteSize), path: &str, sink: &mut Sink<'_>) {
     let Some(text) = unit_text(node) else {
-        return wrong_type(node, place, "a size such as 64MiB", sink);
+        return wrong_type(node, path, "a size such as 64MiB", sink);
     };
     match text.parse::<ByteSize>() {
         Err(error) => {
-            let message = format!("{place}: {} is not a size", quote(text));
+            let message = format!("{path}: {} is not a size", quote(text));
             sink.error(Code::BadValue, node.span, message, Some(error.hint().to_owned()));
         }
-        Ok(found) if found < min || found > max => {
-            let message = format!("{place}: {found} is not between {min} and {max}");
+        Ok(actual) if actual < min || actual > max => {
+            let message = format!("{path}: {actual} is not between {min} and {max}");
             sink.error(Code::BadValue, node.span, message, None);
         }
         Ok(_) => {}

@@ -6,7 +6,7 @@ use std::fmt;
 use serde::Serialize;
 
 use crate::bounds::MAX_DIAGNOSTICS;
-use crate::place::{Place, Span, printable};
+use crate::position::{Place, Span, printable};
 
 /// How serious a finding is. With an error, a command does not start; with warnings it does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -118,24 +118,25 @@ pub struct Diagnostics {
 impl Diagnostics {
     /// Sorts findings about a file. Several targets can share a line; a mistake in it is kept once.
     #[must_use]
-    pub fn new(file: &str, mut all: Vec<Diagnostic>) -> Self {
-        all.sort_by_key(|d| (d.line, d.column, Reverse(d.severity)));
+    pub fn new(file: &str, mut findings: Vec<Diagnostic>) -> Self {
+        findings.sort_by_key(|d| (d.line, d.column, Reverse(d.severity)));
         let mut items: Vec<Diagnostic> = Vec::new();
-        for item in all {
-            let said =
+        for item in findings {
+            let same_position =
                 items.iter().rev().take_while(|d| (d.line, d.column) == (item.line, item.column));
-            if !said.into_iter().any(|d| d.code == item.code && d.message == item.message) {
+            if !same_position.into_iter().any(|d| d.code == item.code && d.message == item.message)
+            {
                 items.push(item);
             }
         }
-        let found = items.len();
-        if found > MAX_DIAGNOSTICS {
+        let total = items.len();
+        if total > MAX_DIAGNOSTICS {
             // Leave out warnings before errors.
             items.sort_by_key(|d| Reverse(d.severity));
             items.truncate(MAX_DIAGNOSTICS);
             items.sort_by_key(|d| (d.line, d.column));
         }
-        let omitted = found - items.len();
+        let omitted = total - items.len();
         Self { file: file.to_owned(), items, omitted }
     }
 
@@ -143,8 +144,8 @@ impl Diagnostics {
     #[must_use]
     pub fn and(mut self, others: Vec<Diagnostic>) -> Self {
         self.items.extend(others);
-        let all = Self::new(&self.file, self.items);
-        Self { omitted: self.omitted + all.omitted, ..all }
+        let merged = Self::new(&self.file, self.items);
+        Self { omitted: self.omitted + merged.omitted, ..merged }
     }
 
     /// Whether there are errors, so that the file cannot be used.

@@ -9,11 +9,12 @@
 
 pub mod bounds;
 mod check;
+mod compat;
 pub mod diagnostic;
 mod format;
 pub mod human;
 mod parse;
-mod place;
+mod position;
 pub mod render;
 mod schema;
 pub mod suggest;
@@ -22,7 +23,9 @@ pub mod yaml;
 
 pub use diagnostic::{Code, Diagnostic, Diagnostics, Severity, Sink};
 pub use format::Format;
-pub use parse::{examine, parse, says};
-pub use place::Place;
+pub use parse::{declares_kind, examine, parse};
+pub use position::Place;
 pub use render::Styles;
 pub use schema::{schema, schema_text};
+
+pub use crate::compat::root_names::*;

@@ -24,8 +24,8 @@ pub fn parse<T>(
     read: impl FnOnce(&Node, &mut Sink<'_>) -> T,
 ) -> Result<(T, Diagnostics), Diagnostics> {
     match examine(format, file_name, bytes, read) {
-        (Some(read), found) if !found.has_errors() => Ok((read, found)),
-        (_, found) => Err(found),
+        (Some(read), diagnostics) if !diagnostics.has_errors() => Ok((read, diagnostics)),
+        (_, diagnostics) => Err(diagnostics),
     }
 }
 
@@ -47,23 +47,23 @@ pub fn examine<T>(
         sink.error(Code::TooLarge, Span::at(1, 1), message, None);
         return (None, sink.finish());
     }
-    let bytes = &*in_utf8(bytes);
+    let bytes = &*to_utf8(bytes);
     let text = match std::str::from_utf8(bytes) {
         Ok(text) => text,
-        Err(error) => return (None, not_utf8(file_name, bytes, error.valid_up_to())),
+        Err(error) => return (None, invalid_utf8_error(file_name, bytes, error.valid_up_to())),
     };
     let mut sink = Sink::new(file_name, text);
-    let read = tree(format, text, &mut sink).map(|root| read(&root, &mut sink));
+    let read = load_and_check(format, text, &mut sink).map(|root| read(&root, &mut sink));
     (read, sink.finish())
 }
 
 /// Whether the file's `kind` is that of the format, whatever else is wrong with the file.
 #[must_use]
-pub fn says(format: &Format, bytes: &[u8]) -> bool {
+pub fn declares_kind(format: &Format, bytes: &[u8]) -> bool {
     if bytes.len() > MAX_FILE_BYTES {
         return false;
     }
-    let bytes = in_utf8(bytes);
+    let bytes = to_utf8(bytes);
     let text = String::from_utf8_lossy(&bytes);
     // Mistakes are reported when the file is actually read.
     let root = yaml::load(format, &text, &mut Sink::new("", &text));
@@ -72,7 +72,7 @@ pub fn says(format: &Format, bytes: &[u8]) -> bool {
 }
 
 /// Some editors save text in UTF-16, with a byte order mark.
-fn in_utf8(bytes: &[u8]) -> Cow<'_, [u8]> {
+fn to_utf8(bytes: &[u8]) -> Cow<'_, [u8]> {
     let unit: fn([u8; 2]) -> u16 = match bytes {
         [0xff, 0xfe, ..] => u16::from_le_bytes,
         [0xfe, 0xff, ..] => u16::from_be_bytes,
@@ -83,10 +83,10 @@ fn in_utf8(bytes: &[u8]) -> Cow<'_, [u8]> {
     String::from_utf16(&units).map_or(Cow::Borrowed(bytes), |text| Cow::Owned(text.into_bytes()))
 }
 
-fn not_utf8(file_name: &str, bytes: &[u8], good: usize) -> Diagnostics {
-    let good = String::from_utf8_lossy(&bytes[..good]);
-    let line = good.matches('\n').count() + 1;
-    let column = good.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
+fn invalid_utf8_error(file_name: &str, bytes: &[u8], valid_prefix: usize) -> Diagnostics {
+    let valid_prefix = String::from_utf8_lossy(&bytes[..valid_prefix]);
+    let line = valid_prefix.matches('\n').count() + 1;
+    let column = valid_prefix.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
     let lossy = String::from_utf8_lossy(bytes);
     let mut sink = Sink::new(file_name, &lossy);
     let hint = "save the file as UTF-8".to_owned();
@@ -95,10 +95,10 @@ fn not_utf8(file_name: &str, bytes: &[u8], good: usize) -> Diagnostics {
 }
 
 /// The tree; `None` if the text cannot be read, is empty, or is of another format.
-fn tree(format: &Format, text: &str, sink: &mut Sink<'_>) -> Option<Node> {
+fn load_and_check(format: &Format, text: &str, sink: &mut Sink<'_>) -> Option<Node> {
     // A byte order mark is not part of the text.
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    if let Some((line, column)) = find(text, '\0') {
+    if let Some((line, column)) = position_of(text, '\0') {
         let hint = "this is not a text file".to_owned();
         sink.error(Code::Syntax, Span::at(line, column), "a NUL character", Some(hint));
         return None;
@@ -113,7 +113,7 @@ fn tree(format: &Format, text: &str, sink: &mut Sink<'_>) -> Option<Node> {
             return None;
         }
     };
-    if matches!(root.kind, Kind::Map(_)) && !is_readable(format, &root, sink) {
+    if matches!(root.kind, Kind::Map(_)) && !check_version_and_kind(format, &root, sink) {
         return None;
     }
     check::check(&root, &Ty::Object(format.root), "", sink);
@@ -122,39 +122,39 @@ fn tree(format: &Format, text: &str, sink: &mut Sink<'_>) -> Option<Node> {
 
 /// Whether the file says that it is of this format. If not, the rest is not checked, because every key may
 /// mean something else. A misspelt `apiVersion` or `kind` is accepted here, and reported by the type check.
-fn is_readable(format: &Format, node: &Node, sink: &mut Sink<'_>) -> bool {
-    let mut good = true;
-    for (key, wanted) in [("apiVersion", format.api_version), ("kind", format.kind)] {
+fn check_version_and_kind(format: &Format, node: &Node, sink: &mut Sink<'_>) -> bool {
+    let mut is_match = true;
+    for (key, expected) in [("apiVersion", format.api_version), ("kind", format.kind)] {
         let Some(value) = node.get(key) else { continue };
-        let Some(found) = value.scalar().filter(|found| *found != wanted) else {
+        let Some(actual) = value.scalar().filter(|actual| *actual != expected) else {
             continue;
         };
-        let group = wanted.split_once('/').map(|(group, _)| group);
-        let same_group = group.is_some_and(|group| found.split('/').next() == Some(group));
-        if !same_group && suggest::nearest(found, [wanted]).is_some() {
+        let group = expected.split_once('/').map(|(group, _)| group);
+        let same_group = group.is_some_and(|group| actual.split('/').next() == Some(group));
+        if !same_group && suggest::nearest(actual, [expected]).is_some() {
             continue;
         }
         let hint = if key == "kind" {
-            format!("{} has kind: {wanted}", format.root.name)
+            format!("{} has kind: {expected}", format.root.name)
         } else if same_group {
             format!(
-                "the file is for another version of Multibeam; this one reads {wanted}, and {}",
+                "the file is for another version of Multibeam; this one reads {expected}, and {}",
                 format.example
             )
         } else {
-            format!("write {key}: {wanted}")
+            format!("write {key}: {expected}")
         };
-        let message = format!("unknown {key} {}", quote(found));
+        let message = format!("unknown {key} {}", quote(actual));
         sink.error(Code::Format, value.span, message, Some(hint));
-        good = false;
+        is_match = false;
     }
-    good
+    is_match
 }
 
 /// Line and column of a character, from 1.
-fn find(text: &str, wanted: char) -> Option<(usize, usize)> {
+fn position_of(text: &str, needle: char) -> Option<(usize, usize)> {
     text.split('\n').enumerate().find_map(|(line, content)| {
-        let column = content.chars().position(|c| c == wanted)?;
+        let column = content.chars().position(|c| c == needle)?;
         Some((line + 1, column + 1))
     })
 }

@@ -6,13 +6,13 @@ use std::fmt::Write as _;
 use multibeam_text::shorten;
 
 use crate::diagnostic::{Diagnostic, Diagnostics, Severity};
-pub use crate::place::printable;
+pub use crate::position::printable;
 
 /// How much of a long source line is shown, in characters.
-const WINDOW: usize = 110;
+const MAX_SOURCE_CHARS: usize = 110;
 
 /// How much of a user's text is quoted in a message, in characters.
-const QUOTE: usize = 60;
+const MAX_QUOTE_CHARS: usize = 60;
 
 /// Escape sequences for the parts of a finding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,19 +47,21 @@ impl Styles {
     };
 }
 
-pub(crate) fn render(all: &Diagnostics, s: &Styles) -> String {
-    let file = printable(&all.file);
+pub(crate) fn render(diagnostics: &Diagnostics, styles: &Styles) -> String {
+    let file = printable(&diagnostics.file);
     let mut out = String::new();
-    for d in &all.items {
-        one(&mut out, &file, d, s);
+    for diagnostic in &diagnostics.items {
+        render_diagnostic(&mut out, &file, diagnostic, styles);
     }
-    let count = |severity| all.items.iter().filter(|d| d.severity == severity).count();
+    let count = |severity| {
+        diagnostics.items.iter().filter(|diagnostic| diagnostic.severity == severity).count()
+    };
     let mut parts = Vec::new();
     for (n, word) in [(count(Severity::Error), "error"), (count(Severity::Warning), "warning")] {
         parts.extend((n > 0).then(|| multibeam_text::count(n, word)));
     }
-    if all.omitted > 0 {
-        parts.push(format!("{} more not shown", all.omitted));
+    if diagnostics.omitted > 0 {
+        parts.push(format!("{} more not shown", diagnostics.omitted));
     }
     if !parts.is_empty() {
         let _ = writeln!(out, "{file}: {}", parts.join(", "));
@@ -67,56 +69,62 @@ pub(crate) fn render(all: &Diagnostics, s: &Styles) -> String {
     out
 }
 
-fn one(out: &mut String, file: &str, d: &Diagnostic, s: &Styles) {
-    let colour = match d.severity {
-        Severity::Error => s.error,
-        Severity::Warning => s.warning,
+fn render_diagnostic(out: &mut String, file: &str, diagnostic: &Diagnostic, styles: &Styles) {
+    let colour = match diagnostic.severity {
+        Severity::Error => styles.error,
+        Severity::Warning => styles.warning,
     };
     let _ = writeln!(
         out,
         "{file}:{}:{}: {colour}{}{}: {}{}{}",
-        d.line, d.column, d.severity, s.reset, s.message, d.message, s.reset
+        diagnostic.line,
+        diagnostic.column,
+        diagnostic.severity,
+        styles.reset,
+        styles.message,
+        diagnostic.message,
+        styles.reset
     );
-    let (text, column) = window(&d.source, d.column);
+    let (text, column) = window(&diagnostic.source, diagnostic.column);
     if !text.trim().is_empty() {
-        let room = (text.chars().count() + 1).saturating_sub(column - 1).max(1);
-        let number = d.line.to_string();
+        let max_carets = (text.chars().count() + 1).saturating_sub(column - 1).max(1);
+        let number = diagnostic.line.to_string();
         let blank = " ".repeat(number.len());
-        let _ = writeln!(out, " {}{number} |{} {text}", s.gutter, s.reset);
+        let _ = writeln!(out, " {}{number} |{} {text}", styles.gutter, styles.reset);
         let _ = writeln!(
             out,
             " {}{blank} |{} {}{colour}{}{}",
-            s.gutter,
-            s.reset,
+            styles.gutter,
+            styles.reset,
             " ".repeat(column - 1),
-            "^".repeat(d.length.min(room)),
-            s.reset
+            "^".repeat(diagnostic.length.min(max_carets)),
+            styles.reset
         );
     }
-    if let Some(hint) = &d.hint {
-        let _ = writeln!(out, "    {}(hint: {hint}){}", s.hint, s.reset);
+    if let Some(hint) = &diagnostic.hint {
+        let _ = writeln!(out, "    {}(hint: {hint}){}", styles.hint, styles.reset);
     }
-    for line in &d.detail {
-        let _ = writeln!(out, "    {}| {}{}", s.gutter, s.reset, printable(line));
+    for line in &diagnostic.detail {
+        let _ = writeln!(out, "    {}| {}{}", styles.gutter, styles.reset, printable(line));
     }
 }
 
 /// The part of a long line around a column, and that column within it.
 fn window(line: &str, column: usize) -> (String, usize) {
     let count = line.chars().count();
-    if count <= WINDOW {
+    if count <= MAX_SOURCE_CHARS {
         return (line.trim_end().to_owned(), column);
     }
-    let from = column.saturating_sub(WINDOW / 2).min(count - WINDOW);
-    let cut: String = line.chars().skip(from).take(WINDOW).collect();
+    let from = column.saturating_sub(MAX_SOURCE_CHARS / 2).min(count - MAX_SOURCE_CHARS);
+    let cut: String = line.chars().skip(from).take(MAX_SOURCE_CHARS).collect();
     let head = if from > 0 { "…" } else { "" };
-    let tail = if from + WINDOW < count { "…" } else { "" };
+    let tail = if from + MAX_SOURCE_CHARS < count { "…" } else { "" };
     (format!("{head}{cut}{tail}"), column - from + head.chars().count())
 }
 
 /// A user's text for a message: in quotes, printable, and not too long.
 pub fn quote(text: &str) -> String {
-    let shown = printable(&shorten(text, QUOTE));
+    let shown = printable(&shorten(text, MAX_QUOTE_CHARS));
     format!("\"{shown}\"")
 }
 
@@ -165,9 +173,10 @@ mod tests {
 
     #[test]
     fn the_output_of_a_program_follows_the_hint() {
-        let mut all = finding("a: b", 1, 1);
-        all.items[0].detail = vec!["flag provided but not defined".into(), "\x1b[2J".into()];
-        let text = all.render(&Styles::PLAIN);
+        let mut diagnostics = finding("a: b", 1, 1);
+        diagnostics.items[0].detail =
+            vec!["flag provided but not defined".into(), "\x1b[2J".into()];
+        let text = diagnostics.render(&Styles::PLAIN);
         assert!(
             text.contains("?)\n    | flag provided but not defined\n    | \u{fffd}[2J\n"),
             "{text}"
@@ -176,13 +185,13 @@ mod tests {
 
     #[test]
     fn styled_differs_from_plain_only_by_escape_sequences() {
-        let all = finding("  kubconfig: x", 3, 9);
-        let mut styled = all.render(&Styles::ANSI);
+        let diagnostics = finding("  kubconfig: x", 3, 9);
+        let mut styled = diagnostics.render(&Styles::ANSI);
         assert!(styled.contains("\x1b[1;31merror\x1b[0m"));
         for code in ["\x1b[1;31m", "\x1b[1;34m", "\x1b[1m", "\x1b[36m", "\x1b[0m"] {
             styled = styled.replace(code, "");
         }
-        assert_eq!(styled, all.render(&Styles::PLAIN));
+        assert_eq!(styled, diagnostics.render(&Styles::PLAIN));
     }
 
     #[test]

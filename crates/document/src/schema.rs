@@ -12,7 +12,7 @@ use crate::table::{AUTO, OFF, Object, Ty};
 /// depends on two values at once.
 #[must_use]
 pub fn schema(format: &Format, id: &str, title: &str) -> Value {
-    let mut root = object(format.root);
+    let mut root = object_schema(format.root);
     let map = root.as_object_mut().expect("an object's schema is a JSON object");
     map.insert("$schema".into(), json!("https://json-schema.org/draft/2020-12/schema"));
     map.insert("$id".into(), json!(id));
@@ -28,10 +28,10 @@ pub fn schema_text(schema: &Value) -> String {
     text
 }
 
-fn object(object: &Object) -> Value {
+fn object_schema(object: &Object) -> Value {
     let mut properties = Map::new();
     for field in object.fields {
-        let mut value = ty(&field.ty);
+        let mut value = type_schema(&field.ty);
         let map = value.as_object_mut().expect("every type's schema is a JSON object");
         map.insert("description".into(), json!(field.doc));
         properties.insert(field.key.into(), value);
@@ -49,14 +49,14 @@ fn object(object: &Object) -> Value {
         map.insert("required".into(), json!(required));
     }
     if let Some(extra) = object.extra {
-        map.insert("additionalProperties".into(), ty(&extra.value));
+        map.insert("additionalProperties".into(), type_schema(&extra.value));
         map.insert("propertyNames".into(), json!({ "pattern": extra.keys.pattern }));
     }
     out
 }
 
-fn ty(ty_: &Ty) -> Value {
-    match ty_ {
+fn type_schema(value_type: &Ty) -> Value {
+    match value_type {
         Ty::Const(text) => json!({ "const": text }),
         Ty::Text | Ty::Ruled(_) => json!({ "type": "string", "maxLength": MAX_STRING_BYTES }),
         Ty::Scalar => {
@@ -76,8 +76,8 @@ fn ty(ty_: &Ty) -> Value {
         Ty::Size { .. } => json!({ "type": "string", "pattern": SIZE_PATTERN }),
         Ty::Choice(words) => json!({ "enum": words }),
         Ty::List { item, min } => {
-            json!({ "type": "array", "items": ty(item), "minItems": min, "maxItems": MAX_ENTRIES })
+            json!({ "type": "array", "items": type_schema(item), "minItems": min, "maxItems": MAX_ENTRIES })
         }
-        Ty::Object(inner) => object(inner),
+        Ty::Object(inner) => object_schema(inner),
     }
 }

@@ -3,37 +3,37 @@
 use strsim::osa_distance;
 
 /// The known word that was most likely meant by a misspelt one.
-pub fn nearest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+pub fn nearest<'a>(word: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     // The comparison takes quadratic time, and no known word is nearly as long.
     if word.len() > 64 {
         return None;
     }
-    let plain = fold(word);
-    let allowed = match plain.chars().count() {
+    let normalized = normalize(word);
+    let max_distance = match normalized.chars().count() {
         0..=2 => 0,
         3..=5 => 1,
         6..=8 => 2,
         _ => 3,
     };
-    known
+    candidates
         .into_iter()
-        .map(|candidate| (osa_distance(&plain, &fold(candidate)), candidate))
-        .filter(|(d, _)| *d <= allowed)
+        .map(|candidate| (osa_distance(&normalized, &normalize(candidate)), candidate))
+        .filter(|(d, _)| *d <= max_distance)
         .min_by_key(|(d, _)| *d)
         .map(|(_, candidate)| candidate)
 }
 
 /// A hint with the closest word or, if none is close, with all of them.
-pub fn hint(word: &str, known: &[&str]) -> Option<String> {
-    match nearest(word, known.iter().copied()) {
-        Some(found) => Some(format!("did you mean {found:?}?")),
-        None if known.is_empty() => None,
-        None => Some(format!("use one of: {}", known.join(", "))),
+pub fn hint(word: &str, candidates: &[&str]) -> Option<String> {
+    match nearest(word, candidates.iter().copied()) {
+        Some(closest) => Some(format!("did you mean {closest:?}?")),
+        None if candidates.is_empty() => None,
+        None => Some(format!("use one of: {}", candidates.join(", "))),
     }
 }
 
 /// Makes `spec_timeout`, `spec-timeout`, and `SpecTimeout` equal to `specTimeout`.
-fn fold(word: &str) -> String {
+fn normalize(word: &str) -> String {
     word.chars().filter(|c| !matches!(c, '_' | '-' | ' ')).flat_map(char::to_lowercase).collect()
 }
 

@@ -11,4 +11,4 @@ mod node;
 pub use load::load;
 pub use node::{Entry, Kind, Node, Spanned};
 
-pub use crate::place::{Pos, Span};
+pub use crate::position::{Pos, Span};

@@ -3,26 +3,27 @@
 //! Something that was wrong at the same time is not yet a cause. The failure has to fit it: the spec has waited in
 //! vain for the pod that was held up, or has run into what the probe found broken, on a node that it used.
 
-mod needed;
-mod probed;
+mod probe_faults;
+mod requirements;
 mod suspected;
 
 use std::sync::LazyLock;
 
 use multibeam_model::Timestamp;
 use multibeam_model::spec_text::is_disruptive;
-use multibeam_probe::needs::{Checkup, OWN_PODS, Unmet};
+use multibeam_probe::needs::{Checkup, OWN_PODS_NEED_ID, UnmetNeed};
 use multibeam_probe::suspicion::Suspicions;
 use regex::Regex;
 
+pub use crate::compat::cause_names::*;
 use crate::record::{Evidence, IncidentKind, Obstacle, ObstacleKind as Kind, Spec};
 use crate::signs::{self, PrintedEvent, Sign};
 use crate::titles::{self, Title};
-use crate::{SECOND, pattern};
+use crate::{SECOND, compile_regex};
 
 /// Finds in a message that a spec has timed out.
-pub static WAITED: LazyLock<Regex> = LazyLock::new(|| {
-    pattern(
+pub static TIMEOUT_MESSAGE: LazyLock<Regex> = LazyLock::new(|| {
+    compile_regex(
         r"(?i)timed out|timeout|deadline|wait|gave up|pending|not (?:running|ready|available|started)|never became|failed to (?:start|run|become)",
     )
 });
@@ -34,32 +35,32 @@ pub const REFUSED: &str = r#"violates PodSecurity|admission webhook "[^"]+" deni
 pub const TESTS_ADMISSION: &str = r"(?:^|\] )(?:AdmissionWebhook|\w+AdmissionPolicy|ResourceQuota) [^']|should surface a failure condition";
 
 /// How often the log of a spec has to show a refusal that its message does not.
-const MIN_REFUSALS: usize = 5;
+const MIN_REJECTIONS: usize = 5;
 
-static REFUSAL: LazyLock<Regex> = LazyLock::new(|| pattern(REFUSED));
-static ADMISSION_SPEC: LazyLock<Regex> = LazyLock::new(|| pattern(TESTS_ADMISSION));
+static ADMISSION_REJECTION: LazyLock<Regex> = LazyLock::new(|| compile_regex(REFUSED));
+static ADMISSION_SPEC: LazyLock<Regex> = LazyLock::new(|| compile_regex(TESTS_ADMISSION));
 
 /// Finds the names of specs that fill, taint, or stop nodes on purpose.
 static STRAINS_NODES: LazyLock<Regex> = LazyLock::new(|| {
-    pattern(r"\[sig-scheduling\]|\[Disruptive\]|ResourceQuota|Eviction|Taint|evicted")
+    compile_regex(r"\[sig-scheduling\]|\[Disruptive\]|ResourceQuota|Eviction|Taint|evicted")
 });
 
 /// How well a failure fits a fault, the weakest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Fit {
+enum MatchStrength {
     /// The spec needs what is broken, or has timed out meanwhile.
-    Needed,
+    Dependency,
     /// The failure shows the symptom of something that follows from the fault.
     Consequence,
     /// The failure shows the symptom of the fault.
-    Shown,
+    Symptom,
     /// The failure shows a symptom that would be taken for another fault.
-    Root,
+    RootCause,
 }
 
 /// What the report of a failed spec says.
 #[derive(Clone, Copy, Debug)]
-pub struct Failed<'a> {
+pub struct ReportedFailure<'a> {
     /// The message of the failure.
     pub message: &'a str,
     /// What the spec printed before it failed.
@@ -70,7 +71,7 @@ pub struct Failed<'a> {
 
 /// A cause with its proof.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Proven {
+pub struct ProvenCause {
     /// A key that all failures with this cause share.
     pub key: String,
     /// What is wrong.
@@ -86,11 +87,11 @@ pub struct Proven {
 /// All that workers have seen of a failed spec and of its cluster, also after the failure.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
-pub struct Seen<'a> {
+pub struct FailureObservations<'a> {
     pub spec: &'a Spec,
     pub cluster: &'a Evidence,
     /// What the spec's own objects show.
-    pub unmet: &'a [Unmet],
+    pub unmet: &'a [UnmetNeed],
     /// The checkups of the cluster, the oldest first.
     pub checkups: &'a [Checkup],
     /// What was still suspected of the cluster at the end. A check that has passed meanwhile may only have been slow.
@@ -100,139 +101,150 @@ pub struct Seen<'a> {
 /// The cause of the failure of the spec with this name, from all sources. This is the one place that ranks them.
 #[doc(hidden)]
 #[must_use]
-pub fn explain(
-    name: &str,
-    failed: Failed<'_>,
+pub fn explain_failure(
+    spec_name: &str,
+    failure: ReportedFailure<'_>,
     events: &[PrintedEvent<'_>],
-    seen: Option<Seen<'_>>,
+    observed: Option<FailureObservations<'_>>,
     is_kubernetes: bool,
-) -> Option<Proven> {
-    if seen.is_some_and(|seen| may_be_crowded_out_by_us(failed, seen)) {
+) -> Option<ProvenCause> {
+    if observed.is_some_and(|observed| may_be_crowded_out_by_probe(failure, observed)) {
         return None;
     }
     // The watch of a cluster says more than the events that the spec has printed.
-    let is_watched = seen.is_some_and(|seen| !seen.spec.namespaces.is_empty());
-    let sign = signs::find(name, failed.message, if is_watched { &[] } else { events });
-    if is_kubernetes && is_disruptive(name) && sign.is_some_and(Sign::is_of_control_plane) {
+    let is_watched = observed.is_some_and(|observed| !observed.spec.namespaces.is_empty());
+    let sign = signs::find(spec_name, failure.message, if is_watched { &[] } else { events });
+    if is_kubernetes && is_disruptive(spec_name) && sign.is_some_and(Sign::is_of_control_plane) {
         return None;
     }
-    let stated = sign.map(|sign| proven((sign.title, sign.advice), String::new(), ""));
-    let Some(seen) = seen.filter(|_| !sign.is_some_and(Sign::is_of_control_plane)) else {
-        return stated;
+    let cause_from_message =
+        sign.map(|sign| cause_with_title((sign.title, sign.advice), String::new(), ""));
+    let Some(observed) = observed.filter(|_| !sign.is_some_and(Sign::is_of_control_plane)) else {
+        return cause_from_message;
     };
-    let holds =
-        |unmet: &Unmet| is_kubernetes || unmet.need().is_some_and(|need| !need.kubernetes_only);
-    let unmet = seen.unmet.iter().cloned().chain(unmet_in_log(failed.log, seen.spec));
-    let unmet: Vec<Unmet> = unmet.filter(holds).collect();
-    let seen = Seen { unmet: &unmet, ..seen };
+    let applies = |unmet: &UnmetNeed| {
+        is_kubernetes || unmet.need().is_some_and(|requirement| !requirement.kubernetes_only)
+    };
+    let unmet = observed.unmet.iter().cloned().chain(unmet_in_log(failure.log, observed.spec));
+    let unmet: Vec<UnmetNeed> = unmet.filter(applies).collect();
+    let observed = FailureObservations { unmet: &unmet, ..observed };
     // What the message states gives way only to a need whose symptom the failure shows.
-    let least_fit = if sign.is_some() { Fit::Shown } else { Fit::Needed };
-    needed::cause(failed, seen, Fit::Root)
-        .or_else(|| cause(failed, seen.spec, seen.cluster))
-        .or_else(|| needed::cause(failed, seen, least_fit))
-        .or(stated)
-        .or_else(|| repeated_refusal(name, failed))
-        .or_else(|| vanished_pod(failed, seen.spec))
-        .or_else(|| suspected::cause(failed, seen))
+    let min_strength =
+        if sign.is_some() { MatchStrength::Symptom } else { MatchStrength::Dependency };
+    requirements::find_cause(failure, observed, MatchStrength::RootCause)
+        .or_else(|| cause(failure, observed.spec, observed.cluster))
+        .or_else(|| requirements::find_cause(failure, observed, min_strength))
+        .or(cause_from_message)
+        .or_else(|| repeated_rejection(spec_name, failure))
+        .or_else(|| vanished_pod(failure, observed.spec))
+        .or_else(|| suspected::find_likely_cause(failure, observed))
 }
 
 /// Whether a spec has lacked places for its pods while a probe had some.
-fn may_be_crowded_out_by_us(failed: Failed<'_>, seen: Seen<'_>) -> bool {
-    let obstacles = seen.spec.obstacles.iter().map(|obstacle| obstacle.detail.as_str());
-    let proofs = seen.unmet.iter().map(|unmet| unmet.proof.as_str());
-    let mut said = obstacles.chain(proofs).chain([failed.message]);
-    seen.unmet.iter().any(|unmet| unmet.kind == OWN_PODS)
-        && said.any(|text| text.contains("OutOfpods") || text.contains("Too many pods"))
+fn may_be_crowded_out_by_probe(
+    failure: ReportedFailure<'_>,
+    observed: FailureObservations<'_>,
+) -> bool {
+    let obstacles = observed.spec.obstacles.iter().map(|obstacle| obstacle.detail.as_str());
+    let proofs = observed.unmet.iter().map(|unmet| unmet.proof.as_str());
+    let mut messages = obstacles.chain(proofs).chain([failure.message]);
+    observed.unmet.iter().any(|unmet| unmet.kind == OWN_PODS_NEED_ID)
+        && messages.any(|text| text.contains("OutOfpods") || text.contains("Too many pods"))
 }
 
 /// What the output of a failed container shows. Kubernetes' suite copies it into its log before it deletes the pod.
-fn unmet_in_log(log: &str, spec: &Spec) -> Option<Unmet> {
-    static COPIED: LazyLock<Regex> =
-        LazyLock::new(|| pattern(r#"Output of node \S+ pod "([^"]+)" container \S+ ((?:.+\n)*)"#));
-    COPIED.captures_iter(log).find_map(|copied| {
-        let pod = spec.pods.iter().find(|pod| pod.name == copied[1])?;
-        crate::objects::unmet_in_output(pod, &copied[2])
+fn unmet_in_log(log: &str, spec: &Spec) -> Option<UnmetNeed> {
+    static CONTAINER_OUTPUT: LazyLock<Regex> = LazyLock::new(|| {
+        compile_regex(r#"Output of node \S+ pod "([^"]+)" container \S+ ((?:.+\n)*)"#)
+    });
+    CONTAINER_OUTPUT.captures_iter(log).find_map(|captures| {
+        let pod = spec.pods.iter().find(|pod| pod.name == captures[1])?;
+        crate::objects::unmet_requirement_in_output(pod, &captures[2])
     })
 }
 
 /// Finds a pod that the watch has seen, and that its spec then missed. Conformance specs do not miss the pods that they
 /// have deleted themselves.
-fn vanished_pod(failed: Failed<'_>, spec: &Spec) -> Option<Proven> {
-    let is_missed = |name| failed.message.contains(&format!("pods \"{name}\" not found"));
-    let pod = spec.pods.iter().find(|pod| is_missed(&pod.name))?;
+fn vanished_pod(failure: ReportedFailure<'_>, spec: &Spec) -> Option<ProvenCause> {
+    let is_not_found = |name| failure.message.contains(&format!("pods \"{name}\" not found"));
+    let pod = spec.pods.iter().find(|pod| is_not_found(&pod.name))?;
     let proof = format!("pod {} was there ({}), and then gone", pod.name, pod.state);
     // A kubelet that does not know the pod, or a kubectl that asks another cluster, uses the same words.
-    let is_gone = !probed::is_about_network(failed.message) && !failed.message.contains("kubectl");
-    (is_gone && spec.name.contains("[Conformance]") && !STRAINS_NODES.is_match(&spec.name))
-        .then(|| proven(titles::PODS_DELETED, proof, ""))
+    let was_deleted =
+        !probe_faults::is_about_network(failure.message) && !failure.message.contains("kubectl");
+    (was_deleted && spec.name.contains("[Conformance]") && !STRAINS_NODES.is_match(&spec.name))
+        .then(|| cause_with_title(titles::PODS_DELETED, proof, ""))
 }
 
 /// Finds refusals by admission in the log: a spec that tries again until it gives up has the reason only there.
-fn repeated_refusal(name: &str, failed: Failed<'_>) -> Option<Proven> {
-    let mut refusals = failed.log.lines().filter(|line| REFUSAL.is_match(line));
-    let is_repeated = refusals.nth(MIN_REFUSALS - 1).is_some();
-    (is_repeated && !tests_admission(name)).then(|| proven(titles::POLICIES, String::new(), ""))
+fn repeated_rejection(name: &str, failure: ReportedFailure<'_>) -> Option<ProvenCause> {
+    let mut rejections = failure.log.lines().filter(|line| ADMISSION_REJECTION.is_match(line));
+    let is_repeated = rejections.nth(MIN_REJECTIONS - 1).is_some();
+    (is_repeated && !is_admission_spec(name))
+        .then(|| cause_with_title(titles::POLICIES, String::new(), ""))
 }
 
 /// The cause of a failure in pods, nodes, or the network. `cluster` has all that was seen of its cluster, also after
 /// the failure.
 #[must_use]
-pub fn cause(failed: Failed<'_>, spec: &Spec, cluster: &Evidence) -> Option<Proven> {
-    let has_waited = WAITED.is_match(failed.message);
-    let is_cut_off = has_waited || probed::is_about_network(failed.message);
-    let lost_node = lost_node(failed, spec, cluster).filter(|_| is_cut_off);
+pub fn cause(failure: ReportedFailure<'_>, spec: &Spec, cluster: &Evidence) -> Option<ProvenCause> {
+    let timed_out = TIMEOUT_MESSAGE.is_match(failure.message);
+    let may_be_unreachable = timed_out || probe_faults::is_about_network(failure.message);
+    let lost_node = lost_node(failure, spec, cluster).filter(|_| may_be_unreachable);
     for obstacle in &spec.obstacles {
         let pod = obstacle.object.strip_prefix("pod ");
-        let is_named = pod.is_some_and(|pod| failed.message.contains(&format!("\"{pod}\"")));
-        let fits = has_waited || is_named || is_cut_off && obstacle.kind == Kind::NodeNotReady;
+        let is_named = pod.is_some_and(|pod| failure.message.contains(&format!("\"{pod}\"")));
+        let matches_failure =
+            timed_out || is_named || may_be_unreachable && obstacle.kind == Kind::NodeNotReady;
         // A spec may delete its pods just before it says that it has failed.
-        let has_lasted = obstacle.until.0 >= failed.at.0.saturating_sub(10 * SECOND);
-        if fits
-            && has_lasted
-            && let Some(title) = title(obstacle, &spec.name)
+        let lasted_until_failure = obstacle.until.0 >= failure.at.0.saturating_sub(10 * SECOND);
+        if matches_failure
+            && lasted_until_failure
+            && let Some(title) = obstacle_title(obstacle, &spec.name)
         {
             // The loss of a node says more than what it did to one pod.
             if lost_node.is_some() && matches!(obstacle.kind, Kind::NodeNotReady | Kind::NoKubelet)
             {
                 return lost_node;
             }
-            return Some(proven(title, obstacle.text(), &obstacle.node));
+            return Some(cause_with_title(title, obstacle.text(), &obstacle.node));
         }
     }
-    lost_node.or_else(|| probed::cause(failed, has_waited, spec, cluster))
+    lost_node.or_else(|| probe_faults::find_cause(failure, timed_out, spec, cluster))
 }
 
 /// A node that had a pod of the spec, and was not ready when the spec failed.
-fn lost_node(failed: Failed<'_>, spec: &Spec, cluster: &Evidence) -> Option<Proven> {
-    let lately = Timestamp(failed.at.0.saturating_sub(30 * SECOND)).max(spec.from);
+fn lost_node(failure: ReportedFailure<'_>, spec: &Spec, cluster: &Evidence) -> Option<ProvenCause> {
+    let window_start = Timestamp(failure.at.0.saturating_sub(30 * SECOND)).max(spec.from);
     // A node is only marked some time after it has stopped.
-    let soon = Timestamp(failed.at.0.saturating_add(30 * SECOND));
-    let found = cluster.incidents.iter().find(|incident| {
+    let window_end = Timestamp(failure.at.0.saturating_add(30 * SECOND));
+    let outage = cluster.incidents.iter().find(|incident| {
         incident.kind == IncidentKind::NodeNotReady
-            && incident.is_during(lately, soon)
+            && incident.is_during(window_start, window_end)
             && spec.pods.iter().any(|pod| pod.node == incident.node)
     })?;
-    let proof = format!("{} UTC: {}", clock(found.from), found.text());
-    (!STRAINS_NODES.is_match(&spec.name)).then(|| proven(titles::NODES, proof, &found.node))
+    let proof = format!("{} UTC: {}", format_time_of_day(outage.from), outage.text());
+    (!STRAINS_NODES.is_match(&spec.name))
+        .then(|| cause_with_title(titles::NODES, proof, &outage.node))
 }
 
 /// The cause that an obstacle is for a spec with this name, if it is one.
 #[must_use]
-pub fn title(obstacle: &Obstacle, spec: &str) -> Option<Title> {
-    let says = |words: &[&str]| words.iter().any(|word| obstacle.detail.contains(word));
+pub fn obstacle_title(obstacle: &Obstacle, spec: &str) -> Option<Title> {
+    let mentions = |phrases: &[&str]| phrases.iter().any(|phrase| obstacle.detail.contains(phrase));
     Some(match obstacle.kind {
         Kind::NotReady | Kind::Other => return None,
         Kind::NodeNotReady | Kind::NoNode | Kind::Evicted if STRAINS_NODES.is_match(spec) => {
             return None;
         }
-        Kind::Refused if tests_admission(spec) => return None,
-        Kind::Refused if says(&["\" cannot create resource"]) => titles::CONTROLLER_RIGHTS,
-        Kind::Refused if !REFUSAL.is_match(&obstacle.detail) => return None,
+        Kind::Refused if is_admission_spec(spec) => return None,
+        Kind::Refused if mentions(&["\" cannot create resource"]) => titles::CONTROLLER_RIGHTS,
+        Kind::Refused if !ADMISSION_REJECTION.is_match(&obstacle.detail) => return None,
         Kind::Volume if spec.contains("hould fail") => return None,
-        _ if says(&["no space left on device", "DiskPressure", "ephemeral-storage. "]) => {
+        _ if mentions(&["no space left on device", "DiskPressure", "ephemeral-storage. "]) => {
             titles::NO_SPACE
         }
-        Kind::Image if says(&["toomanyrequests", "429 Too Many Requests"]) => titles::THROTTLED,
+        Kind::Image if mentions(&["toomanyrequests", "429 Too Many Requests"]) => titles::THROTTLED,
         Kind::Image | Kind::Pulling => titles::IMAGES,
         Kind::NodeNotReady => titles::NODES,
         Kind::NoKubelet => titles::NO_KUBELET,
@@ -249,13 +261,13 @@ pub fn title(obstacle: &Obstacle, spec: &str) -> Option<Title> {
 /// Whether the spec with this name sets up admission itself.
 #[doc(hidden)]
 #[must_use]
-pub fn tests_admission(spec: &str) -> bool {
+pub fn is_admission_spec(spec: &str) -> bool {
     ADMISSION_SPEC.is_match(spec)
 }
 
-fn proven((title, advice): Title, proof: String, node: &str) -> Proven {
+fn cause_with_title((title, advice): Title, proof: String, node: &str) -> ProvenCause {
     let nodes = Vec::from_iter((!node.is_empty()).then(|| node.to_owned()));
-    Proven {
+    ProvenCause {
         key: title.to_owned(),
         title: title.to_owned(),
         advice: advice.to_owned(),
@@ -265,7 +277,7 @@ fn proven((title, advice): Title, proof: String, node: &str) -> Proven {
 }
 
 /// The time of day in UTC, such as `21:03:12`.
-fn clock(at: Timestamp) -> String {
+fn format_time_of_day(at: Timestamp) -> String {
     let seconds = (at.0 / SECOND).rem_euclid(86_400);
     format!("{:02}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60)
 }

@@ -3,22 +3,22 @@
 use std::collections::BTreeMap;
 
 use multibeam_model::Timestamp;
-use multibeam_probe::state::has_ended;
+use multibeam_probe::state::is_terminal_pod_phase;
 use multibeam_text::shorten;
 use serde_json::{Value, json};
 
 use crate::record::{Incident, IncidentKind};
-use crate::{SECOND, condition, containers, items, name, text};
+use crate::{SECOND, container_statuses, json_items, json_str, name, status_condition};
 
 /// How many incidents are kept. The oldest that are over give way.
 const MAX_INCIDENTS: usize = 500;
 
 /// A pod that is not ready for a shorter time is no incident: every new pod needs a moment.
-const BRIEF: i64 = 15 * SECOND;
+const MIN_UNREADY_TIME: i64 = 15 * SECOND;
 
 /// The nodes and system pods of a cluster, and what went wrong with them.
 #[derive(Debug, Default)]
-pub(crate) struct System {
+pub(crate) struct SystemHealth {
     /// The nodes by name, with only the fields that show their health.
     pub(crate) nodes: BTreeMap<String, Value>,
     /// The containers of each pod, with their restarts.
@@ -26,44 +26,47 @@ pub(crate) struct System {
     incidents: Vec<Incident>,
 }
 
-impl System {
+impl SystemHealth {
     pub(crate) fn put_node(&mut self, node: &Value, now: Timestamp) {
-        let (status, ready) = (&node["status"], condition(node, "Ready"));
-        let problem = (ready["status"] != "True").then(|| text(&ready["message"]));
-        self.note(IncidentKind::NodeNotReady, name(node), "", problem, now);
-        let kept = json!({
+        let (status, ready) = (&node["status"], status_condition(node, "Ready"));
+        let problem = (ready["status"] != "True").then(|| json_str(&ready["message"]));
+        self.update_incident(IncidentKind::NodeNotReady, name(node), "", problem, now);
+        let summary = json!({
             "metadata": {"name": name(node)},
             "spec": {"taints": node["spec"]["taints"], "unschedulable": node["spec"]["unschedulable"]},
             "status": {
                 "conditions": status["conditions"], "allocatable": status["allocatable"], "nodeInfo": status["nodeInfo"],
             },
         });
-        self.nodes.insert(name(node).to_owned(), kept);
+        self.nodes.insert(name(node).to_owned(), summary);
     }
 
     pub(crate) fn remove_node(&mut self, node: &str, now: Timestamp) {
         self.nodes.remove(node);
-        self.note(IncidentKind::NodeNotReady, node, "", None, now);
+        self.update_incident(IncidentKind::NodeNotReady, node, "", None, now);
     }
 
     pub(crate) fn put_pod(&mut self, pod: &Value, now: Timestamp) {
-        let node = text(&pod["spec"]["nodeName"]);
-        let is_over = has_ended(text(&pod["status"]["phase"]));
-        let waiting =
-            containers(pod).find_map(|status| status["state"]["waiting"]["reason"].as_str());
-        let is_down = !is_over && condition(pod, "Ready")["status"] != "True";
+        let node = json_str(&pod["spec"]["nodeName"]);
+        let is_finished = is_terminal_pod_phase(json_str(&pod["status"]["phase"]));
+        let waiting = container_statuses(pod)
+            .find_map(|status| status["state"]["waiting"]["reason"].as_str());
+        let is_down = !is_finished && status_condition(pod, "Ready")["status"] != "True";
         let problem = is_down.then(|| waiting.unwrap_or_default());
-        self.note(IncidentKind::PodNotReady, node, name(pod), problem, now);
-        let known = self.pods.remove(name(pod)).unwrap_or_default();
+        self.update_incident(IncidentKind::PodNotReady, node, name(pod), problem, now);
+        let previous = self.pods.remove(name(pod)).unwrap_or_default();
         let mut restarts = BTreeMap::new();
-        for container in containers(pod) {
-            let (its, count) =
-                (text(&container["name"]), container["restartCount"].as_u64().unwrap_or(0));
-            if known.get(its).is_some_and(|before| count > *before) {
-                let end = &container["lastState"]["terminated"];
-                let detail = match end["exitCode"].as_i64() {
-                    Some(code) => format!("{its}: {}, exit status {code}", text(&end["reason"])),
-                    None => its.to_owned(),
+        for container in container_statuses(pod) {
+            let (container_name, count) =
+                (json_str(&container["name"]), container["restartCount"].as_u64().unwrap_or(0));
+            if previous.get(container_name).is_some_and(|before| count > *before) {
+                let termination = &container["lastState"]["terminated"];
+                let detail = match termination["exitCode"].as_i64() {
+                    Some(code) => format!(
+                        "{container_name}: {}, exit status {code}",
+                        json_str(&termination["reason"])
+                    ),
+                    None => container_name.to_owned(),
                 };
                 let (node, pod) = (node.to_owned(), name(pod).to_owned());
                 self.add(Incident {
@@ -75,18 +78,18 @@ impl System {
                     detail,
                 });
             }
-            restarts.insert(its.to_owned(), count);
+            restarts.insert(container_name.to_owned(), count);
         }
         if restarts.is_empty() {
-            let planned = items(&pod["spec"]["containers"]).iter();
-            restarts.extend(planned.map(|container| (text(&container["name"]).to_owned(), 0)));
+            let planned = json_items(&pod["spec"]["containers"]).iter();
+            restarts.extend(planned.map(|container| (json_str(&container["name"]).to_owned(), 0)));
         }
         self.pods.insert(name(pod).to_owned(), restarts);
     }
 
     pub(crate) fn remove_pod(&mut self, pod: &str, now: Timestamp) {
         self.pods.remove(pod);
-        self.note(IncidentKind::PodNotReady, "", pod, None, now);
+        self.update_incident(IncidentKind::PodNotReady, "", pod, None, now);
     }
 
     /// The incidents so far, without pods that were only starting.
@@ -95,7 +98,7 @@ impl System {
     }
 
     /// Begins or ends an incident.
-    fn note(
+    fn update_incident(
         &mut self,
         kind: IncidentKind,
         node: &str,
@@ -111,14 +114,14 @@ impl System {
         };
         match (
             self.incidents.iter().position(is_open),
-            problem.map(|words| shorten(words, 300).to_string()),
+            problem.map(|message| shorten(message, 300).to_string()),
         ) {
-            (Some(at), None) if is_brief(&self.incidents[at], now) => {
-                drop(self.incidents.remove(at))
+            (Some(index), None) if is_brief(&self.incidents[index], now) => {
+                drop(self.incidents.remove(index))
             }
-            (Some(at), None) => self.incidents[at].to = Some(now),
-            (Some(at), Some(detail)) => {
-                let open = &mut self.incidents[at];
+            (Some(index), None) => self.incidents[index].to = Some(now),
+            (Some(index), Some(detail)) => {
+                let open = &mut self.incidents[index];
                 node.clone_into(&mut open.node);
                 if !detail.is_empty() {
                     open.detail = detail;
@@ -134,11 +137,11 @@ impl System {
 
     fn add(&mut self, incident: Incident) {
         if self.incidents.len() >= MAX_INCIDENTS {
-            let Some(over) = self.incidents.iter().position(|incident| incident.to.is_some())
+            let Some(resolved) = self.incidents.iter().position(|incident| incident.to.is_some())
             else {
                 return;
             };
-            self.incidents.remove(over);
+            self.incidents.remove(resolved);
         }
         self.incidents.push(incident);
     }
@@ -146,5 +149,5 @@ impl System {
 
 fn is_brief(incident: &Incident, now: Timestamp) -> bool {
     incident.kind == IncidentKind::PodNotReady
-        && incident.to.unwrap_or(now).0 - incident.from.0 < BRIEF
+        && incident.to.unwrap_or(now).0 - incident.from.0 < MIN_UNREADY_TIME
 }

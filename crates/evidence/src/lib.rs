@@ -9,6 +9,7 @@
 //! reports of its suite processes. No cause is better than a false one.
 
 pub mod cause;
+mod compat;
 mod incidents;
 pub mod message;
 #[doc(hidden)]
@@ -23,7 +24,7 @@ pub mod titles;
 #[cfg(test)]
 mod tests;
 
-use multibeam_probe::state::{condition, containers, items, text};
+use multibeam_probe::state::{container_statuses, json_items, json_str, status_condition};
 use serde_json::Value;
 
 /// Nanoseconds in a second.
@@ -31,9 +32,9 @@ pub const SECOND: i64 = 1_000_000_000;
 
 /// The name of an object.
 fn name(object: &Value) -> &str {
-    text(&object["metadata"]["name"])
+    json_str(&object["metadata"]["name"])
 }
 
-fn pattern(text: &str) -> regex::Regex {
+fn compile_regex(text: &str) -> regex::Regex {
     regex::Regex::new(text).expect("the patterns are constants, and tests compile them")
 }

@@ -5,25 +5,25 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
-use crate::pattern;
+use crate::compile_regex;
 
 /// How many lines of an object are kept.
 const MAX_LINES: usize = 12;
 
 /// Gomega's line before an object in YAML, such as `<*v1.Pod | 0xc000a1b2c0>: `.
-static TYPE: LazyLock<Regex> =
-    LazyLock::new(|| pattern(r"<(?:\[\])?\*?v1\w*\.\w+(?: \|[^>]*)?>: *$"));
+static GOMEGA_TYPE_LINE: LazyLock<Regex> =
+    LazyLock::new(|| compile_regex(r"<(?:\[\])?\*?v1\w*\.\w+(?: \|[^>]*)?>: *$"));
 
 /// Finds the YAML fields that show the state of an object.
-static FIELD: LazyLock<Regex> = LazyLock::new(|| {
-    pattern(
+static YAML_FIELD: LazyLock<Regex> = LazyLock::new(|| {
+    compile_regex(
         r"^(?:- )?(?:nodeName|phase|reason|message|exitCode|waiting|terminated|\w*[rR]eplicas): \S",
     )
 });
 
 /// Finds the fields that show the state of an object in a Go value on one line.
 static GO_FIELD: LazyLock<Regex> = LazyLock::new(|| {
-    pattern(
+    compile_regex(
         r#"\b(?:NodeName|Phase|Reason|Message|ExitCode): ?(?:"(?:[^"\\]|\\.)+"|[^",{}\s][^",{}]*)"#,
     )
 });
@@ -35,18 +35,19 @@ pub fn fold(message: &str) -> Cow<'_, str> {
         return message.into();
     }
     let lines: Vec<&str> = message.lines().collect();
-    let (mut out, mut at) = (Vec::new(), 0);
-    while let Some(line) = lines.get(at) {
+    let (mut out, mut index) = (Vec::new(), 0);
+    while let Some(line) = lines.get(index) {
         out.push(fold_go(line));
-        at += 1;
-        let below = lines[at..]
+        index += 1;
+        let below = lines[index..]
             .iter()
             .take_while(|next| next.trim().is_empty() || indent(next) > indent(line));
-        let object = &lines[at..at + if TYPE.is_match(line) { below.count() } else { 0 }];
+        let object =
+            &lines[index..index + if GOMEGA_TYPE_LINE.is_match(line) { below.count() } else { 0 }];
         if object.iter().any(|line| line.trim_start_matches([' ', '-']) == "metadata:") {
             let blanks = " ".repeat(indent(line) + 4);
             out.extend(fold_yaml(object).iter().map(|line| format!("{blanks}{line}")));
-            at += object.len();
+            index += object.len();
         }
     }
     out.join("\n").into()
@@ -57,24 +58,24 @@ fn indent(line: &str) -> usize {
 }
 
 fn fold_yaml(object: &[&str]) -> Vec<String> {
-    let (mut kept, mut fields) = (Vec::new(), None);
-    for (at, line) in object.iter().enumerate() {
+    let (mut kept, mut metadata_indent) = (Vec::new(), None);
+    for (index, line) in object.iter().enumerate() {
         let text = line.trim();
-        let is_name =
-            text.starts_with("name: ") && fields.take_if(|depth| *depth == indent(line)).is_some();
+        let is_name = text.starts_with("name: ")
+            && metadata_indent.take_if(|depth| *depth == indent(line)).is_some();
         if text.trim_start_matches("- ") == "metadata:" {
-            fields = object.get(at + 1).map(|next| indent(next));
-        } else if (is_name || FIELD.is_match(text)) && kept.len() < MAX_LINES {
+            metadata_indent = object.get(index + 1).map(|next| indent(next));
+        } else if (is_name || YAML_FIELD.is_match(text)) && kept.len() < MAX_LINES {
             let text = text.trim_start_matches("- ");
             // A long text goes on in the next lines.
             let depth = line.len() - line.trim_start_matches([' ', '-']).len();
-            let rest = object[at + 1..]
+            let continuation = object[index + 1..]
                 .iter()
                 .take_while(|line| indent(line) > depth)
                 .map(|line| line.trim());
-            let whole = [text].into_iter().chain(rest).collect::<Vec<_>>().join(" ");
-            if !kept.contains(&whole) {
-                kept.push(whole);
+            let joined = [text].into_iter().chain(continuation).collect::<Vec<_>>().join(" ");
+            if !kept.contains(&joined) {
+                kept.push(joined);
             }
         }
     }
@@ -83,16 +84,16 @@ fn fold_yaml(object: &[&str]) -> Vec<String> {
 }
 
 fn fold_go(line: &str) -> String {
-    let Some(begin) = line.find("ObjectMeta:").filter(|_| line.contains("ManagedFields:")) else {
+    let Some(start) = line.find("ObjectMeta:").filter(|_| line.contains("ManagedFields:")) else {
         return line.to_owned();
     };
     let mut kept: Vec<&str> = Vec::new();
-    for field in GO_FIELD.find_iter(&line[begin..]).map(|found| found.as_str()) {
+    for field in GO_FIELD.find_iter(&line[start..]).map(|matched| matched.as_str()) {
         if kept.len() < MAX_LINES && !kept.contains(&field) {
             kept.push(field);
         }
     }
-    let head = line[..begin].split("TypeMeta:").next().unwrap_or_default();
+    let head = line[..start].split("TypeMeta:").next().unwrap_or_default();
     format!("{head}{} … (the whole object is in the log)", kept.join(", "))
 }
 

@@ -1,21 +1,23 @@
 //! `evidence.json`: what a worker has seen of a cluster, and of one failed spec.
 
 use multibeam_model::Timestamp;
-use multibeam_probe::Probed;
-use multibeam_probe::needs::{Checkup, Unmet};
+use multibeam_probe::ProbeDiagnosis;
+use multibeam_probe::needs::{Checkup, UnmetNeed};
 use multibeam_probe::suspicion::Suspicions;
 use serde::{Deserialize, Serialize};
+
+pub use crate::compat::record_names::*;
 
 /// The version of the format.
 pub const FORMAT: u32 = 1;
 
 /// The folder below a target's results that has a folder for each failure.
-pub const FOLDER: &str = "evidence";
+pub const EVIDENCE_DIR: &str = "evidence";
 
 /// The name of the summary in the folder of a failure.
-pub const FILE: &str = "evidence.json";
+pub const EVIDENCE_FILE: &str = "evidence.json";
 
-/// What was seen of a cluster and of a failed spec: the content of [`FILE`].
+/// What was seen of a cluster and of a failed spec: the content of [`EVIDENCE_FILE`].
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Evidence {
@@ -29,17 +31,17 @@ pub struct Evidence {
     /// What went wrong with nodes and system pods.
     pub incidents: Vec<Incident>,
     /// The probes so far.
-    pub probes: Vec<Probed>,
+    pub probes: Vec<ProbeDiagnosis>,
 }
 
 /// The keys of the file that say which needs of specs were unmet.
 #[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Needs {
+pub struct RequirementEvidence {
     /// What the failed spec's own objects and namespace show.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub unmet: Vec<Unmet>,
+    pub unmet: Vec<UnmetNeed>,
     /// The checkups of the cluster so far.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub checkups: Vec<Checkup>,
@@ -51,11 +53,11 @@ pub struct Needs {
 /// All keys of the file.
 #[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
-pub struct Record {
+pub struct EvidenceFile {
     #[serde(flatten)]
     pub evidence: Evidence,
     #[serde(flatten)]
-    pub needs: Needs,
+    pub needs: RequirementEvidence,
 }
 
 /// What a failed spec had in the cluster.
@@ -184,7 +186,7 @@ pub enum IncidentKind {
 
 /// Why a file is not evidence that can be used.
 #[derive(Debug, thiserror::Error)]
-pub enum Unreadable {
+pub enum EvidenceReadError {
     /// The file is damaged.
     #[error(transparent)]
     Json(#[from] serde_json::Error),
@@ -193,14 +195,14 @@ pub enum Unreadable {
     Format(u32),
 }
 
-// === impl Record ===
+// === impl EvidenceFile ===
 
-impl Record {
+impl EvidenceFile {
     /// Reads the file.
     ///
     /// # Errors
     /// If it is damaged, or has another format.
-    pub fn read(json: &[u8]) -> Result<Self, Unreadable> {
+    pub fn read(json: &[u8]) -> Result<Self, EvidenceReadError> {
         Ok(Self { evidence: Evidence::read(json)?, needs: serde_json::from_slice(json)? })
     }
 }
@@ -212,22 +214,26 @@ impl Evidence {
     ///
     /// # Errors
     /// If it is damaged, or has another format.
-    pub fn read(json: &[u8]) -> Result<Self, Unreadable> {
-        let read: Self = serde_json::from_slice(json)?;
-        if read.format == FORMAT { Ok(read) } else { Err(Unreadable::Format(read.format)) }
+    pub fn read(json: &[u8]) -> Result<Self, EvidenceReadError> {
+        let evidence: Self = serde_json::from_slice(json)?;
+        if evidence.format == FORMAT {
+            Ok(evidence)
+        } else {
+            Err(EvidenceReadError::Format(evidence.format))
+        }
     }
 
     /// Adds what was seen of the same cluster at another time, or by another worker.
     pub fn add(&mut self, other: &Self) {
         for incident in &other.incidents {
             // Two workers notice the same thing at slightly different times.
-            let is_same = |known: &&mut Incident| {
-                (known.kind, &known.node, &known.pod)
+            let is_same = |existing: &&mut Incident| {
+                (existing.kind, &existing.node, &existing.pod)
                     == (incident.kind, &incident.node, &incident.pod)
-                    && known.from.0.abs_diff(incident.from.0) < 2_000_000_000
+                    && existing.from.0.abs_diff(incident.from.0) < 2_000_000_000
             };
             match self.incidents.iter_mut().find(is_same) {
-                Some(known) => known.to = known.to.or(incident.to),
+                Some(existing) => existing.to = existing.to.or(incident.to),
                 None => self.incidents.push(incident.clone()),
             }
         }
@@ -263,11 +269,11 @@ impl Incident {
     pub fn text(&self) -> String {
         let Self { node, pod, detail, .. } = self;
         let on = if node.is_empty() { "" } else { " on " };
-        let what = match self.kind {
+        let summary = match self.kind {
             IncidentKind::NodeNotReady => format!("node {node} was not ready"),
             IncidentKind::PodNotReady => format!("system pod {pod}{on}{node} was not ready"),
             IncidentKind::Restart => format!("system pod {pod}{on}{node} restarted"),
         };
-        if detail.is_empty() { what } else { format!("{what} ({detail})") }
+        if detail.is_empty() { summary } else { format!("{summary} ({detail})") }
     }
 }

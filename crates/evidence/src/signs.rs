@@ -5,9 +5,9 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
-use crate::cause::{REFUSED, TESTS_ADMISSION, WAITED};
+use crate::cause::{REFUSED, TESTS_ADMISSION, TIMEOUT_MESSAGE};
 use crate::obstacle::MISSING_IMAGE;
-use crate::{pattern, titles};
+use crate::{compile_regex, titles};
 
 /// An event that a failed spec has printed.
 #[doc(hidden)]
@@ -34,10 +34,10 @@ pub struct Sign {
 }
 
 /// A pattern that finds nothing.
-const NOWHERE: &str = r"[^\s\S]";
+const NEVER_MATCHES: &str = r"[^\s\S]";
 
-const ETCD: &str = "etcd did not answer";
-const API_SERVER: &str = "The API server could not be reached";
+const ETCD_TITLE: &str = "etcd did not answer";
+const API_SERVER_TITLE: &str = "The API server could not be reached";
 
 /// The signs, the most specific first.
 static SIGNS: [Sign; 26] = [
@@ -45,77 +45,77 @@ static SIGNS: [Sign; 26] = [
         title: "A webhook did not answer",
         advice: "Check the pods of the webhook, and the network between the control plane and them.",
         message: r"(?:failed calling webhook|conversion webhook for)[^\n]*(?:dial tcp|deadline exceeded|no endpoints available|EOF|[Tt]imeout exceeded)",
-        event: NOWHERE,
-        unless: NOWHERE,
+        event: NEVER_MATCHES,
+        unless: NEVER_MATCHES,
     },
     Sign {
         title: "A kubelet did not answer",
         advice: "Check the node, and the network between the control plane and its port 10250.",
         message: r#":10250/[^"]*": (?:dial tcp|EOF|net/http)|error dialing backend: dial tcp"#,
-        event: NOWHERE,
-        unless: NOWHERE,
+        event: NEVER_MATCHES,
+        unless: NEVER_MATCHES,
     },
     Sign {
         title: "etcd is full",
         advice: "Compact and defragment etcd, raise `--quota-backend-bytes`, and disarm its alarm.",
         message: r"database space exceeded",
-        event: NOWHERE,
-        unless: NOWHERE,
+        event: NEVER_MATCHES,
+        unless: NEVER_MATCHES,
     },
     Sign {
         title: "The cluster has no free address or node port for Services",
         advice: "Check `--service-cluster-ip-range` and `--service-node-port-range` of the API server.",
         message: r"failed to allocate[^\n]*range is full",
-        event: NOWHERE,
-        unless: NOWHERE,
+        event: NEVER_MATCHES,
+        unless: NEVER_MATCHES,
     },
     Sign {
         title: "The API server turned requests away because of its limits",
         advice: "Check its API Priority and Fairness settings, `--max-requests-inflight`, and EventRateLimit.",
         message: r"server has received too many requests|Too many requests, please try|limit reached on type",
-        event: NOWHERE,
+        event: NEVER_MATCHES,
         unless: r"priority and fairness",
     },
     Sign {
         title: "A certificate of the cluster was not accepted",
         advice: "Check the names, the dates, and the issuer of the certificate that the message names.",
         message: r"x509: (?:certificate|cannot validate)",
-        event: NOWHERE,
+        event: NEVER_MATCHES,
         unless: r"pull|webhook",
     },
     Sign {
         title: "The API server cannot encrypt or decrypt stored objects",
         advice: "Check its `--encryption-provider-config`, and the KMS plugin.",
         message: r"unable to transform key|no matching (?:prefix found|key was found for the provided)|failed to (?:en|de)crypt DEK|got unexpected nil transformer|EDEK .*expired",
-        event: NOWHERE,
-        unless: NOWHERE,
+        event: NEVER_MATCHES,
+        unless: NEVER_MATCHES,
     },
     Sign {
         title: "The API server does not allow privileged containers",
         advice: "Start it with `--allow-privileged`.",
         message: r"privileged: Forbidden: disallowed by cluster policy",
-        event: NOWHERE,
-        unless: NOWHERE,
+        event: NEVER_MATCHES,
+        unless: NEVER_MATCHES,
     },
     Sign {
         title: "A node has run out of inotify instances or open files",
         advice: "Raise `fs.inotify.max_user_instances`, and the kubelet's limit for open files.",
         message: r"failed to create fsnotify watcher: too many open files",
-        event: NOWHERE,
-        unless: NOWHERE,
+        event: NEVER_MATCHES,
+        unless: NEVER_MATCHES,
     },
     Sign {
         title: "An image is for another architecture than its node",
         advice: "Check that the mirror has the images for all architectures.",
         message: r#"(?:^|[\s"])exec (?:/\S+|user process caused): exec format error"#,
-        event: NOWHERE,
-        unless: NOWHERE,
+        event: NEVER_MATCHES,
+        unless: NEVER_MATCHES,
     },
     Sign {
         title: "The API server did not accept the credentials of the suite",
         advice: "Check that the token or certificate in the kubeconfig lasts for the whole run.",
         message: r"(?m)(?:^\s*|: )Unauthorized$|must be logged in to the server",
-        event: NOWHERE,
+        event: NEVER_MATCHES,
         // A kubelet or a registry has refused somebody else, or the spec has other credentials.
         unless: r"(?i)upgrade|pods/log|\blogs?\b|\bexec\b|pull|\[sig-auth\]|Aggregator|webhook",
     },
@@ -123,35 +123,35 @@ static SIGNS: [Sign; 26] = [
         title: "A proxy in front of the API server answered in its place",
         advice: "Check the log, the timeouts, and the size limits of that proxy or load balancer.",
         message: r#"an error on the server \(\\?"<html>[^\n]{0,60}(?:50[234]|413) "#,
-        event: NOWHERE,
+        event: NEVER_MATCHES,
         unless: r"(?i)proxy|\(get (?:pods|services) ",
     },
     Sign {
         title: "The suite cannot start kubectl",
         advice: "Put a kubectl for this machine on the PATH, or name it with `--kubectl-path`.",
         message: r#"kubectl\\?": executable file not found|fork/exec \S*kubectl: "#,
-        event: NOWHERE,
-        unless: NOWHERE,
+        event: NEVER_MATCHES,
+        unless: NEVER_MATCHES,
     },
     Sign {
         title: "Something deletes nodes that have no machine",
         advice: "Check the cloud controller manager, and autoscalers.",
         message: r#"nodes \\?"e2e-fake-node-\w+\\?" not found"#,
-        event: NOWHERE,
-        unless: NOWHERE,
+        event: NEVER_MATCHES,
+        unless: NEVER_MATCHES,
     },
     Sign {
-        title: ETCD,
+        title: ETCD_TITLE,
         advice: "Check etcd and its disks at that time.",
         message: r"etcdserver: (?:request timed out|leader changed|no leader)",
-        event: NOWHERE,
-        unless: NOWHERE,
+        event: NEVER_MATCHES,
+        unless: NEVER_MATCHES,
     },
     Sign {
-        title: API_SERVER,
+        title: API_SERVER_TITLE,
         advice: "Check the API server and its load balancer at that time.",
         message: r#"(?:Get|Post|Put|Patch|Delete|Head) "https://[^"]*/(?:apis?|version|openapi)(?:[/?][^"]*)?": (?:dial tcp [^\n]*(?:connection refused|no route to host|i/o timeout)|EOF|http2: client connection lost|net/http: TLS handshake timeout)"#,
-        event: NOWHERE,
+        event: NEVER_MATCHES,
         // The API server has answered, and tells of something behind it.
         unless: r#"Error from server|Internal error occurred|error trying to reach service|missing response from|an error on the server|/proxy[^"]*": EOF"#,
     },
@@ -160,7 +160,7 @@ static SIGNS: [Sign; 26] = [
         advice: titles::THROTTLED.1,
         message: r"toomanyrequests|Too Many Requests.*(?:image|manifest|registry)",
         event: r"toomanyrequests|pull.*429 Too Many Requests",
-        unless: NOWHERE,
+        unless: NEVER_MATCHES,
     },
     Sign {
         title: titles::IMAGES.0,
@@ -174,7 +174,7 @@ static SIGNS: [Sign; 26] = [
         advice: "Check the cluster's DNS service, and the network between it and the pods.",
         message: r"lookup [^\s:]+(?: on [^\s]+)?: (?:no such host|server misbehaving|i/o timeout|Temporary failure)|connection timed out; no servers could be reached|Temporary failure in name resolution",
         // Events come from nodes, and requests to the API server from the suite. Neither asks the cluster's DNS.
-        event: NOWHERE,
+        event: NEVER_MATCHES,
         unless: r#""https://[^"]*/(?:apis?|version|openapi|v2)(?:[/?][^"]*)?": dial tcp: lookup"#,
     },
     Sign {
@@ -189,7 +189,7 @@ static SIGNS: [Sign; 26] = [
         advice: titles::NETWORK.1,
         message: r"failed to (?:setup|set up) network for sandbox|networkPlugin cni failed",
         event: r"FailedCreatePodSandBox: .*(?i:network|cni)",
-        unless: NOWHERE,
+        unless: NEVER_MATCHES,
     },
     Sign {
         title: titles::POLICIES.0,
@@ -203,7 +203,7 @@ static SIGNS: [Sign; 26] = [
         title: titles::POLICIES.0,
         advice: titles::POLICIES.1,
         message: r#"" is forbidden: "#,
-        event: NOWHERE,
+        event: NEVER_MATCHES,
         unless: r#"" cannot |attempting to grant|being terminated|looking up service account|failure condition|\] (?:\w*Admission|ResourceQuota|LimitRange|RuntimeClass)"#,
     },
     Sign {
@@ -219,7 +219,7 @@ static SIGNS: [Sign; 26] = [
         // Every pod tolerates these taints, so their names alone say nothing.
         message: r"NodeNotReady|taints?(?:\(s\))? \{node\.kubernetes\.io/(?:not-ready|unreachable)",
         event: r"NodeNotReady",
-        unless: NOWHERE,
+        unless: NEVER_MATCHES,
     },
     Sign {
         title: titles::VOLUMES.0,
@@ -231,8 +231,11 @@ static SIGNS: [Sign; 26] = [
 ];
 
 /// Each sign with its patterns for a message, an event, and an exception.
-static COMPILED: LazyLock<Vec<(&'static Sign, [Regex; 3])>> = LazyLock::new(|| {
-    SIGNS.iter().map(|sign| (sign, [sign.message, sign.event, sign.unless].map(pattern))).collect()
+static COMPILED_SIGNS: LazyLock<Vec<(&'static Sign, [Regex; 3])>> = LazyLock::new(|| {
+    SIGNS
+        .iter()
+        .map(|sign| (sign, [sign.message, sign.event, sign.unless].map(compile_regex)))
+        .collect()
 });
 
 // === impl Sign ===
@@ -241,7 +244,7 @@ impl Sign {
     /// Whether the suite itself got no answer. Then it does not matter how its pods were.
     #[must_use]
     pub fn is_of_control_plane(&self) -> bool {
-        [ETCD, API_SERVER].contains(&self.title)
+        [ETCD_TITLE, API_SERVER_TITLE].contains(&self.title)
     }
 }
 
@@ -256,35 +259,37 @@ pub fn all() -> impl Iterator<Item = &'static Sign> {
 #[doc(hidden)]
 #[must_use]
 pub fn find(name: &str, message: &str, events: &[PrintedEvent<'_>]) -> Option<&'static Sign> {
-    let possible = || {
-        COMPILED
+    let candidates = || {
+        COMPILED_SIGNS
             .iter()
             .filter(|(_, [.., unless])| !unless.is_match(message) && !unless.is_match(name))
     };
-    if let Some((sign, _)) = possible().find(|(_, [in_message, ..])| in_message.is_match(message)) {
+    if let Some((sign, _)) = candidates().find(|(_, [in_message, ..])| in_message.is_match(message))
+    {
         return Some(sign);
     }
-    if !WAITED.is_match(message) {
+    if !TIMEOUT_MESSAGE.is_match(message) {
         return None;
     }
-    let lines = lasting(events);
-    let found =
-        possible().find(|(_, [_, in_event, _])| lines.iter().any(|line| in_event.is_match(line)));
-    found.map(|(sign, _)| *sign)
+    let lines = unresolved_events(events);
+    let matched =
+        candidates().find(|(_, [_, in_event, _])| lines.iter().any(|line| in_event.is_match(line)));
+    matched.map(|(sign, _)| *sign)
 }
 
 /// The events that their pods did not get past, and that the spec did not mean, each as `REASON: MESSAGE`.
-fn lasting(events: &[PrintedEvent<'_>]) -> Vec<String> {
-    let meant = Vec::from_iter(events.iter().filter(|event| MISSING_IMAGE.is_match(event.message)));
+fn unresolved_events(events: &[PrintedEvent<'_>]) -> Vec<String> {
+    let intentional =
+        Vec::from_iter(events.iter().filter(|event| MISSING_IMAGE.is_match(event.message)));
     let mut lines = Vec::new();
     for (index, event) in events.iter().enumerate() {
-        let ends = |reason| {
+        let resolves = |reason| {
             reason == "Started" || reason == "Scheduled" && event.reason == "FailedScheduling"
         };
-        let is_overcome = events[index + 1..]
+        let is_resolved = events[index + 1..]
             .iter()
-            .any(|later| later.object == event.object && ends(later.reason));
-        if !is_overcome && meant.iter().all(|other| other.object != event.object) {
+            .any(|later| later.object == event.object && resolves(later.reason));
+        if !is_resolved && intentional.iter().all(|other| other.object != event.object) {
             lines.push(format!("{}: {}", event.reason, event.message));
         }
     }

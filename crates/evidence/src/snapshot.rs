@@ -8,7 +8,7 @@ use multibeam_text::count;
 use serde_json::{Value, json};
 
 use crate::record::{Pod, Service};
-use crate::{condition, containers, items, name, text};
+use crate::{container_statuses, json_items, json_str, name, status_condition};
 
 /// The objects of one spec at one time. They still have their secrets.
 #[derive(Clone, Debug, Default)]
@@ -23,7 +23,7 @@ pub struct Snapshot {
     pub nodes: BTreeMap<String, Value>,
     pub(crate) pods: Vec<Object>,
     pub(crate) services: Vec<Object>,
-    pub(crate) slices: Vec<Value>,
+    pub(crate) endpoint_slices: Vec<Value>,
     /// The events of the namespaces, the oldest first.
     pub(crate) events: Vec<Value>,
 }
@@ -32,10 +32,10 @@ pub struct Snapshot {
 #[derive(Clone, Debug)]
 pub(crate) struct Object {
     pub(crate) value: Value,
-    pub(crate) since: Timestamp,
+    pub(crate) first_seen: Timestamp,
     pub(crate) deleted: Option<Timestamp>,
     /// What admission has added, if the object is a pod.
-    pub(crate) added: Vec<Change>,
+    pub(crate) admission_changes: Vec<Change>,
 }
 
 /// A log of a container.
@@ -56,64 +56,69 @@ impl Snapshot {
         // Their times have only seconds, and their names end with the nanoseconds of the first one.
         let order = |event: &Value| name(event).rsplit('.').next().unwrap_or_default().to_owned();
         self.events.sort_by_cached_key(|event| {
-            (last_time(event).get(..19).map(str::to_owned), order(event))
+            (last_occurrence(event).get(..19).map(str::to_owned), order(event))
         });
     }
 
     /// A summary of each pod.
     #[must_use]
     pub fn pods(&self) -> Vec<Pod> {
-        let short = |Object { value: pod, .. }: &Object| {
-            let mut words = vec![text(&pod["status"]["phase"]).to_owned()];
-            let waits =
-                containers(pod).find_map(|status| status["state"]["waiting"]["reason"].as_str());
-            let is_unready = words[0] == "Running" && condition(pod, "Ready")["status"] != "True";
-            words.extend(waits.or(is_unready.then_some("not ready")).map(str::to_owned));
-            let restarts: u64 = containers(pod)
+        let summarize = |Object { value: pod, .. }: &Object| {
+            let mut parts = vec![json_str(&pod["status"]["phase"]).to_owned()];
+            let waiting_reason = container_statuses(pod)
+                .find_map(|status| status["state"]["waiting"]["reason"].as_str());
+            let is_unready =
+                parts[0] == "Running" && status_condition(pod, "Ready")["status"] != "True";
+            parts.extend(waiting_reason.or(is_unready.then_some("not ready")).map(str::to_owned));
+            let restarts: u64 = container_statuses(pod)
                 .filter_map(|status| status["restartCount"].as_u64())
                 .fold(0, u64::saturating_add);
-            words.extend((restarts > 0).then(|| count(restarts as usize, "restart")));
-            let node = text(&pod["spec"]["nodeName"]).to_owned();
-            Pod { name: name(pod).to_owned(), node, state: words.join(", ") }
+            parts.extend((restarts > 0).then(|| count(restarts as usize, "restart")));
+            let node = json_str(&pod["spec"]["nodeName"]).to_owned();
+            Pod { name: name(pod).to_owned(), node, state: parts.join(", ") }
         };
-        self.pods.iter().map(short).collect()
+        self.pods.iter().map(summarize).collect()
     }
 
     /// A summary of each Service.
     #[must_use]
     pub fn services(&self) -> Vec<Service> {
-        let short = |Object { value, .. }: &Object| Service {
+        let summarize = |Object { value, .. }: &Object| Service {
             name: name(value).to_owned(),
-            kind: text(&value["spec"]["type"]).to_owned(),
-            endpoints: self.endpoints(value),
+            kind: json_str(&value["spec"]["type"]).to_owned(),
+            endpoints: self.count_ready_endpoints(value),
         };
-        self.services.iter().map(short).collect()
+        self.services.iter().map(summarize).collect()
     }
 
     /// How many endpoints of a Service are ready.
-    pub(crate) fn endpoints(&self, service: &Value) -> usize {
-        let is_own = |slice: &&Value| {
+    pub(crate) fn count_ready_endpoints(&self, service: &Value) -> usize {
+        let belongs_to_service = |slice: &&Value| {
             slice["metadata"]["labels"]["kubernetes.io/service-name"] == name(service)
         };
-        let all = self.slices.iter().filter(is_own).flat_map(|slice| items(&slice["endpoints"]));
-        all.filter(|endpoint| endpoint["conditions"]["ready"] != false).count()
+        let entries = self
+            .endpoint_slices
+            .iter()
+            .filter(belongs_to_service)
+            .flat_map(|slice| json_items(&slice["endpoints"]));
+        entries.filter(|endpoint| endpoint["conditions"]["ready"] != false).count()
     }
 
     /// The logs of all containers, beginning with pods that are not ready.
     #[must_use]
     pub fn logs(&self) -> Vec<LogSource> {
         let mut pods: Vec<&Object> = self.pods.iter().collect();
-        pods.sort_by_key(|pod| condition(&pod.value, "Ready")["status"] == "True");
+        pods.sort_by_key(|pod| status_condition(&pod.value, "Ready")["status"] == "True");
         let mut logs = Vec::new();
         for Object { value: pod, .. } in pods {
-            for container in containers(pod) {
+            for container in container_statuses(pod) {
                 let has_run = container["state"]["waiting"].is_null();
                 let has_ended = !container["lastState"]["terminated"].is_null();
                 let kinds = [(false, has_run), (true, has_ended)].into_iter().filter(|kind| kind.1);
                 logs.extend(kinds.map(|(previous, _)| LogSource {
-                    namespace: text(&pod["metadata"]["namespace"]).to_owned(),
+                    namespace: json_str(&pod["metadata"]["namespace"]).to_owned(),
                     pod: name(pod).to_owned(),
-                    container: text(&container["name"]).to_owned(),
+                    container: json_str(&container["name"]).to_owned(),
                     previous,
                 }));
             }
@@ -124,7 +129,8 @@ impl Snapshot {
     /// The objects as lists, by the names of their files. Empty lists are left out.
     #[must_use]
     pub fn lists(&self) -> Vec<(&'static str, Value)> {
-        let services = self.services.iter().map(|service| &service.value).chain(&self.slices);
+        let services =
+            self.services.iter().map(|service| &service.value).chain(&self.endpoint_slices);
         let lists: [(_, Vec<&Value>); 3] = [
             ("pods.json", self.pods.iter().map(|pod| &pod.value).collect()),
             ("services.json", services.collect()),
@@ -143,15 +149,16 @@ impl Snapshot {
     pub fn events(&self) -> String {
         let line = |event: &Value| {
             let [kind, reason, message] =
-                ["type", "reason", "message"].map(|key| text(&event[key]));
-            let [what, which] = ["kind", "name"].map(|key| text(&event["involvedObject"][key]));
-            let times = event["count"]
+                ["type", "reason", "message"].map(|key| json_str(&event[key]));
+            let [object_kind, object_name] =
+                ["kind", "name"].map(|key| json_str(&event["involvedObject"][key]));
+            let repeats = event["count"]
                 .as_u64()
                 .filter(|count| *count > 1)
                 .map(|count| format!(" ({count} times)"));
-            let (at, times) = (last_time(event), times.unwrap_or_default());
+            let (at, repeats) = (last_occurrence(event), repeats.unwrap_or_default());
             format!(
-                "{at} {kind} {what} {which} {reason}: {}{times}\n",
+                "{at} {kind} {object_kind} {object_name} {reason}: {}{repeats}\n",
                 message.trim().replace('\n', " ")
             )
         };
@@ -160,7 +167,7 @@ impl Snapshot {
 }
 
 /// When an event last happened, by the cluster's clocks.
-fn last_time(event: &Value) -> &str {
+fn last_occurrence(event: &Value) -> &str {
     let times =
         [&event["series"]["lastObservedTime"], &event["lastTimestamp"], &event["eventTime"]];
     times.into_iter().find_map(Value::as_str).unwrap_or_default()

@@ -5,28 +5,29 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use multibeam_model::Timestamp;
-use multibeam_probe::admission::{Change, added};
+use multibeam_probe::admission::{Change, added_fields};
 use serde_json::Value;
 
-use crate::incidents::System;
+pub use crate::compat::store_names::*;
+use crate::incidents::SystemHealth;
 use crate::record::Incident;
 use crate::snapshot::{Object, Snapshot};
-use crate::{SECOND, name, text};
+use crate::{SECOND, json_str, name};
 
 /// The namespace whose pods are part of the cluster.
-pub const SYSTEM: &str = "kube-system";
+pub const SYSTEM_NAMESPACE: &str = "kube-system";
 
 /// The most bytes of all objects of specs.
 const MAX_BYTES: usize = 32 << 20;
 
 /// The most bytes of one kind of object in a namespace.
-const KIND_BYTES: usize = 512 << 10;
+const MAX_BYTES_PER_KIND: usize = 512 << 10;
 
 /// The most namespaces of one suite process.
 const MAX_NAMESPACES: usize = 16;
 
 /// How many objects wait for news of their namespace, which comes by another connection.
-const EARLY: usize = 64;
+const MAX_PENDING_OBJECTS: usize = 64;
 
 /// A kind of object that is watched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,8 +47,8 @@ pub struct Store {
     /// The marks of the suite processes that run.
     owners: BTreeSet<String>,
     namespaces: BTreeMap<String, Namespace>,
-    early: VecDeque<(Resource, Value)>,
-    system: System,
+    pending: VecDeque<(Resource, Value)>,
+    system: SystemHealth,
     /// What has not been seen again since its resource is listed anew, by namespace and name.
     unseen: BTreeMap<Resource, BTreeSet<(String, String)>>,
 }
@@ -57,18 +58,18 @@ struct Namespace {
     owner: String,
     since: Timestamp,
     deleted: Option<Timestamp>,
-    objects: BTreeMap<(Resource, String), Kept>,
+    objects: BTreeMap<(Resource, String), CachedObject>,
     bytes: BTreeMap<Resource, usize>,
-    is_cut: bool,
+    is_truncated: bool,
 }
 
 /// An object in its last state before its deletion began.
 #[derive(Debug)]
-struct Kept {
+struct CachedObject {
     /// The object as text, which takes a fifth of the memory of a tree.
     json: String,
     uid: String,
-    added: Vec<Change>,
+    admission_changes: Vec<Change>,
     since: Timestamp,
     deleted: Option<Timestamp>,
 }
@@ -94,51 +95,58 @@ impl Store {
 
     /// The namespaces in which objects of this kind are of interest; `None` for kinds without namespaces.
     #[must_use]
-    pub fn wanted(&self, resource: Resource) -> Option<Vec<String>> {
-        let system = (resource == Resource::Pods).then(|| SYSTEM.to_owned());
-        let own = self.namespaces.iter().filter(|(_, namespace)| namespace.deleted.is_none());
+    #[doc(hidden)]
+    pub fn watched_namespaces(&self, resource: Resource) -> Option<Vec<String>> {
+        let system = (resource == Resource::Pods).then(|| SYSTEM_NAMESPACE.to_owned());
+        let live = self.namespaces.iter().filter(|(_, namespace)| namespace.deleted.is_none());
         (resource > Resource::Nodes)
-            .then(|| own.map(|(name, _)| name.clone()).chain(system).collect())
+            .then(|| live.map(|(name, _)| name.clone()).chain(system).collect())
     }
 
     /// Takes a namespace, and the mark of the suite process that has made it.
     pub fn put_namespace(&mut self, namespace: &Value, owner: Option<&str>, now: Timestamp) {
-        let its = name(namespace);
-        self.saw(Resource::Namespaces, "", its);
+        let namespace_name = name(namespace);
+        self.mark_seen(Resource::Namespaces, "", namespace_name);
         if is_deleted(namespace) {
-            return self.remove(Resource::Namespaces, "", its, now);
+            return self.remove(Resource::Namespaces, "", namespace_name, now);
         }
         let Some(owner) = owner.filter(|owner| self.owners.contains(*owner)) else { return };
-        if self.namespaces.get(its).is_some_and(|known| known.deleted.is_none()) {
+        if self.namespaces.get(namespace_name).is_some_and(|existing| existing.deleted.is_none()) {
             return;
         }
-        let own = || self.namespaces.iter().filter(|(_, namespace)| namespace.owner == owner);
+        let owned = || self.namespaces.iter().filter(|(_, namespace)| namespace.owner == owner);
         let oldest =
-            own().min_by_key(|(_, namespace)| namespace.since).map(|(name, _)| name.clone());
-        if let Some(oldest) = oldest.filter(|_| own().count() >= MAX_NAMESPACES) {
+            owned().min_by_key(|(_, namespace)| namespace.since).map(|(name, _)| name.clone());
+        if let Some(oldest) = oldest.filter(|_| owned().count() >= MAX_NAMESPACES) {
             self.namespaces.remove(&oldest);
         }
         let (owner, (objects, bytes)) = (owner.to_owned(), Default::default());
-        let new = Namespace { owner, since: now, deleted: None, objects, bytes, is_cut: false };
-        self.namespaces.insert(its.to_owned(), new);
-        for (resource, object) in std::mem::take(&mut self.early) {
+        let entry =
+            Namespace { owner, since: now, deleted: None, objects, bytes, is_truncated: false };
+        self.namespaces.insert(namespace_name.to_owned(), entry);
+        for (resource, object) in std::mem::take(&mut self.pending) {
             self.put(resource, object, now);
         }
     }
 
     /// Takes a new or changed object that is not a namespace.
     pub fn put(&mut self, resource: Resource, object: Value, now: Timestamp) {
-        let (within, its) = (text(&object["metadata"]["namespace"]), name(&object));
-        self.saw(resource, within, its);
+        let (namespace_name, object_name) =
+            (json_str(&object["metadata"]["namespace"]), name(&object));
+        self.mark_seen(resource, namespace_name, object_name);
         match resource {
             Resource::Nodes => self.system.put_node(&object, now),
-            _ if is_deleted(&object) => self.remove(resource, within, its, now),
-            Resource::Pods if within == SYSTEM => self.system.put_pod(&object, now),
-            _ if self.namespaces.contains_key(within) => self.keep(resource, object, now),
+            _ if is_deleted(&object) => self.remove(resource, namespace_name, object_name, now),
+            Resource::Pods if namespace_name == SYSTEM_NAMESPACE => {
+                self.system.put_pod(&object, now)
+            }
+            _ if self.namespaces.contains_key(namespace_name) => {
+                self.cache_object(resource, object, now)
+            }
             _ => {
-                self.early.push_back((resource, object));
-                if self.early.len() > EARLY {
-                    self.early.pop_front();
+                self.pending.push_back((resource, object));
+                if self.pending.len() > MAX_PENDING_OBJECTS {
+                    self.pending.pop_front();
                 }
             }
         }
@@ -146,51 +154,53 @@ impl Store {
 
     /// Notes that an object is gone.
     pub fn delete(&mut self, resource: Resource, object: &Value, now: Timestamp) {
-        self.remove(resource, text(&object["metadata"]["namespace"]), name(object), now);
+        self.remove(resource, json_str(&object["metadata"]["namespace"]), name(object), now);
     }
 
     /// Notes that all objects of a kind are about to be put again.
-    pub fn listing(&mut self, resource: Resource) {
-        let named = |within: &str, name: &String| (within.to_owned(), name.clone());
-        let mut known = BTreeSet::new();
+    #[doc(hidden)]
+    pub fn start_relist(&mut self, resource: Resource) {
+        let key = |namespace_name: &str, name: &String| (namespace_name.to_owned(), name.clone());
+        let mut cached = BTreeSet::new();
         match resource {
-            Resource::Namespaces => {
-                known.extend(self.namespaces.keys().map(|name| named("", name)))
+            Resource::Namespaces => cached.extend(self.namespaces.keys().map(|name| key("", name))),
+            Resource::Nodes => cached.extend(self.system.nodes.keys().map(|name| key("", name))),
+            Resource::Pods => {
+                cached.extend(self.system.pods.keys().map(|name| key(SYSTEM_NAMESPACE, name)))
             }
-            Resource::Nodes => known.extend(self.system.nodes.keys().map(|name| named("", name))),
-            Resource::Pods => known.extend(self.system.pods.keys().map(|name| named(SYSTEM, name))),
             _ => {}
         }
-        for (within, namespace) in &self.namespaces {
-            let own = namespace.objects.keys().filter(|(kind, _)| *kind == resource);
-            known.extend(own.map(|(_, name)| named(within, name)));
+        for (namespace_name, namespace) in &self.namespaces {
+            let matching = namespace.objects.keys().filter(|(kind, _)| *kind == resource);
+            cached.extend(matching.map(|(_, name)| key(namespace_name, name)));
         }
-        self.unseen.insert(resource, known);
+        self.unseen.insert(resource, cached);
     }
 
-    /// Ends what [`Self::listing`] has begun: the objects that were not put again are gone.
-    pub fn listed(&mut self, resource: Resource, now: Timestamp) {
-        for (within, name) in self.unseen.remove(&resource).unwrap_or_default() {
-            self.remove(resource, &within, &name, now);
+    /// Ends what [`Self::start_relist`] has begun: the objects that were not put again are gone.
+    #[doc(hidden)]
+    pub fn finish_relist(&mut self, resource: Resource, now: Timestamp) {
+        for (namespace_name, name) in self.unseen.remove(&resource).unwrap_or_default() {
+            self.remove(resource, &namespace_name, &name, now);
         }
     }
 
     /// The namespaces of the spec that a suite process has run since this time.
     #[must_use]
     pub fn namespaces_of(&self, owner: &str, since: Timestamp) -> Vec<String> {
-        let those = |fits: &dyn Fn(&Namespace) -> bool| -> Vec<String> {
-            let own = self
+        let names_where = |predicate: &dyn Fn(&Namespace) -> bool| -> Vec<String> {
+            let owned = self
                 .namespaces
                 .iter()
-                .filter(|(_, namespace)| namespace.owner == owner && fits(namespace));
-            own.map(|(name, _)| name.clone()).collect()
+                .filter(|(_, namespace)| namespace.owner == owner && predicate(namespace));
+            owned.map(|(name, _)| name.clone()).collect()
         };
-        let new = those(&|namespace| namespace.since >= since);
+        let created = names_where(&|namespace| namespace.since >= since);
         // The specs of an Ordered container may share one. News of a deletion comes a moment after the report.
-        if new.is_empty() {
-            those(&|namespace| namespace.deleted.is_none_or(|at| at.0 > since.0 + 2 * SECOND))
+        if created.is_empty() {
+            names_where(&|namespace| namespace.deleted.is_none_or(|at| at.0 > since.0 + 2 * SECOND))
         } else {
-            new
+            created
         }
     }
 
@@ -199,19 +209,21 @@ impl Store {
     pub fn snapshot(&self, namespaces: Vec<String>, now: Timestamp) -> Snapshot {
         let mut snapshot = Snapshot { at: now, ..Snapshot::default() };
         for namespace in namespaces.iter().filter_map(|name| self.namespaces.get(name)) {
-            snapshot.is_cut |= namespace.is_cut;
-            for ((resource, _), Kept { json, since, deleted, added, .. }) in &namespace.objects {
+            snapshot.is_cut |= namespace.is_truncated;
+            for ((resource, _), CachedObject { json, since, deleted, admission_changes, .. }) in
+                &namespace.objects
+            {
                 let value: Value = serde_json::from_str(json).unwrap_or_default();
                 let object = |value| Object {
                     value,
-                    since: *since,
+                    first_seen: *since,
                     deleted: *deleted,
-                    added: added.clone(),
+                    admission_changes: admission_changes.clone(),
                 };
                 match resource {
                     Resource::Pods => {
                         let node =
-                            self.system.nodes.get_key_value(text(&value["spec"]["nodeName"]));
+                            self.system.nodes.get_key_value(json_str(&value["spec"]["nodeName"]));
                         snapshot
                             .nodes
                             .extend(node.map(|(name, node)| (name.clone(), node.clone())));
@@ -219,7 +231,7 @@ impl Store {
                     }
                     Resource::Events => snapshot.events.push(value),
                     Resource::Services => snapshot.services.push(object(value)),
-                    _ => snapshot.slices.push(value),
+                    _ => snapshot.endpoint_slices.push(value),
                 }
             }
         }
@@ -239,16 +251,16 @@ impl Store {
         containers.map(|(name, restarts)| (name.as_str(), *restarts > 0))
     }
 
-    fn saw(&mut self, resource: Resource, within: &str, name: &str) {
+    fn mark_seen(&mut self, resource: Resource, namespace_name: &str, name: &str) {
         if let Some(unseen) = self.unseen.get_mut(&resource) {
-            unseen.remove(&(within.to_owned(), name.to_owned()));
+            unseen.remove(&(namespace_name.to_owned(), name.to_owned()));
         }
     }
 
-    fn keep(&mut self, resource: Resource, mut object: Value, now: Timestamp) {
-        let all: usize =
+    fn cache_object(&mut self, resource: Resource, mut object: Value, now: Timestamp) {
+        let total_bytes: usize =
             self.namespaces.values().flat_map(|namespace| namespace.bytes.values()).sum();
-        let Some(namespace) = self.namespaces.get_mut(text(&object["metadata"]["namespace"]))
+        let Some(namespace) = self.namespaces.get_mut(json_str(&object["metadata"]["namespace"]))
         else {
             return;
         };
@@ -262,40 +274,46 @@ impl Store {
             return;
         }
         let key = (resource, name(&object).to_owned());
-        let (known, uid) =
-            (namespace.objects.get(&key), text(&object["metadata"]["uid"]).to_owned());
-        let (since, added) = match known.filter(|known| known.uid == uid) {
-            Some(same) => (same.since, same.added.clone()),
-            None if resource == Resource::Pods => (now, added(&object)),
+        let (existing, uid) =
+            (namespace.objects.get(&key), json_str(&object["metadata"]["uid"]).to_owned());
+        let (since, admission_changes) = match existing.filter(|existing| existing.uid == uid) {
+            Some(same) => (same.since, same.admission_changes.clone()),
+            None if resource == Resource::Pods => (now, added_fields(&object)),
             None => (now, Vec::new()),
         };
         if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
             metadata.remove("managedFields");
         }
         let json = object.to_string();
-        let before = known.map_or(0, |kept| kept.json.len());
+        let previous_len = existing.map_or(0, |cached| cached.json.len());
         let bytes = namespace.bytes.entry(resource).or_default();
-        if known.is_none() && (*bytes + json.len() > KIND_BYTES || all + json.len() > MAX_BYTES) {
-            namespace.is_cut = true;
+        if existing.is_none()
+            && (*bytes + json.len() > MAX_BYTES_PER_KIND || total_bytes + json.len() > MAX_BYTES)
+        {
+            namespace.is_truncated = true;
             return;
         }
-        *bytes = *bytes - before + json.len();
-        namespace.objects.insert(key, Kept { json, uid, added, since, deleted: None });
+        *bytes = *bytes - previous_len + json.len();
+        namespace
+            .objects
+            .insert(key, CachedObject { json, uid, admission_changes, since, deleted: None });
     }
 
-    fn remove(&mut self, resource: Resource, within: &str, name: &str, now: Timestamp) {
+    fn remove(&mut self, resource: Resource, namespace_name: &str, name: &str, now: Timestamp) {
         let deleted = match resource {
             Resource::Nodes => return self.system.remove_node(name, now),
-            Resource::Pods if within == SYSTEM => return self.system.remove_pod(name, now),
+            Resource::Pods if namespace_name == SYSTEM_NAMESPACE => {
+                return self.system.remove_pod(name, now);
+            }
             Resource::Namespaces => {
                 self.namespaces.get_mut(name).map(|namespace| &mut namespace.deleted)
             }
             _ => {
                 let objects =
-                    self.namespaces.get_mut(within).map(|namespace| &mut namespace.objects);
+                    self.namespaces.get_mut(namespace_name).map(|namespace| &mut namespace.objects);
                 objects
-                    .and_then(|all| all.get_mut(&(resource, name.to_owned())))
-                    .map(|kept| &mut kept.deleted)
+                    .and_then(|by_key| by_key.get_mut(&(resource, name.to_owned())))
+                    .map(|cached| &mut cached.deleted)
             }
         };
         if let Some(deleted) = deleted {

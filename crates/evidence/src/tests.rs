@@ -106,8 +106,8 @@ fn restarts_and_lasting_trouble_of_system_pods_are_incidents() {
     put("dns", "True", 7, 0);
     put("dns", "False", 8, 10);
     // It is gone when the API server is back.
-    store.listing(Resource::Pods);
-    store.listed(Resource::Pods, at(50));
+    store.start_relist(Resource::Pods);
+    store.finish_relist(Resource::Pods, at(50));
     let incidents = store.incidents(at(60));
     let texts = Vec::from_iter(incidents.iter().map(Incident::text));
     assert_eq!(texts, ["system pod dns on n was not ready", "system pod dns on n restarted (c)"]);
@@ -126,8 +126,8 @@ fn the_image_of_a_volume_is_named_instead_of_the_containers() {
     status["containerStatuses"][0]["state"]["waiting"]["message"] =
         json!("Failed to pull image \"r.example/kitten:1.8\": not found");
     store.put(Resource::Pods, pod("own", "cat", status), at(1));
-    let found = obstacles(&snapshot(&store, 0, 40));
-    assert_eq!(found[0].text(), "pod cat on n: cannot pull kitten:1.8: not found");
+    let detected = obstacles(&snapshot(&store, 0, 40));
+    assert_eq!(detected[0].text(), "pod cat on n: cannot pull kitten:1.8: not found");
 }
 
 #[test]

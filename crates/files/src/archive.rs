@@ -41,7 +41,7 @@ pub fn walk_tar(
     visit: impl FnMut(Entry<'_>) -> io::Result<()>,
 ) -> io::Result<()> {
     let limit = &HeaderLimit { max_header, ..HeaderLimit::default() };
-    walk(Archive::new(Limited { input, limit }).entries()?, limit, visit)
+    walk(Archive::new(HeaderLimitedReader { input, limit }).entries()?, limit, visit)
 }
 
 /// Like [`walk_tar`], but seeks past the content that `visit` does not read.
@@ -51,7 +51,7 @@ pub fn walk_tar_seeking(
     visit: impl FnMut(Entry<'_>) -> io::Result<()>,
 ) -> io::Result<()> {
     let limit = &HeaderLimit { max_header, ..HeaderLimit::default() };
-    walk(Archive::new(Limited { input, limit }).entries_with_seek()?, limit, visit)
+    walk(Archive::new(HeaderLimitedReader { input, limit }).entries_with_seek()?, limit, visit)
 }
 
 fn walk(
@@ -62,9 +62,9 @@ fn walk(
     for entry in entries {
         let mut entry = entry?;
         let (kind, start, size) = (entry.header().entry_type(), limit.position.get(), entry.size());
-        let stored = if kind.is_gnu_sparse() { entry.header().entry_size()? } else { size };
+        let stored_size = if kind.is_gnu_sparse() { entry.header().entry_size()? } else { size };
         let header_size = start.saturating_sub(limit.header_start.get());
-        limit.header_start.set(start.saturating_add(stored));
+        limit.header_start.set(start.saturating_add(stored_size));
         let path = &entry.path_bytes().into_owned();
         let target = &entry.link_name_bytes().unwrap_or_default().into_owned();
         visit(Entry { kind, path, target, header_size, start, size, content: &mut entry })?;
@@ -85,12 +85,12 @@ struct HeaderLimit {
 }
 
 /// A reader that fails beyond a [`HeaderLimit`].
-struct Limited<'a, R> {
+struct HeaderLimitedReader<'a, R> {
     input: R,
     limit: &'a HeaderLimit,
 }
 
-impl<R: Read> Read for Limited<'_, R> {
+impl<R: Read> Read for HeaderLimitedReader<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let HeaderLimit { max_header, header_start, position } = self.limit;
         if position.get() > header_start.get().saturating_add(*max_header) {
@@ -100,7 +100,7 @@ impl<R: Read> Read for Limited<'_, R> {
     }
 }
 
-impl<R: Seek> Seek for Limited<'_, R> {
+impl<R: Seek> Seek for HeaderLimitedReader<'_, R> {
     fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
         self.input.seek(to).inspect(|position| self.limit.position.set(*position))
     }

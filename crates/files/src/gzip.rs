@@ -14,8 +14,8 @@ pub struct Gzip<R>(Option<GzDecoder<R>>);
 
 impl<R: BufRead> Gzip<R> {
     /// Begins to read a stream.
-    pub fn new(packed: R) -> Self {
-        Self(Some(GzDecoder::new(packed)))
+    pub fn new(compressed: R) -> Self {
+        Self(Some(GzDecoder::new(compressed)))
     }
 }
 

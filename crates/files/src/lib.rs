@@ -5,15 +5,15 @@
 #![doc(hidden)]
 
 mod archive;
+mod blocking;
 mod gzip;
 mod private;
 mod read;
-mod waiting;
 mod write;
 
 pub use archive::{Entry, HeaderTooLarge, walk_tar, walk_tar_seeking};
+pub use blocking::{BROKEN_PIPE_EXIT_STATUS, BlockingWriter};
 pub use gzip::{Gzip, skip_padding};
 pub use private::{create_private_dir, create_private_file};
-pub use read::{Counted, read_at_most, read_head};
-pub use waiting::{READER_GONE, Waiting};
+pub use read::{ByteCountingReader, read_at_most, read_head};
 pub use write::{AtomicFile, PendingFile};

@@ -19,9 +19,9 @@ pub fn read_at_most(input: impl Read, max: u64) -> io::Result<Option<Vec<u8>>> {
 /// A reader that adds the bytes it reads to a counter. Below a decompressor, it shows the ratio of compression.
 #[derive(Debug)]
 #[doc(hidden)]
-pub struct Counted<'a, R>(pub R, pub &'a Cell<u64>);
+pub struct ByteCountingReader<'a, R>(pub R, pub &'a Cell<u64>);
 
-impl<R: Read> Read for Counted<'_, R> {
+impl<R: Read> Read for ByteCountingReader<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let Self(input, total) = self;
         input.read(buffer).inspect(|count| total.set(total.get() + *count as u64))

@@ -12,7 +12,7 @@ use multibeam_model::plan::TargetPlan;
 /// cluster, because nothing runs next to a serial group, and `max(longest group, (P/N + S)/K)` on several.
 #[must_use]
 pub fn limit(plan: &TargetPlan, clusters: u32, processes: u32) -> Option<Duration> {
-    limit_on(plan, &vec![processes; clusters as usize])
+    lower_bound(plan, &vec![processes; clusters as usize])
 }
 
 /// The same on clusters with these numbers of processes, which may differ.
@@ -20,18 +20,19 @@ pub fn limit(plan: &TargetPlan, clusters: u32, processes: u32) -> Option<Duratio
 /// A serial group keeps fewer processes idle on a small cluster. For any size `n`, treat smaller clusters as if they
 /// had `n` processes. Then each second of a serial group takes at least `n` seconds from the processes, and so the
 /// target needs at least `P + n × S`, divided by all processes.
-pub(crate) fn limit_on(plan: &TargetPlan, sizes: &[u32]) -> Option<Duration> {
+pub(crate) fn lower_bound(plan: &TargetPlan, sizes: &[u32]) -> Option<Duration> {
     let sizes: Vec<u32> = sizes.iter().copied().filter(|size| *size > 0).collect();
-    let of = |serial: bool| plan.groups.iter().filter(move |group| group.takes_cluster() == serial);
-    let sum = |serial| of(serial).map(|group| group.expected).sum::<Duration>();
-    let longest = |serial| of(serial).map(|group| group.expected).max().unwrap_or_default();
+    let groups =
+        |serial: bool| plan.groups.iter().filter(move |group| group.takes_cluster() == serial);
+    let sum = |serial| groups(serial).map(|group| group.expected).sum::<Duration>();
+    let longest = |serial| groups(serial).map(|group| group.expected).max().unwrap_or_default();
     let (parallel, serial) = (sum(false), sum(true));
     if let [processes] = sizes[..] {
         return Some(longest(false).max(parallel / processes) + serial);
     }
-    let with_least = |least: &u32| {
-        let processes = sizes.iter().map(|size| *size.max(least)).fold(0, u32::saturating_add);
-        parallel.saturating_add(serial.saturating_mul(*least)) / processes
+    let bound_for_size = |min_size: &u32| {
+        let processes = sizes.iter().map(|size| *size.max(min_size)).fold(0, u32::saturating_add);
+        parallel.saturating_add(serial.saturating_mul(*min_size)) / processes
     };
-    Some(sizes.iter().map(with_least).max()?.max(longest(false)).max(longest(true)))
+    Some(sizes.iter().map(bound_for_size).max()?.max(longest(false)).max(longest(true)))
 }

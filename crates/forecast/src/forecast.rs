@@ -5,35 +5,35 @@ use std::panic::resume_unwind;
 use std::thread;
 use std::time::Duration;
 
-use multibeam_model::plan::Planned;
+use multibeam_model::plan::InitialForecast;
 use multibeam_model::{ClusterId, TargetId};
 
-use crate::bound::limit_on;
-use crate::course::{Bar, Course};
-use crate::draw::Draw;
-use crate::play::Takes;
-use crate::scene::{ClusterScenario, Costs, Environment, Scenario, TargetScenario};
+use crate::bound::lower_bound;
+use crate::random::SeededRng;
+use crate::scenario::{ClusterScenario, Costs, Environment, Scenario, TargetScenario};
+use crate::schedule::{GroupExecution, SimulatedRun};
+use crate::simulation::ActualDurations;
 
 /// How many runs with varied durations are simulated to get the range. Large runs get fewer, so that at most
-/// [`GROUPS`] groups are simulated for it. Fewer than [`FEWEST`] would say nothing, so there is no range then.
-const SAMPLES: usize = 20;
-const GROUPS: usize = 10_000;
-const FEWEST: usize = 5;
+/// [`MAX_SIMULATED_GROUPS`] groups are simulated for it. Fewer than [`MIN_SAMPLES`] would say nothing, so there is no range then.
+const MAX_SAMPLES: usize = 20;
+const MAX_SIMULATED_GROUPS: usize = 10_000;
+const MIN_SAMPLES: usize = 5;
 
 /// How many groups may be simulated for each second that a run is expected to take. That is about 1 % of a CPU.
 const GROUPS_PER_SECOND: usize = 100;
 
 /// How much durations differ from run to run if nothing better is known: the standard deviation of their
 /// logarithm. With 0.3, two of three specs are within a third of what was expected.
-const SPREAD: f64 = 0.3;
+const DEFAULT_SPREAD: f64 = 0.3;
 
 /// Bounds for measured values. A spec that took the same time in three runs can still be late, and one that
 /// varied wildly is no reason to expect hours.
-const SPREADS: std::ops::RangeInclusive<f64> = 0.05..=1.0;
+const SPREAD_RANGE: std::ops::RangeInclusive<f64> = 0.05..=1.0;
 
 /// Where clusters share a host, the time in which a spec works and does not wait is longer by up to this part. How much
 /// depends on the speed of that host, which is not known before the run.
-const MAX_CROWDING: f64 = 1.0;
+const MAX_CONTENTION: f64 = 1.0;
 
 /// How many more processes per cluster [`TargetForecast::with_processes`] assumes.
 pub const MORE_PROCESSES: u32 = 8;
@@ -42,7 +42,7 @@ pub const MORE_PROCESSES: u32 = 8;
 #[derive(Clone, Debug)]
 pub struct Forecast {
     /// The simulated run, if everything takes as long as expected.
-    pub course: Course,
+    pub course: SimulatedRun,
     /// Its targets, by [`TargetId`].
     pub targets: Vec<TargetForecast>,
 }
@@ -59,7 +59,7 @@ pub struct TargetForecast {
     pub limit: Duration,
     /// The critical path, in order: on the cluster that finishes last, the groups of the process that the
     /// serial phase waits for, and then the serial groups.
-    pub critical: Vec<Bar>,
+    pub critical: Vec<GroupExecution>,
     /// When it would be over with one more cluster like its largest.
     pub with_cluster: Duration,
     /// When it would be over with [`MORE_PROCESSES`] more on each of its clusters.
@@ -118,24 +118,24 @@ impl std::error::Error for ForecastError {}
 ///
 /// # Errors
 /// [`ForecastError`] if a target has nothing to run on.
-pub fn forecast(scene: &Scenario) -> Result<Forecast, ForecastError> {
-    Environment::default().forecast(scene)
+pub fn forecast(scenario: &Scenario) -> Result<Forecast, ForecastError> {
+    Environment::default().forecast(scenario)
 }
 
 /// The same without the simulations of more clusters and processes.
 ///
 /// # Errors
 /// As [`forecast`].
-pub fn planned(scene: &Scenario) -> Result<BTreeMap<TargetId, Planned>, ForecastError> {
-    Environment::default().planned(scene)
+pub fn planned(scenario: &Scenario) -> Result<BTreeMap<TargetId, InitialForecast>, ForecastError> {
+    Environment::default().initial_forecasts(scenario)
 }
 
 /// Only the simulated run in which everything takes as long as expected.
 ///
 /// # Errors
 /// As [`forecast`].
-pub fn planned_course(scene: &Scenario) -> Result<Course, ForecastError> {
-    Environment::default().planned_course(scene)
+pub fn planned_course(scenario: &Scenario) -> Result<SimulatedRun, ForecastError> {
+    Environment::default().expected_run(scenario)
 }
 
 impl Environment {
@@ -143,39 +143,42 @@ impl Environment {
     ///
     /// # Errors
     /// The same.
-    pub fn forecast(&self, scene: &Scenario) -> Result<Forecast, ForecastError> {
-        scene.check()?;
-        let what_if = |(id, change): &(TargetId, Change)| {
-            let (changed, environment) = change(self.around(scene, *id), self.clone(), *id);
-            let course = environment.course(&changed, scene.is_large())?;
-            Ok(course.ends.get(id).copied().unwrap_or_default())
+    pub fn forecast(&self, scenario: &Scenario) -> Result<Forecast, ForecastError> {
+        scenario.check()?;
+        let what_if = |(id, change): &(TargetId, WhatIf)| {
+            let (changed, environment) =
+                change(self.restrict_to_related(scenario, *id), self.clone(), *id);
+            let simulated = environment.simulate_expected(&changed, scenario.is_large())?;
+            Ok(simulated.ends.get(id).copied().unwrap_or_default())
         };
-        let changes: [Change; 2] = [one_more_cluster, more_processes];
-        let questions =
-            Vec::from_iter(scene.targets().flat_map(|(id, _)| changes.map(|of| (id, of))));
+        let changes: [WhatIf; 2] = [one_more_cluster, more_processes];
+        let what_ifs = Vec::from_iter(
+            scenario.targets().flat_map(|(id, _)| changes.map(|variant| (id, variant))),
+        );
         let threads = thread::available_parallelism().map_or(1, usize::from);
         thread::scope(|scope| {
-            let parts = questions.chunks(questions.len().div_ceil(threads).max(1));
+            let parts = what_ifs.chunks(what_ifs.len().div_ceil(threads).max(1));
             let parts = Vec::from_iter(
                 parts.map(|part| scope.spawn(|| Vec::from_iter(part.iter().map(what_if)))),
             );
-            let course = self.planned_course(scene)?;
-            let planned = self.planned_like(scene, &course)?;
+            let simulated = self.expected_run(scenario)?;
+            let planned = self.initial_forecasts_from(scenario, &simulated)?;
             let ends = parts
                 .into_iter()
                 .flat_map(|part| part.join().unwrap_or_else(|panic| resume_unwind(panic)));
             let ends: Vec<Duration> = ends.collect::<Result<_, ForecastError>>()?;
             let targets = planned.into_iter().zip(ends.chunks(changes.len()));
-            let targets =
-                targets.map(|((id, Planned { expected, low, high }), ends)| TargetForecast {
+            let targets = targets.map(|((id, InitialForecast { expected, low, high }), ends)| {
+                TargetForecast {
                     expected,
                     range: (low, high),
-                    limit: limit_of(scene, id),
-                    critical: critical(&course, id),
+                    limit: target_lower_bound(scenario, id),
+                    critical: critical_path(&simulated, id),
                     with_cluster: ends[0],
                     with_processes: ends[1],
-                });
-            Ok(Forecast { targets: targets.collect(), course })
+                }
+            });
+            Ok(Forecast { targets: targets.collect(), course: simulated })
         })
     }
 
@@ -183,35 +186,43 @@ impl Environment {
     ///
     /// # Errors
     /// The same.
-    pub fn planned(&self, scene: &Scenario) -> Result<BTreeMap<TargetId, Planned>, ForecastError> {
-        self.planned_like(scene, &self.planned_course(scene)?)
+    pub fn initial_forecasts(
+        &self,
+        scenario: &Scenario,
+    ) -> Result<BTreeMap<TargetId, InitialForecast>, ForecastError> {
+        self.initial_forecasts_from(scenario, &self.expected_run(scenario)?)
     }
 
-    /// [`Self::planned`], if the [`Self::planned_course`] is known.
+    /// [`Self::initial_forecasts`], if the [`Self::expected_run`] is known.
     ///
     /// # Errors
     /// The same.
-    pub fn planned_like(
+    pub fn initial_forecasts_from(
         &self,
-        scene: &Scenario,
-        course: &Course,
-    ) -> Result<BTreeMap<TargetId, Planned>, ForecastError> {
+        scenario: &Scenario,
+        simulated: &SimulatedRun,
+    ) -> Result<BTreeMap<TargetId, InitialForecast>, ForecastError> {
         let sample = |seed| {
-            self.play_roughly(scene, &perturbed(scene, self, seed)).ok_or(ForecastError::Endless)
+            self.simulate_roughly(scenario, &random_durations(scenario, self, seed))
+                .ok_or(ForecastError::Endless)
         };
-        let count = samples(scene.groups(), course.end()) as u64;
-        let samples: Vec<Course> = (0..count).map(sample).collect::<Result<_, _>>()?;
+        let count = sample_count(scenario.groups(), simulated.end()) as u64;
+        let samples: Vec<SimulatedRun> = (0..count).map(sample).collect::<Result<_, _>>()?;
         // It is not known how long suites take to start.
-        let at_once = Scenario { costs: Costs::NOTHING, ..scene.clone() };
-        let at_once = (count > 0).then(|| self.planned_course(&at_once)).transpose()?;
-        let planned = scene.targets().map(|(id, _)| {
-            let end = |course: &Course| course.ends.get(&id).copied().unwrap_or_default();
-            let (expected, mut ends) = (end(course), Vec::from_iter(samples.iter().map(end)));
+        let without_overhead = Scenario { costs: Costs::NOTHING, ..scenario.clone() };
+        let without_overhead =
+            (count > 0).then(|| self.expected_run(&without_overhead)).transpose()?;
+        let planned = scenario.targets().map(|(id, _)| {
+            let end =
+                |simulated: &SimulatedRun| simulated.ends.get(&id).copied().unwrap_or_default();
+            let (expected, mut ends) = (end(simulated), Vec::from_iter(samples.iter().map(end)));
             ends.sort_unstable();
-            let at =
+            let decile =
                 |tenths: usize| ends.get(ends.len() * tenths / 10).copied().unwrap_or(expected);
-            let low = at(1).min(expected).min(at_once.as_ref().map_or(limit_of(scene, id), end));
-            (id, Planned { expected, low, high: at(9).max(expected) })
+            let low = decile(1)
+                .min(expected)
+                .min(without_overhead.as_ref().map_or(target_lower_bound(scenario, id), end));
+            (id, InitialForecast { expected, low, high: decile(9).max(expected) })
         });
         Ok(planned.collect())
     }
@@ -223,50 +234,59 @@ impl Environment {
     }
 
     /// A scenario with only the groups that can delay a target, because they use its clusters or their hosts.
-    fn around(&self, scene: &Scenario, id: TargetId) -> Scenario {
-        let are_near = |one: &ClusterId, other: &ClusterId| {
-            one == other || self.hosts.get(one).is_some_and(|of| self.hosts.get(other) == Some(of))
+    fn restrict_to_related(&self, scenario: &Scenario, id: TargetId) -> Scenario {
+        let share_resources = |a: &ClusterId, b: &ClusterId| {
+            a == b || self.hosts.get(a).is_some_and(|other| self.hosts.get(b) == Some(other))
         };
-        let mut far = BTreeMap::from_iter(scene.targets());
-        let mut near = Vec::from_iter(far.remove(&id));
-        while let Some(known) = near.pop() {
-            let touches = |of: &ClusterId| known.clusters.iter().any(|own| are_near(own, of));
-            near.extend(
-                far.extract_if(.., |_, of| of.clusters.iter().any(touches)).map(|(_, of)| of),
+        let mut unrelated = BTreeMap::from_iter(scenario.targets());
+        let mut to_visit = Vec::from_iter(unrelated.remove(&id));
+        while let Some(related) = to_visit.pop() {
+            let touches = |other: &ClusterId| {
+                related.clusters.iter().any(|cluster| share_resources(cluster, other))
+            };
+            to_visit.extend(
+                unrelated
+                    .extract_if(.., |_, other| other.clusters.iter().any(touches))
+                    .map(|(_, other)| other),
             );
         }
-        let mut around = scene.clone();
-        far.keys().for_each(|id| around.targets[id.0 as usize].plan.groups = Vec::new());
-        around
+        let mut restricted = scenario.clone();
+        unrelated.keys().for_each(|id| restricted.targets[id.0 as usize].plan.groups = Vec::new());
+        restricted
     }
 
     /// [`planned_course`] in this environment.
     ///
     /// # Errors
     /// The same.
-    pub fn planned_course(&self, scene: &Scenario) -> Result<Course, ForecastError> {
-        scene.check()?;
-        self.course(scene, scene.is_large())
+    pub fn expected_run(&self, scenario: &Scenario) -> Result<SimulatedRun, ForecastError> {
+        scenario.check()?;
+        self.simulate_expected(scenario, scenario.is_large())
     }
 
-    fn course(&self, scene: &Scenario, is_rough: bool) -> Result<Course, ForecastError> {
-        let play = if is_rough { Self::play_roughly } else { Self::play };
-        play(self, scene, &Takes::new()).ok_or(ForecastError::Endless)
+    fn simulate_expected(
+        &self,
+        scenario: &Scenario,
+        is_rough: bool,
+    ) -> Result<SimulatedRun, ForecastError> {
+        let run_simulation = if is_rough { Self::simulate_roughly } else { Self::simulate };
+        run_simulation(self, scenario, &ActualDurations::new()).ok_or(ForecastError::Endless)
     }
 }
 
 /// How many groups [`planned`] simulates at most, which determines how long a call takes.
 #[must_use]
-pub fn planned_groups(scene: &Scenario) -> usize {
-    let groups = scene.groups();
-    groups * (2 + samples(groups, Duration::MAX))
+pub fn planned_groups(scenario: &Scenario) -> usize {
+    let groups = scenario.groups();
+    groups * (2 + sample_count(groups, Duration::MAX))
 }
 
 /// How many runs with varied durations are simulated, for a run of this size and length.
-fn samples(groups: usize, length: Duration) -> usize {
+fn sample_count(groups: usize, length: Duration) -> usize {
     let seconds = usize::try_from(length.as_secs()).unwrap_or(usize::MAX).max(1);
-    let affordable = GROUPS.min(seconds.saturating_mul(GROUPS_PER_SECOND)) / groups.max(1);
-    if affordable < FEWEST { 0 } else { affordable.min(SAMPLES) }
+    let affordable =
+        MAX_SIMULATED_GROUPS.min(seconds.saturating_mul(GROUPS_PER_SECOND)) / groups.max(1);
+    if affordable < MIN_SAMPLES { 0 } else { affordable.min(MAX_SAMPLES) }
 }
 
 impl Scenario {
@@ -291,92 +311,104 @@ impl Scenario {
     }
 }
 
-fn clusters_of(scene: &Scenario, target: TargetId) -> impl Iterator<Item = &ClusterScenario> {
-    let target = scene.targets.get(target.0 as usize);
+fn clusters_of(scenario: &Scenario, target: TargetId) -> impl Iterator<Item = &ClusterScenario> {
+    let target = scenario.targets.get(target.0 as usize);
     let ids = target.into_iter().flat_map(|target| &target.clusters);
-    ids.filter_map(|id| scene.clusters.get(id.0 as usize))
+    ids.filter_map(|id| scenario.clusters.get(id.0 as usize))
 }
 
 /// The limit of a target on its clusters.
-fn limit_of(scene: &Scenario, id: TargetId) -> Duration {
-    let sizes: Vec<u32> = clusters_of(scene, id).map(|cluster| scene.slots(cluster)).collect();
-    let target = scene.targets.get(id.0 as usize);
-    target.and_then(|target| limit_on(&target.plan, &sizes)).unwrap_or_default()
+fn target_lower_bound(scenario: &Scenario, id: TargetId) -> Duration {
+    let sizes: Vec<u32> =
+        clusters_of(scenario, id).map(|cluster| scenario.slots(cluster)).collect();
+    let target = scenario.targets.get(id.0 as usize);
+    target.and_then(|target| lower_bound(&target.plan, &sizes)).unwrap_or_default()
 }
 
 /// Random durations around the expected ones.
-fn perturbed(scene: &Scenario, environment: &Environment, seed: u64) -> Takes {
-    let mut draw = Draw(seed);
-    let crowding = Draw(!seed).unit() * MAX_CROWDING;
-    let groups = scene.targets().flat_map(|(id, target)| {
+fn random_durations(scenario: &Scenario, environment: &Environment, seed: u64) -> ActualDurations {
+    let mut rng = SeededRng(seed);
+    let contention = SeededRng(!seed).unit() * MAX_CONTENTION;
+    let groups = scenario.targets().flat_map(|(id, target)| {
         let hints = environment.hints.get(&id).filter(|_| environment.is_on_shared_host(target));
         target.plan.groups.iter().map(move |group| {
-            let spread = target.spread.get(&group.id).copied().unwrap_or(SPREAD);
-            let spread = spread.clamp(*SPREADS.start(), *SPREADS.end());
-            let works =
+            let spread = target.spread.get(&group.id).copied().unwrap_or(DEFAULT_SPREAD);
+            let spread = spread.clamp(*SPREAD_RANGE.start(), *SPREAD_RANGE.end());
+            let busy_fraction =
                 hints.and_then(|hints| hints.weights.get(&group.id)).map_or(0.0, |w| w.min(1.0));
-            ((id, group.id), group.expected.mul_f64(1.0 + works * crowding), spread)
+            ((id, group.id), group.expected.mul_f64(1.0 + busy_fraction * contention), spread)
         })
     });
-    groups.map(|(key, time, spread)| (key, time.mul_f64(draw.log_normal(spread)))).collect()
+    groups.map(|(key, time, spread)| (key, time.mul_f64(rng.log_normal(spread)))).collect()
 }
 
 /// Makes the scenario of a what-if question about a target.
-type Change = fn(Scenario, Environment, TargetId) -> (Scenario, Environment);
+type WhatIf = fn(Scenario, Environment, TargetId) -> (Scenario, Environment);
 
 fn one_more_cluster(
-    mut scene: Scenario,
+    mut scenario: Scenario,
     mut environment: Environment,
     id: TargetId,
 ) -> (Scenario, Environment) {
-    let target = &scene.targets[id.0 as usize];
-    let own = scene.clusters().filter(|(id, _)| target.clusters.contains(id));
-    if let Some((like, largest)) = own.max_by_key(|(_, cluster)| cluster.slots()) {
-        let new = ClusterId(u32::try_from(scene.clusters.len()).unwrap_or(u32::MAX));
-        scene.clusters.push(ClusterScenario { name: "one more".to_owned(), ..largest.clone() });
-        scene.targets[id.0 as usize].clusters.push(new);
-        if let Some(load) = environment.loads.get(&like).copied() {
-            environment.loads.insert(new, load);
+    let target = &scenario.targets[id.0 as usize];
+    let target_clusters = scenario.clusters().filter(|(id, _)| target.clusters.contains(id));
+    if let Some((template, largest)) = target_clusters.max_by_key(|(_, cluster)| cluster.slots()) {
+        let new_id = ClusterId(u32::try_from(scenario.clusters.len()).unwrap_or(u32::MAX));
+        scenario.clusters.push(ClusterScenario { name: "one more".to_owned(), ..largest.clone() });
+        scenario.targets[id.0 as usize].clusters.push(new_id);
+        if let Some(load) = environment.loads.get(&template).copied() {
+            environment.loads.insert(new_id, load);
         }
-        if let Some(host) = environment.hosts.get(&like).cloned()
-            && environment.shares_host(like)
+        if let Some(host) = environment.hosts.get(&template).cloned()
+            && environment.shares_host(template)
         {
-            environment.hosts.insert(new, host);
+            environment.hosts.insert(new_id, host);
         }
     }
-    (scene, environment)
+    (scenario, environment)
 }
 
 /// With `processes: auto`, this is as if there was memory for more.
 fn more_processes(
-    mut scene: Scenario,
+    mut scenario: Scenario,
     mut environment: Environment,
     id: TargetId,
 ) -> (Scenario, Environment) {
-    for &id in &scene.targets[id.0 as usize].clusters {
-        let cluster = scene.clusters.get_mut(id.0 as usize);
+    for &id in &scenario.targets[id.0 as usize].clusters {
+        let cluster = scenario.clusters.get_mut(id.0 as usize);
         if let Some(slots) = cluster.and_then(|cluster| cluster.workers.first_mut()) {
             *slots += MORE_PROCESSES;
         }
         environment.loads.entry(id).and_modify(|load| load.processes += MORE_PROCESSES);
     }
-    (scene, environment)
+    (scenario, environment)
 }
 
 /// See [`TargetForecast::critical`].
-fn critical(course: &Course, id: TargetId) -> Vec<Bar> {
-    let bars = || course.bars.iter().filter(|bar| bar.target == id && bar.sealed);
-    let Some(last) = bars().max_by_key(|bar| bar.to) else {
+fn critical_path(simulated: &SimulatedRun, id: TargetId) -> Vec<GroupExecution> {
+    let executions =
+        || simulated.bars.iter().filter(|execution| execution.target == id && execution.sealed);
+    let Some(last) = executions().max_by_key(|execution| execution.to) else {
         return Vec::new();
     };
-    let session = |bar: &&Bar| bar.process.session == last.process.session;
-    let mut path: Vec<Bar> = bars().filter(session).filter(|bar| bar.serial).copied().collect();
-    let before = bars().filter(session).filter(|bar| !bar.serial).max_by_key(|bar| bar.to);
-    if let Some(before) = before {
-        let same = |bar: &&Bar| !bar.serial && bar.process == before.process;
-        path.extend(bars().filter(same).copied());
+    let in_last_session =
+        |execution: &&GroupExecution| execution.process.session == last.process.session;
+    let mut path: Vec<GroupExecution> = executions()
+        .filter(in_last_session)
+        .filter(|execution| execution.serial)
+        .copied()
+        .collect();
+    let last_parallel = executions()
+        .filter(in_last_session)
+        .filter(|execution| !execution.serial)
+        .max_by_key(|execution| execution.to);
+    if let Some(last_parallel) = last_parallel {
+        let on_same_process = |execution: &&GroupExecution| {
+            !execution.serial && execution.process == last_parallel.process
+        };
+        path.extend(executions().filter(on_same_process).copied());
     }
-    path.sort_by_key(|bar| bar.from);
+    path.sort_by_key(|execution| execution.from);
     path
 }
 

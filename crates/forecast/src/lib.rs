@@ -7,34 +7,38 @@
 
 mod bound;
 mod compat;
-mod course;
-mod draw;
 mod forecast;
 mod orders;
-mod play;
 mod process;
-mod rest;
-mod scene;
+mod random;
+mod remaining;
+mod scenario;
+mod schedule;
+mod simulation;
 mod throughput;
 mod workers;
 
 pub use bound::limit;
 pub use compat::Conditions;
-pub use course::{Bar, Course, Life};
-pub use draw::Draw;
 pub use forecast::{
     Forecast, ForecastError, MORE_PROCESSES, TargetForecast, forecast, planned, planned_course,
     planned_groups,
 };
 pub use orders::{Next, Orders};
-pub use play::{Takes, play, record};
-pub use rest::rest;
-pub use scene::{ClusterScenario, Costs, Scenario, TargetScenario};
+pub use random::SeededRng;
+pub use remaining::remaining_times;
+pub use scenario::{ClusterScenario, Costs, Scenario, TargetScenario};
+pub use schedule::{GroupExecution, ProcessLifetime, SimulatedRun};
+pub use simulation::{ActualDurations, record, simulate};
 
 /// The earlier names of the scenario types.
-pub use scene::{
+pub use scenario::{
     ClusterScenario as ClusterScene, Scenario as Scene, TargetScenario as TargetScene,
 };
 
 #[doc(hidden)]
-pub use {rest::rest_at, scene::Environment, throughput::Throughput};
+pub use {
+    remaining::remaining_times_with_throughput, scenario::Environment, throughput::Throughput,
+};
+
+pub use crate::compat::root_names::*;

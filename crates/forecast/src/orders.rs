@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 
 use multibeam_model::AttemptId;
-use multibeam_model::link::{ProcessNews, ProcessOrder, StopHow};
+use multibeam_model::link::{ProcessEvent, ProcessOrder, StopMode};
 
 /// The orders of one suite process that it has not carried out.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -20,7 +20,7 @@ pub struct Orders {
     /// For process 1: its serial groups, once the others have ended.
     pub serial: Option<VecDeque<AttemptId>>,
     /// How it is being stopped, if it is.
-    pub stop: Option<StopHow>,
+    pub stop: Option<StopMode>,
     /// Whether it skips every group without being stopped, for example because its before-suite has failed.
     pub skips: bool,
 }
@@ -52,7 +52,7 @@ pub enum Next {
 
 impl Orders {
     /// Takes an order. Returns its news, if there is any.
-    pub fn take(&mut self, order: ProcessOrder) -> Option<ProcessNews> {
+    pub fn take(&mut self, order: ProcessOrder) -> Option<ProcessEvent> {
         match order {
             ProcessOrder::Start(_) => {}
             ProcessOrder::HandOut { attempt } => {
@@ -62,11 +62,11 @@ impl Orders {
             ProcessOrder::TakeBack { attempt } => {
                 self.queued.take_if(|queued| *queued == attempt)?;
                 self.asked = true;
-                return Some(ProcessNews::GivenBack { attempt });
+                return Some(ProcessEvent::GivenBack { attempt });
             }
             ProcessOrder::NoMoreGroups => self.released = true,
             ProcessOrder::SerialPhase { attempts } => self.serial = Some(attempts.into()),
-            ProcessOrder::Stop(how) => self.stop = self.stop.max(Some(how)),
+            ProcessOrder::Stop(mode) => self.stop = self.stop.max(Some(mode)),
         }
         None
     }
@@ -74,11 +74,11 @@ impl Orders {
     /// Whether the running group is stopped as well, and not only what comes after it.
     #[must_use]
     pub fn is_interrupted(&self) -> bool {
-        self.stop > Some(StopHow::Recall)
+        self.stop > Some(StopMode::Recall)
     }
 
-    /// Decides what the process does now. `first` says whether it is process 1.
-    pub fn next(&mut self, first: bool) -> Next {
+    /// Decides what the process does now. `is_first_process` says whether it is process 1.
+    pub fn next(&mut self, is_first_process: bool) -> Next {
         let skips = self.skips || self.stop.is_some();
         let (attempt, asks) = if let Some(serial) = &mut self.serial {
             let Some(attempt) = serial.pop_front() else { return Next::Finish };
@@ -87,7 +87,7 @@ impl Orders {
             self.asked = !self.released;
             (attempt, self.asked)
         } else if self.released || self.stop.is_some() {
-            return if first { Next::Wait } else { Next::Finish };
+            return if is_first_process { Next::Wait } else { Next::Finish };
         } else if std::mem::replace(&mut self.asked, true) {
             return Next::Wait;
         } else {
@@ -115,7 +115,7 @@ mod tests {
         assert_eq!(orders.next(false), Next::Begin { attempt: attempt(1), asks: true });
         orders.take(ProcessOrder::HandOut { attempt: attempt(2) });
         let given_back = orders.take(ProcessOrder::TakeBack { attempt: attempt(2) });
-        assert_eq!(given_back, Some(ProcessNews::GivenBack { attempt: attempt(2) }));
+        assert_eq!(given_back, Some(ProcessEvent::GivenBack { attempt: attempt(2) }));
         assert_eq!(orders.take(ProcessOrder::TakeBack { attempt: attempt(2) }), None);
         assert_eq!(orders.next(false), Next::Wait, "it is known that it needs a group");
         orders.take(ProcessOrder::HandOut { attempt: attempt(3) });
@@ -125,13 +125,13 @@ mod tests {
     }
 
     #[test]
-    fn process_1_waits_for_the_others_and_skips_what_it_is_stopped_before() {
+    fn process_1_waits_for_the_others_and_skips_its_remaining_groups_when_stopped() {
         let mut orders = Orders::default();
         orders.take(ProcessOrder::NoMoreGroups);
         assert_eq!(orders.next(true), Next::Wait);
         orders.take(ProcessOrder::SerialPhase { attempts: vec![attempt(7), attempt(8)] });
         assert_eq!(orders.next(true), Next::Begin { attempt: attempt(7), asks: false });
-        orders.take(ProcessOrder::Stop(StopHow::Recall));
+        orders.take(ProcessOrder::Stop(StopMode::Recall));
         assert!(!orders.is_interrupted(), "the running group goes on");
         assert_eq!(orders.next(true), Next::Skip { attempt: attempt(8), asks: false });
         assert_eq!(orders.next(true), Next::Finish);

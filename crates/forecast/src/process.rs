@@ -28,12 +28,12 @@ pub(crate) struct Process {
     pub(crate) worker: WorkerId,
     pub(crate) target: TargetId,
     pub(crate) cluster: ClusterId,
-    pub(crate) since: Moment,
+    pub(crate) started_at: Moment,
     /// When it began its last group.
-    pub(crate) began: Moment,
+    pub(crate) group_started_at: Moment,
     pub(crate) stage: Stage,
     /// The number of the stage, so that timers of earlier stages can be recognised.
-    pub(crate) stages: u64,
+    pub(crate) stage_number: u64,
     pub(crate) orders: Orders,
 }
 

@@ -10,16 +10,16 @@ use multibeam_model::{Moment, TargetId};
 use multibeam_sched::Scheduler;
 
 /// The work of a spec besides its expected time, in seconds. The cluster makes and deletes a namespace for each.
-const OVERHEAD: f64 = 0.7;
+const SPEC_OVERHEAD_SECS: f64 = 0.7;
 
 /// After how many seconds a measurement counts half.
-const HALF_LIFE: f64 = 150.0;
+const HALF_LIFE_SECS: f64 = 150.0;
 
 /// How many seconds of measurements a prediction needs.
-const MIN_MEASURED: f64 = 25.0;
+const MIN_MEASURED_SECS: f64 = 25.0;
 
 /// How long the last specs take after they have begun.
-const TAIL: Duration = Duration::from_secs(5);
+const TAIL_TIME: Duration = Duration::from_secs(5);
 
 /// The rates at which the targets of a run get their work done.
 #[derive(Clone, Debug, Default)]
@@ -33,21 +33,22 @@ struct Rate {
     /// The work that waited then.
     waiting: f64,
     /// The work that began while the cluster was saturated, and the seconds that this took. Both fade.
-    begun: f64,
+    started_work: f64,
     seconds: f64,
 }
 
 impl Throughput {
     /// Measures a target. Call this every few seconds.
     pub fn measure(&mut self, scheduler: &Scheduler, target: TargetId, now: Moment) {
-        let work = |(time, weight): (Duration, f64)| time.as_secs_f64() * weight + OVERHEAD;
+        let work =
+            |(time, weight): (Duration, f64)| time.as_secs_f64() * weight + SPEC_OVERHEAD_SECS;
         let waiting = scheduler.backlog(target).map(work).sum();
         self.0.entry(target).or_default().measure(now, waiting, scheduler.is_saturated(target));
     }
 
     /// Whether the specs of a target have been slowing each other down.
     pub(crate) fn was_saturated(&self, target: TargetId) -> bool {
-        self.0.get(&target).is_some_and(|rate| rate.seconds >= MIN_MEASURED)
+        self.0.get(&target).is_some_and(|rate| rate.seconds >= MIN_MEASURED_SECS)
     }
 
     /// How long the waiting specs of a target will take. `None` if none waits, or if the rate is unknown.
@@ -60,18 +61,19 @@ impl Rate {
     fn measure(&mut self, now: Moment, waiting: f64, is_saturated: bool) {
         if is_saturated && self.waiting > 0.0 {
             let seconds = now.since(self.at).as_secs_f64();
-            let kept = (-seconds / HALF_LIFE).exp2();
-            self.begun = self.begun * kept + (self.waiting - waiting).max(0.0);
-            self.seconds = self.seconds * kept + seconds;
+            let decay = (-seconds / HALF_LIFE_SECS).exp2();
+            self.started_work = self.started_work * decay + (self.waiting - waiting).max(0.0);
+            self.seconds = self.seconds * decay + seconds;
         }
         (self.at, self.waiting) = (now, waiting);
     }
 
     fn time_left(&self) -> Option<Duration> {
         // A cluster that takes on less work than one process would is stuck, and not slow.
-        let is_known = self.seconds >= MIN_MEASURED && self.begun >= self.seconds / 2.0;
-        (is_known && self.waiting > 0.0)
-            .then(|| Duration::from_secs_f64(self.waiting * self.seconds / self.begun) + TAIL)
+        let is_known = self.seconds >= MIN_MEASURED_SECS && self.started_work >= self.seconds / 2.0;
+        (is_known && self.waiting > 0.0).then(|| {
+            Duration::from_secs_f64(self.waiting * self.seconds / self.started_work) + TAIL_TIME
+        })
     }
 }
 
@@ -80,14 +82,14 @@ mod tests {
     use super::*;
 
     /// The seconds that are left of 3,000 of work, after stretches of seconds, work per second, and saturation.
-    fn left_after(stretches: &[(u64, f64, bool)]) -> Option<u64> {
+    fn left_after(periods: &[(u64, f64, bool)]) -> Option<u64> {
         let mut rate = Rate { waiting: 3000.0, ..Rate::default() };
-        for (seconds, speed, is_saturated) in stretches {
+        for (seconds, speed, is_saturated) in periods {
             for _ in 0..*seconds {
                 rate.measure(rate.at + Duration::from_secs(1), rate.waiting - speed, *is_saturated);
             }
         }
-        rate.time_left().map(|left| (left - TAIL).as_secs_f64().round() as u64)
+        rate.time_left().map(|left| (left - TAIL_TIME).as_secs_f64().round() as u64)
     }
 
     #[test]

@@ -8,46 +8,50 @@ use std::path::Path;
 use memchr::memmem::Finder;
 
 /// The section with Go's string constants.
-const TEXTS: &str = ".rodata\0";
+const STRINGS_SECTION: &str = ".rodata\0";
 
 /// How much is read at once. It fits into the processor's cache.
 const WINDOW_BYTES: usize = 128 << 10;
 
 /// The start of the text with which Ginkgo notes in a binary which test function calls `RunSpecs`.
-const STAMP: &str = "ginkgo-suite-entrypoint[";
+const STAMP_PREFIX: &str = "ginkgo-suite-entrypoint[";
 
 /// The most bytes of the name in such a note.
 const MAX_NAME_BYTES: usize = 256;
 
 /// Whether a binary has a text as a constant.
-pub(crate) fn has_text(binary: &Path, text: &str) -> bool {
-    File::open(binary).is_ok_and(|file| find(&file, text).is_some())
+pub(crate) fn binary_contains_string(binary: &Path, text: &str) -> bool {
+    File::open(binary).is_ok_and(|file| find_string_offset(&file, text).is_some())
 }
 
 /// The flag for the linker that notes the test function with the specs.
-pub(crate) fn stamp(test: &str) -> String {
-    format!("-X github.com/onsi/ginkgo/v2/internal.SuiteEntrypoint={STAMP}{test}]")
+pub(crate) fn entrypoint_stamp_flag(test: &str) -> String {
+    format!("-X github.com/onsi/ginkgo/v2/internal.SuiteEntrypoint={STAMP_PREFIX}{test}]")
 }
 
-/// The test function with the specs, if the binary has a [`stamp`].
-pub(crate) fn stamped_test(binary: &Path) -> Option<String> {
+/// The test function with the specs, if the binary has a [`entrypoint_stamp_flag`].
+pub(crate) fn read_stamped_entrypoint(binary: &Path) -> Option<String> {
     let file = File::open(binary).ok()?;
     let mut name = [0; MAX_NAME_BYTES];
-    let length =
-        file.read_at(&mut name, find(&file, &format!("{STAMP}Test"))? + STAMP.len() as u64).ok()?;
+    let length = file
+        .read_at(
+            &mut name,
+            find_string_offset(&file, &format!("{STAMP_PREFIX}Test"))? + STAMP_PREFIX.len() as u64,
+        )
+        .ok()?;
     let text = String::from_utf8_lossy(&name[..length]);
     let (name, _) = text.split_once(']')?;
     name.chars().all(|c| c.is_alphanumeric() || c == '_').then(|| name.to_owned())
 }
 
 /// Where a text is among the constants, or in the whole file if it has no section for them.
-fn find(file: &File, text: &str) -> Option<u64> {
+fn find_string_offset(file: &File, text: &str) -> Option<u64> {
     let finder = Finder::new(text);
     let mut window = vec![0; WINDOW_BYTES + text.len()];
-    for start in find_section(file, TEXTS).unwrap_or(0..u64::MAX).step_by(WINDOW_BYTES) {
+    for start in find_section(file, STRINGS_SECTION).unwrap_or(0..u64::MAX).step_by(WINDOW_BYTES) {
         let length = file.read_at(&mut window, start).ok().filter(|length| *length > 0)?;
-        if let Some(at) = finder.find(&window[..length]) {
-            return Some(start + at as u64);
+        if let Some(offset) = finder.find(&window[..length]) {
+            return Some(start + offset as u64);
         }
     }
     None
@@ -55,26 +59,28 @@ fn find(file: &File, text: &str) -> Option<u64> {
 
 /// Where a section lies in a little-endian ELF file for 64 bits.
 fn find_section(file: &File, name: &str) -> Option<Range<u64>> {
-    let has = |offset: u64, text: &str| {
+    let has_bytes_at = |offset: u64, text: &str| {
         let mut bytes = vec![0; text.len()];
         file.read_exact_at(&mut bytes, offset).is_ok() && bytes == text.as_bytes()
     };
-    let number = |offset: u64, length: usize| {
+    let read_number = |offset: u64, length: usize| {
         let mut bytes = [0; 8];
         file.read_exact_at(&mut bytes[..length], offset).ok().map(|()| u64::from_le_bytes(bytes))
     };
-    if !has(0, "\x7fELF\x02\x01") {
+    if !has_bytes_at(0, "\x7fELF\x02\x01") {
         return None;
     }
     // The fields are e_shoff, e_shnum, and e_shstrndx of the file, and sh_name, sh_offset, and sh_size of a section.
-    let (table, count, names) = (number(0x28, 8)?, number(0x3c, 2)?, number(0x3e, 2)?);
-    let field =
-        |index: u64, offset, length| number(table.checked_add(64 * index + offset)?, length);
-    let names = field(names, 0x18, 8)?;
-    for index in 0..count {
-        if has(names.checked_add(field(index, 0, 4)?)?, name) {
-            let start = field(index, 0x18, 8)?;
-            return Some(start..start.checked_add(field(index, 0x20, 8)?)?);
+    let (section_table, section_count, name_section) =
+        (read_number(0x28, 8)?, read_number(0x3c, 2)?, read_number(0x3e, 2)?);
+    let section_field = |index: u64, offset, length| {
+        read_number(section_table.checked_add(64 * index + offset)?, length)
+    };
+    let name_section = section_field(name_section, 0x18, 8)?;
+    for index in 0..section_count {
+        if has_bytes_at(name_section.checked_add(section_field(index, 0, 4)?)?, name) {
+            let start = section_field(index, 0x18, 8)?;
+            return Some(start..start.checked_add(section_field(index, 0x20, 8)?)?);
         }
     }
     None
@@ -87,11 +93,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_program_is_searched_only_in_its_constants() {
+    fn only_the_constants_of_a_binary_are_searched() {
         let program = std::env::current_exe().unwrap();
-        assert!(has_text(&program, "a constant of this test"));
+        assert!(binary_contains_string(&program, "a constant of this test"));
         // The names of sections are at the end of the file.
-        assert!(!has_text(&program, &".SHSTRTAB\0".to_lowercase()));
+        assert!(!binary_contains_string(&program, &".SHSTRTAB\0".to_lowercase()));
     }
 
     proptest! {
@@ -105,7 +111,7 @@ mod tests {
             bytes.extend(b"main.Last");
             let file = tempfile::NamedTempFile::new().unwrap();
             std::fs::write(&file, bytes).unwrap();
-            prop_assert_eq!(["main.Last", "main.Not"].map(|text| has_text(file.path(), text)), [true, false]);
+            prop_assert_eq!(["main.Last", "main.Not"].map(|text| binary_contains_string(file.path(), text)), [true, false]);
         }
     }
 }

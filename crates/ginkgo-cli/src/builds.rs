@@ -12,16 +12,16 @@ use tokio::process::Command;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
-use crate::binary::stamp;
-use crate::flags::{CommandLine, Purpose};
-use crate::packages::{self, Package, relative};
-use crate::project::go;
+use crate::binary::entrypoint_stamp_flag;
+use crate::context::GinkgoCliContext;
+use crate::flags::{CommandLine, FlagPurpose};
+use crate::packages::{self, Package, relative_path};
+use crate::project::go_command;
 use crate::release::{PRINTS_BUILT_PATH, STRIPS_SYMBOLS};
-use crate::surroundings::Surroundings;
 
 /// What came of a build.
 #[derive(Clone, Debug)]
-pub(crate) enum Built {
+pub(crate) enum BuildOutcome {
     /// The test binary, and the messages of the compiler.
     Binary(PathBuf, String),
     /// Build tags leave out all tests of the package.
@@ -30,50 +30,51 @@ pub(crate) enum Built {
 }
 
 /// Builds that go on in the background, in the order of their packages. Each package is built once.
-pub(crate) struct Builds {
+pub(crate) struct BackgroundBuilds {
     /// The finished builds, by the number of the package.
-    done: BTreeMap<usize, Built>,
-    results: mpsc::UnboundedReceiver<(usize, Built)>,
+    outcomes: BTreeMap<usize, BuildOutcome>,
+    results: mpsc::UnboundedReceiver<(usize, BuildOutcome)>,
     interrupts: watch::Receiver<u32>,
     /// The binary of each package that is built here, and whether there was such a file before.
     outputs: BTreeMap<usize, (PathBuf, bool)>,
     /// Once this is set, no further build begins.
-    is_over: Arc<AtomicBool>,
+    is_stopped: Arc<AtomicBool>,
     /// Dropping this kills the builds.
     task: JoinSet<()>,
 }
 
-impl Builds {
-    /// Starts the builds for a command line that is given in the directory `here`. `output` names the binary of a package.
+impl BackgroundBuilds {
+    /// Starts the builds for a command line that is given in the directory `working_dir`. `binary_path` names the binary of a package.
     pub(crate) fn start(
         packages: &[Package],
-        line: &CommandLine,
-        here: &Path,
+        command_line: &CommandLine,
+        working_dir: &Path,
         interrupts: watch::Receiver<u32>,
-        output: impl Fn(&Package) -> PathBuf,
+        binary_path: impl Fn(&Package) -> PathBuf,
     ) -> Self {
         let (sender, results) = mpsc::unbounded_channel();
         let (mut done, mut builds) = (BTreeMap::new(), Vec::new());
         let mut outputs = BTreeMap::new();
-        let is_over = Arc::new(AtomicBool::new(false));
+        let is_stopped = Arc::new(AtomicBool::new(false));
         for package in packages {
             if let Some(binary) = &package.binary {
-                done.insert(package.number, Built::Binary(binary.clone(), String::new()));
+                done.insert(package.number, BuildOutcome::Binary(binary.clone(), String::new()));
                 continue;
             }
-            let (binary, sender, package) = (output(package), sender.clone(), package.clone());
+            let (binary, sender, package) = (binary_path(package), sender.clone(), package.clone());
             outputs.insert(package.number, (binary.clone(), binary.exists()));
-            let go = compiler(&package, line, here, &binary);
-            let is_over = Arc::clone(&is_over);
+            let go = compile_command(&package, command_line, working_dir, &binary);
+            let is_stopped = Arc::clone(&is_stopped);
             builds.push(async move {
-                if !is_over.load(Ordering::Relaxed) {
+                if !is_stopped.load(Ordering::Relaxed) {
                     // The command may have been interrupted.
                     let _ = sender.send((package.number, compile(go, &package.name, binary).await));
                 }
             });
         }
-        let processors = || std::thread::available_parallelism().map_or(1, NonZero::get);
-        let compilers = line.count("compilers").map_or_else(processors, |count| count as usize);
+        let cpus = || std::thread::available_parallelism().map_or(1, NonZero::get);
+        let compilers =
+            command_line.numeric_flag("compilers").map_or_else(cpus, |count| count as usize);
         let mut task = JoinSet::new();
         task.spawn(async move {
             let mut builds = builds.into_iter();
@@ -83,23 +84,23 @@ impl Builds {
             }
             stream::iter(builds).buffer_unordered(compilers).collect().await
         });
-        Self { done, results, interrupts, outputs, is_over, task }
+        Self { outcomes: done, results, interrupts, outputs, is_stopped, task }
     }
 
     /// Ends the builds, and removes what they have written.
     ///
     /// Like Ginkgo, this waits for those that have begun, unless the user interrupts. A `go` that is killed leaves its
     /// temporary files, and its children may still write the binary.
-    pub(crate) async fn remove(mut self) {
-        self.is_over.store(true, Ordering::Relaxed);
+    pub(crate) async fn clean_up(mut self) {
+        self.is_stopped.store(true, Ordering::Relaxed);
         tokio::select! {
             _ = self.task.join_next() => {}
             Ok(_) = self.interrupts.wait_for(|count| *count > 0) => {}
         }
         self.task.shutdown().await;
-        self.done.extend(std::iter::from_fn(|| self.results.try_recv().ok()));
-        for (number, (binary, was_there)) in self.outputs {
-            if !was_there || matches!(self.done.get(&number), Some(Built::Binary(..))) {
+        self.outcomes.extend(std::iter::from_fn(|| self.results.try_recv().ok()));
+        for (number, (binary, existed)) in self.outputs {
+            if !existed || matches!(self.outcomes.get(&number), Some(BuildOutcome::Binary(..))) {
                 // The build may not have got that far.
                 let _ = std::fs::remove_file(binary);
             }
@@ -107,51 +108,61 @@ impl Builds {
     }
 
     /// Waits for the build of a package. `None` if the user has interrupted the command.
-    pub(crate) async fn get(&mut self, package: &Package) -> Option<Built> {
-        while !self.done.contains_key(&package.number) {
+    pub(crate) async fn wait_for(&mut self, package: &Package) -> Option<BuildOutcome> {
+        while !self.outcomes.contains_key(&package.number) {
             tokio::select! {
-                result = self.results.recv() => self.done.extend([result?]),
+                result = self.results.recv() => self.outcomes.extend([result?]),
                 Ok(_) = self.interrupts.wait_for(|count| *count > 0) => return None,
             }
         }
-        self.done.get(&package.number).filter(|_| *self.interrupts.borrow() == 0).cloned()
+        self.outcomes.get(&package.number).filter(|_| *self.interrupts.borrow() == 0).cloned()
     }
 }
 
 /// `ginkgo build`: leaves the binary of each package in its directory, or where `-o` says.
 pub(crate) async fn build_command(
-    line: &CommandLine,
-    here: &Path,
-    around: &mut Surroundings<'_>,
+    command_line: &CommandLine,
+    working_dir: &Path,
+    context: &mut GinkgoCliContext<'_>,
 ) -> Result<u8, Error> {
-    let mut packages = packages::find(line, here)?;
-    packages.retain(|package| package.binary.is_none() && !package.is_skipped(line));
+    let mut packages = packages::find(command_line, working_dir)?;
+    packages.retain(|package| package.binary.is_none() && !package.is_skipped(command_line));
     if packages.is_empty() {
         return Err(Error::input("Found no test suites"));
     }
-    packages::mismatch(&packages, line).into_iter().for_each(|warning| around.say(warning));
-    let shown = |package: &Package| match line.get("o") {
-        Some(file) if !here.join(file).is_dir() => file.to_owned(),
+    packages::version_mismatch_warning(&packages, command_line)
+        .into_iter()
+        .for_each(|warning| context.print_line(warning));
+    let display_path = |package: &Package| match command_line.flag_value("o") {
+        Some(file) if !working_dir.join(file).is_dir() => file.to_owned(),
         Some(directory) => format!("{directory}/{}.test", package.name),
-        None => format!("{}/{}.test", package.shown, package.name).trim_start_matches("./").into(),
+        None => format!("{}/{}.test", package.display_path, package.name)
+            .trim_start_matches("./")
+            .into(),
     };
-    let output = |package: &Package| here.join(shown(package));
-    let mut builds = Builds::start(&packages, line, here, around.interrupts.clone(), output);
+    let binary_path = |package: &Package| working_dir.join(display_path(package));
+    let mut builds = BackgroundBuilds::start(
+        &packages,
+        command_line,
+        working_dir,
+        context.interrupts.clone(),
+        binary_path,
+    );
     let mut status = Ok(0);
     for package in &packages {
-        match builds.get(package).await {
+        match builds.wait_for(package).await {
             None => return Ok(1),
-            Some(Built::Binary(_, said)) if !line.release.is_since(PRINTS_BUILT_PATH) => {
-                around.say(format_args!("{said}Compiled {}.test", package.name))
+            Some(BuildOutcome::Binary(_, compiler_output))
+                if !command_line.release.is_at_least(PRINTS_BUILT_PATH) =>
+            {
+                context.print_line(format_args!("{compiler_output}Compiled {}.test", package.name))
             }
-            Some(Built::Binary(_, said)) => {
-                around.say(format_args!("{said}Compiled {}", shown(package)))
-            }
-            Some(Built::NoTests) => {
-                around.say(format_args!("Skipping {} (no test files)", package.shown))
-            }
-            Some(Built::Failed(said)) => {
-                around.say(said);
+            Some(BuildOutcome::Binary(_, compiler_output)) => context
+                .print_line(format_args!("{compiler_output}Compiled {}", display_path(package))),
+            Some(BuildOutcome::NoTests) => context
+                .print_line(format_args!("Skipping {} (no test files)", package.display_path)),
+            Some(BuildOutcome::Failed(compiler_output)) => {
+                context.print_line(compiler_output);
                 status = Err(Error::input("Failed to compile all tests"));
             }
         }
@@ -159,57 +170,70 @@ pub(crate) async fn build_command(
     status
 }
 
-fn compiler(package: &Package, line: &CommandLine, here: &Path, binary: &Path) -> Command {
-    let mut go = go();
+fn compile_command(
+    package: &Package,
+    command_line: &CommandLine,
+    working_dir: &Path,
+    binary: &Path,
+) -> Command {
+    let mut go = go_command();
     go.current_dir(&package.directory).env("PWD", &package.directory);
-    let mut flags = line.exported(Purpose::Build, "--");
+    let mut flags = command_line.forwarded_args(FlagPurpose::Build, "--");
     flags.retain(|flag| !flag.starts_with("--ldflags="));
-    flags.extend(linker_flags(package, line).map(|flags| format!("--ldflags={flags}")));
+    flags.extend(linker_flags(package, command_line).map(|flags| format!("--ldflags={flags}")));
     go.args(["test", "-c", "./", "-o"]).arg(binary).args(flags);
-    go.args(line.has("coverprofile").then_some("-cover"));
-    if let Some(patterns) = line.get("coverpkg") {
-        let back = relative(here, &package.directory);
-        let from_package = |pattern: &str| match pattern.trim().strip_prefix("./") {
-            Some(rest) => format!("./{back}/{rest}"),
+    go.args(command_line.has_flag("coverprofile").then_some("-cover"));
+    if let Some(patterns) = command_line.flag_value("coverpkg") {
+        let to_working_dir = relative_path(working_dir, &package.directory);
+        let relative_to_package = |pattern: &str| match pattern.trim().strip_prefix("./") {
+            Some(rest) => format!("./{to_working_dir}/{rest}"),
             None => pattern.trim().to_owned(),
         };
-        let patterns: Vec<String> = patterns.split(',').map(from_package).collect();
+        let patterns: Vec<String> = patterns.split(',').map(relative_to_package).collect();
         go.arg(format!("-coverpkg={}", patterns.join(",")));
     }
     go
 }
 
 /// The value of `-ldflags` that Ginkgo builds with. Any value replaces the one in `GOFLAGS`.
-fn linker_flags(package: &Package, line: &CommandLine) -> Option<String> {
-    let strips = !line.is_build && line.release.is_since(STRIPS_SYMBOLS);
-    let has_none_in_goflags = || {
-        let output =
-            go().into_std().args(["env", "GOFLAGS"]).current_dir(&package.directory).output();
+fn linker_flags(package: &Package, command_line: &CommandLine) -> Option<String> {
+    let strips_symbols = !command_line.is_build && command_line.release.is_at_least(STRIPS_SYMBOLS);
+    let goflags_lacks_ldflags = || {
+        let output = go_command()
+            .into_std()
+            .args(["env", "GOFLAGS"])
+            .current_dir(&package.directory)
+            .output();
         output.is_ok_and(|output| !String::from_utf8_lossy(&output.stdout).contains("ldflags"))
     };
-    match (line.get("ldflags").or(strips.then_some("-w -s")), package.test_with_specs()) {
+    match (
+        command_line.flag_value("ldflags").or(strips_symbols.then_some("-w -s")),
+        package.entrypoint_test(),
+    ) {
         (Some(flags), Some(test)) if flags.starts_with('-') => {
-            Some(format!("{flags} {}", stamp(&test)))
+            Some(format!("{flags} {}", entrypoint_stamp_flag(&test)))
         }
-        (None, Some(test)) if has_none_in_goflags() => Some(stamp(&test)),
+        (None, Some(test)) if goflags_lacks_ldflags() => Some(entrypoint_stamp_flag(&test)),
         (flags, _) => flags.map(str::to_owned),
     }
 }
 
-async fn compile(mut go: Command, name: &str, binary: PathBuf) -> Built {
-    let failed = |why: String| Built::Failed(format!("Failed to compile {name}:\n\n{why}"));
+async fn compile(mut go: Command, name: &str, binary: PathBuf) -> BuildOutcome {
+    let failed =
+        |reason: String| BuildOutcome::Failed(format!("Failed to compile {name}:\n\n{reason}"));
     // `GINKGO_GOBINARY` may name a program that does not make the directory. If this fails, the build says why.
     let _ = binary.parent().map(std::fs::create_dir_all);
     let output = match go.output().await {
         Ok(output) => output,
         Err(error) => return failed(format!("cannot start go: {error}")),
     };
-    let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    if output.status.success() && said.contains("[no test files]") {
-        Built::NoTests
+    let compiler_output =
+        String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    if output.status.success() && compiler_output.contains("[no test files]") {
+        BuildOutcome::NoTests
     } else if output.status.success() && binary.exists() {
-        Built::Binary(binary, said)
+        BuildOutcome::Binary(binary, compiler_output)
     } else {
-        failed(said)
+        failed(compiler_output)
     }
 }

@@ -11,23 +11,23 @@ use multibeam_runner::suites::cache;
 const KEPT_RUNS: usize = 5;
 
 /// The directory in `section` for a module or suite at `path`. It may not exist yet.
-pub(crate) fn directory_for(section: &str, path: &Path, notices: &Notices) -> PathBuf {
-    let hash = hash(path);
+pub(crate) fn cache_directory_for(section: &str, path: &Path, notices: &Notices) -> PathBuf {
+    let hash = path_hash(path);
     let name = path.file_name().unwrap_or_default().display();
     cache::directory(notices).join(section).join(format!("{name}-{hash:08x}"))
 }
 
-pub(crate) fn hash(path: &Path) -> u32 {
+pub(crate) fn path_hash(path: &Path) -> u32 {
     (BuildHasherDefault::<DefaultHasher>::new().hash_one(path) >> 32) as u32
 }
 
 /// Makes room for a new run in a directory of runs. Only runs that are over are removed.
-pub(crate) fn remove_old_runs(directory: &Path, is_over: impl Fn(&Path) -> bool) {
+pub(crate) fn remove_old_runs(directory: &Path, is_finished: impl Fn(&Path) -> bool) {
     let paths = fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
     let mut runs = Vec::from_iter(paths.filter(|path| path.is_dir()));
     // The names begin with their time.
     runs.sort();
-    for run in runs.iter().rev().skip(KEPT_RUNS - 1).filter(|run| is_over(run)) {
+    for run in runs.iter().rev().skip(KEPT_RUNS - 1).filter(|run| is_finished(run)) {
         // Another command may remove it at the same time.
         let _ = fs::remove_dir_all(run);
     }

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use multibeam_runner::error::OrFail as _;
 use multibeam_runner::{Error, ErrorKind};
-use multibeam_worker::internal::parents;
+use multibeam_worker::internal::parent_pids;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tokio::process::Command;
@@ -22,7 +22,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
 /// Answers `?` with an empty line. Any other line lists the processes to kill when the input ends.
-const WATCHDOG: &str = r#"trap '' HUP QUIT USR1
+const WATCHDOG_SCRIPT: &str = r#"trap '' HUP QUIT USR1
 while read -r line; do if [ "$line" = '?' ]; then echo; else pids=$line; fi; done
 kill -9 $pids"#;
 
@@ -33,7 +33,7 @@ const SIGNAL_WINDOW: Duration = Duration::from_millis(30);
 const REPORT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The processes of one suite. Those that still run are killed when this is dropped.
-pub(crate) struct Children {
+pub(crate) struct ChildProcesses {
     /// The processes that run, by the order of their start.
     pids: BTreeMap<usize, Pid>,
     exits: JoinSet<(usize, io::Result<ExitStatus>)>,
@@ -47,7 +47,7 @@ pub(crate) struct Children {
     kill_at: Option<Instant>,
 }
 
-impl Children {
+impl ChildProcesses {
     /// Starts the commands.
     pub(crate) fn start(
         commands: impl IntoIterator<Item = Command>,
@@ -106,8 +106,8 @@ impl Children {
                 Ok(()) = self.interrupts.changed() => {
                     self.interrupt_at.get_or_insert(Instant::now() + SIGNAL_WINDOW);
                 }
-                () = alarm(&mut self.interrupt_at) => self.interrupt(),
-                () = alarm(&mut self.kill_at) => self.signal(Signal::SIGKILL),
+                () = wait_and_clear_deadline(&mut self.interrupt_at) => self.interrupt(),
+                () = wait_and_clear_deadline(&mut self.kill_at) => self.signal(Signal::SIGKILL),
             }
         }
     }
@@ -125,9 +125,10 @@ impl Children {
     }
 
     fn signal(&self, signal: Signal) {
-        let mut below = if self.signals_grandchildren { parents() } else { BTreeMap::new() };
-        below.retain(|_, parent| self.pids().any(|pid| pid.as_raw() == *parent));
-        for pid in self.pids().chain(below.into_keys().map(Pid::from_raw)) {
+        let mut grandchildren =
+            if self.signals_grandchildren { parent_pids() } else { BTreeMap::new() };
+        grandchildren.retain(|_, parent| self.pids().any(|pid| pid.as_raw() == *parent));
+        for pid in self.pids().chain(grandchildren.into_keys().map(Pid::from_raw)) {
             // The process may have ended a moment ago.
             let _ = kill(pid, signal);
         }
@@ -142,10 +143,10 @@ impl Children {
 }
 
 /// Waits until the time that is set, and clears it.
-async fn alarm(time: &mut Option<Instant>) {
-    let Some(due) = *time else { return std::future::pending().await };
+async fn wait_and_clear_deadline(deadline: &mut Option<Instant>) {
+    let Some(due) = *deadline else { return std::future::pending().await };
     sleep_until(due).await;
-    *time = None;
+    *deadline = None;
 }
 
 struct Watchdog(Child);
@@ -153,7 +154,11 @@ struct Watchdog(Child);
 impl Watchdog {
     fn start() -> Option<Self> {
         let mut shell = std::process::Command::new("/bin/sh");
-        shell.args(["-c", WATCHDOG]).env_clear().stdin(Stdio::piped()).stdout(Stdio::piped());
+        shell
+            .args(["-c", WATCHDOG_SCRIPT])
+            .env_clear()
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped());
         shell.stderr(Stdio::null()).spawn().ok().map(Self)
     }
 

@@ -13,68 +13,75 @@ use multibeam_runner::suites::arguments::Arguments;
 use multibeam_runner::{Error, ReportDir};
 use multibeam_worker::discover::KUBERNETES_SUITE;
 
-use crate::binary::has_text;
-use crate::labels::labels;
+use crate::binary::binary_contains_string;
+use crate::context::palette_from_args;
+use crate::labels::labels_from_env;
 use crate::packages::Package;
-use crate::reports::Format;
-use crate::suite::{DRY_RUN, OTHER_REPORTS, Suite, take_console, take_reports};
-use crate::surroundings::palette;
+use crate::reports::ReportFormat;
+use crate::suite::{
+    DRY_RUN_FLAGS, GINKGO_ONLY_REPORT_FLAGS, SuiteInvocation, take_console_settings,
+    take_report_flags,
+};
 
 /// Stands for no time limit.
-const NO_LIMIT: Duration = Duration::from_secs(30 * 86_400);
+const NO_TIME_LIMIT: Duration = Duration::from_secs(30 * 86_400);
 
 /// How long a cluster may take to answer. Otherwise it is left to the suite.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// One suite, as the runner and the console need it.
 #[derive(Debug)]
-pub(crate) struct Described {
+pub(crate) struct EngineRunConfig {
     pub(crate) spec: RunSpec,
     pub(crate) console: Settings,
     pub(crate) palette: Palette,
     pub(crate) report_dir: Option<ReportDir>,
-    pub(crate) reports: Vec<(Format, PathBuf)>,
+    pub(crate) reports: Vec<(ReportFormat, PathBuf)>,
 }
 
 /// Describes the run of a suite with the engine.
-pub(crate) async fn describe(suite: &Suite<'_>) -> Result<Described, Error> {
-    let Suite { package, binary, processes, .. } = *suite;
+pub(crate) async fn engine_run_config(
+    suite: &SuiteInvocation<'_>,
+) -> Result<EngineRunConfig, Error> {
+    let SuiteInvocation { package, binary, processes, .. } = *suite;
     let mut args = Vec::from_iter(suite.profile_argument("").into_iter().chain(suite.args.clone()));
-    take_switch(&mut args, DRY_RUN);
-    let Arguments { focus, skip, label_filter, timeout, seed, fail_fast, mut rest } =
+    take_switch(&mut args, DRY_RUN_FLAGS);
+    let Arguments { focus, skip, label_filter, timeout, seed, fail_fast, rest: mut other_args } =
         Arguments::of(&args)?;
-    for flag in OTHER_REPORTS {
-        if take(&mut rest, &[flag]).iter().any(|file| !file.is_empty()) {
+    for flag in GINKGO_ONLY_REPORT_FLAGS {
+        if take(&mut other_args, &[flag]).iter().any(|file| !file.is_empty()) {
             return Err(Error::input(format!("--{flag} is not supported")));
         }
     }
     // The suite reads relative paths from its own directory.
     let directory = &package.directory;
-    let reports = take_reports(&mut rest, directory);
+    let reports = take_report_flags(&mut other_args, directory);
     // A suite may put other files beside its reports. That of Kubernetes does not, and its reports are large.
-    if !reports.is_empty() && !has_text(binary, KUBERNETES_SUITE) {
-        rest.splice(..0, reports.iter().map(|(format, path)| format.argument(path)));
+    if !reports.is_empty() && !binary_contains_string(binary, KUBERNETES_SUITE) {
+        other_args.splice(..0, reports.iter().map(|(format, path)| format.argument(path)));
     }
-    let console = take_console(&mut rest)?;
+    let console = take_console_settings(&mut other_args)?;
     // With Ginkgo's own flag, the process that fails begins no other spec, and the others are interrupted.
     if fail_fast == Some(true) {
-        rest.insert(0, "--ginkgo.fail-fast=true".to_owned());
+        other_args.insert(0, "--ginkgo.fail-fast=true".to_owned());
     }
-    let report_dir = ReportDir::in_arguments(&rest);
+    let report_dir = ReportDir::in_arguments(&other_args);
     let report_dir = report_dir.map(|dir| ReportDir { path: directory.join(&dir.path), ..dir });
     if report_dir.is_none() {
-        take(&mut rest, &["report-dir"]);
+        take(&mut other_args, &["report-dir"]);
     }
     let mut limits = Limits { cleanup: false, ..Limits::default() };
     // Ginkgo waits this long for the interrupted node, and again for each node of the clean-up.
-    let grace = value_of(&rest, "ginkgo.grace-period").and_then(|value| duration(&value));
-    limits.grace = (limits.grace + grace.unwrap_or(limits.grace)).saturating_mul(5).min(NO_LIMIT);
+    let grace = value_of(&other_args, "ginkgo.grace-period").and_then(|value| duration(&value));
+    limits.grace =
+        (limits.grace + grace.unwrap_or(limits.grace)).saturating_mul(5).min(NO_TIME_LIMIT);
     // Suites that run in one process may rely on their order.
     limits.concurrency.per_cluster = (processes == 1).then_some(1);
-    let (name, cluster) = (name_of(package), cluster(&rest, directory, processes).await);
+    let (name, cluster) =
+        (run_name(package), detect_cluster(&other_args, directory, processes).await);
     let suite = SuiteSpec {
         binary: binary.to_string_lossy().into_owned(),
-        args: rest,
+        args: other_args,
         env: Default::default(),
         working_dir: Some(directory.to_string_lossy().into_owned()),
         focus,
@@ -83,14 +90,14 @@ pub(crate) async fn describe(suite: &Suite<'_>) -> Result<Described, Error> {
         // The engine counts whole seconds.
         timeout: timeout
             .filter(|timeout| !timeout.is_zero())
-            .map_or(NO_LIMIT, |timeout| Duration::from_secs_f64(timeout.as_secs_f64().ceil())),
+            .map_or(NO_TIME_LIMIT, |timeout| Duration::from_secs_f64(timeout.as_secs_f64().ceil())),
         flake_attempts: 1,
         images: ImageSource::default(),
     };
     let target = TargetSpec {
         name: name.clone(),
         dir_name: name.clone(),
-        labels: labels()?,
+        labels: labels_from_env()?,
         suite,
         suite_digest: None,
         clusters: vec![0],
@@ -108,13 +115,13 @@ pub(crate) async fn describe(suite: &Suite<'_>) -> Result<Described, Error> {
         matrix_junit: false,
         pods: None,
     };
-    Ok(Described { spec, console, palette: palette(&args), report_dir, reports })
+    Ok(EngineRunConfig { spec, console, palette: palette_from_args(&args), report_dir, reports })
 }
 
 /// The cluster of the suite's `--kubeconfig`, if it answers. The suite may also make it itself, or need none.
-async fn cluster(args: &[String], directory: &Path, processes: u32) -> ClusterSpec {
+async fn detect_cluster(args: &[String], directory: &Path, processes: u32) -> ClusterSpec {
     let value = |name| value_of(args, name).filter(|value| !value.is_empty());
-    let none = ClusterSpec {
+    let placeholder = ClusterSpec {
         name: "local".to_owned(),
         kubeconfig: None,
         context: None,
@@ -122,27 +129,29 @@ async fn cluster(args: &[String], directory: &Path, processes: u32) -> ClusterSp
         processes,
     };
     let path = value("kubeconfig").map(|path| directory.join(path));
-    let Some(path) = path.filter(|path| path.is_file()) else { return none };
-    let named = ClusterSpec {
+    let Some(path) = path.filter(|path| path.is_file()) else { return placeholder };
+    let from_kubeconfig = ClusterSpec {
         name: "cluster".to_owned(),
         kubeconfig: Some(path.to_string_lossy().into_owned()),
         context: value("context").or_else(|| value("kube-context")),
-        ..none.clone()
+        ..placeholder.clone()
     };
-    let access = Access::from(&named);
+    let access = Access::from(&from_kubeconfig);
     // A shard without the version of its cluster cannot be merged with the others.
     let limit = if is_shard() { 12 * CONNECT_TIMEOUT } else { CONNECT_TIMEOUT };
     match tokio::time::timeout(limit, Cluster::connect(&access, Timeouts::default())).await {
-        Ok(Ok(_)) => named,
-        _ => none,
+        Ok(Ok(_)) => from_kubeconfig,
+        _ => placeholder,
     }
 }
 
 /// The name of the run and its target, which all shards of a suite share: that of the binary, or the package's path.
-pub(crate) fn name_of(package: &Package) -> String {
+pub(crate) fn run_name(package: &Package) -> String {
     let name = if package.binary.is_some() { package.name.clone() } else { package.flat_name() };
-    let cell = std::env::var("MULTIBEAM_NAME").ok().filter(|cell| !cell.is_empty());
-    let name = cell.map_or_else(|| name.clone(), |cell| format!("{name}-{cell}"));
+    let matrix_cell =
+        std::env::var("MULTIBEAM_NAME").ok().filter(|matrix_cell| !matrix_cell.is_empty());
+    let name =
+        matrix_cell.map_or_else(|| name.clone(), |matrix_cell| format!("{name}-{matrix_cell}"));
     let name = name.replace(|c: char| !c.is_ascii_alphanumeric() && c != '_', "-");
     let name = name[name.len().saturating_sub(MAX_PLAIN_NAME)..].trim_matches(['-', '_']);
     if is_target_name(name) { name.to_owned() } else { format!("suite-{name}") }

@@ -11,8 +11,8 @@
 
 mod counter;
 mod filter;
-mod memory;
 mod output;
 pub(crate) mod parallel;
 mod session;
 pub(crate) mod single;
+mod suite_cache;

@@ -8,13 +8,13 @@ use multibeam_ginkgo::report::duration::display;
 use multibeam_ginkgo::version::Version;
 use multibeam_runner::Error;
 
-use self::Purpose::{Build, Foreign, Ignored, Own, Suite};
-use self::Value::{List, Number, Switch, Text, Time};
-use crate::release::{IS_STRICT, PASSES_SEED_ZERO, Release, TRIMS_SKIPPED};
+use self::FlagPurpose::{Build, Cli, Delegated, Ignored, Suite};
+use self::ValueType::{List, Number, Switch, Text, Time};
+use crate::release::{GinkgoRelease, PASSES_SEED_ZERO, STRICT_ARGUMENTS, TRIMS_SKIP_PACKAGE};
 
 /// What a flag takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Value {
+enum ValueType {
     Switch,
     Number,
     Time,
@@ -25,9 +25,9 @@ enum Value {
 
 /// Who a flag is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Purpose {
+pub(crate) enum FlagPurpose {
     /// This command.
-    Own,
+    Cli,
     /// The suite, with `ginkgo.` before its name.
     Suite,
     /// `go test -c`.
@@ -35,18 +35,18 @@ pub(crate) enum Purpose {
     /// Nobody: it changes neither what runs nor what is written.
     Ignored,
     /// Ginkgo's own command, which then gets the whole command line.
-    Foreign,
+    Delegated,
 }
 
 /// The flags by purpose and value. Other spellings follow a name after `|`.
-const TABLE: &[(Purpose, Value, &str)] = &[
-    (Own, Switch, "p r keep-going|keepGoing until-it-fails|untilItFails"),
-    (Own, Switch, "require-suite|requireSuite randomize-suites|randomizeSuites"),
-    (Own, Switch, "keep-separate-reports keep-separate-coverprofiles"),
-    (Own, Number, "procs|nodes repeat compilers"),
-    (Own, Text, "output-dir|outputdir skip-package|skipPackage coverprofile coverpkg o"),
-    (Own, Text, "json-report junit-report|reportFile"),
-    (Own, Time, "timeout"),
+const FLAGS: &[(FlagPurpose, ValueType, &str)] = &[
+    (Cli, Switch, "p r keep-going|keepGoing until-it-fails|untilItFails"),
+    (Cli, Switch, "require-suite|requireSuite randomize-suites|randomizeSuites"),
+    (Cli, Switch, "keep-separate-reports keep-separate-coverprofiles"),
+    (Cli, Number, "procs|nodes repeat compilers"),
+    (Cli, Text, "output-dir|outputdir skip-package|skipPackage coverprofile coverpkg o"),
+    (Cli, Text, "json-report junit-report|reportFile"),
+    (Cli, Time, "timeout"),
     (Suite, Switch, "randomize-all|randomizeAllSpecs dry-run|dryRun"),
     (Suite, Switch, "fail-fast|failFast|test.failfast fail-on-pending|failOnPending fail-on-empty"),
     (Suite, Switch, "no-color|noColor v vv succinct trace"),
@@ -62,113 +62,120 @@ const TABLE: &[(Purpose, Value, &str)] = &[
     (Ignored, Switch, "regexScansFilePath debug progress noisyPendings noisySkippings"),
     (Ignored, Switch, "stream notify always-emit-ginkgo-writer"),
     (Ignored, Text, "slowSpecThreshold slow-spec-threshold"),
-    (Foreign, Text, "blockprofile cpuprofile memprofile mutexprofile execution-trace"),
-    (Foreign, Number, "blockprofilerate memprofilerate mutexprofilefraction"),
-    (Foreign, Text, "gojson-report teamcity-report after-run-hook|afterSuiteHook"),
-    (Foreign, Time, "sleep-on-failure"),
-    (Foreign, Switch, "fd"),
+    (Delegated, Text, "blockprofile cpuprofile memprofile mutexprofile execution-trace"),
+    (Delegated, Number, "blockprofilerate memprofilerate mutexprofilefraction"),
+    (Delegated, Text, "gojson-report teamcity-report after-run-hook|afterSuiteHook"),
+    (Delegated, Time, "sleep-on-failure"),
+    (Delegated, Switch, "fd"),
 ];
 
 /// The commands that only Ginkgo's own program has.
-const COMMANDS: &str =
+const DELEGATED_COMMANDS: &str =
     "watch bootstrap generate labels outline list-pending unfocus completion convert blur nodot";
 
 /// The flags that `build` has beside those of Go.
-const OWN_FLAGS_OF_BUILD: [&str; 6] =
+const BUILD_COMMAND_FLAGS: [&str; 6] =
     ["r", "skip-package", "require-suite", "compilers", "coverpkg", "o"];
 
 /// A command line of `ginkgo`.
 #[derive(Debug, Default)]
 pub(crate) struct CommandLine {
     /// The flags by their current names, in order. As in Ginkgo, one that is false, zero, or empty is not set.
-    flags: Vec<(Purpose, &'static str, String)>,
+    flags: Vec<(FlagPurpose, &'static str, String)>,
     /// The names of all flags, as they were given.
-    given: Vec<String>,
+    given_names: Vec<String>,
     /// The release that gives the line its meaning.
-    pub(crate) release: Release,
+    pub(crate) release: GinkgoRelease,
     /// Warnings about words that mean something surprising to that release.
     pub(crate) warnings: Vec<String>,
     /// Whether the command is `build`.
     pub(crate) is_build: bool,
     /// The first command or flag that needs Ginkgo's own program.
-    pub(crate) foreign: Option<String>,
+    pub(crate) delegated_feature: Option<String>,
     /// Warnings about flags that Ginkgo has deprecated.
     pub(crate) deprecations: Vec<String>,
     pub(crate) packages: Vec<String>,
     /// All that follows `--`.
-    pub(crate) passed_on: Vec<String>,
+    pub(crate) suite_args: Vec<String>,
 }
 
 impl CommandLine {
     /// Reads what all releases read alike. [`Self::for_release`] does the rest.
     pub(crate) fn parse(args: &[String]) -> Result<Self, Error> {
-        let own = args.split(|arg| arg == "--").next().unwrap_or_default();
-        let passed_on = args.get(own.len() + 1..).unwrap_or_default().to_vec();
-        let mut line = Self { passed_on, ..Self::default() };
-        let mut words = own.iter().peekable();
-        if let Some(command) =
-            words.peek().filter(|word| COMMANDS.split(' ').any(|name| name == **word))
+        let ginkgo_args = args.split(|arg| arg == "--").next().unwrap_or_default();
+        let suite_args = args.get(ginkgo_args.len() + 1..).unwrap_or_default().to_vec();
+        let mut line = Self { suite_args, ..Self::default() };
+        let mut remaining_args = ginkgo_args.iter().peekable();
+        if let Some(command) = remaining_args
+            .peek()
+            .filter(|argument| DELEGATED_COMMANDS.split(' ').any(|name| name == **argument))
         {
-            return Ok(Self { foreign: Some(format!("`ginkgo {command}`")), ..line });
+            return Ok(Self { delegated_feature: Some(format!("`ginkgo {command}`")), ..line });
         }
-        let command = words.next_if(|word| *word == "run" || *word == "build");
+        let command = remaining_args.next_if(|argument| *argument == "run" || *argument == "build");
         line.is_build = command.is_some_and(|command| command == "build");
-        while let Some(word) = words.next_if(|word| is_flag(word)) {
-            let word = word.strip_prefix("--").unwrap_or(&word[1..]);
-            let (name, value) =
-                word.split_once('=').map_or((word, None), |(name, value)| (name, Some(value)));
-            line.set(name, value, || words.next().map(String::as_str))?;
+        while let Some(argument) = remaining_args.next_if(|argument| is_flag(argument)) {
+            let argument = argument.strip_prefix("--").unwrap_or(&argument[1..]);
+            let (name, value) = argument
+                .split_once('=')
+                .map_or((argument, None), |(name, value)| (name, Some(value)));
+            line.set_flag(name, value, || remaining_args.next().map(String::as_str))?;
         }
-        line.packages = words.cloned().collect();
+        line.packages = remaining_args.cloned().collect();
         Ok(line)
     }
 
     /// The line as a release understands it.
-    pub(crate) fn for_release(mut self, release: Release) -> Result<Self, Error> {
+    pub(crate) fn for_release(mut self, release: GinkgoRelease) -> Result<Self, Error> {
         self.release = release;
-        if let Some(first) = self.packages.iter().position(|word| is_flag(word)) {
-            let late = self.packages.split_off(first);
-            let flag = late[0].split('=').next().unwrap_or_default();
-            if release.is_since(IS_STRICT) {
+        if let Some(first) = self.packages.iter().position(|arg| is_flag(arg)) {
+            let trailing_args = self.packages.split_off(first);
+            let flag = trailing_args[0].split('=').next().unwrap_or_default();
+            if release.is_at_least(STRICT_ARGUMENTS) {
                 return Err(Error::input(format!("Malformed arguments - detected a flag after the package list: expected {flag} before the packages"))
                     .hint("the order is `ginkgo FLAGS PACKAGES -- ARGUMENTS OF THE SUITE`"));
             }
             self.warnings.push(format!("{flag} has no effect after the packages"));
-            self.packages.extend(late.into_iter().filter(|word| names_suites(word)));
+            self.packages.extend(trailing_args.into_iter().filter(|arg| names_suites(arg)));
         }
-        if !release.is_since(TRIMS_SKIPPED) && self.skipped_parts().any(str::is_empty) {
+        if !release.is_at_least(TRIMS_SKIP_PACKAGE)
+            && self.skip_package_patterns().any(str::is_empty)
+        {
             self.warnings.push("an empty part of --skip-package skips every package".to_owned());
         }
-        self.foreign = self.foreign.take().or_else(|| self.doubt());
+        self.delegated_feature =
+            self.delegated_feature.take().or_else(|| self.release_dependent_feature());
         Ok(self)
     }
 
     /// A word that the project's own `ginkgo` may refuse, or know better. Binaries need not be of the project.
-    fn doubt(&self) -> Option<String> {
+    fn release_dependent_feature(&self) -> Option<String> {
         let first = self.packages.first();
         if self.release.0.is_some_and(Version::is_newer_than_known)
-            && let Some(command) = first.filter(|word| self.given.is_empty() && !names_suites(word))
+            && let Some(command) =
+                first.filter(|arg| self.given_names.is_empty() && !names_suites(arg))
         {
             return Some(format!("`ginkgo {command}`"));
         }
-        let has_only_binaries = first.is_some() && self.packages.iter().all(|word| is_binary(word));
+        let has_only_binaries =
+            first.is_some() && self.packages.iter().all(|arg| is_test_binary(arg));
         let is_only_for_run = |flag: &str| {
-            look_up(flag).is_some_and(|(purpose, _, name)| {
-                purpose != Build && !OWN_FLAGS_OF_BUILD.contains(&name)
+            look_up_flag(flag).is_some_and(|(purpose, _, name)| {
+                purpose != Build && !BUILD_COMMAND_FLAGS.contains(&name)
             })
         };
         let flag = self
-            .given
+            .given_names
             .iter()
             .find(|flag| self.release.lacks_flag(flag) || self.is_build && is_only_for_run(flag))?;
         (self.release.0.is_some() && !has_only_binaries).then(|| format!("--{flag}"))
     }
 
     /// The texts of `--skip-package`.
-    pub(crate) fn skipped_parts(&self) -> impl Iterator<Item = &str> {
-        let parts = self.get("skip-package").into_iter().flat_map(|parts| parts.split(','));
+    pub(crate) fn skip_package_patterns(&self) -> impl Iterator<Item = &str> {
+        let parts = self.flag_value("skip-package").into_iter().flat_map(|parts| parts.split(','));
         parts.filter_map(|part| {
-            if self.release.is_since(TRIMS_SKIPPED) {
+            if self.release.is_at_least(TRIMS_SKIP_PACKAGE) {
                 Some(part.trim()).filter(|part| !part.is_empty())
             } else {
                 Some(part)
@@ -176,36 +183,38 @@ impl CommandLine {
         })
     }
 
-    fn set<'a>(
+    fn set_flag<'a>(
         &mut self,
-        given: &str,
+        given_name: &str,
         value: Option<&'a str>,
-        next: impl FnOnce() -> Option<&'a str>,
+        next_arg: impl FnOnce() -> Option<&'a str>,
     ) -> Result<(), Error> {
-        self.given.push(given.to_owned());
-        let found = look_up(given).filter(|(.., name)| *name != "o" || self.is_build);
-        let unknown = || Error::input(format!("flag provided but not defined: -{given}"));
-        let (purpose, kind, name) = found.ok_or_else(unknown)?;
-        let value = value.or_else(|| if kind == Switch { Some("true") } else { next() });
+        self.given_names.push(given_name.to_owned());
+        let definition =
+            look_up_flag(given_name).filter(|(.., name)| *name != "o" || self.is_build);
+        let unknown = || Error::input(format!("flag provided but not defined: -{given_name}"));
+        let (purpose, kind, name) = definition.ok_or_else(unknown)?;
+        let value = value.or_else(|| if kind == Switch { Some("true") } else { next_arg() });
         let value =
-            value.ok_or_else(|| Error::input(format!("flag needs an argument: -{given}")))?;
+            value.ok_or_else(|| Error::input(format!("flag needs an argument: -{given_name}")))?;
         let is_set = match kind {
             Switch => boolean(value),
-            Number => integer(value).map(|number| number != 0 || name == "seed"),
+            Number => parse_go_integer(value).map(|number| number != 0 || name == "seed"),
             Time => duration(value)
                 .map(|time| !time.is_zero() || ["timeout", "grace-period"].contains(&name)),
             Text => Some(!value.is_empty()),
             List => Some(true),
         };
-        let wrong = || Error::input(format!("invalid value {value:?} for flag -{given}"));
+        let invalid_value =
+            || Error::input(format!("invalid value {value:?} for flag -{given_name}"));
         // `--succinct=false` keeps several suites from being shown succinctly.
-        let is_set = is_set.ok_or_else(wrong)? || name == "succinct";
-        if purpose == Foreign && is_set {
-            self.foreign.get_or_insert_with(|| format!("--{given}"));
+        let is_set = is_set.ok_or_else(invalid_value)? || name == "succinct";
+        if purpose == Delegated && is_set {
+            self.delegated_feature.get_or_insert_with(|| format!("--{given_name}"));
         } else if purpose == Ignored {
-            self.deprecations.push(format!("--{given} is deprecated, and has no effect"));
-        } else if given != name && !["nodes", "test.failfast"].contains(&given) {
-            self.deprecations.push(format!("--{given} is deprecated, use --{name} instead"));
+            self.deprecations.push(format!("--{given_name} is deprecated, and has no effect"));
+        } else if given_name != name && !["nodes", "test.failfast"].contains(&given_name) {
+            self.deprecations.push(format!("--{given_name} is deprecated, use --{name} instead"));
         }
         self.flags.retain(|(_, other, _)| *other != name || kind == List);
         self.flags.extend(is_set.then(|| (purpose, name, value.to_owned())));
@@ -213,71 +222,71 @@ impl CommandLine {
     }
 
     /// The value of a flag that is set.
-    pub(crate) fn get(&self, name: &str) -> Option<&str> {
+    pub(crate) fn flag_value(&self, name: &str) -> Option<&str> {
         self.flags.iter().find(|flag| flag.1 == name).map(|flag| flag.2.as_str())
     }
 
-    pub(crate) fn has(&self, name: &str) -> bool {
-        self.get(name).is_some()
+    pub(crate) fn has_flag(&self, name: &str) -> bool {
+        self.flag_value(name).is_some()
     }
 
     /// The value of a flag with a number, if it is above zero.
-    pub(crate) fn count(&self, name: &str) -> Option<u32> {
-        integer(self.get(name)?)?.try_into().ok()
+    pub(crate) fn numeric_flag(&self, name: &str) -> Option<u32> {
+        parse_go_integer(self.flag_value(name)?)?.try_into().ok()
     }
 
-    /// The flags with one purpose, as arguments that begin with `start`.
-    pub(crate) fn arguments(&self, purpose: Purpose, start: &str) -> Vec<String> {
+    /// The flags with one purpose, as arguments that begin with `prefix`.
+    pub(crate) fn arguments(&self, purpose: FlagPurpose, prefix: &str) -> Vec<String> {
         let flags = self.flags.iter().filter(|flag| flag.0 == purpose);
-        flags.map(|(_, name, value)| format!("{start}{name}={value}")).collect()
+        flags.map(|(_, name, value)| format!("{prefix}{name}={value}")).collect()
     }
 
-    /// The flags with one purpose as Ginkgo passes them on, with `start` before their names.
-    pub(crate) fn exported(&self, purpose: Purpose, start: &str) -> Vec<String> {
-        let export = |(_, name, value): &(Purpose, &str, String)| {
-            let value = match look_up(name)?.1 {
-                Switch => return boolean(value)?.then(|| format!("{start}{name}")),
-                Number => integer(value)
-                    .filter(|number| *number != 0 || self.release.is_since(PASSES_SEED_ZERO))?
+    /// The flags with one purpose as Ginkgo passes them on, with `prefix` before their names.
+    pub(crate) fn forwarded_args(&self, purpose: FlagPurpose, prefix: &str) -> Vec<String> {
+        let export = |(_, name, value): &(FlagPurpose, &str, String)| {
+            let value = match look_up_flag(name)?.1 {
+                Switch => return boolean(value)?.then(|| format!("{prefix}{name}")),
+                Number => parse_go_integer(value)
+                    .filter(|number| *number != 0 || self.release.is_at_least(PASSES_SEED_ZERO))?
                     .to_string(),
-                Time => go_duration(duration(value).filter(|time| !time.is_zero())?),
+                Time => format_go_duration(duration(value).filter(|time| !time.is_zero())?),
                 Text | List => value.clone(),
             };
-            Some(format!("{start}{name}={value}"))
+            Some(format!("{prefix}{name}={value}"))
         };
         self.flags.iter().filter(|flag| flag.0 == purpose).filter_map(export).collect()
     }
 }
 
 /// The purpose, the value, and the current name of a flag.
-fn look_up(given: &str) -> Option<(Purpose, Value, &'static str)> {
-    TABLE.iter().find_map(|(purpose, kind, flags)| {
-        let flag = flags.split(' ').find(|flag| flag.split('|').any(|name| name == given))?;
+fn look_up_flag(given_name: &str) -> Option<(FlagPurpose, ValueType, &'static str)> {
+    FLAGS.iter().find_map(|(purpose, kind, flags)| {
+        let flag = flags.split(' ').find(|flag| flag.split('|').any(|name| name == given_name))?;
         Some((*purpose, *kind, flag.split('|').next()?))
     })
 }
 
-fn is_flag(word: &str) -> bool {
-    word.len() > 1 && word.starts_with('-')
+fn is_flag(arg: &str) -> bool {
+    arg.len() > 1 && arg.starts_with('-')
 }
 
 /// Whether a word names a suite that was built before.
-pub(crate) fn is_binary(word: &str) -> bool {
-    [".test", ".exe"].iter().any(|ending| word.ends_with(ending)) && Path::new(word).is_file()
+pub(crate) fn is_test_binary(arg: &str) -> bool {
+    [".test", ".exe"].iter().any(|ending| arg.ends_with(ending)) && Path::new(arg).is_file()
 }
 
-fn names_suites(word: &str) -> bool {
-    is_binary(word) || Path::new(word.trim_end_matches("/...")).is_dir()
+fn names_suites(arg: &str) -> bool {
+    is_test_binary(arg) || Path::new(arg.trim_end_matches("/...")).is_dir()
 }
 
 /// A number as Go reads it: after a zero it is octal. Rarer forms are left to Ginkgo's own command.
-pub(crate) fn integer(text: &str) -> Option<i64> {
+pub(crate) fn parse_go_integer(text: &str) -> Option<i64> {
     let is_octal = text.trim_start_matches(['+', '-']).starts_with('0');
     i64::from_str_radix(text, if is_octal { 8 } else { 10 }).ok()
 }
 
 /// A duration as Go prints it.
-pub(crate) fn go_duration(time: Duration) -> String {
+pub(crate) fn format_go_duration(time: Duration) -> String {
     display(i64::try_from(time.as_nanos()).unwrap_or(i64::MAX))
 }
 
@@ -286,9 +295,9 @@ mod tests {
     use super::*;
 
     fn parse(line: &str) -> Result<CommandLine, String> {
-        let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
-        CommandLine::parse(&words)
-            .and_then(|line| line.for_release(Release(None)))
+        let args: Vec<String> = line.split(' ').map(str::to_owned).collect();
+        CommandLine::parse(&args)
+            .and_then(|line| line.for_release(GinkgoRelease(None)))
             .map_err(|error| error.message().to_owned())
     }
 
@@ -297,39 +306,39 @@ mod tests {
         let line = "run -nodes 3 --procs=4 -focus a --focus= -flakeAttempts=2 -v -v=false --seed 0 \
                     --label-filter= -cpuprofile= -tags e2e -race -slowSpecThreshold=120 ./a b -- -v -- x";
         let line = parse(line).unwrap();
-        assert_eq!((line.count("procs"), line.has("v")), (Some(4), false));
+        assert_eq!((line.numeric_flag("procs"), line.has_flag("v")), (Some(4), false));
         assert_eq!(
             line.arguments(Suite, "-"),
             ["-focus=a", "-focus=", "-flake-attempts=2", "-seed=0"]
         );
         assert_eq!(line.arguments(Build, "-"), ["-tags=e2e", "-race=true"]);
-        assert_eq!([line.packages.join(" "), line.passed_on.join(" ")], ["./a b", "-v -- x"]);
+        assert_eq!([line.packages.join(" "), line.suite_args.join(" ")], ["./a b", "-v -- x"]);
     }
 
     #[test]
-    fn what_needs_the_real_command_is_named() {
+    fn features_that_need_the_real_ginkgo_are_named() {
         for (line, named) in [
             ("watch -depth=2", Some("`ginkgo watch`")),
             ("--teamcity-report=x", Some("--teamcity-report")),
             ("-cpuprofile cpu.out", Some("--cpuprofile")),
             ("build -o x -cpuprofile=", None),
         ] {
-            assert_eq!(parse(line).unwrap().foreign.as_deref(), named, "{line}");
+            assert_eq!(parse(line).unwrap().delegated_feature.as_deref(), named, "{line}");
         }
     }
 
     #[test]
-    fn a_line_means_what_it_means_to_its_release() {
+    fn interpretation_depends_on_the_ginkgo_release() {
         let read = |version, line: &str| {
             let words: Vec<String> = line.split('|').map(str::to_owned).collect();
             CommandLine::parse(&words)
                 .unwrap()
-                .for_release(Release(Version::parse(version)))
+                .for_release(GinkgoRelease(Version::parse(version)))
                 .unwrap()
         };
         assert_eq!(read("2.23.0", "a|--focus|b|src").packages, ["a", "src"]);
-        assert!(read("2.35.0", "--skip-package=a, b,").skipped_parts().eq(["a", " b", ""]));
-        assert!(read("2.36.0", "--skip-package=a, b,").skipped_parts().eq(["a", "b"]));
+        assert!(read("2.35.0", "--skip-package=a, b,").skip_package_patterns().eq(["a", " b", ""]));
+        assert!(read("2.36.0", "--skip-package=a, b,").skip_package_patterns().eq(["a", "b"]));
         for (version, line, is_foreign) in [
             ("2.17.3", "--fail-on-empty", true),
             ("2.18.0", "--fail-on-empty", false),
@@ -338,7 +347,11 @@ mod tests {
             ("2.99.0", "new-command", true),
             ("2.99.0", "src", false),
         ] {
-            assert_eq!(read(version, line).foreign.is_some(), is_foreign, "{version} {line}");
+            assert_eq!(
+                read(version, line).delegated_feature.is_some(),
+                is_foreign,
+                "{version} {line}"
+            );
         }
     }
 

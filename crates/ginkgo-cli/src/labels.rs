@@ -2,21 +2,21 @@
 
 use std::collections::BTreeMap;
 
-use multibeam_runfile::is_label;
+use multibeam_runfile::is_label_key;
 use multibeam_runner::Error;
 
-const VARIABLE: &str = "MULTIBEAM_LABELS";
+const LABELS_VARIABLE: &str = "MULTIBEAM_LABELS";
 
 /// The labels that the user has set, if any.
-pub(crate) fn labels() -> Result<BTreeMap<String, String>, Error> {
-    parse(&std::env::var_os(VARIABLE).unwrap_or_default().to_string_lossy())
+pub(crate) fn labels_from_env() -> Result<BTreeMap<String, String>, Error> {
+    parse(&std::env::var_os(LABELS_VARIABLE).unwrap_or_default().to_string_lossy())
 }
 
 fn parse(text: &str) -> Result<BTreeMap<String, String>, Error> {
     let pairs = text.split(',').map(str::trim).filter(|pair| !pair.is_empty());
     let label = |pair: &str| match pair.split_once('=') {
-        Some((key, value)) if is_label(key) => Ok((key.to_owned(), value.to_owned())),
-        _ => Err(Error::input(format!("{VARIABLE}: expected KEY=VALUE, got {pair:?}"))
+        Some((key, value)) if is_label_key(key) => Ok((key.to_owned(), value.to_owned())),
+        _ => Err(Error::input(format!("{LABELS_VARIABLE}: expected KEY=VALUE, got {pair:?}"))
             .hint("write labels such as cni=cilium,kube-proxy=nftables")),
     };
     pairs.map(label).collect()

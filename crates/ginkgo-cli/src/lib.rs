@@ -13,44 +13,46 @@
 //! | `record` | tells `merge` how the command has ended |
 
 mod binary;
+mod binary_paths;
 mod builds;
 mod cache;
 mod children;
 mod command;
+mod compat;
+mod context;
 mod describe;
 mod direct;
 mod engine;
+mod execution_mode;
 mod flags;
 mod labels;
 mod packages;
-mod places;
 mod project;
 mod record;
 mod release;
 mod reports;
 mod suite;
-mod surroundings;
-mod way;
 
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use multibeam_files::READER_GONE;
+use multibeam_files::BROKEN_PIPE_EXIT_STATUS;
 use multibeam_ginkgo::version::Version;
 use multibeam_runner::error::OrFail as _;
 use multibeam_runner::{Error, ErrorKind};
 use tokio::sync::watch;
 
-use self::command::Command;
+use self::command::RunCommand;
+pub use self::context::GinkgoCliContext;
+use self::context::{BrokenPipeWatcher, raise_interrupt_count};
 use self::describe::is_shard;
 use self::flags::CommandLine;
-use self::project::{Module, hand_over};
-use self::record::{Record, kept_results};
-use self::release::Release;
-use self::reports::Files;
-pub use self::surroundings::Surroundings;
-use self::surroundings::{Watched, raise};
+use self::project::{GoModule, delegate_to_ginkgo};
+use self::record::{InvocationRecord, kept_results_directory};
+use self::release::GinkgoRelease;
+use self::reports::OutputFiles;
+pub use crate::compat::root_names::*;
 
 const USAGE: &str = "\
 Runs Ginkgo suites with the flags of the ginkgo command, and can be symlinked as ginkgo.
@@ -72,75 +74,91 @@ MULTIBEAM_RESULTS=DIR  Write full results there. Default for a shard: ./results"
 ///
 /// # Errors
 /// When the command line is wrong, or a report cannot be written. Ginkgo's exit status is 1 then.
-pub async fn run(args: &[String], around: Surroundings<'_>) -> Result<u8, Error> {
-    let Surroundings { out, notices, interrupts: mut asked } = around;
-    let (sender, interrupts) = watch::channel(*asked.borrow());
-    let pass_on = async {
-        while asked.changed().await.is_ok() {
-            raise(&sender, *asked.borrow());
+pub async fn run(args: &[String], context: GinkgoCliContext<'_>) -> Result<u8, Error> {
+    let GinkgoCliContext { out, notices, interrupts: mut user_interrupts } = context;
+    let (sender, interrupts) = watch::channel(*user_interrupts.borrow());
+    let forward_interrupts = async {
+        while user_interrupts.changed().await.is_ok() {
+            raise_interrupt_count(&sender, *user_interrupts.borrow());
         }
         std::future::pending().await
     };
-    let mut out = Watched { out, interrupts: &sender, is_unread: false };
+    let mut out = BrokenPipeWatcher { out, interrupts: &sender, is_pipe_broken: false };
     let status = tokio::select! {
-        status = Box::pin(dispatch(args, Surroundings { out: &mut out, notices, interrupts })) => status?,
-        never = pass_on => never,
+        status = Box::pin(dispatch(args, GinkgoCliContext { out: &mut out, notices, interrupts })) => status?,
+        never = forward_interrupts => never,
     };
-    Ok(if out.is_unread { READER_GONE } else { status })
+    Ok(if out.is_pipe_broken { BROKEN_PIPE_EXIT_STATUS } else { status })
 }
 
-async fn dispatch(args: &[String], mut around: Surroundings<'_>) -> Result<u8, Error> {
-    let here = packages::working_directory().or_fail(ErrorKind::Environment)?;
-    let own = Vec::from_iter(args.iter().map(String::as_str).take_while(|arg| *arg != "--"));
-    if own.first() == Some(&"version") {
-        around.say(version(&here));
+async fn dispatch(args: &[String], mut context: GinkgoCliContext<'_>) -> Result<u8, Error> {
+    let working_dir = packages::working_directory().or_fail(ErrorKind::Environment)?;
+    let ginkgo_args =
+        Vec::from_iter(args.iter().map(String::as_str).take_while(|arg| *arg != "--"));
+    if ginkgo_args.first() == Some(&"version") {
+        context.print_line(version(&working_dir));
         return Ok(0);
     }
-    if own.first() == Some(&"help")
-        || own.iter().any(|arg| matches!(*arg, "-h" | "-help" | "--help"))
+    if ginkgo_args.first() == Some(&"help")
+        || ginkgo_args.iter().any(|arg| matches!(*arg, "-h" | "-help" | "--help"))
     {
-        let names_command = own.len() == 2 && !own[0].starts_with('-');
-        if names_command && let Ok(status) = hand_over("this help", args, &here, &around).await {
+        let names_command = ginkgo_args.len() == 2 && !ginkgo_args[0].starts_with('-');
+        if names_command
+            && let Ok(status) = delegate_to_ginkgo("this help", args, &working_dir, &context).await
+        {
             return Ok(status);
         }
-        around.say(format_args!("{}\n\n{USAGE}", version(&here)));
+        context.print_line(format_args!("{}\n\n{USAGE}", version(&working_dir)));
         return Ok(0);
     }
-    let line = CommandLine::parse(args);
-    let first =
-        line.as_ref().ok().and_then(|line| line.packages.iter().find(|word| !word.is_empty()));
-    let directory = packages::absolute(&here, first.map_or("", String::as_str));
-    let directory = if Module::around(&directory).is_some() { directory } else { here.clone() };
-    let release = Release::around(&[&directory, &here]);
+    let command_line = CommandLine::parse(args);
+    let first_package = command_line
+        .as_ref()
+        .ok()
+        .and_then(|command_line| command_line.packages.iter().find(|package| !package.is_empty()));
+    let directory = packages::absolute_path(&working_dir, first_package.map_or("", String::as_str));
+    let directory =
+        if GoModule::containing(&directory).is_some() { directory } else { working_dir.clone() };
+    let release = GinkgoRelease::detect(&[&directory, &working_dir]);
     // Another release, or a fork, may know the flag. Otherwise it refuses the line in its own words.
-    if line.is_err()
+    if command_line.is_err()
         && release.0.is_some()
-        && kept_results().is_none()
-        && let Ok(status) = hand_over("this command line", args, &here, &around).await
+        && kept_results_directory().is_none()
+        && let Ok(status) =
+            delegate_to_ginkgo("this command line", args, &working_dir, &context).await
     {
         return Ok(status);
     }
-    let line = line.and_then(|line| line.for_release(release));
-    line.iter().flat_map(|line| &line.warnings).for_each(|warning| around.notices.warn(warning));
-    match &line {
-        Ok(CommandLine { foreign: Some(what), .. }) if !is_shard() => {
-            if kept_results().is_some() {
-                around.notices.warn(format_args!("MULTIBEAM_RESULTS has no effect with {what}"));
+    let command_line = command_line.and_then(|command_line| command_line.for_release(release));
+    command_line
+        .iter()
+        .flat_map(|command_line| &command_line.warnings)
+        .for_each(|warning| context.notices.warn(warning));
+    match &command_line {
+        Ok(CommandLine { delegated_feature: Some(feature), .. }) if !is_shard() => {
+            if kept_results_directory().is_some() {
+                context
+                    .notices
+                    .warn(format_args!("MULTIBEAM_RESULTS has no effect with {feature}"));
             }
-            hand_over(what, args, &directory, &around).await
+            delegate_to_ginkgo(feature, args, &directory, &context).await
         }
-        Ok(line) if line.is_build => builds::build_command(line, &here, &mut around).await,
+        Ok(command_line) if command_line.is_build => {
+            builds::build_command(command_line, &working_dir, &mut context).await
+        }
         _ => {
-            let mut record = Record::begin(args, &here)?;
-            let status = async { run_suites(&line?, &here, around, &mut record).await }.await;
-            record.end(status)
+            let mut record = InvocationRecord::start(args, &working_dir)?;
+            let status =
+                async { run_suites(&command_line?, &working_dir, context, &mut record).await }
+                    .await;
+            record.finish(status)
         }
     }
 }
 
 /// The version line. In a project it is exactly what the project's `ginkgo` prints, as Makefiles compare it with go.mod.
-fn version(here: &Path) -> String {
-    match Module::around(here).as_ref().and_then(Module::ginkgo_version) {
+fn version(working_dir: &Path) -> String {
+    match GoModule::containing(working_dir).as_ref().and_then(GoModule::ginkgo_version) {
         Some(version) => format!("Ginkgo Version {version}"),
         None => {
             format!("Ginkgo Version {} (multibeam {})", Version::NEWEST, env!("CARGO_PKG_VERSION"))
@@ -149,22 +167,28 @@ fn version(here: &Path) -> String {
 }
 
 async fn run_suites(
-    line: &CommandLine,
-    here: &Path,
-    around: Surroundings<'_>,
-    record: &mut Record,
+    command_line: &CommandLine,
+    working_dir: &Path,
+    context: GinkgoCliContext<'_>,
+    record: &mut InvocationRecord,
 ) -> Result<u8, Error> {
-    if let Some(what) = &line.foreign {
-        return Err(Error::input(format!("{what} is not supported in a shard"))
+    if let Some(feature) = &command_line.delegated_feature {
+        return Err(Error::input(format!("{feature} is not supported in a shard"))
             .hint("it needs Ginkgo's own command; unset MULTIBEAM_SHARD for it"));
     }
     if std::env::var_os("ACK_GINKGO_DEPRECATIONS").is_none() {
-        line.deprecations.iter().for_each(|warning| around.notices.warn(warning));
+        command_line.deprecations.iter().for_each(|warning| context.notices.warn(warning));
     }
     // The binaries of read-only packages are built there, and the system's temporary directory may not allow programs.
-    let cache = multibeam_runner::suites::cache::directory(&around.notices);
+    let cache = multibeam_runner::suites::cache::directory(&context.notices);
     let scratch =
         tempfile::Builder::new().permissions(Permissions::from_mode(0o700)).tempdir_in(cache);
     let scratch = scratch.or_fail(ErrorKind::Environment)?;
-    Command::new(Files { line, here, scratch: scratch.path() }, around, record)?.run().await
+    RunCommand::new(
+        OutputFiles { command_line, working_dir, scratch_dir: scratch.path() },
+        context,
+        record,
+    )?
+    .run()
+    .await
 }

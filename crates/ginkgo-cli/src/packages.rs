@@ -6,14 +6,15 @@ use std::path::{Component, Path, PathBuf};
 use multibeam_runner::Error;
 use multibeam_runner::files::read;
 
-use crate::flags::{CommandLine, is_binary};
-use crate::release::{FINDS_TEST_WITH_SPECS, Release};
+use crate::flags::{CommandLine, is_test_binary};
+use crate::release::{FINDS_ENTRYPOINT_TEST, GinkgoRelease};
 
 /// The largest test file that is searched for an import of Ginkgo.
-const SOURCE_BYTES: usize = 64 << 20;
+const MAX_SOURCE_BYTES: usize = 64 << 20;
 
 /// What shows that a package uses Ginkgo.
-const SIGNS: [&str; 4] = ["package ginkgo", "/ginkgo\"", "/ginkgo/v2\"", "/ginkgo/v2/dsl/"];
+const GINKGO_MARKERS: [&str; 4] =
+    ["package ginkgo", "/ginkgo\"", "/ginkgo/v2\"", "/ginkgo/v2/dsl/"];
 
 /// A package with tests, or a test binary.
 #[derive(Clone, Debug)]
@@ -23,7 +24,7 @@ pub(crate) struct Package {
     /// The directory in which the tests run.
     pub(crate) directory: PathBuf,
     /// The path of `directory` from the working directory, as Ginkgo shows it: `./test/e2e`.
-    pub(crate) shown: String,
+    pub(crate) display_path: String,
     /// The name of the directory, or of the binary without `.test`.
     pub(crate) name: String,
     /// The binary, if it was built before.
@@ -32,35 +33,48 @@ pub(crate) struct Package {
     pub(crate) is_ginkgo: bool,
 }
 
-/// The suites of a command line that is given in the directory `here`.
-pub(crate) fn find(line: &CommandLine, here: &Path) -> Result<Vec<Package>, Error> {
-    let mut found = Vec::new();
-    for arg in
-        line.packages.iter().map(String::as_str).chain(line.packages.is_empty().then_some("."))
+/// The suites of a command line that is given in the directory `working_dir`.
+pub(crate) fn find(command_line: &CommandLine, working_dir: &Path) -> Result<Vec<Package>, Error> {
+    let mut packages = Vec::new();
+    for arg in command_line
+        .packages
+        .iter()
+        .map(String::as_str)
+        .chain(command_line.packages.is_empty().then_some("."))
     {
-        let below = arg.strip_suffix("/...").filter(|path| !path.is_empty());
-        let path = absolute(here, below.unwrap_or(arg));
+        let recursion_root = arg.strip_suffix("/...").filter(|path| !path.is_empty());
+        let path = absolute_path(working_dir, recursion_root.unwrap_or(arg));
         match path.parent() {
             // Scripts give an empty variable in quotes.
             _ if arg.is_empty() => {}
-            Some(directory) if is_binary(arg) => {
+            Some(directory) if is_test_binary(arg) => {
                 let name = path.file_stem().unwrap_or_default().to_string_lossy();
                 let name = name.trim_end_matches(".test").to_owned();
-                let package = Package::at(directory, here);
-                found.push(Package { name, binary: Some(path), ..package });
+                let package = Package::in_directory(directory, working_dir);
+                packages.push(Package { name, binary: Some(path), ..package });
             }
             // Ginkgo passes over it, and so hides a typing mistake if there are other suites.
             _ if !path.is_dir() => {
-                let what = format!("expected a directory or a .test binary, got {arg:?}");
-                return Err(Error::input(what));
+                let message = format!("expected a directory or a .test binary, got {arg:?}");
+                return Err(Error::input(message));
             }
-            _ => search(&path, below.is_some() || line.has("r"), here, &mut found),
+            _ => collect_packages(
+                &path,
+                recursion_root.is_some() || command_line.has_flag("r"),
+                working_dir,
+                &mut packages,
+            ),
         }
     }
-    Ok((0..).zip(found).map(|(number, package)| Package { number, ..package }).collect())
+    Ok((0..).zip(packages).map(|(number, package)| Package { number, ..package }).collect())
 }
 
-fn search(directory: &Path, is_recursive: bool, here: &Path, found: &mut Vec<Package>) {
+fn collect_packages(
+    directory: &Path,
+    is_recursive: bool,
+    working_dir: &Path,
+    packages: &mut Vec<Package>,
+) {
     if directory.ends_with("vendor") {
         return;
     }
@@ -73,26 +87,26 @@ fn search(directory: &Path, is_recursive: bool, here: &Path, found: &mut Vec<Pac
     let is_test =
         |(path, is_dir): &&(PathBuf, bool)| !is_dir && path.to_string_lossy().ends_with("_test.go");
     let uses_ginkgo = |(path, _): &(PathBuf, bool)| {
-        let source = read(path, SOURCE_BYTES).unwrap_or_default();
+        let source = read(path, MAX_SOURCE_BYTES).unwrap_or_default();
         let source = String::from_utf8_lossy(&source);
-        SIGNS.iter().any(|sign| source.contains(sign))
+        GINKGO_MARKERS.iter().any(|marker| source.contains(marker))
     };
     if entries.iter().any(|entry| is_test(&entry)) {
         let is_ginkgo = entries.iter().filter(is_test).any(uses_ginkgo);
-        found.push(Package { is_ginkgo, ..Package::at(directory, here) });
+        packages.push(Package { is_ginkgo, ..Package::in_directory(directory, working_dir) });
     }
     for (path, _) in entries.iter().filter(|(_, is_dir)| *is_dir && is_recursive) {
-        search(path, true, here, found);
+        collect_packages(path, true, working_dir, packages);
     }
 }
 
 impl Package {
-    fn at(directory: &Path, here: &Path) -> Self {
-        let path = relative(directory, here);
+    fn in_directory(directory: &Path, working_dir: &Path) -> Self {
+        let path = relative_path(directory, working_dir);
         Self {
             number: 0,
             directory: directory.to_owned(),
-            shown: if path.starts_with('.') { path } else { format!("./{path}") },
+            display_path: if path.starts_with('.') { path } else { format!("./{path}") },
             name: directory.file_name().unwrap_or_default().to_string_lossy().into_owned(),
             binary: None,
             is_ginkgo: true,
@@ -101,25 +115,25 @@ impl Package {
 
     /// The package's path as one name, which begins the names of its files in `--output-dir`.
     pub(crate) fn flat_name(&self) -> String {
-        match self.shown.trim_start_matches(['.', '/']) {
+        match self.display_path.trim_start_matches(['.', '/']) {
             "" => self.name.clone(),
             path => path.replace(['/', ' '], "_"),
         }
     }
 
     /// Whether `--skip-package` leaves the package out.
-    pub(crate) fn is_skipped(&self, line: &CommandLine) -> bool {
-        line.skipped_parts().any(|part| self.shown.contains(part))
+    pub(crate) fn is_skipped(&self, command_line: &CommandLine) -> bool {
+        command_line.skip_package_patterns().any(|part| self.display_path.contains(part))
     }
 
     /// The one test function that calls `RunSpecs`, if the package has Ginkgo 2.35 or newer. Older ones do not look for it.
-    pub(crate) fn test_with_specs(&self) -> Option<String> {
-        if Release::around(&[&self.directory]).0? < FINDS_TEST_WITH_SPECS {
+    pub(crate) fn entrypoint_test(&self) -> Option<String> {
+        if GinkgoRelease::detect(&[&self.directory]).0? < FINDS_ENTRYPOINT_TEST {
             return None;
         }
         let files = fs::read_dir(&self.directory).ok()?.flatten().map(|entry| entry.path());
         let files = files.filter(|path| path.to_string_lossy().ends_with("_test.go"));
-        let sources = Vec::from_iter(files.filter_map(|path| read(&path, SOURCE_BYTES).ok()));
+        let sources = Vec::from_iter(files.filter_map(|path| read(&path, MAX_SOURCE_BYTES).ok()));
         only_caller_of_run_specs(&String::from_utf8_lossy(&sources.join(&b'\n'))).map(str::to_owned)
     }
 }
@@ -135,33 +149,38 @@ fn only_caller_of_run_specs(source: &str) -> Option<&str> {
 }
 
 /// Ginkgo's warning about packages of a module with another version, if there are any.
-pub(crate) fn mismatch(packages: &[Package], line: &CommandLine) -> Option<String> {
+pub(crate) fn version_mismatch_warning(
+    packages: &[Package],
+    command_line: &CommandLine,
+) -> Option<String> {
     let sources = packages.iter().filter(|package| package.binary.is_none());
-    line.release
-        .mismatch(sources.map(|package| (&*package.name, Release::around(&[&package.directory]))))
+    command_line.release.version_mismatch_warning(
+        sources.map(|package| (&*package.name, GinkgoRelease::detect(&[&package.directory]))),
+    )
 }
 
 /// The working directory as Go finds it: with the links by which the shell has entered it.
 pub(crate) fn working_directory() -> std::io::Result<PathBuf> {
     let real = std::env::current_dir()?;
-    let named =
-        std::env::var_os("PWD").map(|path| plain(path.as_ref())).filter(|path| path.is_absolute());
-    Ok(named.filter(|path| path.canonicalize().is_ok_and(|path| path == real)).unwrap_or(real))
+    let logical = std::env::var_os("PWD")
+        .map(|path| normalize_path(path.as_ref()))
+        .filter(|path| path.is_absolute());
+    Ok(logical.filter(|path| path.canonicalize().is_ok_and(|path| path == real)).unwrap_or(real))
 }
 
-/// The absolute form of a path that is given in `here`. Links stay, unless `..` leads out of one.
-pub(crate) fn absolute(here: &Path, path: &str) -> PathBuf {
-    let joined = here.join(path);
-    let named = plain(&joined);
+/// The absolute form of a path that is given in `working_dir`. Links stay, unless `..` leads out of one.
+pub(crate) fn absolute_path(working_dir: &Path, path: &str) -> PathBuf {
+    let joined = working_dir.join(path);
+    let logical = normalize_path(&joined);
     joined
         .canonicalize()
         .ok()
-        .filter(|real| named.canonicalize().ok().as_ref() != Some(real))
-        .unwrap_or(named)
+        .filter(|real| logical.canonicalize().ok().as_ref() != Some(real))
+        .unwrap_or(logical)
 }
 
 /// An absolute path without `.` and `..`. Links stay, as in Go.
-pub(crate) fn plain(path: &Path) -> PathBuf {
+pub(crate) fn normalize_path(path: &Path) -> PathBuf {
     path.components().fold(PathBuf::new(), |mut path, part| {
         match part {
             Component::ParentDir => drop(path.pop()),
@@ -172,7 +191,7 @@ pub(crate) fn plain(path: &Path) -> PathBuf {
 }
 
 /// The relative path from one absolute path to another.
-pub(crate) fn relative(to: &Path, from: &Path) -> String {
+pub(crate) fn relative_path(to: &Path, from: &Path) -> String {
     let shared = to.components().zip(from.components()).take_while(|(a, b)| a == b).count();
     let up = from.components().skip(shared).map(|_| Component::ParentDir);
     let path: PathBuf = up.chain(to.components().skip(shared)).collect();

@@ -5,25 +5,25 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 
 use multibeam_ginkgo::version::Version;
-use multibeam_runner::files::{read_text, unwritten};
+use multibeam_runner::files::{read_text, write_error};
 use multibeam_runner::{Error, ErrorKind};
 use tokio::process::Command;
 
-use crate::cache::directory_for;
-use crate::children::Children;
-use crate::surroundings::Surroundings;
+use crate::cache::cache_directory_for;
+use crate::children::ChildProcesses;
+use crate::context::GinkgoCliContext;
 
-const GINKGO: &str = "github.com/onsi/ginkgo/v2";
+const GINKGO_MODULE: &str = "github.com/onsi/ginkgo/v2";
 
 /// A directory with a go.mod.
-pub(crate) struct Module {
+pub(crate) struct GoModule {
     pub(crate) root: PathBuf,
     pub(crate) go_mod: String,
 }
 
-impl Module {
+impl GoModule {
     /// The module that a directory belongs to.
-    pub(crate) fn around(directory: &Path) -> Option<Self> {
+    pub(crate) fn containing(directory: &Path) -> Option<Self> {
         directory.ancestors().find_map(|root| {
             Some(Self { root: root.to_owned(), go_mod: read_text(&root.join("go.mod")).ok()? })
         })
@@ -37,9 +37,11 @@ impl Module {
             match Vec::from_iter(block.into_iter().chain(words))[..] {
                 [verb, "("] => block = Some(verb),
                 [_, ")"] => block = None,
-                ["require", GINKGO, version] => required = Some(version),
-                ["replace", GINKGO, "=>", GINKGO, new] => replaced.push((None, new)),
-                ["replace", GINKGO, old, "=>", GINKGO, new] => replaced.insert(0, (Some(old), new)),
+                ["require", GINKGO_MODULE, version] => required = Some(version),
+                ["replace", GINKGO_MODULE, "=>", GINKGO_MODULE, new] => replaced.push((None, new)),
+                ["replace", GINKGO_MODULE, old, "=>", GINKGO_MODULE, new] => {
+                    replaced.insert(0, (Some(old), new))
+                }
                 _ => {}
             }
         }
@@ -49,69 +51,74 @@ impl Module {
 }
 
 /// The `go` command, as Ginkgo finds it.
-pub(crate) fn go() -> Command {
+pub(crate) fn go_command() -> Command {
     let program = std::env::var_os("GINKGO_GOBINARY").filter(|program| !program.is_empty());
     let mut go = Command::new(program.unwrap_or_else(|| "go".into()));
     go.kill_on_drop(true);
     go
 }
 
-/// Runs a command line with the `ginkgo` of the module around `directory`. `what` is the command or flag that needs it.
-pub(crate) async fn hand_over(
-    what: &str,
+/// Runs a command line with the `ginkgo` of the module around `directory`. `feature` is the command or flag that needs it.
+pub(crate) async fn delegate_to_ginkgo(
+    feature: &str,
     args: &[String],
     directory: &Path,
-    around: &Surroundings<'_>,
+    context: &GinkgoCliContext<'_>,
 ) -> Result<u8, Error> {
-    let refusal = |why: &str| {
-        Error::input(format!("{what} needs Ginkgo's own command, {why}"))
-            .hint(format!("run `go get {GINKGO}/ginkgo` in the module of your tests"))
+    let refusal = |reason: &str| {
+        Error::input(format!("{feature} needs Ginkgo's own command, {reason}"))
+            .hint(format!("run `go get {GINKGO_MODULE}/ginkgo` in the module of your tests"))
     };
-    let module = Module::around(directory).ok_or_else(|| refusal("and there is no go.mod here"))?;
-    around.notices.note(format_args!(
-        "{what} is handed to the ginkgo of {}",
+    let module =
+        GoModule::containing(directory).ok_or_else(|| refusal("and there is no go.mod here"))?;
+    context.notices.note(format_args!(
+        "{feature} is handed to the ginkgo of {}",
         module.root.join("go.mod").display()
     ));
-    let bin = directory_for("ginkgo-commands", &module.root, &around.notices);
+    let bin_dir = cache_directory_for("ginkgo-commands", &module.root, &context.notices);
     // A new project gets its first test files before it requires Ginkgo.
-    let is_first_step = args.first().is_some_and(|name| name == "bootstrap" || name == "generate");
-    let newest = is_first_step.then(|| Version::NEWEST.to_string());
+    let is_scaffolding = args.first().is_some_and(|name| name == "bootstrap" || name == "generate");
+    let newest = is_scaffolding.then(|| Version::NEWEST.to_string());
     let version = module.ginkgo_version().or(newest.as_deref());
-    let mut interrupts = around.interrupts.clone();
+    let mut interrupts = context.interrupts.clone();
     tokio::select! {
-        built = build_ginkgo(&module, version, &bin) => {
+        built = build_ginkgo(&module, version, &bin_dir) => {
             built.map_err(|error| refusal(&format!("which cannot be built: {}", error.message())))?;
         }
         Ok(_) = interrupts.wait_for(|count| *count > 0) => {
             return Err(Error::new(ErrorKind::Interrupted, "interrupted while ginkgo was built"));
         }
     }
-    let mut ginkgo = Command::new(bin.join("ginkgo"));
+    let mut ginkgo = Command::new(bin_dir.join("ginkgo"));
     ginkgo.args(args);
     let (_, status) =
-        Children::start_ginkgo(ginkgo, around.interrupts.clone())?.next_exit().await?;
+        ChildProcesses::start_ginkgo(ginkgo, context.interrupts.clone())?.next_exit().await?;
     let code = status.code().or(status.signal().map(|signal| 128 + signal));
     Ok(code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1))
 }
 
-/// Brings `ginkgo` in the directory `bin` up to date.
-async fn build_ginkgo(module: &Module, version: Option<&str>, bin: &Path) -> Result<(), Error> {
+/// Brings `ginkgo` in the directory `bin_dir` up to date.
+async fn build_ginkgo(
+    module: &GoModule,
+    version: Option<&str>,
+    bin_dir: &Path,
+) -> Result<(), Error> {
     // Go may write the program in place, so two commands must not build it at once.
-    let lock = fs::create_dir_all(bin).and_then(|()| File::create(bin.join("lock")));
-    let lock = lock.map_err(|error| unwritten(bin, error))?;
+    let lock = fs::create_dir_all(bin_dir).and_then(|()| File::create(bin_dir.join("lock")));
+    let lock = lock.map_err(|error| write_error(bin_dir, error))?;
     let _lock = tokio::task::spawn_blocking(move || lock.lock().map(|()| lock)).await;
     let install = async |mut go: Command, version: &str| {
-        go.arg("install").arg(format!("{GINKGO}/ginkgo{version}")).current_dir(&module.root);
-        match go.env("GOBIN", bin).env_remove("GOOS").env_remove("GOARCH").output().await {
+        go.arg("install").arg(format!("{GINKGO_MODULE}/ginkgo{version}")).current_dir(&module.root);
+        match go.env("GOBIN", bin_dir).env_remove("GOOS").env_remove("GOARCH").output().await {
             Ok(output) if output.status.success() => Ok(()),
             Ok(output) => Err(Error::input(String::from_utf8_lossy(&output.stderr).trim())),
             Err(error) => Err(Error::input("cannot start go").caused_by(error)),
         }
     };
-    let Err(error) = install(go(), "").await else { return Ok(()) };
+    let Err(error) = install(go_command(), "").await else { return Ok(()) };
     // The vendor directory or go.sum may lack what only the command needs.
     let Some(version) = version else { return Err(error) };
-    let mut go = go();
+    let mut go = go_command();
     go.env("GOFLAGS", "-mod=mod").env("GOWORK", "off");
     install(go, &format!("@v{version}")).await
 }
@@ -131,7 +138,8 @@ mod tests {
             ("require G v2.1.0\nreplace G => example.test/fork v2.6.1", Some("2.1.0")),
             ("// require G v2.1.0", None),
         ] {
-            let module = Module { root: PathBuf::new(), go_mod: go_mod.replace('G', GINKGO) };
+            let module =
+                GoModule { root: PathBuf::new(), go_mod: go_mod.replace('G', GINKGO_MODULE) };
             assert_eq!(module.ginkgo_version(), version, "{go_mod}");
         }
     }

@@ -4,39 +4,40 @@ use std::path::{Path, PathBuf};
 
 use multibeam_ginkgo::argv::given::take;
 use multibeam_runfile::DEFAULT_RESULTS_DIR;
-use multibeam_runner::shards::{PER_TRY_FLAGS, Recorder, Sharding};
+use multibeam_runner::shards::{CommandRecorder, PER_ATTEMPT_FLAGS, Sharding};
 use multibeam_runner::{Error, Outcome};
 
 use crate::describe::is_shard;
-use crate::flags::{CommandLine, Purpose};
-use crate::labels::labels;
+use crate::flags::{CommandLine, FlagPurpose};
+use crate::labels::labels_from_env;
 use crate::packages::Package;
-use crate::project::Module;
-use crate::suite::FOCUSED;
+use crate::project::GoModule;
+use crate::suite::FOCUS_EXIT_STATUS;
 
 /// The record of this command, if it has one.
-pub(crate) struct Record(Option<Recorder>);
+pub(crate) struct InvocationRecord(Option<CommandRecorder>);
 
 /// The results directory, if the user wants the results afterwards.
-pub(crate) fn kept_results() -> Option<PathBuf> {
-    let named = std::env::var_os("MULTIBEAM_RESULTS").filter(|value| !value.is_empty());
-    named.map(PathBuf::from).or_else(|| is_shard().then(|| DEFAULT_RESULTS_DIR.into()))
+pub(crate) fn kept_results_directory() -> Option<PathBuf> {
+    let configured = std::env::var_os("MULTIBEAM_RESULTS").filter(|value| !value.is_empty());
+    configured.map(PathBuf::from).or_else(|| is_shard().then(|| DEFAULT_RESULTS_DIR.into()))
 }
 
-impl Record {
-    pub(crate) fn begin(args: &[String], here: &Path) -> Result<Self, Error> {
-        let mut key = key(args, here);
+impl InvocationRecord {
+    pub(crate) fn start(args: &[String], working_dir: &Path) -> Result<Self, Error> {
+        let mut key = invocation_key(args, working_dir);
         // Commands with other labels are other cells, and no tries of this one.
-        key.extend(labels()?.iter().map(|label| format!(" {label:?}")));
-        let begin = |results| Recorder::begin(results, &key, Sharding::default().shard());
-        kept_results().map(begin).transpose().map(Self)
+        key.extend(labels_from_env()?.iter().map(|label| format!(" {label:?}")));
+        let start_recorder =
+            |results| CommandRecorder::start(results, &key, Sharding::default().shard());
+        kept_results_directory().map(start_recorder).transpose().map(Self)
     }
 
     pub(crate) fn add_run(&mut self, outcome: &Outcome, has_passed: bool) -> Result<(), Error> {
         self.0.as_mut().map_or(Ok(()), |recorder| recorder.add_run(outcome, has_passed))
     }
 
-    pub(crate) fn add_profile(&mut self, profile: &str) -> Result<(), Error> {
+    pub(crate) fn add_coverage_profile(&mut self, profile: &str) -> Result<(), Error> {
         self.0.as_mut().map_or(Ok(()), |recorder| recorder.add_profile(profile))
     }
 
@@ -49,11 +50,11 @@ impl Record {
     }
 
     /// Ends the record with the exit status of the command, and gives that back.
-    pub(crate) fn end(self, status: Result<u8, Error>) -> Result<u8, Error> {
+    pub(crate) fn finish(self, status: Result<u8, Error>) -> Result<u8, Error> {
         let Some(mut recorder) = self.0 else { return status };
         let failure = match status {
             Ok(0) => None,
-            Ok(FOCUSED) => Some(
+            Ok(FOCUS_EXIT_STATUS) => Some(
                 "the source has focused specs, so the others did not run (hint: remove FIt, FDescribe, and Focus)",
             ),
             Ok(_) if recorder.has_failure() => None,
@@ -62,31 +63,31 @@ impl Record {
         if let Some(failure) = failure {
             recorder.add_failure(failure.to_owned());
         }
-        let written = recorder.end();
-        status.and_then(|status| written.map(|()| status))
+        let write_result = recorder.finish();
+        status.and_then(|status| write_result.map(|()| status))
     }
 }
 
 /// What all tries of this command have in common, and no other command of the pipeline.
-fn key(args: &[String], here: &Path) -> String {
+fn invocation_key(args: &[String], working_dir: &Path) -> String {
     let args = CommandLine::parse(args).map_or_else(
         |_| vec![args.to_vec()],
         |line| {
-            let purposes = [Purpose::Own, Purpose::Suite, Purpose::Build];
-            let own = purposes.iter().flat_map(|purpose| line.arguments(*purpose, "--"));
-            let mut flags = [own.collect(), line.passed_on.clone()];
+            let purposes = [FlagPurpose::Cli, FlagPurpose::Suite, FlagPurpose::Build];
+            let ginkgo_flags = purposes.iter().flat_map(|purpose| line.arguments(*purpose, "--"));
+            let mut flags = [ginkgo_flags.collect(), line.suite_args.clone()];
             for flags in &mut flags {
-                take(flags, &PER_TRY_FLAGS);
+                take(flags, &PER_ATTEMPT_FLAGS);
             }
             flags.into_iter().chain([line.packages]).collect()
         },
     );
     let shard = Sharding::default().shard().map(|shard| shard.to_string());
-    let cell = std::env::var("MULTIBEAM_NAME").ok();
-    let key = format!("{shard:?} {cell:?} {} {args:?}", here.display());
+    let matrix_cell = std::env::var("MULTIBEAM_NAME").ok();
+    let key = format!("{shard:?} {matrix_cell:?} {} {args:?}", working_dir.display());
     // Another runner has the source in another directory.
-    let portable = Module::around(here).and_then(|Module { root, go_mod }| {
+    let portable_key = GoModule::containing(working_dir).and_then(|GoModule { root, go_mod }| {
         Some(key.replace(root.to_str()?, go_mod.lines().find(|line| line.starts_with("module"))?))
     });
-    portable.unwrap_or(key)
+    portable_key.unwrap_or(key)
 }

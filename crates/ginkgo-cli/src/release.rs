@@ -9,22 +9,22 @@ use multibeam_ginkgo::version::Version;
 use multibeam_runfile::MAX_PROCESSES;
 use multibeam_runner::files::read_text;
 
-use crate::project::Module;
+use crate::project::GoModule;
 
 /// Since this release, a suite gets `--seed=0`.
 pub(crate) const PASSES_SEED_ZERO: Version = Version::new(2, 17, 1);
 /// Since this release, `build` prints the path of a binary instead of its name.
 pub(crate) const PRINTS_BUILT_PATH: Version = Version::new(2, 20, 0);
 /// Since this release, a flag after the packages and a path for a profile are errors.
-pub(crate) const IS_STRICT: Version = Version::new(2, 23, 1);
+pub(crate) const STRICT_ARGUMENTS: Version = Version::new(2, 23, 1);
 /// Since this release, a binary for a run has no symbols.
 pub(crate) const STRIPS_SYMBOLS: Version = Version::new(2, 23, 2);
 /// Since this release, `-p` follows `GOMAXPROCS` and the quota of a container.
-const FOLLOWS_QUOTA: Version = Version::new(2, 23, 4);
+const FOLLOWS_CPU_QUOTA: Version = Version::new(2, 23, 4);
 /// Since this release, plain Go tests run in process 1 only.
-pub(crate) const FINDS_TEST_WITH_SPECS: Version = Version::new(2, 35, 0);
+pub(crate) const FINDS_ENTRYPOINT_TEST: Version = Version::new(2, 35, 0);
 /// Since this release, the parts of `--skip-package` are trimmed, and empty ones do not count.
-pub(crate) const TRIMS_SKIPPED: Version = Version::new(2, 36, 0);
+pub(crate) const TRIMS_SKIP_PACKAGE: Version = Version::new(2, 36, 0);
 
 /// The first release with each flag that is younger than the oldest supported release.
 const NEW_FLAGS: [(&str, Version); 9] = [
@@ -41,63 +41,63 @@ const NEW_FLAGS: [(&str, Version); 9] = [
 
 /// The version of Ginkgo in a go.mod. Without one, the newest release counts.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Release(pub(crate) Option<Version>);
+pub(crate) struct GinkgoRelease(pub(crate) Option<Version>);
 
-impl Release {
+impl GinkgoRelease {
     /// The release of the first of these directories whose module requires Ginkgo.
-    pub(crate) fn around(directories: &[&Path]) -> Self {
+    pub(crate) fn detect(directories: &[&Path]) -> Self {
         let version =
-            |directory: &&Path| Version::parse(Module::around(directory)?.ginkgo_version()?);
+            |directory: &&Path| Version::parse(GoModule::containing(directory)?.ginkgo_version()?);
         Self(directories.iter().find_map(version))
     }
 
-    pub(crate) fn is_since(self, change: Version) -> bool {
+    pub(crate) fn is_at_least(self, change: Version) -> bool {
         self.0.is_none_or(|version| version >= change)
     }
 
     pub(crate) fn lacks_flag(self, flag: &str) -> bool {
-        NEW_FLAGS.iter().any(|(name, first)| *name == flag && !self.is_since(*first))
+        NEW_FLAGS.iter().any(|(name, first)| *name == flag && !self.is_at_least(*first))
     }
 
     /// The number of processes for `-p`.
-    pub(crate) fn processes(self) -> u32 {
-        let wanted = if self.is_since(FOLLOWS_QUOTA) {
+    pub(crate) fn default_process_count(self) -> u32 {
+        let cpus = if self.is_at_least(FOLLOWS_CPU_QUOTA) {
             std::env::var("GOMAXPROCS").ok().and_then(|value| value.parse().ok())
         } else {
-            allowed_processors()
+            allowed_cpus()
         };
         let count =
-            wanted.or_else(|| std::thread::available_parallelism().ok()).map_or(1, NonZero::get);
+            cpus.or_else(|| std::thread::available_parallelism().ok()).map_or(1, NonZero::get);
         u32::try_from(count - usize::from(count > 4)).unwrap_or(u32::MAX).min(MAX_PROCESSES)
     }
 
     /// Ginkgo's warning about `packages` whose version is not the one that this program behaves as.
-    pub(crate) fn mismatch<'a>(
+    pub(crate) fn version_mismatch_warning<'a>(
         self,
         packages: impl Iterator<Item = (&'a str, Self)>,
     ) -> Option<String> {
-        let own = self.0?.max(Dialect::OLDEST);
-        let mut others = BTreeMap::<_, Vec<_>>::new();
+        let cli_version = self.0?.max(Dialect::OLDEST);
+        let mut packages_by_version = BTreeMap::<_, Vec<_>>::new();
         for (name, Self(version)) in packages {
-            if let Some(version) = version.filter(|version| *version != own) {
-                others.entry(version).or_default().push(name);
+            if let Some(version) = version.filter(|version| *version != cli_version) {
+                packages_by_version.entry(version).or_default().push(name);
             }
         }
-        let list: String = others
+        let list: String = packages_by_version
             .iter()
             .map(|(version, names)| format!("    {version} used by {}\n", names.join(", ")))
             .collect();
         (!list.is_empty()).then(|| {
             format!(
                 "Ginkgo detected a version mismatch between the Ginkgo CLI and the version of Ginkgo imported by your packages:\n  \
-                 Ginkgo CLI Version:\n    {own}\n  Mismatched package versions found:\n{list}"
+                 Ginkgo CLI Version:\n    {cli_version}\n  Mismatched package versions found:\n{list}"
             )
         })
     }
 }
 
 /// The number of processors that this program may run on, whatever its quota is.
-fn allowed_processors() -> Option<NonZero<usize>> {
+fn allowed_cpus() -> Option<NonZero<usize>> {
     let status = read_text(Path::new("/proc/self/status")).ok()?;
     let mask = status.lines().find_map(|line| line.strip_prefix("Cpus_allowed:"))?;
     NonZero::new(mask.chars().filter_map(|c| Some(c.to_digit(16)?.count_ones() as usize)).sum())

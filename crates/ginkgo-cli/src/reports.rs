@@ -9,25 +9,25 @@ use multibeam_ginkgo::report::SuiteHeader;
 use multibeam_ginkgo::version::Version;
 use multibeam_results::ExportError;
 use multibeam_runner::Error;
-use multibeam_runner::files::{unwritten, write_file, write_whole};
-use multibeam_runner::shards::merge_profiles;
+use multibeam_runner::files::{write_creating_dirs, write_error, write_file};
+use multibeam_runner::shards::merge_coverage_profiles;
 
+use crate::binary_paths::is_read_only;
 use crate::flags::CommandLine;
-use crate::packages::{Package, absolute, plain};
-use crate::places::is_read_only;
-use crate::project::go;
+use crate::packages::{Package, absolute_path, normalize_path};
+use crate::project::go_command;
 
-const SEPARATE_REPORTS: &str = "keep-separate-reports";
-const SEPARATE_PROFILES: &str = "keep-separate-coverprofiles";
+const SEPARATE_REPORTS_FLAG: &str = "keep-separate-reports";
+const SEPARATE_PROFILES_FLAG: &str = "keep-separate-coverprofiles";
 
 /// The formats of reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Format {
+pub(crate) enum ReportFormat {
     Json,
     Junit,
 }
 
-impl Format {
+impl ReportFormat {
     pub(crate) const ALL: [Self; 2] = [Self::Json, Self::Junit];
 
     /// The flag that names the file of this report.
@@ -56,87 +56,96 @@ impl Format {
         report: &impl ReportSource,
         dialect: Dialect,
     ) -> Result<(), Error> {
-        write_whole(path, |out| {
-            let written = match self {
+        write_creating_dirs(path, |out| {
+            let write_result = match self {
                 Self::Json => json::write(report, out),
                 Self::Junit => junit::write_complete(report, dialect, out),
             };
-            Ok(written.map_err(io::Error::other)?)
+            Ok(write_result.map_err(io::Error::other)?)
         })
     }
 }
 
 /// Where the reports and coverage profiles of a command go.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Files<'a> {
-    pub(crate) line: &'a CommandLine,
+pub(crate) struct OutputFiles<'a> {
+    pub(crate) command_line: &'a CommandLine,
     /// The working directory.
-    pub(crate) here: &'a Path,
+    pub(crate) working_dir: &'a Path,
     /// A directory that is removed in the end.
-    pub(crate) scratch: &'a Path,
+    pub(crate) scratch_dir: &'a Path,
 }
 
-impl Files<'_> {
+impl OutputFiles<'_> {
     /// The reports of a suite.
-    pub(crate) fn reports(self, package: &Package) -> Vec<(Format, PathBuf)> {
-        let named = |format: Format| {
-            Some((format, self.own(package, self.line.get(format.flag())?, SEPARATE_REPORTS)))
+    pub(crate) fn report_paths(self, package: &Package) -> Vec<(ReportFormat, PathBuf)> {
+        let with_path = |format: ReportFormat| {
+            Some((
+                format,
+                self.suite_file_path(
+                    package,
+                    self.command_line.flag_value(format.flag())?,
+                    SEPARATE_REPORTS_FLAG,
+                ),
+            ))
         };
-        Format::ALL.into_iter().filter(|_| package.is_ginkgo).filter_map(named).collect()
+        ReportFormat::ALL.into_iter().filter(|_| package.is_ginkgo).filter_map(with_path).collect()
     }
 
     /// The name of coverage profiles, if they are wanted.
     pub(crate) fn profile_name(&self) -> Option<&str> {
-        let is_wanted = ["cover", "covermode", "coverpkg"].iter().any(|flag| self.line.has(flag));
-        self.line.get("coverprofile").or(is_wanted.then_some("coverprofile.out"))
+        let is_requested =
+            ["cover", "covermode", "coverpkg"].iter().any(|flag| self.command_line.has_flag(flag));
+        self.command_line.flag_value("coverprofile").or(is_requested.then_some("coverprofile.out"))
     }
 
     /// The coverage profile of a suite.
-    pub(crate) fn profile(self, package: &Package) -> Option<PathBuf> {
-        Some(self.own(package, self.profile_name()?, SEPARATE_PROFILES))
+    pub(crate) fn profile_path(self, package: &Package) -> Option<PathBuf> {
+        Some(self.suite_file_path(package, self.profile_name()?, SEPARATE_PROFILES_FLAG))
     }
 
-    /// The path that Ginkgo tells a suite for a file. `keep` is the flag with which the file stays there.
-    fn own(self, package: &Package, name: &str, keep: &str) -> PathBuf {
-        plain(&match self.line.get("output-dir") {
-            Some(directory) => {
-                absolute(self.here, directory).join(format!("{}_{name}", package.flat_name()))
-            }
-            None if !self.line.has(keep) && is_read_only(&package.directory) => {
-                self.scratch.join(format!("{}-{}", package.number, name.replace('/', "_")))
+    /// The path that Ginkgo tells a suite for a file. `keep_flag` is the flag with which the file stays there.
+    fn suite_file_path(self, package: &Package, name: &str, keep_flag: &str) -> PathBuf {
+        normalize_path(&match self.command_line.flag_value("output-dir") {
+            Some(directory) => absolute_path(self.working_dir, directory)
+                .join(format!("{}_{name}", package.flat_name())),
+            None if !self.command_line.has_flag(keep_flag) && is_read_only(&package.directory) => {
+                self.scratch_dir.join(format!("{}-{}", package.number, name.replace('/', "_")))
             }
             None => package.directory.join(name.trim_start_matches('/')),
         })
     }
 
     /// The path of a private copy of a suite's file. Two suites can have the same path for the file itself.
-    pub(crate) fn copy(self, package: &Package, extension: &str) -> PathBuf {
-        self.scratch.join(format!("{}.{extension}", package.number))
+    pub(crate) fn scratch_copy_path(self, package: &Package, extension: &str) -> PathBuf {
+        self.scratch_dir.join(format!("{}.{extension}", package.number))
     }
 
     /// Copies the reports that a suite has now, for [`Self::merge`].
     pub(crate) fn copy_reports(self, package: &Package) -> Result<(), Error> {
-        for (format, path) in
-            self.reports(package).into_iter().filter(|_| !self.line.has(SEPARATE_REPORTS))
+        for (format, path) in self
+            .report_paths(package)
+            .into_iter()
+            .filter(|_| !self.command_line.has_flag(SEPARATE_REPORTS_FLAG))
         {
-            let copy = self.copy(package, format.extension());
+            let copy = self.scratch_copy_path(package, format.extension());
             let copied =
                 if path.is_file() { fs::copy(path, &copy).map(drop) } else { fs::write(&copy, "") };
-            copied.map_err(|error| unwritten(&copy, error))?;
+            copied.map_err(|error| write_error(&copy, error))?;
         }
         Ok(())
     }
 
     /// The path of the file into which those of all suites are merged.
-    pub(crate) fn merged(self, name: &str) -> PathBuf {
-        match self.line.get("output-dir") {
-            Some(directory) => self.here.join(directory).join(name.trim_start_matches('/')),
-            None => self.here.join(name),
+    pub(crate) fn merged_path(self, name: &str) -> PathBuf {
+        match self.command_line.flag_value("output-dir") {
+            Some(directory) => self.working_dir.join(directory).join(name.trim_start_matches('/')),
+            None => self.working_dir.join(name),
         }
     }
 
     /// Writes the reports of a suite that did not run, with the reason.
-    pub(crate) fn write_empty(
+    pub(crate) fn write_empty_reports(
         self,
         package: &Package,
         reason: &str,
@@ -149,21 +158,21 @@ impl Files<'_> {
             ..SuiteHeader::default()
         };
         let report = MemorySource::new(suite, []).unwrap_or_default();
-        let write = |(format, path): (Format, PathBuf)| {
+        let write = |(format, path): (ReportFormat, PathBuf)| {
             format.write(&path, &report, Dialect::new(Version::NEWEST))
         };
-        self.reports(package).into_iter().try_for_each(write)
+        self.report_paths(package).into_iter().try_for_each(write)
     }
 
     /// Removes the files of a suite's earlier run, so that a crash cannot leave a report that says "passed".
-    pub(crate) fn remove_earlier(self, package: &Package) {
-        let reports = self.reports(package).into_iter().map(|(_, path)| path);
-        reports.chain(self.profile(package)).for_each(discard);
+    pub(crate) fn remove_stale(self, package: &Package) {
+        let reports = self.report_paths(package).into_iter().map(|(_, path)| path);
+        reports.chain(self.profile_path(package)).for_each(remove_or_truncate);
     }
 
     /// Whether a report of a suite that has run is missing.
     pub(crate) fn lacks_reports(self, package: &Package) -> bool {
-        self.reports(package).iter().any(|(_, path)| !has_content(path))
+        self.report_paths(package).iter().any(|(_, path)| !has_content(path))
     }
 
     /// Merges the files of all suites, unless they are to be kept apart. Returns the sum of the coverage `profiles`.
@@ -173,35 +182,43 @@ impl Files<'_> {
         profiles: &[PathBuf],
     ) -> Result<Option<String>, Error> {
         for package in packages {
-            let reports =
-                self.reports(package).into_iter().filter(|_| !self.line.has(SEPARATE_REPORTS));
-            let profile = self.composite_name().and(self.profile(package));
-            reports.map(|(_, path)| path).chain(profile).for_each(discard);
+            let reports = self
+                .report_paths(package)
+                .into_iter()
+                .filter(|_| !self.command_line.has_flag(SEPARATE_REPORTS_FLAG));
+            let profile = self.merged_profile_name().and(self.profile_path(package));
+            reports.map(|(_, path)| path).chain(profile).for_each(remove_or_truncate);
         }
-        for format in Format::ALL.into_iter().filter(|_| !self.line.has(SEPARATE_REPORTS)) {
-            let Some(name) = self.line.get(format.flag()) else { continue };
-            let copies = packages.iter().map(|package| self.copy(package, format.extension()));
+        for format in ReportFormat::ALL
+            .into_iter()
+            .filter(|_| !self.command_line.has_flag(SEPARATE_REPORTS_FLAG))
+        {
+            let Some(name) = self.command_line.flag_value(format.flag()) else { continue };
+            let copies =
+                packages.iter().map(|package| self.scratch_copy_path(package, format.extension()));
             let files: Vec<PathBuf> = copies.filter(|path| has_content(path)).collect();
-            write_whole(&self.merged(name), |out| match format {
-                Format::Json => merge_json(&files, out).map_err(ExportError::from),
-                Format::Junit => merge_junit(&files, out).map_err(ExportError::from),
+            write_creating_dirs(&self.merged_path(name), |out| match format {
+                ReportFormat::Json => merge_json(&files, out).map_err(ExportError::from),
+                ReportFormat::Junit => merge_junit(&files, out).map_err(ExportError::from),
             })?;
         }
-        let sum = merge_profiles(profiles)?;
-        if let Some((name, sum)) = self.composite_name().zip(sum.as_ref()) {
-            write_file(&self.merged(name), sum.as_bytes())?;
+        let merged_profile = merge_coverage_profiles(profiles)?;
+        if let Some((name, merged_profile)) =
+            self.merged_profile_name().zip(merged_profile.as_ref())
+        {
+            write_file(&self.merged_path(name), merged_profile.as_bytes())?;
         }
-        Ok(sum)
+        Ok(merged_profile)
     }
 
     /// The name of the coverage profile of all suites, if one is wanted.
-    pub(crate) fn composite_name(&self) -> Option<&str> {
-        self.profile_name().filter(|_| !self.line.has(SEPARATE_PROFILES))
+    pub(crate) fn merged_profile_name(&self) -> Option<&str> {
+        self.profile_name().filter(|_| !self.command_line.has_flag(SEPARATE_PROFILES_FLAG))
     }
 }
 
 /// Removes a file. A link, or a file that is mounted into a container, is emptied instead.
-pub(crate) fn discard(path: PathBuf) {
+pub(crate) fn remove_or_truncate(path: PathBuf) {
     if path.is_file() && (path.is_symlink() || fs::remove_file(&path).is_err()) {
         // If this fails, the file cannot be written either, and that is reported.
         let _ = File::create(path);
@@ -213,8 +230,9 @@ fn has_content(path: &Path) -> bool {
 }
 
 /// Sums up the `profile` in a file as Ginkgo does: `coverage: 75.0% of statements`.
-pub(crate) async fn coverage(path: &Path, profile: &str) -> String {
-    let percent = percent_in_functions(path).await.unwrap_or_else(|| percent_of_all(profile));
+pub(crate) async fn coverage_summary(path: &Path, profile: &str) -> String {
+    let percent =
+        percent_in_functions(path).await.unwrap_or_else(|| percent_of_all_statements(profile));
     if percent > 0.0 {
         format!("coverage: {percent:.1}% of statements")
     } else {
@@ -225,21 +243,21 @@ pub(crate) async fn coverage(path: &Path, profile: &str) -> String {
 /// The figure of Go's tool, which needs the source. It leaves out functions that are values of a package's variables.
 async fn percent_in_functions(path: &Path) -> Option<f64> {
     let path = Some(path).filter(|path| path.is_file())?;
-    let output = go().args(["tool", "cover", "-func"]).arg(path).output().await.ok()?;
+    let output = go_command().args(["tool", "cover", "-func"]).arg(path).output().await.ok()?;
     let text = String::from_utf8_lossy(&output.stdout);
     let total = text.lines().last()?.strip_prefix("total:")?;
     total.split_whitespace().last()?.strip_suffix('%')?.parse().ok()
 }
 
-fn percent_of_all(profile: &str) -> f64 {
-    let (mut covered, mut all) = (0.0, 0.0);
+fn percent_of_all_statements(profile: &str) -> f64 {
+    let (mut covered, mut total) = (0.0, 0.0);
     for line in profile.lines().skip(1) {
         let mut numbers = line.rsplit(' ').map(|number| number.parse::<f64>().unwrap_or_default());
         let (count, statements) = (numbers.next(), numbers.next().unwrap_or_default());
-        all += statements;
+        total += statements;
         covered += if count > Some(0.0) { statements } else { 0.0 };
     }
-    100.0 * covered / f64::max(all, 1.0)
+    100.0 * covered / f64::max(total, 1.0)
 }
 
 /// Merges JSON reports. Each file is a list with one report, and its last line closes the list.

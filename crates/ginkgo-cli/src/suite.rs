@@ -9,42 +9,43 @@ use multibeam_runner::Error;
 use tokio::process::Command;
 
 use crate::packages::Package;
-use crate::reports::Format;
+use crate::reports::ReportFormat;
 
 /// The exit status of a suite that passed with specs focused in its source.
-pub(crate) const FOCUSED: u8 = 197;
+pub(crate) const FOCUS_EXIT_STATUS: u8 = 197;
 
 /// The spellings of the switch for a dry run.
-pub(crate) const DRY_RUN: &[&str] = &["ginkgo.dry-run", "ginkgo.dryRun"];
+pub(crate) const DRY_RUN_FLAGS: &[&str] = &["ginkgo.dry-run", "ginkgo.dryRun"];
 
 /// The flags for report formats that only Ginkgo itself writes.
-pub(crate) const OTHER_REPORTS: [&str; 2] = ["ginkgo.gojson-report", "ginkgo.teamcity-report"];
+pub(crate) const GINKGO_ONLY_REPORT_FLAGS: [&str; 2] =
+    ["ginkgo.gojson-report", "ginkgo.teamcity-report"];
 /// What Go prints if it has no test function to run. A `TestMain` may print anything before and after it.
-pub(crate) const NO_TESTS: &str = "warning: no tests to run";
+pub(crate) const NO_TESTS_WARNING: &str = "warning: no tests to run";
 
 /// The order in which Ginkgo gives its flags to a suite, without the prefix `ginkgo.`.
-const ORDER: &str = "test.timeout seed randomize-all fail-on-pending fail-fast flake-attempts fail-on-empty dry-run \
+const FLAG_ORDER: &str = "test.timeout seed randomize-all fail-on-pending fail-fast flake-attempts fail-on-empty dry-run \
     poll-progress-after poll-progress-interval source-root timeout grace-period output-interceptor-mode label-filter \
     sem-ver-filter focus skip focus-file skip-file parallel.process parallel.total parallel.host no-color v vv succinct \
     trace show-node-events github-output silence-skips force-newlines json-report junit-report test.coverprofile \
     test.run test.v";
 
 /// One run of a test binary.
-pub(crate) struct Suite<'a> {
+pub(crate) struct SuiteInvocation<'a> {
     pub(crate) package: &'a Package,
     pub(crate) binary: &'a Path,
     /// The arguments that Ginkgo would give it, without those for parallel processes and for coverage.
     pub(crate) args: Vec<String>,
     /// How many of the last arguments the user has given after `--`.
-    pub(crate) passed_on: usize,
+    pub(crate) user_arg_count: usize,
     pub(crate) processes: u32,
     /// Where its coverage profile goes, if one is wanted.
-    pub(crate) profile: Option<PathBuf>,
+    pub(crate) coverage_profile: Option<PathBuf>,
 }
 
 /// How a suite has ended.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Ended {
+pub(crate) struct SuiteExit {
     pub(crate) has_passed: bool,
     /// Whether its source focuses specs.
     pub(crate) is_focused: bool,
@@ -52,18 +53,18 @@ pub(crate) struct Ended {
     pub(crate) has_no_tests: bool,
 }
 
-impl Ended {
+impl SuiteExit {
     /// What the exit status of one process says.
     pub(crate) fn from_process(status: ExitStatus, has_no_tests: bool) -> Self {
-        let is_focused = status.code() == Some(FOCUSED.into());
+        let is_focused = status.code() == Some(FOCUS_EXIT_STATUS.into());
         Self { has_passed: status.success() || is_focused, is_focused, has_no_tests }
     }
 }
 
-impl Suite<'_> {
+impl SuiteInvocation<'_> {
     /// The command for the process with this number, and with these flags of its own.
     pub(crate) fn command(&self, number: u32, mut flags: Vec<String>) -> Command {
-        let (common, passed_on) = self.args.split_at(self.args.len() - self.passed_on);
+        let (common, user_args) = self.args.split_at(self.args.len() - self.user_arg_count);
         flags.extend_from_slice(common);
         if self.package.is_ginkgo {
             flags.push(format!("--ginkgo.parallel.process={number}"));
@@ -71,18 +72,20 @@ impl Suite<'_> {
         }
         flags.sort_by_key(|flag| {
             let name = flag.trim_start_matches('-').trim_start_matches("ginkgo.").split('=').next();
-            ORDER.split(' ').position(|known| Some(known) == name)
+            FLAG_ORDER.split(' ').position(|ordered_name| Some(ordered_name) == name)
         });
         let mut command = Command::new(self.binary);
         let directory = &self.package.directory;
-        command.args(flags).args(passed_on).current_dir(directory).env("PWD", directory);
+        command.args(flags).args(user_args).current_dir(directory).env("PWD", directory);
         command.stdin(Stdio::null());
         command
     }
 
     /// The argument that makes a process write a coverage profile, with this ending of its name.
-    pub(crate) fn profile_argument(&self, ending: &str) -> Option<String> {
-        self.profile.as_ref().map(|path| format!("--test.coverprofile={}{ending}", path.display()))
+    pub(crate) fn profile_argument(&self, suffix: &str) -> Option<String> {
+        self.coverage_profile
+            .as_ref()
+            .map(|path| format!("--test.coverprofile={}{suffix}", path.display()))
     }
 
     /// Whether a switch is on. `names` are its spellings.
@@ -91,40 +94,44 @@ impl Suite<'_> {
     }
 
     /// The report files that its arguments ask for.
-    pub(crate) fn reports(&self) -> Vec<(Format, PathBuf)> {
-        take_reports(&mut self.args.clone(), &self.package.directory)
+    pub(crate) fn report_paths(&self) -> Vec<(ReportFormat, PathBuf)> {
+        take_report_flags(&mut self.args.clone(), &self.package.directory)
     }
 }
 
 /// Takes the flags for report files out of the arguments. The suite reads relative paths from its own directory.
-pub(crate) fn take_reports(args: &mut Vec<String>, directory: &Path) -> Vec<(Format, PathBuf)> {
-    let report = |format: Format| {
-        let old = if format == Format::Junit { "ginkgo.reportFile" } else { "" };
-        let file = take(args, &[&format!("ginkgo.{}", format.flag()), old]).pop();
+pub(crate) fn take_report_flags(
+    args: &mut Vec<String>,
+    directory: &Path,
+) -> Vec<(ReportFormat, PathBuf)> {
+    let report = |format: ReportFormat| {
+        let deprecated_flag = if format == ReportFormat::Junit { "ginkgo.reportFile" } else { "" };
+        let file = take(args, &[&format!("ginkgo.{}", format.flag()), deprecated_flag]).pop();
         Some((format, directory.join(file.filter(|file| !file.is_empty())?)))
     };
-    Format::ALL.into_iter().filter_map(report).collect()
+    ReportFormat::ALL.into_iter().filter_map(report).collect()
 }
 
 /// Takes the flags for the console out of the arguments.
-pub(crate) fn take_console(args: &mut Vec<String>) -> Result<Settings, Error> {
-    let mut has = |name: &str| take_switch(args, &[&format!("ginkgo.{name}")]) == Some(true);
+pub(crate) fn take_console_settings(args: &mut Vec<String>) -> Result<Settings, Error> {
+    let mut take_flag = |name: &str| take_switch(args, &[&format!("ginkgo.{name}")]) == Some(true);
     let levels = [
         ("succinct", Verbosity::Succinct),
         ("v", Verbosity::Verbose),
         ("vv", Verbosity::VeryVerbose),
     ];
-    let verbosity = match Vec::from_iter(levels.into_iter().filter(|(name, _)| has(name)))[..] {
+    let verbosity = match Vec::from_iter(levels.into_iter().filter(|(name, _)| take_flag(name)))[..]
+    {
         [] => Verbosity::Normal,
         [(_, level)] => level,
         _ => return Err(Error::input("expected only one of --succinct, -v, and -vv")),
     };
     Ok(Settings {
         verbosity,
-        silence_skips: has("silence-skips"),
-        force_newlines: has("force-newlines"),
-        github_output: has("github-output"),
-        full_trace: has("trace"),
-        node_events: has("show-node-events"),
+        silence_skips: take_flag("silence-skips"),
+        force_newlines: take_flag("force-newlines"),
+        github_output: take_flag("github-output"),
+        full_trace: take_flag("trace"),
+        node_events: take_flag("show-node-events"),
     })
 }

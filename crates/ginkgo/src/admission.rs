@@ -50,16 +50,17 @@ impl Admission {
     /// # Errors
     /// [`AdmissionError`] if the bytes are something else, or have another format.
     pub fn decode(bytes: &Bytes) -> Result<Self, AdmissionError> {
-        let line = bytes.iter().position(|byte| *byte == b'\n').ok_or(AdmissionError::Frame)?;
-        let length = std::str::from_utf8(&bytes[..line]).ok().and_then(|text| text.parse().ok());
-        let length: usize = length.ok_or(AdmissionError::Frame)?;
-        let rest = bytes.slice(line + 1..);
-        if length > rest.len() {
+        let line_end = bytes.iter().position(|byte| *byte == b'\n').ok_or(AdmissionError::Frame)?;
+        let catalog_length =
+            std::str::from_utf8(&bytes[..line_end]).ok().and_then(|text| text.parse().ok());
+        let catalog_length: usize = catalog_length.ok_or(AdmissionError::Frame)?;
+        let payload = bytes.slice(line_end + 1..);
+        if catalog_length > payload.len() {
             return Err(AdmissionError::Frame);
         }
-        let report = rest.slice(length..);
+        let report = payload.slice(catalog_length..);
         Ok(Self {
-            catalog: Catalog::from_json(&rest[..length])?,
+            catalog: Catalog::from_json(&payload[..catalog_length])?,
             dry_run: DryRun::parse(&report)?,
             report,
         })

@@ -28,7 +28,7 @@ pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 const MATCHES_NOTHING: &str = "^multibeam selects nothing$";
 
 /// Flags that only this program sets, including Ginkgo's deprecated spellings.
-const OWNED: [&str; 18] = [
+const RESERVED_FLAGS: [&str; 18] = [
     "ginkgo.seed",
     "ginkgo.randomize-all",
     "ginkgo.randomizeAllSpecs",
@@ -51,7 +51,7 @@ const OWNED: [&str; 18] = [
 
 /// Flags that select specs. The processes of a run get them from the configuration of the dry run, which
 /// includes what the suite adds itself. So the user's flags are left out there.
-const SELECTING: [&str; 6] = [
+const FILTER_FLAGS: [&str; 6] = [
     "ginkgo.focus",
     "ginkgo.skip",
     "ginkgo.focus-file",
@@ -61,12 +61,12 @@ const SELECTING: [&str; 6] = [
 ];
 
 /// Flags for a directory to write to, which processes must not share.
-const OUTPUT_DIRECTORIES: [&str; 1] = ["report-dir"];
+const OUTPUT_DIRECTORY_FLAGS: [&str; 1] = ["report-dir"];
 
 /// Other flags that make a suite write or send something. They do not influence which specs there are, so
 /// discovery leaves them out.
-const TELLING: [&str; 11] = [
-    INTERCEPTOR,
+const OUTPUT_FLAGS: [&str; 11] = [
+    INTERCEPTOR_MODE_FLAG,
     "progress-report-url",
     "test.blockprofile",
     "test.coverprofile",
@@ -79,7 +79,7 @@ const TELLING: [&str; 11] = [
     "test.trace",
 ];
 
-const INTERCEPTOR: &str = "ginkgo.output-interceptor-mode";
+const INTERCEPTOR_MODE_FLAG: &str = "ginkgo.output-interceptor-mode";
 
 /// The user's settings for a suite.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -150,7 +150,7 @@ pub enum ArgvError {
 
 /// What to do with a flag of the user.
 #[derive(Clone, Copy)]
-enum Fate<'a> {
+enum FlagAction<'a> {
     /// Keep the flag as it was written.
     Keep,
     /// Keep the flag, with name and value in a single argument.
@@ -188,20 +188,21 @@ impl SuiteOptions {
     /// # Errors
     /// [`ArgvError`] for the first mistake.
     pub fn check(&self) -> Result<(), ArgvError> {
-        let mut words = self.args.iter();
-        while let Some(word) = words.next() {
-            let Some((name, value)) = flag(word) else {
-                return Err(ArgvError::NotAFlag { argument: word.clone() });
+        let mut remaining_args = self.args.iter();
+        while let Some(arg) = remaining_args.next() {
+            let Some((name, value)) = parse_flag(arg) else {
+                return Err(ArgvError::NotAFlag { argument: arg.clone() });
             };
-            if OWNED.contains(&name) {
+            if RESERVED_FLAGS.contains(&name) {
                 return Err(ArgvError::Owned { flag: name.to_owned() });
             }
             // `--name value`: only for known flags is it certain that the next word is the value. For
             // others, a word without a dash must be the value, unless the flag is a boolean one. Then the
             // word would end the flags.
-            let next_is_value = words.as_slice().first().is_some_and(|next| flag(next).is_none());
-            if value.is_none() && (SELECTING.contains(&name) || next_is_value) {
-                words.next();
+            let next_is_value =
+                remaining_args.as_slice().first().is_some_and(|next| parse_flag(next).is_none());
+            if value.is_none() && (FILTER_FLAGS.contains(&name) || next_is_value) {
+                remaining_args.next();
             }
         }
         self.dry_run("", 0).iter().try_for_each(|argument| check_argument(argument))
@@ -209,18 +210,18 @@ impl SuiteOptions {
 
     /// The arguments of a dry run, which writes all specs to `report`. Reporting nodes run.
     pub fn dry_run(&self, report: &str, seed: i64) -> Vec<String> {
-        let own = ["--ginkgo.dry-run".to_owned(), format!("--ginkgo.json-report={report}")];
-        self.looking(own, seed)
+        let mode_args = ["--ginkgo.dry-run".to_owned(), format!("--ginkgo.json-report={report}")];
+        self.discovery_args(mode_args, seed)
     }
 
     /// The arguments of the process of a quiet probe: process 1 of 2, with the user's filters.
     pub fn quiet_probe(&self, host: &str, seed: i64) -> Vec<String> {
-        let own = [
+        let mode_args = [
             "--ginkgo.parallel.process=1".to_owned(),
             "--ginkgo.parallel.total=2".to_owned(),
             format!("--ginkgo.parallel.host={host}"),
         ];
-        self.looking(own, seed)
+        self.discovery_args(mode_args, seed)
     }
 
     /// The same options, but with all specs skipped, whatever the other filters are.
@@ -233,9 +234,12 @@ impl SuiteOptions {
     /// The user's setting for how output is captured, if there is one. Discovery uses Ginkgo's default
     /// instead, which can be seen from outside.
     pub fn interceptor_mode(&self) -> Option<String> {
-        let args = self.user_args(|name| if name == INTERCEPTOR { Fate::Join } else { Fate::Keep });
-        let value =
-            |arg: &String| Some(flag(arg).filter(|(name, _)| *name == INTERCEPTOR)?.1?.to_owned());
+        let args = self.user_args(|name| {
+            if name == INTERCEPTOR_MODE_FLAG { FlagAction::Join } else { FlagAction::Keep }
+        });
+        let value = |arg: &String| {
+            Some(parse_flag(arg).filter(|(name, _)| *name == INTERCEPTOR_MODE_FLAG)?.1?.to_owned())
+        };
         args.iter().rev().find_map(value)
     }
 
@@ -251,35 +255,41 @@ impl SuiteOptions {
     /// its output, and that warning has its Ginkgo version (see
     /// [`Version::in_output`](crate::version::Version::in_output)). This is the only way to find the
     /// version, because test binaries do not have a list of modules.
-    fn looking(&self, own: impl IntoIterator<Item = String>, seed: i64) -> Vec<String> {
-        let mut args: Vec<String> = own.into_iter().collect();
+    fn discovery_args(
+        &self,
+        mode_args: impl IntoIterator<Item = String>,
+        seed: i64,
+    ) -> Vec<String> {
+        let mut args: Vec<String> = mode_args.into_iter().collect();
         args.push("--ginkgo.noColor".to_owned());
         // Always the same, so that any other timeout must come from the suite itself.
         args.push(format!("--ginkgo.timeout={}s", DEFAULT_TIMEOUT.as_secs()));
-        args.extend(self.selecting(seed, &TELLING));
+        args.extend(self.selection_args(seed, &OUTPUT_FLAGS));
         args
     }
 
     /// The arguments that decide, together with the binary, which specs there are, which are selected, and
     /// their order. Runs can share results only if these arguments are the same.
     pub fn effective(&self, seed: i64) -> Vec<String> {
-        self.selecting(seed, &[])
+        self.selection_args(seed, &[])
     }
 
-    fn selecting(&self, seed: i64, without: &[&str]) -> Vec<String> {
+    fn selection_args(&self, seed: i64, dropped_flags: &[&str]) -> Vec<String> {
         let mut args = vec![format!("--ginkgo.seed={seed}")];
         if self.randomize_all {
             args.push("--ginkgo.randomize-all".to_owned());
         }
-        repeat(&mut args, "focus", &self.focus);
-        repeat(&mut args, "skip", &self.skip);
+        push_repeated_flag(&mut args, "focus", &self.focus);
+        push_repeated_flag(&mut args, "skip", &self.skip);
         args.extend(
             self.label_filter.iter().map(|filter| format!("--ginkgo.label-filter={filter}")),
         );
         args.extend(self.user_args(|name| match name {
-            name if SELECTING.contains(&name) => Fate::Join,
-            name if OUTPUT_DIRECTORIES.contains(&name) || without.contains(&name) => Fate::Drop,
-            _ => Fate::Keep,
+            name if FILTER_FLAGS.contains(&name) => FlagAction::Join,
+            name if OUTPUT_DIRECTORY_FLAGS.contains(&name) || dropped_flags.contains(&name) => {
+                FlagAction::Drop
+            }
+            _ => FlagAction::Keep,
         }));
         args
     }
@@ -313,14 +323,14 @@ impl SuiteOptions {
             args.push("--ginkgo.randomize-all".to_owned());
         }
         let filters = process.filters;
-        repeat(&mut args, "focus", &filters.focus);
+        push_repeated_flag(&mut args, "focus", &filters.focus);
         // Ginkgo joins patterns with `|`. An empty one skips nothing alone, but everything beside others.
         if filters.skip != [""] || process.not_here.is_empty() {
-            repeat(&mut args, "skip", &filters.skip);
+            push_repeated_flag(&mut args, "skip", &filters.skip);
         }
-        repeat(&mut args, "skip", process.not_here);
-        repeat(&mut args, "focus-file", &filters.focus_files);
-        repeat(&mut args, "skip-file", &filters.skip_files);
+        push_repeated_flag(&mut args, "skip", process.not_here);
+        push_repeated_flag(&mut args, "focus-file", &filters.focus_files);
+        push_repeated_flag(&mut args, "skip-file", &filters.skip_files);
         for (name, value) in
             [("label-filter", &filters.label_filter), ("sem-ver-filter", &filters.sem_ver_filter)]
         {
@@ -329,37 +339,38 @@ impl SuiteOptions {
             }
         }
         args.extend(self.user_args(|name| match name {
-            name if SELECTING.contains(&name) => Fate::Drop,
-            name if OUTPUT_DIRECTORIES.contains(&name) => {
-                process.output_directory.map_or(Fate::Drop, Fate::Set)
+            name if FILTER_FLAGS.contains(&name) => FlagAction::Drop,
+            name if OUTPUT_DIRECTORY_FLAGS.contains(&name) => {
+                process.output_directory.map_or(FlagAction::Drop, FlagAction::Set)
             }
-            _ => Fate::Keep,
+            _ => FlagAction::Keep,
         }));
         args
     }
 
-    fn user_args<'a>(&self, fate: impl Fn(&str) -> Fate<'a>) -> Vec<String> {
+    fn user_args<'a>(&self, action: impl Fn(&str) -> FlagAction<'a>) -> Vec<String> {
         let mut out = Vec::new();
-        let mut words = self.args.iter();
-        while let Some(word) = words.next() {
-            let (name, value) = flag(word).unwrap_or_default();
-            let fate = fate(name);
-            if let Fate::Keep = fate {
-                out.push(word.clone());
+        let mut remaining_args = self.args.iter();
+        while let Some(arg) = remaining_args.next() {
+            let (name, value) = parse_flag(arg).unwrap_or_default();
+            let action = action(name);
+            if let FlagAction::Keep = action {
+                out.push(arg.clone());
                 continue;
             }
-            let value = value.or_else(|| words.next().map(String::as_str)).unwrap_or_default();
-            match fate {
-                Fate::Join => out.push(format!("--{name}={value}")),
-                Fate::Set(value) => out.push(format!("--{name}={value}")),
-                Fate::Keep | Fate::Drop => {}
+            let value =
+                value.or_else(|| remaining_args.next().map(String::as_str)).unwrap_or_default();
+            match action {
+                FlagAction::Join => out.push(format!("--{name}={value}")),
+                FlagAction::Set(value) => out.push(format!("--{name}={value}")),
+                FlagAction::Keep | FlagAction::Drop => {}
             }
         }
         out
     }
 }
 
-fn repeat(args: &mut Vec<String>, name: &str, values: &[String]) {
+fn push_repeated_flag(args: &mut Vec<String>, name: &str, values: &[String]) {
     args.extend(values.iter().map(|value| format!("--ginkgo.{name}={value}")));
 }
 
@@ -368,18 +379,18 @@ fn check_argument(argument: &str) -> Result<(), ArgvError> {
         return Err(ArgvError::ZeroByte { argument: argument.to_owned() });
     }
     if argument.len() > MAX_ARGUMENT {
-        return Err(too_long(argument));
+        return Err(too_long_error(argument));
     }
     Ok(())
 }
 
-fn too_long(argument: &str) -> ArgvError {
+fn too_long_error(argument: &str) -> ArgvError {
     ArgvError::TooLong { length: argument.len(), start: argument.chars().take(80).collect() }
 }
 
 /// Name and value of `-name`, `--name`, or `--name=value`; `None` if it is not a flag for Go.
-fn flag(word: &str) -> Option<(&str, Option<&str>)> {
-    let name = word.strip_prefix("--").or_else(|| word.strip_prefix('-'))?;
+fn parse_flag(arg: &str) -> Option<(&str, Option<&str>)> {
+    let name = arg.strip_prefix("--").or_else(|| arg.strip_prefix('-'))?;
     if name.is_empty() || name.starts_with(['-', '=']) {
         return None;
     }

@@ -15,8 +15,9 @@ use crate::version::GinkgoVersion;
 
 #[doc(hidden)]
 pub use self::kubernetes::KUBERNETES_SUITE;
-pub use self::stored::ReadError;
+pub use self::storage::ReadError;
 pub use crate::argv::Filters;
+pub use crate::compat::catalog_names::*;
 
 /// Version of the stored format. Readers refuse any other.
 pub const FORMAT: u32 = 1;
@@ -148,7 +149,7 @@ pub struct Catalog {
 
 /// The parts of a catalog.
 #[derive(Debug)]
-pub struct Discovered<'a> {
+pub struct CatalogInputs<'a> {
     /// SHA-256 of the binary, in lower-case hexadecimal digits.
     pub suite_digest: String,
     /// See [`SuiteOptions::effective`](crate::argv::SuiteOptions::effective).
@@ -205,13 +206,13 @@ impl Catalog {
     ///
     /// # Errors
     /// [`CatalogError`] if they do not have the same specs in the same order.
-    pub fn join(discovered: Discovered<'_>) -> Result<Self, CatalogError> {
-        let Discovered { dry_run, probe, .. } = discovered;
-        let mut join = join::Join::new(dry_run);
-        let groups = probe.parallel.iter().map(|group| join.take_all(group));
+    pub fn join(inputs: CatalogInputs<'_>) -> Result<Self, CatalogError> {
+        let CatalogInputs { dry_run, probe, .. } = inputs;
+        let mut matcher = join::SpecMatcher::new(dry_run);
+        let groups = probe.parallel.iter().map(|group| matcher.match_reports(group));
         let groups = groups.collect::<Result<Vec<_>, _>>()?;
-        let serial = join.take_all(&probe.serial)?;
-        join.expect_nothing_left(dry_run)?;
+        let serial = matcher.match_reports(&probe.serial)?;
+        matcher.check_all_matched(dry_run)?;
         let parallel: Vec<SpecIndex> = groups.iter().flatten().copied().collect();
         for list in [&parallel, &serial] {
             if let Some(pair) = list.windows(2).find(|pair| pair[0] > pair[1]) {
@@ -220,7 +221,7 @@ impl Catalog {
             }
         }
         let headers = probe.serial.iter().map(|listed| &listed.header);
-        let serial_groups: Vec<Vec<SpecIndex>> = serial::groups(headers, discovered.lasting)
+        let serial_groups: Vec<Vec<SpecIndex>> = serial::groups(headers, inputs.lasting)
             .into_iter()
             .map(|group| group.into_iter().map(|position| serial[position]).collect())
             .collect();
@@ -229,23 +230,23 @@ impl Catalog {
         let seed = suite.suite_config.random_seed;
         Ok(Self {
             format: FORMAT,
-            suite_digest: discovered.suite_digest,
-            arguments: discovered.arguments,
-            seed: discovered.seed,
+            suite_digest: inputs.suite_digest,
+            arguments: inputs.arguments,
+            seed: inputs.seed,
             randomize_all: suite.suite_config.randomize_all_specs,
-            ginkgo: discovered.ginkgo,
-            suite_version: discovered.suite_version,
+            ginkgo: inputs.ginkgo,
+            suite_version: inputs.suite_version,
             suite_description: suite.suite_description.clone(),
             suite_path: suite.suite_path.clone(),
             programmatic_focus: suite.suite_has_programmatic_focus,
             pre_run_stats: suite.pre_run_stats,
             filters: Filters::from(&suite.suite_config),
-            specs: join::specs(dry_run, &groups, &serial_groups),
+            specs: join::build_catalog_specs(dry_run, &groups, &serial_groups),
             groups,
             serial_groups,
-            required_tests: discovered.required_tests,
-            own_settings: discovered.own_settings,
-            own_seed: (seed != discovered.seed).then_some(seed),
+            required_tests: inputs.required_tests,
+            own_settings: inputs.own_settings,
+            own_seed: (seed != inputs.seed).then_some(seed),
         })
     }
 
@@ -296,17 +297,20 @@ impl Catalog {
     /// [`ArgvError::TooLong`] if a text does not fit into an argument.
     pub fn skip_all_serial_but(
         &self,
-        here: &BTreeSet<SerialIndex>,
+        groups_to_run: &BTreeSet<SerialIndex>,
     ) -> Result<Vec<String>, ArgvError> {
-        let texts = self.serial_texts_elsewhere(here);
+        let texts = self.serial_texts_to_skip(groups_to_run);
         skip_exactly(&self.suite_description, texts.iter().map(String::as_str))
     }
 
     /// Parallel groups that the patterns of [`Self::skip_all_serial_but`] also match, because one of their
     /// specs has the same text as a serial spec. A process with these patterns would skip that spec, so it
     /// must not get such a group. This is nearly always empty.
-    pub fn groups_hit_by_serial_skips(&self, here: &BTreeSet<SerialIndex>) -> BTreeSet<GroupIndex> {
-        let texts = self.serial_texts_elsewhere(here);
+    pub fn groups_hit_by_serial_skips(
+        &self,
+        groups_to_run: &BTreeSet<SerialIndex>,
+    ) -> BTreeSet<GroupIndex> {
+        let texts = self.serial_texts_to_skip(groups_to_run);
         let specs = self.specs.iter().filter(|spec| spec.is_selected());
         specs
             .filter_map(|spec| match spec.placement {
@@ -325,15 +329,20 @@ impl Catalog {
 
     /// A text that one of these groups has too is left out. So a spec may run again beside its twin, or that one
     /// would never run.
-    fn serial_texts_elsewhere(&self, here: &BTreeSet<SerialIndex>) -> BTreeSet<String> {
-        let others = self.selected_serial_texts(|index| !here.contains(&index));
-        &others - &self.selected_serial_texts(|index| here.contains(&index))
+    fn serial_texts_to_skip(&self, groups_to_run: &BTreeSet<SerialIndex>) -> BTreeSet<String> {
+        let others = self.selected_serial_texts(|index| !groups_to_run.contains(&index));
+        &others - &self.selected_serial_texts(|index| groups_to_run.contains(&index))
     }
 
-    fn selected_serial_texts(&self, wanted: impl Fn(SerialIndex) -> bool) -> BTreeSet<String> {
+    fn selected_serial_texts(
+        &self,
+        includes_group: impl Fn(SerialIndex) -> bool,
+    ) -> BTreeSet<String> {
         let specs = self.specs.iter().filter(|spec| spec.is_selected());
         specs
-            .filter(|spec| matches!(spec.placement, Placement::Serial(group) if wanted(group)))
+            .filter(
+                |spec| matches!(spec.placement, Placement::Serial(group) if includes_group(group)),
+            )
             .map(Spec::match_text)
             .collect()
     }
@@ -342,6 +351,6 @@ impl Catalog {
 mod join;
 mod kubernetes;
 mod planned;
-mod stored;
+mod storage;
 #[cfg(test)]
 mod tests;

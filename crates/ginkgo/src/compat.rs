@@ -1,28 +1,31 @@
 //! Facts for which Ginkgo's reports have no field, so that they are stored as messages. Stored reports have these words.
 
+mod methods;
+
 use crate::report::{FailedProcess, SpecSummary};
 use crate::spec::SpecState;
 
 /// The message of a spec after one of its group that has crashed.
-pub const SKIPPED_AFTER_CRASH: &str =
+pub const SKIPPED_AFTER_CRASH_MESSAGE: &str =
     "Spec skipped because an earlier spec in its group ended the process";
 
 /// How the message of a spec begins that its run did not get to.
-const NOT_RUN: &str = "not run: ";
+const NOT_RUN_PREFIX: &str = "not run: ";
 
 /// How the message of a spec begins whose process has crashed.
-const CRASHED: [&str; 2] = ["its process ended before its suite", "its process cannot report"];
+const CRASH_PREFIXES: [&str; 2] =
+    ["its process ended before its suite", "its process cannot report"];
 
 /// How the messages begin of the specs that a failure in their Ordered container has kept from running.
-const HELD_BACK: [&str; 2] =
+const HELD_BACK_PREFIXES: [&str; 2] =
     ["Spec skipped because an earlier spec", "Spec skipped because a BeforeAll node failed"];
 
 /// Ginkgo's message for the spec that runs when the time of the whole suite is up.
-const SUITE_TIMEOUT: &str = "A suite timeout occurred";
+const SUITE_TIMEOUT_MESSAGE: &str = "A suite timeout occurred";
 
 /// What became of a spec.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fate {
+pub enum SpecDisposition {
     /// It is pending, or was not selected.
     Unselected,
     /// It passed.
@@ -41,17 +44,17 @@ pub enum Fate {
     NotRun,
 }
 
-impl Fate {
+impl SpecDisposition {
     /// Reads the report of a spec.
-    pub fn read(spec: &SpecSummary) -> Self {
+    pub fn from_summary(spec: &SpecSummary) -> Self {
         let message = spec.failure_message.as_deref().unwrap_or_default();
-        let has_crashed = CRASHED.iter().any(|start| message.starts_with(start));
+        let has_crashed = CRASH_PREFIXES.iter().any(|prefix| message.starts_with(prefix));
         match spec.state {
             _ if spec.is_unselected() => Self::Unselected,
             SpecState::Passed => Self::Passed,
-            SpecState::Skipped => Self::from_skip(message),
+            SpecState::Skipped => Self::from_skip_message(message),
             SpecState::Failed if has_crashed => Self::Crashed,
-            _ if message == SUITE_TIMEOUT => Self::CutShort,
+            _ if message == SUITE_TIMEOUT_MESSAGE => Self::CutShort,
             SpecState::Failed | SpecState::Panicked | SpecState::Timedout => Self::Failed,
             SpecState::Interrupted | SpecState::Aborted => Self::CutShort,
             SpecState::Pending | SpecState::Invalid => Self::NotRun,
@@ -59,10 +62,10 @@ impl Fate {
     }
 
     /// Reads the message of a skipped spec.
-    pub fn from_skip(message: &str) -> Self {
-        if HELD_BACK.iter().any(|start| message.starts_with(start)) {
+    pub fn from_skip_message(message: &str) -> Self {
+        if HELD_BACK_PREFIXES.iter().any(|prefix| message.starts_with(prefix)) {
             Self::HeldBack
-        } else if message.starts_with(NOT_RUN) {
+        } else if message.starts_with(NOT_RUN_PREFIX) {
             Self::NotRun
         } else {
             Self::Skipped
@@ -80,22 +83,22 @@ impl Fate {
     }
 }
 
-/// The message of a spec that is [`Fate::NotRun`].
-pub fn not_run(why: &str) -> String {
-    format!("{NOT_RUN}{why}")
+/// The message of a spec that is [`SpecDisposition::NotRun`].
+pub fn not_run_message(reason: &str) -> String {
+    format!("{NOT_RUN_PREFIX}{reason}")
 }
 
 /// Whether Multibeam has written this reason for the failure of a suite. Its reports name each selected spec, also
 /// those that did not run.
-pub fn is_own_reason(reason: &str) -> bool {
-    [NOT_RUN, " lost for good", " failed outside of specs"]
+pub fn is_multibeam_reason(reason: &str) -> bool {
+    [NOT_RUN_PREFIX, " lost for good", " failed outside of specs"]
         .iter()
-        .any(|words| reason.contains(words))
+        .any(|phrase| reason.contains(phrase))
 }
 
-/// The first line of the message of a spec that is [`Fate::Crashed`]. It lacks the number of the process, so that
+/// The first line of the message of a spec that is [`SpecDisposition::Crashed`]. It lacks the number of the process, so that
 /// the same crash has the same message in every run.
-pub fn crashed(process: &FailedProcess) -> String {
+pub fn crash_message(process: &FailedProcess) -> String {
     format!("its process {}", FailedProcess::how(FailedProcess::NAME, &process.reason))
 }
 
@@ -104,7 +107,37 @@ impl FailedProcess {
     /// for other reports.
     #[must_use]
     pub fn how<'a>(name: &str, message: &'a str) -> &'a str {
-        let number = message.strip_prefix(Self::NAME).filter(|_| name == Self::NAME);
-        number.and_then(|rest| rest.trim_start().split_once(' ')).map_or("", |(_, how)| how)
+        let after_name = message.strip_prefix(Self::NAME).filter(|_| name == Self::NAME);
+        after_name.and_then(|rest| rest.trim_start().split_once(' ')).map_or("", |(_, cause)| cause)
     }
+}
+
+// Released names of renamed items, grouped by the module that exports them.
+
+pub(crate) mod catalog_names {
+    pub use crate::catalog::CatalogInputs as Discovered;
+}
+
+pub(crate) mod dryrun_names {
+    pub use crate::dryrun::report_from_probe as made_of;
+}
+
+pub(crate) mod order_names {
+    pub use crate::order::OrderInferenceError as Gap;
+}
+
+pub(crate) mod priority_names {
+    pub use crate::priority::priority_tiers as turns;
+}
+
+pub(crate) mod protocol_names {
+    pub use crate::protocol::ReceivedBody as Received;
+}
+
+pub(crate) mod report_cut_names {
+    pub use crate::report::cut::TruncationError as Uncuttable;
+}
+
+pub(crate) mod serial_names {
+    pub use crate::serial::StablePairSearch as Lasting;
 }

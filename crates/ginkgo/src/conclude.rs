@@ -1,9 +1,9 @@
 //! Combines quiet probes. They show everything that a dry run would, and which serial specs must stay
 //! together.
 
-use crate::order::{Containers, Gap, Order, explanations};
+use crate::order::{Containers, Order, OrderInferenceError, explanations};
 use crate::probe::ProbeOutcome;
-use crate::serial::{Lasting, Neighbours};
+use crate::serial::{Neighbours, StablePairSearch};
 
 /// Most probes of a suite. One is enough for nearly all suites that shuffle all specs, and two for the
 /// others. If a suite has only a handful of specs, different orders can look the same. The result is then
@@ -28,80 +28,87 @@ pub struct Conclusion {
 /// following seeds, and the argument to shuffle all groups. The suite's own code may have overridden both.
 ///
 /// # Errors
-/// [`Gap`] if the probes are not enough.
-pub fn conclude(seed: i64, probes: &[ProbeOutcome]) -> Result<Conclusion, Gap> {
-    if !probes.first().is_some_and(ProbeOutcome::tells_selection) {
-        return Err(Gap::Unknown);
+/// [`OrderInferenceError`] if the probes are not enough.
+pub fn conclude(seed: i64, probes: &[ProbeOutcome]) -> Result<Conclusion, OrderInferenceError> {
+    if !probes.first().is_some_and(ProbeOutcome::is_selection_reliable) {
+        return Err(OrderInferenceError::Unknown);
     }
     let orders: Vec<Order<'_>> = probes.iter().map(Order::of).collect();
     let guesses = match explanations(&orders) {
         Ok(guesses) => guesses.into_iter().map(Ok).collect(),
-        Err(gap) => vec![Err(gap)],
+        Err(error) => vec![Err(error)],
     };
-    let is_last = is_last(&orders);
-    let mut conclusions = guesses.iter().map(|ordered| follow(seed, probes, &orders, ordered));
+    let is_last = is_last_probe(&orders);
+    let mut conclusions =
+        guesses.iter().map(|ordered| conclude_assuming(seed, probes, &orders, ordered));
     // The first one keeps the most specs together.
-    match conclusions.next().unwrap_or(Err(Gap::Unknown)) {
+    match conclusions.next().unwrap_or(Err(OrderInferenceError::Unknown)) {
         Ok(first) if is_last || conclusions.all(|other| other.as_ref() == Ok(&first)) => Ok(first),
-        Err(Gap::Unknown) => take_as_reported(probes),
-        Err(Gap::Open) if is_last => take_as_reported(probes),
-        Ok(_) | Err(Gap::Open) => Err(Gap::Open),
+        Err(OrderInferenceError::Unknown) => conclude_from_reported_order(probes),
+        Err(OrderInferenceError::Open) if is_last => conclude_from_reported_order(probes),
+        Ok(_) | Err(OrderInferenceError::Open) => Err(OrderInferenceError::Open),
     }
 }
 
 /// Whether no further probe is useful, because there are enough, or because the suite always has the same
 /// order.
-fn is_last(orders: &[Order<'_>]) -> bool {
+fn is_last_probe(orders: &[Order<'_>]) -> bool {
     let others = orders.split_last().map(|(last, others)| (last.shuffle(), others));
     orders.len() >= MAX_PROBES
         || others.is_some_and(|(last, others)| others.iter().any(|other| other.shuffle() == last))
 }
 
 /// The conclusion if exactly these containers are Ordered.
-fn follow(
+fn conclude_assuming(
     seed: i64,
     probes: &[ProbeOutcome],
     orders: &[Order<'_>],
-    ordered: &Result<Containers<'_>, Gap>,
-) -> Result<Conclusion, Gap> {
+    ordered: &Result<Containers<'_>, OrderInferenceError>,
+) -> Result<Conclusion, OrderInferenceError> {
     let (probe, order, last) = (&probes[0], &orders[0], &orders[orders.len() - 1]);
-    let alone = order.alone(ordered)?;
+    let single_process_order = order.single_process_order(ordered)?;
     let specs: Vec<_> = probe.specs().map(|listed| &listed.header).collect();
     // The suite's own code may set the seed.
-    let (used, _) = order.shuffle();
-    let seed_of = |number| if used == seed { seed.wrapping_add(number) } else { used };
+    let (actual_seed, _) = order.shuffle();
+    let nth_seed =
+        |number| if actual_seed == seed { seed.wrapping_add(number) } else { actual_seed };
 
-    let mut lasting = Neighbours::of(probe.serial.iter().map(|listed| &listed.header));
-    lasting.intersect(&Neighbours::of(alone.iter().map(|place| specs[*place])));
-    let mut lasting = Lasting::new(lasting);
-    if may_be_divided(probe) {
-        while let Some(number) = lasting.next() {
+    let mut stable_pairs = Neighbours::of(probe.serial.iter().map(|listed| &listed.header));
+    stable_pairs.intersect(&Neighbours::of(single_process_order.iter().map(|index| specs[*index])));
+    let mut stable_pairs = StablePairSearch::new(stable_pairs);
+    if has_several_serial_specs(probe) {
+        while let Some(number) = stable_pairs.next() {
             // It may also prevent shuffling within containers, which the probes with that argument show.
             let neighbours = match last.shuffle() {
-                (_, false) if orders.len() > 1 => last.neighbours_in_containers(seed_of(number)),
-                _ => last.neighbours(ordered, seed_of(number))?,
+                (_, false) if orders.len() > 1 => last.neighbours_in_containers(nth_seed(number)),
+                _ => last.neighbours(ordered, nth_seed(number))?,
             };
-            lasting.look_at(&neighbours);
+            stable_pairs.look_at(&neighbours);
         }
     }
-    Ok(Conclusion { alone, lasting: lasting.pairs() })
+    Ok(Conclusion { alone: single_process_order, lasting: stable_pairs.pairs() })
 }
 
 /// The conclusion for an order that Ginkgo's rules do not explain, because releases before 2.34 do not
 /// report priorities. It uses the groups in the order in which they were reported, and finds neighbours in
 /// the orders of the probes.
-fn take_as_reported(probes: &[ProbeOutcome]) -> Result<Conclusion, Gap> {
+fn conclude_from_reported_order(
+    probes: &[ProbeOutcome],
+) -> Result<Conclusion, OrderInferenceError> {
     let neighbours =
         |probe: &ProbeOutcome| Neighbours::of(probe.serial.iter().map(|spec| &spec.header));
-    let mut lasting = Lasting::new(neighbours(&probes[0]));
-    let mut further = probes[1..].iter();
-    while may_be_divided(&probes[0]) && lasting.next().is_some() {
-        lasting.look_at(&neighbours(further.next().ok_or(Gap::Open)?));
+    let mut stable_pairs = StablePairSearch::new(neighbours(&probes[0]));
+    let mut later_probes = probes[1..].iter();
+    while has_several_serial_specs(&probes[0]) && stable_pairs.next().is_some() {
+        stable_pairs.look_at(&neighbours(later_probes.next().ok_or(OrderInferenceError::Open)?));
     }
-    Ok(Conclusion { alone: (0..probes[0].specs().count()).collect(), lasting: lasting.pairs() })
+    Ok(Conclusion {
+        alone: (0..probes[0].specs().count()).collect(),
+        lasting: stable_pairs.pairs(),
+    })
 }
 
 /// Whether there are several serial specs to run, which could be on different clusters.
-fn may_be_divided(probe: &ProbeOutcome) -> bool {
+fn has_several_serial_specs(probe: &ProbeOutcome) -> bool {
     probe.serial.iter().filter(|listed| listed.selected).count() > 1
 }

@@ -33,14 +33,14 @@ pub fn merge(profiles: &[&str]) -> Result<String, CoverError> {
     for profile in profiles {
         let mut lines = profile.lines();
         let Some(first) = lines.next() else { continue };
-        let own = first.strip_prefix("mode: ").ok_or(CoverError::Line { line: 1 })?;
-        if *mode.get_or_insert(own) != own {
+        let profile_mode = first.strip_prefix("mode: ").ok_or(CoverError::Line { line: 1 })?;
+        if *mode.get_or_insert(profile_mode) != profile_mode {
             return Err(CoverError::Modes);
         }
         for (line, text) in (2..).zip(lines) {
-            let (block, count) = parse(text).ok_or(CoverError::Line { line })?;
+            let (block, count) = parse_line(text).ok_or(CoverError::Line { line })?;
             let sum = counts.entry(block).or_default();
-            *sum = if own == "set" { *sum | count } else { sum.saturating_add(count) };
+            *sum = if profile_mode == "set" { *sum | count } else { sum.saturating_add(count) };
         }
     }
     let mut out = mode.map(|mode| format!("mode: {mode}\n")).unwrap_or_default();
@@ -53,7 +53,7 @@ pub fn merge(profiles: &[&str]) -> Result<String, CoverError> {
 }
 
 /// Reads `file.go:3.24,3.38 1 7`.
-fn parse(line: &str) -> Option<(Block<'_>, u64)> {
+fn parse_line(line: &str) -> Option<(Block<'_>, u64)> {
     let (file, numbers) = line.rsplit_once(':')?;
     let (block, count) = numbers.rsplit_once(' ')?;
     let block: Option<Vec<u32>> = block.split(['.', ',', ' ']).map(|n| n.parse().ok()).collect();

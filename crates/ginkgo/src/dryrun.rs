@@ -9,6 +9,7 @@ use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Map, Value, json};
 use thiserror::Error;
 
+pub use crate::compat::dryrun_names::*;
 use crate::probe::{ListedSpec, ProbeOutcome};
 pub use crate::protocol::{PreRunStats, SuiteHeader}; // Their earlier place.
 use crate::spec::{SpecHeader, SpecState};
@@ -89,10 +90,10 @@ impl DryRun {
             return Err(DryRunError::Suites { found: reports.len() });
         };
         let suite = serde_json::from_str(report.get())?;
-        let raws: Specs<'_> = serde_json::from_str(report.get())?;
+        let raw_specs: Specs<'_> = serde_json::from_str(report.get())?;
 
         let mut dry_run = Self { suite, specs: Vec::new(), suite_nodes: Vec::new() };
-        for raw in raws.spec_reports.unwrap_or_default() {
+        for raw in raw_specs.spec_reports.unwrap_or_default() {
             let header: SpecHeader = serde_json::from_str(raw.get())?;
             let raw = file.slice_ref(raw.get().as_bytes());
             if header.is_spec() {
@@ -105,67 +106,70 @@ impl DryRun {
     }
 }
 
-/// Makes the report that a dry run would write from a quiet probe. `alone` has the positions of its specs
+/// Makes the report that a dry run would write from a quiet probe. `single_process_order` has the positions of its specs
 /// in the order in which a single process would run them. Suite nodes, and anything that reporting nodes
 /// add, are left out. `interceptor_mode` is the user's setting (see
 /// [`SuiteOptions::interceptor_mode`](crate::argv::SuiteOptions::interceptor_mode)).
 ///
 /// # Errors
 /// If a report is not as Ginkgo sends it.
-pub fn made_of(
+pub fn report_from_probe(
     probe: &ProbeOutcome,
-    alone: &[usize],
+    single_process_order: &[usize],
     interceptor_mode: Option<String>,
 ) -> Result<Bytes, DryRunError> {
     let mut fields: BTreeMap<&str, &RawValue> = serde_json::from_slice(&probe.suite.raw)?;
     let config = fields.get("SuiteConfig").map_or("{}", |config| config.get());
     let mut config: Map<String, Value> = serde_json::from_str(config)?;
     // A dry run is a single process without a server.
-    let own = json!({"DryRun": true, "ParallelTotal": 1, "ParallelHost": ""});
-    config.extend(own.as_object().cloned().unwrap_or_default());
+    let overrides = json!({"DryRun": true, "ParallelTotal": 1, "ParallelHost": ""});
+    config.extend(overrides.as_object().cloned().unwrap_or_default());
     config.extend(interceptor_mode.map(|mode| ("OutputInterceptorMode".to_owned(), mode.into())));
     let config = to_raw_value(&config)?;
     let succeeded = to_raw_value(&true)?;
     fields.extend([("SuiteConfig", &*config), ("SuiteSucceeded", &*succeeded)]);
     let listed: Vec<&ListedSpec> = probe.specs().collect();
-    let specs = alone.iter().map(|place| planned(listed[*place])).collect::<Result<Vec<_>, _>>()?;
+    let specs = single_process_order
+        .iter()
+        .map(|index| dry_run_spec_report(listed[*index]))
+        .collect::<Result<Vec<_>, _>>()?;
     let specs = to_raw_value(&specs)?;
     fields.insert("SpecReports", &specs);
     Ok(serde_json::to_vec(&[fields])?.into())
 }
 
 /// The report of a spec, with the few values that are different in a dry run.
-fn planned(listed: &ListedSpec) -> Result<Box<RawValue>, DryRunError> {
+fn dry_run_spec_report(listed: &ListedSpec) -> Result<Box<RawValue>, DryRunError> {
     #[derive(Deserialize)]
     #[serde(rename_all = "PascalCase")]
-    struct Others<'a> {
+    struct RewrittenFields<'a> {
         #[serde(borrow)]
         state: Option<&'a RawValue>,
         #[serde(borrow)]
         running_in_parallel: Option<&'a RawValue>,
     }
     let text = serde_json::from_slice::<&RawValue>(&listed.raw)?.get();
-    let others: Others<'_> = serde_json::from_str(text)?;
+    let fields: RewrittenFields<'_> = serde_json::from_str(text)?;
     let state = match (listed.selected, listed.header.state) {
         (true, _) => Some("\"passed\""),
         // The report comes from a discovery with other filters.
         (false, SpecState::Passed) => Some("\"skipped\""),
         (false, _) => None,
     };
-    let state = others.state.map(RawValue::get).zip(state);
-    let parallel = others.running_in_parallel.map(|old| (old.get(), "false"));
-    let mut places: Vec<(usize, &str, &str)> = [state, parallel]
+    let state = fields.state.map(RawValue::get).zip(state);
+    let parallel = fields.running_in_parallel.map(|old| (old.get(), "false"));
+    let mut replacements: Vec<(usize, &str, &str)> = [state, parallel]
         .into_iter()
         .flatten()
         .map(|(old, new)| (old.as_ptr().addr() - text.as_ptr().addr(), old, new))
         .collect();
-    places.sort_unstable();
+    replacements.sort_unstable();
     let mut out = String::with_capacity(text.len());
     let mut copied = 0;
-    for (place, old, new) in places {
-        out.push_str(&text[copied..place]);
+    for (offset, old, new) in replacements {
+        out.push_str(&text[copied..offset]);
         out.push_str(new);
-        copied = place + old.len();
+        copied = offset + old.len();
     }
     out.push_str(&text[copied..]);
     Ok(RawValue::from_string(out)?)

@@ -9,7 +9,7 @@ use crate::spec::match_text;
 impl Catalog {
     /// All specs, in the order of [`Catalog::specs`], with their Ordered containers.
     #[doc(hidden)]
-    pub fn list(&self) -> SpecList {
+    pub fn spec_list(&self) -> SpecList {
         let specs = self.specs.iter().map(|spec| SpecId::new(spec.match_text(), &spec.labels));
         let mut list: SpecList = specs.collect();
         for group in self.groups.iter().chain(&self.serial_groups).filter(|group| group.len() > 1) {

@@ -5,34 +5,34 @@ use std::collections::BTreeSet;
 use regex::Regex;
 
 /// The characters that end a label.
-const SPECIAL: [char; 7] = ['&', '|', '!', ',', '(', ')', '/'];
+const DELIMITERS: [char; 7] = ['&', '|', '!', ',', '(', ')', '/'];
 
 /// The deepest nesting of groups and negations.
 const MAX_DEPTH: usize = 100;
 
 /// Whether a filter selects a spec with these labels; `None` if it is not understood.
 #[must_use]
-pub fn selects(filter: &str, labels: &[String]) -> Option<bool> {
-    let mut reader = Reader { rest: filter, labels };
-    reader.any(0).filter(|_| reader.rest.trim().is_empty())
+pub fn filter_matches(filter: &str, labels: &[String]) -> Option<bool> {
+    let mut evaluator = FilterEvaluator { unparsed: filter, labels };
+    evaluator.disjunction(0).filter(|_| evaluator.unparsed.trim().is_empty())
 }
 
-struct Reader<'a> {
-    rest: &'a str,
+struct FilterEvaluator<'a> {
+    unparsed: &'a str,
     labels: &'a [String],
 }
 
-impl<'a> Reader<'a> {
-    fn any(&mut self, depth: usize) -> Option<bool> {
-        let mut any = false;
+impl<'a> FilterEvaluator<'a> {
+    fn disjunction(&mut self, depth: usize) -> Option<bool> {
+        let mut any_matches = false;
         loop {
-            let mut all = self.term(depth)?;
-            while self.take("&&") {
-                all &= self.term(depth)?;
+            let mut conjunction = self.term(depth)?;
+            while self.consume("&&") {
+                conjunction &= self.term(depth)?;
             }
-            any |= all;
-            if !self.take("||") && !self.take(",") {
-                return Some(any);
+            any_matches |= conjunction;
+            if !self.consume("||") && !self.consume(",") {
+                return Some(any_matches);
             }
         }
     }
@@ -40,56 +40,63 @@ impl<'a> Reader<'a> {
     fn term(&mut self, depth: usize) -> Option<bool> {
         if depth > MAX_DEPTH {
             None
-        } else if self.take("!") {
+        } else if self.consume("!") {
             Some(!self.term(depth + 1)?)
-        } else if self.take("(") {
-            self.any(depth + 1).filter(|_| self.take(")"))
-        } else if self.take("/") {
-            let pattern = Regex::new(self.until(&['/'])).ok()?;
-            self.take("/");
+        } else if self.consume("(") {
+            self.disjunction(depth + 1).filter(|_| self.consume(")"))
+        } else if self.consume("/") {
+            let pattern = Regex::new(self.consume_until(&['/'])).ok()?;
+            self.consume("/");
             Some(self.labels.iter().any(|label| pattern.is_match(label)))
         } else if let Some((key, rest)) =
-            self.rest.split_once(": ").filter(|(key, _)| !key.contains(SPECIAL))
+            self.unparsed.split_once(": ").filter(|(key, _)| !key.contains(DELIMITERS))
         {
-            self.rest = rest.trim_start();
-            self.set_operation(&fold(key))
+            self.unparsed = rest.trim_start();
+            self.set_operation(&normalize(key))
         } else {
-            let wanted = fold(self.until(&SPECIAL));
-            Some(self.labels.iter().any(|label| fold(label) == wanted))
+            let required_label = normalize(self.consume_until(&DELIMITERS));
+            Some(self.labels.iter().any(|label| normalize(label) == required_label))
         }
     }
 
     fn set_operation(&mut self, key: &str) -> Option<bool> {
         let pairs = self.labels.iter().filter_map(|label| label.split_once(':'));
-        let own = BTreeSet::from_iter(
-            pairs.filter(|(own, _)| fold(own) == key).map(|(_, value)| fold(value)),
+        let label_parts = BTreeSet::from_iter(
+            pairs
+                .filter(|(label_parts, _)| normalize(label_parts) == key)
+                .map(|(_, value)| normalize(value)),
         );
-        let operation = fold(self.until(&[' ', ')']));
-        let argument = if self.take("{") { self.until(&['}']) } else { self.until(&SPECIAL) };
-        self.take("}");
-        let given = BTreeSet::from_iter(argument.split(',').map(fold));
+        let operation = normalize(self.consume_until(&[' ', ')']));
+        let argument = if self.consume("{") {
+            self.consume_until(&['}'])
+        } else {
+            self.consume_until(&DELIMITERS)
+        };
+        self.consume("}");
+        let operands = BTreeSet::from_iter(argument.split(',').map(normalize));
         match operation.as_str() {
-            "isempty" => Some(own.is_empty()),
-            "containsany" => Some(!own.is_disjoint(&given)),
-            "containsall" => Some(own.is_superset(&given)),
-            "consistsof" => Some(own == given),
-            "issubsetof" => Some(own.is_subset(&given)),
+            "isempty" => Some(label_parts.is_empty()),
+            "containsany" => Some(!label_parts.is_disjoint(&operands)),
+            "containsall" => Some(label_parts.is_superset(&operands)),
+            "consistsof" => Some(label_parts == operands),
+            "issubsetof" => Some(label_parts.is_subset(&operands)),
             _ => None,
         }
     }
 
-    fn take(&mut self, token: &str) -> bool {
-        self.rest.trim_start().strip_prefix(token).map(|rest| self.rest = rest).is_some()
+    fn consume(&mut self, token: &str) -> bool {
+        self.unparsed.trim_start().strip_prefix(token).map(|rest| self.unparsed = rest).is_some()
     }
 
-    fn until(&mut self, ends: &[char]) -> &'a str {
+    fn consume_until(&mut self, delimiters: &[char]) -> &'a str {
         let text;
-        (text, self.rest) = self.rest.split_at(self.rest.find(ends).unwrap_or(self.rest.len()));
+        (text, self.unparsed) =
+            self.unparsed.split_at(self.unparsed.find(delimiters).unwrap_or(self.unparsed.len()));
         text
     }
 }
 
-fn fold(text: &str) -> String {
+fn normalize(text: &str) -> String {
     text.trim().to_lowercase()
 }
 
@@ -112,7 +119,7 @@ mod tests {
             ("Feature: isSubsetOf SCTP, Feature: containsAll {SCTP, DNS}", Some(false)),
             ("(a", None),
         ] {
-            assert_eq!(selects(filter, &labels), expected, "{filter}");
+            assert_eq!(filter_matches(filter, &labels), expected, "{filter}");
         }
     }
 }

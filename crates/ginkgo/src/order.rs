@@ -6,9 +6,9 @@
 //! groups by location and text, and shuffles them with the seed. So a guess about the serial groups is
 //! right if it results in the two lists that were reported.
 
-mod choices;
 mod ranks;
 mod shuffle;
+mod subsets;
 mod timings;
 
 use std::cmp::{Ordering, Reverse};
@@ -17,18 +17,19 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
-use self::choices::choices;
-use self::ranks::ranks;
+use self::ranks::dense_ranks;
 pub use self::shuffle::permutation;
+use self::subsets::index_subsets;
 #[doc(hidden)]
-pub use self::timings::Timings;
+pub use self::timings::GroupTimings;
+pub use crate::compat::order_names::*;
 use crate::probe::{ListedSpec, ProbeOutcome};
 use crate::serial::Neighbours;
 use crate::spec::{CodeLocation, SpecHeader};
 
 /// How many groups are sorted in total to try guesses. This is enough for 128 guesses about a suite of
 /// Kubernetes' size, and for all about a small one.
-const ARRANGED: usize = 1 << 20;
+const MAX_GROUPS_SORTED: usize = 1 << 20;
 
 /// A node of the suite: the path of `depth` nodes that leads to it, taken from a spec below it.
 #[derive(Debug, Clone, Copy)]
@@ -53,7 +54,7 @@ struct Group {
 }
 
 impl Group {
-    fn specs(&self) -> Range<usize> {
+    fn spec_range(&self) -> Range<usize> {
         self.first..self.first + self.length
     }
 }
@@ -73,7 +74,7 @@ pub struct Order<'a> {
 
 /// Why the probes do not reveal the order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Gap {
+pub enum OrderInferenceError {
     /// A probe with another order is needed.
     Open,
     /// The suite does not follow Ginkgo's rules.
@@ -98,7 +99,7 @@ impl<'a> Order<'a> {
         let mut slow_first = reported.clone();
         let Self { listed, parallel, serial, containers, .. } = &mut slow_first;
         for group in parallel.iter_mut().chain(serial).chain(containers.values_mut()) {
-            let specs = listed[group.specs()].iter();
+            let specs = listed[group.spec_range()].iter();
             group.priority = specs.map(|listed| is_slow(&listed.header).into()).max();
         }
         if fits(&slow_first) { slow_first } else { reported }
@@ -107,24 +108,27 @@ impl<'a> Order<'a> {
     fn as_reported(probe: &'a ProbeOutcome) -> Self {
         let config = &probe.suite.header.suite_config;
         let listed: Vec<&ListedSpec> = probe.specs().collect();
-        let serial_from = listed.len() - probe.serial.len();
-        let whole = |at: usize| Node { spec: &listed[at].header, depth: usize::MAX };
+        let first_serial = listed.len() - probe.serial.len();
+        let leaf_node = |index: usize| Node { spec: &listed[index].header, depth: usize::MAX };
 
         let mut parallel = Vec::with_capacity(probe.parallel.len());
         let mut first = 0;
         for group in &probe.parallel {
             let node = match &group[..] {
-                [_] => whole(first),
-                specs => Node { depth: shared_depth(specs), ..whole(first) },
+                [_] => leaf_node(first),
+                specs => Node { depth: shared_depth(specs), ..leaf_node(first) },
             };
             parallel.push((node, first, group.len()));
             first += group.len();
         }
-        let serial: Vec<_> = (serial_from..listed.len()).map(|at| (whole(at), at, 1)).collect();
-        let containers = serial_containers(&listed, serial_from);
+        let serial: Vec<_> =
+            (first_serial..listed.len()).map(|index| (leaf_node(index), index, 1)).collect();
+        let containers = serial_containers(&listed, first_serial);
 
-        let all = parallel.iter().chain(&serial).chain(&containers);
-        let ranks = ranks(&Vec::from_iter(all.flat_map(|(node, ..)| [*node, node.outermost()])));
+        let all_nodes = parallel.iter().chain(&serial).chain(&containers);
+        let ranks = dense_ranks(&Vec::from_iter(
+            all_nodes.flat_map(|(node, ..)| [*node, node.outermost()]),
+        ));
         let mut ranks = ranks.into_iter();
         let mut group = |(_, first, length): (Node<'a>, usize, usize)| Group {
             rank: ranks.next().unwrap_or_default(),
@@ -133,7 +137,7 @@ impl<'a> Order<'a> {
                 .iter()
                 .map(|listed| listed.header.spec_priority)
                 .max(),
-            serial: first >= serial_from,
+            serial: first >= first_serial,
             first,
             length,
         };
@@ -142,7 +146,10 @@ impl<'a> Order<'a> {
             randomize_all: config.randomize_all_specs,
             parallel: parallel.into_iter().map(&mut group).collect(),
             serial: serial.into_iter().map(&mut group).collect(),
-            containers: containers.into_iter().map(|found| (found.0, group(found))).collect(),
+            containers: containers
+                .into_iter()
+                .map(|container| (container.0, group(container)))
+                .collect(),
             listed,
         }
     }
@@ -157,7 +164,7 @@ impl<'a> Order<'a> {
         let fits = if self.randomize_all {
             explanations(std::slice::from_ref(self)).is_ok()
         } else {
-            self.explain(&self.containers.keys().copied().collect()).is_some()
+            self.arrange_if_consistent(&self.containers.keys().copied().collect()).is_some()
         };
         fits.then(|| self.parallel.iter().map(|spec| spec.priority.unwrap_or_default()).collect())
     }
@@ -165,51 +172,61 @@ impl<'a> Order<'a> {
     /// The order in which a single process would run the specs, as positions in [`ProbeOutcome::specs`].
     ///
     /// # Errors
-    /// [`Gap`] if this depends on `ordered`, which is unknown, or contradicts what was reported.
-    pub fn alone(&self, ordered: &Result<Containers<'_>, Gap>) -> Result<Vec<usize>, Gap> {
+    /// [`OrderInferenceError`] if this depends on `ordered`, which is unknown, or contradicts what was reported.
+    #[doc(hidden)]
+    pub fn single_process_order(
+        &self,
+        ordered: &Result<Containers<'_>, OrderInferenceError>,
+    ) -> Result<Vec<usize>, OrderInferenceError> {
         if self.parallel.is_empty() || self.serial.is_empty() {
             return Ok((0..self.listed.len()).collect());
         }
         let groups = match ordered {
             // If only outermost nodes are shuffled, it makes no difference which containers are Ordered.
-            _ if !self.randomize_all => self.explain(&self.containers.keys().copied().collect()),
-            Ok(ordered) => self.explain(ordered),
-            Err(gap) => return Err(*gap),
+            _ if !self.randomize_all => {
+                self.arrange_if_consistent(&self.containers.keys().copied().collect())
+            }
+            Ok(ordered) => self.arrange_if_consistent(ordered),
+            Err(error) => return Err(*error),
         };
-        Ok(groups.ok_or(Gap::Unknown)?.iter().flat_map(Group::specs).collect())
+        Ok(groups.ok_or(OrderInferenceError::Unknown)?.iter().flat_map(Group::spec_range).collect())
     }
 
     /// The specs that would follow each other if all groups were shuffled with `seed`.
     ///
     /// # Errors
-    /// [`Gap`] if `ordered` is unknown.
+    /// [`OrderInferenceError`] if `ordered` is unknown.
     pub fn neighbours(
         &self,
-        ordered: &Result<Containers<'_>, Gap>,
+        ordered: &Result<Containers<'_>, OrderInferenceError>,
         seed: i64,
-    ) -> Result<Neighbours, Gap> {
-        let ordered = ordered.as_ref().map_err(|gap| *gap)?;
-        Ok(self.neighbours_among(&arrange(self.groups(ordered), seed, true)))
+    ) -> Result<Neighbours, OrderInferenceError> {
+        let ordered = ordered.as_ref().map_err(|error| *error)?;
+        Ok(self.neighbours_among(&sort_and_shuffle(self.groups(ordered), seed, true)))
     }
 
     /// The specs that would follow each other if only outermost nodes were shuffled.
     pub fn neighbours_in_containers(&self, seed: i64) -> Neighbours {
         // It makes no difference which containers are Ordered.
         let ordered = self.containers.keys().copied().collect();
-        self.neighbours_among(&arrange(self.groups(&ordered), seed, false))
+        self.neighbours_among(&sort_and_shuffle(self.groups(&ordered), seed, false))
     }
 
     /// The first spec of each parallel group if all groups were shuffled with `seed`. `None` if that depends on
     /// priorities, or on which containers are Ordered.
-    pub(crate) fn without_priorities(&self, seed: i64) -> Option<Vec<&'a SpecHeader>> {
+    pub(crate) fn shuffled_first_specs(&self, seed: i64) -> Option<Vec<&'a SpecHeader>> {
         let groups = self.groups(&Containers::new());
-        let is_plain = self.containers.is_empty() && groups.iter().all(|of| of.priority == Some(0));
-        let parallel = arrange(groups, seed, true).into_iter().filter(|group| !group.serial);
-        is_plain.then(|| parallel.map(|group| &self.listed[group.first].header).collect())
+        let is_predictable =
+            self.containers.is_empty() && groups.iter().all(|member| member.priority == Some(0));
+        let parallel =
+            sort_and_shuffle(groups, seed, true).into_iter().filter(|group| !group.serial);
+        is_predictable.then(|| parallel.map(|group| &self.listed[group.first].header).collect())
     }
 
     fn neighbours_among(&self, groups: &[Group]) -> Neighbours {
-        Neighbours::of(groups.iter().flat_map(Group::specs).map(|at| &self.listed[at].header))
+        Neighbours::of(
+            groups.iter().flat_map(Group::spec_range).map(|index| &self.listed[index].header),
+        )
     }
 
     /// The groups in the order that a single process would have with another seed: whether each is serial, and
@@ -219,23 +236,23 @@ impl<'a> Order<'a> {
         ordered: &Containers<'_>,
         seed: i64,
     ) -> impl Iterator<Item = (bool, Range<usize>)> {
-        let groups = arrange(self.groups(ordered), seed, self.randomize_all);
-        groups.into_iter().map(|group| (group.serial, group.specs()))
+        let groups = sort_and_shuffle(self.groups(ordered), seed, self.randomize_all);
+        groups.into_iter().map(|group| (group.serial, group.spec_range()))
     }
 
     /// The groups in the order in which they were reported.
     fn groups(&self, ordered: &Containers<'_>) -> Vec<Group> {
-        let mut starts: BTreeMap<usize, Group> = BTreeMap::new();
+        let mut by_first_spec: BTreeMap<usize, Group> = BTreeMap::new();
         for (_, group) in self.containers.iter().filter(|(node, _)| ordered.contains(node)) {
-            let known = starts.entry(group.first).or_insert(*group);
-            if known.length < group.length {
-                *known = *group;
+            let longest = by_first_spec.entry(group.first).or_insert(*group);
+            if longest.length < group.length {
+                *longest = *group;
             }
         }
         let mut groups = self.parallel.clone();
         let mut next = 0;
         while let Some(single) = self.serial.get(next) {
-            let group = starts.get(&single.first).unwrap_or(single);
+            let group = by_first_spec.get(&single.first).unwrap_or(single);
             groups.push(*group);
             next += group.length;
         }
@@ -243,11 +260,11 @@ impl<'a> Order<'a> {
     }
 
     /// The groups in the order of a single process, if that agrees with what was reported.
-    fn explain(&self, ordered: &Containers<'_>) -> Option<Vec<Group>> {
+    fn arrange_if_consistent(&self, ordered: &Containers<'_>) -> Option<Vec<Group>> {
         let groups = self.groups(ordered);
         let (parallel, serial) = groups.split_at(self.parallel.len());
         let (mut parallel, mut serial) = (parallel.iter(), serial.iter());
-        let arranged = arrange(groups.clone(), self.seed, self.randomize_all);
+        let arranged = sort_and_shuffle(groups.clone(), self.seed, self.randomize_all);
         let listed = arranged.iter().map(|group| {
             let next = if group.serial { serial.next() } else { parallel.next() };
             next.filter(|next| next.rank == group.rank).copied()
@@ -260,60 +277,68 @@ impl<'a> Order<'a> {
 /// containers first. There is at least one.
 ///
 /// # Errors
-/// [`Gap`] if there is none.
-pub fn explanations<'a>(orders: &[Order<'a>]) -> Result<Vec<Containers<'a>>, Gap> {
+/// [`OrderInferenceError`] if there is none.
+pub fn explanations<'a>(orders: &[Order<'a>]) -> Result<Vec<Containers<'a>>, OrderInferenceError> {
     // If only outermost nodes are shuffled, any guess fits.
     let mut orders = orders.iter().filter(|order| order.randomize_all);
-    let first = orders.next().ok_or(Gap::Open)?;
+    let first = orders.next().ok_or(OrderInferenceError::Open)?;
     let others: Vec<&Order<'_>> = orders.collect();
-    let everywhere =
+    let is_in_every_order =
         |node: &&Node<'_>| others.iter().all(|other| other.containers.contains_key(*node));
-    let candidates: Vec<Node<'_>> = first.containers.keys().filter(everywhere).copied().collect();
+    let candidates: Vec<Node<'_>> =
+        first.containers.keys().filter(is_in_every_order).copied().collect();
 
-    let mut found: Vec<(Containers<'_>, Vec<Group>)> = Vec::new();
-    let guesses = ARRANGED / first.listed.len().max(1);
-    for exceptions in choices(candidates.len()).take(guesses.max(1)) {
-        let but = |(at, node): (usize, &Node<'a>)| (!exceptions.contains(&at)).then_some(*node);
-        let guess: Containers<'_> = candidates.iter().enumerate().filter_map(but).collect();
-        let Some(groups) = first.explain(&guess) else {
+    let mut valid_guesses: Vec<(Containers<'_>, Vec<Group>)> = Vec::new();
+    let max_guesses = MAX_GROUPS_SORTED / first.listed.len().max(1);
+    for exceptions in index_subsets(candidates.len()).take(max_guesses.max(1)) {
+        let unless_excepted =
+            |(index, node): (usize, &Node<'a>)| (!exceptions.contains(&index)).then_some(*node);
+        let guess: Containers<'_> =
+            candidates.iter().enumerate().filter_map(unless_excepted).collect();
+        let Some(groups) = first.arrange_if_consistent(&guess) else {
             continue;
         };
         // A container within an Ordered one changes nothing.
-        let is_known = found.iter().any(|(_, known)| *known == groups);
-        if !is_known && others.iter().all(|order| order.explain(&guess).is_some()) {
-            found.push((guess, groups));
+        let is_duplicate =
+            valid_guesses.iter().any(|(_, earlier_groups)| *earlier_groups == groups);
+        if !is_duplicate && others.iter().all(|order| order.arrange_if_consistent(&guess).is_some())
+        {
+            valid_guesses.push((guess, groups));
         }
     }
-    let nothing =
-        if others.is_empty() && !candidates.is_empty() { Gap::Open } else { Gap::Unknown };
-    if found.is_empty() {
-        Err(nothing)
+    let error = if others.is_empty() && !candidates.is_empty() {
+        OrderInferenceError::Open
     } else {
-        Ok(found.into_iter().map(|(guess, _)| guess).collect())
+        OrderInferenceError::Unknown
+    };
+    if valid_guesses.is_empty() {
+        Err(error)
+    } else {
+        Ok(valid_guesses.into_iter().map(|(guess, _)| guess).collect())
     }
 }
 
 /// Ginkgo's `OrderSpecs`: sorts groups, and shuffles them one by one or by their outermost nodes. Groups
 /// with a high priority come first.
-fn arrange(mut groups: Vec<Group>, seed: i64, randomize_all: bool) -> Vec<Group> {
+fn sort_and_shuffle(mut groups: Vec<Group>, seed: i64, randomize_all: bool) -> Vec<Group> {
     groups.sort_by_key(|group| group.rank);
     if randomize_all {
         let mut shuffled: Vec<Group> =
-            permutation(seed, groups.len()).into_iter().map(|at| groups[at]).collect();
+            permutation(seed, groups.len()).into_iter().map(|index| groups[index]).collect();
         shuffled.sort_by_key(|group| Reverse(group.priority));
         return shuffled;
     }
-    let mut places: BTreeMap<usize, usize> = BTreeMap::new();
+    let mut slot_by_rank: BTreeMap<usize, usize> = BTreeMap::new();
     let mut outermost: Vec<Vec<Group>> = Vec::new();
     for group in groups {
-        let place = *places.entry(group.outermost).or_insert(outermost.len());
-        if place == outermost.len() {
+        let slot = *slot_by_rank.entry(group.outermost).or_insert(outermost.len());
+        if slot == outermost.len() {
             outermost.push(Vec::new());
         }
-        outermost[place].push(group);
+        outermost[slot].push(group);
     }
     let mut shuffled: Vec<&Vec<Group>> =
-        permutation(seed, outermost.len()).into_iter().map(|at| &outermost[at]).collect();
+        permutation(seed, outermost.len()).into_iter().map(|index| &outermost[index]).collect();
     shuffled.sort_by_key(|groups| Reverse(groups.iter().map(|group| group.priority).max()));
     shuffled.into_iter().flatten().copied().collect()
 }
@@ -322,43 +347,43 @@ fn arrange(mut groups: Vec<Group>, seed: i64, randomize_all: bool) -> Vec<Group>
 /// number. If several containers have the same specs, this is the innermost one.
 fn serial_containers<'a>(
     listed: &[&'a ListedSpec],
-    serial_from: usize,
+    first_serial: usize,
 ) -> Vec<(Node<'a>, usize, usize)> {
-    let around = |at: usize| {
-        let spec = &listed[at].header;
+    let containers_of = |index: usize| {
+        let spec = &listed[index].header;
         (1..=spec.container_hierarchy_texts.len()).map(move |depth| Node { spec, depth })
     };
     let mut members: BTreeMap<Node<'_>, Vec<usize>> = BTreeMap::new();
-    for at in serial_from..listed.len() {
-        for node in around(at) {
-            members.entry(node).or_default().push(at);
+    for index in first_serial..listed.len() {
+        for node in containers_of(index) {
+            members.entry(node).or_default().push(index);
         }
     }
-    for node in (0..serial_from).flat_map(around) {
+    for node in (0..first_serial).flat_map(containers_of) {
         members.remove(&node);
     }
-    let mut found: BTreeMap<(usize, usize), Node<'_>> = BTreeMap::new();
+    let mut by_range: BTreeMap<(usize, usize), Node<'_>> = BTreeMap::new();
     for (node, specs) in members {
         if specs.len() > 1 && specs[specs.len() - 1] - specs[0] == specs.len() - 1 {
             // Inner containers are sorted after outer ones, and replace them.
-            found.insert((specs[0], specs.len()), node);
+            by_range.insert((specs[0], specs.len()), node);
         }
     }
-    found.into_iter().map(|((first, length), node)| (node, first, length)).collect()
+    by_range.into_iter().map(|((first, length), node)| (node, first, length)).collect()
 }
 
 /// How many containers all specs of a group have in common.
 fn shared_depth(specs: &[ListedSpec]) -> usize {
-    let containers = |listed: &ListedSpec| listed.header.container_hierarchy_texts.len();
-    let most = specs.iter().map(containers).min().unwrap_or_default();
-    let shared = |depth: &usize| {
-        let node = |listed: &'_ ListedSpec| -> bool {
-            let at = |spec| Node { spec, depth: *depth };
-            at(&listed.header) == at(&specs[0].header)
+    let container_count = |listed: &ListedSpec| listed.header.container_hierarchy_texts.len();
+    let max_depth = specs.iter().map(container_count).min().unwrap_or_default();
+    let is_shared = |depth: &usize| {
+        let has_same_node = |listed: &'_ ListedSpec| -> bool {
+            let node_of = |spec| Node { spec, depth: *depth };
+            node_of(&listed.header) == node_of(&specs[0].header)
         };
-        specs.iter().all(node)
+        specs.iter().all(has_same_node)
     };
-    (1..=most).rev().find(shared).unwrap_or(usize::MAX)
+    (1..=max_depth).rev().find(is_shared).unwrap_or(usize::MAX)
 }
 
 impl<'a> Node<'a> {
@@ -366,7 +391,7 @@ impl<'a> Node<'a> {
         Self { depth: 1, ..self }
     }
 
-    fn places(self) -> impl Iterator<Item = &'a CodeLocation> {
+    fn locations(self) -> impl Iterator<Item = &'a CodeLocation> {
         let Self { spec, depth } = self;
         let leaf = std::iter::once(&spec.leaf_node_location);
         spec.container_hierarchy_locations.iter().chain(leaf).take(depth)
@@ -382,7 +407,7 @@ impl<'a> Node<'a> {
 /// Nodes are compared by their locations, then by their depth, then by their texts.
 impl Ord for Node<'_> {
     fn cmp(&self, other: &Self) -> Ordering {
-        self.places().cmp(other.places()).then_with(|| self.texts().cmp(other.texts()))
+        self.locations().cmp(other.locations()).then_with(|| self.texts().cmp(other.texts()))
     }
 }
 

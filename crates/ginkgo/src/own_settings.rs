@@ -11,39 +11,39 @@ use crate::report::SuiteConfig;
 
 /// The suite's own settings, each in words that can follow "the suite".
 #[must_use]
-pub fn own_settings(found: &DryRun, wanted: &SuiteOptions) -> Vec<String> {
-    let config = &found.suite.suite_config;
-    let mut own = Vec::new();
-    let own_patterns = |found: &[String], wanted: &[String]| {
-        found.iter().filter(|pattern| !wanted.contains(pattern)).cloned().collect::<Vec<_>>()
+pub fn own_settings(actual: &DryRun, requested: &SuiteOptions) -> Vec<String> {
+    let config = &actual.suite.suite_config;
+    let mut overrides = Vec::new();
+    let added_patterns = |actual: &[String], requested: &[String]| {
+        actual.iter().filter(|pattern| !requested.contains(pattern)).cloned().collect::<Vec<_>>()
     };
     let patterns = [
-        ("focuses", own_patterns(&config.focus_strings, &wanted.focus)),
-        ("skips", own_patterns(&config.skip_strings, &wanted.skip)),
+        ("focuses", added_patterns(&config.focus_strings, &requested.focus)),
+        ("skips", added_patterns(&config.skip_strings, &requested.skip)),
     ];
-    for (what, patterns) in patterns {
-        own.extend(patterns.iter().map(|pattern| format!("{what} {pattern:?}")));
+    for (verb, patterns) in patterns {
+        overrides.extend(patterns.iter().map(|pattern| format!("{verb} {pattern:?}")));
     }
-    let filter = wanted.label_filter.as_deref().unwrap_or_default();
+    let filter = requested.label_filter.as_deref().unwrap_or_default();
     if config.label_filter != filter {
-        own.push(format!("sets the label filter to {:?}", config.label_filter));
+        overrides.push(format!("sets the label filter to {:?}", config.label_filter));
     }
     let attempts = u32::try_from(config.flake_attempts).unwrap_or_default();
-    if attempts > 1 && attempts != flake_attempts(&wanted.args) {
-        own.push(format!("runs failing specs up to {attempts} times (flake attempts)"));
+    if attempts > 1 && attempts != flake_attempts(&requested.args) {
+        overrides.push(format!("runs failing specs up to {attempts} times (flake attempts)"));
     }
-    match found.specs.iter().filter(|spec| spec.header.max_flake_attempts > 1).count() {
+    match actual.specs.iter().filter(|spec| spec.header.max_flake_attempts > 1).count() {
         0 => {}
-        1 => own.push("sets flake attempts for one spec".to_owned()),
-        number => own.push(format!("sets flake attempts for {number} specs")),
+        1 => overrides.push("sets flake attempts for one spec".to_owned()),
+        number => overrides.push(format!("sets flake attempts for {number} specs")),
     }
     if let Some(timeout) = timeout(config).filter(|timeout| *timeout != DEFAULT_TIMEOUT) {
-        own.push(format!("sets its timeout to {} s", timeout.as_secs()));
+        overrides.push(format!("sets its timeout to {} s", timeout.as_secs()));
     }
     if config.fail_fast {
-        own.push("stops at the first failed spec (fail fast)".to_owned());
+        overrides.push("stops at the first failed spec (fail fast)".to_owned());
     }
-    own
+    overrides
 }
 
 fn timeout(config: &SuiteConfig) -> Option<Duration> {
@@ -57,7 +57,7 @@ mod tests {
 
     const SPEC: &str = r#"{"LeafNodeType":"It","LeafNodeText":"a","MaxFlakeAttempts":2}"#;
 
-    fn found(config: &str, specs: &str) -> DryRun {
+    fn dry_run_with(config: &str, specs: &str) -> DryRun {
         let report = format!(r#"[{{"SuiteConfig":{{{config}}},"SpecReports":[{specs}]}}]"#);
         DryRun::parse(&report.into()).unwrap()
     }
@@ -70,14 +70,14 @@ mod tests {
             ..SuiteOptions::default()
         };
         let config = r#""FocusStrings":["Conformance"],"FlakeAttempts":2,"Timeout":86400000000000"#;
-        assert_eq!(own_settings(&found(config, ""), &wanted), [] as [&str; 0]);
+        assert_eq!(own_settings(&dry_run_with(config, ""), &wanted), [] as [&str; 0]);
     }
 
     #[test]
     fn each_setting_is_named() {
         let config = r#""FocusStrings":["x"],"SkipStrings":["\\[Slow\\]"],"LabelFilter":"!slow",
             "FlakeAttempts":3,"Timeout":60000000000,"FailFast":true"#;
-        let own = own_settings(&found(config, SPEC), &SuiteOptions::default());
+        let own = own_settings(&dry_run_with(config, SPEC), &SuiteOptions::default());
         let expected = [
             "focuses \"x\"",
             "skips \"\\\\[Slow\\\\]\"",

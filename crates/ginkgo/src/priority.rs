@@ -13,27 +13,28 @@ use serde::Deserialize;
 
 use crate::admission::Admission;
 use crate::catalog::SpecIndex;
+pub use crate::compat::priority_names::*;
 use crate::order::Order;
 use crate::probe::{ListedSpec, Probe, ProbeOutcome};
 use crate::spec::SpecKey;
 use crate::version::Version;
 
 /// The key of an inferred priority in the dry run's report of a selected spec.
-pub(crate) const INFERRED: &str = "MultibeamPriority";
+pub(crate) const INFERRED_PRIORITY_KEY: &str = "MultibeamPriority";
 
 /// The number of groups above which one shuffled order without signs of priorities is trusted. A group with a priority
 /// is in its place by chance in one of this many orders.
-const FEW_GROUPS: usize = 100;
+const SMALL_SUITE_MAX_GROUPS: usize = 100;
 
 /// The most shuffled orders of a suite with few groups. Two groups have the same order in all of them once in
 /// 512 times.
-const ORDERS: usize = 10;
+const MAX_SHUFFLED_ORDERS: usize = 10;
 
 /// From this many groups on, listing all takes longer than another start.
-const MANY_GROUPS: usize = 1_000;
+const LARGE_SUITE_MIN_GROUPS: usize = 1_000;
 
 /// How many groups are compared at each end. If half of all have a priority, each is in its place by chance every other time.
-const END_GROUPS: usize = 16;
+const GROUPS_PER_END: usize = 16;
 
 /// How many more probes with all groups shuffled are needed, each with a new seed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,13 +52,15 @@ pub fn is_hidden(ginkgo: Version) -> bool {
 /// # Errors
 /// [`MoreProbes`] if these are not enough.
 pub fn infer(probes: &mut [ProbeOutcome]) -> Result<(), MoreProbes> {
-    let priorities = priorities(probes)?;
+    let priorities = infer_group_priorities(probes)?;
     let groups = probes.iter_mut().take(1).flat_map(|probe| &mut probe.parallel);
     for (group, priority) in groups.zip(priorities).filter(|(_, priority)| *priority != 0) {
         for listed in group.iter_mut().filter(|listed| listed.selected) {
             if let Some(fields) = listed.raw.strip_prefix(b"{") {
                 listed.raw =
-                    [format!("{{\"{INFERRED}\":{priority},").as_bytes(), fields].concat().into();
+                    [format!("{{\"{INFERRED_PRIORITY_KEY}\":{priority},").as_bytes(), fields]
+                        .concat()
+                        .into();
             }
         }
     }
@@ -68,112 +71,119 @@ pub fn infer(probes: &mut [ProbeOutcome]) -> Result<(), MoreProbes> {
 /// groups there, so a probe of only these can rule priorities out.
 #[doc(hidden)]
 #[derive(Debug)]
-pub struct Ends(Vec<(u32, SpecKey)>);
+pub struct BoundaryGroups(Vec<(u32, SpecKey)>);
 
-impl Ends {
+impl BoundaryGroups {
     /// `None` if the suite is small, or its order cannot be computed.
     #[must_use]
-    pub fn expected(first: &ProbeOutcome, seed: i64) -> Option<Self> {
-        let is_worth = first.parallel.len() >= MANY_GROUPS
-            && !first.suite.header.suite_config.randomize_all_specs;
-        let order = is_worth.then(|| Order::of(first).without_priorities(seed))??;
-        let inner = END_GROUPS..order.len() - END_GROUPS;
-        let ends = (0..).zip(order).filter(|(at, _)| !inner.contains(&(*at as usize)));
-        Some(Self(ends.map(|(at, spec)| (at, spec.key())).collect()))
+    pub fn predict(first_probe: &ProbeOutcome, seed: i64) -> Option<Self> {
+        let is_worthwhile = first_probe.parallel.len() >= LARGE_SUITE_MIN_GROUPS
+            && !first_probe.suite.header.suite_config.randomize_all_specs;
+        let order = is_worthwhile.then(|| Order::of(first_probe).shuffled_first_specs(seed))??;
+        let inner = GROUPS_PER_END..order.len() - GROUPS_PER_END;
+        let ends = (0..).zip(order).filter(|(index, _)| !inner.contains(&(*index as usize)));
+        Some(Self(ends.map(|(index, spec)| (index, spec.key())).collect()))
     }
 
     /// The probe that lists them.
     #[must_use]
     pub fn probe(&self) -> Probe {
-        Probe::only(self.0.iter().map(|(at, _)| *at).collect())
+        Probe::for_groups(self.0.iter().map(|(index, _)| *index).collect())
     }
 
     /// Whether that probe has found them.
     #[must_use]
-    pub fn are_in(&self, probe: &ProbeOutcome) -> bool {
-        let found = probe.parallel.iter().filter_map(|group| Some(group.first()?.header.key()));
-        found.eq(self.0.iter().map(|(_, key)| key.clone()))
+    pub fn are_confirmed_by(&self, probe: &ProbeOutcome) -> bool {
+        let actual = probe.parallel.iter().filter_map(|group| Some(group.first()?.header.key()));
+        actual.eq(self.0.iter().map(|(_, key)| key.clone()))
     }
 }
 
 /// Takes out of a spec's report what [`infer`] has written there.
-pub(crate) fn forget_inferred(listed: &mut ListedSpec) {
-    let marked = listed.raw.strip_prefix(format!("{{\"{INFERRED}\":").as_bytes());
+pub(crate) fn remove_inferred_priority(listed: &mut ListedSpec) {
+    let marked = listed.raw.strip_prefix(format!("{{\"{INFERRED_PRIORITY_KEY}\":").as_bytes());
     if let Some(fields) = marked.and_then(|rest| rest.splitn(2, |byte| *byte == b',').nth(1)) {
         listed.raw = [b"{", fields].concat().into();
     }
 }
 
-fn priorities(probes: &[ProbeOutcome]) -> Result<Vec<i64>, MoreProbes> {
+fn infer_group_priorities(probes: &[ProbeOutcome]) -> Result<Vec<i64>, MoreProbes> {
     let Some(first) = probes.first().filter(|first| first.parallel.len() > 1) else {
         return Ok(Vec::new());
     };
-    let shuffle = |probe: &ProbeOutcome| {
+    let shuffle_seed = |probe: &ProbeOutcome| {
         let config = &probe.suite.header.suite_config;
         config.randomize_all_specs.then_some(config.random_seed)
     };
     let mut seeds = BTreeSet::new();
-    let is_new = |probe: &&ProbeOutcome| shuffle(probe).is_some_and(|seed| seeds.insert(seed));
-    let shuffled: Vec<&ProbeOutcome> = probes.iter().filter(is_new).collect();
+    let has_new_seed =
+        |probe: &&ProbeOutcome| shuffle_seed(probe).is_some_and(|seed| seeds.insert(seed));
+    let shuffled: Vec<&ProbeOutcome> = probes.iter().filter(has_new_seed).collect();
     // The suite's own code sets the seed, or prevents shuffling.
-    let is_fixed = probes.len() > shuffled.len() + usize::from(shuffle(first).is_none());
-    let is_small = first.parallel.len() <= FEW_GROUPS;
-    let by_group = |probe: &ProbeOutcome, priorities: Vec<i64>| {
-        let of: BTreeMap<SpecKey, i64> = keys(probe).zip(priorities).collect();
-        keys(first).map(|key| of.get(&key).copied().unwrap_or_default()).collect()
+    let has_fixed_order =
+        probes.len() > shuffled.len() + usize::from(shuffle_seed(first).is_none());
+    let is_small = first.parallel.len() <= SMALL_SUITE_MAX_GROUPS;
+    let in_first_probe_order = |probe: &ProbeOutcome, priorities: Vec<i64>| {
+        let priority_by_key: BTreeMap<SpecKey, i64> = group_keys(probe).zip(priorities).collect();
+        group_keys(first)
+            .map(|key| priority_by_key.get(&key).copied().unwrap_or_default())
+            .collect()
     };
-    if is_fixed || !is_small {
-        let Some(probe) = shuffled.first().copied().or(is_fixed.then_some(first)) else {
+    if has_fixed_order || !is_small {
+        let Some(probe) = shuffled.first().copied().or(has_fixed_order.then_some(first)) else {
             return Err(MoreProbes(1));
         };
         if let Some(priorities) = Order::of(probe).explaining_priorities() {
-            return Ok(by_group(probe, priorities));
+            return Ok(in_first_probe_order(probe, priorities));
         }
-        if is_fixed {
-            return Ok(lasting_ranks(&[first]));
+        if has_fixed_order {
+            return Ok(stable_ranks(&[first]));
         }
     }
     if shuffled.len() < 2 {
         return Err(MoreProbes(2 - shuffled.len()));
     }
-    let ranks = lasting_ranks(&shuffled);
-    if is_small && shuffled.len() < ORDERS && ranks.iter().any(|rank| *rank != 0) {
-        return Err(MoreProbes((ORDERS - shuffled.len()).min(4)));
+    let ranks = stable_ranks(&shuffled);
+    if is_small && shuffled.len() < MAX_SHUFFLED_ORDERS && ranks.iter().any(|rank| *rank != 0) {
+        return Err(MoreProbes((MAX_SHUFFLED_ORDERS - shuffled.len()).min(4)));
     }
-    Ok(by_group(shuffled[0], ranks))
+    Ok(in_first_probe_order(shuffled[0], ranks))
 }
 
 /// What identifies each parallel group in every order.
-fn keys(probe: &ProbeOutcome) -> impl Iterator<Item = SpecKey> {
+fn group_keys(probe: &ProbeOutcome) -> impl Iterator<Item = SpecKey> {
     let key = |group: &Vec<ListedSpec>| group.iter().map(|listed| listed.header.key()).min();
     probe.parallel.iter().filter_map(key)
 }
 
 /// A rank for each group of the first probe, from 0 for the last one. It rises at each place where all probes
 /// have the same groups behind it.
-fn lasting_ranks(probes: &[&ProbeOutcome]) -> Vec<i64> {
-    let orders: Vec<Vec<SpecKey>> = probes.iter().map(|probe| keys(probe).collect()).collect();
+fn stable_ranks(probes: &[&ProbeOutcome]) -> Vec<i64> {
+    let orders: Vec<Vec<SpecKey>> =
+        probes.iter().map(|probe| group_keys(probe).collect()).collect();
     let Some((first, others)) = orders.split_first() else { return Vec::new() };
-    let mut lasts = vec![true; first.len()];
+    let mut is_boundary = vec![true; first.len()];
     for other in others {
         let mut unmatched: BTreeMap<&SpecKey, i32> = BTreeMap::new();
-        for ((own, theirs), lasts) in first.iter().zip(other).zip(&mut lasts).rev() {
-            for (key, change) in [(own, 1), (theirs, -1)] {
+        for ((first_key, other_key), is_boundary) in
+            first.iter().zip(other).zip(&mut is_boundary).rev()
+        {
+            for (key, change) in [(first_key, 1), (other_key, -1)] {
                 let count = unmatched.remove(key).unwrap_or_default() + change;
                 unmatched.extend((count != 0).then_some((key, count)));
             }
-            *lasts &= unmatched.is_empty();
+            *is_boundary &= unmatched.is_empty();
         }
     }
     let mut ranks = vec![0; first.len()];
-    for at in (1..first.len()).rev() {
-        ranks[at - 1] = ranks[at] + i64::from(lasts[at]);
+    for index in (1..first.len()).rev() {
+        ranks[index - 1] = ranks[index] + i64::from(is_boundary[index]);
     }
     ranks
 }
 
 /// The inferred priority in a spec's report.
-pub(crate) fn inferred(raw: &[u8]) -> Option<i64> {
+pub(crate) fn inferred_priority(raw: &[u8]) -> Option<i64> {
     #[derive(Deserialize)]
     #[serde(rename_all = "PascalCase")]
     struct Fields {
@@ -187,42 +197,45 @@ pub(crate) fn inferred(raw: &[u8]) -> Option<i64> {
 ///
 /// As in Ginkgo, a top-level container has the highest priority of its specs, unless all groups are shuffled.
 #[must_use]
-pub fn turns(admission: &Admission) -> BTreeMap<GroupId, u32> {
+pub fn priority_tiers(admission: &Admission) -> BTreeMap<GroupId, u32> {
     let Admission { catalog, dry_run, .. } = admission;
     let specs = || dry_run.specs.iter().zip(&catalog.specs);
-    let own: Vec<i64> = specs()
+    let spec_priority: Vec<i64> = specs()
         .map(|(planned, spec)| {
-            let inferred = spec.is_selected().then(|| inferred(&planned.raw)).flatten();
+            let inferred = spec.is_selected().then(|| inferred_priority(&planned.raw)).flatten();
             inferred.unwrap_or(planned.header.spec_priority)
         })
         .collect();
-    let container = |at: usize| {
-        let header = &dry_run.specs.get(at).filter(|_| !catalog.randomize_all)?.header;
+    let container = |index: usize| {
+        let header = &dry_run.specs.get(index).filter(|_| !catalog.randomize_all)?.header;
         header.container_hierarchy_locations.first().zip(header.container_hierarchy_texts.first())
     };
     let mut highest = BTreeMap::new();
-    for (at, priority) in own.iter().enumerate() {
-        if let Some(container) = container(at) {
+    for (index, priority) in spec_priority.iter().enumerate() {
+        if let Some(container) = container(index) {
             let highest = highest.entry(container).or_insert(*priority);
             *highest = (*highest).max(*priority);
         }
     }
-    let of_spec = |spec: &SpecIndex| {
-        let at = spec.0 as usize;
-        let own = *own.get(at)?;
-        Some((container(at).and_then(|node| highest.get(&node).copied()).unwrap_or(own), own))
+    let priority_of = |spec: &SpecIndex| {
+        let index = spec.0 as usize;
+        let spec_priority = *spec_priority.get(index)?;
+        Some((
+            container(index).and_then(|node| highest.get(&node).copied()).unwrap_or(spec_priority),
+            spec_priority,
+        ))
     };
     let groups: Vec<_> = catalog
         .selected_groups()
         .map(|group| {
-            let priority = catalog.groups[group.0 as usize].iter().filter_map(of_spec).max();
+            let priority = catalog.groups[group.0 as usize].iter().filter_map(priority_of).max();
             (GroupId(group.0), Reverse(priority))
         })
         .collect();
     let priorities: BTreeSet<_> = groups.iter().map(|(_, priority)| *priority).collect();
-    let turns: BTreeMap<_, u32> = priorities.into_iter().zip(0..).collect();
-    let groups = groups.into_iter().map(|(group, priority)| (group, turns[&priority]));
-    groups.filter(|(_, turn)| *turn > 0).collect()
+    let tiers: BTreeMap<_, u32> = priorities.into_iter().zip(0..).collect();
+    let groups = groups.into_iter().map(|(group, priority)| (group, tiers[&priority]));
+    groups.filter(|(_, tier)| *tier > 0).collect()
 }
 
 #[cfg(test)]

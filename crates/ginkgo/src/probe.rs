@@ -27,43 +27,43 @@ use crate::version::Version;
 
 /// How often the process is interrupted. Three interrupts are needed, one can be lost if the machine is
 /// busy, and more do no harm.
-const INTERRUPTS: u32 = 5;
+const INTERRUPT_COUNT: u32 = 5;
 
 /// The most specs of a suite for which a hasty probe does not wait. With more, it would usually have to be repeated.
-const FEW_SPECS: u32 = 1000;
+const HASTY_MAX_SPECS: u32 = 1000;
 
 /// How often a process may ask for a group again without having reported it.
-const REPEATS: u32 = 3;
+const MAX_COUNTER_REPEATS: u32 = 3;
 
 /// The oldest release for quiet probes. Ginkgo asks before each selected spec since 2.9.4; this is the
 /// first release after that which can be recognised.
-const QUIET_SINCE: Version = Version::new(2, 12, 0);
+const QUIET_MIN_VERSION: Version = Version::new(2, 12, 0);
 
 /// Answers the process of a probe, and collects what it reports.
 #[derive(Debug)]
 pub struct Probe {
-    kind: Kind,
+    kind: ProbeKind,
     is_hasty: bool,
     /// The indices of the groups to list, if not all.
-    only: Option<Vec<u32>>,
+    group_filter: Option<Vec<u32>>,
     phase: Phase,
     parallel: Vec<Vec<ListedSpec>>,
     serial: Vec<ListedSpec>,
     /// How often the process asked whether to stop since the last report.
-    questions: u32,
+    abort_polls: u32,
     /// Whether the process asked whether to stop while its output was not captured.
-    asked: bool,
+    polled_uncaptured: bool,
     /// How often the process has asked for the same group again.
-    repeated: u32,
+    counter_repeats: u32,
     suite: Option<SuiteReport>,
     ended: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Kind {
+enum ProbeKind {
     Quiet,
     Baseline,
-    Glance,
+    CountOnly,
     Plain,
 }
 
@@ -73,9 +73,9 @@ enum Phase {
     /// The process waits for an answer while it is interrupted.
     Interrupting {
         /// How many interrupts have arrived.
-        taken: u32,
+        received: u32,
         /// Whether the process was told to stop. It asks for that every half second.
-        listed: bool,
+        timer_poll_done: bool,
     },
     Parallel,
     Serial,
@@ -175,47 +175,47 @@ pub enum ProbeError {
 impl Probe {
     /// A probe whose process does not run any node, and has the user's filters.
     pub fn quiet() -> Self {
-        Self::new(Kind::Quiet)
+        Self::new(ProbeKind::Quiet)
     }
 
     /// A probe that is faster for a small suite. Its [`ListedSpec::questions`] may be one too many, and so its
-    /// [`ProbeOutcome::tells_selection`] false.
+    /// [`ProbeOutcome::is_selection_reliable`] false.
     pub fn hasty() -> Self {
         Self { is_hasty: true, ..Self::quiet() }
     }
 
     /// A quiet probe whose process skips everything, for [`ProbeOutcome::select_against`].
     pub fn baseline() -> Self {
-        Self::new(Kind::Baseline)
+        Self::new(ProbeKind::Baseline)
     }
 
     /// A quiet probe that lists nothing. Its process only says how many specs it has, and comes to its usual end.
     #[doc(hidden)]
-    pub fn glance() -> Self {
-        Self { only: Some(Vec::new()), ..Self::new(Kind::Glance) }
+    pub fn count_only() -> Self {
+        Self { group_filter: Some(Vec::new()), ..Self::new(ProbeKind::CountOnly) }
     }
 
     /// A hasty probe that lists only the parallel groups with these indices.
-    pub(crate) fn only(indices: Vec<u32>) -> Self {
-        Self { only: Some(indices), ..Self::hasty() }
+    pub(crate) fn for_groups(indices: Vec<u32>) -> Self {
+        Self { group_filter: Some(indices), ..Self::hasty() }
     }
 
     /// A probe whose process runs reporting nodes, but does not select any spec.
     pub fn plain() -> Self {
-        Self::new(Kind::Plain)
+        Self::new(ProbeKind::Plain)
     }
 
-    fn new(kind: Kind) -> Self {
+    fn new(kind: ProbeKind) -> Self {
         Self {
             kind,
             is_hasty: false,
-            only: None,
+            group_filter: None,
             phase: Phase::Starting,
             parallel: Vec::new(),
             serial: Vec::new(),
-            questions: 0,
-            asked: false,
-            repeated: 0,
+            abort_polls: 0,
+            polled_uncaptured: false,
+            counter_repeats: 0,
             suite: None,
             ended: false,
         }
@@ -232,20 +232,20 @@ impl Probe {
             | Request::ReportBeforeSuiteCompleted(_)
             | Request::BeforeSuiteCompleted(_)
             | Request::EmitOutput(_) => Answer::Ok,
-            Request::SuiteWillBegin(suite) => return self.begin(suite),
-            Request::ProgressReport(_) => return Ok(self.interrupted()),
-            Request::ShouldAbort if self.kind == Kind::Plain => Answer::Ok,
+            Request::SuiteWillBegin(suite) => return self.on_suite_will_begin(suite),
+            Request::ProgressReport(_) => return Ok(self.on_progress_report()),
+            Request::ShouldAbort if self.kind == ProbeKind::Plain => Answer::Ok,
             // A large suite asks before it has begun. If it was told to stop now, it would not ask again when the
             // probe waits for that.
             Request::ShouldAbort if self.suite.is_none() => Answer::Ok,
-            Request::ShouldAbort => return Ok(self.told_to_stop(captured)),
+            Request::ShouldAbort => return Ok(self.on_abort_poll(captured)),
             Request::SuiteDidEnd(_) => {
                 self.ended = true;
                 Answer::Ok
             }
-            Request::Counter => self.counter()?,
+            Request::Counter => self.on_counter()?,
             Request::DidRun(report) => {
-                self.did_run(report)?;
+                self.on_did_run(report)?;
                 Answer::Ok
             }
             Request::HaveNonprimaryProcsFinished => {
@@ -261,30 +261,31 @@ impl Probe {
         Ok(Step::Answer(answer))
     }
 
-    fn begin(&mut self, suite: SuiteReport) -> Result<Step, ProbeError> {
+    fn on_suite_will_begin(&mut self, suite: SuiteReport) -> Result<Step, ProbeError> {
         let (stats, ginkgo) = (suite.header.pre_run_stats, suite.header.ginkgo);
         self.suite = Some(suite);
         match (self.kind, stats.specs_that_will_run) {
-            (Kind::Plain, _) => return Ok(Step::Answer(Answer::Ok)),
-            (Kind::Quiet, 0) => {
+            (ProbeKind::Plain, _) => return Ok(Step::Answer(Answer::Ok)),
+            (ProbeKind::Quiet, 0) => {
                 return Err(ProbeError::NothingSelected { total: stats.total_specs as usize });
             }
-            (Kind::Quiet | Kind::Glance, _) | (Kind::Baseline, 0)
-                if ginkgo.at_least >= QUIET_SINCE => {}
+            (ProbeKind::Quiet | ProbeKind::CountOnly, _) | (ProbeKind::Baseline, 0)
+                if ginkgo.at_least >= QUIET_MIN_VERSION => {}
             // The Ginkgo is too old, or the suite's own code sets the filters.
             _ => return Err(ProbeError::NotQuiet),
         }
-        let listed = self.kind == Kind::Glance || self.is_hasty && stats.total_specs <= FEW_SPECS;
-        self.phase = Phase::Interrupting { taken: 0, listed };
+        let timer_poll_done = self.kind == ProbeKind::CountOnly
+            || self.is_hasty && stats.total_specs <= HASTY_MAX_SPECS;
+        self.phase = Phase::Interrupting { received: 0, timer_poll_done };
         Ok(Step::Hold)
     }
 
     /// A progress report shows that the interrupt before it has arrived.
-    fn interrupted(&mut self) -> Step {
+    fn on_progress_report(&mut self) -> Step {
         match &mut self.phase {
-            Phase::Interrupting { taken, .. } if *taken < INTERRUPTS => {
-                *taken += 1;
-                if *taken < INTERRUPTS {
+            Phase::Interrupting { received, .. } if *received < INTERRUPT_COUNT => {
+                *received += 1;
+                if *received < INTERRUPT_COUNT {
                     return Step::Interrupt(Answer::Ok);
                 }
                 self.release_if_quiet(Answer::Ok)
@@ -293,65 +294,66 @@ impl Probe {
         }
     }
 
-    fn told_to_stop(&mut self, captured: bool) -> Step {
+    fn on_abort_poll(&mut self, captured: bool) -> Step {
         match &mut self.phase {
-            Phase::Interrupting { listed, .. } => {
-                *listed = true;
+            Phase::Interrupting { timer_poll_done, .. } => {
+                *timer_poll_done = true;
                 self.release_if_quiet(Answer::Gone)
             }
             _ => {
-                self.questions += 1;
-                self.asked |= !captured;
+                self.abort_polls += 1;
+                self.polled_uncaptured |= !captured;
                 Step::Answer(Answer::Gone)
             }
         }
     }
 
     fn release_if_quiet(&mut self, answer: Answer) -> Step {
-        if self.phase == (Phase::Interrupting { taken: INTERRUPTS, listed: true }) {
+        if self.phase == (Phase::Interrupting { received: INTERRUPT_COUNT, timer_poll_done: true })
+        {
             self.phase = Phase::Starting;
             return Step::Release(answer);
         }
         Step::Answer(answer)
     }
 
-    fn counter(&mut self) -> Result<Answer, ProbeError> {
+    fn on_counter(&mut self) -> Result<Answer, ProbeError> {
         self.phase = Phase::Parallel;
         // If a connection breaks, the request is repeated and must get the same index. No group is empty,
         // so if the last one still is, this is a repeated request.
         let is_repeated = self.parallel.last().is_some_and(Vec::is_empty);
-        let listed = self.parallel.len() - usize::from(is_repeated);
-        let index = match &self.only {
-            Some(only) => only.get(listed).copied(),
-            None => Some(u32::try_from(listed).expect("a suite has fewer than 2^32 groups")),
+        let groups_listed = self.parallel.len() - usize::from(is_repeated);
+        let index = match &self.group_filter {
+            Some(indices) => indices.get(groups_listed).copied(),
+            None => Some(u32::try_from(groups_listed).expect("a suite has fewer than 2^32 groups")),
         };
         // An error ends Ginkgo's loop, before its serial specs too.
         let Some(index) = index else { return Ok(Answer::Gone) };
         if !is_repeated {
             self.parallel.push(Vec::new());
-            self.repeated = 0;
-        } else if self.repeated == REPEATS {
+            self.counter_repeats = 0;
+        } else if self.counter_repeats == MAX_COUNTER_REPEATS {
             return Err(ProbeError::Unexpected { request: Request::Counter.name() });
         } else {
-            self.repeated += 1;
+            self.counter_repeats += 1;
         }
         Ok(Answer::counter(index))
     }
 
-    fn did_run(&mut self, report: SpecReport) -> Result<(), ProbeError> {
+    fn on_did_run(&mut self, report: SpecReport) -> Result<(), ProbeError> {
         let SpecReport { header, raw } = report;
-        let selected = std::mem::take(&mut self.asked);
-        let questions = std::mem::take(&mut self.questions);
-        let passed_over = matches!(header.state, SpecState::Skipped | SpecState::Pending);
+        let selected = std::mem::take(&mut self.polled_uncaptured);
+        let questions = std::mem::take(&mut self.abort_polls);
+        let was_skipped = matches!(header.state, SpecState::Skipped | SpecState::Pending);
         if !header.is_spec() {
-            return if passed_over || self.kind == Kind::Plain {
+            return if was_skipped || self.kind == ProbeKind::Plain {
                 Ok(())
             } else {
                 Err(ProbeError::NotQuiet)
             };
         }
         let spec = || header.key().to_string();
-        if !passed_over {
+        if !was_skipped {
             return Err(ProbeError::SpecRan { spec: spec(), state: header.state });
         }
         let list = match (self.phase, self.parallel.last_mut()) {
@@ -383,7 +385,7 @@ impl Probe {
                 }
                 Ok(ProbeOutcome { parallel: self.parallel, serial: self.serial, suite })
             }
-            Some(_) if self.kind != Kind::Plain && seen == 0 => Err(ProbeError::NotQuiet),
+            Some(_) if self.kind != ProbeKind::Plain && seen == 0 => Err(ProbeError::NotQuiet),
             Some(_) => Err(ProbeError::Incomplete { seen }),
             None => Err(ProbeError::NotBegun),
         }

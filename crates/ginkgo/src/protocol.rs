@@ -15,14 +15,15 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use thiserror::Error;
 
-pub use self::body::{Body, Received};
+pub use self::body::{Body, ReceivedBody};
 pub use self::header::{PreRunStats, SuiteHeader};
 pub use self::peer::{Message, MessageError, Peer, UnknownProtocol};
+pub use crate::compat::protocol_names::*;
 use crate::spec::{SpecHeader, SpecState};
 
 /// The index that says that there are no more groups. It also does so to a process with more groups than were discovered.
 #[doc(hidden)]
-pub const NO_GROUP: u32 = i32::MAX.cast_unsigned();
+pub const NO_MORE_GROUPS: u32 = i32::MAX.cast_unsigned();
 
 /// Whether the body of a request to `path` is a report with what specs have printed, and so may have secrets.
 #[doc(hidden)]
@@ -102,7 +103,7 @@ impl Request {
         Ok(match (method, path) {
             ("GET", "/up") => Self::Up,
             ("POST", "/suite-will-begin") => {
-                let (report, identities) = peer::unwrap(body)?;
+                let (report, identities) = peer::unwrap_first_report(body)?;
                 let report = SuiteReport::parse("/suite-will-begin", report)?;
                 Self::SuiteWillBegin(SuiteReport { identities, ..report })
             }
@@ -110,7 +111,7 @@ impl Request {
                 Self::SuiteDidEnd(SuiteReport::parse("/suite-did-end", body)?)
             }
             ("POST", "/report-before-suite-completed") => Self::ReportBeforeSuiteCompleted(
-                json::<Option<SpecState>>("/report-before-suite-completed", &body)?
+                parse_json::<Option<SpecState>>("/report-before-suite-completed", &body)?
                     .unwrap_or_default(),
             ),
             ("GET", "/report-before-suite-state") => Self::ReportBeforeSuiteState,
@@ -243,7 +244,7 @@ impl BeforeSuite {
         struct Fields {
             state: Option<SpecState>,
         }
-        let fields: Fields = json("/before-suite-completed", &raw)?;
+        let fields: Fields = parse_json("/before-suite-completed", &raw)?;
         Ok(Self { state: fields.state.unwrap_or_default(), raw })
     }
 
@@ -268,7 +269,7 @@ impl SpecReport {
     /// # Errors
     /// [`ProtocolError::Body`].
     pub fn parse(raw: Bytes) -> Result<Self, ProtocolError> {
-        Ok(Self { header: json("/did-run", &raw)?, raw })
+        Ok(Self { header: parse_json("/did-run", &raw)?, raw })
     }
 }
 
@@ -285,7 +286,7 @@ pub struct SuiteReport {
 
 impl SuiteReport {
     pub(crate) fn parse(path: &'static str, raw: Bytes) -> Result<Self, ProtocolError> {
-        Ok(Self { header: json(path, &raw)?, raw, path, identities: None })
+        Ok(Self { header: parse_json(path, &raw)?, raw, path, identities: None })
     }
 
     /// Each spec of the suite as `text  (location)`. Only the first report has them, since Ginkgo 2.37.
@@ -304,15 +305,19 @@ impl SuiteReport {
             #[serde(borrow)]
             spec_reports: Option<Vec<&'a RawValue>>,
         }
-        let fields: Fields<'_> = json(self.path, &self.raw)?;
-        let raws = fields.spec_reports.unwrap_or_default();
-        raws.into_iter()
+        let fields: Fields<'_> = parse_json(self.path, &self.raw)?;
+        let raw_reports = fields.spec_reports.unwrap_or_default();
+        raw_reports
+            .into_iter()
             .map(|raw| SpecReport::parse(self.raw.slice_ref(raw.get().as_bytes())))
             .collect()
     }
 }
 
-fn json<'a, T: Deserialize<'a>>(path: &'static str, body: &'a [u8]) -> Result<T, ProtocolError> {
+fn parse_json<'a, T: Deserialize<'a>>(
+    path: &'static str,
+    body: &'a [u8],
+) -> Result<T, ProtocolError> {
     serde_json::from_slice(body).map_err(|source| ProtocolError::Body { path, source })
 }
 

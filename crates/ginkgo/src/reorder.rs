@@ -13,47 +13,47 @@ use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Map, Value};
 
 use crate::argv::SuiteOptions;
-use crate::catalog::{Catalog, Discovered, SpecIndex};
+use crate::catalog::{Catalog, CatalogInputs, SpecIndex};
 use crate::conclude::conclude;
-use crate::dryrun::{DryRun, Selection, made_of};
+use crate::dryrun::{DryRun, Selection, report_from_probe};
 use crate::order::{Order, explanations};
-use crate::priority::{self, inferred};
+use crate::priority::{self, inferred_priority};
 use crate::probe::{ListedSpec, ProbeOutcome};
 use crate::protocol::{PreRunStats, SuiteReport};
 use crate::spec::SpecState;
 
-/// The catalog and the report of the dry run with another seed. `known` and `report` are those of an earlier
+/// The catalog and the report of the dry run with another seed. `earlier` and `report` are those of an earlier
 /// discovery with the same binary, and with options that differ at most in focus and skip.
 /// `None` if they do not reveal the order with certainty.
 #[must_use]
 pub fn reorder(
-    known: &Catalog,
+    earlier: &Catalog,
     report: &Bytes,
     options: &SuiteOptions,
     seed: i64,
 ) -> Option<(Catalog, Bytes)> {
     // Otherwise the suite sets its own seed, or one order does not show the others.
-    if !known.randomize_all || known.own_seed.is_some() {
+    if !earlier.randomize_all || earlier.own_seed.is_some() {
         return None;
     }
-    let mut probe = probe_of(known, report)?;
-    if !has_same_options(known, options) {
-        reselect(&mut probe, known, options)?;
+    let mut probe = reconstruct_probe(earlier, report)?;
+    if !has_same_options(earlier, options) {
+        reselect(&mut probe, earlier, options)?;
     }
-    let probe = shuffled(&probe, seed)?;
-    let found = conclude(seed, std::slice::from_ref(&probe)).ok()?;
-    let report = made_of(&probe, &found.alone, options.interceptor_mode()).ok()?;
-    let catalog = Catalog::join(Discovered {
-        suite_digest: known.suite_digest.clone(),
+    let probe = reshuffle(&probe, seed)?;
+    let conclusion = conclude(seed, std::slice::from_ref(&probe)).ok()?;
+    let report = report_from_probe(&probe, &conclusion.alone, options.interceptor_mode()).ok()?;
+    let catalog = Catalog::join(CatalogInputs {
+        suite_digest: earlier.suite_digest.clone(),
         arguments: multibeam_model::secrets::redact_arguments(&options.effective(seed)),
         seed,
-        ginkgo: known.ginkgo,
-        suite_version: known.suite_version.clone(),
-        required_tests: known.required_tests.clone(),
-        own_settings: known.own_settings.clone(),
+        ginkgo: earlier.ginkgo,
+        suite_version: earlier.suite_version.clone(),
+        required_tests: earlier.required_tests.clone(),
+        own_settings: earlier.own_settings.clone(),
         dry_run: &DryRun::parse(&report).ok()?,
         probe: &probe,
-        lasting: &found.lasting,
+        lasting: &conclusion.lasting,
     });
     Some((catalog.ok()?, report))
 }
@@ -61,34 +61,38 @@ pub fn reorder(
 /// Whether a catalog was made with these options.
 #[doc(hidden)]
 #[must_use]
-pub fn has_same_options(known: &Catalog, options: &SuiteOptions) -> bool {
-    known.arguments == multibeam_model::secrets::redact_arguments(&options.effective(known.seed))
+pub fn has_same_options(earlier: &Catalog, options: &SuiteOptions) -> bool {
+    earlier.arguments
+        == multibeam_model::secrets::redact_arguments(&options.effective(earlier.seed))
 }
 
 /// Selects the specs of a probe by the focus and the skip of `options`, as Ginkgo does.
-fn reselect(probe: &mut ProbeOutcome, known: &Catalog, options: &SuiteOptions) -> Option<()> {
-    let has_own_filters = known.programmatic_focus || !known.filters.label_filter.is_empty();
-    if has_own_filters || !options.selects_by_text() {
+fn reselect(probe: &mut ProbeOutcome, earlier: &Catalog, options: &SuiteOptions) -> Option<()> {
+    let has_own_filters = earlier.programmatic_focus || !earlier.filters.label_filter.is_empty();
+    if has_own_filters || !options.selects_only_by_text() {
         return None;
     }
     let [focus, skip] =
         [&options.focus, &options.skip].map(|patterns| Regex::new(&patterns.join("|")));
     let (focus, skip) = (focus.ok()?, skip.ok()?);
-    let mut stats = PreRunStats { specs_that_will_run: 0, ..known.pre_run_stats };
+    let mut stats = PreRunStats { specs_that_will_run: 0, ..earlier.pre_run_stats };
     for listed in probe.parallel.iter_mut().flatten().chain(&mut probe.serial) {
-        let text = format!("{} {}", known.suite_description, listed.header.key().text);
+        let text = format!("{} {}", earlier.suite_description, listed.header.key().text);
         let is_skipped = !skip.as_str().is_empty() && skip.is_match(&text);
         listed.selected =
             listed.header.state != SpecState::Pending && focus.is_match(&text) && !is_skipped;
-        priority::forget_inferred(listed);
+        priority::remove_inferred_priority(listed);
         stats.specs_that_will_run += u32::from(listed.selected);
     }
     // Go writes a list that was never set as `null`.
-    let list =
+    let to_json_list =
         |patterns: &[String]| if patterns.is_empty() { Value::Null } else { patterns.into() };
-    let config = [("FocusStrings", list(&options.focus)), ("SkipStrings", list(&options.skip))];
-    probe.suite = changed(&probe.suite, config, stats)?;
-    if known.ginkgo.exact.is_some_and(priority::is_hidden) {
+    let config = [
+        ("FocusStrings", to_json_list(&options.focus)),
+        ("SkipStrings", to_json_list(&options.skip)),
+    ];
+    probe.suite = rewrite_suite_report(&probe.suite, config, stats)?;
+    if earlier.ginkgo.exact.is_some_and(priority::is_hidden) {
         priority::infer(std::slice::from_mut(probe)).ok()?;
     }
     // A real discovery explains an empty selection.
@@ -96,9 +100,9 @@ fn reselect(probe: &mut ProbeOutcome, known: &Catalog, options: &SuiteOptions) -
 }
 
 /// The probe that led to a catalog.
-fn probe_of(known: &Catalog, report: &Bytes) -> Option<ProbeOutcome> {
+fn reconstruct_probe(earlier: &Catalog, report: &Bytes) -> Option<ProbeOutcome> {
     let dry_run = DryRun::parse(report).ok()?;
-    if dry_run.specs.len() != known.specs.len() {
+    if dry_run.specs.len() != earlier.specs.len() {
         return None;
     }
     let listed = |index: &SpecIndex| {
@@ -106,18 +110,18 @@ fn probe_of(known: &Catalog, report: &Bytes) -> Option<ProbeOutcome> {
         let selected = spec.selection() == Selection::Selected;
         ListedSpec { header: spec.header.clone(), raw: spec.raw.clone(), selected, questions: 0 }
     };
-    let serial = (0..).map(SpecIndex).zip(&known.specs).filter(|(_, spec)| spec.is_serial());
+    let serial = (0..).map(SpecIndex).zip(&earlier.specs).filter(|(_, spec)| spec.is_serial());
     let reports: Vec<&RawValue> = serde_json::from_slice(report).ok()?;
     let suite = report.slice_ref(reports.first()?.get().as_bytes());
     Some(ProbeOutcome {
-        parallel: known.groups.iter().map(|group| group.iter().map(listed).collect()).collect(),
+        parallel: earlier.groups.iter().map(|group| group.iter().map(listed).collect()).collect(),
         serial: serial.map(|(index, _)| listed(&index)).collect(),
         suite: SuiteReport::parse("/suite-will-begin", suite).ok()?,
     })
 }
 
 /// What the same probe with another seed would report.
-fn shuffled(probe: &ProbeOutcome, seed: i64) -> Option<ProbeOutcome> {
+fn reshuffle(probe: &ProbeOutcome, seed: i64) -> Option<ProbeOutcome> {
     let order = Order::of(probe);
     let orders = [order];
     let guesses = explanations(&orders).ok()?;
@@ -131,16 +135,19 @@ fn shuffled(probe: &ProbeOutcome, seed: i64) -> Option<ProbeOutcome> {
     }
     // Priorities that were only inferred are not part of the computation, and show if it is wrong.
     let selected = parallel.iter().flatten().filter(|listed| listed.selected);
-    if !selected.map(|listed| Reverse(inferred(&listed.raw))).is_sorted() {
+    if !selected.map(|listed| Reverse(inferred_priority(&listed.raw))).is_sorted() {
         return None;
     }
-    let suite =
-        changed(&probe.suite, [("RandomSeed", seed.into())], probe.suite.header.pre_run_stats)?;
+    let suite = rewrite_suite_report(
+        &probe.suite,
+        [("RandomSeed", seed.into())],
+        probe.suite.header.pre_run_stats,
+    )?;
     Some(ProbeOutcome { parallel, serial, suite })
 }
 
 /// The suite's own report without those of its specs, and with other settings and counts.
-fn changed<const N: usize>(
+fn rewrite_suite_report<const N: usize>(
     suite: &SuiteReport,
     settings: [(&str, Value); N],
     stats: PreRunStats,

@@ -12,14 +12,14 @@ use crate::version::{GinkgoVersion, Version};
 /// The catalog of a suite whose specs have these names. Each spec is a parallel group of its own.
 #[must_use]
 pub fn catalog<'a>(names: impl IntoIterator<Item = &'a str>) -> Catalog {
-    let spec = |(place, name): (u32, &str)| Spec {
+    let spec = |(index, name): (u32, &str)| Spec {
         containers: Vec::new(),
         leaf: name.to_owned(),
-        location: CodeLocation { file: "sample_test.go".to_owned(), line: place },
+        location: CodeLocation { file: "sample_test.go".to_owned(), line: index },
         ordinal: 0,
         labels: Vec::new(),
         selection: Selection::Selected,
-        placement: Placement::Parallel(GroupIndex(place)),
+        placement: Placement::Parallel(GroupIndex(index)),
     };
     let specs: Vec<Spec> = (0..).zip(names).map(spec).collect();
     let count = u32::try_from(specs.len()).unwrap_or(u32::MAX);
@@ -41,7 +41,7 @@ pub fn catalog<'a>(names: impl IntoIterator<Item = &'a str>) -> Catalog {
         pre_run_stats: PreRunStats { total_specs: count, specs_that_will_run: count },
         filters: Filters::default(),
         specs,
-        groups: (0..count).map(|place| vec![SpecIndex(place)]).collect(),
+        groups: (0..count).map(|index| vec![SpecIndex(index)]).collect(),
         serial_groups: Vec::new(),
         required_tests: Vec::new(),
         own_settings: Vec::new(),

@@ -11,6 +11,7 @@
 
 use std::collections::BTreeSet;
 
+pub use crate::compat::serial_names::*;
 use crate::spec::{SpecHeader, SpecKey};
 
 /// Pairs of specs in the same outermost container, where the second directly follows the first.
@@ -45,28 +46,28 @@ impl Neighbours {
 /// Finds the neighbours that are the same in every order, by looking at further orders. After two of them,
 /// there are about 1/n wrong pairs among n specs, which only matters for small suites.
 #[derive(Debug)]
-pub struct Lasting {
+pub struct StablePairSearch {
     pairs: Neighbours,
     /// How many further orders were compared.
-    orders: i64,
+    orders_compared: i64,
     /// Whether the last one removed pairs.
     changed: bool,
 }
 
-impl Lasting {
+impl StablePairSearch {
     const MAX_ORDERS: i64 = 4;
 
     /// Starts with the pairs of the orders that are already known.
     pub fn new(pairs: Neighbours) -> Self {
-        Self { pairs, orders: 0, changed: true }
+        Self { pairs, orders_compared: 0, changed: true }
     }
 
     /// The number of the next order to compare, from 1; `None` if no more are needed.
     pub fn next(&self) -> Option<i64> {
-        let open = !self.pairs.is_empty()
-            && self.orders < Self::MAX_ORDERS
-            && (self.orders < 2 || self.changed);
-        open.then_some(self.orders + 1)
+        let needs_more = !self.pairs.is_empty()
+            && self.orders_compared < Self::MAX_ORDERS
+            && (self.orders_compared < 2 || self.changed);
+        needs_more.then_some(self.orders_compared + 1)
     }
 
     /// Compares the next order.
@@ -74,7 +75,7 @@ impl Lasting {
         let before = self.pairs.0.len();
         self.pairs.intersect(order);
         self.changed = self.pairs.0.len() != before;
-        self.orders += 1;
+        self.orders_compared += 1;
     }
 
     /// The pairs that are left.
@@ -85,8 +86,8 @@ impl Lasting {
 
 fn share_container(a: &SpecHeader, b: &SpecHeader) -> bool {
     match (a.container_hierarchy_locations.first(), b.container_hierarchy_locations.first()) {
-        (Some(place_a), Some(place_b)) => {
-            place_a == place_b
+        (Some(location_a), Some(location_b)) => {
+            location_a == location_b
                 && a.container_hierarchy_texts.first() == b.container_hierarchy_texts.first()
         }
         _ => false,
@@ -98,12 +99,13 @@ fn share_container(a: &SpecHeader, b: &SpecHeader) -> bool {
 /// Specs with the same text that are further apart are in different groups, which the scheduler keeps together.
 pub fn groups<'a>(
     serial: impl IntoIterator<Item = &'a SpecHeader>,
-    lasting: &Neighbours,
+    stable_pairs: &Neighbours,
 ) -> Vec<Vec<usize>> {
     let keys = Vec::from_iter(serial.into_iter().map(SpecHeader::key).enumerate());
-    let stretches = keys
-        .chunk_by(|(_, a), (_, b)| a.text == b.text || lasting.0.contains(&(a.clone(), b.clone())));
-    stretches.map(|specs| specs.iter().map(|(position, _)| *position).collect()).collect()
+    let chunks = keys.chunk_by(|(_, a), (_, b)| {
+        a.text == b.text || stable_pairs.0.contains(&(a.clone(), b.clone()))
+    });
+    chunks.map(|specs| specs.iter().map(|(position, _)| *position).collect()).collect()
 }
 
 #[cfg(test)]
@@ -125,7 +127,7 @@ mod tests {
         }
     }
 
-    fn lasting(orders: &[Vec<SpecHeader>]) -> Neighbours {
+    fn stable_pairs(orders: &[Vec<SpecHeader>]) -> Neighbours {
         let mut neighbours = Neighbours::of(&orders[0]);
         for order in &orders[1..] {
             neighbours.intersect(&Neighbours::of(order));
@@ -137,15 +139,15 @@ mod tests {
     fn neighbours_in_only_one_order_are_split() {
         let (a, b, c) = (spec(1, "a"), spec(1, "b"), spec(1, "c"));
         let orders = [vec![a.clone(), b.clone(), c.clone()], vec![c.clone(), a.clone(), b.clone()]];
-        assert_eq!(groups(&orders[0], &lasting(&orders)), [vec![0, 1], vec![2]]);
+        assert_eq!(groups(&orders[0], &stable_pairs(&orders)), [vec![0, 1], vec![2]]);
     }
 
     #[test]
     fn specs_of_different_containers_or_without_one_never_stay_together() {
         let bare = |text: &str| SpecHeader { leaf_node_text: text.into(), ..Default::default() };
         let order = vec![spec(1, "a"), spec(2, "b"), bare("x"), bare("y")];
-        assert!(lasting(std::slice::from_ref(&order)).is_empty());
-        assert_eq!(groups(&order, &lasting(std::slice::from_ref(&order))).len(), 4);
+        assert!(stable_pairs(std::slice::from_ref(&order)).is_empty());
+        assert_eq!(groups(&order, &stable_pairs(std::slice::from_ref(&order))).len(), 4);
     }
 
     #[test]
@@ -169,9 +171,9 @@ mod tests {
                 indices.sort_by_key(|i| keys[*i]);
                 indices.into_iter().flat_map(|i| containers[i].clone()).collect()
             }).collect();
-            let found = groups(&orders[0], &lasting(&orders));
+            let inferred = groups(&orders[0], &stable_pairs(&orders));
             let mut group_of = BTreeMap::new();
-            for (group, members) in found.iter().enumerate() {
+            for (group, members) in inferred.iter().enumerate() {
                 for member in members {
                     prop_assert!(group_of.insert(orders[0][*member].key(), group).is_none());
                 }

@@ -4,39 +4,39 @@ use regex::Regex;
 
 /// The alternatives of a pattern. One with flags such as `(?i)` stays whole, because they reach across a `|`.
 #[must_use]
-pub fn terms(pattern: &str) -> Vec<&str> {
-    let (mut found, mut from) = (Vec::new(), 0);
-    let (mut depth, mut class, mut is_escaped) = (0_usize, None, false);
-    let mut first_closed = None;
-    for (at, sign) in pattern.char_indices() {
-        match (sign, class) {
+pub fn split_alternatives(pattern: &str) -> Vec<&str> {
+    let (mut alternatives, mut term_start) = (Vec::new(), 0);
+    let (mut depth, mut class_start, mut is_escaped) = (0_usize, None, false);
+    let mut first_group_end = None;
+    for (index, character) in pattern.char_indices() {
+        match (character, class_start) {
             _ if is_escaped => is_escaped = false,
             ('\\', _) => is_escaped = true,
-            ('[', None) => class = Some(at),
+            ('[', None) => class_start = Some(index),
             (']', Some(open)) => {
                 // The bracket is a member in `[]a]`, and ends only the name in `[[:alpha:]]`.
-                let members = &pattern[open + 1..at];
-                let goes_on = ["", "^"].contains(&members)
+                let members = &pattern[open + 1..index];
+                let class_continues = ["", "^"].contains(&members)
                     || members.ends_with(':') && members.contains("[:");
-                class = class.filter(|_| goes_on);
+                class_start = class_start.filter(|_| class_continues);
             }
-            ('(', None) if depth == 0 && sets_flags(&pattern[at..]) => return vec![pattern],
+            ('(', None) if depth == 0 && sets_flags(&pattern[index..]) => return vec![pattern],
             ('(', None) => depth += 1,
             (')', None) => {
                 depth = depth.saturating_sub(1);
-                first_closed = first_closed.or((depth == 0).then_some(at));
+                first_group_end = first_group_end.or((depth == 0).then_some(index));
             }
             ('|', None) if depth == 0 => {
-                found.push(&pattern[from..at]);
-                from = at + 1;
+                alternatives.push(&pattern[term_start..index]);
+                term_start = index + 1;
             }
             _ => {}
         }
     }
     let inner = pattern.strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
-    match inner.filter(|_| first_closed.is_some_and(|at| at + 1 == pattern.len())) {
-        Some(inner) if !inner.starts_with(['?', '(']) => terms(inner),
-        _ => found.into_iter().chain([&pattern[from..]]).collect(),
+    match inner.filter(|_| first_group_end.is_some_and(|index| index + 1 == pattern.len())) {
+        Some(inner) if !inner.starts_with(['?', '(']) => split_alternatives(inner),
+        _ => alternatives.into_iter().chain([&pattern[term_start..]]).collect(),
     }
 }
 
@@ -48,22 +48,22 @@ fn sets_flags(group: &str) -> bool {
 
 /// A pattern of `--focus` or `--skip` for the specs of one suite.
 #[derive(Debug)]
-pub struct Matcher<'a> {
+pub struct SpecPatternMatcher<'a> {
     regex: Regex,
-    description: &'a str,
+    suite_description: &'a str,
 }
 
-impl<'a> Matcher<'a> {
+impl<'a> SpecPatternMatcher<'a> {
     /// `description` is the first argument of `RunSpecs`. `None` for the few patterns that only Go can read.
     #[must_use]
     pub fn new(pattern: &str, description: &'a str) -> Option<Self> {
-        Some(Self { regex: Regex::new(pattern).ok()?, description })
+        Some(Self { regex: Regex::new(pattern).ok()?, suite_description: description })
     }
 
     /// Whether it matches the spec with this text.
     #[must_use]
     pub fn matches(&self, text: &str) -> bool {
-        self.regex.is_match(&[self.description, " ", text].concat())
+        self.regex.is_match(&[self.suite_description, " ", text].concat())
     }
 }
 
@@ -83,13 +83,13 @@ mod tests {
             ("(?i:a)|b", &["(?i:a)", "b"]),
             ("", &[""]),
         ] {
-            assert_eq!(terms(pattern), expected, "{pattern}");
+            assert_eq!(split_alternatives(pattern), expected, "{pattern}");
         }
     }
 
     #[test]
     fn the_description_of_the_suite_comes_before_the_text() {
-        assert!(Matcher::new("^suite a$", "suite").unwrap().matches("a"));
-        assert!(!Matcher::new("^a", "suite").unwrap().matches("a"));
+        assert!(SpecPatternMatcher::new("^suite a$", "suite").unwrap().matches("a"));
+        assert!(!SpecPatternMatcher::new("^a", "suite").unwrap().matches("a"));
     }
 }

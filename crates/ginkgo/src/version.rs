@@ -70,7 +70,7 @@ impl TryFrom<String> for Version {
 }
 
 /// Keys of the suite report (or of its SuiteConfig), and the first release that has each of them.
-const KEYS: [(&str, Version); 7] = [
+const VERSION_MARKER_KEYS: [(&str, Version); 7] = [
     ("PollProgressAfter", Version::new(2, 2, 0)),
     ("GracePeriod", Version::new(2, 3, 0)),
     ("MustPassRepeatedly", Version::new(2, 12, 0)),
@@ -93,12 +93,12 @@ pub struct GinkgoVersion {
 }
 
 impl GinkgoVersion {
-    /// The range of possible versions, from the keys of the report. `has` returns whether a key exists.
-    pub fn from_keys(has: impl Fn(&str) -> bool) -> Self {
+    /// The range of possible versions, from the keys of the report. `has_key` returns whether a key exists.
+    pub fn from_keys(has_key: impl Fn(&str) -> bool) -> Self {
         let mut at_least = Version::new(2, 0, 0);
         let mut below = None;
-        for (key, since) in KEYS {
-            if has(key) {
+        for (key, since) in VERSION_MARKER_KEYS {
+            if has_key(key) {
                 at_least = since;
                 below = None;
             } else if below.is_none() {

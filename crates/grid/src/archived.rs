@@ -6,55 +6,62 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 use multibeam_model::Timestamp;
-use multibeam_reader::unpack::{MAX_NESTED, Unpacker, may_have_runs};
-use multibeam_reader::{Place, PlaceKind, ReadError, Run, recorded};
+use multibeam_reader::unpack::{MAX_NESTED_ARCHIVES, Unpacker, may_have_runs};
+use multibeam_reader::{ReadError, Run, RunLocation, RunLocationKind, recorded};
 
 /// All runs in a place, if that is an archive with a run of Multibeam.
-pub(crate) fn runs(place: &Place, now: Timestamp) -> Result<Option<Vec<Run>>, ReadError> {
-    read(place, &mut Unpacker::default(), 1, now)
+pub(crate) fn read_archived_runs(
+    location: &RunLocation,
+    now: Timestamp,
+) -> Result<Option<Vec<Run>>, ReadError> {
+    unpack_and_read(location, &mut Unpacker::default(), 1, now)
 }
 
-fn read(
-    archive: &Place,
+fn unpack_and_read(
+    archive: &RunLocation,
     unpacker: &mut Unpacker,
     depth: usize,
     now: Timestamp,
 ) -> Result<Option<Vec<Run>>, ReadError> {
     let path = &archive.path;
-    if archive.kind != PlaceKind::File || !may_have_runs(path) {
+    if archive.kind != RunLocationKind::File || !may_have_runs(path) {
         return Ok(None);
     }
-    let failed = |source| ReadError::Io { path: path.clone(), source };
-    if depth > MAX_NESTED {
-        return Err(failed(io::Error::other("it is nested too deeply in archives")));
+    let io_error = |source| ReadError::Io { path: path.clone(), source };
+    if depth > MAX_NESTED_ARCHIVES {
+        return Err(io_error(io::Error::other("it is nested too deeply in archives")));
     }
-    let scratch = Scratch::new().map_err(failed)?;
+    let scratch = ScratchDir::new().map_err(io_error)?;
     // The archive may have the files of one run without their directory.
     let root = scratch.0.join(path.file_name().unwrap_or(Path::new("run").as_os_str()));
-    fs::create_dir(&root).and_then(|()| unpacker.unpack(path, &root)).map_err(failed)?;
-    let mut found = match recorded::find(&root) {
+    fs::create_dir(&root).and_then(|()| unpacker.unpack(path, &root)).map_err(io_error)?;
+    let mut discovered = match recorded::find(&root) {
         Err(ReadError::NoRuns { .. }) => return Ok(None),
-        found => found?,
+        discovered => discovered?,
     };
-    let (mut runs, mut has_own) = (Vec::new(), false);
-    for place in &found.places {
-        let inner = read(place, unpacker, depth + 1, now)?;
-        has_own |= inner.is_some() || place.kind == PlaceKind::Own;
-        let alone = || recorded::read(place, now).unwrap_or_else(|why| place.unreadable(why, now));
-        runs.extend(inner.unwrap_or_else(|| vec![alone()]));
+    let (mut runs, mut has_multibeam_run) = (Vec::new(), false);
+    for location in &discovered.places {
+        let nested_runs = unpack_and_read(location, unpacker, depth + 1, now)?;
+        has_multibeam_run |= nested_runs.is_some() || location.kind == RunLocationKind::Own;
+        let read_single = || {
+            recorded::read_with_metadata(location, now)
+                .unwrap_or_else(|cause| location.unreadable(cause, now))
+        };
+        runs.extend(nested_runs.unwrap_or_else(|| vec![read_single()]));
     }
     for run in &mut runs {
-        let within = |error| ReadError::InArchive { path: path.clone(), source: Box::new(error) };
-        run.errors = run.errors.drain(..).map(within).collect();
+        let in_archive =
+            |error| ReadError::InArchive { path: path.clone(), source: Box::new(error) };
+        run.errors = run.errors.drain(..).map(in_archive).collect();
     }
-    runs.iter_mut().take(1).for_each(|run| run.warnings.append(&mut found.warnings));
-    Ok(has_own.then_some(runs))
+    runs.iter_mut().take(1).for_each(|run| run.warnings.append(&mut discovered.warnings));
+    Ok(has_multibeam_run.then_some(runs))
 }
 
 /// A private temporary directory. `tempfile` needs random numbers, which this crate must not have.
-struct Scratch(PathBuf);
+struct ScratchDir(PathBuf);
 
-impl Scratch {
+impl ScratchDir {
     fn new() -> io::Result<Self> {
         let mut number = 0_u64;
         loop {
@@ -68,7 +75,7 @@ impl Scratch {
     }
 }
 
-impl Drop for Scratch {
+impl Drop for ScratchDir {
     fn drop(&mut self) {
         let _ = fs::remove_dir_all(&self.0);
     }

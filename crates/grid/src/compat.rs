@@ -1,30 +1,46 @@
 //! The functions of earlier releases. They take a digest, and so say nothing about what did not run.
 
+mod methods;
+
 use crate::digest::Digest;
+use crate::gate_report::GateReport;
 use crate::grid::Grid;
-use crate::news::News;
 use crate::show::html::Link;
 
 /// The whole page, which needs no other files.
 #[must_use]
 pub fn page(grid: &Grid<'_>, digest: &Digest, link: Link<'_>) -> String {
-    News::from(digest).page(grid, link)
+    GateReport::from(digest).render_html(grid, link)
 }
 
 /// All news. Text from results is in code spans and blocks, where Markdown has no effect.
 #[must_use]
 pub fn markdown(digest: &Digest) -> String {
-    News::from(digest).markdown()
+    GateReport::from(digest).render_markdown()
 }
 
 /// An error for each test that has started failing consistently, a warning for each that may have, and the verdict.
 #[must_use]
 pub fn github(digest: &Digest) -> String {
-    News::from(digest).annotations()
+    GateReport::from(digest).github_annotations()
 }
 
 /// A suite for each target, with a case for each of its tests. It is green only if the gate is.
 #[must_use]
 pub fn junit(grid: &Grid<'_>, digest: &Digest) -> String {
-    News::from(digest).junit(grid)
+    GateReport::from(digest).render_junit(grid)
+}
+
+// Released names of renamed items, grouped by the module that exports them.
+
+pub(crate) mod root_names {
+    pub use crate::digest::{TargetDigest as TargetNews, TestDigest as TestNews};
+    pub use crate::grid::GridQuery as Wanted;
+    pub use crate::load::LoadedResults as Loaded;
+    pub use crate::results::CellOutcome as Sign;
+    pub use crate::series::header::ColumnHeader as Head;
+}
+
+pub(crate) mod stored_names {
+    pub use crate::stored::ResultsCache as Stored;
 }

@@ -7,11 +7,11 @@ use multibeam_compare::input::{Outcome, Run, Target};
 use multibeam_compare::show::words::explanation;
 use multibeam_model::SpecState;
 use multibeam_reader::Reason;
-use multibeam_reader::roster::CLUSTER_FACT;
+use multibeam_reader::roster::CLUSTER_FACT_PREFIX;
 use serde::Serialize;
 
 use crate::grid::Grid;
-use crate::results::Sign;
+use crate::results::CellOutcome;
 use crate::series::{Row, Series, State, Status};
 
 /// The version of a digest's JSON. It goes up when an older reader would be misled.
@@ -28,7 +28,7 @@ pub struct Digest {
     /// What broke together, and why. Steady failures come first.
     pub causes: Vec<Cause>,
     /// The news of each target.
-    pub targets: Vec<TargetNews>,
+    pub targets: Vec<TargetDigest>,
 }
 
 /// The answer of a gate.
@@ -64,7 +64,7 @@ pub struct Cause {
 /// The news of a target.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct TargetNews {
+pub struct TargetDigest {
     /// Its name.
     pub name: String,
     /// Its status.
@@ -82,7 +82,7 @@ pub struct TargetNews {
     /// What has changed since then, apart from the tests.
     pub changes: Vec<Change>,
     /// Tests that do not just pass, the most urgent first.
-    pub tests: Vec<TestNews>,
+    pub tests: Vec<TestDigest>,
 }
 
 /// Something that changed between two runs.
@@ -99,7 +99,7 @@ pub struct Change {
 /// A test that does not just pass.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct TestNews {
+pub struct TestDigest {
     /// Its name.
     pub test: String,
     /// What it is.
@@ -138,53 +138,53 @@ impl Digest {
     /// The news of a grid.
     #[must_use]
     pub fn of(grid: &Grid<'_>) -> Self {
-        let targets: Vec<TargetNews> = grid.series.iter().map(news).collect();
+        let targets: Vec<TargetDigest> = grid.series.iter().map(target_digest).collect();
         // A target that is no longer run stays as it was, and must not fail a gate for ever.
-        let fresh: Vec<&TargetNews> = targets.iter().filter(|target| !target.stale).collect();
-        let has_new =
-            |target: &&TargetNews| target.tests.iter().any(|test| test.kind == Kind::Failing);
-        let verdict = if fresh.iter().any(has_new) {
+        let fresh: Vec<&TargetDigest> = targets.iter().filter(|target| !target.stale).collect();
+        let has_regression =
+            |target: &&TargetDigest| target.tests.iter().any(|test| test.kind == Kind::Failing);
+        let verdict = if fresh.iter().any(has_regression) {
             Verdict::Failed
         } else if fresh.is_empty() || fresh.iter().any(|target| target.unclear.is_some()) {
             Verdict::Unknown
         } else {
             Verdict::Passed
         };
-        Self { format: FORMAT, verdict, causes: causes(grid), targets }
+        Self { format: FORMAT, verdict, causes: group_new_failures(grid), targets }
     }
 
     /// The targets that the verdict rests on. Stale ones only if there are no others.
-    pub fn deciding(&self) -> impl Iterator<Item = &TargetNews> {
+    pub fn deciding(&self) -> impl Iterator<Item = &TargetDigest> {
         let all_are_stale = self.targets.iter().all(|target| target.stale);
         self.targets.iter().filter(move |target| all_are_stale || !target.stale)
     }
 
     /// The tests of one kind, each with its target. Those of stale targets are not news.
-    pub fn tests(&self, kind: Kind) -> impl Iterator<Item = (&TargetNews, &TestNews)> {
-        let of = move |target| move |test| (target, test);
-        let all = self
+    pub fn tests(&self, kind: Kind) -> impl Iterator<Item = (&TargetDigest, &TestDigest)> {
+        let pair_with = move |target| move |test| (target, test);
+        let pairs = self
             .targets
             .iter()
             .filter(|target| !target.stale)
-            .flat_map(move |target| target.tests.iter().map(of(target)));
-        all.filter(move |(_, test): &(&TargetNews, &TestNews)| test.kind == kind)
+            .flat_map(move |target| target.tests.iter().map(pair_with(target)));
+        pairs.filter(move |(_, test): &(&TargetDigest, &TestDigest)| test.kind == kind)
     }
 }
 
-fn news(series: &Series<'_>) -> TargetNews {
-    let run = |at: usize| series.runs[at].column.run.clone();
+fn target_digest(series: &Series<'_>) -> TargetDigest {
+    let run_id = |index: usize| series.runs[index].column.run.clone();
     let newest = series.newest();
-    let mut tests: Vec<TestNews> =
-        series.tests.iter().filter_map(|row| test_news(series, row)).collect();
+    let mut tests: Vec<TestDigest> =
+        series.tests.iter().filter_map(|row| test_digest(series, row)).collect();
     tests.sort_by(|a, b| (a.kind, &a.test).cmp(&(b.kind, &b.test)));
-    let unclear = match newest.map(|at| series.runs[at].state.reason()) {
+    let inconclusive_reason = match newest.map(|index| series.runs[index].state.reason()) {
         None => Some("no run has ended"),
         Some(reason) => reason.or(series.is_stale.then_some("there is no newer run")),
     };
-    let is_decided = tests.iter().any(|test| test.kind == Kind::Failing);
-    let unclear = unclear.map(str::to_owned).or_else(|| {
-        let at = unreadable_among_failures(series).filter(|_| !is_decided)?;
-        Some(format!("tests fail, and run {}, which may decide how, cannot be read", run(at)))
+    let has_regression = tests.iter().any(|test| test.kind == Kind::Failing);
+    let inconclusive_reason = inconclusive_reason.map(str::to_owned).or_else(|| {
+        let index = unreadable_among_failures(series).filter(|_| !has_regression)?;
+        Some(format!("tests fail, and run {}, which may decide how, cannot be read", run_id(index)))
     });
     let before_failures = || {
         let before = series.tests.iter().filter_map(|row| match row.state {
@@ -193,16 +193,18 @@ fn news(series: &Series<'_>) -> TargetNews {
         });
         before.max()
     };
-    let base = series.last_good.or_else(before_failures).filter(|at| Some(*at) != newest);
-    TargetNews {
+    let baseline = series.last_good.or_else(before_failures).filter(|index| Some(*index) != newest);
+    TargetDigest {
         name: series.name.clone(),
         status: series.status,
         stale: series.is_stale,
-        run: newest.map(run),
-        unclear,
-        last_good: series.last_good.map(run),
-        compared_with: base.map(run),
-        changes: newest.zip(base).map_or_else(Vec::new, |(now, old)| changes(series, old, now)),
+        run: newest.map(run_id),
+        unclear: inconclusive_reason,
+        last_good: series.last_good.map(run_id),
+        compared_with: baseline.map(run_id),
+        changes: newest
+            .zip(baseline)
+            .map_or_else(Vec::new, |(now, old)| changes_between_runs(series, old, now)),
         tests,
     }
 }
@@ -211,18 +213,20 @@ fn news(series: &Series<'_>) -> TargetNews {
 /// started failing consistently.
 fn unreadable_among_failures(series: &Series<'_>) -> Option<usize> {
     let unreadable = Reason::Unreadable.to_string();
-    let is_unreadable = |at: &usize| series.runs[*at].state.reason() == Some(unreadable.as_str());
+    let is_unreadable =
+        |index: &usize| series.runs[*index].state.reason() == Some(unreadable.as_str());
     let first = (0..series.recent).find(is_unreadable)?;
     let fails_since = |row: &Row<'_>| {
-        let since = || row.signs().take(first);
-        since().any(|sign| sign == Sign::Failed) && since().all(|sign| sign != Sign::Passed)
+        let since = || row.outcomes().take(first);
+        since().any(|outcome| outcome == CellOutcome::Failed)
+            && since().all(|outcome| outcome != CellOutcome::Passed)
     };
     series.tests.iter().any(|row| row.known.is_none() && fails_since(row)).then_some(first)
 }
 
-pub(crate) fn changes(series: &Series<'_>, old: usize, now: usize) -> Vec<Change> {
-    let of = |at: usize| &series.runs[at].column.facts;
-    let (old, now) = (of(old), of(now));
+pub(crate) fn changes_between_runs(series: &Series<'_>, old: usize, now: usize) -> Vec<Change> {
+    let facts_of = |index: usize| &series.runs[index].column.facts;
+    let (old, now) = (facts_of(old), facts_of(now));
     // A run without results says nothing about its suite or its cluster.
     if now.is_empty() {
         return Vec::new();
@@ -231,27 +235,33 @@ pub(crate) fn changes(series: &Series<'_>, old: usize, now: usize) -> Vec<Change
     keys.sort_unstable();
     keys.dedup();
     let change = |key: &String| {
-        let (old, now, is_of_cluster) = (old.get(key), now.get(key), key.starts_with(CLUSTER_FACT));
+        let (old, now, is_cluster_fact) =
+            (old.get(key), now.get(key), key.starts_with(CLUSTER_FACT_PREFIX));
         // What one of the runs could not read of its cluster has not changed for that.
-        if is_of_cluster && (old.is_none() || now.is_none()) {
+        if is_cluster_fact && (old.is_none() || now.is_none()) {
             return None;
         }
-        let gap = if is_of_cluster { ", " } else { " " };
-        let (before, now) = (only(old, now, gap), only(now, old, gap));
+        let separator = if is_cluster_fact { ", " } else { " " };
+        let (before, now) =
+            (lines_only_in(old, now, separator), lines_only_in(now, old, separator));
         (before != now).then(|| Change { what: key.clone(), before, now })
     };
     keys.into_iter().filter_map(change).collect()
 }
 
 /// The lines of a value that the other one lacks, if there are any.
-fn only(value: Option<&String>, other: Option<&String>, gap: &str) -> Option<String> {
+fn lines_only_in(
+    value: Option<&String>,
+    other: Option<&String>,
+    separator: &str,
+) -> Option<String> {
     let is_shared =
-        |line: &str| other.is_some_and(|other| other.lines().any(|theirs| theirs == line));
-    let own: Vec<&str> = value?.lines().filter(|line| !is_shared(line)).collect();
-    (!own.is_empty()).then(|| own.join(gap))
+        |line: &str| other.is_some_and(|other| other.lines().any(|other_line| other_line == line));
+    let unique: Vec<&str> = value?.lines().filter(|line| !is_shared(line)).collect();
+    (!unique.is_empty()).then(|| unique.join(separator))
 }
 
-fn kind(row: &Row<'_>) -> Option<Kind> {
+fn classify(row: &Row<'_>) -> Option<Kind> {
     Some(match row.state {
         State::Passing | State::Gone | State::Untold => return None,
         State::Mended { .. } => Kind::Mended,
@@ -263,40 +273,41 @@ fn kind(row: &Row<'_>) -> Option<Kind> {
     })
 }
 
-fn test_news(series: &Series<'_>, row: &Row<'_>) -> Option<TestNews> {
-    let kind = kind(row)?;
-    let last = row.signs().position(|sign| sign == Sign::Failed);
+fn test_digest(series: &Series<'_>, row: &Row<'_>) -> Option<TestDigest> {
+    let kind = classify(row)?;
+    let newest_failure = row.outcomes().position(|outcome| outcome == CellOutcome::Failed);
     let (since, failures) = match row.state {
         State::Steady { since, failures, .. } => (Some(since), failures),
         State::Mended { since } => (Some(since), 0),
         State::New { failures } => {
-            let failed = (0..series.runs.len()).filter(|at| row.sign(*at) == Sign::Failed);
-            let failed = failed.filter(|at| series.runs[*at].counts());
+            let failed = (0..series.runs.len())
+                .filter(|index| row.outcome_at(*index) == CellOutcome::Failed);
+            let failed = failed.filter(|index| series.runs[*index].is_counted());
             (failed.take(failures).last(), failures)
         }
         _ => (None, row.flakes),
     };
-    Some(TestNews {
+    Some(TestDigest {
         test: row.name.to_owned(),
         kind,
-        since: since.map(|at| series.runs[at].column.run.clone()),
+        since: since.map(|index| series.runs[index].column.run.clone()),
         failures,
         results: row.results,
-        message: last.and_then(|at| row.message(at)).unwrap_or_default().to_owned(),
+        message: newest_failure.and_then(|index| row.message(index)).unwrap_or_default().to_owned(),
         reason: row.known.map(|note| note.reason.clone()),
     })
 }
 
 /// Groups the failures of the newest runs by what explains them. Only groups with something new are returned.
-fn causes(grid: &Grid<'_>) -> Vec<Cause> {
+fn group_new_failures(grid: &Grid<'_>) -> Vec<Cause> {
     let newest = grid.series.iter().filter(|series| !series.is_stale);
     let newest = newest.filter_map(|series| Some((series, series.newest()?)));
     let newest: Vec<(&Series<'_>, usize)> =
-        newest.filter(|(series, at)| series.runs[*at].counts()).collect();
+        newest.filter(|(series, index)| series.runs[*index].is_counted()).collect();
     let mut kinds: BTreeMap<(&str, &str), Kind> = BTreeMap::new();
-    for (series, at) in &newest {
-        for row in series.tests.iter().filter(|row| row.sign(*at) == Sign::Failed) {
-            if let Some(kind) = kind(row) {
+    for (series, index) in &newest {
+        for row in series.tests.iter().filter(|row| row.outcome_at(*index) == CellOutcome::Failed) {
+            if let Some(kind) = classify(row) {
                 kinds.insert((row.name, &series.name), kind);
             }
         }
@@ -306,25 +317,28 @@ fn causes(grid: &Grid<'_>) -> Vec<Cause> {
         return Vec::new();
     }
     let failing: BTreeSet<&str> = kinds.keys().map(|(test, _)| *test).collect();
-    let targets = newest.iter().map(|(series, at)| target(series, *at, &failing)).collect();
+    let targets =
+        newest.iter().map(|(series, index)| comparison_target(series, *index, &failing)).collect();
     let run = Run { id: "newest".to_owned(), started: 0, targets };
-    let Ok(found) = compare(&[run], &[], None) else { return Vec::new() };
+    let Ok(comparison) = compare(&[run], &[], None) else { return Vec::new() };
     // Tests with the same message may have failed for very different times.
-    let groups = found.groups.iter().flat_map(|group| [(group, Kind::Failing), (group, Kind::New)]);
-    let causes = groups.filter_map(|(group, wanted)| {
-        let of = |spec: &str| {
+    let groups =
+        comparison.groups.iter().flat_map(|group| [(group, Kind::Failing), (group, Kind::New)]);
+    let causes = groups.filter_map(|(group, group_kind)| {
+        let most_urgent_kind = |spec: &str| {
             let kind = |target: &String| kinds.get(&(spec, target.as_str())).copied();
             group.failing.iter().filter_map(kind).min()
         };
-        let tests = group.specs.iter().filter(|test| of(&test.spec) == Some(wanted));
+        let tests =
+            group.specs.iter().filter(|test| most_urgent_kind(&test.spec) == Some(group_kind));
         let tests = Vec::from_iter(tests.map(|test| test.spec.clone()));
         (!tests.is_empty()).then(|| {
-            let said = explanation(group);
-            let several = found.targets.len() > 1;
+            let sentences = explanation(group);
+            let has_several_targets = comparison.targets.len() > 1;
             Cause {
-                explanation: several.then_some(said.headline),
-                support: several.then_some(said.support),
-                steady: wanted == Kind::Failing,
+                explanation: has_several_targets.then_some(sentences.headline),
+                support: has_several_targets.then_some(sentences.support),
+                steady: group_kind == Kind::Failing,
                 tests,
                 targets: group.failing.clone(),
                 message: group.message.clone(),
@@ -337,18 +351,18 @@ fn causes(grid: &Grid<'_>) -> Vec<Cause> {
 }
 
 /// The results of some tests in a run, as the comparison reads them.
-fn target(series: &Series<'_>, at: usize, tests: &BTreeSet<&str>) -> Target {
+fn comparison_target(series: &Series<'_>, index: usize, tests: &BTreeSet<&str>) -> Target {
     let rows = series.tests.iter().filter(|row| tests.contains(row.name));
     let results = rows.filter_map(|row| {
-        let outcome = match row.sign(at) {
-            Sign::Nothing => return None,
-            Sign::Skipped => Outcome::Skipped,
-            Sign::Interrupted => Outcome::Interrupted,
-            Sign::Passed => Outcome::Passed,
-            Sign::Retried => Outcome::Flaked,
-            Sign::Failed => Outcome::Failed {
+        let outcome = match row.outcome_at(index) {
+            CellOutcome::Nothing => return None,
+            CellOutcome::Skipped => Outcome::Skipped,
+            CellOutcome::Interrupted => Outcome::Interrupted,
+            CellOutcome::Passed => Outcome::Passed,
+            CellOutcome::Retried => Outcome::Flaked,
+            CellOutcome::Failed => Outcome::Failed {
                 state: SpecState::Failed,
-                message: row.message(at).unwrap_or_default().to_owned(),
+                message: row.message(index).unwrap_or_default().to_owned(),
             },
         };
         Some((row.name.to_owned(), outcome))

@@ -3,24 +3,24 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use multibeam_compare::show::gaps::cause;
-use multibeam_reader::recorded::Scope;
+use multibeam_compare::show::gaps::describe_stop_cause;
+use multibeam_reader::recorded::MatrixScope;
 use multibeam_text::{count, plural};
 use serde::Serialize;
 
 use crate::digest::{Kind, Verdict};
+use crate::gate_report::GateReport;
 use crate::grid::Grid;
-use crate::history::{Histories, History, Standing};
-use crate::news::News;
+use crate::history::{Histories, RunFileListing, TargetRunHistory};
 use crate::results::End;
 
-const FIX_TESTS: &str = "fix the tests, or list them as known failures";
-const RESTORE_SPECS: &str = "make the specs run again, or list them as known failures";
-const FIX_JOB: &str = "fix the job and run it again, or remove the target from the run file";
+const FIX_TESTS_HINT: &str = "fix the tests, or list them as known failures";
+const RESTORE_SPECS_HINT: &str = "make the specs run again, or list them as known failures";
+const FIX_JOB_HINT: &str = "fix the job and run it again, or remove the target from the run file";
 
 /// A reason why a gate does not pass.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Objection {
+pub struct GateBlocker {
     /// The verdict that it leads to.
     pub verdict: Verdict,
     /// The target, or the label of several.
@@ -35,54 +35,58 @@ pub struct Objection {
 
 /// Why the records of a target prove no pass.
 #[derive(Clone, Debug)]
-pub(crate) struct Doubt {
-    objection: Objection,
+pub(crate) struct InconclusiveTarget {
+    blocker: GateBlocker,
     /// Whether only a strict gate minds.
-    is_minor: bool,
+    is_strict_only: bool,
 }
 
-impl Doubt {
+impl InconclusiveTarget {
     /// The targets that have never run, although the newest run is a part of their run file.
-    pub(crate) fn never_run(all: &Histories<'_>) -> Vec<Self> {
-        let records =
-            all.values().flat_map(|target| &target.runs).filter_map(|run| run.recorded.as_ref());
-        let part = records.max_by_key(|run| run.created).filter(|run| run.scope == Scope::Target);
-        let listed = part.into_iter().flat_map(|run| &run.run_file).flat_map(|file| &file.targets);
-        let doubts = listed.filter(|name| !all.contains_key(name.as_str())).map(|name| {
+    pub(crate) fn find_never_run(histories: &Histories<'_>) -> Vec<Self> {
+        let records = histories
+            .values()
+            .flat_map(|target| &target.runs)
+            .filter_map(|run| run.recorded.as_ref());
+        let partial_run =
+            records.max_by_key(|run| run.created).filter(|run| run.scope == MatrixScope::Target);
+        let listed =
+            partial_run.into_iter().flat_map(|run| &run.run_file).flat_map(|file| &file.targets);
+        let missing = listed.filter(|name| !histories.contains_key(name.as_str())).map(|name| {
             let message = "the run file has this target, but it has no results".to_owned();
             let hint = "run it, remove it from the run file, or select the others with --target";
-            Self { objection: Objection::unknown(name, message, hint), is_minor: true }
+            Self { blocker: GateBlocker::unknown(name, message, hint), is_strict_only: true }
         });
-        doubts.collect()
+        missing.collect()
     }
 
-    pub(crate) fn find(history: &History<'_>, grid: &Grid<'_>) -> Option<Self> {
-        let run = history.newest()?;
+    pub(crate) fn from_history(history: &TargetRunHistory<'_>, grid: &Grid<'_>) -> Option<Self> {
+        let run = history.newest_finished_run()?;
         let (column, recorded) = (&run.column, run.recorded.as_ref()?);
-        let (message, hint, is_minor) =
-            match (history.standing, column.is_stale(&grid.rules, grid.now), &column.end) {
-                (Standing::Retired, ..) | (Standing::Unknown, true, _) => return None,
-                (Standing::Listed, true, _) => (
+        let (message, hint, is_strict_only) =
+            match (history.run_file_listing, column.is_stale(&grid.rules, grid.now), &column.end) {
+                (RunFileListing::Retired, ..) | (RunFileListing::Unknown, true, _) => return None,
+                (RunFileListing::Listed, true, _) => (
                     format!(
                         "the run file has this target, but it has not run since {}",
                         column.run
                     ),
-                    FIX_JOB,
+                    FIX_JOB_HINT,
                     false,
                 ),
-                (.., End::Incomplete(why)) => (why.clone(), FIX_JOB, false),
-                _ if recorded.scope == Scope::Shard => (
+                (.., End::Incomplete(reason)) => (reason.clone(), FIX_JOB_HINT, false),
+                _ if recorded.scope == MatrixScope::Shard => (
                     format!("run {} is only one shard", column.run),
                     "add the shards to the history with `multibeam merge`",
                     true,
                 ),
-                _ => (recorded.objection.clone()?, FIX_JOB, true),
+                _ => (recorded.objection.clone()?, FIX_JOB_HINT, true),
             };
-        Some(Self { objection: Objection::unknown(&column.target, message, hint), is_minor })
+        Some(Self { blocker: GateBlocker::unknown(&column.target, message, hint), is_strict_only })
     }
 }
 
-impl Objection {
+impl GateBlocker {
     fn unknown(target: &str, message: String, hint: &'static str) -> Self {
         Self {
             verdict: Verdict::Unknown,
@@ -98,47 +102,56 @@ impl Objection {
     }
 }
 
-impl fmt::Display for Objection {
+impl fmt::Display for GateBlocker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {} (hint: {})", self.target, self.message, self.hint)
     }
 }
 
-impl News {
+impl GateReport {
     /// Finds the objections, and the verdict that follows from them.
-    pub(crate) fn decide(mut self) -> Self {
+    pub(crate) fn decide_verdict(mut self) -> Self {
         let mut failing: BTreeMap<&str, Vec<String>> = BTreeMap::new();
         for (target, test) in self.digest.tests(Kind::Failing).chain(self.old_failures()) {
             failing.entry(&target.name).or_default().push(test.test.clone());
         }
-        let mut all = Vec::from_iter(failing.into_iter().map(|(target, tests)| {
+        let mut blockers = Vec::from_iter(failing.into_iter().map(|(target, tests)| {
             let message = format!(
                 "{} {} consistently",
                 count(tests.len(), "test"),
                 plural(tests.len(), "fails", "fail")
             );
-            Objection::failed(target, message, FIX_TESTS, tests)
+            GateBlocker::failed(target, message, FIX_TESTS_HINT, tests)
         }));
-        for group in self.losses() {
+        for group in self.coverage_losses() {
             let specs = Vec::from_iter(group.specs.iter().map(|spec| spec.spec.clone()));
-            let message = format!("{} did not run {}", count(specs.len(), "spec"), cause(group));
-            all.extend(group.targets.iter().map(|target| {
-                Objection::failed(target, message.clone(), RESTORE_SPECS, specs.clone())
+            let message = format!(
+                "{} did not run {}",
+                count(specs.len(), "spec"),
+                describe_stop_cause(group)
+            );
+            blockers.extend(group.targets.iter().map(|target| {
+                GateBlocker::failed(target, message.clone(), RESTORE_SPECS_HINT, specs.clone())
             }));
         }
-        let unclear = self.digest.deciding().filter_map(|target| {
-            Some(Objection::unknown(&target.name, target.unclear.clone()?, FIX_JOB))
+        let inconclusive_runs = self.digest.deciding().filter_map(|target| {
+            Some(GateBlocker::unknown(&target.name, target.unclear.clone()?, FIX_JOB_HINT))
         });
-        let doubts = self.doubts.iter().filter(|doubt| self.is_strict() || !doubt.is_minor);
-        let unknown = doubts.map(|doubt| doubt.objection.clone()).chain(unclear);
-        all.extend(BTreeMap::from_iter(unknown.map(|one| (one.target.clone(), one))).into_values());
-        self.digest.verdict = all.first().map_or(self.digest.verdict, |worst| worst.verdict);
-        self.objections = all;
+        let inconclusive_targets =
+            self.inconclusive.iter().filter(|entry| self.is_strict() || !entry.is_strict_only);
+        let unknown =
+            inconclusive_targets.map(|entry| entry.blocker.clone()).chain(inconclusive_runs);
+        blockers.extend(
+            BTreeMap::from_iter(unknown.map(|blocker| (blocker.target.clone(), blocker)))
+                .into_values(),
+        );
+        self.digest.verdict = blockers.first().map_or(self.digest.verdict, |worst| worst.verdict);
+        self.blockers = blockers;
         self
     }
 
     /// Why the gate does not pass for a target.
-    pub(crate) fn objections_to(&self, target: &str) -> impl Iterator<Item = &Objection> {
-        self.objections.iter().filter(move |objection| objection.target == target)
+    pub(crate) fn blockers_for(&self, target: &str) -> impl Iterator<Item = &GateBlocker> {
+        self.blockers.iter().filter(move |blocker| blocker.target == target)
     }
 }

@@ -6,14 +6,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use multibeam_model::same_tests::same_tests;
 use multibeam_reader::trend::Rules;
 
-use crate::history::{Standing, histories};
+use crate::history::{RunFileListing, build_target_histories};
 use crate::notes::Notes;
-use crate::results::{Column, Filled, Results, Text};
-use crate::series::{Common, Series};
+use crate::results::{Column, ColumnResults, Results, TextId};
+use crate::series::{GridContext, Series};
 
 /// What a grid shows. The default is everything, by target.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Wanted {
+pub struct GridQuery {
     /// Only these targets, if there are any.
     pub targets: Vec<String>,
     /// Only targets with all of these labels.
@@ -44,41 +44,49 @@ impl<'a> Grid<'a> {
     #[must_use]
     pub fn new(
         results: &'a Results,
-        wanted: &'a Wanted,
+        query: &'a GridQuery,
         notes: &'a Notes,
         rules: Rules,
         now: i64,
     ) -> Self {
-        let histories = histories(results, wanted);
-        let shown = histories
-            .values()
-            .filter(|target| wanted.by.is_none() || target.standing != Standing::Retired);
+        let histories = build_target_histories(results, query);
+        let shown = histories.values().filter(|target| {
+            query.by.is_none() || target.run_file_listing != RunFileListing::Retired
+        });
         let mut columns = Vec::from_iter(shown.flat_map(|target| &target.runs).copied());
-        columns.sort_by_cached_key(|filled| Reverse(filled.column.order()));
-        let names = names(results, &columns);
-        let mut series: BTreeMap<String, Vec<&'a Filled>> = BTreeMap::new();
-        for filled in columns {
-            if let Some(name) = wanted.series_of(&filled.column) {
-                series.entry(name).or_default().push(filled);
+        columns.sort_by_cached_key(|entry| Reverse(entry.column.sort_key()));
+        let names = newest_names(results, &columns);
+        let mut series: BTreeMap<String, Vec<&'a ColumnResults>> = BTreeMap::new();
+        for entry in columns {
+            if let Some(name) = query.series_of(&entry.column) {
+                series.entry(name).or_default().push(entry);
             }
         }
-        let text = wanted.text.as_deref();
-        let common = Common { results, histories, names, notes, rules, text, now };
-        let make = |(name, columns): (String, Vec<&'a Filled>)| {
-            Series::new(name, &runs(&columns, wanted.by.is_some()), &common)
+        let text = query.text.as_deref();
+        let context = GridContext {
+            results,
+            histories,
+            newest_names: names,
+            notes,
+            rules,
+            name_filter: text,
+            now,
         };
-        let series = series.into_iter().filter_map(make).collect();
-        Self { series, rules, now, is_by_target: wanted.by.is_none() }
+        let build_series = |(name, columns): (String, Vec<&'a ColumnResults>)| {
+            Series::new(name, &group_by_run(&columns, query.by.is_some()), &context)
+        };
+        let series = series.into_iter().filter_map(build_series).collect();
+        Self { series, rules, now, is_by_target: query.by.is_none() }
     }
 }
 
-// === impl Wanted ===
+// === impl GridQuery ===
 
-impl Wanted {
-    pub(crate) fn has(&self, column: &Column) -> bool {
-        let has = |(key, value)| column.labels.get(key) == Some(value);
+impl GridQuery {
+    pub(crate) fn matches(&self, column: &Column) -> bool {
+        let has_label = |(key, value)| column.labels.get(key) == Some(value);
         (self.targets.is_empty() || self.targets.contains(&column.target))
-            && self.labels.iter().all(has)
+            && self.labels.iter().all(has_label)
     }
 
     /// The name of the series that a run of a target belongs to. Without the label there is none.
@@ -91,43 +99,46 @@ impl Wanted {
 }
 
 /// Groups the columns of a series by run. A target has one column for each run anyway.
-fn runs<'a>(columns: &[&'a Filled], is_by_label: bool) -> Vec<Vec<&'a Filled>> {
+fn group_by_run<'a>(
+    columns: &[&'a ColumnResults],
+    is_by_label: bool,
+) -> Vec<Vec<&'a ColumnResults>> {
     if !is_by_label {
-        return columns.iter().map(|filled| vec![*filled]).collect();
+        return columns.iter().map(|entry| vec![*entry]).collect();
     }
-    let mut runs: Vec<Vec<&'a Filled>> = Vec::new();
-    let mut places: BTreeMap<&str, usize> = BTreeMap::new();
-    for filled in columns {
-        let place = *places.entry(&filled.column.run).or_insert(runs.len());
-        match runs.get_mut(place) {
-            Some(run) => run.push(filled),
-            None => runs.push(vec![filled]),
+    let mut runs: Vec<Vec<&'a ColumnResults>> = Vec::new();
+    let mut index_by_run: BTreeMap<&str, usize> = BTreeMap::new();
+    for entry in columns {
+        let index = *index_by_run.entry(&entry.column.run).or_insert(runs.len());
+        match runs.get_mut(index) {
+            Some(run) => run.push(entry),
+            None => runs.push(vec![entry]),
         }
     }
     runs
 }
 
 /// For each text, the newest name of the test that it names. Other texts stand for themselves.
-fn names(results: &Results, columns: &[&Filled]) -> Vec<Text> {
-    let mut names: Vec<Text> = (0..results.texts()).map(Text::at).collect();
+fn newest_names(results: &Results, columns: &[&ColumnResults]) -> Vec<TextId> {
+    let mut names: Vec<TextId> = (0..results.text_count()).map(TextId::from_index).collect();
     // Most runs have the same tests as the one before, and need no comparison.
-    let mut lists: Vec<Vec<Text>> = Vec::new();
-    let mut seen: BTreeSet<Vec<Text>> = BTreeSet::new();
-    for filled in columns {
-        let mut list: Vec<Text> = filled.cells.iter().map(|cell| cell.test).collect();
+    let mut lists: Vec<Vec<TextId>> = Vec::new();
+    let mut seen: BTreeSet<Vec<TextId>> = BTreeSet::new();
+    for entry in columns {
+        let mut list: Vec<TextId> = entry.cells.iter().map(|cell| cell.test).collect();
         list.sort_unstable();
         if !seen.contains(&list) {
             seen.insert(list.clone());
             lists.push(list);
         }
     }
-    let tests: BTreeSet<Text> = lists.iter().flatten().copied().collect();
-    let places: BTreeMap<&str, Text> =
+    let tests: BTreeSet<TextId> = lists.iter().flatten().copied().collect();
+    let ids: BTreeMap<&str, TextId> =
         tests.iter().map(|test| (results.text(*test), *test)).collect();
     // The newest list has to be the last one.
     let texts = lists.iter().rev().map(|list| list.iter().map(|text| results.text(*text)));
     for (text, newest) in same_tests(texts) {
-        if let (Some(text), Some(newest)) = (places.get(text), places.get(newest)) {
+        if let (Some(text), Some(newest)) = (ids.get(text), ids.get(newest)) {
             names[text.index()] = *newest;
         }
     }

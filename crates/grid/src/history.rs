@@ -4,27 +4,27 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_model::Timestamp;
-use multibeam_reader::recorded::{Recorded, Scope};
+use multibeam_reader::recorded::{MatrixScope, TargetRunMetadata};
 
-use crate::grid::Wanted;
+use crate::grid::GridQuery;
 use crate::notes::Notes;
 use crate::renames::{self, Renames};
-use crate::results::{End, Filled, Results};
+use crate::results::{ColumnResults, End, Results};
 
 /// The wanted targets, by name.
-pub(crate) type Histories<'a> = BTreeMap<&'a str, History<'a>>;
+pub(crate) type Histories<'a> = BTreeMap<&'a str, TargetRunHistory<'a>>;
 
 /// The runs of a target.
-pub(crate) struct History<'a> {
+pub(crate) struct TargetRunHistory<'a> {
     /// The newest comes first.
-    pub(crate) runs: Vec<&'a Filled>,
-    pub(crate) standing: Standing,
+    pub(crate) runs: Vec<&'a ColumnResults>,
+    pub(crate) run_file_listing: RunFileListing,
     pub(crate) renames: Renames,
 }
 
 /// What the newest version of its run file says about a target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Standing {
+pub(crate) enum RunFileListing {
     /// Nothing is newer than the target's own last run.
     Unknown,
     /// A later run of other targets still lists it.
@@ -33,42 +33,53 @@ pub(crate) enum Standing {
     Retired,
 }
 
-impl<'a> History<'a> {
+impl<'a> TargetRunHistory<'a> {
     /// The newest run that has ended.
-    pub(crate) fn newest(&self) -> Option<&'a Filled> {
+    pub(crate) fn newest_finished_run(&self) -> Option<&'a ColumnResults> {
         self.runs.iter().copied().find(|run| run.column.end != End::Running)
     }
 }
 
-pub(crate) fn histories<'a>(results: &'a Results, wanted: &Wanted) -> Histories<'a> {
-    let ages = Ages::new(results);
-    let all = once_each(results, &ages);
-    let mut targets: BTreeMap<&str, Vec<&Filled>> = BTreeMap::new();
-    for run in all.iter().filter(|run| wanted.has(&run.column)) {
+pub(crate) fn build_target_histories<'a>(results: &'a Results, query: &GridQuery) -> Histories<'a> {
+    let job_times = JobTimes::new(results);
+    let all_runs = deduplicated_columns(results, &job_times);
+    let mut targets: BTreeMap<&str, Vec<&ColumnResults>> = BTreeMap::new();
+    for run in all_runs.iter().filter(|run| query.matches(&run.column)) {
         targets.entry(&run.column.target).or_default().push(run);
     }
     let histories = targets.into_iter().map(|(name, runs)| {
-        let standing = standing(runs[0], &all, &ages).unwrap_or(Standing::Unknown);
-        (name, History { renames: renames::find(&runs, results), standing, runs })
+        let listing =
+            run_file_listing(runs[0], &all_runs, &job_times).unwrap_or(RunFileListing::Unknown);
+        (
+            name,
+            TargetRunHistory {
+                renames: renames::detect_renames(&runs, results),
+                run_file_listing: listing,
+                runs,
+            },
+        )
     });
     histories.collect()
 }
 
 /// When each job was first recorded. Repeating the merge of an old night does not make that night newer.
-struct Ages<'a>(BTreeMap<&'a String, Timestamp>);
+struct JobTimes<'a>(BTreeMap<&'a String, Timestamp>);
 
-impl<'a> Ages<'a> {
+impl<'a> JobTimes<'a> {
     fn new(results: &'a Results) -> Self {
-        let mut all =
+        let mut all_runs =
             Vec::from_iter(results.columns.iter().filter_map(|run| run.recorded.as_ref()));
-        all.sort_by_key(|run| Reverse(run.created));
+        all_runs.sort_by_key(|run| Reverse(run.created));
         Self(
-            all.into_iter().flat_map(|run| run.jobs.iter().map(|job| (job, run.created))).collect(),
+            all_runs
+                .into_iter()
+                .flat_map(|run| run.jobs.iter().map(|job| (job, run.created)))
+                .collect(),
         )
     }
 
     /// What runs are ordered by, the oldest first.
-    fn order(&self, run: &Recorded) -> (Timestamp, Timestamp) {
+    fn sort_key(&self, run: &TargetRunMetadata) -> (Timestamp, Timestamp) {
         (
             run.all_jobs
                 .iter()
@@ -81,55 +92,62 @@ impl<'a> Ages<'a> {
 }
 
 /// All columns, the newest first. A copy does not count, and a merge replaces all that has one of its jobs.
-fn once_each<'a>(results: &'a Results, ages: &Ages<'_>) -> Vec<&'a Filled> {
-    let mut all = Vec::from_iter(&results.columns);
+fn deduplicated_columns<'a>(
+    results: &'a Results,
+    job_times: &JobTimes<'_>,
+) -> Vec<&'a ColumnResults> {
+    let mut all_runs = Vec::from_iter(&results.columns);
     // A copy may be from before the run was resumed.
-    all.sort_by_key(|run| {
-        Reverse(run.recorded.as_ref().map(|recorded| (ages.order(recorded), run.is_whole)))
+    all_runs.sort_by_key(|run| {
+        Reverse(run.recorded.as_ref().map(|recorded| (job_times.sort_key(recorded), run.is_whole)))
     });
-    let (mut copies, mut counted) = (BTreeSet::new(), BTreeSet::new());
-    let mut merged: BTreeMap<&str, BTreeSet<&String>> = BTreeMap::new();
-    all.retain(|&Filled { column, recorded, .. }| {
+    let (mut seen_runs, mut counted_jobs) = (BTreeSet::new(), BTreeSet::new());
+    let mut merged_jobs: BTreeMap<&str, BTreeSet<&String>> = BTreeMap::new();
+    all_runs.retain(|&ColumnResults { column, recorded, .. }| {
         let target = column.target.as_str();
         let is_first =
-            copies.insert((&column.run, target, column.started.div_euclid(1_000_000_000)));
-        let Some(Recorded { jobs, all_jobs, scope, .. }) = recorded else {
-            return is_first && !counted.contains(&(target, &column.run));
+            seen_runs.insert((&column.run, target, column.started.div_euclid(1_000_000_000)));
+        let Some(TargetRunMetadata { jobs, all_jobs, scope, .. }) = recorded else {
+            return is_first && !counted_jobs.contains(&(target, &column.run));
         };
         let is_replaced = if jobs.is_empty() {
-            merged.get(target).is_some_and(|later| {
+            merged_jobs.get(target).is_some_and(|later| {
                 all_jobs.is_empty() || all_jobs.iter().any(|job| later.contains(job))
             })
         } else {
-            jobs.iter().any(|job| counted.contains(&(target, job)))
+            jobs.iter().any(|job| counted_jobs.contains(&(target, job)))
         };
-        counted.extend(jobs.iter().map(|job| (target, job)));
-        if *scope == Scope::Merged {
-            merged.entry(target).or_default().extend(all_jobs);
+        counted_jobs.extend(jobs.iter().map(|job| (target, job)));
+        if *scope == MatrixScope::Merged {
+            merged_jobs.entry(target).or_default().extend(all_jobs);
         }
         is_first && !is_replaced
     });
-    all.sort_by_cached_key(|run| Reverse(run.column.order()));
-    all
+    all_runs.sort_by_cached_key(|run| Reverse(run.column.sort_key()));
+    all_runs
 }
 
-fn standing(newest: &Filled, all: &[&Filled], ages: &Ages<'_>) -> Option<Standing> {
-    let own = newest.recorded.as_ref()?;
-    let (old, own_order) = (own.run_file.as_ref()?, ages.order(own));
-    let later = all.iter().filter_map(|run| {
-        let other = run.recorded.as_ref().filter(|other| ages.order(other) > own_order)?;
-        let new = other
-            .run_file
-            .as_ref()
-            .filter(|new| (&new.name, &new.file) == (&old.name, &old.file))?;
+fn run_file_listing(
+    newest: &ColumnResults,
+    all_runs: &[&ColumnResults],
+    job_times: &JobTimes<'_>,
+) -> Option<RunFileListing> {
+    let recorded = newest.recorded.as_ref()?;
+    let (old_file, newest_key) = (recorded.run_file.as_ref()?, job_times.sort_key(recorded));
+    let later = all_runs.iter().filter_map(|run| {
+        let other = run.recorded.as_ref().filter(|other| job_times.sort_key(other) > newest_key)?;
+        let new_file = other.run_file.as_ref().filter(|new_file| {
+            (&new_file.name, &new_file.file) == (&old_file.name, &old_file.file)
+        })?;
         // Each job may generate a file of the same name, with only its own target.
-        (!new.targets.is_disjoint(&old.targets)).then_some((ages.order(other), new))
+        (!new_file.targets.is_disjoint(&old_file.targets))
+            .then_some((job_times.sort_key(other), new_file))
     });
     let (_, file) = later.max_by_key(|(order, _)| *order)?;
     Some(if file.targets.contains(&newest.column.target) {
-        Standing::Listed
+        RunFileListing::Listed
     } else {
-        Standing::Retired
+        RunFileListing::Retired
     })
 }
 
@@ -138,7 +156,7 @@ impl Results {
     #[doc(hidden)]
     #[must_use]
     pub fn recorded_notes(&self) -> Notes {
-        let newest = once_each(self, &Ages::new(self))
+        let newest = deduplicated_columns(self, &JobTimes::new(self))
             .into_iter()
             .rev()
             .map(|run| (&run.column.target, run.recorded.as_ref()));
@@ -146,7 +164,7 @@ impl Results {
         for (target, recorded) in BTreeMap::from_iter(newest) {
             let text = recorded.and_then(|recorded| recorded.notes.as_deref());
             // The run has checked them. Damaged ones accept nothing.
-            notes.add_for(
+            notes.add_for_target(
                 target,
                 Notes::read(text.unwrap_or_default(), i64::MAX).unwrap_or_default(),
             );

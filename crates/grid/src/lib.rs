@@ -11,10 +11,10 @@ mod archived;
 mod compat;
 mod digest;
 mod gate;
+mod gate_report;
 mod grid;
 mod history;
 mod load;
-mod news;
 mod notes;
 mod renames;
 mod results;
@@ -24,12 +24,14 @@ pub mod stored;
 #[cfg(test)]
 mod tests;
 
-pub use digest::{Cause, Change, Digest, Kind, TargetNews, TestNews, Verdict};
-pub use grid::{Grid, Wanted};
-pub use load::{Loaded, load};
+pub use digest::{Cause, Change, Digest, Kind, TargetDigest, TestDigest, Verdict};
+pub use grid::{Grid, GridQuery};
+pub use load::{LoadedResults, load};
 pub use multibeam_reader::trend::Rules;
 pub use notes::{Note, Notes, NotesError};
-pub use results::{Column, End, Import, Results, Sign};
-pub use series::{Head, Row, RunState, Series, State, Status};
+pub use results::{CellOutcome, Column, End, Import, Results};
+pub use series::{ColumnHeader, Row, RunState, Series, State, Status};
 #[doc(hidden)]
-pub use {gate::Objection, news::News};
+pub use {gate::GateBlocker, gate_report::GateReport};
+
+pub use crate::compat::root_names::*;

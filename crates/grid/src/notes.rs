@@ -12,12 +12,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
-use multibeam_model::spec_id::{SpecList, Writer};
+use multibeam_model::spec_id::{NameSource, SpecList};
 
-use crate::results::{Results, Text};
+use crate::results::{Results, TextId};
 
 /// A day in nanoseconds.
-const DAY: i64 = 86_400_000_000_000;
+const NANOS_PER_DAY: i64 = 86_400_000_000_000;
 
 /// Why notes cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -95,21 +95,21 @@ impl Notes {
         let text = text.replace("\r\n", "\n");
         for (line, content) in (1..).zip(text.split(['\n', '\r']).map(str::trim)) {
             if let Some(comment) = content.strip_prefix('#') {
-                let gap = if reason.is_empty() { "" } else { " " };
-                reason = format!("{reason}{gap}{}", comment.trim());
+                let separator = if reason.is_empty() { "" } else { " " };
+                reason = format!("{reason}{separator}{}", comment.trim());
                 continue;
             }
             let reason = std::mem::take(&mut reason);
-            let (word, rest) = split(content);
+            let (word, rest) = split_first_word(content);
             match word.to_ascii_lowercase().as_str() {
                 "" => {}
                 "known" => notes.known.push(Note::read(rest, reason, line)?),
                 "fixed" | "mended" => {
-                    let (date, rest) = split(rest);
+                    let (date, rest) = split_first_word(rest);
                     let since = midnight(date)
                         .ok_or_else(|| NotesError::Date { line, found: date.to_owned() })?;
                     // Where the writer lives, it may be tomorrow already.
-                    if since > now.saturating_add(DAY) {
+                    if since > now.saturating_add(NANOS_PER_DAY) {
                         return Err(NotesError::Future { line, found: date.to_owned() });
                     }
                     notes.fixed.push((since, Note::read(rest, reason, line)?));
@@ -121,10 +121,10 @@ impl Notes {
     }
 
     /// Adds notes that hold for only one target.
-    pub(crate) fn add_for(&mut self, target: &str, other: Self) {
-        let own = |note| Note { recorded_by: Some(target.to_owned()), ..note };
-        self.known.extend(other.known.into_iter().map(own));
-        self.fixed.extend(other.fixed.into_iter().map(|(since, note)| (since, own(note))));
+    pub(crate) fn add_for_target(&mut self, target: &str, other: Self) {
+        let restrict = |note| Note { recorded_by: Some(target.to_owned()), ..note };
+        self.known.extend(other.known.into_iter().map(restrict));
+        self.fixed.extend(other.fixed.into_iter().map(|(since, note)| (since, restrict(note))));
     }
 
     /// The lines of the notes that are about no test in these results.
@@ -132,14 +132,15 @@ impl Notes {
     pub fn unused(&self, results: &Results) -> Vec<usize> {
         let mut unused =
             Vec::from_iter(self.known.iter().chain(self.fixed.iter().map(|(_, note)| note)));
-        let mut seen: BTreeMap<_, BTreeSet<Text>> = BTreeMap::new();
-        for filled in &results.columns {
-            let about = About { target: &filled.column.target, labels: &filled.column.labels };
-            let seen = seen.entry((about.target, about.labels)).or_default();
+        let mut seen: BTreeMap<_, BTreeSet<TextId>> = BTreeMap::new();
+        for run in &results.columns {
+            let identity =
+                TargetIdentity { target: &run.column.target, labels: &run.column.labels };
+            let seen = seen.entry((identity.target, identity.labels)).or_default();
             if !unused.is_empty() {
-                let new = filled.cells.iter().filter(|cell| seen.insert(cell.test));
+                let new = run.cells.iter().filter(|cell| seen.insert(cell.test));
                 let tests: SpecList = new.map(|cell| results.text(cell.test)).collect();
-                unused.retain(|note| note.resolve(&tests, &about).is_empty());
+                unused.retain(|note| note.matching_tests(&tests, &identity).is_empty());
             }
         }
         BTreeSet::from_iter(unused.iter().map(|note| note.line)).into_iter().collect()
@@ -147,34 +148,42 @@ impl Notes {
 
     /// Each note about known failures, with the positions of the tests that it names in a target.
     #[doc(hidden)]
-    pub fn known(
+    pub fn match_known_failures(
         &self,
         tests: &SpecList,
         target: &str,
         labels: &BTreeMap<String, String>,
     ) -> Vec<(&Note, Vec<usize>)> {
-        let about = About { target, labels };
-        let own = self.known.iter().filter(|note| note.is_for(&about));
-        own.map(|note| (note, note.resolve(tests, &about))).collect()
+        let identity = TargetIdentity { target, labels };
+        let applicable = self.known.iter().filter(|note| note.applies_to(&identity));
+        applicable.map(|note| (note, note.matching_tests(tests, &identity))).collect()
     }
 
     /// For each test: the first note that says that its failures are known, and since when its results count, in
     /// nanoseconds since 1970.
-    pub(crate) fn of_each(&self, tests: &SpecList, about: &About<'_>) -> Vec<(Option<&Note>, i64)> {
-        let mut all = vec![(None, i64::MIN); tests.specs().len()];
+    pub(crate) fn notes_per_test(
+        &self,
+        tests: &SpecList,
+        identity: &TargetIdentity<'_>,
+    ) -> Vec<(Option<&Note>, i64)> {
+        let mut entries = vec![(None, i64::MIN); tests.specs().len()];
         for note in self.known.iter().rev() {
-            note.resolve(tests, about).into_iter().for_each(|at| all[at].0 = Some(note));
+            note.matching_tests(tests, identity)
+                .into_iter()
+                .for_each(|index| entries[index].0 = Some(note));
         }
         for (since, note) in &self.fixed {
-            note.resolve(tests, about).into_iter().for_each(|at| all[at].1 = all[at].1.max(*since));
+            note.matching_tests(tests, identity)
+                .into_iter()
+                .for_each(|index| entries[index].1 = entries[index].1.max(*since));
         }
-        all
+        entries
     }
 }
 
 /// A target, as notes name it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct About<'a> {
+pub(crate) struct TargetIdentity<'a> {
     pub(crate) target: &'a str,
     pub(crate) labels: &'a BTreeMap<String, String>,
 }
@@ -186,9 +195,9 @@ impl Note {
         let mut labels = Vec::new();
         let mut rest = text;
         loop {
-            let (word, after) = split(rest);
+            let (word, after) = split_first_word(rest);
             match word.split_once('=') {
-                Some((key, value)) if is_key(key) => labels.push((key.into(), value.into())),
+                Some((key, value)) if is_label_key(key) => labels.push((key.into(), value.into())),
                 _ => break,
             }
             rest = after;
@@ -202,32 +211,36 @@ impl Note {
     /// Its line, from 1, and the name in it.
     #[doc(hidden)]
     #[must_use]
-    pub fn source(&self) -> (usize, &str) {
+    pub fn line_and_text(&self) -> (usize, &str) {
         (self.line, &self.text)
     }
 
-    fn resolve(&self, tests: &SpecList, about: &About<'_>) -> Vec<usize> {
-        if self.is_for(about) { tests.resolve(&self.text, Writer::Person) } else { Vec::new() }
+    fn matching_tests(&self, tests: &SpecList, identity: &TargetIdentity<'_>) -> Vec<usize> {
+        if self.applies_to(identity) {
+            tests.resolve(&self.text, NameSource::Person)
+        } else {
+            Vec::new()
+        }
     }
 
-    fn is_for(&self, about: &About<'_>) -> bool {
-        let has = |(key, value): &(String, String)| match about.labels.get(key) {
-            Some(found) => found == value,
-            None => key == "target" && about.target == value,
+    fn applies_to(&self, identity: &TargetIdentity<'_>) -> bool {
+        let has_label = |(key, value): &(String, String)| match identity.labels.get(key) {
+            Some(actual) => actual == value,
+            None => key == "target" && identity.target == value,
         };
-        self.labels.iter().all(has)
-            && self.recorded_by.as_ref().is_none_or(|target| target == about.target)
+        self.labels.iter().all(has_label)
+            && self.recorded_by.as_ref().is_none_or(|target| target == identity.target)
     }
 }
 
 /// The first word, and the rest.
-fn split(text: &str) -> (&str, &str) {
+fn split_first_word(text: &str) -> (&str, &str) {
     let (word, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
     (word, rest.trim_start())
 }
 
 /// Names of tests begin with a tag or a word without `=`, except for those of flags.
-fn is_key(text: &str) -> bool {
+fn is_label_key(text: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_alphanumeric())
         && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_./".contains(c))
 }
@@ -258,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn notes_are_about_tests_of_some_targets() {
+    fn notes_match_tests_in_selected_targets() {
         let text = "
             # an old comment
 
@@ -269,37 +282,39 @@ mod tests {
             mended 2026-12-20 [sig-apps] Job [Slow] should";
         let notes = Notes::read(text, NOW).unwrap();
         let ipvs = BTreeMap::from([("kube-proxy".to_owned(), "ipvs".to_owned())]);
-        let of = |target| About { target, labels: &ipvs };
+        let of = |target| TargetIdentity { target, labels: &ipvs };
         let test = "[sig-network] Services should serve [Conformance]";
         let reason = "kubernetes/kubernetes#1234: a new kernel is needed";
         assert_eq!(
-            notes.of_each(&[test].into_iter().collect(), &of("b"))[0]
+            notes.notes_per_test(&[test].into_iter().collect(), &of("b"))[0]
                 .0
                 .map(|note| note.reason.as_str()),
             Some(reason)
         );
-        assert_eq!(notes.of_each(&[test].into_iter().collect(), &of("a"))[0].0, None);
+        assert_eq!(notes.notes_per_test(&[test].into_iter().collect(), &of("a"))[0].0, None);
         assert_eq!(
-            notes.of_each(
+            notes.notes_per_test(
                 &[test].into_iter().collect(),
-                &About { target: "b", labels: &BTreeMap::new() }
+                &TargetIdentity { target: "b", labels: &BTreeMap::new() }
             )[0]
             .0,
             None
         );
         assert_eq!(
-            notes.of_each(&["[sig-network] Services"].into_iter().collect(), &of("b"))[0].0,
+            notes.notes_per_test(&["[sig-network] Services"].into_iter().collect(), &of("b"))[0].0,
             None
         );
         assert!(
-            notes.of_each(&["proxy with --port=0"].into_iter().collect(), &of("a"))[0].0.is_some()
+            notes.notes_per_test(&["proxy with --port=0"].into_iter().collect(), &of("a"))[0]
+                .0
+                .is_some()
         );
         let moved = "[sig-apps] Job should run [Conformance] [Slow]";
         assert_eq!(
-            notes.of_each(&[moved].into_iter().collect(), &of("a"))[0].1,
+            notes.notes_per_test(&[moved].into_iter().collect(), &of("a"))[0].1,
             1_797_724_800_000_000_000
         );
-        assert_eq!(notes.of_each(&[test].into_iter().collect(), &of("a"))[0].1, i64::MIN);
+        assert_eq!(notes.notes_per_test(&[test].into_iter().collect(), &of("a"))[0].1, i64::MIN);
         assert_eq!(Notes::read("", NOW), Ok(Notes::default()));
     }
 

@@ -2,36 +2,38 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use multibeam_compare::gaps::split;
+use multibeam_compare::gaps::unpack_names;
 
-use crate::results::{Cell, Filled, Outcome, Results, Text};
+use crate::results::{Cell, ColumnResults, Outcome, Results, TextId};
 
 /// The newest name of each spec that had another one.
 #[derive(Default)]
-pub(crate) struct Renames(BTreeMap<Text, Text>);
+pub(crate) struct Renames(BTreeMap<TextId, TextId>);
 
 impl Renames {
-    pub(crate) fn newest(&self, name: Text) -> Text {
+    pub(crate) fn newest_name(&self, name: TextId) -> TextId {
         self.0.get(&name).copied().unwrap_or(name)
     }
 }
 
 /// Pairs the specs that leave a suite with those that enter it in the same run. Their names must differ only in words
 /// with digits, or they must be on the same line and not fail in different ways. The newest run comes first.
-pub(crate) fn find(runs: &[&Filled], results: &Results) -> Renames {
+pub(crate) fn detect_renames(runs: &[&ColumnResults], results: &Results) -> Renames {
     let runs = Vec::from_iter(
         runs.iter().filter(|run| run.recorded.is_some() && specs(run).next().is_some()),
     );
-    let (mut renames, mut later) = (Renames::default(), BTreeSet::new());
+    let (mut renames, mut later_names) = (Renames::default(), BTreeSet::new());
     for (new, old) in runs.iter().zip(runs.iter().skip(1)) {
-        later.extend(specs(new).map(|cell| cell.test));
-        let mut sides = [only_in(old, new, results), only_in(new, old, results)];
-        sides[0].retain(|cell| !later.contains(&cell.test));
-        let by_name = pair(&mut sides, |cell| {
+        later_names.extend(specs(new).map(|cell| cell.test));
+        let mut removed_and_added = [only_in(old, new, results), only_in(new, old, results)];
+        removed_and_added[0].retain(|cell| !later_names.contains(&cell.test));
+        let by_name = take_pairs(&mut removed_and_added, |cell| {
             let words = results.text(cell.test).split_whitespace();
-            Vec::from_iter(words.filter(|word| !word.contains(|sign: char| sign.is_ascii_digit())))
+            Vec::from_iter(
+                words.filter(|word| !word.contains(|character: char| character.is_ascii_digit())),
+            )
         });
-        let by_line = pair(&mut sides, |cell| cell.location).into_iter().filter(|(old, new)| {
+        let by_line = take_pairs(&mut removed_and_added, |cell| cell.location).into_iter().filter(|(old, new)| {
             !matches!((old.outcome, new.outcome), (Outcome::Failed(_, a), Outcome::Failed(_, b)) if a != b)
         });
         // IPv6 may have replaced IPv4. If it skips itself, it must not count as having stopped.
@@ -39,41 +41,41 @@ pub(crate) fn find(runs: &[&Filled], results: &Results) -> Renames {
             old.location == new.location || !matches!(new.outcome, Outcome::Skipped(_))
         });
         for (old, new) in by_name.chain(by_line) {
-            renames.0.insert(old.test, renames.newest(new.test));
+            renames.0.insert(old.test, renames.newest_name(new.test));
         }
     }
     renames
 }
 
-fn specs(run: &Filled) -> impl Iterator<Item = &Cell> {
+fn specs(run: &ColumnResults) -> impl Iterator<Item = &Cell> {
     run.cells.iter().filter(|cell| cell.location.is_some())
 }
 
 /// The specs of a run that the suite of another does not have.
-fn only_in<'a>(run: &'a Filled, other: &Filled, results: &Results) -> Vec<&'a Cell> {
+fn only_in<'a>(run: &'a ColumnResults, other: &ColumnResults, results: &Results) -> Vec<&'a Cell> {
     let selected = BTreeSet::from_iter(specs(other).map(|cell| cell.test));
-    let mut own = Vec::from_iter(specs(run).filter(|cell| !selected.contains(&cell.test)));
-    if !own.is_empty() {
-        let left_out = BTreeSet::from_iter(
+    let mut unique = Vec::from_iter(specs(run).filter(|cell| !selected.contains(&cell.test)));
+    if !unique.is_empty() {
+        let excluded = BTreeSet::from_iter(
             [other.filtered, other.pending]
                 .into_iter()
-                .flat_map(|names| split(results.text(names))),
+                .flat_map(|names| unpack_names(results.text(names))),
         );
-        own.retain(|cell| !left_out.contains(results.text(cell.test)));
+        unique.retain(|cell| !excluded.contains(results.text(cell.test)));
     }
-    own
+    unique
 }
 
 /// Takes out the specs with a key that both sides have equally often, and pairs them in the order of their names.
-fn pair<'a, K: Ord>(
+fn take_pairs<'a, K: Ord>(
     sides: &mut [Vec<&'a Cell>; 2],
     key: impl Fn(&Cell) -> K,
 ) -> Vec<(&'a Cell, &'a Cell)> {
-    let mut alike: BTreeMap<K, [Vec<&Cell>; 2]> = BTreeMap::new();
+    let mut by_key: BTreeMap<K, [Vec<&Cell>; 2]> = BTreeMap::new();
     for (side, cells) in sides.iter().enumerate() {
-        cells.iter().for_each(|cell| alike.entry(key(cell)).or_default()[side].push(cell));
+        cells.iter().for_each(|cell| by_key.entry(key(cell)).or_default()[side].push(cell));
     }
-    alike.retain(|_, [old, new]| old.len() == new.len());
-    sides.iter_mut().for_each(|cells| cells.retain(|cell| !alike.contains_key(&key(cell))));
-    alike.into_values().flat_map(|[old, new]| old.into_iter().zip(new)).collect()
+    by_key.retain(|_, [old, new]| old.len() == new.len());
+    sides.iter_mut().for_each(|cells| cells.retain(|cell| !by_key.contains_key(&key(cell))));
+    by_key.into_values().flat_map(|[old, new]| old.into_iter().zip(new)).collect()
 }

@@ -4,16 +4,16 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use multibeam_compare::gaps::joined;
-use multibeam_compare::input::{Outcome as Found, Target};
+use multibeam_compare::gaps::pack_names;
+use multibeam_compare::input::{Outcome as ReaderOutcome, Target};
 use multibeam_compare::message::{cut, normalise, without_colours};
-use multibeam_reader::recorded::Recorded;
-use multibeam_reader::roster::{Excuse, Filters, Roster};
+use multibeam_reader::recorded::TargetRunMetadata;
+use multibeam_reader::roster::{Filters, NoResultCause, Roster};
 use multibeam_reader::trend::Rules;
 use serde::{Deserialize, Serialize};
 
 /// How many bytes of a failure message are kept. The results themselves have all of it.
-const MESSAGE: usize = 400;
+const MAX_MESSAGE_BYTES: usize = 400;
 
 /// A run of a target: everything except for its tests.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -55,7 +55,7 @@ pub enum End {
 
 /// The result of a test in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Sign {
+pub enum CellOutcome {
     /// There is none: the test was not selected, or does not exist in this release.
     Nothing,
     /// It skipped itself or was not run.
@@ -72,22 +72,22 @@ pub enum Sign {
 
 /// A text in [`Results`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Text(u32);
+pub(crate) struct TextId(u32);
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Outcome {
     Passed,
     Retried,
     /// The message, and the same without what differs from run to run.
-    Failed(Text, Text),
-    Skipped(Excuse<Text>),
+    Failed(TextId, TextId),
+    Skipped(NoResultCause<TextId>),
     Interrupted,
 }
 
 /// A test in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Cell {
-    pub(crate) test: Text,
+    pub(crate) test: TextId,
     /// Whether it is a suite node, such as BeforeSuite, and not a test.
     pub(crate) is_node: bool,
     /// Whether it is from a report that lists all tests, however they ended.
@@ -96,25 +96,25 @@ pub(crate) struct Cell {
     pub(crate) seconds: f32,
     pub(crate) outcome: Outcome,
     /// Its file name and line.
-    pub(crate) location: Option<Text>,
+    pub(crate) location: Option<TextId>,
     /// The failed spec that has held it back.
-    pub(crate) blocker: Option<Text>,
+    pub(crate) blocker: Option<TextId>,
 }
 
 /// A column with its tests.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Filled {
+pub(crate) struct ColumnResults {
     pub(crate) column: Column,
     /// Sorted by name.
     pub(crate) cells: Vec<Cell>,
-    /// The specs that filters left out, [`joined`]. Most runs share this text with the one before.
-    pub(crate) filtered: Text,
-    /// The pending specs, [`joined`].
-    pub(crate) pending: Text,
+    /// The specs that filters left out, [`pack_names`]. Most runs share this text with the one before.
+    pub(crate) filtered: TextId,
+    /// The pending specs, [`pack_names`].
+    pub(crate) pending: TextId,
     pub(crate) filters: Filters,
     /// Whether it shows which tests were not selected, and which are gone.
     pub(crate) is_whole: bool,
-    pub(crate) recorded: Option<Recorded>,
+    pub(crate) recorded: Option<TargetRunMetadata>,
 }
 
 /// The results of many runs. Equal texts are stored once.
@@ -122,16 +122,16 @@ pub(crate) struct Filled {
 pub struct Results {
     texts: Vec<String>,
     #[serde(skip)]
-    known: BTreeMap<String, Text>,
-    pub(crate) columns: Vec<Filled>,
+    known: BTreeMap<String, TextId>,
+    pub(crate) columns: Vec<ColumnResults>,
 }
 
 /// Copies columns from other results.
 #[derive(Debug)]
 pub struct Import<'a> {
-    from: &'a Results,
+    source: &'a Results,
     /// The new place of each text.
-    moved: Vec<Option<Text>>,
+    new_ids: Vec<Option<TextId>>,
 }
 
 // === impl Column ===
@@ -144,7 +144,7 @@ impl Column {
     }
 
     /// What columns are sorted by, the oldest first.
-    pub(crate) fn order(&self) -> impl Ord + '_ {
+    pub(crate) fn sort_key(&self) -> impl Ord + '_ {
         (multibeam_reader::order::key(self.started, &self.run), &self.target)
     }
 }
@@ -154,8 +154,8 @@ impl Column {
 impl Results {
     /// Adds a run of a target with the outcomes of its tests.
     pub fn add(&mut self, column: Column, outcomes: &Target) {
-        let is_whole = outcomes.counted().any(|outcome| outcome.failed().is_some());
-        self.add_with_roster(column, outcomes, Roster::default(), is_whole, None);
+        let is_complete = outcomes.counted().any(|outcome| outcome.failed().is_some());
+        self.add_with_roster(column, outcomes, Roster::default(), is_complete, None);
     }
 
     pub(crate) fn add_with_roster(
@@ -163,38 +163,38 @@ impl Results {
         column: Column,
         outcomes: &Target,
         roster: Roster,
-        is_whole: bool,
-        recorded: Option<Recorded>,
+        is_complete: bool,
+        recorded: Option<TargetRunMetadata>,
     ) {
         let mut cells = Vec::with_capacity(outcomes.specs.len());
         for (name, outcome) in &outcomes.specs {
             cells.push(Cell {
-                test: self.keep(name),
+                test: self.intern(name),
                 is_node: outcomes.suite_nodes.contains(name),
-                location: roster.locations.get(name).map(|text| self.keep(text)),
-                blocker: roster.blockers.get(name).map(|text| self.keep(text)),
+                location: roster.locations.get(name).map(|text| self.intern(text)),
+                blocker: roster.blockers.get(name).map(|text| self.intern(text)),
                 is_listed: roster.selected.contains(name),
                 seconds: outcomes.took.get(name).map_or(0.0, Duration::as_secs_f32),
                 outcome: match outcome {
-                    Found::Passed => Outcome::Passed,
-                    Found::Flaked => Outcome::Retried,
-                    Found::Failed { message, .. } => self.failed(message),
-                    Found::Skipped => {
-                        Outcome::Skipped(roster.excuse(name).map(|text| self.keep(text)))
+                    ReaderOutcome::Passed => Outcome::Passed,
+                    ReaderOutcome::Flaked => Outcome::Retried,
+                    ReaderOutcome::Failed { message, .. } => self.intern_failure(message),
+                    ReaderOutcome::Skipped => {
+                        Outcome::Skipped(roster.no_result_cause(name).map(|text| self.intern(text)))
                     }
-                    Found::Interrupted => Outcome::Interrupted,
+                    ReaderOutcome::Interrupted => Outcome::Interrupted,
                 },
             });
         }
         let [filtered, pending] =
-            [&roster.filtered, &roster.pending].map(|names| self.keep(&joined(names)));
-        self.columns.push(Filled {
+            [&roster.filtered, &roster.pending].map(|names| self.intern(&pack_names(names)));
+        self.columns.push(ColumnResults {
             column,
             cells,
             filtered,
             pending,
             filters: roster.filters,
-            is_whole,
+            is_whole: is_complete,
             recorded,
         });
     }
@@ -213,40 +213,40 @@ impl Results {
 
     /// All columns, in the order in which they were added.
     pub fn columns(&self) -> impl Iterator<Item = &Column> {
-        self.columns.iter().map(|filled| &filled.column)
+        self.columns.iter().map(|run| &run.column)
     }
 
-    pub(crate) fn texts(&self) -> usize {
+    pub(crate) fn text_count(&self) -> usize {
         self.texts.len()
     }
 
     /// A text. Stored results that are damaged may lack it.
-    pub(crate) fn text(&self, text: Text) -> &str {
+    pub(crate) fn text(&self, text: TextId) -> &str {
         self.texts.get(text.index()).map_or("", String::as_str)
     }
 
-    fn failed(&mut self, message: &str) -> Outcome {
-        let general = normalise(message);
-        let general = self.keep(cut(&general, MESSAGE));
-        let own = without_colours(cut(message, 4 * MESSAGE));
-        Outcome::Failed(self.keep(cut(own.trim(), MESSAGE)), general)
+    fn intern_failure(&mut self, message: &str) -> Outcome {
+        let normalized = normalise(message);
+        let normalized = self.intern(cut(&normalized, MAX_MESSAGE_BYTES));
+        let original = without_colours(cut(message, 4 * MAX_MESSAGE_BYTES));
+        Outcome::Failed(self.intern(cut(original.trim(), MAX_MESSAGE_BYTES)), normalized)
     }
 
-    fn keep(&mut self, text: &str) -> Text {
-        if let Some(known) = self.known.get(text) {
-            return *known;
+    fn intern(&mut self, text: &str) -> TextId {
+        if let Some(existing) = self.known.get(text) {
+            return *existing;
         }
-        let new = Text::at(self.texts.len());
+        let id = TextId::from_index(self.texts.len());
         self.texts.push(text.to_owned());
-        self.known.insert(text.to_owned(), new);
-        new
+        self.known.insert(text.to_owned(), id);
+        id
     }
 }
 
-// === impl Text ===
+// === impl TextId ===
 
-impl Text {
-    pub(crate) fn at(index: usize) -> Self {
+impl TextId {
+    pub(crate) fn from_index(index: usize) -> Self {
         Self(u32::try_from(index).expect("results have fewer than four billion texts"))
     }
 
@@ -258,20 +258,20 @@ impl Text {
 // === impl Cell ===
 
 impl Cell {
-    pub(crate) fn sign(&self) -> Sign {
+    pub(crate) fn result(&self) -> CellOutcome {
         match self.outcome {
-            Outcome::Passed => Sign::Passed,
-            Outcome::Retried => Sign::Retried,
-            Outcome::Failed(..) => Sign::Failed,
-            Outcome::Skipped(_) => Sign::Skipped,
-            Outcome::Interrupted => Sign::Interrupted,
+            Outcome::Passed => CellOutcome::Passed,
+            Outcome::Retried => CellOutcome::Retried,
+            Outcome::Failed(..) => CellOutcome::Failed,
+            Outcome::Skipped(_) => CellOutcome::Skipped,
+            Outcome::Interrupted => CellOutcome::Interrupted,
         }
     }
 }
 
-// === impl Sign ===
+// === impl CellOutcome ===
 
-impl Sign {
+impl CellOutcome {
     /// The letter for the sign in JSON.
     #[must_use]
     pub fn letter(self) -> char {
@@ -291,46 +291,49 @@ impl Sign {
 impl<'a> Import<'a> {
     /// Copies from these results.
     #[must_use]
-    pub fn new(from: &'a Results) -> Self {
-        Self { from, moved: vec![None; from.texts.len()] }
+    pub fn new(source: &'a Results) -> Self {
+        Self { source, new_ids: vec![None; source.texts.len()] }
     }
 
     /// Copies columns, with the texts that they need.
-    pub fn copy(&mut self, columns: Range<usize>, to: &mut Results) {
-        for filled in self.from.columns.get(columns).unwrap_or_default() {
-            let moved = filled.cells.iter().map(|cell| Cell {
-                test: self.text(cell.test, to),
+    pub fn copy(&mut self, columns: Range<usize>, destination: &mut Results) {
+        for run in self.source.columns.get(columns).unwrap_or_default() {
+            let copied = run.cells.iter().map(|cell| Cell {
+                test: self.copy_text(cell.test, destination),
                 outcome: match cell.outcome {
-                    Outcome::Failed(own, general) => {
-                        Outcome::Failed(self.text(own, to), self.text(general, to))
-                    }
-                    Outcome::Skipped(excuse) => {
-                        Outcome::Skipped(excuse.map(|text| self.text(*text, to)))
+                    Outcome::Failed(original, normalized) => Outcome::Failed(
+                        self.copy_text(original, destination),
+                        self.copy_text(normalized, destination),
+                    ),
+                    Outcome::Skipped(cause) => {
+                        Outcome::Skipped(cause.map(|text| self.copy_text(*text, destination)))
                     }
                     other => other,
                 },
-                location: cell.location.map(|text| self.text(text, to)),
-                blocker: cell.blocker.map(|text| self.text(text, to)),
+                location: cell.location.map(|text| self.copy_text(text, destination)),
+                blocker: cell.blocker.map(|text| self.copy_text(text, destination)),
                 ..*cell
             });
-            let cells = moved.collect();
+            let cells = copied.collect();
             let [filtered, pending] =
-                [filled.filtered, filled.pending].map(|text| self.text(text, to));
-            let (column, filters) = (filled.column.clone(), filled.filters.clone());
-            to.columns.push(Filled {
+                [run.filtered, run.pending].map(|text| self.copy_text(text, destination));
+            let (column, filters) = (run.column.clone(), run.filters.clone());
+            destination.columns.push(ColumnResults {
                 column,
                 cells,
                 filtered,
                 pending,
                 filters,
-                is_whole: filled.is_whole,
-                recorded: filled.recorded.clone(),
+                is_whole: run.is_whole,
+                recorded: run.recorded.clone(),
             });
         }
     }
 
-    fn text(&mut self, text: Text, to: &mut Results) -> Text {
-        let Some(moved) = self.moved.get_mut(text.index()) else { return to.keep("") };
-        *moved.get_or_insert_with(|| to.keep(self.from.text(text)))
+    fn copy_text(&mut self, text: TextId, destination: &mut Results) -> TextId {
+        let Some(new_id) = self.new_ids.get_mut(text.index()) else {
+            return destination.intern("");
+        };
+        *new_id.get_or_insert_with(|| destination.intern(self.source.text(text)))
     }
 }

@@ -1,21 +1,21 @@
 //! All runs of a target side by side: its tests, its runs, and its status.
 
-mod head;
-mod judge;
+mod classify;
+pub(crate) mod header;
 
 use std::collections::BTreeMap;
 
-use multibeam_model::spec_text::finds;
+use multibeam_model::spec_text::matches_query;
 use multibeam_reader::trend::Rules;
 use serde::Serialize;
 
-use crate::history::{Histories, Standing};
-use crate::notes::{About, Note, Notes};
-use crate::results::{Cell, Filled, Outcome, Results, Sign, Text};
-use head::heads;
-pub use head::{Head, RunState};
-use judge::Judge;
-pub use judge::State;
+use crate::history::{Histories, RunFileListing};
+use crate::notes::{Note, Notes, TargetIdentity};
+use crate::results::{Cell, CellOutcome, ColumnResults, Outcome, Results, TextId};
+pub use classify::State;
+use classify::TestClassifier;
+use header::column_headers;
+pub use header::{ColumnHeader, RunState};
 
 /// All runs of a target, or of all targets with the same value of a label.
 #[derive(Clone, Debug)]
@@ -25,7 +25,7 @@ pub struct Series<'a> {
     /// The labels in the newest run.
     pub labels: &'a BTreeMap<String, String>,
     /// The runs, the newest first.
-    pub runs: Vec<Head<'a>>,
+    pub runs: Vec<ColumnHeader<'a>>,
     /// The tests, by name.
     pub tests: Vec<Row<'a>>,
     /// What the newest runs say.
@@ -70,7 +70,7 @@ pub struct Row<'a> {
     /// The note that says that its failures are known.
     pub known: Option<&'a Note>,
     /// Results from before this time do not count.
-    since: i64,
+    fixed_at: i64,
     /// Whether it is a suite node, and not a test.
     is_node: bool,
     texts: &'a Results,
@@ -78,15 +78,15 @@ pub struct Row<'a> {
 }
 
 /// What all series have in common.
-pub(crate) struct Common<'a> {
+pub(crate) struct GridContext<'a> {
     pub(crate) results: &'a Results,
     pub(crate) histories: Histories<'a>,
     /// For each text, the newest name of the same test.
-    pub(crate) names: Vec<Text>,
+    pub(crate) newest_names: Vec<TextId>,
     pub(crate) notes: &'a Notes,
     pub(crate) rules: Rules,
     /// Only tests with this in their name.
-    pub(crate) text: Option<&'a str>,
+    pub(crate) name_filter: Option<&'a str>,
     pub(crate) now: i64,
 }
 
@@ -94,30 +94,41 @@ pub(crate) struct Common<'a> {
 
 impl<'a> Series<'a> {
     /// Makes a series of runs, the newest of which comes first. Each has one target or several.
-    pub(crate) fn new(name: String, runs: &[Vec<&'a Filled>], common: &Common<'a>) -> Option<Self> {
+    pub(crate) fn new(
+        name: String,
+        runs: &[Vec<&'a ColumnResults>],
+        context: &GridContext<'a>,
+    ) -> Option<Self> {
         let newest = &runs.first()?.first()?.column;
-        let about = About { target: &newest.target, labels: &newest.labels };
-        let mut rows = table(runs, common);
-        let noted = common.notes.of_each(&rows.iter().map(|row| row.name).collect(), &about);
-        for (row, noted) in rows.iter_mut().zip(noted).filter(|(row, _)| row.has_failed()) {
-            (row.known, row.since) = noted;
+        let identity = TargetIdentity { target: &newest.target, labels: &newest.labels };
+        let mut rows = build_rows(runs, context);
+        let test_notes =
+            context.notes.notes_per_test(&rows.iter().map(|row| row.name).collect(), &identity);
+        for (row, test_notes) in rows.iter_mut().zip(test_notes).filter(|(row, _)| row.has_failed())
+        {
+            (row.known, row.fixed_at) = test_notes;
         }
-        rows.retain(|row| row.counts());
-        let heads = heads(runs, &rows, common);
-        let recent = recent(&heads, common.rules.recent);
-        if let Some(text) = common.text {
-            rows.retain(|row| finds(text, row.name));
+        rows.retain(|row| row.is_counted());
+        let headers = column_headers(runs, &rows, context);
+        let recent = recent_run_count(&headers, context.rules.recent);
+        if let Some(text) = context.name_filter {
+            rows.retain(|row| matches_query(text, row.name));
         }
         for row in &mut rows {
-            let judge = Judge { runs: &heads, recent, since: row.since, rules: &common.rules };
-            (row.state, row.flakes, row.results) = judge.judge(row);
+            let classifier = TestClassifier {
+                runs: &headers,
+                recent_run_count: recent,
+                fixed_at: row.fixed_at,
+                rules: &context.rules,
+            };
+            (row.state, row.flakes, row.results) = classifier.classify(row);
         }
         rows.sort_by_key(|row| row.name);
         let mut series = Self {
             name,
             labels: &newest.labels,
-            last_good: heads.iter().position(|head| head.state == RunState::Good),
-            runs: heads,
+            last_good: headers.iter().position(|header| header.state == RunState::Good),
+            runs: headers,
             tests: rows,
             status: Status::Unknown,
             is_stale: false,
@@ -125,8 +136,9 @@ impl<'a> Series<'a> {
         };
         if let Some(newest) = series.newest() {
             let column = series.runs[newest].column;
-            let is_retired = common.histories[column.target.as_str()].standing == Standing::Retired;
-            series.is_stale = is_retired || column.is_stale(&common.rules, common.now);
+            let is_retired = context.histories[column.target.as_str()].run_file_listing
+                == RunFileListing::Retired;
+            series.is_stale = is_retired || column.is_stale(&context.rules, context.now);
             series.status = if is_retired { Status::Stale } else { series.status_of(newest) };
         }
         Some(series)
@@ -140,26 +152,29 @@ impl<'a> Series<'a> {
 
     /// How many of the newest runs are good.
     #[must_use]
-    pub fn good(&self) -> usize {
+    #[doc(hidden)]
+    pub fn good_run_count(&self) -> usize {
         self.runs[..self.recent].iter().filter(|run| run.state == RunState::Good).count()
     }
 
     /// How many of the newest runs have ended.
     #[must_use]
-    pub fn ended(&self) -> usize {
+    #[doc(hidden)]
+    pub fn ended_run_count(&self) -> usize {
         self.runs[..self.recent].iter().filter(|run| run.state != RunState::Running).count()
     }
 
     fn status_of(&self, newest: usize) -> Status {
-        let counted = (0..self.recent).filter(|at| self.runs[*at].counts());
-        let fails = |at: usize| {
-            let started = self.runs[at].column.started;
+        let counted = (0..self.recent).filter(|index| self.runs[*index].is_counted());
+        let fails = |index: usize| {
+            let started = self.runs[index].column.started;
             let mut tests =
-                self.tests.iter().filter(|row| row.known.is_none() && started >= row.since);
-            tests.any(|row| row.sign(at) > Sign::Passed)
+                self.tests.iter().filter(|row| row.known.is_none() && started >= row.fixed_at);
+            tests.any(|row| row.outcome_at(index) > CellOutcome::Passed)
         };
-        let passes = |at| self.tests.iter().any(|row| row.sign(at) == Sign::Passed);
-        if !self.runs[newest].counts() {
+        let passes =
+            |index| self.tests.iter().any(|row| row.outcome_at(index) == CellOutcome::Passed);
+        if !self.runs[newest].is_counted() {
             Status::Broken
         } else if self.is_stale {
             Status::Stale
@@ -178,30 +193,30 @@ impl<'a> Series<'a> {
 }
 
 /// The first run that is older than the recent ones. Runs that go on are not counted.
-fn recent(runs: &[Head<'_>], wanted: usize) -> usize {
+fn recent_run_count(runs: &[ColumnHeader<'_>], limit: usize) -> usize {
     let ended = runs.iter().enumerate().filter(|(_, run)| run.state != RunState::Running);
-    ended.map(|(at, _)| at + 1).take(wanted.max(1)).last().unwrap_or(runs.len())
+    ended.map(|(index, _)| index + 1).take(limit.max(1)).last().unwrap_or(runs.len())
 }
 
 /// The tests with their results in each run. Of several results in a run, the worst one counts.
-fn table<'a>(runs: &[Vec<&'a Filled>], common: &Common<'a>) -> Vec<Row<'a>> {
-    let mut places: Vec<Option<usize>> = vec![None; common.names.len()];
+fn build_rows<'a>(runs: &[Vec<&'a ColumnResults>], context: &GridContext<'a>) -> Vec<Row<'a>> {
+    let mut row_indices: Vec<Option<usize>> = vec![None; context.newest_names.len()];
     let mut rows: Vec<Row<'a>> = Vec::new();
-    for (at, run) in runs.iter().enumerate() {
-        let cells = run.iter().flat_map(|&filled| {
-            let renames = &common.histories[filled.column.target.as_str()].renames;
-            filled.cells.iter().map(move |cell| (renames.newest(cell.test), cell))
+    for (index, run) in runs.iter().enumerate() {
+        let cells = run.iter().flat_map(|&entry| {
+            let renames = &context.histories[entry.column.target.as_str()].renames;
+            entry.cells.iter().map(move |cell| (renames.newest_name(cell.test), cell))
         });
         for (name, cell) in cells {
-            let Some(name) = common.names.get(name.index()) else { continue };
-            let row = *places[name.index()].get_or_insert_with(|| {
-                rows.push(Row::new(common.results, *name, runs.len()));
+            let Some(name) = context.newest_names.get(name.index()) else { continue };
+            let row = *row_indices[name.index()].get_or_insert_with(|| {
+                rows.push(Row::new(context.results, *name, runs.len()));
                 rows.len() - 1
             });
             rows[row].is_node &= cell.is_node;
-            let place = &mut rows[row].cells[at];
-            if place.is_none_or(|known| known.sign() < cell.sign()) {
-                *place = Some(cell);
+            let slot = &mut rows[row].cells[index];
+            if slot.is_none_or(|existing| existing.result() < cell.result()) {
+                *slot = Some(cell);
             }
         }
     }
@@ -211,7 +226,7 @@ fn table<'a>(runs: &[Vec<&'a Filled>], common: &Common<'a>) -> Vec<Row<'a>> {
 // === impl Row ===
 
 impl<'a> Row<'a> {
-    fn new(texts: &'a Results, name: Text, runs: usize) -> Self {
+    fn new(texts: &'a Results, name: TextId, runs: usize) -> Self {
         let (name, cells) = (texts.text(name), vec![None; runs]);
         Self {
             name,
@@ -219,7 +234,7 @@ impl<'a> Row<'a> {
             flakes: 0,
             results: 0,
             known: None,
-            since: i64::MIN,
+            fixed_at: i64::MIN,
             is_node: true,
             texts,
             cells,
@@ -228,25 +243,28 @@ impl<'a> Row<'a> {
 
     /// The result in a run.
     #[must_use]
-    pub fn sign(&self, run: usize) -> Sign {
-        self.cells.get(run).copied().flatten().map_or(Sign::Nothing, Cell::sign)
+    #[doc(hidden)]
+    pub fn outcome_at(&self, run: usize) -> CellOutcome {
+        self.cells.get(run).copied().flatten().map_or(CellOutcome::Nothing, Cell::result)
     }
 
     /// All results, the newest first.
-    pub fn signs(&self) -> impl Iterator<Item = Sign> {
-        (0..self.cells.len()).map(|run| self.sign(run))
+    #[doc(hidden)]
+    pub fn outcomes(&self) -> impl Iterator<Item = CellOutcome> {
+        (0..self.cells.len()).map(|run| self.outcome_at(run))
     }
 
     /// The failure message in a run.
     #[must_use]
     pub fn message(&self, run: usize) -> Option<&'a str> {
-        self.failure(run).map(|(own, _)| self.texts.text(own))
+        self.failure(run).map(|(original, _)| self.texts.text(original))
     }
 
     /// The failure message in a run, without what differs from run to run.
     #[must_use]
-    pub fn kind_of_message(&self, run: usize) -> Option<&'a str> {
-        self.failure(run).map(|(_, general)| self.texts.text(general))
+    #[doc(hidden)]
+    pub fn normalized_message(&self, run: usize) -> Option<&'a str> {
+        self.failure(run).map(|(_, normalized)| self.texts.text(normalized))
     }
 
     /// How long the test ran, in seconds, if that is known.
@@ -259,18 +277,18 @@ impl<'a> Row<'a> {
     /// Whether the test failed in a run that is shown.
     #[must_use]
     pub fn has_failed(&self) -> bool {
-        self.signs().any(|sign| sign > Sign::Passed)
+        self.outcomes().any(|outcome| outcome > CellOutcome::Passed)
     }
 
-    fn failure(&self, run: usize) -> Option<(Text, Text)> {
+    fn failure(&self, run: usize) -> Option<(TextId, TextId)> {
         match self.cells.get(run).copied().flatten()?.outcome {
-            Outcome::Failed(own, general) => Some((own, general)),
+            Outcome::Failed(original, normalized) => Some((original, normalized)),
             _ => None,
         }
     }
 
     /// Whether the row is a test, or a suite node that has failed.
-    fn counts(&self) -> bool {
-        !self.is_node || self.signs().any(|sign| sign == Sign::Failed)
+    fn is_counted(&self) -> bool {
+        !self.is_node || self.outcomes().any(|outcome| outcome == CellOutcome::Failed)
     }
 }

@@ -10,14 +10,15 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
+pub use crate::compat::stored_names::*;
 use crate::results::Results;
 
 /// How old the last change of a file has to be, in nanoseconds. File systems count time in steps, of two
 /// seconds at most.
-const SETTLED: i64 = 10_000_000_000;
+const MIN_FILE_AGE_NANOS: i64 = 10_000_000_000;
 
 /// How many bytes the digest in front of the content has.
-const DIGEST: usize = 32;
+const DIGEST_BYTES: usize = 32;
 
 /// A file, as the system describes it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -36,45 +37,45 @@ pub struct FileMark {
 
 /// What was read in a place.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Place {
+struct CacheEntry {
     files: Vec<FileMark>,
     columns: Range<usize>,
 }
 
 /// Results with the places that they come from.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Stored {
+pub struct ResultsCache {
     /// The results.
     pub results: Results,
     /// By path.
-    places: BTreeMap<String, Place>,
+    places: BTreeMap<String, CacheEntry>,
     /// The columns of runs in a ledger, by a key that changes with their results.
     runs: BTreeMap<String, Range<usize>>,
     /// The places whose files have no time. Theirs depends on the other runs.
     pub(crate) undated: BTreeSet<String>,
 }
 
-impl Stored {
-    /// Reads what [`Stored::write`] has written. `program` is the version of the program, which may read files
+impl ResultsCache {
+    /// Reads what [`ResultsCache::write`] has written. `version` is the version of the program, which may read files
     /// in another way than the last one.
     #[must_use]
-    pub fn read(bytes: &[u8], program: &str) -> Option<Self> {
-        let (sum, content) = bytes.split_at_checked(DIGEST)?;
-        (digest(content, program) == sum).then(|| postcard::from_bytes(content).ok()).flatten()
+    pub fn read(bytes: &[u8], version: &str) -> Option<Self> {
+        let (sum, content) = bytes.split_at_checked(DIGEST_BYTES)?;
+        (digest(content, version) == sum).then(|| postcard::from_bytes(content).ok()).flatten()
     }
 
     /// Encodes the stored results as bytes.
     #[must_use]
-    pub fn write(&self, program: &str) -> Vec<u8> {
+    pub fn write(&self, version: &str) -> Vec<u8> {
         let content = postcard::to_stdvec(self).unwrap_or_default();
-        [digest(&content, program), content].concat()
+        [digest(&content, version), content].concat()
     }
 
     /// The columns that were read from these files, unless one of them is not the same any more.
     #[must_use]
     pub fn find(&self, path: &str, files: &[FileMark]) -> Option<Range<usize>> {
-        let place = self.places.get(path)?;
-        (place.files == files).then(|| place.columns.clone())
+        let entry = self.places.get(path)?;
+        (entry.files == files).then(|| entry.columns.clone())
     }
 
     /// The columns of a run in a ledger.
@@ -83,25 +84,25 @@ impl Stored {
         self.runs.get(key).cloned()
     }
 
-    /// Notes that the columns since `from` are those of a run in a ledger. Other results need another key.
-    pub fn add_run(&mut self, key: String, from: usize) {
-        self.runs.insert(key, from..self.results.len());
+    /// Notes that the columns since `first_column` are those of a run in a ledger. Other results need another key.
+    pub fn add_run(&mut self, key: String, first_column: usize) {
+        self.runs.insert(key, first_column..self.results.len());
     }
 
-    /// Notes that the columns since `from` were read from these files after `now`.
-    pub fn add(&mut self, path: &str, files: Vec<FileMark>, from: usize, now: i64) {
-        let is_settled = |file: &FileMark| file.changed.saturating_add(SETTLED) < now;
+    /// Notes that the columns since `first_column` were read from these files after `now`.
+    pub fn add(&mut self, path: &str, files: Vec<FileMark>, first_column: usize, now: i64) {
+        let is_settled = |file: &FileMark| file.changed.saturating_add(MIN_FILE_AGE_NANOS) < now;
         if files.iter().all(is_settled) {
-            let columns = from..self.results.len();
-            self.places.insert(path.to_owned(), Place { files, columns });
+            let columns = first_column..self.results.len();
+            self.places.insert(path.to_owned(), CacheEntry { files, columns });
         }
     }
 }
 
-fn digest(content: &[u8], program: &str) -> Vec<u8> {
+fn digest(content: &[u8], version: &str) -> Vec<u8> {
     let mut digest = Sha256::new();
-    digest.update(program.len().to_le_bytes());
-    digest.update(program);
+    digest.update(version.len().to_le_bytes());
+    digest.update(version);
     digest.update(content);
     digest.finalize().to_vec()
 }
@@ -113,29 +114,29 @@ mod tests {
     use super::*;
     use crate::results::{Column, Import};
 
-    const NOW: i64 = 1_000 * SETTLED;
+    const NOW: i64 = 1_000 * MIN_FILE_AGE_NANOS;
 
     fn file(path: &str) -> FileMark {
-        let (modified, changed) = (3, NOW - 2 * SETTLED);
+        let (modified, changed) = (3, NOW - 2 * MIN_FILE_AGE_NANOS);
         FileMark { path: path.to_owned(), identity: (1, 2), bytes: 3, modified, changed }
     }
 
-    fn stored() -> Stored {
-        let mut stored = Stored::default();
+    fn sample_cache() -> ResultsCache {
+        let mut cache = ResultsCache::default();
         for run in ["a", "b"] {
-            let from = stored.results.len();
+            let first_column = cache.results.len();
             let mut target = Target::default();
             target.add(format!("only in {run}"), Outcome::Passed);
             target.add("in both".to_owned(), Outcome::Passed);
-            stored.results.add(Column { run: run.to_owned(), ..Column::default() }, &target);
-            stored.add(run, vec![file("run.json"), file("t/report.json")], from, NOW);
+            cache.results.add(Column { run: run.to_owned(), ..Column::default() }, &target);
+            cache.add(run, vec![file("run.json"), file("t/report.json")], first_column, NOW);
         }
-        stored
+        cache
     }
 
     #[test]
     fn results_are_used_again_only_if_every_file_is_the_same() {
-        let stored = stored();
+        let stored = sample_cache();
         let files = || vec![file("run.json"), file("t/report.json")];
         assert_eq!(stored.find("b", &files()), Some(1..2));
         assert_eq!(stored.find("c", &files()), None);
@@ -156,34 +157,34 @@ mod tests {
 
     #[test]
     fn a_file_that_has_just_changed_is_read_again() {
-        let mut stored = stored();
+        let mut stored = sample_cache();
         let mut fresh = file("run.json");
-        fresh.changed = NOW - SETTLED;
+        fresh.changed = NOW - MIN_FILE_AGE_NANOS;
         stored.add("c", vec![file("a"), fresh.clone()], 2, NOW);
         assert_eq!(stored.find("c", &[file("a"), fresh]), None);
     }
 
     #[test]
     fn damage_and_other_versions_are_ignored() {
-        let stored = stored();
+        let stored = sample_cache();
         let bytes = stored.write("1.0");
-        let again = Stored::read(&bytes, "1.0").unwrap();
+        let again = ResultsCache::read(&bytes, "1.0").unwrap();
         assert_eq!(again.write("1.0"), bytes);
         assert_eq!(again.find("a", &[file("run.json"), file("t/report.json")]), Some(0..1));
-        assert_eq!(Stored::read(&bytes, "1.1"), None);
-        for at in [0, DIGEST, bytes.len() - 1] {
+        assert_eq!(ResultsCache::read(&bytes, "1.1"), None);
+        for at in [0, DIGEST_BYTES, bytes.len() - 1] {
             let mut damaged = bytes.clone();
             damaged[at] ^= 1;
-            assert_eq!(Stored::read(&damaged, "1.0"), None);
+            assert_eq!(ResultsCache::read(&damaged, "1.0"), None);
         }
-        for short in [0, DIGEST - 1, DIGEST, bytes.len() - 1] {
-            assert_eq!(Stored::read(&bytes[..short], "1.0"), None);
+        for short in [0, DIGEST_BYTES - 1, DIGEST_BYTES, bytes.len() - 1] {
+            assert_eq!(ResultsCache::read(&bytes[..short], "1.0"), None);
         }
     }
 
     #[test]
     fn copied_results_have_only_the_texts_that_they_need() {
-        let stored = stored();
+        let stored = sample_cache();
         let mut copy = Results::default();
         Import::new(&stored.results).copy(1..2, &mut copy);
         let mut expected = Results::default();

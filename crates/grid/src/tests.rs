@@ -11,7 +11,7 @@ use multibeam_model::SpecState;
 
 use crate::Rules;
 use crate::digest::{Digest, Kind, Verdict};
-use crate::grid::{Grid, Wanted};
+use crate::grid::{Grid, GridQuery};
 use crate::notes::Notes;
 use crate::results::{Column, End, Results};
 use crate::series::{RunState, Series, State, Status};
@@ -62,7 +62,12 @@ fn of(tests: &[(&str, &str)]) -> Results {
 }
 
 /// Calls `check` with the grid and its news, on the day of the last run.
-fn with(results: &Results, wanted: &Wanted, notes: &str, check: impl FnOnce(&Grid<'_>, &Digest)) {
+fn with(
+    results: &Results,
+    wanted: &GridQuery,
+    notes: &str,
+    check: impl FnOnce(&Grid<'_>, &Digest),
+) {
     let now = results.columns().map(|column| column.started).max().unwrap_or_default();
     let notes = Notes::read(notes, now).unwrap();
     let grid = Grid::new(results, wanted, &notes, Rules::default(), now);
@@ -70,7 +75,7 @@ fn with(results: &Results, wanted: &Wanted, notes: &str, check: impl FnOnce(&Gri
 }
 
 fn look(results: &Results, check: impl FnOnce(&Grid<'_>, &Digest)) {
-    with(results, &Wanted::default(), "", check);
+    with(results, &GridQuery::default(), "", check);
 }
 
 fn states<'a>(series: &'a Series<'a>) -> Vec<(&'a str, State, usize, usize)> {
@@ -150,7 +155,7 @@ fn a_test_is_one_row_over_releases() {
         let rows = &grid.series[0].tests;
         let [row, _] = rows.as_slice() else { panic!("{rows:?}") };
         assert_eq!(
-            (row.name, row.signs().map(|sign| sign.letter()).collect()),
+            (row.name, row.outcomes().map(|sign| sign.letter()).collect()),
             (new, "FFFP".to_owned())
         );
         assert!(row.state.is_steady());
@@ -191,11 +196,11 @@ fn a_broken_run_says_nothing_about_its_tests() {
 }
 
 #[test]
-fn a_target_that_is_no_longer_run_does_not_decide() {
+fn a_stale_target_does_not_affect_the_verdict() {
     let mut results = of(&[("x", "PPPPPPPPPPPP")]);
     add(&mut results, "old", &[("x", "PFFF")]);
     let notes = Notes::default();
-    let wanted = Wanted::default();
+    let wanted = GridQuery::default();
     let at = |days| {
         let grid = Grid::new(&results, &wanted, &notes, Rules::default(), days * DAY);
         (
@@ -212,7 +217,7 @@ fn a_target_that_is_no_longer_run_does_not_decide() {
 fn notes_decide_what_is_known_and_what_counts() {
     let results = of(&[("x", "PPFFF"), ("y", "FPFPP")]);
     let known = "# it is slow\nknown target=t x";
-    with(&results, &Wanted::default(), known, |grid, digest| {
+    with(&results, &GridQuery::default(), known, |grid, digest| {
         assert_eq!((grid.series[0].status, digest.verdict), (Status::Flaky, Verdict::Passed));
         let test = digest.tests(Kind::Known).next().unwrap().1;
         assert_eq!(words::test(test), "known: it is slow");
@@ -220,7 +225,7 @@ fn notes_decide_what_is_known_and_what_counts() {
     });
     with(
         &results,
-        &Wanted::default(),
+        &GridQuery::default(),
         "mended 1970-01-05 y\nmended 1970-01-06 x",
         |grid, digest| {
             let expected = [("x", State::New { failures: 1 }, 1, 1), ("y", State::Passing, 0, 2)];
@@ -309,7 +314,7 @@ fn new_failures_are_explained_by_labels() {
 #[test]
 fn targets_tests_and_labels_can_be_chosen() {
     let results = matrix();
-    let names = |wanted: Wanted| {
+    let names = |wanted: GridQuery| {
         let mut names = Vec::new();
         with(&results, &wanted, "", |grid, _| {
             names = grid
@@ -320,22 +325,22 @@ fn targets_tests_and_labels_can_be_chosen() {
         });
         names
     };
-    let all = Wanted::default();
+    let all = GridQuery::default();
     let label = |key: &str, value: &str| BTreeMap::from([(key.to_owned(), value.to_owned())]);
     let expected = [("calico-ipvs".to_owned(), 3), ("cilium-ipvs".to_owned(), 3)];
-    assert_eq!(names(Wanted { labels: label("mode", "ipvs"), ..all.clone() }), expected);
-    let one = Wanted { targets: vec!["calico-ipvs".to_owned()], ..all.clone() };
+    assert_eq!(names(GridQuery { labels: label("mode", "ipvs"), ..all.clone() }), expected);
+    let one = GridQuery { targets: vec!["calico-ipvs".to_owned()], ..all.clone() };
     assert_eq!(
-        names(Wanted { text: Some("serves".to_owned()), ..one }),
+        names(GridQuery { text: Some("serves".to_owned()), ..one }),
         [("calico-ipvs".to_owned(), 1)]
     );
-    let by = Wanted { by: Some("cni".to_owned()), ..all };
+    let by = GridQuery { by: Some("cni".to_owned()), ..all };
     assert_eq!(names(by.clone()), [("cni=calico".to_owned(), 3), ("cni=cilium".to_owned(), 3)]);
     // What fails in one of the targets of a run has failed in the run.
     with(&results, &by, "", |grid, _| {
         let row = &grid.series[0].tests[0];
         assert_eq!(
-            (row.name, row.signs().map(|sign| sign.letter()).collect()),
+            (row.name, row.outcomes().map(|sign| sign.letter()).collect()),
             ("[sig-net] serves <x>", "FFFP".to_owned())
         );
     });
@@ -352,7 +357,7 @@ fn results_that_are_found_twice_count_once() {
 }
 
 #[test]
-fn all_formats_tell_the_news_and_obey_nothing() {
+fn all_formats_report_the_findings_and_escape_markup() {
     look(&matrix(), |grid, digest| {
         let markdown = markdown::write(digest);
         for expected in [

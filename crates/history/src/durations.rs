@@ -20,26 +20,26 @@ use multibeam_model::outcome::SpecState;
 use multibeam_model::spec_text::{TestKey, fold, sig};
 use serde::{Deserialize, Serialize};
 
-use crate::history::{History, Labels, Seen};
-use crate::robust::{Robust, USUAL_SPREAD, robust};
+use crate::history::{DurationSample, History, Labels};
+use crate::robust::{RobustStats, USUAL_SPREAD, robust_stats};
 use crate::table::Table;
 
 /// How many of the newest durations an estimate uses.
-const NEWEST: usize = 9;
+const MAX_SAMPLES_USED: usize = 9;
 
 /// How many specs of a SIG the history needs before their median replaces the built-in table's.
-const ENOUGH: usize = 5;
+const MIN_SPECS_FOR_MEDIAN: usize = 5;
 
 /// The estimate if nothing at all is known, which needs an empty table.
-const NOTHING_KNOWN: Robust =
-    Robust { typical: Duration::from_secs(1), spread: Duration::from_secs(1) };
+const FALLBACK_STATS: RobustStats =
+    RobustStats { typical: Duration::from_secs(1), spread: Duration::from_secs(1) };
 
 /// The least guess for a `[Slow]` spec. Kubernetes gives that tag to specs that take longer.
-const SLOW: Duration = Duration::from_secs(120);
+const MIN_SLOW_GUESS: Duration = Duration::from_secs(120);
 
 /// How long a spec works. If it takes longer, it waits for the rest of the time: on a busy machine, conformance tests of
 /// any length take only seconds longer than on an idle one.
-const WORKS: Duration = Duration::from_secs(8);
+const BUSY_TIME: Duration = Duration::from_secs(8);
 
 /// The least weight of a spec that is not in the table. Nobody has looked at whether it really waits.
 const MIN_WEIGHT: f64 = 0.25;
@@ -75,12 +75,12 @@ pub enum Basis {
 #[derive(Debug, Default)]
 pub struct Durations {
     /// Durations with the same labels.
-    same: BTreeMap<TestKey, Robust>,
+    same_labels: BTreeMap<TestKey, RobustStats>,
     /// Durations with any labels, by folded text.
-    any: BTreeMap<String, Robust>,
+    any_labels: BTreeMap<String, RobustStats>,
     table: Option<&'static Table>,
-    sigs: BTreeMap<String, Robust>,
-    anything: Option<Robust>,
+    by_sig: BTreeMap<String, RobustStats>,
+    overall: Option<RobustStats>,
     skips_idle_waits: bool,
 }
 
@@ -123,8 +123,8 @@ impl Durations {
     /// The expected durations without a history.
     #[must_use]
     pub fn built_in() -> &'static Self {
-        static READ: OnceLock<Durations> = OnceLock::new();
-        READ.get_or_init(|| Self::of(&History::default(), &Labels::new()))
+        static BUILT_IN: OnceLock<Durations> = OnceLock::new();
+        BUILT_IN.get_or_init(|| Self::of(&History::default(), &Labels::new()))
     }
 
     /// The expected durations in a target with these labels.
@@ -134,41 +134,48 @@ impl Durations {
     }
 
     fn with_table(history: &History, labels: &Labels, table: &'static Table) -> Self {
-        let mut same = BTreeMap::new();
-        let mut folded: BTreeMap<String, Vec<Seen<'_>>> = BTreeMap::new();
+        let mut same_labels = BTreeMap::new();
+        let mut folded: BTreeMap<String, Vec<DurationSample<'_>>> = BTreeMap::new();
         let mut sigs: BTreeMap<&str, Vec<Duration>> = BTreeMap::new();
         for (key, row) in history.tests() {
-            let alike = row.seen.iter().filter(|seen| seen.labels == labels);
-            if let Some(known) = robust(alike.map(|seen| seen.took).take(NEWEST)) {
-                same.insert(key, known);
+            let matching = row.seen.iter().filter(|observed| observed.labels == labels);
+            if let Some(samples) =
+                robust_stats(matching.map(|observed| observed.took).take(MAX_SAMPLES_USED))
+            {
+                same_labels.insert(key, samples);
             }
-            let newest = row.seen.iter().map(|seen| seen.took).take(NEWEST);
+            let newest = row.seen.iter().map(|observed| observed.took).take(MAX_SAMPLES_USED);
             sigs.entry(sig(row.spec))
                 .or_default()
-                .extend(robust(newest).map(|stats| stats.typical));
+                .extend(robust_stats(newest).map(|stats| stats.typical));
             folded.entry(fold(row.spec)).or_default().extend(row.seen);
         }
-        let any = folded.into_iter().filter_map(|(text, mut seen)| {
-            seen.sort_by_key(|seen| std::cmp::Reverse(seen.at));
-            Some((text, robust(seen.iter().map(|seen| seen.took).take(NEWEST))?))
+        let any_labels = folded.into_iter().filter_map(|(text, mut observed)| {
+            observed.sort_by_key(|observed| std::cmp::Reverse(observed.at));
+            Some((
+                text,
+                robust_stats(observed.iter().map(|observed| observed.took).take(MAX_SAMPLES_USED))?,
+            ))
         });
-        let any = any.collect();
-        let known: usize = sigs.values().map(Vec::len).sum();
-        let anything = if known >= ENOUGH {
-            robust(sigs.values().flatten().copied())
+        let any_labels = any_labels.collect();
+        let samples: usize = sigs.values().map(Vec::len).sum();
+        let overall = if samples >= MIN_SPECS_FOR_MEDIAN {
+            robust_stats(sigs.values().flatten().copied())
         } else {
-            robust(table.sigs.values().flatten().copied())
+            robust_stats(table.sigs.values().flatten().copied())
         };
-        let enough = sigs.into_iter().filter(|(_, known)| known.len() >= ENOUGH);
-        let enough = enough.map(|(sig, known)| (sig.to_owned(), known));
+        let well_sampled =
+            sigs.into_iter().filter(|(_, samples)| samples.len() >= MIN_SPECS_FOR_MEDIAN);
+        let well_sampled = well_sampled.map(|(sig, samples)| (sig.to_owned(), samples));
         let mut by_sig: BTreeMap<String, Vec<Duration>> = table.sigs.clone();
-        by_sig.extend(enough);
-        let sigs = by_sig.into_iter().filter_map(|(sig, known)| Some((sig, robust(known)?)));
+        by_sig.extend(well_sampled);
+        let sigs =
+            by_sig.into_iter().filter_map(|(sig, samples)| Some((sig, robust_stats(samples)?)));
         Self {
-            same,
-            any,
-            sigs: sigs.collect(),
-            anything,
+            same_labels,
+            any_labels,
+            by_sig: sigs.collect(),
+            overall,
             table: Some(table),
             skips_idle_waits: false,
         }
@@ -184,26 +191,30 @@ impl Durations {
     /// The estimate for a spec, by its full text.
     #[must_use]
     pub fn estimate(&self, text: &str) -> Estimate {
-        let known = |known: Option<&Robust>, basis| Some((*known?, basis));
+        let with_basis = |with_basis: Option<&RobustStats>, basis| Some((*with_basis?, basis));
         let under_any_tags = || {
             let folded = fold(text);
-            known(self.any.get(&folded), Basis::OtherLabels).or_else(|| {
+            with_basis(self.any_labels.get(&folded), Basis::OtherLabels).or_else(|| {
                 let typical = *self.table?.specs.get(&folded)?;
                 let spread = typical.mul_f64(USUAL_SPREAD);
-                Some((Robust { typical, spread }, Basis::Table))
+                Some((RobustStats { typical, spread }, Basis::Table))
             })
         };
-        let found = known(self.same.get(&TestKey::of(text)), Basis::SameLabels)
+        let best = with_basis(self.same_labels.get(&TestKey::of(text)), Basis::SameLabels)
             .or_else(under_any_tags)
-            .or_else(|| known(self.sigs.get(sig(text)), Basis::Sig))
-            .or_else(|| known(self.anything.as_ref(), Basis::Anything));
-        let (Robust { typical, spread }, basis) = found.unwrap_or((NOTHING_KNOWN, Basis::Anything));
-        if basis.is_guess() && typical < SLOW && text.contains("[Slow]") {
-            return Estimate { expected: SLOW, spread: SLOW / 2, basis };
+            .or_else(|| with_basis(self.by_sig.get(sig(text)), Basis::Sig))
+            .or_else(|| with_basis(self.overall.as_ref(), Basis::Anything));
+        let (RobustStats { typical, spread }, basis) =
+            best.unwrap_or((FALLBACK_STATS, Basis::Anything));
+        if basis.is_guess() && typical < MIN_SLOW_GUESS && text.contains("[Slow]") {
+            return Estimate { expected: MIN_SLOW_GUESS, spread: MIN_SLOW_GUESS / 2, basis };
         }
         // A spec that is quicker than the wait has run on a cluster with the add-ons.
-        if self.skips_idle_waits && typical >= idle_waits::WAIT && idle_waits::has_wait(text) {
-            let expected = typical - idle_waits::SAVED;
+        if self.skips_idle_waits
+            && typical >= idle_waits::IDLE_WAIT_TIME
+            && idle_waits::has_idle_wait(text)
+        {
+            let expected = typical - idle_waits::TIME_SAVED_PER_SPEC;
             return Estimate { expected, spread: spread.min(expected / 2), basis };
         }
         Estimate { expected: typical, spread, basis }
@@ -211,7 +222,8 @@ impl Durations {
 
     /// The expected duration of a spec, by its full text.
     #[must_use]
-    pub fn expect(&self, text: &str) -> Duration {
+    #[doc(hidden)]
+    pub fn expected_duration(&self, text: &str) -> Duration {
         self.estimate(text).expected
     }
 
@@ -221,21 +233,22 @@ impl Durations {
     pub fn weight(&self, text: &str) -> f64 {
         let folded = fold(text);
         let estimate = self.estimate(text);
-        let of_duration = |took: Duration| WORKS.div_duration_f64(took.max(WORKS));
-        let Some((table, usual)) = self.table.and_then(|own| Some((own, own.specs.get(&folded)?)))
+        let weight_for = |duration: Duration| BUSY_TIME.div_duration_f64(duration.max(BUSY_TIME));
+        let Some((table, table_duration)) =
+            self.table.and_then(|built_in| Some((built_in, built_in.specs.get(&folded)?)))
         else {
-            let learned = of_duration(estimate.expected).max(MIN_WEIGHT);
+            let learned = weight_for(estimate.expected).max(MIN_WEIGHT);
             return if estimate.basis.is_guess() { 1.0 } else { learned };
         };
         // A spec that a crowd has slowed down must not weigh less, or the next crowd is larger.
-        let weight = of_duration(estimate.expected.min(*usual));
+        let weight = weight_for(estimate.expected.min(*table_duration));
         table.weights.get(&folded).copied().unwrap_or(weight)
     }
 
     /// Whether the built-in table knows the load of a spec.
     #[doc(hidden)]
     #[must_use]
-    pub fn is_weighed(&self, text: &str) -> bool {
+    pub fn has_known_load(&self, text: &str) -> bool {
         self.table.is_some_and(|table| table.specs.contains_key(&fold(text)))
     }
 }
@@ -244,11 +257,11 @@ impl Durations {
 /// likely to do so again, so that is better than a guess. The built-in table is better still.
 #[doc(hidden)]
 #[must_use]
-pub fn is_worth_learning(text: &str, state: SpecState, took: Duration) -> bool {
+pub fn should_record_duration(text: &str, state: SpecState, duration: Duration) -> bool {
     match state {
         SpecState::Passed => true,
         SpecState::Skipped | SpecState::Failed | SpecState::Panicked | SpecState::TimedOut => {
-            !took.is_zero() && !Durations::built_in().is_weighed(text)
+            !duration.is_zero() && !Durations::built_in().has_known_load(text)
         }
         SpecState::Pending | SpecState::Interrupted | SpecState::Aborted => false,
     }
@@ -257,7 +270,7 @@ pub fn is_worth_learning(text: &str, state: SpecState, took: Duration) -> bool {
 #[cfg(test)]
 mod tests {
     use multibeam_model::Timestamp;
-    use multibeam_model::measurement::{Measurement, Took};
+    use multibeam_model::measurement::{Measurement, SpecTiming};
 
     use super::*;
 
@@ -267,71 +280,71 @@ mod tests {
         Labels::from([("cni".to_owned(), cni.to_owned())])
     }
 
-    fn history(seen: &[(&str, i64, &str, u32)]) -> History {
+    fn history(samples: &[(&str, i64, &str, u32)]) -> History {
         let mut history = History::default();
-        for (spec, at, cni, secs) in seen {
+        for (spec, at, cni, secs) in samples {
             history.learn(&Measurement {
                 source: format!("{at}"),
                 at: Timestamp(*at),
                 labels: labels(cni),
-                durations: vec![Took { spec: (*spec).to_owned(), millis: secs * 1000 }],
+                durations: vec![SpecTiming { spec: (*spec).to_owned(), millis: secs * 1000 }],
             });
         }
         history
     }
 
-    fn of(seen: &[(&str, i64, &str, u32)], spec: &str) -> (u64, Basis) {
-        let found = Durations::of(&history(seen), &labels("cilium")).estimate(spec);
-        (found.expected.as_secs(), found.basis)
+    fn estimate_with(samples: &[(&str, i64, &str, u32)], spec: &str) -> (u64, Basis) {
+        let estimate = Durations::of(&history(samples), &labels("cilium")).estimate(spec);
+        (estimate.expected.as_secs(), estimate.basis)
     }
 
     #[test]
-    fn the_best_that_is_known_counts() {
-        let mut seen = vec![];
-        assert_eq!(of(&seen, FLOW), (0, Basis::Table));
+    fn the_best_available_source_is_used() {
+        let mut samples = vec![];
+        assert_eq!(estimate_with(&samples, FLOW), (0, Basis::Table));
         let with_blanks = FLOW.replace("should ", "should  ").replace(" [Conformance]", "");
-        assert_eq!(of(&seen, &with_blanks), (0, Basis::Table));
-        seen.push((FLOW, 1, "calico", 7));
-        assert_eq!(of(&seen, FLOW), (7, Basis::OtherLabels));
-        assert_eq!(of(&seen, &with_blanks), (7, Basis::OtherLabels));
-        seen.push((FLOW, 2, "cilium", 9));
-        assert_eq!(of(&seen, FLOW), (9, Basis::SameLabels));
-        assert_eq!(of(&seen, &with_blanks), (8, Basis::OtherLabels), "other tags");
+        assert_eq!(estimate_with(&samples, &with_blanks), (0, Basis::Table));
+        samples.push((FLOW, 1, "calico", 7));
+        assert_eq!(estimate_with(&samples, FLOW), (7, Basis::OtherLabels));
+        assert_eq!(estimate_with(&samples, &with_blanks), (7, Basis::OtherLabels));
+        samples.push((FLOW, 2, "cilium", 9));
+        assert_eq!(estimate_with(&samples, FLOW), (9, Basis::SameLabels));
+        assert_eq!(estimate_with(&samples, &with_blanks), (8, Basis::OtherLabels), "other tags");
     }
 
     #[test]
     fn a_renamed_test_is_known() {
         let (old, new) = ("[sig-x] a [Serial] b [Slow]", "[sig-x] a b [Slow] [Serial]");
-        let seen =
+        let samples =
             [(old, 1, "cilium", 30), (new, 1, "calico", 90), ("[sig-x] a c", 1, "cilium", 5)];
-        assert_eq!(of(&seen, new), (30, Basis::SameLabels));
-        let both = [seen[0], (new, 2, "cilium", 40)];
-        assert_eq!(of(&both, old), (35, Basis::SameLabels));
-        assert_eq!(of(&seen[1..], old), (90, Basis::OtherLabels));
+        assert_eq!(estimate_with(&samples, new), (30, Basis::SameLabels));
+        let both = [samples[0], (new, 2, "cilium", 40)];
+        assert_eq!(estimate_with(&both, old), (35, Basis::SameLabels));
+        assert_eq!(estimate_with(&samples[1..], old), (90, Basis::OtherLabels));
         assert_eq!(
-            of(&seen[..1], "[sig-x] a b [Conformance]"),
+            estimate_with(&samples[..1], "[sig-x] a b [Conformance]"),
             (30, Basis::OtherLabels),
             "promoted"
         );
         let parts = [("[sig-x] args[0]", 1, "cilium", 30), ("[sig-x] args[1]", 1, "cilium", 5)];
-        assert_eq!(of(&parts, "[sig-x] args[1] [Slow]"), (5, Basis::OtherLabels));
+        assert_eq!(estimate_with(&parts, "[sig-x] args[1] [Slow]"), (5, Basis::OtherLabels));
     }
 
     #[test]
     fn other_labels_count_by_their_age() {
         let old: Vec<_> = (1..=9).map(|at| ("[sig-x] a", at, "calico", 100)).collect();
         let new: Vec<_> = (11..=19).map(|at| ("[sig-x] a", at, "flannel", 3)).collect();
-        assert_eq!(of(&[old, new].concat(), "[sig-x] a"), (3, Basis::OtherLabels));
+        assert_eq!(estimate_with(&[old, new].concat(), "[sig-x] a"), (3, Basis::OtherLabels));
     }
 
     #[test]
     fn unknown_specs_get_the_median_of_their_sig() {
         let names: Vec<String> = (0..5).map(|n| format!("[sig-x] {n}")).collect();
-        let seen: Vec<_> =
+        let samples: Vec<_> =
             (0u32..).zip(&names).map(|(n, name)| (name.as_str(), 1, "cilium", 10 + n)).collect();
-        assert_eq!(of(&seen, "[sig-x] new"), (12, Basis::Sig));
-        assert_eq!(of(&seen, "new"), (12, Basis::Anything));
-        let few = Durations::of(&history(&seen[..4]), &labels("cilium"));
+        assert_eq!(estimate_with(&samples, "[sig-x] new"), (12, Basis::Sig));
+        assert_eq!(estimate_with(&samples, "new"), (12, Basis::Anything));
+        let few = Durations::of(&history(&samples[..4]), &labels("cilium"));
         let table = Durations::built_in();
         assert_eq!(few.estimate("[sig-x] new"), table.estimate("new"), "too few for a median");
         assert_eq!(table.estimate("[sig-apps] new").basis, Basis::Sig);
@@ -341,8 +354,8 @@ mod tests {
     fn specs_that_wait_weigh_little_and_unknown_ones_like_ordinary_ones() {
         let suspended = "[sig-apps] CronJob should not schedule jobs when suspended [Conformance]";
         let heavy = "[sig-network] Service endpoints latency should not be very high";
-        let seen = [("a", 1, "cilium", 16), ("b", 1, "cilium", 600), (FLOW, 1, "cilium", 80)];
-        let learned = Durations::of(&history(&seen), &labels("cilium"));
+        let samples = [("a", 1, "cilium", 16), ("b", 1, "cilium", 600), (FLOW, 1, "cilium", 80)];
+        let learned = Durations::of(&history(&samples), &labels("cilium"));
         let percent = |text| (learned.weight(text) * 100.0).round() as u32;
         assert_eq!(
             [suspended, heavy, "a", "b", "new", FLOW].map(percent),
@@ -353,13 +366,14 @@ mod tests {
     #[test]
     fn a_slow_spec_is_long_until_it_is_known() {
         let slow = "[sig-storage] new [Slow]";
-        assert_eq!(of(&[], slow), (120, Basis::Sig));
-        assert_eq!(of(&[(slow, 1, "cilium", 3)], slow), (3, Basis::SameLabels));
+        assert_eq!(estimate_with(&[], slow), (120, Basis::Sig));
+        assert_eq!(estimate_with(&[(slow, 1, "cilium", 3)], slow), (3, Basis::SameLabels));
     }
 
     #[test]
     fn skips_and_failures_are_learned_unless_the_table_knows_better() {
-        let learns = |text, state, secs| is_worth_learning(text, state, Duration::from_secs(secs));
+        let learns =
+            |text, state, secs| should_record_duration(text, state, Duration::from_secs(secs));
         for state in [SpecState::Skipped, SpecState::Failed, SpecState::TimedOut] {
             assert!(learns("new", state, 300) && !learns(FLOW, state, 300), "{state}");
         }
@@ -369,10 +383,10 @@ mod tests {
     }
 
     #[test]
-    fn one_night_of_trouble_changes_nothing() {
-        let mut seen: Vec<_> = (1..=4).map(|at| ("[sig-x] a", at, "cilium", 30)).collect();
-        seen.push(("[sig-x] a", 5, "cilium", 900));
-        let found = Durations::of(&history(&seen), &labels("cilium")).estimate("[sig-x] a");
-        assert_eq!((found.expected.as_secs(), found.spread.as_secs()), (30, 0));
+    fn one_slow_run_does_not_change_the_estimate() {
+        let mut samples: Vec<_> = (1..=4).map(|at| ("[sig-x] a", at, "cilium", 30)).collect();
+        samples.push(("[sig-x] a", 5, "cilium", 900));
+        let estimate = Durations::of(&history(&samples), &labels("cilium")).estimate("[sig-x] a");
+        assert_eq!((estimate.expected.as_secs(), estimate.spread.as_secs()), (30, 0));
     }
 }

@@ -21,14 +21,15 @@ use std::io::{self, BufWriter, Read, Write};
 
 use csv::StringRecord;
 use multibeam_model::Timestamp;
-use multibeam_model::measurement::{Measurement, Took};
+use multibeam_model::measurement::{Measurement, SpecTiming};
 use multibeam_text::csv::{TEXT_MARK, line, needs_mark};
 
-use crate::history::{History, LONGEST, Labels};
-use records::{Records, width};
+pub use crate::compat::file_names::*;
+use crate::history::{History, Labels, MAX_SPEC_DURATION};
+use records::{Records, filled_field_count};
 
 /// How many problems are reported one by one.
-const MAX_PROBLEMS: usize = 20;
+const MAX_LISTED_PROBLEMS: usize = 20;
 
 /// How many bytes of a file are read: far more than the largest history has.
 const MAX_BYTES: u64 = 256 << 20;
@@ -36,7 +37,7 @@ const MAX_BYTES: u64 = 256 << 20;
 const COLUMNS: [&str; 6] = ["spec", "seconds", "labels", "run", "ended", "marked"];
 
 /// What spreadsheets call a line with sums.
-const SUMS: [&str; 5] = ["total", "totals", "subtotal", "grand total", "sum"];
+const TOTAL_ROW_LABELS: [&str; 5] = ["total", "totals", "subtotal", "grand total", "sum"];
 
 /// What applies to lines that do not say where they come from.
 #[derive(Clone, Debug, Default)]
@@ -51,7 +52,7 @@ pub struct Origin {
 
 /// The content of a file.
 #[derive(Clone, Debug, Default)]
-pub struct Learned {
+pub struct ParsedHistory {
     /// One measurement for each source and set of labels.
     pub lessons: Vec<Measurement>,
     /// Lines that make no sense.
@@ -83,7 +84,7 @@ pub enum Mistake {
     #[error("expected the text of a spec, got nothing")]
     NoSpec,
     /// The row's duration is not valid.
-    #[error("expected seconds from 0 to {most}, got {0:?}", most = LONGEST.as_secs())]
+    #[error("expected seconds from 0 to {most}, got {0:?}", most = MAX_SPEC_DURATION.as_secs())]
     Seconds(String),
     /// The row's labels are not valid.
     #[error(
@@ -126,10 +127,10 @@ pub enum FileError {
 
 impl Problems {
     /// Adds one.
-    pub fn push(&mut self, line: u64, what: Mistake) {
+    pub fn push(&mut self, line: u64, reason: Mistake) {
         self.count += 1;
-        if self.told.len() < MAX_PROBLEMS {
-            self.told.push(Problem { line, what });
+        if self.told.len() < MAX_LISTED_PROBLEMS {
+            self.told.push(Problem { line, what: reason });
         }
     }
 
@@ -154,46 +155,46 @@ impl fmt::Display for Problem {
 impl Mistake {
     /// This is not a number of seconds that a spec can take.
     #[must_use]
-    pub fn seconds(found: &str) -> Self {
-        Self::Seconds(short(found))
+    pub fn seconds(field: &str) -> Self {
+        Self::Seconds(excerpt(field))
     }
 }
 
 /// Converts the seconds in a file to milliseconds; `None` if no spec can take that long.
 pub fn millis(seconds: f64) -> Option<u32> {
     // False for NaN.
-    let meant = (0.0..=LONGEST.as_secs_f64()).contains(&seconds);
+    let is_valid = (0.0..=MAX_SPEC_DURATION.as_secs_f64()).contains(&seconds);
     // In range, so nothing is cut off.
-    meant.then(|| (seconds * 1000.0).round() as u32)
+    is_valid.then(|| (seconds * 1000.0).round() as u32)
 }
 
 /// Reads a file.
 ///
 /// # Errors
 /// [`FileError`] if it is not a history or cannot be read.
-pub fn read(input: impl Read, origin: &Origin) -> Result<Learned, FileError> {
+pub fn read(input: impl Read, origin: &Origin) -> Result<ParsedHistory, FileError> {
     let is_header = |record: &StringRecord| Columns::from_header(record).is_ok();
     let mut records = Records::new(input.take(MAX_BYTES), is_header).map_err(not_a_history)?;
     let mut columns = Columns::from_header(&records.header)?;
     columns.decimal_comma = records.decimal_comma;
-    let mut learned = Learned::default();
+    let mut parsed = ParsedHistory::default();
     let mut measurements: BTreeMap<(String, Labels), Measurement> = BTreeMap::new();
     while let Some((line, record)) = records.next() {
         match record {
-            Ok(record) if columns.is_sum(record) => {}
-            Ok(record) => match columns.row(record, origin) {
-                Ok(row) => take_in(&mut measurements, row),
-                Err(what) => learned.problems.push(line, what),
+            Ok(record) if columns.is_total_row(record) => {}
+            Ok(record) => match columns.parse_row(record, origin) {
+                Ok(row) => add_line(&mut measurements, row),
+                Err(reason) => parsed.problems.push(line, reason),
             },
-            Err(error) => learned.problems.push(line, mistake(error)?),
+            Err(error) => parsed.problems.push(line, classify_error(error)?),
         }
     }
-    learned.lessons = measurements.into_values().collect();
-    Ok(learned)
+    parsed.lessons = measurements.into_values().collect();
+    Ok(parsed)
 }
 
 /// Why a record cannot be read; an error if the file itself cannot be read.
-fn mistake(error: csv::Error) -> Result<Mistake, FileError> {
+fn classify_error(error: csv::Error) -> Result<Mistake, FileError> {
     match error.kind() {
         csv::ErrorKind::Io(_) => Err(FileError::Io(error.into())),
         _ => Ok(Mistake::Encoding),
@@ -224,7 +225,7 @@ struct Line {
     source: String,
     at: Timestamp,
     labels: Labels,
-    took: Took,
+    timing: SpecTiming,
 }
 
 // === impl Columns ===
@@ -236,25 +237,25 @@ impl Columns {
         let (Some(spec), Some(seconds)) = (spec, seconds) else {
             let line = header.iter().collect::<Vec<_>>().join(",");
             let short: String = line.chars().take(60).collect();
-            let found =
+            let description =
                 if line.is_empty() { "an empty file".to_owned() } else { format!("{short:?}") };
-            return Err(FileError::Columns { found });
+            return Err(FileError::Columns { found: description });
         };
-        let width = width(header);
+        let width = filled_field_count(header);
         Ok(Self { spec, seconds, labels, run, ended, marked, width, decimal_comma: false })
     }
 
     /// Whether a spreadsheet has added the line. Those that were exported name their run.
-    fn is_sum(&self, record: &StringRecord) -> bool {
+    fn is_total_row(&self, record: &StringRecord) -> bool {
         let spec = record.get(self.spec).unwrap_or_default().trim().trim_end_matches(':');
         let has_run = self.run.and_then(|at| record.get(at)).is_some_and(|run| !run.is_empty());
-        !has_run && SUMS.iter().any(|sum| spec.eq_ignore_ascii_case(sum))
+        !has_run && TOTAL_ROW_LABELS.iter().any(|sum| spec.eq_ignore_ascii_case(sum))
     }
 
-    fn row(&self, record: &StringRecord, origin: &Origin) -> Result<Line, Mistake> {
-        if width(record) > self.width || record.len() < self.width {
-            let (expected, found) = (self.width as u64, record.len() as u64);
-            return Err(Mistake::Fields { expected, found });
+    fn parse_row(&self, record: &StringRecord, origin: &Origin) -> Result<Line, Mistake> {
+        if filled_field_count(record) > self.width || record.len() < self.width {
+            let (expected, actual) = (self.width as u64, record.len() as u64);
+            return Err(Mistake::Fields { expected, found: actual });
         }
         let text = |column: Option<usize>| column.and_then(|at| record.get(at)).unwrap_or_default();
         let name = |column, title| {
@@ -266,27 +267,27 @@ impl Columns {
             return Err(Mistake::NoSpec);
         }
         let seconds = text(Some(self.seconds)).trim();
-        let found = number(seconds, self.decimal_comma).and_then(millis);
-        let took = found.ok_or_else(|| Mistake::seconds(seconds))?;
+        let actual = parse_number(seconds, self.decimal_comma).and_then(millis);
+        let timing = actual.ok_or_else(|| Mistake::seconds(seconds))?;
         let labels = match text(self.labels).trim() {
             "" => origin.labels.clone(),
-            json => serde_json::from_str(json).map_err(|_| Mistake::Labels(short(json)))?,
+            json => serde_json::from_str(json).map_err(|_| Mistake::Labels(excerpt(json)))?,
         };
         let at = match text(self.ended).trim() {
             "" => origin.at,
-            time => time_of(time).ok_or_else(|| Mistake::Ended(short(time)))?,
+            time => parse_timestamp(time).ok_or_else(|| Mistake::Ended(excerpt(time)))?,
         };
         let source = match name(self.run, "run") {
             "" => &origin.source,
             run => run,
         };
-        let took = Took { spec: spec.to_owned(), millis: took };
-        Ok(Line { source: source.to_owned(), at, labels, took })
+        let timing = SpecTiming { spec: spec.to_owned(), millis: timing };
+        Ok(Line { source: source.to_owned(), at, labels, timing })
     }
 }
 
 /// Reads a number. If it has both a comma and a point, the first one separates thousands.
-fn number(text: &str, decimal_comma: bool) -> Option<f64> {
+fn parse_number(text: &str, decimal_comma: bool) -> Option<f64> {
     let plain = match (text.find(','), text.find('.')) {
         (Some(comma), Some(point)) if comma + 4 == point => text.replacen(',', "", 1),
         (Some(comma), Some(point)) if point + 4 == comma => {
@@ -298,20 +299,20 @@ fn number(text: &str, decimal_comma: bool) -> Option<f64> {
     plain.parse().ok()
 }
 
-fn take_in(measurements: &mut BTreeMap<(String, Labels), Measurement>, line: Line) {
-    let Line { source, at, labels, took } = line;
+fn add_line(measurements: &mut BTreeMap<(String, Labels), Measurement>, line: Line) {
+    let Line { source, at, labels, timing } = line;
     let key = (source.clone(), labels.clone());
     let new = || Measurement { source, at, labels, durations: Vec::new() };
-    measurements.entry(key).or_insert_with(new).durations.push(took);
+    measurements.entry(key).or_insert_with(new).durations.push(timing);
 }
 
-fn time_of(text: &str) -> Option<Timestamp> {
+fn parse_timestamp(text: &str) -> Option<Timestamp> {
     let time: jiff::Timestamp = text.parse().ok()?;
     i64::try_from(time.as_nanosecond()).ok().map(Timestamp)
 }
 
 /// The part of a field that a message shows.
-fn short(field: &str) -> String {
+fn excerpt(field: &str) -> String {
     field.chars().take(40).collect()
 }
 
@@ -322,27 +323,27 @@ fn short(field: &str) -> String {
 pub fn write(out: impl Write, history: &History) -> io::Result<()> {
     let has_marks = history
         .rows()
-        .any(|row| needs_mark(row.spec) || row.seen.iter().any(|seen| needs_mark(seen.source)));
+        .any(|row| needs_mark(row.spec) || row.seen.iter().any(|sample| needs_mark(sample.source)));
     let width = COLUMNS.len() - usize::from(!has_marks);
     let mut out = BufWriter::new(out);
     out.write_all(line(&COLUMNS[..width]).as_bytes())?;
     for row in history.rows() {
-        for seen in &row.seen {
-            let seconds = seen.took.as_secs_f64().to_string();
-            let labels = if seen.labels.is_empty() {
+        for sample in &row.seen {
+            let seconds = sample.took.as_secs_f64().to_string();
+            let labels = if sample.labels.is_empty() {
                 String::new()
             } else {
-                serde_json::to_string(seen.labels)?
+                serde_json::to_string(sample.labels)?
             };
-            let ended = jiff::Timestamp::from_nanosecond(seen.at.0.into()).unwrap_or_default();
+            let ended = jiff::Timestamp::from_nanosecond(sample.at.0.into()).unwrap_or_default();
             let ended = ended.to_string();
-            let marked = match (needs_mark(row.spec), needs_mark(seen.source)) {
+            let marked = match (needs_mark(row.spec), needs_mark(sample.source)) {
                 (true, true) => "spec run",
                 (true, false) => "spec",
                 (false, true) => "run",
                 (false, false) => "",
             };
-            let record = [row.spec, &seconds, &labels, seen.source, &ended, marked];
+            let record = [row.spec, &seconds, &labels, sample.source, &ended, marked];
             out.write_all(line(&record[..width]).as_bytes())?;
         }
     }

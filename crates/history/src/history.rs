@@ -10,34 +10,34 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use multibeam_model::Timestamp;
-use multibeam_model::measurement::{Measurement, Took};
+use multibeam_model::measurement::{Measurement, SpecTiming};
 use multibeam_model::spec_text::{TestKey, squeeze};
 use serde::{Deserialize, Serialize};
 
 /// How many durations of a spec are kept for each set of labels: enough that two bad runs in a row change
 /// nothing, and few enough that a suite that became faster is noticed within a week of nightly runs.
-const KEPT: usize = 9;
+const MAX_SAMPLES_PER_SPEC: usize = 9;
 
 /// How many sources are kept: nine runs of 28 targets with different labels. The oldest one is dropped first.
-const SOURCES: usize = 256;
+const MAX_SOURCES: usize = 256;
 
 /// How many specs are kept: those of six suites like Kubernetes' `e2e.test`.
-const SPECS: usize = 50_000;
+const MAX_SPECS: usize = 50_000;
 
 /// How many durations are accepted from one source: half of all specs, so that none displaces all others. A
 /// full e2e suite has 7,500.
-const OF_ONE: u64 = 25_000;
+const MAX_SAMPLES_PER_SOURCE: u64 = 25_000;
 
 /// How many durations are kept altogether. Each takes about 6 bytes of a snapshot, and each spec its text.
-const SAMPLES: u64 = 500_000;
+const MAX_SAMPLES: u64 = 500_000;
 
 /// The most bytes of a spec's text. Nobody writes longer ones.
-const TEXT_BYTES: usize = 4096;
+const MAX_TEXT_BYTES: usize = 4096;
 
 /// The longest possible duration of a spec: one day.
-pub const LONGEST: Duration = Duration::from_secs(24 * 3600);
+pub const MAX_SPEC_DURATION: Duration = Duration::from_secs(24 * 3600);
 
-const LONGEST_MILLIS: u32 = 24 * 3600 * 1000;
+const MAX_SPEC_MILLIS: u32 = 24 * 3600 * 1000;
 
 /// What distinguishes a target, such as `cni` and `kube-proxy`.
 pub type Labels = BTreeMap<String, String>;
@@ -69,7 +69,7 @@ struct Sample {
 
 /// One duration of a spec.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Seen<'a> {
+pub struct DurationSample<'a> {
     /// How long the spec took.
     pub took: Duration,
     /// The labels of the target that it ran in.
@@ -86,7 +86,7 @@ pub struct Row<'a> {
     /// The spec's text, with single spaces.
     pub spec: &'a str,
     /// The spec's durations, the newest first; there is at least one.
-    pub seen: Vec<Seen<'a>>,
+    pub seen: Vec<DurationSample<'a>>,
 }
 
 // === impl Row ===
@@ -94,12 +94,12 @@ pub struct Row<'a> {
 impl Row<'_> {
     /// Adds what is remembered under another name.
     fn join(&mut self, other: Self) {
-        let newest = |row: &Self| row.seen.first().map(|seen| seen.at);
+        let newest = |row: &Self| row.seen.first().map(|sample| sample.at);
         if newest(&other) > newest(self) {
             self.spec = other.spec;
         }
         self.seen.extend(other.seen);
-        self.seen.sort_by_key(|seen| Reverse(seen.at));
+        self.seen.sort_by_key(|sample| Reverse(sample.at));
     }
 }
 
@@ -150,7 +150,7 @@ impl History {
     pub fn rows(&self) -> impl Iterator<Item = Row<'_>> {
         self.specs.iter().map(|(spec, samples)| Row {
             spec,
-            seen: samples.iter().filter_map(|sample| self.seen(*sample)).collect(),
+            seen: samples.iter().filter_map(|sample| self.resolve_sample(*sample)).collect(),
         })
     }
 
@@ -170,10 +170,10 @@ impl History {
         tests
     }
 
-    fn seen(&self, sample: Sample) -> Option<Seen<'_>> {
+    fn resolve_sample(&self, sample: Sample) -> Option<DurationSample<'_>> {
         let Source { name, at, labels, .. } = self.sources.get(&sample.source)?;
         let took = Duration::from_millis(sample.millis.into());
-        Some(Seen { took, labels, source: name, at: *at })
+        Some(DurationSample { took, labels, source: name, at: *at })
     }
 
     /// The name of [`Self::measurements`] before 0.3.0.
@@ -196,7 +196,9 @@ impl History {
         for (spec, samples) in &self.specs {
             for sample in samples {
                 if let Some(measurement) = measurements.get_mut(&sample.source) {
-                    measurement.durations.push(Took { spec: spec.clone(), millis: sample.millis });
+                    measurement
+                        .durations
+                        .push(SpecTiming { spec: spec.clone(), millis: sample.millis });
                 }
             }
         }
@@ -204,34 +206,36 @@ impl History {
     }
 
     /// Adds a measurement; false if it changes nothing. Invalid durations (without a text, or longer than
-    /// [`LONGEST`]) are skipped.
+    /// [`MAX_SPEC_DURATION`]) are skipped.
     pub fn learn(&mut self, measurement: &Measurement) -> bool {
-        let id = self.source_of(measurement);
-        let alike = self.alike(id);
+        let id = self.source_id(measurement);
+        let same_labels = self.sources_with_same_labels(id);
         let mut changed = false;
-        for took in &measurement.durations {
-            let spec = squeeze(&took.spec);
-            let meant = !spec.is_empty() && spec.len() <= TEXT_BYTES;
-            if meant && took.millis <= LONGEST_MILLIS {
-                changed |= self.add(spec, Sample { source: id, millis: took.millis }, &alike);
+        for timing in &measurement.durations {
+            let spec = squeeze(&timing.spec);
+            let is_valid = !spec.is_empty() && spec.len() <= MAX_TEXT_BYTES;
+            if is_valid && timing.millis <= MAX_SPEC_MILLIS {
+                changed |=
+                    self.add(spec, Sample { source: id, millis: timing.millis }, &same_labels);
             }
         }
         // Newer durations may have replaced the last ones of a source, or a new source had none.
         self.sources.retain(|_, source| source.samples > 0);
         while changed
             && self.is_over_full()
-            && let Some(oldest) = self.oldest_but(id)
+            && let Some(oldest) = self.oldest_source_except(id)
         {
-            self.forget(oldest);
+            self.remove_source(oldest);
         }
         changed
     }
 
     /// The number of a measurement's source. A new source gets the lowest free number, so that numbers stay small.
-    fn source_of(&mut self, measurement: &Measurement) -> u32 {
+    fn source_id(&mut self, measurement: &Measurement) -> u32 {
         let Measurement { source: name, at, labels, .. } = measurement;
-        let same = |(_, known): &(&u32, &Source)| known.name == *name && known.labels == *labels;
-        if let Some((id, _)) = self.sources.iter().find(same) {
+        let is_same =
+            |(_, existing): &(&u32, &Source)| existing.name == *name && existing.labels == *labels;
+        if let Some((id, _)) = self.sources.iter().find(is_same) {
             return *id;
         }
         let free = (0..).find(|id| !self.sources.contains_key(id)).unwrap_or(u32::MAX);
@@ -241,60 +245,64 @@ impl History {
     }
 
     /// The sources with the same labels as this one.
-    fn alike(&self, id: u32) -> BTreeSet<u32> {
+    fn sources_with_same_labels(&self, id: u32) -> BTreeSet<u32> {
         let labels = self.sources.get(&id).map(|source| &source.labels);
-        let alike = self.sources.iter().filter(|(_, source)| Some(&source.labels) == labels);
-        alike.map(|(id, _)| *id).collect()
+        let same_labels = self.sources.iter().filter(|(_, source)| Some(&source.labels) == labels);
+        same_labels.map(|(id, _)| *id).collect()
     }
 
     /// Adds a duration, and removes the oldest one with the same labels if there are too many. Returns false
     /// if it is already known, is too old itself, or there is no room for it.
-    fn add(&mut self, spec: String, sample: Sample, alike: &BTreeSet<u32>) -> bool {
-        let Self { sources, specs, samples: all } = self;
-        let spoke = sources.get(&sample.source).map_or(0, |source| source.samples);
-        if spoke >= OF_ONE || specs.len() >= SPECS && !specs.contains_key(&spec) {
+    fn add(&mut self, spec: String, sample: Sample, same_labels: &BTreeSet<u32>) -> bool {
+        let Self { sources, specs, samples: total } = self;
+        let source_samples = sources.get(&sample.source).map_or(0, |source| source.samples);
+        if source_samples >= MAX_SAMPLES_PER_SOURCE
+            || specs.len() >= MAX_SPECS && !specs.contains_key(&spec)
+        {
             return false;
         }
         let samples = specs.entry(spec).or_default();
-        if samples.iter().any(|known| known.source == sample.source) {
+        if samples.iter().any(|existing| existing.source == sample.source) {
             return false;
         }
-        let place =
-            samples.partition_point(|old| age(sources, old.source) > age(sources, sample.source));
-        let newer = samples[..place].iter().filter(|old| alike.contains(&old.source)).count();
-        if newer >= KEPT {
+        let index = samples.partition_point(|old| {
+            recency_key(sources, old.source) > recency_key(sources, sample.source)
+        });
+        let newer = samples[..index].iter().filter(|old| same_labels.contains(&old.source)).count();
+        if newer >= MAX_SAMPLES_PER_SPEC {
             return false;
         }
-        samples.insert(place, sample);
-        *all += 1;
-        count(sources, sample.source, 1);
-        let mut same = (0..samples.len()).filter(|at| alike.contains(&samples[*at].source));
-        if let Some(oldest) = same.nth(KEPT) {
-            let gone = samples.remove(oldest);
-            *all -= 1;
-            count(sources, gone.source, -1);
+        samples.insert(index, sample);
+        *total += 1;
+        adjust_sample_count(sources, sample.source, 1);
+        let mut matching =
+            (0..samples.len()).filter(|at| same_labels.contains(&samples[*at].source));
+        if let Some(oldest) = matching.nth(MAX_SAMPLES_PER_SPEC) {
+            let evicted = samples.remove(oldest);
+            *total -= 1;
+            adjust_sample_count(sources, evicted.source, -1);
         }
         true
     }
 
     fn is_over_full(&self) -> bool {
         let Self { sources, specs, samples } = self;
-        sources.len() > SOURCES || specs.len() >= SPECS || *samples > SAMPLES
+        sources.len() > MAX_SOURCES || specs.len() >= MAX_SPECS || *samples > MAX_SAMPLES
     }
 
     /// The oldest source, except for the one that has just sent a measurement, however old that is.
-    fn oldest_but(&self, spoke: u32) -> Option<u32> {
-        let others = self.sources.keys().copied().filter(|id| *id != spoke);
-        others.min_by_key(|id| age(&self.sources, *id))
+    fn oldest_source_except(&self, current: u32) -> Option<u32> {
+        let others = self.sources.keys().copied().filter(|id| *id != current);
+        others.min_by_key(|id| recency_key(&self.sources, *id))
     }
 
-    fn forget(&mut self, source: u32) {
+    fn remove_source(&mut self, source: u32) {
         self.specs.retain(|_, samples| {
             samples.retain(|sample| sample.source != source);
             !samples.is_empty()
         });
-        if let Some(gone) = self.sources.remove(&source) {
-            self.samples -= gone.samples;
+        if let Some(removed) = self.sources.remove(&source) {
+            self.samples -= removed.samples;
         }
     }
 
@@ -313,18 +321,18 @@ impl History {
         match bytes {
             [] => Err(HistoryError::Empty),
             [FORMAT, body @ ..] => postcard::from_bytes(body).map_err(HistoryError::Damaged),
-            [found, ..] => Err(HistoryError::Format { found: *found }),
+            [format, ..] => Err(HistoryError::Format { found: *format }),
         }
     }
 }
 
 /// The order of sources: newer ones are greater.
-fn age(sources: &BTreeMap<u32, Source>, id: u32) -> Option<(Timestamp, &str, &Labels)> {
+fn recency_key(sources: &BTreeMap<u32, Source>, id: u32) -> Option<(Timestamp, &str, &Labels)> {
     sources.get(&id).map(|source| (source.at, source.name.as_str(), &source.labels))
 }
 
 /// Adjusts the number of durations of a source.
-fn count(sources: &mut BTreeMap<u32, Source>, id: u32, change: i64) {
+fn adjust_sample_count(sources: &mut BTreeMap<u32, Source>, id: u32, change: i64) {
     if let Some(source) = sources.get_mut(&id) {
         source.samples = source.samples.saturating_add_signed(change);
     }

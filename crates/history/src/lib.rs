@@ -10,6 +10,7 @@
 //! What this crate never does: it opens no file, reads no clock, and refuses no content. A history without
 //! useful data gives the same durations as the built-in table.
 
+mod compat;
 mod durations;
 pub mod file;
 mod history;
@@ -17,7 +18,9 @@ mod robust;
 mod table;
 
 #[doc(hidden)]
-pub use durations::is_worth_learning;
+pub use durations::should_record_duration;
 pub use durations::{Basis, Durations, Estimate};
-pub use history::{History, HistoryError, LONGEST, Labels, Row, Seen};
-pub use robust::{Robust, USUAL_SPREAD, robust};
+pub use history::{DurationSample, History, HistoryError, Labels, MAX_SPEC_DURATION, Row};
+pub use robust::{RobustStats, USUAL_SPREAD, robust_stats};
+
+pub use crate::compat::root_names::*;

@@ -8,18 +8,18 @@ use std::time::Duration;
 
 /// Makes the median absolute deviation of normally distributed values their standard deviation
 /// (1 / Φ⁻¹(3/4), from the same paper).
-const CONSISTENCY: f64 = 1.4826;
+const MAD_TO_STD_DEV: f64 = 1.4826;
 
 /// How much durations differ from run to run if too few are known to tell, as a fraction of the expected
 /// duration.
 pub const USUAL_SPREAD: f64 = 0.3;
 
 /// How many values are needed before their own spread is used: two may agree by chance.
-const ENOUGH: usize = 3;
+const MIN_VALUES_FOR_SPREAD: usize = 3;
 
 /// The summary of several durations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Robust {
+pub struct RobustStats {
     /// The median of the values.
     pub typical: Duration,
     /// About their standard deviation, hardly affected by outliers.
@@ -28,15 +28,16 @@ pub struct Robust {
 
 /// Summarises durations, in any order; `None` if there are none.
 #[must_use]
-pub fn robust(durations: impl IntoIterator<Item = Duration>) -> Option<Robust> {
+pub fn robust_stats(durations: impl IntoIterator<Item = Duration>) -> Option<RobustStats> {
     let mut sorted: Vec<Duration> = durations.into_iter().collect();
     let typical = median(&mut sorted)?;
-    if sorted.len() < ENOUGH {
-        return Some(Robust { typical, spread: typical.mul_f64(USUAL_SPREAD) });
+    if sorted.len() < MIN_VALUES_FOR_SPREAD {
+        return Some(RobustStats { typical, spread: typical.mul_f64(USUAL_SPREAD) });
     }
-    let mut off: Vec<Duration> = sorted.iter().map(|one| one.abs_diff(typical)).collect();
-    let spread = median(&mut off)?.mul_f64(CONSISTENCY);
-    Some(Robust { typical, spread })
+    let mut deviations: Vec<Duration> =
+        sorted.iter().map(|value| value.abs_diff(typical)).collect();
+    let spread = median(&mut deviations)?.mul_f64(MAD_TO_STD_DEV);
+    Some(RobustStats { typical, spread })
 }
 
 /// The value in the middle, or the mean of the two in the middle. Sorts the values.
@@ -62,15 +63,15 @@ mod tests {
 
     #[test]
     fn small_numbers() {
-        let of = |values: &[u64]| {
-            robust(millis(values))
+        let summarize = |values: &[u64]| {
+            robust_stats(millis(values))
                 .map(|stats| (stats.typical.as_millis(), stats.spread.as_millis()))
         };
-        assert_eq!(of(&[]), None);
-        assert_eq!(of(&[1000]), Some((1000, 300)));
-        assert_eq!(of(&[1000, 3000]), Some((2000, 600)));
-        assert_eq!(of(&[3000, 1000, 2000]), Some((2000, 1482)));
-        assert_eq!(of(&[5, 5, 5, 5, 90_000]), Some((5, 0)));
+        assert_eq!(summarize(&[]), None);
+        assert_eq!(summarize(&[1000]), Some((1000, 300)));
+        assert_eq!(summarize(&[1000, 3000]), Some((2000, 600)));
+        assert_eq!(summarize(&[3000, 1000, 2000]), Some((2000, 1482)));
+        assert_eq!(summarize(&[5, 5, 5, 5, 90_000]), Some((5, 0)));
     }
 
     proptest! {
@@ -82,12 +83,12 @@ mod tests {
         ) {
             let mut all = others.clone();
             all.insert(place.min(others.len()), outlier);
-            let found = robust(millis(&all)).expect("there are some");
+            let stats = robust_stats(millis(&all)).expect("there are some");
             let (least, most) = (others.iter().min().unwrap(), others.iter().max().unwrap());
-            prop_assert!(found.typical >= Duration::from_millis(*least));
-            prop_assert!(found.typical <= Duration::from_millis(*most));
-            let range = Duration::from_millis(most - least).mul_f64(CONSISTENCY);
-            prop_assert!(found.spread <= range + Duration::from_nanos(1));
+            prop_assert!(stats.typical >= Duration::from_millis(*least));
+            prop_assert!(stats.typical <= Duration::from_millis(*most));
+            let range = Duration::from_millis(most - least).mul_f64(MAD_TO_STD_DEV);
+            prop_assert!(stats.spread <= range + Duration::from_nanos(1));
         }
 
         #[test]
@@ -95,7 +96,7 @@ mod tests {
             (one, other) in prop::collection::vec(0..100_000_u64, 0..9)
                 .prop_flat_map(|values| (Just(values.clone()), Just(values).prop_shuffle())),
         ) {
-            prop_assert_eq!(robust(millis(&one)), robust(millis(&other)));
+            prop_assert_eq!(robust_stats(millis(&one)), robust_stats(millis(&other)));
         }
     }
 }

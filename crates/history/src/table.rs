@@ -25,8 +25,8 @@ pub(crate) struct Table {
 impl Table {
     /// The built-in one.
     pub(crate) fn built_in() -> &'static Self {
-        static READ: OnceLock<Table> = OnceLock::new();
-        READ.get_or_init(|| {
+        static BUILT_IN: OnceLock<Table> = OnceLock::new();
+        BUILT_IN.get_or_init(|| {
             let mut table = Self::default();
             for row in csv::Reader::from_reader(TABLE.as_bytes()).deserialize() {
                 let (text, _source, weight, seconds): (String, String, Option<f64>, f64) =

@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use crate::error::ImageError;
 use crate::manifest::{Digest, Platform};
 use crate::release::Release;
-use crate::scratch::Scratch;
+use crate::scratch::LockedTempDir;
 
 /// The file with the names that an image was found under, one per line.
-const NAMES: &str = "images";
+const NAMES_FILE: &str = "images";
 
 /// The programs of a suite.
 pub(crate) const E2E_TEST: &str = "e2e.test";
@@ -31,79 +31,79 @@ pub struct SuiteFiles {
 }
 
 /// The suites of one release for this machine: a folder for each image, named by its digest.
-pub(crate) struct Cache {
-    folder: PathBuf,
+pub(crate) struct SuiteCache {
+    dir: PathBuf,
     prefix: String,
 }
 
-impl Cache {
+impl SuiteCache {
     pub(crate) fn new(cache: &Path, release: Release) -> Self {
-        let prefix = format!("{release}-{}-", Platform::here().architecture);
-        Self { folder: cache.join("suites"), prefix }
+        let prefix = format!("{release}-{}-", Platform::host().architecture);
+        Self { dir: cache.join("suites"), prefix }
     }
 
     /// A place for unfinished files on the same disk.
-    pub(crate) fn scratch(&self) -> Result<Scratch, ImageError> {
-        Scratch::new(&self.folder)
+    pub(crate) fn create_scratch_dir(&self) -> Result<LockedTempDir, ImageError> {
+        LockedTempDir::new(&self.dir)
     }
 
     /// The suite that was found under a name before.
     pub(crate) fn by_name(&self, name: &str) -> Option<PathBuf> {
-        let entries = fs::read_dir(&self.folder).ok()?.flatten();
-        let mut ours = entries.filter(|entry| {
+        let entries = fs::read_dir(&self.dir).ok()?.flatten();
+        let mut candidates = entries.filter(|entry| {
             entry.file_name().to_str().is_some_and(|name| name.starts_with(&self.prefix))
         });
-        let knows = |folder: &PathBuf| {
-            let names = fs::read_to_string(folder.join(NAMES)).unwrap_or_default();
-            names.lines().any(|known| known == name)
+        let has_name = |dir: &PathBuf| {
+            let names = fs::read_to_string(dir.join(NAMES_FILE)).unwrap_or_default();
+            names.lines().any(|line| line == name)
         };
-        ours.find_map(|entry| Some(entry.path()).filter(knows))
+        candidates.find_map(|entry| Some(entry.path()).filter(has_name))
     }
 
     /// The suite of an image, which gets another name.
     pub(crate) fn by_digest(&self, digest: &Digest, name: &str) -> Option<PathBuf> {
-        let folder = self.place(digest);
-        let names = File::options().append(true).open(folder.join(NAMES));
+        let dir = self.entry_path(digest);
+        let names = File::options().append(true).open(dir.join(NAMES_FILE));
         // If the name cannot be added, the registry is asked again next time.
         let _ = names.ok()?.write_all(format!("{name}\n").as_bytes());
-        Some(folder)
+        Some(dir)
     }
 
     /// Keeps a folder with a suite. It is either there as a whole, or not at all.
-    pub(crate) fn keep(
+    pub(crate) fn insert(
         &self,
-        whole: &Path,
+        staged: &Path,
         digest: &Digest,
         name: &str,
     ) -> Result<PathBuf, ImageError> {
-        let place = self.place(digest);
-        let names = whole.join(NAMES);
+        let destination = self.entry_path(digest);
+        let names = staged.join(NAMES_FILE);
         fs::write(&names, format!("{name}\n")).map_err(ImageError::write(&names))?;
-        let keep = || -> io::Result<()> {
-            for entry in fs::read_dir(whole)? {
+        let commit = || -> io::Result<()> {
+            for entry in fs::read_dir(staged)? {
                 File::open(entry?.path())?.sync_all()?;
             }
-            File::open(whole)?.sync_all()?;
-            match fs::rename(whole, &place) {
+            File::open(staged)?.sync_all()?;
+            match fs::rename(staged, &destination) {
                 // Another process was faster.
-                Err(_) if place.join(NAMES).is_file() => Ok(()),
-                renamed => renamed.and_then(|()| File::open(&self.folder)?.sync_all()),
+                Err(_) if destination.join(NAMES_FILE).is_file() => Ok(()),
+                renamed => renamed.and_then(|()| File::open(&self.dir)?.sync_all()),
             }
         };
-        keep().map_err(ImageError::write(&place))?;
-        Ok(place)
+        commit().map_err(ImageError::write(&destination))?;
+        Ok(destination)
     }
 
-    fn place(&self, digest: &Digest) -> PathBuf {
-        self.folder.join(format!("{}{}", self.prefix, &digest.hex()[..16]))
+    fn entry_path(&self, digest: &Digest) -> PathBuf {
+        self.dir.join(format!("{}{}", self.prefix, &digest.hex()[..16]))
     }
 }
 
 /// The programs in a folder.
-pub(crate) fn programs(folder: &Path, image: String, cached: bool) -> SuiteFiles {
-    let kubectl = folder.join(KUBECTL);
+pub(crate) fn suite_files_in(dir: &Path, image: String, cached: bool) -> SuiteFiles {
+    let kubectl = dir.join(KUBECTL);
     SuiteFiles {
-        e2e_test: folder.join(E2E_TEST),
+        e2e_test: dir.join(E2E_TEST),
         kubectl: kubectl.is_file().then_some(kubectl),
         image,
         cached,

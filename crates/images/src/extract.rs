@@ -9,15 +9,15 @@ use serde::Deserialize;
 use crate::cache::E2E_TEST;
 use crate::cache::KUBECTL;
 use crate::error::ImageError;
-use crate::files::Piece;
-use crate::layers::{self, Found, Layer, Stopped};
-use crate::limits::{JSON, LOOKUPS, SUITE_LAYERS};
-use crate::manifest::{Content, Descriptor, Manifest, Platform, other_platform};
+use crate::files::FileSlice;
+use crate::layers::{self, ExtractError, FileLookup, Layer};
+use crate::limits::{MAX_JSON_BYTES, MAX_LOOKUP_BYTES, MAX_SUITE_LAYER_BYTES};
+use crate::manifest::{Descriptor, Manifest, ManifestContent, Platform, platform_error};
 use crate::store::Image;
-use crate::unpack::Budget;
+use crate::unpack::UnpackBudget;
 
 /// The folder of the image that has them.
-const WITHIN: &str = "usr/local/bin";
+const BIN_DIR: &str = "usr/local/bin";
 
 /// What takes time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,7 +36,7 @@ pub enum Progress {
 }
 
 /// Takes the programs out of an image, and writes them to a new folder.
-pub(crate) async fn take(
+pub(crate) async fn extract_binaries(
     image: &Image<'_>,
     name: &str,
     manifest: &Manifest,
@@ -44,48 +44,52 @@ pub(crate) async fn take(
     to: &Path,
     progress: &(impl Fn(Progress) + Send + Sync),
 ) -> Result<(), ImageError> {
-    let Content::Image { config, layers } = &manifest.content else {
+    let ManifestContent::Image { config, layers } = &manifest.content else {
         return Err(ImageError::malformed(name, "expected an image"));
     };
     check_platform(image, name, config, scratch).await?;
-    let wanted = [E2E_TEST, KUBECTL].map(|program| (program, format!("{WITHIN}/{program}")));
+    let binaries = [E2E_TEST, KUBECTL].map(|binary| (binary, format!("{BIN_DIR}/{binary}")));
     let total = layers.iter().map(|layer| layer.size).sum();
-    let (mut before, mut read, mut pieces) = (0, Vec::new(), Vec::new());
-    let (mut budget, mut lookups) = (Budget::new(SUITE_LAYERS), LOOKUPS);
-    let mut find = |read: &[Layer], path: &str| {
-        let found = layers::find(read, read.len() == layers.len(), path, &mut lookups);
+    let (mut downloaded, mut listings, mut blobs) = (0, Vec::new(), Vec::new());
+    let (mut budget, mut lookup_budget) =
+        (UnpackBudget::new(MAX_SUITE_LAYER_BYTES), MAX_LOOKUP_BYTES);
+    let mut find = |listings: &[Layer], path: &str| {
+        let location =
+            layers::find_file(listings, listings.len() == layers.len(), path, &mut lookup_budget);
         let why = "it has too many symlinks in the paths of its binaries";
-        if lookups > 0 { Ok(found) } else { Err(ImageError::malformed(name, why)) }
+        if lookup_budget > 0 { Ok(location) } else { Err(ImageError::malformed(name, why)) }
     };
     // The programs are in the highest layers, and what those have hides the rest.
     for layer in layers.iter().rev() {
-        if before + layer.size > SUITE_LAYERS {
-            let why =
-                format!("expected its binaries in at most {} GiB of layers", SUITE_LAYERS >> 30);
+        if downloaded + layer.size > MAX_SUITE_LAYER_BYTES {
+            let why = format!(
+                "expected its binaries in at most {} GiB of layers",
+                MAX_SUITE_LAYER_BYTES >> 30
+            );
             return Err(ImageError::malformed(name, why));
         }
-        let on_bytes = |done| progress(Progress::Downloading { done: before + done, total });
-        let piece = image.blob(layer, scratch, &on_bytes).await?;
-        before += layer.size;
-        let archive = piece.clone();
-        let listed;
-        (listed, budget) =
-            blocking(move || (Layer::read(archive.reader(), &mut budget), budget)).await;
-        read.push(listed.map_err(|error| ImageError::malformed(name, error))?);
-        pieces.push(piece);
-        let found = wanted.iter().map(|(_, path)| find(&read, path));
-        if !found.collect::<Result<Vec<_>, _>>()?.contains(&Found::Deeper) {
+        let on_bytes = |done| progress(Progress::Downloading { done: downloaded + done, total });
+        let blob = image.blob(layer, scratch, &on_bytes).await?;
+        downloaded += layer.size;
+        let archive = blob.clone();
+        let listing;
+        (listing, budget) =
+            run_blocking(move || (Layer::read(archive.reader(), &mut budget), budget)).await;
+        listings.push(listing.map_err(|error| ImageError::malformed(name, error))?);
+        blobs.push(blob);
+        let location = binaries.iter().map(|(_, path)| find(&listings, path));
+        if !location.collect::<Result<Vec<_>, _>>()?.contains(&FileLookup::NeedsNextLayer) {
             break;
         }
     }
     progress(Progress::Unpacking);
     fs::create_dir(to).map_err(ImageError::write(to))?;
-    for (program, path) in wanted {
-        match find(&read, &path)? {
-            Found::At(layer, number) => {
-                write(name, pieces[layer].clone(), number, to.join(program)).await?;
+    for (binary, path) in binaries {
+        match find(&listings, &path)? {
+            FileLookup::At(layer, number) => {
+                extract_executable(name, blobs[layer].clone(), number, to.join(binary)).await?;
             }
-            _ if program == E2E_TEST => return Err(ImageError::NoSuite(name.to_owned())),
+            _ if binary == E2E_TEST => return Err(ImageError::NoSuite(name.to_owned())),
             _ => {}
         }
     }
@@ -106,37 +110,45 @@ async fn check_platform(
         #[serde(default)]
         os: String,
     }
-    if config.size > JSON {
-        let why = format!("expected a configuration of at most {JSON} bytes, got {}", config.size);
+    if config.size > MAX_JSON_BYTES {
+        let why = format!(
+            "expected a configuration of at most {MAX_JSON_BYTES} bytes, got {}",
+            config.size
+        );
         return Err(ImageError::malformed(name, why));
     }
-    let bytes = image.blob(config, scratch, &|_| ()).await?.bytes();
+    let bytes = image.blob(config, scratch, &|_| ()).await?.read_to_vec();
     let bytes = bytes.map_err(|error| ImageError::malformed(name, error))?;
-    let found: Config =
+    let actual: Config =
         serde_json::from_slice(&bytes).map_err(|error| ImageError::malformed(name, error))?;
-    let here = Platform::here();
-    if found.architecture == here.architecture {
+    let host = Platform::host();
+    if actual.architecture == host.architecture {
         return Ok(());
     }
-    Err(other_platform(name, &here, &[format!("{}/{}", found.os, found.architecture)]))
+    Err(platform_error(name, &host, &[format!("{}/{}", actual.os, actual.architecture)]))
 }
 
 /// Writes a file of a layer, so that it can be started.
-async fn write(name: &str, layer: Piece, number: u64, to: PathBuf) -> Result<(), ImageError> {
+async fn extract_executable(
+    name: &str,
+    layer: FileSlice,
+    number: u64,
+    to: PathBuf,
+) -> Result<(), ImageError> {
     let path = to.clone();
-    let copied = blocking(move || -> Result<(), Stopped> {
-        let mut file = File::create_new(&path).map_err(Stopped::Writing)?;
-        layers::copy(layer.reader(), number, &mut file)?;
-        file.set_permissions(fs::Permissions::from_mode(0o755)).map_err(Stopped::Writing)
+    let copied = run_blocking(move || -> Result<(), ExtractError> {
+        let mut file = File::create_new(&path).map_err(ExtractError::Writing)?;
+        layers::extract_file(layer.reader(), number, &mut file)?;
+        file.set_permissions(fs::Permissions::from_mode(0o755)).map_err(ExtractError::Writing)
     });
-    copied.await.map_err(|stopped| match stopped {
-        Stopped::Reading(error) => ImageError::malformed(name, error),
-        Stopped::Writing(error) => ImageError::write(&to)(error),
+    copied.await.map_err(|failure| match failure {
+        ExtractError::Reading(error) => ImageError::malformed(name, error),
+        ExtractError::Writing(error) => ImageError::write(&to)(error),
     })
 }
 
 /// Does slow work beside the tasks.
-async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     match tokio::task::spawn_blocking(work).await {
         Ok(result) => result,
         Err(error) => std::panic::resume_unwind(error.into_panic()),

@@ -10,50 +10,50 @@ use std::sync::Arc;
 use multibeam_files::{read_at_most, read_head, walk_tar_seeking};
 use sha2::{Digest as _, Sha256};
 
-use crate::layers::{clean, follow};
-use crate::limits::{ARCHIVE, HEADER, JSON};
+use crate::layers::{normalize_path, resolve_link};
+use crate::limits::{MAX_ARCHIVE_BYTES, MAX_HEADER_BYTES, MAX_JSON_BYTES};
 use crate::manifest::Digest;
-use crate::unpack::{Budget, Compression, compression, too_much};
+use crate::unpack::{Compression, UnpackBudget, detect_compression, limit_exceeded};
 
 /// The size of a header in a tar archive.
 const TAR_BLOCK: u64 = 512;
 
 /// How many links lead from one name in an archive to a file, at most.
-const HOPS: usize = 40;
+const MAX_LINK_DEPTH: usize = 40;
 
 /// A file, or a part of one.
 #[derive(Clone, Debug)]
-pub(crate) struct Piece {
+pub(crate) struct FileSlice {
     file: Arc<File>,
     start: u64,
     len: u64,
 }
 
-/// Reads a [`Piece`] from its beginning.
+/// Reads a [`FileSlice`] from its beginning.
 #[derive(Debug)]
-pub(crate) struct Reader {
-    piece: Piece,
-    at: u64,
+pub(crate) struct FileSliceReader {
+    slice: FileSlice,
+    position: u64,
 }
 
 /// A folder, or an archive that stands for one.
 #[derive(Debug)]
-pub(crate) enum Files {
-    Folder(PathBuf),
-    Archive { file: Arc<File>, members: BTreeMap<String, Member> },
+pub(crate) enum FileTree {
+    Directory(PathBuf),
+    Archive { file: Arc<File>, members: BTreeMap<String, ArchiveMember> },
 }
 
 /// What an archive has under a name.
 #[derive(Debug)]
-pub(crate) enum Member {
+pub(crate) enum ArchiveMember {
     Data { start: u64, len: u64 },
     Link(String),
 }
 
-// === impl Piece ===
+// === impl FileSlice ===
 
-impl Piece {
-    pub(crate) fn whole(file: File) -> io::Result<Self> {
+impl FileSlice {
+    pub(crate) fn from_file(file: File) -> io::Result<Self> {
         let len = file.metadata()?.len();
         Ok(Self { file: Arc::new(file), start: 0, len })
     }
@@ -63,7 +63,7 @@ impl Piece {
         if !fs::metadata(path)?.is_file() {
             return Err(io::Error::other("expected a regular file"));
         }
-        Self::whole(File::open(path)?)
+        Self::from_file(File::open(path)?)
     }
 
     /// A key that is equal for all names and links of one content.
@@ -71,10 +71,10 @@ impl Piece {
         self.file.metadata().map(|file| (file.dev(), file.ino(), self.start))
     }
 
-    /// Fails if the piece has more than `most` bytes.
-    pub(crate) fn at_most(self, most: u64) -> io::Result<Self> {
-        if self.len > most {
-            return Err(too_much(format_args!("at most {most} bytes")));
+    /// Fails if the piece has more than `max_bytes` bytes.
+    pub(crate) fn check_size(self, max_bytes: u64) -> io::Result<Self> {
+        if self.len > max_bytes {
+            return Err(limit_exceeded(format_args!("at most {max_bytes} bytes")));
         }
         Ok(self)
     }
@@ -83,17 +83,17 @@ impl Piece {
         self.len
     }
 
-    pub(crate) fn reader(&self) -> Reader {
-        Reader { piece: self.clone(), at: 0 }
+    pub(crate) fn reader(&self) -> FileSliceReader {
+        FileSliceReader { slice: self.clone(), position: 0 }
     }
 
     /// Reads all of a small file. A larger one is an error.
-    pub(crate) fn bytes(&self) -> io::Result<Vec<u8>> {
-        read_head(self.clone().at_most(JSON)?.reader(), JSON)
+    pub(crate) fn read_to_vec(&self) -> io::Result<Vec<u8>> {
+        read_head(self.clone().check_size(MAX_JSON_BYTES)?.reader(), MAX_JSON_BYTES)
     }
 
     pub(crate) fn compression(&self) -> io::Result<Option<Compression>> {
-        Ok(compression(&read_head(self.reader(), 4)?))
+        Ok(detect_compression(&read_head(self.reader(), 4)?))
     }
 
     pub(crate) fn digest(&self) -> io::Result<Digest> {
@@ -101,45 +101,46 @@ impl Piece {
         let mut buffer = vec![0; 1 << 16];
         loop {
             match reader.read(&mut buffer)? {
-                0 => return Ok(Digest::finish(hash)),
+                0 => return Ok(Digest::from_hasher(hash)),
                 read => hash.update(&buffer[..read]),
             }
         }
     }
 }
 
-impl Read for Reader {
+impl Read for FileSliceReader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let left = usize::try_from(self.piece.len - self.at).unwrap_or(usize::MAX);
-        let room = buffer.len().min(left);
-        let read = self.piece.file.read_at(&mut buffer[..room], self.piece.start + self.at)?;
-        self.at += read as u64;
+        let remaining = usize::try_from(self.slice.len - self.position).unwrap_or(usize::MAX);
+        let length = buffer.len().min(remaining);
+        let read =
+            self.slice.file.read_at(&mut buffer[..length], self.slice.start + self.position)?;
+        self.position += read as u64;
         Ok(read)
     }
 }
 
-// === impl Files ===
+// === impl FileTree ===
 
-impl Files {
+impl FileTree {
     /// Opens an archive that is not compressed.
     pub(crate) fn archive(file: File) -> io::Result<Self> {
         let mut members = BTreeMap::new();
         let len = file.metadata()?.len();
-        let mut budget = Budget::new(ARCHIVE);
-        walk_tar_seeking(&file, HEADER, |entry| {
+        let mut budget = UnpackBudget::new(MAX_ARCHIVE_BYTES);
+        walk_tar_seeking(&file, MAX_HEADER_BYTES, |entry| {
             budget.count_entry(&entry)?;
-            let Some(name) = clean(entry.path) else { return Ok(()) };
+            let Some(name) = normalize_path(entry.path) else { return Ok(()) };
             let member = match entry.kind {
                 tar::EntryType::Regular | tar::EntryType::Continuous => {
                     if entry.start.saturating_add(entry.size) > len {
                         return Err(io::Error::other("it ends in the middle of a file"));
                     }
-                    Member::Data { start: entry.start, len: entry.size }
+                    ArchiveMember::Data { start: entry.start, len: entry.size }
                 }
                 tar::EntryType::Symlink | tar::EntryType::Link => {
                     // Hard links are named from the top.
                     let from = if entry.kind == tar::EntryType::Link { "" } else { &name };
-                    Member::Link(follow(from, &String::from_utf8_lossy(entry.target)))
+                    ArchiveMember::Link(resolve_link(from, &String::from_utf8_lossy(entry.target)))
                 }
                 _ => return Ok(()),
             };
@@ -150,20 +151,20 @@ impl Files {
     }
 
     /// Opens a file.
-    pub(crate) fn open(&self, name: &str) -> io::Result<Piece> {
+    pub(crate) fn open(&self, name: &str) -> io::Result<FileSlice> {
         // A name out of a manifest must not lead out of the folder.
-        let name = clean(name.as_bytes()).ok_or(io::ErrorKind::NotFound)?;
+        let name = normalize_path(name.as_bytes()).ok_or(io::ErrorKind::NotFound)?;
         let (file, members) = match self {
-            Self::Folder(folder) => return Piece::open(&folder.join(name)),
+            Self::Directory(dir) => return FileSlice::open(&dir.join(name)),
             Self::Archive { file, members } => (file, members),
         };
         let mut name = &name;
-        for _ in 0..HOPS {
+        for _ in 0..MAX_LINK_DEPTH {
             match members.get(name) {
-                Some(Member::Data { start, len }) => {
-                    return Ok(Piece { file: Arc::clone(file), start: *start, len: *len });
+                Some(ArchiveMember::Data { start, len }) => {
+                    return Ok(FileSlice { file: Arc::clone(file), start: *start, len: *len });
                 }
-                Some(Member::Link(target)) => name = target,
+                Some(ArchiveMember::Link(target)) => name = target,
                 None => break,
             }
         }
@@ -172,31 +173,32 @@ impl Files {
 }
 
 /// Reads a file with settings.
-pub(crate) fn read_small(path: &Path) -> io::Result<Vec<u8>> {
-    read_at_most(File::open(path)?, JSON)?
-        .ok_or_else(|| too_much(format_args!("at most {JSON} bytes")))
+pub(crate) fn read_small_file(path: &Path) -> io::Result<Vec<u8>> {
+    read_at_most(File::open(path)?, MAX_JSON_BYTES)?
+        .ok_or_else(|| limit_exceeded(format_args!("at most {MAX_JSON_BYTES} bytes")))
 }
 
 /// Opens an archive that may be compressed. The plain content is written to `scratch` then.
-pub(crate) fn open_archive(path: &Path, scratch: &Path) -> io::Result<Files> {
-    let archive = Piece::open(path)?;
+pub(crate) fn open_archive(path: &Path, scratch: &Path) -> io::Result<FileTree> {
+    let archive = FileSlice::open(path)?;
     if archive.compression()?.is_none() {
         require_tar(path, &read_head(archive.reader(), TAR_BLOCK)?)?;
-        return Files::archive(File::open(path)?);
+        return FileTree::archive(File::open(path)?);
     }
     let plain = scratch.join("archive.tar");
     let mut copy = BufWriter::with_capacity(1 << 18, File::create_new(&plain)?);
-    Budget::new(ARCHIVE).unpack(archive.reader(), |content, _| io::copy(content, &mut copy))?;
+    UnpackBudget::new(MAX_ARCHIVE_BYTES)
+        .unpack(archive.reader(), |content, _| io::copy(content, &mut copy))?;
     copy.flush()?;
     require_tar(path, &read_head(File::open(&plain)?, TAR_BLOCK)?)?;
-    Files::archive(File::open(plain)?)
+    FileTree::archive(File::open(plain)?)
 }
 
 /// Says what is wrong with a file that does not start like a tar archive.
 fn require_tar(path: &Path, start: &[u8]) -> io::Result<()> {
-    let is_whole = start.len() as u64 == TAR_BLOCK;
+    let is_full_block = start.len() as u64 == TAR_BLOCK;
     let is_empty = start.iter().all(|byte| *byte == 0);
-    if is_empty || is_whole && tar::Header::from_byte_slice(start).cksum().is_ok() {
+    if is_empty || is_full_block && tar::Header::from_byte_slice(start).cksum().is_ok() {
         return Ok(());
     }
     Err(io::Error::other(if start.starts_with(b"\x7fELF") || start.starts_with(b"#!") {

@@ -9,92 +9,95 @@ use std::ops::ControlFlow::{self, Break, Continue};
 
 use multibeam_files::walk_tar;
 
-use crate::limits::{FILE, HEADER, SUITE_LAYERS};
-use crate::unpack::{Budget, too_much};
+use crate::limits::{MAX_FILE_BYTES, MAX_HEADER_BYTES, MAX_SUITE_LAYER_BYTES};
+use crate::unpack::{UnpackBudget, limit_exceeded};
 
 /// How many links lead to a file at most, as in Linux.
-const HOPS: usize = 40;
+const MAX_LINK_DEPTH: usize = 40;
 
 /// What one layer has and removes.
 #[derive(Debug, Default)]
 pub(crate) struct Layer {
     entries: BTreeMap<String, Entry>,
     /// Removed in the layers below.
-    removed: BTreeSet<String>,
+    whiteouts: BTreeSet<String>,
     /// Folders that have nothing of the layers below.
-    emptied: BTreeSet<String>,
+    opaque_dirs: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Entry {
     /// A file, with its number in the archive.
     File(u64),
-    Folder,
-    Symbolic(String),
+    Directory,
+    Symlink(String),
     /// The same file as another one of this layer, or of one below.
-    Hard(String),
+    HardLink(String),
     Other,
 }
 
 /// Where a file is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Found {
+pub(crate) enum FileLookup {
     /// In this layer, counted from the top, with this number in its archive.
     At(usize, u64),
     /// The image does not have it.
     Missing,
     /// The next layer has to be read to know.
-    Deeper,
+    NeedsNextLayer,
 }
 
-enum Look<'a> {
+enum EntryLookup<'a> {
     At(usize, &'a Entry),
     Missing,
-    Deeper,
+    NeedsNextLayer,
 }
 
 impl Layer {
     /// Lists an archive that may be compressed.
-    pub(crate) fn read(packed: impl Read, budget: &mut Budget) -> io::Result<Self> {
+    pub(crate) fn read(packed: impl Read, budget: &mut UnpackBudget) -> io::Result<Self> {
         let (mut layer, mut numbers) = (Self::default(), 0..);
         budget.unpack(packed, |archive, budget| {
-            walk_tar(archive, HEADER, |entry| {
+            walk_tar(archive, MAX_HEADER_BYTES, |entry| {
                 budget.count_entry(&entry)?;
                 let number = numbers.next().unwrap_or_default();
-                if entry.size > FILE {
-                    return Err(too_much(format_args!("files of at most {} GiB", FILE >> 30)));
+                if entry.size > MAX_FILE_BYTES {
+                    return Err(limit_exceeded(format_args!(
+                        "files of at most {} GiB",
+                        MAX_FILE_BYTES >> 30
+                    )));
                 }
-                let Some(path) = clean(entry.path) else { return Ok(()) };
+                let Some(path) = normalize_path(entry.path) else { return Ok(()) };
                 let target = || String::from_utf8_lossy(entry.target).into_owned();
-                let found = match entry.kind {
+                let parsed = match entry.kind {
                     tar::EntryType::Regular
                     | tar::EntryType::Continuous
                     | tar::EntryType::GNUSparse => Entry::File(number),
-                    tar::EntryType::Directory => Entry::Folder,
-                    tar::EntryType::Symlink => Entry::Symbolic(target()),
-                    tar::EntryType::Link => Entry::Hard(follow("", &target())),
+                    tar::EntryType::Directory => Entry::Directory,
+                    tar::EntryType::Symlink => Entry::Symlink(target()),
+                    tar::EntryType::Link => Entry::HardLink(resolve_link("", &target())),
                     _ => Entry::Other,
                 };
-                layer.add(path, found, budget)
+                layer.add(path, parsed, budget)
             })
         })?;
         Ok(layer)
     }
 
-    fn add(&mut self, path: String, entry: Entry, budget: &mut Budget) -> io::Result<()> {
-        let (folder, name) = path.rsplit_once('/').unwrap_or(("", &path));
+    fn add(&mut self, path: String, entry: Entry, budget: &mut UnpackBudget) -> io::Result<()> {
+        let (dir, name) = path.rsplit_once('/').unwrap_or(("", &path));
         if name == ".wh..wh..opq" {
-            self.emptied.insert(folder.to_owned());
+            self.opaque_dirs.insert(dir.to_owned());
         } else if let Some(name) = name.strip_prefix(".wh.") {
-            self.removed.insert(join(folder, name));
+            self.whiteouts.insert(join(dir, name));
         } else {
             // Not every archive lists the folders of its files. Above one that is known, all are.
-            for folder in path.rmatch_indices('/').map(|(end, _)| &path[..end]) {
-                if self.entries.contains_key(folder) {
+            for dir in path.rmatch_indices('/').map(|(end, _)| &path[..end]) {
+                if self.entries.contains_key(dir) {
                     break;
                 }
-                budget.count(folder.len())?;
-                self.entries.insert(folder.to_owned(), Entry::Folder);
+                budget.count_name(dir.len())?;
+                self.entries.insert(dir.to_owned(), Entry::Directory);
             }
             self.entries.insert(path, entry);
         }
@@ -103,126 +106,144 @@ impl Layer {
 
     /// Whether nothing of the layers below can be seen at a path.
     fn hides(&self, path: &str) -> bool {
-        let no_folder =
-            |folder| self.entries.get(folder).is_some_and(|entry| *entry != Entry::Folder);
-        self.removed.contains(path)
-            || above(path).any(|folder| {
-                self.removed.contains(folder) || self.emptied.contains(folder) || no_folder(folder)
+        let is_non_directory =
+            |dir| self.entries.get(dir).is_some_and(|entry| *entry != Entry::Directory);
+        self.whiteouts.contains(path)
+            || ancestors(path).any(|dir| {
+                self.whiteouts.contains(dir)
+                    || self.opaque_dirs.contains(dir)
+                    || is_non_directory(dir)
             })
     }
 }
 
-/// Finds a file in the layers that have been read, the highest first. `whole` says that these are all. The
-/// bytes of each path that is looked up are taken from `lookups`. When none are left, nothing is found.
-pub(crate) fn find(layers: &[Layer], whole: bool, path: &str, lookups: &mut usize) -> Found {
+/// Finds a file in the layers that have been read, the highest first. `has_all_layers` says that these are all. The
+/// bytes of each path that is looked up are taken from `lookup_budget`. When none are left, nothing is found.
+pub(crate) fn find_file(
+    layers: &[Layer],
+    has_all_layers: bool,
+    path: &str,
+    lookup_budget: &mut usize,
+) -> FileLookup {
     let mut path = path.to_owned();
-    for _ in 0..HOPS {
-        match walk(layers, whole, &path, lookups) {
-            Break(found) => return found,
+    for _ in 0..MAX_LINK_DEPTH {
+        match walk(layers, has_all_layers, &path, lookup_budget) {
+            Break(result) => return result,
             Continue(next) => path = next,
         }
     }
-    Found::Missing
+    FileLookup::Missing
 }
 
 /// Walks along a path. At a symbolic link, returns the path to continue with.
 fn walk(
     layers: &[Layer],
-    whole: bool,
+    has_all_layers: bool,
     path: &str,
-    lookups: &mut usize,
-) -> ControlFlow<Found, String> {
+    lookup_budget: &mut usize,
+) -> ControlFlow<FileLookup, String> {
     let ends = path.match_indices('/').map(|(end, _)| end).chain([path.len()]);
-    for (here, rest) in ends.map(|end| path.split_at(end)) {
-        let (layer, entry) = match settled(layers, whole, here, lookups) {
-            Look::At(layer, entry) => (layer, entry),
-            Look::Missing => return Break(Found::Missing),
-            Look::Deeper => return Break(Found::Deeper),
+    for (prefix, rest) in ends.map(|end| path.split_at(end)) {
+        let (layer, entry) = match resolve_entry(layers, has_all_layers, prefix, lookup_budget) {
+            EntryLookup::At(layer, entry) => (layer, entry),
+            EntryLookup::Missing => return Break(FileLookup::Missing),
+            EntryLookup::NeedsNextLayer => return Break(FileLookup::NeedsNextLayer),
         };
         match entry {
-            Entry::Folder if !rest.is_empty() => {}
-            Entry::File(number) if rest.is_empty() => return Break(Found::At(layer, *number)),
-            Entry::Symbolic(target) => return Continue(format!("{}{rest}", follow(here, target))),
+            Entry::Directory if !rest.is_empty() => {}
+            Entry::File(number) if rest.is_empty() => return Break(FileLookup::At(layer, *number)),
+            Entry::Symlink(target) => {
+                return Continue(format!("{}{rest}", resolve_link(prefix, target)));
+            }
             _ => break,
         }
     }
-    Break(Found::Missing)
+    Break(FileLookup::Missing)
 }
 
 /// What is at a path, with hard links followed.
-fn settled<'a>(layers: &'a [Layer], whole: bool, path: &str, lookups: &mut usize) -> Look<'a> {
-    let mut found = look(layers, 0, whole, path, lookups);
-    for _ in 0..HOPS {
-        let Look::At(layer, Entry::Hard(target)) = found else { return found };
-        found = look(layers, layer, whole, target, lookups);
+fn resolve_entry<'a>(
+    layers: &'a [Layer],
+    has_all_layers: bool,
+    path: &str,
+    lookup_budget: &mut usize,
+) -> EntryLookup<'a> {
+    let mut result = find_entry(layers, 0, has_all_layers, path, lookup_budget);
+    for _ in 0..MAX_LINK_DEPTH {
+        let EntryLookup::At(layer, Entry::HardLink(target)) = result else { return result };
+        result = find_entry(layers, layer, has_all_layers, target, lookup_budget);
     }
-    Look::Missing
+    EntryLookup::Missing
 }
 
 /// What is at a path, from some layer down.
-fn look<'a>(
+fn find_entry<'a>(
     layers: &'a [Layer],
     from: usize,
-    whole: bool,
+    has_all_layers: bool,
     path: &str,
-    lookups: &mut usize,
-) -> Look<'a> {
+    lookup_budget: &mut usize,
+) -> EntryLookup<'a> {
     for (number, layer) in layers.iter().enumerate().skip(from) {
-        *lookups = lookups.saturating_sub(path.len() + 1);
-        if *lookups == 0 {
-            return Look::Missing;
+        *lookup_budget = lookup_budget.saturating_sub(path.len() + 1);
+        if *lookup_budget == 0 {
+            return EntryLookup::Missing;
         }
         if let Some(entry) = layer.entries.get(path) {
-            return Look::At(number, entry);
+            return EntryLookup::At(number, entry);
         }
         if layer.hides(path) {
-            return Look::Missing;
+            return EntryLookup::Missing;
         }
     }
-    if whole { Look::Missing } else { Look::Deeper }
+    if has_all_layers { EntryLookup::Missing } else { EntryLookup::NeedsNextLayer }
 }
 
 /// Why a file could not be copied.
 #[derive(Debug)]
-pub(crate) enum Stopped {
+pub(crate) enum ExtractError {
     Reading(io::Error),
     Writing(io::Error),
 }
 
 /// Copies the file with a number out of a layer, whose headers [`Layer::read`] has accepted.
-pub(crate) fn copy(packed: impl Read, number: u64, to: &mut impl Write) -> Result<(), Stopped> {
-    let copy = |archive: &mut dyn Read, _: &mut Budget| Ok(copy_entry(archive, number, to));
-    Budget::new(SUITE_LAYERS).unpack(packed, copy).map_err(Stopped::Reading)?
+pub(crate) fn extract_file(
+    packed: impl Read,
+    number: u64,
+    to: &mut impl Write,
+) -> Result<(), ExtractError> {
+    let copy = |archive: &mut dyn Read, _: &mut UnpackBudget| Ok(copy_entry(archive, number, to));
+    UnpackBudget::new(MAX_SUITE_LAYER_BYTES).unpack(packed, copy).map_err(ExtractError::Reading)?
 }
 
-fn copy_entry(archive: impl Read, number: u64, to: &mut impl Write) -> Result<(), Stopped> {
+fn copy_entry(archive: impl Read, number: u64, to: &mut impl Write) -> Result<(), ExtractError> {
     let mut archive = tar::Archive::new(archive);
-    let mut entries = (0..).zip(archive.entries().map_err(Stopped::Reading)?);
+    let mut entries = (0..).zip(archive.entries().map_err(ExtractError::Reading)?);
     let Some((_, entry)) = entries.find(|(at, _)| *at == number) else {
-        return Err(Stopped::Reading(io::ErrorKind::UnexpectedEof.into()));
+        return Err(ExtractError::Reading(io::ErrorKind::UnexpectedEof.into()));
     };
-    let mut entry = entry.map_err(Stopped::Reading)?;
+    let mut entry = entry.map_err(ExtractError::Reading)?;
     let mut buffer = vec![0; 1 << 16];
     loop {
-        match entry.read(&mut buffer).map_err(Stopped::Reading)? {
+        match entry.read(&mut buffer).map_err(ExtractError::Reading)? {
             0 => return Ok(()),
-            read => to.write_all(&buffer[..read]).map_err(Stopped::Writing)?,
+            read => to.write_all(&buffer[..read]).map_err(ExtractError::Writing)?,
         }
     }
 }
 
 /// A path in an archive, without `./` and the like. One with `..` or with other bytes than text has no use.
-pub(crate) fn clean(path: &[u8]) -> Option<String> {
+pub(crate) fn normalize_path(path: &[u8]) -> Option<String> {
     let path = std::str::from_utf8(path).ok()?;
     let parts: Vec<&str> = path.split('/').filter(|part| !["", "."].contains(part)).collect();
     (!parts.is_empty() && !parts.contains(&"..")).then(|| parts.join("/"))
 }
 
 /// Where a link at a path leads. Nothing is above the top.
-pub(crate) fn follow(link: &str, target: &str) -> String {
-    let folder = link.rsplit_once('/').map_or("", |(folder, _)| folder);
-    let folder = if target.starts_with('/') { "" } else { folder };
-    let mut path: Vec<&str> = folder.split('/').filter(|part| !part.is_empty()).collect();
+pub(crate) fn resolve_link(link: &str, target: &str) -> String {
+    let dir = link.rsplit_once('/').map_or("", |(dir, _)| dir);
+    let dir = if target.starts_with('/') { "" } else { dir };
+    let mut path: Vec<&str> = dir.split('/').filter(|part| !part.is_empty()).collect();
     for part in target.split('/') {
         match part {
             "" | "." => {}
@@ -234,12 +255,12 @@ pub(crate) fn follow(link: &str, target: &str) -> String {
 }
 
 /// The folders above a path, the top (`""`) included.
-fn above(path: &str) -> impl Iterator<Item = &str> {
+fn ancestors(path: &str) -> impl Iterator<Item = &str> {
     [""].into_iter().chain(path.match_indices('/').map(|(end, _)| &path[..end]))
 }
 
-fn join(folder: &str, name: &str) -> String {
-    if folder.is_empty() { name.to_owned() } else { format!("{folder}/{name}") }
+fn join(dir: &str, name: &str) -> String {
+    if dir.is_empty() { name.to_owned() } else { format!("{dir}/{name}") }
 }
 
 #[cfg(test)]
@@ -250,8 +271,8 @@ mod tests {
 
     use super::*;
 
-    fn find(layers: &[Layer], whole: bool, path: &str) -> Found {
-        super::find(layers, whole, path, &mut 10_000)
+    fn find(layers: &[Layer], has_all_layers: bool, path: &str) -> FileLookup {
+        super::find_file(layers, has_all_layers, path, &mut 10_000)
     }
 
     /// A layer out of `path`, `path/`, `path -> target`, and `path = target`. Files are numbered.
@@ -259,41 +280,41 @@ mod tests {
         let mut layer = Layer::default();
         for (number, line) in (0..).zip(lines) {
             let (path, entry) = if let Some((path, target)) = line.split_once(" -> ") {
-                (path, Entry::Symbolic(target.to_owned()))
+                (path, Entry::Symlink(target.to_owned()))
             } else if let Some((path, target)) = line.split_once(" = ") {
-                (path, Entry::Hard(target.to_owned()))
+                (path, Entry::HardLink(target.to_owned()))
             } else if let Some(path) = line.strip_suffix('/') {
-                (path, Entry::Folder)
+                (path, Entry::Directory)
             } else {
                 (*line, Entry::File(number))
             };
-            layer.add(path.to_owned(), entry, &mut Budget::new(0)).unwrap();
+            layer.add(path.to_owned(), entry, &mut UnpackBudget::new(0)).unwrap();
         }
         layer
     }
 
-    fn found(layers: &[&[&str]], path: &str) -> Found {
+    fn find_in(layers: &[&[&str]], path: &str) -> FileLookup {
         let layers: Vec<Layer> = layers.iter().map(|lines| layer(lines)).collect();
         find(&layers, true, path)
     }
 
     #[test]
     fn the_highest_layer_wins_and_the_last_entry_in_it() {
-        assert_eq!(found(&[&["x"], &["a/b", "a/b"], &["a/b"]], "a/b"), Found::At(1, 1));
-        assert_eq!(found(&[&["a/"], &["a/b"]], "a/b"), Found::At(1, 0));
-        assert_eq!(found(&[&["a/c"]], "a/b"), Found::Missing);
-        assert_eq!(found(&[&["a/b/"]], "a/b"), Found::Missing);
+        assert_eq!(find_in(&[&["x"], &["a/b", "a/b"], &["a/b"]], "a/b"), FileLookup::At(1, 1));
+        assert_eq!(find_in(&[&["a/"], &["a/b"]], "a/b"), FileLookup::At(1, 0));
+        assert_eq!(find_in(&[&["a/c"]], "a/b"), FileLookup::Missing);
+        assert_eq!(find_in(&[&["a/b/"]], "a/b"), FileLookup::Missing);
     }
 
     #[test]
-    fn what_was_removed_is_missing() {
+    fn whiteouts_hide_files_in_lower_layers() {
         for top in [&["a/.wh.b"][..], &[".wh.a"], &["a/.wh..wh..opq"], &[".wh..wh..opq"], &["a"]] {
-            assert_eq!(found(&[top, &["a/b"]], "a/b"), Found::Missing, "{top:?}");
+            assert_eq!(find_in(&[top, &["a/b"]], "a/b"), FileLookup::Missing, "{top:?}");
         }
-        let again = found(&[&[".wh.a", "a/b"], &["a/b"]], "a/b");
-        assert_eq!(again, Found::At(0, 1), "removed below, and made again");
-        let between = found(&[&["a/c"], &["a"], &["a/b"]], "a/b");
-        assert_eq!(between, Found::Missing, "the folder was a file in between");
+        let again = find_in(&[&[".wh.a", "a/b"], &["a/b"]], "a/b");
+        assert_eq!(again, FileLookup::At(0, 1), "removed below, and made again");
+        let between = find_in(&[&["a/c"], &["a"], &["a/b"]], "a/b");
+        assert_eq!(between, FileLookup::Missing, "the folder was a file in between");
     }
 
     #[test]
@@ -305,20 +326,20 @@ mod tests {
             (&["a = c/b", "c/b"], "a"),
             (&["a = l", "b", "l -> b"], "a"),
         ] {
-            assert!(matches!(found(&[lines], path), Found::At(0, _)), "{lines:?}");
+            assert!(matches!(find_in(&[lines], path), FileLookup::At(0, _)), "{lines:?}");
         }
-        assert_eq!(found(&[&["a = b"], &["b"]], "a"), Found::At(1, 0), "in the layer below");
-        assert_eq!(found(&[&["a -> b", "b -> a"]], "a"), Found::Missing);
-        assert_eq!(found(&[&["a = b", "b = a"]], "a"), Found::Missing);
-        assert_eq!(found(&[&["a -> missing"]], "a"), Found::Missing);
+        assert_eq!(find_in(&[&["a = b"], &["b"]], "a"), FileLookup::At(1, 0), "in the layer below");
+        assert_eq!(find_in(&[&["a -> b", "b -> a"]], "a"), FileLookup::Missing);
+        assert_eq!(find_in(&[&["a = b", "b = a"]], "a"), FileLookup::Missing);
+        assert_eq!(find_in(&[&["a -> missing"]], "a"), FileLookup::Missing);
     }
 
     #[test]
     fn no_more_layers_are_read_than_needed() {
         let top = [layer(&["a/b", "a/.wh.c"])];
-        assert_eq!(find(&top, false, "a/b"), Found::At(0, 0));
-        assert_eq!(find(&top, false, "a/c"), Found::Missing);
-        assert_eq!(find(&top, false, "a/d"), Found::Deeper);
+        assert_eq!(find(&top, false, "a/b"), FileLookup::At(0, 0));
+        assert_eq!(find(&top, false, "a/c"), FileLookup::Missing);
+        assert_eq!(find(&top, false, "a/d"), FileLookup::NeedsNextLayer);
     }
 
     /// An archive with a folder, a file, and links.
@@ -350,11 +371,11 @@ mod tests {
                 let at = at.index(bytes.len());
                 bytes[at] = byte;
             }
-            let _ = copy(&*bytes, 1, &mut io::sink());
-            if let Ok(layer) = Layer::read(&*bytes, &mut Budget::new(SUITE_LAYERS)) {
+            let _ = extract_file(&*bytes, 1, &mut io::sink());
+            if let Ok(layer) = Layer::read(&*bytes, &mut UnpackBudget::new(MAX_SUITE_LAYER_BYTES)) {
                 let layers = [layer];
                 for path in ["a/b", "c/b", "x"] {
-                    prop_assert_ne!(find(&layers, true, path), Found::Deeper);
+                    prop_assert_ne!(find(&layers, true, path), FileLookup::NeedsNextLayer);
                 }
             }
         }
@@ -362,9 +383,9 @@ mod tests {
 
     #[test]
     fn paths_cannot_leave_the_image() {
-        assert_eq!(clean(b"./usr//bin/"), Some("usr/bin".to_owned()));
+        assert_eq!(normalize_path(b"./usr//bin/"), Some("usr/bin".to_owned()));
         for path in [&b"../x"[..], b"a/../../x", b"", b"./", b"\xff"] {
-            assert_eq!(clean(path), None);
+            assert_eq!(normalize_path(path), None);
         }
     }
 }

@@ -10,57 +10,59 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::error::ImageError;
-use crate::files::{Files, Piece, open_archive};
-use crate::limits::{ALL_JSON, ARCHIVE, IMAGES, JSON, LAYERS};
-use crate::manifest::{Content, Descriptor, Digest, IMAGE, Manifest};
+use crate::files::{FileSlice, FileTree, open_archive};
+use crate::limits::{
+    MAX_ARCHIVE_BYTES, MAX_IMAGES, MAX_JSON_BYTES, MAX_LAYERS, MAX_TOTAL_JSON_BYTES,
+};
+use crate::manifest::{Descriptor, Digest, Manifest, ManifestContent, OCI_IMAGE};
 use crate::names;
-use crate::release::{choose_tag, of_tag};
-use crate::unpack::{Budget, too_much};
+use crate::release::{choose_tag, release_from_tag};
+use crate::unpack::{UnpackBudget, limit_exceeded};
 
 /// The file that lists the images of an OCI layout.
 pub(crate) const INDEX_FILE: &str = "index.json";
 
 /// The annotations with the name of an image: the whole one, which some programs write, and one that often is
 /// only a tag.
-pub(crate) const WHOLE_NAME: &str = "io.containerd.image.name";
-pub(crate) const NAME: &str = "org.opencontainers.image.ref.name";
+pub(crate) const FULL_NAME_ANNOTATION: &str = "io.containerd.image.name";
+pub(crate) const REF_NAME_ANNOTATION: &str = "org.opencontainers.image.ref.name";
 
 /// The registry in the name of a conformance image for which a layout has only a tag, or no name at all.
-const UNNAMED: &str = "localhost";
+const PLACEHOLDER_REGISTRY: &str = "localhost";
 
 /// How many images are named instead of one that is missing.
-const NAMED: usize = 3;
+const MAX_SUGGESTIONS: usize = 3;
 
 /// Images in a folder or an archive.
 #[derive(Debug)]
 pub(crate) struct Layout {
     /// What messages call the layout.
     name: String,
-    files: Files,
-    images: Vec<Listed>,
+    files: FileTree,
+    images: Vec<LayoutImage>,
     /// Blobs with other names than in an OCI layout.
-    elsewhere: BTreeMap<Digest, String>,
+    docker_blob_paths: BTreeMap<Digest, String>,
     /// Manifests that an archive of `docker save` lacks.
-    made: BTreeMap<Digest, Bytes>,
+    generated_manifests: BTreeMap<Digest, Bytes>,
 }
 
 /// An image in a layout.
 #[derive(Clone, Debug)]
-pub(crate) struct Listed {
+pub(crate) struct LayoutImage {
     pub(crate) names: Vec<String>,
     pub(crate) digest: Digest,
 }
 
-impl Listed {
+impl LayoutImage {
     /// Its names that have a registry or a path. A conformance image gets one if it has none.
-    pub(crate) fn whole_names(&self) -> Vec<String> {
-        let is_whole = |name: &&String| name.contains('/') && names::image(name).is_ok();
-        let whole = Vec::from_iter(self.names.iter().filter(is_whole).cloned());
-        if !whole.is_empty() {
-            return whole;
+    pub(crate) fn full_names(&self) -> Vec<String> {
+        let is_full = |name: &&String| name.contains('/') && names::parse_image(name).is_ok();
+        let full = Vec::from_iter(self.names.iter().filter(is_full).cloned());
+        if !full.is_empty() {
+            return full;
         }
         let tags = self.names.iter().filter_map(|name| possible_suite_tag(name));
-        tags.map(|tag| names::suite_name(UNNAMED, tag)).collect()
+        tags.map(|tag| names::conformance_image_name(PLACEHOLDER_REGISTRY, tag)).collect()
     }
 }
 
@@ -69,14 +71,14 @@ impl Listed {
 fn possible_suite_tag(name: &str) -> Option<&str> {
     let last = name.rsplit('/').next()?;
     let (repository, tag) = last.split_once(':').unwrap_or(("conformance", last));
-    (repository.starts_with("conformance") && of_tag(tag).is_some()).then_some(tag)
+    (repository.starts_with("conformance") && release_from_tag(tag).is_some()).then_some(tag)
 }
 
 impl Layout {
     /// Opens a folder or an archive. A compressed archive is unpacked to `scratch` first.
     pub(crate) fn open(path: &Path, scratch: &Path) -> Result<Self, ImageError> {
         let files = if path.is_dir() {
-            Files::Folder(path.to_owned())
+            FileTree::Directory(path.to_owned())
         } else {
             open_archive(path, scratch).map_err(ImageError::read(path))?
         };
@@ -84,8 +86,8 @@ impl Layout {
             name: path.display().to_string(),
             files,
             images: Vec::new(),
-            elsewhere: BTreeMap::new(),
-            made: BTreeMap::new(),
+            docker_blob_paths: BTreeMap::new(),
+            generated_manifests: BTreeMap::new(),
         };
         // `docker save` writes both files today. The first one says more.
         if let Ok(index) = layout.files.open(INDEX_FILE) {
@@ -99,12 +101,12 @@ impl Layout {
         Ok(layout)
     }
 
-    pub(crate) fn images(&self) -> &[Listed] {
+    pub(crate) fn images(&self) -> &[LayoutImage] {
         &self.images
     }
 
     /// The images that may be conformance images, by their tags.
-    pub(crate) fn suite_tags(&self) -> impl Iterator<Item = (&str, &Listed)> {
+    pub(crate) fn suite_tags(&self) -> impl Iterator<Item = (&str, &LayoutImage)> {
         self.images.iter().flat_map(|image| {
             image.names.iter().filter_map(move |name| Some((possible_suite_tag(name)?, image)))
         })
@@ -112,25 +114,34 @@ impl Layout {
 
     /// The conformance image with a tag, and a whole name for it. A single image without a
     /// release in its name is taken for it.
-    pub(crate) fn suite(&self, wanted: &str) -> Result<(String, &Digest), ImageError> {
-        let has_release = |name: &String| name.rsplit([':', '/']).next().and_then(of_tag).is_some();
-        let (tag, image) = match (choose_tag(wanted, self.suite_tags()), self.images.as_slice()) {
-            (Some(found), _) => found,
-            (None, [only]) if !only.names.iter().any(has_release) => (wanted, only),
-            (None, _) => return Err(self.lacks(wanted)),
-        };
-        let own = image.whole_names().into_iter().find(|name| names::suite_tag(name) == Some(tag));
-        Ok((own.unwrap_or_else(|| names::suite_name(UNNAMED, tag)), &image.digest))
+    pub(crate) fn find_conformance_image(
+        &self,
+        requested_tag: &str,
+    ) -> Result<(String, &Digest), ImageError> {
+        let has_release =
+            |name: &String| name.rsplit([':', '/']).next().and_then(release_from_tag).is_some();
+        let (tag, image) =
+            match (choose_tag(requested_tag, self.suite_tags()), self.images.as_slice()) {
+                (Some(chosen), _) => chosen,
+                (None, [only]) if !only.names.iter().any(has_release) => (requested_tag, only),
+                (None, _) => return Err(self.missing_suite_error(requested_tag)),
+            };
+        let full_name =
+            image.full_names().into_iter().find(|name| names::suite_tag(name) == Some(tag));
+        Ok((
+            full_name.unwrap_or_else(|| names::conformance_image_name(PLACEHOLDER_REGISTRY, tag)),
+            &image.digest,
+        ))
     }
 
-    fn lacks(&self, tag: &str) -> ImageError {
+    fn missing_suite_error(&self, tag: &str) -> ImageError {
         let mut names = Vec::from_iter(self.images.iter().filter_map(|image| image.names.first()));
         if names.iter().any(|name| possible_suite_tag(name).is_some()) {
             names.retain(|name| possible_suite_tag(name).is_some());
         }
         let others = match Vec::from_iter(names.into_iter().cloned()).as_slice() {
             [] => " (hint: its images have no names)".to_owned(),
-            names if names.len() > NAMED => {
+            names if names.len() > MAX_SUGGESTIONS => {
                 format!(" (hint: it has {} other images)", self.images.len())
             }
             names => format!(" (hint: it has {})", names.join(", ")),
@@ -139,12 +150,12 @@ impl Layout {
     }
 
     /// The entries of `index.json`, and all blobs. The old format of `docker save` has neither.
-    pub(crate) fn contents(&self) -> Result<(Vec<Value>, Vec<Digest>), ImageError> {
+    pub(crate) fn index_entries_and_blobs(&self) -> Result<(Vec<Value>, Vec<Digest>), ImageError> {
         #[derive(Deserialize)]
         struct Index {
             manifests: Vec<Value>,
         }
-        let (Ok(index), Files::Archive { members, .. }) =
+        let (Ok(index), FileTree::Archive { members, .. }) =
             (self.files.open(INDEX_FILE), &self.files)
         else {
             return Err(ImageError::malformed(&self.name, "expected an OCI archive"));
@@ -156,78 +167,84 @@ impl Layout {
 
     /// Reads a manifest.
     pub(crate) fn manifest(&self, digest: &Digest) -> Result<Manifest, ImageError> {
-        if let Some(bytes) = self.made.get(digest) {
-            return Manifest::read(&self.name, bytes.clone());
+        if let Some(bytes) = self.generated_manifests.get(digest) {
+            return Manifest::parse(&self.name, bytes.clone());
         }
-        let bytes = self.blob(digest, JSON)?.bytes();
+        let bytes = self.blob(digest, MAX_JSON_BYTES)?.read_to_vec();
         let bytes = bytes.map_err(|error| ImageError::malformed(&self.name, error))?;
-        Manifest::read(&self.name, bytes.into())
+        Manifest::parse(&self.name, bytes.into())
     }
 
-    pub(crate) fn has(&self, digest: &Digest) -> bool {
+    pub(crate) fn has_blob(&self, digest: &Digest) -> bool {
         self.files.open(&self.path(digest)).is_ok()
     }
 
     /// Opens a blob of at most this many bytes, and checks its content.
-    pub(crate) fn blob(&self, digest: &Digest, most: u64) -> Result<Piece, ImageError> {
+    pub(crate) fn blob(&self, digest: &Digest, max_bytes: u64) -> Result<FileSlice, ImageError> {
         let path = self.path(digest);
         let failed = |error| ImageError::malformed(&self.name, format!("{path}: {error}"));
-        let piece = self.files.open(&path).and_then(|piece| piece.at_most(most)).map_err(failed)?;
-        let found = piece.digest().map_err(failed)?;
-        if found != *digest {
+        let slice =
+            self.files.open(&path).and_then(|slice| slice.check_size(max_bytes)).map_err(failed)?;
+        let actual = slice.digest().map_err(failed)?;
+        if actual != *digest {
             return Err(ImageError::Digest {
                 what: format!("{path} in {}", self.name),
                 expected: digest.to_string(),
-                found: found.to_string(),
+                found: actual.to_string(),
             });
         }
         // `docker save` lists no digest of a compressed layer. Ours was made of the file as it is, and proves nothing.
-        if self.elsewhere.contains_key(digest) && piece.compression().map_err(failed)?.is_some() {
-            Budget::new(ARCHIVE)
-                .unpack(piece.reader(), |content, _| io::copy(content, &mut io::sink()))
+        if self.docker_blob_paths.contains_key(digest)
+            && slice.compression().map_err(failed)?.is_some()
+        {
+            UnpackBudget::new(MAX_ARCHIVE_BYTES)
+                .unpack(slice.reader(), |content, _| io::copy(content, &mut io::sink()))
                 .map_err(failed)?;
         }
-        Ok(piece)
+        Ok(slice)
     }
 
     fn path(&self, digest: &Digest) -> String {
-        self.elsewhere.get(digest).cloned().unwrap_or_else(|| blob_path(digest))
+        self.docker_blob_paths.get(digest).cloned().unwrap_or_else(|| blob_path(digest))
     }
 
-    fn too_much(&self, expected: impl std::fmt::Display) -> ImageError {
-        ImageError::malformed(&self.name, too_much(expected))
+    fn limit_error(&self, expected: impl std::fmt::Display) -> ImageError {
+        ImageError::malformed(&self.name, limit_exceeded(expected))
     }
 
-    fn json<T: for<'a> Deserialize<'a>>(&self, file: &Piece) -> Result<T, ImageError> {
-        let bytes = file.bytes().map_err(|error| ImageError::malformed(&self.name, error))?;
+    fn json<T: for<'a> Deserialize<'a>>(&self, file: &FileSlice) -> Result<T, ImageError> {
+        let bytes = file.read_to_vec().map_err(|error| ImageError::malformed(&self.name, error))?;
         serde_json::from_slice(&bytes).map_err(|error| ImageError::malformed(&self.name, error))
     }
 
-    fn read_index(&mut self, index: &Piece) -> Result<(), ImageError> {
-        let bytes = index.bytes().map_err(|error| ImageError::malformed(&self.name, error))?;
-        let index = Manifest::read(&self.name, bytes.into())?;
-        let Content::Index(images) = index.content else {
+    fn read_index(&mut self, index: &FileSlice) -> Result<(), ImageError> {
+        let bytes =
+            index.read_to_vec().map_err(|error| ImageError::malformed(&self.name, error))?;
+        let index = Manifest::parse(&self.name, bytes.into())?;
+        let ManifestContent::Index(images) = index.content else {
             return Err(ImageError::malformed(&self.name, "index.json lists no images"));
         };
-        let mut places = BTreeMap::new();
+        let mut positions = BTreeMap::new();
         for Descriptor { digest, annotations, .. } in images {
-            let names = [WHOLE_NAME, NAME].into_iter().filter_map(|key| annotations.get(key));
+            let names = [FULL_NAME_ANNOTATION, REF_NAME_ANNOTATION]
+                .into_iter()
+                .filter_map(|key| annotations.get(key));
             let names: Vec<String> = names.cloned().collect();
             // An image with two tags is listed twice.
-            let place = *places.entry(digest.clone()).or_insert(self.images.len());
-            match self.images.get_mut(place) {
-                Some(known) => known.names.extend(names),
-                None => self.images.push(Listed { names, digest }),
+            let position = *positions.entry(digest.clone()).or_insert(self.images.len());
+            match self.images.get_mut(position) {
+                Some(existing) => existing.names.extend(names),
+                None => self.images.push(LayoutImage { names, digest }),
             }
         }
         Ok(())
     }
 
     /// Makes manifests for the images of `docker save`.
-    fn read_docker(&mut self, list: &Piece) -> Result<(), ImageError> {
+    fn read_docker(&mut self, list: &FileSlice) -> Result<(), ImageError> {
         #[derive(Deserialize)]
         #[serde(rename_all = "PascalCase")]
-        struct Saved {
+        struct DockerSaveEntry {
             config: String,
             repo_tags: Option<Vec<String>>,
             layers: Vec<String>,
@@ -240,40 +257,45 @@ impl Layout {
         struct Rootfs {
             diff_ids: Vec<Digest>,
         }
-        let all: Vec<Saved> = self.json(list)?;
-        let names = all.iter().map(|saved| saved.repo_tags.as_ref().map_or(1, Vec::len).max(1));
-        if names.sum::<usize>() > IMAGES {
-            return Err(self.too_much(format_args!("at most {IMAGES} images")));
+        let entries: Vec<DockerSaveEntry> = self.json(list)?;
+        let names = entries.iter().map(|saved| saved.repo_tags.as_ref().map_or(1, Vec::len).max(1));
+        if names.sum::<usize>() > MAX_IMAGES {
+            return Err(self.limit_error(format_args!("at most {MAX_IMAGES} images")));
         }
         // Images share layers. Each is read once.
-        let (mut digests, mut configs) = (BTreeMap::new(), 0);
-        for saved in all {
+        let (mut digests, mut config_bytes) = (BTreeMap::new(), 0);
+        for saved in entries {
             let failed = |error| ImageError::malformed(&self.name, error);
             let config = self.files.open(&saved.config).map_err(failed)?;
             let Config { rootfs } = self.json(&config)?;
             let config_digest = config.digest().map_err(failed)?;
-            configs += config.len();
-            if configs > ALL_JSON {
-                let most = ALL_JSON >> 20;
-                return Err(self.too_much(format_args!("at most {most} MiB of configurations")));
+            config_bytes += config.len();
+            if config_bytes > MAX_TOTAL_JSON_BYTES {
+                let limit_mib = MAX_TOTAL_JSON_BYTES >> 20;
+                return Err(
+                    self.limit_error(format_args!("at most {limit_mib} MiB of configurations"))
+                );
             }
-            if saved.layers.len() > LAYERS {
-                return Err(self.too_much(format_args!("at most {LAYERS} layers")));
+            if saved.layers.len() > MAX_LAYERS {
+                return Err(self.limit_error(format_args!("at most {MAX_LAYERS} layers")));
             }
             if rootfs.diff_ids.len() != saved.layers.len() {
                 return Err(ImageError::malformed(&self.name, "its image lacks layers"));
             }
             let mut layers = Vec::new();
-            for (path, plain) in saved.layers.into_iter().zip(rootfs.diff_ids) {
+            for (path, diff_id) in saved.layers.into_iter().zip(rootfs.diff_ids) {
                 let failed = |error| ImageError::malformed(&self.name, format!("{path}: {error}"));
                 let layer = self.files.open(&path).map_err(failed)?;
                 let (kind, digest) = match layer.compression().map_err(failed)? {
-                    None => ("", plain),
+                    None => ("", diff_id),
                     Some(kind) => match digests.entry(layer.identity().map_err(failed)?) {
-                        Entry::Occupied(known) => (kind.suffix(), Digest::clone(known.get())),
-                        Entry::Vacant(new) => {
-                            (kind.suffix(), new.insert(layer.digest().map_err(failed)?).clone())
+                        Entry::Occupied(cached) => {
+                            (kind.media_type_suffix(), Digest::clone(cached.get()))
                         }
+                        Entry::Vacant(new) => (
+                            kind.media_type_suffix(),
+                            new.insert(layer.digest().map_err(failed)?).clone(),
+                        ),
                     },
                 };
                 layers.push(json!({
@@ -281,11 +303,11 @@ impl Layout {
                     "digest": digest,
                     "size": layer.len(),
                 }));
-                self.elsewhere.insert(digest, path);
+                self.docker_blob_paths.insert(digest, path);
             }
             let manifest = json!({
                 "schemaVersion": 2,
-                "mediaType": IMAGE,
+                "mediaType": OCI_IMAGE,
                 "config": {
                     "mediaType": "application/vnd.oci.image.config.v1+json",
                     "digest": config_digest,
@@ -293,11 +315,11 @@ impl Layout {
                 },
                 "layers": layers,
             });
-            self.elsewhere.insert(config_digest, saved.config);
+            self.docker_blob_paths.insert(config_digest, saved.config);
             let bytes = Bytes::from(manifest.to_string());
             let digest = Digest::from_content(&bytes);
-            self.made.insert(digest.clone(), bytes);
-            self.images.push(Listed { names: saved.repo_tags.unwrap_or_default(), digest });
+            self.generated_manifests.insert(digest.clone(), bytes);
+            self.images.push(LayoutImage { names: saved.repo_tags.unwrap_or_default(), digest });
         }
         Ok(())
     }

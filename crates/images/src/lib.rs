@@ -7,6 +7,7 @@
 //! nothing: what a killed process leaves is removed by the next one.
 
 mod cache;
+mod compat;
 mod error;
 mod extract;
 mod files;
@@ -34,21 +35,23 @@ pub use extract::Progress;
 #[doc(hidden)]
 pub use fuzzing::read_as_anything;
 pub use mirror::{
-    MirrorEvent, MirrorTarget, Mirrored, Mirroring, PlannedCopy, images_in, mirror, mirror_as,
+    MirrorEvent, MirrorOutcome, MirrorTarget, Mirroring, PlannedCopy, images_in, mirror, mirror_as,
     mirror_with, plan,
 };
-pub use names::{in_repo_list, repo_list, stays, usual_repo_list};
+pub use names::{in_repo_list, must_not_be_mirrored, repo_list, usual_repo_list};
 pub use registry::RegistryAccess;
 pub use release::release_of;
 pub use source::SuiteSource;
 pub use suite::{suite, suite_with};
 
+pub use crate::compat::root_names::*;
+
 /// For the other crates of Multibeam. It may change in any release.
 #[doc(hidden)]
 pub mod internal {
     pub use crate::mirror::mirror_release;
-    pub use crate::names::{OFFICIAL, suite_name, suite_tag};
-    pub use crate::registry::web::download;
-    pub use crate::scratch::Scratch;
-    pub use crate::suite::{binaries, substitute_patch, suite_image};
+    pub use crate::names::{OFFICIAL_REGISTRY, conformance_image_name, suite_tag};
+    pub use crate::registry::web::download_small_file;
+    pub use crate::scratch::LockedTempDir;
+    pub use crate::suite::{binaries_dir, fallback_patch_release, suite_image};
 }

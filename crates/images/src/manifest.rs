@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use crate::error::ImageError;
-use crate::limits::{BLOB, IMAGES, LAYERS};
-use crate::unpack::too_much;
+use crate::limits::{MAX_BLOB_BYTES, MAX_IMAGES, MAX_LAYERS};
+use crate::unpack::limit_exceeded;
 
 /// The SHA-256 of some content, as `sha256:` and 64 hexadecimal digits. So it is also safe in paths.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -45,12 +45,12 @@ pub(crate) struct Manifest {
     pub(crate) bytes: Bytes,
     pub(crate) digest: Digest,
     pub(crate) media_type: String,
-    pub(crate) content: Content,
+    pub(crate) content: ManifestContent,
 }
 
 /// What a manifest lists.
 #[derive(Clone, Debug)]
-pub(crate) enum Content {
+pub(crate) enum ManifestContent {
     /// An image for one platform. The lowest layer is the first.
     Image { config: Descriptor, layers: Vec<Descriptor> },
     /// Images for several platforms.
@@ -58,8 +58,8 @@ pub(crate) enum Content {
 }
 
 /// The kinds of manifests that can be read.
-pub(crate) const INDEX: &str = "application/vnd.oci.image.index.v1+json";
-pub(crate) const IMAGE: &str = "application/vnd.oci.image.manifest.v1+json";
+pub(crate) const OCI_INDEX: &str = "application/vnd.oci.image.index.v1+json";
+pub(crate) const OCI_IMAGE: &str = "application/vnd.oci.image.manifest.v1+json";
 pub(crate) const DOCKER_INDEX: &str = "application/vnd.docker.distribution.manifest.list.v2+json";
 pub(crate) const DOCKER_IMAGE: &str = "application/vnd.docker.distribution.manifest.v2+json";
 
@@ -67,10 +67,10 @@ pub(crate) const DOCKER_IMAGE: &str = "application/vnd.docker.distribution.manif
 
 impl Digest {
     pub(crate) fn from_content(bytes: &[u8]) -> Self {
-        Self::finish(Sha256::new_with_prefix(bytes))
+        Self::from_hasher(Sha256::new_with_prefix(bytes))
     }
 
-    pub(crate) fn finish(hash: Sha256) -> Self {
+    pub(crate) fn from_hasher(hash: Sha256) -> Self {
         Self(format!("sha256:{}", hex::encode(hash.finalize())))
     }
 
@@ -118,12 +118,12 @@ impl Platform {
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let mut parts = text.split('/').map(str::to_owned);
         let (os, architecture, variant) = (parts.next()?, parts.next()?, parts.next());
-        let good = !os.is_empty() && !architecture.is_empty() && parts.next().is_none();
-        good.then_some(Self { os, architecture, variant })
+        let is_valid = !os.is_empty() && !architecture.is_empty() && parts.next().is_none();
+        is_valid.then_some(Self { os, architecture, variant })
     }
 
     /// The platform of this machine. The names are those of Go.
-    pub(crate) fn here() -> Self {
+    pub(crate) fn host() -> Self {
         let architecture = match std::env::consts::ARCH {
             "x86_64" => "amd64",
             "aarch64" => "arm64",
@@ -133,11 +133,11 @@ impl Platform {
         Self { os: "linux".to_owned(), architecture: architecture.to_owned(), variant: None }
     }
 
-    /// Whether an image for this platform runs on `wanted`. If `wanted` names no variant, any variant fits.
-    pub(crate) fn fits(&self, wanted: &Self) -> bool {
-        self.os == wanted.os
-            && self.architecture == wanted.architecture
-            && (wanted.variant.is_none() || wanted.variant == self.variant)
+    /// Whether an image for this platform runs on `required`. If `required` names no variant, any variant fits.
+    pub(crate) fn is_compatible_with(&self, required: &Self) -> bool {
+        self.os == required.os
+            && self.architecture == required.architecture
+            && (required.variant.is_none() || required.variant == self.variant)
     }
 
     /// Signatures and build records are listed like images, for an unknown platform.
@@ -156,8 +156,8 @@ impl fmt::Display for Platform {
 // === impl Manifest ===
 
 impl Manifest {
-    /// Reads a manifest. `what` names it in errors.
-    pub(crate) fn read(what: &str, bytes: Bytes) -> Result<Self, ImageError> {
+    /// Reads a manifest. `name` names it in errors.
+    pub(crate) fn parse(name: &str, bytes: Bytes) -> Result<Self, ImageError> {
         #[derive(Deserialize)]
         #[serde(rename_all = "camelCase")]
         struct Document {
@@ -169,38 +169,40 @@ impl Manifest {
             manifests: Option<Vec<Descriptor>>,
         }
         let document: Document =
-            serde_json::from_slice(&bytes).map_err(|error| ImageError::malformed(what, error))?;
-        let (content, usual) = match (document.manifests, document.config) {
-            (Some(manifests), _) => (Content::Index(manifests), INDEX),
-            (None, Some(config)) => (Content::Image { config, layers: document.layers }, IMAGE),
+            serde_json::from_slice(&bytes).map_err(|error| ImageError::malformed(name, error))?;
+        let (content, default_type) = match (document.manifests, document.config) {
+            (Some(manifests), _) => (ManifestContent::Index(manifests), OCI_INDEX),
+            (None, Some(config)) => {
+                (ManifestContent::Image { config, layers: document.layers }, OCI_IMAGE)
+            }
             (None, None) => {
                 let why = "expected a manifest of schema version 2";
-                return Err(ImageError::malformed(what, why));
+                return Err(ImageError::malformed(name, why));
             }
         };
-        content.check().map_err(|error| ImageError::malformed(what, error))?;
-        let media_type = document.media_type.unwrap_or_else(|| usual.to_owned());
+        content.check_limits().map_err(|error| ImageError::malformed(name, error))?;
+        let media_type = document.media_type.unwrap_or_else(|| default_type.to_owned());
         Ok(Self { digest: Digest::from_content(&bytes), bytes, media_type, content })
     }
 
     pub(crate) fn has_foreign_layers(&self) -> bool {
-        matches!(&self.content, Content::Image { layers, .. } if layers.iter().any(Descriptor::is_foreign))
+        matches!(&self.content, ManifestContent::Image { layers, .. } if layers.iter().any(Descriptor::is_foreign))
     }
 }
 
-impl Content {
-    fn check(&self) -> io::Result<()> {
+impl ManifestContent {
+    fn check_limits(&self) -> io::Result<()> {
         match self {
-            Self::Index(images) if images.len() > IMAGES => {
-                Err(too_much(format_args!("at most {IMAGES} images")))
+            Self::Index(images) if images.len() > MAX_IMAGES => {
+                Err(limit_exceeded(format_args!("at most {MAX_IMAGES} images")))
             }
-            Self::Image { layers, .. } if layers.len() > LAYERS => {
-                Err(too_much(format_args!("at most {LAYERS} layers")))
+            Self::Image { layers, .. } if layers.len() > MAX_LAYERS => {
+                Err(limit_exceeded(format_args!("at most {MAX_LAYERS} layers")))
             }
             Self::Image { config, layers }
-                if layers.iter().chain([config]).any(|blob| blob.size > BLOB) =>
+                if layers.iter().chain([config]).any(|blob| blob.size > MAX_BLOB_BYTES) =>
             {
-                Err(too_much(format_args!("layers of at most {} GiB", BLOB >> 30)))
+                Err(limit_exceeded(format_args!("layers of at most {} GiB", MAX_BLOB_BYTES >> 30)))
             }
             _ => Ok(()),
         }
@@ -208,24 +210,27 @@ impl Content {
 }
 
 /// The image for a platform out of several. `image` names them in errors.
-pub(crate) fn choose<'a>(
+pub(crate) fn select_platform<'a>(
     image: &str,
     images: &'a [Descriptor],
-    wanted: &Platform,
+    required: &Platform,
 ) -> Result<&'a Descriptor, ImageError> {
-    let fits = |image: &&Descriptor| image.platform.as_ref().is_some_and(|has| has.fits(wanted));
+    let fits = |image: &&Descriptor| {
+        image.platform.as_ref().is_some_and(|platform| platform.is_compatible_with(required))
+    };
     images.iter().find(fits).ok_or_else(|| {
-        let known = images.iter().filter_map(|image| image.platform.as_ref());
-        let mut found: Vec<String> =
-            known.filter(|has| has.is_known()).map(ToString::to_string).collect();
-        found.dedup();
-        other_platform(image, wanted, &found)
+        let platforms = images.iter().filter_map(|image| image.platform.as_ref());
+        let mut available: Vec<String> =
+            platforms.filter(|platform| platform.is_known()).map(ToString::to_string).collect();
+        available.dedup();
+        platform_error(image, required, &available)
     })
 }
 
-pub(crate) fn other_platform(image: &str, wanted: &Platform, found: &[String]) -> ImageError {
-    let found = if found.is_empty() { "unknown platforms".to_owned() } else { found.join(", ") };
-    ImageError::Platform { image: image.to_owned(), wanted: wanted.to_string(), found }
+pub(crate) fn platform_error(image: &str, required: &Platform, available: &[String]) -> ImageError {
+    let available =
+        if available.is_empty() { "unknown platforms".to_owned() } else { available.join(", ") };
+    ImageError::Platform { image: image.to_owned(), wanted: required.to_string(), found: available }
 }
 
 #[cfg(test)]
@@ -243,9 +248,9 @@ mod tests {
     }
 
     #[test]
-    fn an_image_for_other_machines_says_for_which() {
+    fn a_platform_mismatch_lists_the_available_platforms() {
         let image = |platform: &str| Descriptor {
-            media_type: IMAGE.to_owned(),
+            media_type: OCI_IMAGE.to_owned(),
             digest: Digest::from_content(platform.as_bytes()),
             size: 1,
             platform: Platform::parse(platform),
@@ -253,7 +258,8 @@ mod tests {
             urls: None,
         };
         let images = ["linux/amd64", "linux/arm64/v8", "unknown/unknown"].map(image);
-        let choose = |wanted: &str| choose("i", &images, &Platform::parse(wanted).unwrap());
+        let choose =
+            |required: &str| select_platform("i", &images, &Platform::parse(required).unwrap());
         assert_eq!(choose("linux/arm64").unwrap(), &images[1]);
         assert_eq!(
             choose("linux/s390x").unwrap_err().to_string(),

@@ -1,7 +1,7 @@
 //! Copying images to another registry, to a folder, or to an archive, and back.
 
 mod copy;
-mod folder;
+mod layout_writer;
 mod remote;
 mod sources;
 mod target;
@@ -10,16 +10,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use crate::error::ImageError;
-use crate::layout::{Layout, Listed};
+use crate::layout::{Layout, LayoutImage};
 use crate::manifest::Platform;
 use crate::names;
 use crate::registry::RegistryAccess;
-use crate::scratch::Scratch;
+use crate::scratch::LockedTempDir;
 use crate::source::SuiteSource;
-use copy::copy;
-use sources::Sources;
+use copy::copy_image;
+use sources::ImageSources;
 pub use target::MirrorTarget;
-use target::Target;
+use target::MirrorWriter;
 
 /// What to copy, and where to.
 #[derive(Debug)]
@@ -56,13 +56,13 @@ pub enum MirrorEvent<'a> {
     /// It is there, or it failed.
     Ended {
         /// The result.
-        mirrored: &'a Mirrored,
+        mirrored: &'a MirrorOutcome,
     },
 }
 
 /// An image that was copied, or was not.
 #[derive(Debug)]
-pub struct Mirrored {
+pub struct MirrorOutcome {
     /// The image.
     pub image: String,
     /// Its name in the mirror.
@@ -88,7 +88,7 @@ pub fn plan(images: &[String], to: &MirrorTarget) -> Result<Vec<PlannedCopy>, Im
     let mut taken: BTreeMap<String, &String> = BTreeMap::new();
     let mut planned = Vec::new();
     for image in images {
-        let name = to.name(&names::image(image)?);
+        let name = to.mirrored_name(&names::parse_image(image)?);
         match taken.insert(name.clone(), image) {
             Some(other) if other == image => continue,
             Some(other) => {
@@ -110,10 +110,10 @@ pub fn plan(images: &[String], to: &MirrorTarget) -> Result<Vec<PlannedCopy>, Im
 /// # Errors
 /// When nothing can be copied at all: a wrong name, or a place that cannot be read or written.
 pub async fn mirror(
-    what: &Mirroring<'_>,
+    request: &Mirroring<'_>,
     on_event: impl Fn(MirrorEvent<'_>) + Send + Sync,
-) -> Result<Vec<Mirrored>, ImageError> {
-    mirror_with(&RegistryAccess::from_environment(), what, on_event).await
+) -> Result<Vec<MirrorOutcome>, ImageError> {
+    mirror_with(&RegistryAccess::from_environment(), request, on_event).await
 }
 
 /// Like [`mirror`], with other settings for registries than those of this process.
@@ -122,10 +122,10 @@ pub async fn mirror(
 /// As for [`mirror`].
 pub async fn mirror_with(
     access: &RegistryAccess,
-    what: &Mirroring<'_>,
+    request: &Mirroring<'_>,
     on_event: impl Fn(MirrorEvent<'_>) + Send + Sync,
-) -> Result<Vec<Mirrored>, ImageError> {
-    copy_all(access, what, plan(what.images, what.to)?, None, &on_event).await
+) -> Result<Vec<MirrorOutcome>, ImageError> {
+    copy_all(access, request, plan(request.images, request.to)?, None, &on_event).await
 }
 
 /// Like [`mirror`], for the images of the suite with this tag. They are also looked for in the suite's `source`.
@@ -133,13 +133,13 @@ pub async fn mirror_with(
 /// # Errors
 /// As for [`mirror`].
 pub async fn mirror_release(
-    what: &Mirroring<'_>,
+    request: &Mirroring<'_>,
     source: &SuiteSource,
     tag: &str,
     on_event: impl Fn(MirrorEvent<'_>) + Send + Sync,
-) -> Result<Vec<Mirrored>, ImageError> {
-    let (access, planned) = (RegistryAccess::from_environment(), plan(what.images, what.to)?);
-    copy_all(&access, what, planned, Some((source, tag)), &on_event).await
+) -> Result<Vec<MirrorOutcome>, ImageError> {
+    let (access, planned) = (RegistryAccess::from_environment(), plan(request.images, request.to)?);
+    copy_all(&access, request, planned, Some((source, tag)), &on_event).await
 }
 
 /// Copies images to the names that the caller has chosen, which may be in several registries. `from`, `platforms`,
@@ -153,64 +153,66 @@ pub async fn mirror_as(
     platforms: &[String],
     cache: &Path,
     on_event: impl Fn(MirrorEvent<'_>) + Send + Sync,
-) -> Result<Vec<Mirrored>, ImageError> {
+) -> Result<Vec<MirrorOutcome>, ImageError> {
     let mut by_registry: BTreeMap<String, Vec<PlannedCopy>> = BTreeMap::new();
     let mut taken = BTreeMap::new();
-    for one in planned {
-        if let Some(other) = taken.insert(&one.to, &one.image).filter(|other| **other != one.image)
+    for entry in planned {
+        if let Some(other) =
+            taken.insert(&entry.to, &entry.image).filter(|other| **other != entry.image)
         {
-            let (first, second, name) = (other.clone(), one.image.clone(), one.to.clone());
+            let (first, second, name) = (other.clone(), entry.image.clone(), entry.to.clone());
             return Err(ImageError::SameName { first, second, name });
         }
-        let registry = names::image(&one.to)?.registry().to_owned();
-        by_registry.entry(registry).or_default().push(one.clone());
+        let registry = names::parse_image(&entry.to)?.registry().to_owned();
+        by_registry.entry(registry).or_default().push(entry.clone());
     }
-    let (access, mut all) = (RegistryAccess::from_environment(), Vec::new());
+    let (access, mut outcomes) = (RegistryAccess::from_environment(), Vec::new());
     for (registry, planned) in by_registry {
         let to = MirrorTarget::Registry(registry);
-        let what = Mirroring { images: &[], from, to: &to, platforms, cache };
-        all.extend(copy_all(&access, &what, planned, None, &on_event).await?);
+        let request = Mirroring { images: &[], from, to: &to, platforms, cache };
+        outcomes.extend(copy_all(&access, &request, planned, None, &on_event).await?);
     }
-    Ok(all)
+    Ok(outcomes)
 }
 
 async fn copy_all(
     access: &RegistryAccess,
-    what: &Mirroring<'_>,
+    request: &Mirroring<'_>,
     planned: Vec<PlannedCopy>,
     suite: Option<(&SuiteSource, &str)>,
     on_event: &(impl Fn(MirrorEvent<'_>) + Send + Sync),
-) -> Result<Vec<Mirrored>, ImageError> {
-    let platforms = what
+) -> Result<Vec<MirrorOutcome>, ImageError> {
+    let platforms = request
         .platforms
         .iter()
         .map(|text| Platform::parse(text).ok_or_else(|| ImageError::NoPlatform(text.clone())));
     let platforms: Vec<Platform> = platforms.collect::<Result<_, _>>()?;
-    let scratch = Scratch::new(&what.cache.join("mirror"))?;
-    let mut sources = Sources::open(access, what.from, suite, scratch.path())?;
-    let mut target = Target::open(access, what.to)?;
-    let mut all = Vec::new();
+    let scratch = LockedTempDir::new(&request.cache.join("mirror"))?;
+    let mut sources = ImageSources::open(access, request.from, suite, scratch.path())?;
+    let mut target = MirrorWriter::open(access, request.to)?;
+    let mut outcomes = Vec::new();
     for PlannedCopy { image, to } in planned {
-        let reference = names::image(&image)?;
+        let reference = names::parse_image(&image)?;
         on_event(MirrorEvent::Begun { image: &image });
         let progress = |done, total| on_event(MirrorEvent::Copying { image: &image, done, total });
-        let one = async {
-            let (found, manifest) = sources.find(&reference).await?;
-            let name = names::image(&to)?;
-            copy(&found, &name, manifest, &platforms, &mut target, scratch.path(), &progress).await
+        let copy_one = async {
+            let (source, manifest) = sources.find(&reference).await?;
+            let name = names::parse_image(&to)?;
+            copy_image(&source, &name, manifest, &platforms, &mut target, scratch.path(), &progress)
+                .await
         };
-        let result = one.await;
+        let result = copy_one.await;
         // Nobody wants to wait for it once more for each image.
-        if matches!(&result, Err(ImageError::Unreachable { registry, .. }) if what.to.is_at(registry))
+        if matches!(&result, Err(ImageError::Unreachable { registry, .. }) if request.to.is_in_registry(registry))
         {
-            return result.map(|_| all);
+            return result.map(|_| outcomes);
         }
-        let mirrored = Mirrored { result, image: image.clone(), to };
+        let mirrored = MirrorOutcome { result, image: image.clone(), to };
         on_event(MirrorEvent::Ended { mirrored: &mirrored });
-        all.push(mirrored);
+        outcomes.push(mirrored);
     }
-    target.finish(all.iter().all(|mirrored| mirrored.result.is_ok()))?;
-    Ok(all)
+    target.finish(outcomes.iter().all(|mirrored| mirrored.result.is_ok()))?;
+    Ok(outcomes)
 }
 
 /// The images in a folder or archive, by name.
@@ -218,14 +220,15 @@ async fn copy_all(
 /// # Errors
 /// When it cannot be read.
 pub fn images_in(path: &Path, cache: &Path) -> Result<Vec<String>, ImageError> {
-    let scratch = Scratch::new(&cache.join("mirror"))?;
+    let scratch = LockedTempDir::new(&cache.join("mirror"))?;
     let layout = Layout::open(path, scratch.path())?;
-    let (names, mut seen) = (layout.images().iter().flat_map(Listed::whole_names), BTreeSet::new());
+    let (names, mut seen) =
+        (layout.images().iter().flat_map(LayoutImage::full_names), BTreeSet::new());
     Ok(names.filter(|name| seen.insert(name.clone())).collect())
 }
 
 /// The folder in which an archive grows.
-fn partial(archive: &Path) -> PathBuf {
+fn staging_dir(archive: &Path) -> PathBuf {
     let mut name = archive.as_os_str().to_owned();
     name.push(".partial");
     name.into()

@@ -7,17 +7,17 @@ use oci_spec::distribution::Reference;
 
 use crate::error::ImageError;
 use crate::manifest::Platform;
-use crate::release::of_tag;
+use crate::release::release_from_tag;
 
 /// The registry of Kubernetes' own images.
-pub const OFFICIAL: &str = "registry.k8s.io";
+pub const OFFICIAL_REGISTRY: &str = "registry.k8s.io";
 
 /// The first minor release with a conformance image. Other projects have images of that name with lower versions.
-const FIRST_SUITE: u16 = 13;
+const FIRST_SUITE_MINOR: u16 = 13;
 
 /// The name of the conformance image with this tag in a registry.
 #[must_use]
-pub fn suite_name(registry: &str, tag: &str) -> String {
+pub fn conformance_image_name(registry: &str, tag: &str) -> String {
     format!("{registry}/conformance:{tag}")
 }
 
@@ -25,19 +25,19 @@ pub fn suite_name(registry: &str, tag: &str) -> String {
 #[must_use]
 pub fn suite_tag(name: &str) -> Option<&str> {
     let tagged = name.split('@').next()?.rsplit('/').next()?;
-    let (machine, tag) = tagged.strip_prefix("conformance")?.split_once(':')?;
-    let is_for_here = machine.strip_prefix('-') == Some(&Platform::here().architecture);
-    (machine.is_empty() || is_for_here).then_some(())?;
-    of_tag(tag).filter(|tag| tag.release.minor.minor >= FIRST_SUITE).map(|_| tag)
+    let (arch_suffix, tag) = tagged.strip_prefix("conformance")?.split_once(':')?;
+    let is_host_arch = arch_suffix.strip_prefix('-') == Some(&Platform::host().architecture);
+    (arch_suffix.is_empty() || is_host_arch).then_some(())?;
+    release_from_tag(tag).filter(|tag| tag.release.minor.minor >= FIRST_SUITE_MINOR).map(|_| tag)
 }
 
 /// Reads the name of an image.
-pub(crate) fn image(text: &str) -> Result<Reference, ImageError> {
-    let wrong = || ImageError::Name(text.to_owned());
+pub(crate) fn parse_image(text: &str) -> Result<Reference, ImageError> {
+    let invalid = || ImageError::Name(text.to_owned());
     // The parser does not know IPv6 addresses.
     if text.starts_with('[') {
-        let (host, rest) = text.split_once('/').ok_or_else(wrong)?;
-        let rest = Reference::try_from(format!("localhost/{rest}")).map_err(|_| wrong())?;
+        let (host, rest) = text.split_once('/').ok_or_else(invalid)?;
+        let rest = Reference::try_from(format!("localhost/{rest}")).map_err(|_| invalid())?;
         let (host, repository) = (host.to_owned(), rest.repository().to_owned());
         return Ok(match (rest.tag(), rest.digest()) {
             (_, Some(digest)) => Reference::with_digest(host, repository, digest.to_owned()),
@@ -46,36 +46,36 @@ pub(crate) fn image(text: &str) -> Result<Reference, ImageError> {
             }
         });
     }
-    Reference::try_from(text).map_err(|_| wrong())
+    Reference::try_from(text).map_err(|_| invalid())
 }
 
 /// Reads a registry, with or without a path behind its host.
-pub(crate) fn registry(text: &str) -> Result<String, ImageError> {
-    let wrong = |hint: String| ImageError::Place { text: text.to_owned(), hint };
+pub(crate) fn parse_registry(text: &str) -> Result<String, ImageError> {
+    let invalid = |hint: String| ImageError::Place { text: text.to_owned(), hint };
     let trimmed = text.trim_end_matches('/');
     for scheme in ["https://", "http://"] {
         if let Some(rest) = trimmed.strip_prefix(scheme) {
-            return Err(wrong(format!("write {rest}, without {scheme}")));
+            return Err(invalid(format!("write {rest}, without {scheme}")));
         }
     }
     let host = trimmed.split('/').next().unwrap_or_default();
     let is_host = host == "localhost" || host.contains(['.', ':']);
     if !is_host && !host.is_empty() {
-        return Err(wrong(format!(
+        return Err(invalid(format!(
             "a registry has a full name, such as {host}.example.com, and a directory starts with ./, as in ./{trimmed}"
         )));
     }
-    match image(&suite_name(trimmed, "v1.0.0")) {
+    match parse_image(&conformance_image_name(trimmed, "v1.0.0")) {
         Ok(_) if is_host => Ok(trimmed.to_owned()),
-        _ => Err(wrong("for example registry.k8s.io or localhost:5000/k8s".to_owned())),
+        _ => Err(invalid("for example registry.k8s.io or localhost:5000/k8s".to_owned())),
     }
 }
 
 /// The name of an image in a mirror. A conformance image goes to the top, where suites are looked for.
-pub(crate) fn in_mirror(image: &Reference, mirror: &str) -> Reference {
+pub(crate) fn name_in_mirror(image: &Reference, mirror: &str) -> Reference {
     let path = if suite_tag(&image.whole()).is_some() { "conformance" } else { image.repository() };
-    let place = format!("{mirror}/{path}");
-    let (host, repository) = place.split_once('/').unwrap_or((&place, ""));
+    let full_path = format!("{mirror}/{path}");
+    let (host, repository) = full_path.split_once('/').unwrap_or((&full_path, ""));
     let (host, repository) = (host.to_owned(), repository.to_owned());
     match (image.tag(), image.digest()) {
         (Some(tag), None) => Reference::with_tag(host, repository, tag.to_owned()),
@@ -90,8 +90,8 @@ pub(crate) fn in_mirror(image: &Reference, mirror: &str) -> Reference {
 
 /// Whether the suite expects an image to be missing or private. Its specs would fail with a copy.
 #[must_use]
-pub fn stays(image: &str) -> bool {
-    UNTOUCHED
+pub fn must_not_be_mirrored(image: &str) -> bool {
+    UNMIRRORED_REGISTRIES
         .iter()
         .any(|registry| image.strip_prefix(registry).is_some_and(|rest| rest.starts_with('/')))
 }
@@ -105,7 +105,7 @@ fn mirrored(original: &str, mirror: &str) -> String {
 }
 
 /// The registries that must stay as they are: nothing is there, or only for those who may log in.
-const UNTOUCHED: [&str; 3] = [
+const UNMIRRORED_REGISTRIES: [&str; 3] = [
     "gcr.io/authenticated-image-pulling",
     "gcr.io/k8s-authenticated-test",
     "invalid.registry.k8s.io",
@@ -145,14 +145,14 @@ pub fn usual_repo_list() -> String {
 /// The name that the suite uses for an image if its `KUBE_TEST_REPO_LIST` has these entries.
 #[must_use]
 pub fn in_repo_list(image: &str, list: &BTreeMap<String, String>) -> String {
-    let places = REGISTRIES.iter().filter_map(|(key, original)| {
+    let matches = REGISTRIES.iter().filter_map(|(key, original)| {
         let rest = image.strip_prefix(original)?.strip_prefix('/')?;
         // Two keys stand for the same registry.
-        let other = if rest.starts_with("etcd:") { "gcRegistry" } else { "gcEtcdRegistry" };
-        (*key != other).then_some((key, rest))
+        let excluded_key = if rest.starts_with("etcd:") { "gcRegistry" } else { "gcEtcdRegistry" };
+        (*key != excluded_key).then_some((key, rest))
     });
-    let place = places.min_by_key(|(_, rest)| rest.len());
-    let moved = place.and_then(|(key, rest)| Some(format!("{}/{rest}", list.get(*key)?)));
+    let best_match = matches.min_by_key(|(_, rest)| rest.len());
+    let moved = best_match.and_then(|(key, rest)| Some(format!("{}/{rest}", list.get(*key)?)));
     moved.unwrap_or_else(|| image.to_owned())
 }
 
@@ -161,7 +161,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_read_as_everywhere() {
+    fn image_references_are_parsed_by_the_usual_rules() {
         for (text, registry, repository) in [
             ("registry.k8s.io/pause:3.10", "registry.k8s.io", "pause"),
             (
@@ -172,11 +172,11 @@ mod tests {
             ("busybox", "docker.io", "library/busybox"),
             ("[::1]:5000/k8s/pause:3.10", "[::1]:5000", "k8s/pause"),
         ] {
-            let image = image(text).unwrap();
+            let image = parse_image(text).unwrap();
             assert_eq!((image.registry(), image.repository()), (registry, repository));
         }
         for text in ["", "registry.k8s.io/", "a b", "[::1]", "[::1]:5000/"] {
-            assert!(image(text).is_err(), "{text}");
+            assert!(parse_image(text).is_err(), "{text}");
         }
     }
 
@@ -185,7 +185,10 @@ mod tests {
         let mirror = "localhost:5000/k8s";
         let list = repo_list(mirror);
         for (key, original) in REGISTRIES {
-            let copy = in_mirror(&image(&format!("{original}/some/image:1.0")).unwrap(), mirror);
+            let copy = name_in_mirror(
+                &parse_image(&format!("{original}/some/image:1.0")).unwrap(),
+                mirror,
+            );
             let line =
                 format!("{key}: \"{}\"", copy.whole().strip_suffix("/some/image:1.0").unwrap());
             assert!(list.lines().any(|found| found == line), "{line} is not in\n{list}");
@@ -209,10 +212,10 @@ mod tests {
     }
 
     #[test]
-    fn what_must_be_missing_is_not_copied() {
-        assert!(stays("invalid.registry.k8s.io/invalid/alpine:3.1"));
-        assert!(stays("gcr.io/k8s-authenticated-test/agnhost:2.6"));
-        assert!(!stays("registry.k8s.io/e2e-test-images/agnhost:2.55"));
+    fn images_that_specs_expect_to_be_missing_are_not_mirrored() {
+        assert!(must_not_be_mirrored("invalid.registry.k8s.io/invalid/alpine:3.1"));
+        assert!(must_not_be_mirrored("gcr.io/k8s-authenticated-test/agnhost:2.6"));
+        assert!(!must_not_be_mirrored("registry.k8s.io/e2e-test-images/agnhost:2.55"));
     }
 
     #[test]

@@ -21,25 +21,25 @@ use sha2::{Digest as _, Sha512};
 use tokio::time::timeout;
 
 use crate::error::ImageError;
-use crate::limits::JSON;
-use crate::manifest::{DOCKER_IMAGE, DOCKER_INDEX, Digest, IMAGE, INDEX, Manifest};
+use crate::limits::MAX_JSON_BYTES;
+use crate::manifest::{DOCKER_IMAGE, DOCKER_INDEX, Digest, Manifest, OCI_IMAGE, OCI_INDEX};
 pub use access::RegistryAccess;
-use fault::{Fault, Kind, Tries};
-use http::{body, header};
+use fault::{FailureKind, RegistryFailure, RetryState};
+use http::{header_text, read_body};
 use session::{Scope, Session};
 
 /// How long a registry may be silent.
-const SILENCE: Duration = Duration::from_secs(30);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The shortest pause that the user is told of.
 const LONG_PAUSE: Duration = Duration::from_secs(5);
 
 /// How many tags are asked for at once, and how often.
-const TAGS: usize = 1000;
-const TAG_PAGES: usize = 20;
+const TAGS_PER_PAGE: usize = 1000;
+const MAX_TAG_PAGES: usize = 20;
 
 /// The size of a list of tags. Some registries send all of them at once, with their manifests.
-const TAG_LIST: u64 = 16 << 20;
+const MAX_TAG_LIST_BYTES: u64 = 16 << 20;
 
 /// A registry, with the login that this user has.
 pub(crate) struct Registry {
@@ -53,8 +53,8 @@ impl Registry {
         image: &Reference,
     ) -> Result<Self, ImageError> {
         let registry = Self { session: Session::new(access, image.registry())? };
-        let greeted = registry.ask(|| registry.session.base()).await.map(drop);
-        greeted.map_err(|fault| registry.error(image, fault))?;
+        let connected = registry.with_retries(|| registry.session.base_url()).await.map(drop);
+        connected.map_err(|failure| registry.to_image_error(image, failure))?;
         // Here, a helper program has more time than a request has.
         registry.session.logins().await;
         Ok(registry)
@@ -62,29 +62,32 @@ impl Registry {
 
     /// Reads a manifest, by tag or by digest.
     pub(crate) async fn manifest(&self, image: &Reference) -> Result<Option<Manifest>, ImageError> {
-        let types = [INDEX, DOCKER_INDEX, IMAGE, DOCKER_IMAGE].join(", ");
-        let fill = |request: RequestBuilder| request.header(ACCEPT, &types);
+        let types = [OCI_INDEX, DOCKER_INDEX, OCI_IMAGE, DOCKER_IMAGE].join(", ");
+        let customize = |request: RequestBuilder| request.header(ACCEPT, &types);
         let (path, scope) = (manifest_path(image), Scope::Pull(image.repository()));
         let pull = || async {
-            let response = self.session.send(Method::GET, &path, scope, &fill).await?;
-            let announced = header(&response, HeaderName::from_static("docker-content-digest"));
-            Ok((announced.map(str::to_owned), body(response, JSON).await?))
+            let response = self.session.send(Method::GET, &path, scope, &customize).await?;
+            let announced =
+                header_text(&response, HeaderName::from_static("docker-content-digest"));
+            Ok((announced.map(str::to_owned), read_body(response, MAX_JSON_BYTES).await?))
         };
-        let Some((announced, bytes)) = self.found(image, self.ask(pull).await)? else {
+        let Some((announced, bytes)) =
+            self.none_if_not_found(image, self.with_retries(pull).await)?
+        else {
             return Ok(None);
         };
         if let Some(expected) = image.digest().or(announced.as_deref()) {
-            let found = if expected.starts_with("sha512:") {
+            let actual = if expected.starts_with("sha512:") {
                 format!("sha512:{}", hex::encode(Sha512::digest(&bytes)))
             } else {
                 Digest::from_content(&bytes).to_string()
             };
-            if found != expected {
+            if actual != expected {
                 let (what, expected) = (image.whole(), expected.to_owned());
-                return Err(ImageError::Digest { what, expected, found });
+                return Err(ImageError::Digest { what, expected, found: actual });
             }
         }
-        Manifest::read(&image.whole(), bytes).map(Some)
+        Manifest::parse(&image.whole(), bytes).map(Some)
     }
 
     /// The tags of an image. Without any, the registry does not have it.
@@ -93,31 +96,35 @@ impl Registry {
         struct Page {
             tags: Option<Vec<String>>,
         }
-        let path = format!("{}/tags/list?n={TAGS}", image.repository());
+        let path = format!("{}/tags/list?n={TAGS_PER_PAGE}", image.repository());
         let scope = Scope::Pull(image.repository());
-        let mut all: Vec<String> = Vec::new();
-        for _ in 0..TAG_PAGES {
-            let last: Vec<_> = all.last().map(|last| ("last", last.clone())).into_iter().collect();
-            let fill = |request: RequestBuilder| request.query(&last);
+        let mut all_tags: Vec<String> = Vec::new();
+        for _ in 0..MAX_TAG_PAGES {
+            let last: Vec<_> =
+                all_tags.last().map(|last| ("last", last.clone())).into_iter().collect();
+            let customize = |request: RequestBuilder| request.query(&last);
             let list = || async {
-                let response = self.session.send(Method::GET, &path, scope, &fill).await?;
-                let page = serde_json::from_slice::<Page>(&body(response, TAG_LIST).await?);
-                page.map_err(|_| Fault::new(Kind::Other, "expected a list of tags"))
+                let response = self.session.send(Method::GET, &path, scope, &customize).await?;
+                let page =
+                    serde_json::from_slice::<Page>(&read_body(response, MAX_TAG_LIST_BYTES).await?);
+                page.map_err(|_| {
+                    RegistryFailure::new(FailureKind::Other, "expected a list of tags")
+                })
             };
-            let page = self.found(image, self.ask(list).await)?;
+            let page = self.none_if_not_found(image, self.with_retries(list).await)?;
             let tags = page.and_then(|page| page.tags).unwrap_or_default();
             // Some registries ignore the limit, and would send the same page again.
-            let is_last = tags.len() != TAGS;
-            all.extend(tags);
+            let is_last = tags.len() != TAGS_PER_PAGE;
+            all_tags.extend(tags);
             if is_last {
                 break;
             }
         }
-        Ok(all)
+        Ok(all_tags)
     }
 
     /// Whether the registry has a blob that this user can pull.
-    pub(crate) async fn serves(
+    pub(crate) async fn can_pull_blob(
         &self,
         image: &Reference,
         blob: &Digest,
@@ -133,69 +140,89 @@ impl Registry {
     ) -> Result<bool, ImageError> {
         let path = blob_path(image, blob);
         let plain = |request: RequestBuilder| request;
-        match self.ask(|| self.session.send(Method::HEAD, &path, scope, &plain)).await {
+        match self.with_retries(|| self.session.send(Method::HEAD, &path, scope, &plain)).await {
             Ok(_) => Ok(true),
-            Err(fault) => match fault.kind {
+            Err(failure) => match failure.kind {
                 // The answer to HEAD has no text. If it is a refusal, that of the next request says why.
-                Kind::Gone | Kind::Refused | Kind::Blocked | Kind::Other => Ok(false),
-                _ => Err(self.error(image, fault)),
+                FailureKind::NotFound
+                | FailureKind::Refused
+                | FailureKind::Blocked
+                | FailureKind::Other => Ok(false),
+                _ => Err(self.to_image_error(image, failure)),
             },
         }
     }
 
     /// Asks until there is an answer, or asking again does not help.
-    async fn ask<T, F>(&self, call: impl Fn() -> F) -> Result<T, Fault>
+    async fn with_retries<T, F>(&self, call: impl Fn() -> F) -> Result<T, RegistryFailure>
     where
-        F: Future<Output = Result<T, Fault>>,
+        F: Future<Output = Result<T, RegistryFailure>>,
     {
-        let mut tries = Tries::default();
+        let mut tries = RetryState::default();
         loop {
-            match timeout(SILENCE, call()).await {
-                Ok(Ok(answer)) => return Ok(answer),
-                Ok(Err(fault)) => self.pause(&mut tries, fault).await?,
-                Err(_) => self.pause(&mut tries, Fault::silent(Kind::Slow, SILENCE)).await?,
+            match timeout(RESPONSE_TIMEOUT, call()).await {
+                Ok(Ok(response)) => return Ok(response),
+                Ok(Err(failure)) => self.back_off(&mut tries, failure).await?,
+                Err(_) => {
+                    self.back_off(
+                        &mut tries,
+                        RegistryFailure::timed_out(FailureKind::Timeout, RESPONSE_TIMEOUT),
+                    )
+                    .await?
+                }
             }
         }
     }
 
     /// Waits for the next try, or gives the fault back if there is none.
-    async fn pause(&self, tries: &mut Tries, fault: Fault) -> Result<(), Fault> {
-        let Some(pause) = tries.pause_after(fault.kind) else { return Err(fault) };
+    async fn back_off(
+        &self,
+        tries: &mut RetryState,
+        failure: RegistryFailure,
+    ) -> Result<(), RegistryFailure> {
+        let Some(pause) = tries.next_retry_delay(failure.kind) else { return Err(failure) };
         if pause >= LONG_PAUSE {
             let (host, seconds) = (&self.session.host, pause.as_secs());
-            tracing::warn!("waiting {seconds} s for the registry {host}: {}", fault.why);
+            tracing::warn!("waiting {seconds} s for the registry {host}: {}", failure.message);
         }
         (self.session.access.sleep)(pause).await;
         Ok(())
     }
 
     /// `None` says that there is no such thing.
-    fn found<T>(
+    fn none_if_not_found<T>(
         &self,
         image: &Reference,
-        answer: Result<T, Fault>,
+        response: Result<T, RegistryFailure>,
     ) -> Result<Option<T>, ImageError> {
-        match answer {
-            Ok(answer) => Ok(Some(answer)),
-            Err(fault) if fault.kind == Kind::Gone => Ok(None),
-            Err(fault) => Err(self.error(image, fault)),
+        match response {
+            Ok(response) => Ok(Some(response)),
+            Err(failure) if failure.kind == FailureKind::NotFound => Ok(None),
+            Err(failure) => Err(self.to_image_error(image, failure)),
         }
     }
 
-    fn error(&self, image: &Reference, Fault { kind, why }: Fault) -> ImageError {
+    fn to_image_error(
+        &self,
+        image: &Reference,
+        RegistryFailure { kind, message: why }: RegistryFailure,
+    ) -> ImageError {
         let problem = self.session.login_problem(image.repository());
         let (registry, image) = (self.session.host.clone(), image.whole());
         match kind {
-            Kind::Unreachable | Kind::Slow | Kind::Untrusted | Kind::NoTls => {
-                ImageError::Unreachable { registry, why }
-            }
-            Kind::Refused => {
+            FailureKind::Unreachable
+            | FailureKind::Timeout
+            | FailureKind::Untrusted
+            | FailureKind::NoTls => ImageError::Unreachable { registry, why },
+            FailureKind::Refused => {
                 ImageError::Refused { registry, image, login: format!("{problem}: {why}") }
             }
-            Kind::Blocked => ImageError::Blocked { registry, image, why },
-            Kind::Gone | Kind::Throttled(_) | Kind::Busy | Kind::Cut | Kind::Other => {
-                ImageError::Registry { registry, image, why }
-            }
+            FailureKind::Blocked => ImageError::Blocked { registry, image, why },
+            FailureKind::NotFound
+            | FailureKind::Throttled(_)
+            | FailureKind::Busy
+            | FailureKind::Disconnected
+            | FailureKind::Other => ImageError::Registry { registry, image, why },
         }
     }
 }

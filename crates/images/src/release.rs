@@ -6,7 +6,7 @@ pub(crate) use multibeam_text::release::Tag as Release;
 pub use multibeam_text::release::release_of;
 
 /// The release that the tag of an image stands for. Vendors add suffixes, as in `v1.36.2-acme.1` and `v1.36.2_acme.1`.
-pub(crate) fn of_tag(tag: &str) -> Option<Release> {
+pub(crate) fn release_from_tag(tag: &str) -> Option<Release> {
     let is_tag = tag.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
     Release::exact(&release_of(&tag.replace('_', "+")).filter(|_| is_tag)?)
 }
@@ -14,36 +14,41 @@ pub(crate) fn of_tag(tag: &str) -> Option<Release> {
 /// The candidate with the wanted tag. Without one, a vendor's build stands in for its release: the one with the
 /// highest numbers. Of equal tags, the last one counts.
 pub(crate) fn choose_tag<'a, T>(
-    wanted: &str,
+    requested: &str,
     candidates: impl Iterator<Item = (&'a str, T)>,
 ) -> Option<(&'a str, T)> {
-    let is_build = |tag: &str| of_tag(tag).is_some_and(|release| release.to_string() == wanted);
+    let is_build =
+        |tag: &str| release_from_tag(tag).is_some_and(|release| release.to_string() == requested);
     let numbers = |tag: &str| {
         let parts = tag.split(|c: char| !c.is_ascii_digit());
         Vec::from_iter(parts.filter_map(|part| part.parse::<u64>().ok()))
     };
-    let fitting = candidates.filter(|(tag, _)| *tag == wanted || is_build(tag));
-    fitting.max_by_key(|(tag, _)| (*tag == wanted, numbers(tag)))
+    let fitting = candidates.filter(|(tag, _)| *tag == requested || is_build(tag));
+    fitting.max_by_key(|(tag, _)| (*tag == requested, numbers(tag)))
 }
 
 /// The tags that come nearest to a release, the best first: those of its minor release, then those of its
 /// neighbours.
-pub(crate) fn nearest(wanted: Release, tags: &[String], most: usize) -> Vec<Release> {
-    let mut found: Vec<Release> = tags.iter().filter_map(|tag| of_tag(tag)).collect();
-    found.sort_by_key(|found| {
-        let [has, wants] = [*found, wanted].map(|tag| tag.release);
-        let is_sibling = has.minor == wants.minor;
+pub(crate) fn nearest_releases(requested: Release, tags: &[String], limit: usize) -> Vec<Release> {
+    let mut available: Vec<Release> = tags.iter().filter_map(|tag| release_from_tag(tag)).collect();
+    available.sort_by_key(|available| {
+        let [candidate, target] = [*available, requested].map(|tag| tag.release);
+        let is_same_minor = candidate.minor == target.minor;
         (
-            has.minor.major.abs_diff(wants.minor.major),
-            has.minor.minor.abs_diff(wants.minor.minor),
-            !found.is_final() && wanted.is_final(),
-            has.patch.zip(wants.patch).filter(|_| is_sibling).map_or(0, |(a, b)| a.abs_diff(b)),
-            Reverse(*found),
+            candidate.minor.major.abs_diff(target.minor.major),
+            candidate.minor.minor.abs_diff(target.minor.minor),
+            !available.is_final() && requested.is_final(),
+            candidate
+                .patch
+                .zip(target.patch)
+                .filter(|_| is_same_minor)
+                .map_or(0, |(a, b)| a.abs_diff(b)),
+            Reverse(*available),
         )
     });
-    found.dedup();
-    found.truncate(most);
-    found
+    available.dedup();
+    available.truncate(limit);
+    available
 }
 
 #[cfg(test)]
@@ -53,9 +58,9 @@ mod tests {
     #[test]
     fn a_vendor_build_stands_in_for_its_release() {
         let tags = ["v1.36.2-acme.9", "v1.36.2-acme.10", "v1.37.1_b.1", "v1.37.0-rc.1", "latest"];
-        let choose = |wanted, more: &[&'static str]| {
+        let choose = |requested, more: &[&'static str]| {
             let candidates = more.iter().chain(&tags).map(|tag| (*tag, ()));
-            choose_tag(wanted, candidates).map(|(tag, ())| tag)
+            choose_tag(requested, candidates).map(|(tag, ())| tag)
         };
         assert_eq!(choose("v1.36.2", &[]), Some("v1.36.2-acme.10"));
         assert_eq!(choose("v1.36.2", &["v1.36.2"]), Some("v1.36.2"));
@@ -64,7 +69,7 @@ mod tests {
         for other in ["v1.36.1", "v1.37.0", "v1.36.2-acme.1"] {
             assert_eq!(choose(other, &[]), None, "{other}");
         }
-        assert_eq!(of_tag("v1.36.2-a/../b"), None);
+        assert_eq!(release_from_tag("v1.36.2-a/../b"), None);
     }
 
     #[test]
@@ -83,9 +88,9 @@ mod tests {
         ]
         .map(str::to_owned)
         .into();
-        let nearest = |wanted: &str, most| -> Vec<String> {
-            let wanted = Release::exact(wanted).unwrap();
-            nearest(wanted, &tags, most).iter().map(ToString::to_string).collect()
+        let nearest = |requested: &str, limit| -> Vec<String> {
+            let requested = Release::exact(requested).unwrap();
+            nearest_releases(requested, &tags, limit).iter().map(ToString::to_string).collect()
         };
         assert_eq!(nearest("v1.36.3", 4), ["v1.36.1", "v1.36.0", "v1.36.0-rc.1", "v1.37.0"]);
         assert_eq!(nearest("v1.33.9", 2), ["v1.34.0", "v1.35.2"]);

@@ -16,65 +16,65 @@ const PREFIX: &str = ".unfinished-";
 
 /// A folder that is removed when this is dropped.
 #[derive(Debug)]
-pub struct Scratch {
-    folder: PathBuf,
+pub struct LockedTempDir {
+    dir: PathBuf,
     _lock: File,
 }
 
-impl Scratch {
+impl LockedTempDir {
     /// Makes a folder within another one, and removes those of dead processes there.
     ///
     /// # Errors
     /// When it cannot be made.
-    pub fn new(within: &Path) -> Result<Self, ImageError> {
-        fs::create_dir_all(within)
-            .and_then(|()| sweep(within))
-            .map_err(ImageError::write(within))?;
+    pub fn new(parent: &Path) -> Result<Self, ImageError> {
+        fs::create_dir_all(parent)
+            .and_then(|()| remove_abandoned_dirs(parent))
+            .map_err(ImageError::write(parent))?;
         loop {
-            if let Some(scratch) = Self::attempt(within).map_err(ImageError::write(within))? {
+            if let Some(scratch) = Self::try_create(parent).map_err(ImageError::write(parent))? {
                 return Ok(scratch);
             }
         }
     }
 
     /// `None` if the name is taken, or if another process removed the folder before it was locked.
-    fn attempt(within: &Path) -> io::Result<Option<Self>> {
+    fn try_create(parent: &Path) -> io::Result<Option<Self>> {
         static NEXT: AtomicU32 = AtomicU32::new(0);
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
-        let folder = within.join(format!("{PREFIX}{}-{number}", std::process::id()));
-        match fs::create_dir(&folder) {
+        let dir = parent.join(format!("{PREFIX}{}-{number}", std::process::id()));
+        match fs::create_dir(&dir) {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => return Ok(None),
-            made => made?,
+            created => created?,
         }
-        let lock = match File::open(&folder) {
+        let lock = match File::open(&dir) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             opened => opened?,
         };
         // Some network drives have no locks for folders. Then nobody removes it either.
         let _ = lock.lock();
-        let is_there = fs::metadata(&folder)
-            .is_ok_and(|found| lock.metadata().is_ok_and(|locked| found.ino() == locked.ino()));
-        Ok(is_there.then_some(Self { folder, _lock: lock }))
+        let still_exists = fs::metadata(&dir)
+            .is_ok_and(|current| lock.metadata().is_ok_and(|locked| current.ino() == locked.ino()));
+        Ok(still_exists.then_some(Self { dir, _lock: lock }))
     }
 
     /// The path of the folder.
     #[must_use]
     pub fn path(&self) -> &Path {
-        &self.folder
+        &self.dir
     }
 }
 
-impl Drop for Scratch {
+impl Drop for LockedTempDir {
     fn drop(&mut self) {
-        if let Err(error) = fs::remove_dir_all(&self.folder) {
-            tracing::warn!(path = %self.folder.display(), %error, "cannot remove a temporary directory");
+        if let Err(error) = fs::remove_dir_all(&self.dir) {
+            tracing::warn!(path = %self.dir.display(), %error, "cannot remove a temporary directory");
         }
     }
 }
 
 /// Removes the folders of dead processes.
-fn sweep(within: &Path) -> io::Result<()> {
-    for entry in fs::read_dir(within)? {
+fn remove_abandoned_dirs(parent: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(parent)? {
         let entry = entry?;
         if !entry.file_name().to_string_lossy().starts_with(PREFIX) {
             continue;
@@ -93,12 +93,12 @@ fn sweep(within: &Path) -> io::Result<()> {
 mod tests {
     use super::*;
 
-    fn names(folder: &Path) -> Vec<PathBuf> {
-        fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect()
+    fn names(dir: &Path) -> Vec<PathBuf> {
+        fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()).collect()
     }
 
     #[test]
-    fn only_what_dead_processes_left_is_removed() {
+    fn only_directories_of_dead_processes_are_removed() {
         let here = tempfile::tempdir().unwrap();
         let dead = here.path().join(format!("{PREFIX}1-0"));
         fs::create_dir(&dead).unwrap();
@@ -106,8 +106,8 @@ mod tests {
         let other = here.path().join("v1.36.2");
         fs::create_dir(&other).unwrap();
 
-        let first = Scratch::new(here.path()).unwrap();
-        let second = Scratch::new(here.path()).unwrap();
+        let first = LockedTempDir::new(here.path()).unwrap();
+        let second = LockedTempDir::new(here.path()).unwrap();
         assert!(first.path().is_dir() && second.path().is_dir());
         assert_ne!(first.path(), second.path());
         assert!(!dead.exists());
@@ -116,11 +116,11 @@ mod tests {
     }
 
     #[test]
-    fn a_file_in_place_of_the_folder_is_named() {
+    fn a_file_in_place_of_the_directory_is_reported() {
         let here = tempfile::tempdir().unwrap();
         let file = here.path().join("cache");
         fs::write(&file, "").unwrap();
-        let error = Scratch::new(&file).unwrap_err().to_string();
+        let error = LockedTempDir::new(&file).unwrap_err().to_string();
         assert!(error.starts_with(&format!("cannot write {}: ", file.display())), "{error}");
     }
 }

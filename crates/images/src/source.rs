@@ -31,16 +31,16 @@ impl SuiteSource {
         if path.exists() {
             return Ok(Self::Archive(path.to_owned()));
         }
-        if is_path(text) {
+        if is_explicit_path(text) {
             let hint = "no such file or directory".to_owned();
             return Err(ImageError::Place { text: text.to_owned(), hint });
         }
-        names::registry(text).map(Self::Registry)
+        names::parse_registry(text).map(Self::Registry)
     }
 }
 
 /// Whether a text can only mean a path.
-pub(crate) fn is_path(text: &str) -> bool {
+pub(crate) fn is_explicit_path(text: &str) -> bool {
     ["/", "./", "../"].iter().any(|start| text.starts_with(start)) || [".", ".."].contains(&text)
 }
 
@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_exists_is_a_path_and_the_rest_a_registry() {
+    fn existing_paths_are_local_sources_and_other_names_are_registries() {
         let here = tempfile::tempdir().unwrap();
         let file = here.path().join("conformance.tar");
         std::fs::write(&file, "").unwrap();
@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn everything_else_gets_a_hint() {
+    fn an_invalid_source_gets_a_hint() {
         for (text, hint) in [
             ("./missing.tar", "no such file or directory"),
             ("https://registry.k8s.io", "without https://"),

@@ -6,7 +6,7 @@ use std::path::Path;
 use oci_spec::distribution::Reference;
 
 use crate::error::ImageError;
-use crate::files::Piece;
+use crate::files::FileSlice;
 use crate::layout::Layout;
 use crate::manifest::{Descriptor, Digest, Manifest};
 use crate::registry::Registry;
@@ -21,7 +21,7 @@ pub(crate) enum Image<'a> {
 
 impl Image<'_> {
     /// The image's name, if it is in a registry.
-    pub(crate) fn remote(&self) -> Option<&Reference> {
+    pub(crate) fn remote_reference(&self) -> Option<&Reference> {
         match self {
             Self::Remote(_, image) => Some(image),
             Self::Local(_) => None,
@@ -33,8 +33,8 @@ impl Image<'_> {
         match self {
             Self::Remote(registry, image) => {
                 let image = image.clone_with_digest(digest.to_string());
-                let found = registry.manifest(&image).await?;
-                found.ok_or_else(|| ImageError::Missing {
+                let fetched = registry.manifest(&image).await?;
+                fetched.ok_or_else(|| ImageError::Missing {
                     image: image.whole(),
                     others: String::new(),
                 })
@@ -44,10 +44,10 @@ impl Image<'_> {
     }
 
     /// Whether one of the image's blobs is there.
-    pub(crate) async fn has(&self, blob: &Descriptor) -> Result<bool, ImageError> {
+    pub(crate) async fn has_blob(&self, blob: &Descriptor) -> Result<bool, ImageError> {
         match self {
-            Self::Remote(registry, image) => registry.serves(image, &blob.digest).await,
-            Self::Local(layout) => Ok(layout.has(&blob.digest)),
+            Self::Remote(registry, image) => registry.can_pull_blob(image, &blob.digest).await,
+            Self::Local(layout) => Ok(layout.has_blob(&blob.digest)),
         }
     }
 
@@ -58,7 +58,7 @@ impl Image<'_> {
         blob: &Descriptor,
         scratch: &Path,
         on_bytes: &(dyn Fn(u64) + Send + Sync),
-    ) -> Result<Piece, ImageError> {
+    ) -> Result<FileSlice, ImageError> {
         match self {
             Self::Remote(registry, image) => {
                 let path = scratch.join(blob.digest.hex());
@@ -67,7 +67,7 @@ impl Image<'_> {
                     let downloaded = registry.download(image, blob, &path, on_bytes).await;
                     downloaded.inspect_err(|_| drop(fs::remove_file(&path)))?;
                 }
-                File::open(&path).and_then(Piece::whole).map_err(ImageError::read(&path))
+                File::open(&path).and_then(FileSlice::from_file).map_err(ImageError::read(&path))
             }
             Self::Local(layout) => layout.blob(&blob.digest, blob.size),
         }

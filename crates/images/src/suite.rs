@@ -8,21 +8,21 @@ use multibeam_text::version::ClusterVersion;
 
 use crate::cache::E2E_TEST;
 use crate::cache::SuiteFiles;
-use crate::cache::{Cache, programs};
+use crate::cache::{SuiteCache, suite_files_in};
 use crate::error::ImageError;
 use crate::extract::Progress;
-use crate::extract::take;
+use crate::extract::extract_binaries;
 use crate::layout::{INDEX_FILE, Layout};
-use crate::manifest::{Content, Manifest, Platform, choose};
+use crate::manifest::{Manifest, ManifestContent, Platform, select_platform};
 use crate::names;
 use crate::registry::{Registry, RegistryAccess};
-use crate::release::{Release, choose_tag, nearest, of_tag};
-use crate::scratch::Scratch;
+use crate::release::{Release, choose_tag, nearest_releases, release_from_tag};
+use crate::scratch::LockedTempDir;
 use crate::source::SuiteSource;
 use crate::store::Image;
 
 /// How many releases are named instead of one that does not exist.
-const NEAREST: usize = 3;
+const MAX_SUGGESTED_RELEASES: usize = 3;
 
 /// Gets the suite of a release, such as v1.36.2, for this machine. If no image has that tag, a vendor's build of the
 /// release is taken, such as v1.36.2-acme.1.
@@ -51,75 +51,80 @@ pub async fn suite_with(
     cache: &Path,
     progress: impl Fn(Progress) + Send + Sync,
 ) -> Result<SuiteFiles, ImageError> {
-    let wanted = of_tag(release).ok_or_else(|| ImageError::Release(release.to_owned()))?;
-    if let Some(folder) = binaries(source) {
-        return in_place(folder);
+    let requested =
+        release_from_tag(release).ok_or_else(|| ImageError::Release(release.to_owned()))?;
+    if let Some(dir) = binaries_dir(source) {
+        return use_in_place(dir);
     }
-    let cache = Cache::new(cache, wanted);
-    let (mut name, mut key) = identify(source, release)?;
-    if let Some(folder) = cache.by_name(&key) {
-        return Ok(programs(&folder, name, true));
+    let cache = SuiteCache::new(cache, requested);
+    let (mut name, mut key) = name_and_cache_key(source, release)?;
+    if let Some(dir) = cache.by_name(&key) {
+        return Ok(suite_files_in(&dir, name, true));
     }
     progress(Progress::Looking);
-    let scratch = cache.scratch()?;
+    let scratch = cache.create_scratch_dir()?;
     let (registry, layout);
     let (image, manifest) = match source {
         SuiteSource::Registry(_) => {
-            let mut reference = names::image(&name)?;
+            let mut reference = names::parse_image(&name)?;
             registry = Registry::open(access, &reference).await?;
             let (mut manifest, mut tags) = (registry.manifest(&reference).await?, Vec::new());
             if manifest.is_none() {
                 tags = registry.tags(&reference).await?;
             }
             if let Some((tag, ())) = choose_tag(release, tags.iter().map(|tag| (&**tag, ()))) {
-                (name, key) = identify(source, tag)?;
-                reference = names::image(&name)?;
+                (name, key) = name_and_cache_key(source, tag)?;
+                reference = names::parse_image(&name)?;
                 manifest = registry.manifest(&reference).await?;
             }
-            let manifest = manifest.ok_or_else(|| missing(&name, wanted, &tags))?;
+            let manifest =
+                manifest.ok_or_else(|| missing_release_error(&name, requested, &tags))?;
             (Image::Remote(&registry, reference), manifest)
         }
         SuiteSource::Archive(path) | SuiteSource::Directory(path) => {
             layout = Layout::open(path, scratch.path())?;
-            let (own, digest) = layout.suite(release)?;
-            if let Some(tag) = names::suite_tag(&own).filter(|tag| *tag != release) {
-                (_, key) = identify(source, tag)?;
-                name.clone_from(&own);
+            let (image_name, digest) = layout.find_conformance_image(release)?;
+            if let Some(tag) = names::suite_tag(&image_name).filter(|tag| *tag != release) {
+                (_, key) = name_and_cache_key(source, tag)?;
+                name.clone_from(&image_name);
             }
             (Image::Local(&layout), layout.manifest(digest)?)
         }
     };
-    let manifest = for_here(&image, &name, manifest).await?;
-    if let Some(folder) = cache.by_name(&key).or_else(|| cache.by_digest(&manifest.digest, &key)) {
-        return Ok(programs(&folder, name, true));
+    let manifest = host_manifest(&image, &name, manifest).await?;
+    if let Some(dir) = cache.by_name(&key).or_else(|| cache.by_digest(&manifest.digest, &key)) {
+        return Ok(suite_files_in(&dir, name, true));
     }
-    let whole = scratch.path().join("suite");
-    take(&image, &name, &manifest, scratch.path(), &whole, &progress).await?;
-    let folder = cache.keep(&whole, &manifest.digest, &key)?;
-    Ok(programs(&folder, name, false))
+    let staged = scratch.path().join("suite");
+    extract_binaries(&image, &name, &manifest, scratch.path(), &staged, &progress).await?;
+    let dir = cache.insert(&staged, &manifest.digest, &key)?;
+    Ok(suite_files_in(&dir, name, false))
 }
 
 /// The newest patch of the release that a cluster serves, if the source has no suite of exactly its version.
 ///
 /// # Errors
 /// When the source cannot be read.
-pub async fn substitute_patch(
+pub async fn fallback_patch_release(
     source: &SuiteSource,
     version: &ClusterVersion,
     cache: &Path,
 ) -> Result<Option<Release>, ImageError> {
     let is_exact = version.tag().is_some();
-    let any = version.suite_release().filter(|_| binaries(source).is_none());
-    let Some((any, wanted)) = any.as_deref().zip(any.as_deref().and_then(of_tag)) else {
+    let suite_release = version.suite_release().filter(|_| binaries_dir(source).is_none());
+    let Some((suite_release, requested)) =
+        suite_release.as_deref().zip(suite_release.as_deref().and_then(release_from_tag))
+    else {
         return Ok(None);
     };
-    let (cache, (name, key)) = (Cache::new(cache, wanted), identify(source, any)?);
+    let (cache, (name, key)) =
+        (SuiteCache::new(cache, requested), name_and_cache_key(source, suite_release)?);
     if is_exact && cache.by_name(&key).is_some() {
         return Ok(None);
     }
     let tags = match source {
         SuiteSource::Registry(_) => {
-            let reference = names::image(&name)?;
+            let reference = names::parse_image(&name)?;
             let registry = Registry::open(&RegistryAccess::from_environment(), &reference).await?;
             if is_exact && registry.manifest(&reference).await?.is_some() {
                 return Ok(None);
@@ -127,20 +132,20 @@ pub async fn substitute_patch(
             registry.tags(&reference).await?
         }
         SuiteSource::Archive(path) | SuiteSource::Directory(path) => {
-            let scratch = cache.scratch()?;
+            let scratch = cache.create_scratch_dir()?;
             Layout::open(path, scratch.path())?
                 .suite_tags()
                 .map(|(tag, _)| tag.to_owned())
                 .collect()
         }
     };
-    let releases = Vec::from_iter(tags.iter().filter_map(|tag| of_tag(tag)));
-    if is_exact && releases.contains(&wanted) {
+    let releases = Vec::from_iter(tags.iter().filter_map(|tag| release_from_tag(tag)));
+    if is_exact && releases.contains(&requested) {
         return Ok(None);
     }
     Ok(releases
         .into_iter()
-        .filter(|tag| tag.is_final() && tag.release.minor == wanted.release.minor)
+        .filter(|tag| tag.is_final() && tag.release.minor == requested.release.minor)
         .max())
 }
 
@@ -151,41 +156,43 @@ pub async fn substitute_patch(
 /// When an archive or a folder cannot be read, or lacks the image.
 pub fn suite_image(source: &SuiteSource, tag: &str, cache: &Path) -> Result<String, ImageError> {
     match source {
-        SuiteSource::Registry(registry) => Ok(names::suite_name(registry, tag)),
-        _ if binaries(source).is_some() => Ok(names::suite_name(names::OFFICIAL, tag)),
+        SuiteSource::Registry(registry) => Ok(names::conformance_image_name(registry, tag)),
+        _ if binaries_dir(source).is_some() => {
+            Ok(names::conformance_image_name(names::OFFICIAL_REGISTRY, tag))
+        }
         SuiteSource::Archive(path) | SuiteSource::Directory(path) => {
-            let scratch = Scratch::new(&cache.join("mirror"))?;
-            Ok(Layout::open(path, scratch.path())?.suite(tag)?.0)
+            let scratch = LockedTempDir::new(&cache.join("mirror"))?;
+            Ok(Layout::open(path, scratch.path())?.find_conformance_image(tag)?.0)
         }
     }
 }
 
 /// The source's folder, if that has the binaries themselves.
 #[must_use]
-pub fn binaries(source: &SuiteSource) -> Option<&Path> {
+pub fn binaries_dir(source: &SuiteSource) -> Option<&Path> {
     match source {
-        SuiteSource::Directory(folder) if folder.join(E2E_TEST).is_file() => Some(folder),
+        SuiteSource::Directory(dir) if dir.join(E2E_TEST).is_file() => Some(dir),
         _ => None,
     }
 }
 
 /// The programs that a user put into a folder. They are used where they are.
-fn in_place(folder: &Path) -> Result<SuiteFiles, ImageError> {
-    let folder = fs::canonicalize(folder).map_err(ImageError::read(folder))?;
-    let suite = folder.join(E2E_TEST);
+fn use_in_place(dir: &Path) -> Result<SuiteFiles, ImageError> {
+    let dir = fs::canonicalize(dir).map_err(ImageError::read(dir))?;
+    let suite = dir.join(E2E_TEST);
     let mode = fs::metadata(&suite).map_err(ImageError::read(&suite))?.permissions().mode();
     if mode & 0o111 == 0 {
         let why = format!("it is not executable (hint: `chmod +x {}`)", suite.display());
         return Err(ImageError::malformed(suite.display(), why));
     }
-    Ok(programs(&folder, folder.display().to_string(), true))
+    Ok(suite_files_in(&dir, dir.display().to_string(), true))
 }
 
 /// The name of the image, and what it is known by in the cache. A file that changes is another one.
-fn identify(source: &SuiteSource, tag: &str) -> Result<(String, String), ImageError> {
+fn name_and_cache_key(source: &SuiteSource, tag: &str) -> Result<(String, String), ImageError> {
     let path = match source {
         SuiteSource::Registry(registry) => {
-            let name = names::suite_name(&names::registry(registry)?, tag);
+            let name = names::conformance_image_name(&names::parse_registry(registry)?, tag);
             return Ok((name.clone(), name));
         }
         SuiteSource::Archive(path) | SuiteSource::Directory(path) => path,
@@ -203,9 +210,11 @@ fn identify(source: &SuiteSource, tag: &str) -> Result<(String, String), ImageEr
 }
 
 /// Why a registry does not have the image of a release.
-fn missing(name: &str, wanted: Release, tags: &[String]) -> ImageError {
-    let nearest: Vec<String> =
-        nearest(wanted, tags, NEAREST).iter().map(ToString::to_string).collect();
+fn missing_release_error(name: &str, requested: Release, tags: &[String]) -> ImageError {
+    let nearest: Vec<String> = nearest_releases(requested, tags, MAX_SUGGESTED_RELEASES)
+        .iter()
+        .map(ToString::to_string)
+        .collect();
     let others = match nearest.as_slice() {
         [] => " (hint: the registry has no conformance image at all)".to_owned(),
         [only] => format!(" (hint: it only has {only})"),
@@ -215,19 +224,19 @@ fn missing(name: &str, wanted: Release, tags: &[String]) -> ImageError {
 }
 
 /// The manifest of an image for this machine.
-async fn for_here(
+async fn host_manifest(
     image: &Image<'_>,
     name: &str,
     manifest: Manifest,
 ) -> Result<Manifest, ImageError> {
-    let here = Platform::here();
+    let host = Platform::host();
     match &manifest.content {
-        Content::Image { .. } => Ok(manifest),
-        Content::Index(images) => {
-            let found = image.manifest(&choose(name, images, &here)?.digest).await?;
-            match found.content {
-                Content::Image { .. } => Ok(found),
-                Content::Index(_) => {
+        ManifestContent::Image { .. } => Ok(manifest),
+        ManifestContent::Index(images) => {
+            let selected = image.manifest(&select_platform(name, images, &host)?.digest).await?;
+            match selected.content {
+                ManifestContent::Image { .. } => Ok(selected),
+                ManifestContent::Index(_) => {
                     Err(ImageError::malformed(name, "its list of platforms has another list"))
                 }
             }

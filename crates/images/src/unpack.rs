@@ -4,12 +4,14 @@ use std::cell::Cell;
 use std::io::{self, BufRead as _, BufReader, Read};
 
 use flate2::bufread::MultiGzDecoder;
-use multibeam_files::{Counted, Entry};
+use multibeam_files::{ByteCountingReader, Entry};
 
-use crate::limits::{ENTRIES, NAMES, PATH, RATIO, RATIO_FROM};
+use crate::limits::{
+    MAX_COMPRESSION_RATIO, MAX_ENTRIES, MAX_PATH_BYTES, MAX_TOTAL_NAME_BYTES, RATIO_EXEMPT_BYTES,
+};
 
 /// What a header with a long name has anyway, with the padding before it.
-const USUAL_HEADER: u64 = 2 << 10;
+const BASE_HEADER_BYTES: u64 = 2 << 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Compression {
@@ -19,30 +21,30 @@ pub(crate) enum Compression {
 
 /// What has been read of an archive, or of all layers of an image.
 #[derive(Clone, Debug)]
-pub(crate) struct Budget {
+pub(crate) struct UnpackBudget {
     /// How many bytes may come out.
-    most: u64,
+    max_unpacked: u64,
     packed: u64,
     unpacked: u64,
     entries: u64,
-    names: u64,
+    name_bytes: u64,
 }
 
 /// Decompresses, and fails when too much comes out.
-struct Unpacking<'a> {
+struct LimitedDecompressor<'a> {
     content: Box<dyn Read + 'a>,
     packed: &'a Cell<u64>,
-    budget: &'a Cell<(u64, u64)>,
-    most: u64,
+    totals: &'a Cell<(u64, u64)>,
+    max_unpacked: u64,
 }
 
 /// The error for input beyond a limit.
-pub(crate) fn too_much(expected: impl std::fmt::Display) -> io::Error {
+pub(crate) fn limit_exceeded(expected: impl std::fmt::Display) -> io::Error {
     io::Error::new(io::ErrorKind::FileTooLarge, format!("expected {expected}, got more"))
 }
 
 /// What the first bytes of a file say. Names and media types are not always right.
-pub(crate) fn compression(start: &[u8]) -> Option<Compression> {
+pub(crate) fn detect_compression(start: &[u8]) -> Option<Compression> {
     match start {
         [0x1f, 0x8b, ..] => Some(Compression::Gzip),
         [0x28, 0xb5, 0x2f, 0xfd, ..] => Some(Compression::Zstd),
@@ -52,7 +54,7 @@ pub(crate) fn compression(start: &[u8]) -> Option<Compression> {
 
 impl Compression {
     /// The end of a layer's media type.
-    pub(crate) fn suffix(self) -> &'static str {
+    pub(crate) fn media_type_suffix(self) -> &'static str {
         match self {
             Self::Gzip => "+gzip",
             Self::Zstd => "+zstd",
@@ -60,10 +62,10 @@ impl Compression {
     }
 }
 
-impl Budget {
-    /// Nothing has been read yet, and `most` bytes may come out.
-    pub(crate) fn new(most: u64) -> Self {
-        Self { most, packed: 0, unpacked: 0, entries: 0, names: 0 }
+impl UnpackBudget {
+    /// Nothing has been read yet, and `max_unpacked` bytes may come out.
+    pub(crate) fn new(max_unpacked: u64) -> Self {
+        Self { max_unpacked, packed: 0, unpacked: 0, entries: 0, name_bytes: 0 }
     }
 
     /// Lets a function read the content of a file that may be compressed.
@@ -73,53 +75,72 @@ impl Budget {
         read: impl FnOnce(&mut dyn Read, &mut Self) -> io::Result<T>,
     ) -> io::Result<T> {
         let packed = &Cell::new(0);
-        let mut file = BufReader::with_capacity(1 << 16, Counted(file, packed));
-        let content: Box<dyn Read> = match compression(file.fill_buf()?) {
+        let mut file = BufReader::with_capacity(1 << 16, ByteCountingReader(file, packed));
+        let content: Box<dyn Read> = match detect_compression(file.fill_buf()?) {
             Some(Compression::Gzip) => Box::new(MultiGzDecoder::new(file)),
             Some(Compression::Zstd) => Box::new(zstd::Decoder::with_buffer(file)?),
             None => Box::new(file),
         };
         let counts = Cell::new((self.packed, self.unpacked));
-        let found =
-            read(&mut Unpacking { content, packed, budget: &counts, most: self.most }, self);
+        let result = read(
+            &mut LimitedDecompressor {
+                content,
+                packed,
+                totals: &counts,
+                max_unpacked: self.max_unpacked,
+            },
+            self,
+        );
         (self.packed, self.unpacked) = counts.get();
-        found
+        result
     }
 
     /// Counts an entry, and the bytes that are kept of it.
-    pub(crate) fn count(&mut self, bytes: usize) -> io::Result<()> {
+    pub(crate) fn count_name(&mut self, bytes: usize) -> io::Result<()> {
         self.entries += 1;
-        self.names += bytes as u64;
-        if self.entries > ENTRIES {
-            return Err(too_much(format_args!("at most {ENTRIES} files and directories")));
+        self.name_bytes += bytes as u64;
+        if self.entries > MAX_ENTRIES {
+            return Err(limit_exceeded(format_args!(
+                "at most {MAX_ENTRIES} files and directories"
+            )));
         }
-        if self.names > NAMES {
-            return Err(too_much(format_args!("at most {} MiB of file names", NAMES >> 20)));
+        if self.name_bytes > MAX_TOTAL_NAME_BYTES {
+            return Err(limit_exceeded(format_args!(
+                "at most {} MiB of file names",
+                MAX_TOTAL_NAME_BYTES >> 20
+            )));
         }
         Ok(())
     }
 
     /// Counts an entry of an archive with its names and extended headers.
     pub(crate) fn count_entry(&mut self, entry: &Entry<'_>) -> io::Result<()> {
-        if entry.path.len().max(entry.target.len()) > PATH {
-            return Err(too_much(format_args!("file names of at most {PATH} bytes")));
+        if entry.path.len().max(entry.target.len()) > MAX_PATH_BYTES {
+            return Err(limit_exceeded(format_args!(
+                "file names of at most {MAX_PATH_BYTES} bytes"
+            )));
         }
-        self.names += entry.header_size.saturating_sub(USUAL_HEADER);
-        self.count(entry.path.len() + entry.target.len())
+        self.name_bytes += entry.header_size.saturating_sub(BASE_HEADER_BYTES);
+        self.count_name(entry.path.len() + entry.target.len())
     }
 }
 
-impl Read for Unpacking<'_> {
+impl Read for LimitedDecompressor<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let read = self.content.read(buffer)?;
-        let (packed, unpacked) = self.budget.get();
+        let (packed, unpacked) = self.totals.get();
         let (packed, unpacked) = (packed + self.packed.take(), unpacked + read as u64);
-        self.budget.set((packed, unpacked));
-        if unpacked > self.most {
-            return Err(too_much(format_args!("at most {} GiB unpacked", self.most >> 30)));
+        self.totals.set((packed, unpacked));
+        if unpacked > self.max_unpacked {
+            return Err(limit_exceeded(format_args!(
+                "at most {} GiB unpacked",
+                self.max_unpacked >> 30
+            )));
         }
-        if unpacked > RATIO_FROM + packed * RATIO {
-            return Err(too_much(format_args!("at most {RATIO} bytes from each compressed byte")));
+        if unpacked > RATIO_EXEMPT_BYTES + packed * MAX_COMPRESSION_RATIO {
+            return Err(limit_exceeded(format_args!(
+                "at most {MAX_COMPRESSION_RATIO} bytes from each compressed byte"
+            )));
         }
         Ok(read)
     }
@@ -129,23 +150,24 @@ impl Read for Unpacking<'_> {
 mod tests {
     use super::*;
 
-    fn drain(budget: &mut Budget, packed: &[u8]) -> io::Result<u64> {
+    fn drain(budget: &mut UnpackBudget, packed: &[u8]) -> io::Result<u64> {
         budget.unpack(packed, |content, _| io::copy(content, &mut io::sink()))
     }
 
     #[test]
-    fn what_comes_out_of_several_files_is_counted_together() {
+    fn the_output_of_several_files_counts_against_one_limit() {
         let packed = zstd::encode_all(&[0; 600][..], 1).unwrap();
-        let mut budget = Budget::new(1000);
+        let mut budget = UnpackBudget::new(1000);
         assert_eq!(drain(&mut budget, &packed).unwrap(), 600);
         assert_eq!(drain(&mut budget, &packed).unwrap_err().kind(), io::ErrorKind::FileTooLarge);
     }
 
     #[test]
-    fn a_high_ratio_is_refused_only_when_much_has_come_out() {
+    fn a_high_ratio_is_rejected_only_for_large_output() {
         let zeros = zstd::encode_all(&[0; 1 << 16][..], 1).unwrap();
-        let nearly = || Budget { unpacked: RATIO_FROM - 1000, ..Budget::new(u64::MAX) };
-        assert!(drain(&mut Budget::new(u64::MAX), &zeros).is_ok());
+        let nearly =
+            || UnpackBudget { unpacked: RATIO_EXEMPT_BYTES - 1000, ..UnpackBudget::new(u64::MAX) };
+        assert!(drain(&mut UnpackBudget::new(u64::MAX), &zeros).is_ok());
         assert!(drain(&mut nearly(), &[0; 1 << 16]).is_ok());
         let error = drain(&mut nearly(), &zeros).unwrap_err().to_string();
         assert_eq!(error, "expected at most 20 bytes from each compressed byte, got more");

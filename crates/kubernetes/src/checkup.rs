@@ -1,108 +1,119 @@
 //! Finds out which of the [`NEEDS`] of specs a cluster meets: by reading, by trials, and from the objects of a spec.
 
+mod active_checks;
 mod admission;
 mod objects;
-mod trials;
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-pub use admission::{dry_run, name_mutators};
+use active_checks::{CheckResults, CheckRunner};
+pub use admission::{attribute_mutations, detect_admission_mutations};
 use futures::future::{join_all, join3};
-use multibeam_probe::needs::{Believed, Checkup, NEEDS, Unmet};
-pub use objects::{objects_in, seconds_ago};
+use multibeam_probe::needs::{Checkup, DoctorTrust, NEEDS, UnmetNeed};
+pub use objects::{read_namespace_objects, timestamp_seconds_ago};
 use tokio::time::timeout;
-use trials::{Outcomes, Trials};
 
-use crate::client::{Cluster, said};
-use crate::diagnosis::doctor::room::Places;
-use crate::diagnosis::doctor::{Finding, Severity, UNPROBED, Wanted, diagnose_in_run, some};
-use crate::diagnosis::probe::overtime::{Ending, Overtime};
-use crate::diagnosis::probe::{ProbeSettings, UNPROBED_ADVICE};
+use crate::client::{Cluster, message_without_cluster};
+use crate::diagnosis::doctor::capacity::PodAllowance;
+use crate::diagnosis::doctor::{
+    Finding, INCONCLUSIVE_PROBE_CHECK, RunRequirements, Severity, abbreviated_list, diagnose_in_run,
+};
+use crate::diagnosis::probe::overtime::{ChecksOutcome, DeadlineExtension};
+use crate::diagnosis::probe::{INCONCLUSIVE_PROBE_ADVICE, ProbeSettings};
 use crate::diagnosis::unix_millis;
-use crate::pods::namespace::{Purpose, Scratch};
+use crate::pods::namespace::{ScratchNamespace, ScratchPurpose};
 
 /// How long the API server may take to accept the deletions.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Trials that have ended. Their namespace is on its way out.
 #[derive(Debug)]
-pub struct Tried {
+pub struct FinishedCheckup {
     /// What the trials have shown.
     pub checkup: Checkup,
-    scratch: Scratch,
-    poll: Duration,
+    scratch: ScratchNamespace,
+    poll_interval: Duration,
 }
 
 /// Makes the checks of `doctor` for a run. `release` is that of its suite. A cluster that does not answer shows nothing.
-pub async fn read_needs(cluster: &Cluster, release: Option<String>, is_start: bool) -> Checkup {
+pub async fn run_read_only_checks(
+    cluster: &Cluster,
+    release: Option<String>,
+    is_run_start: bool,
+) -> Checkup {
     let mut checkup = Checkup { at: unix_millis(), ..Checkup::default() };
-    let Ok(diagnosis) = diagnose_in_run(cluster, &Wanted { release, certified: true }).await else {
+    let Ok(diagnosis) =
+        diagnose_in_run(cluster, &RunRequirements { release, certified: true }).await
+    else {
         return checkup;
     };
-    let is_whole = diagnosis.findings.iter().all(|finding| finding.check != "unseen");
-    for need in NEEDS
-        .iter()
-        .filter(|need| need.doctor.is_some_and(|when| is_start || when == Believed::Always))
-    {
-        let least = if need.with_warnings { Severity::Warning } else { Severity::Error };
+    let is_complete = diagnosis.findings.iter().all(|finding| finding.check != "unseen");
+    for need in NEEDS.iter().filter(|need| {
+        need.doctor.is_some_and(|trust| is_run_start || trust == DoctorTrust::Always)
+    }) {
+        let min_severity = if need.with_warnings { Severity::Warning } else { Severity::Error };
         let mut findings = diagnosis.findings.iter();
-        match findings.find(|finding| finding.check == need.id && finding.severity <= least) {
-            Some(finding) => checkup.unmet.push(Unmet::new(&need.id, &finding.what)),
-            None => checkup.met.extend(is_whole.then(|| need.id.clone())),
+        match findings.find(|finding| finding.check == need.id && finding.severity <= min_severity)
+        {
+            Some(finding) => checkup.unmet.push(UnmetNeed::new(&need.id, &finding.what)),
+            None => checkup.met.extend(is_complete.then(|| need.id.clone())),
         }
     }
     checkup
 }
 
-/// Tries the needs that fit into `places` until all is known, the time is up, or `stop` is ready.
-pub async fn try_needs(
+/// Tries the needs that fit into `capacity` until all is known, the time is up, or `stop` is ready.
+pub async fn run_active_checks(
     cluster: &Cluster,
     settings: &ProbeSettings,
-    places: &Places,
-    overtime: &Overtime,
+    capacity: &PodAllowance,
+    overtime: &DeadlineExtension,
     stop: impl Future<Output = ()>,
-) -> Tried {
-    let usual = settings.deadline;
-    let settings = &ProbeSettings { deadline: overtime.limit(usual), ..settings.clone() };
-    let scratch = Scratch::new(cluster, Purpose::Checkup, settings.secret.clone());
-    let outcomes = Mutex::new(Outcomes::default());
-    let trials = Trials::new(cluster, &scratch, settings, places, &outcomes);
+) -> FinishedCheckup {
+    let base_deadline = settings.deadline;
+    let settings =
+        &ProbeSettings { deadline: overtime.extended_deadline(base_deadline), ..settings.clone() };
+    let scratch = ScratchNamespace::new(cluster, ScratchPurpose::Checkup, settings.secret.clone());
+    let outcomes = Mutex::new(CheckResults::default());
+    let checks = CheckRunner::new(cluster, &scratch, settings, capacity, &outcomes);
     // This is not given up halfway: the namespace might come into being after its deletion.
     let created = scratch.create().await;
     let work = async {
         created?;
-        trials.run().await
+        checks.run().await
     };
     let outcomes = || outcomes.lock().unwrap_or_else(PoisonError::into_inner);
     let unmet = |certainty| outcomes().faults(certainty);
-    let error = match overtime.supervise(usual, work, stop, unmet).await {
-        Ending::Finished(result) => result.err(),
-        Ending::TimedOut | Ending::Stopped => None,
+    let error = match overtime.run_with_deadline(base_deadline, work, stop, unmet).await {
+        ChecksOutcome::Finished(result) => result.err(),
+        ChecksOutcome::TimedOut | ChecksOutcome::Stopped => None,
     };
     let mut checkup = Checkup { at: unix_millis(), ..outcomes().checkup() };
-    checkup.untried.extend(error.map(|error| ("all".to_owned(), said(&error))));
+    checkup.untried.extend(error.map(|error| ("all".to_owned(), message_without_cluster(&error))));
     let name = &scratch.name;
-    let outside = [
+    let cluster_scoped_paths = [
         format!("/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/{name}"),
         format!(
             "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/trials.{name}.example.com"
         ),
         format!("/api/v1/persistentvolumes/{name}"),
     ];
-    let removed = async {
+    let delete_all = async {
         scratch.delete().await;
-        let removals = Vec::from_iter(outside.iter().map(|path| scratch.remove(path)));
-        join3(scratch.empty("pods"), scratch.empty("services"), join_all(removals)).await
+        let removals =
+            Vec::from_iter(cluster_scoped_paths.iter().map(|path| scratch.delete_at_path(path)));
+        join3(scratch.delete_all("pods"), scratch.delete_all("services"), join_all(removals)).await
     };
-    let _ = timeout(REMOVAL_TIMEOUT, removed).await;
-    Tried { checkup, scratch, poll: settings.poll }
+    let _ = timeout(REMOVAL_TIMEOUT, delete_all).await;
+    FinishedCheckup { checkup, scratch, poll_interval: settings.poll }
 }
 
-impl Tried {
+impl FinishedCheckup {
     /// Waits until the namespace is gone. Gives its name if it is still there after this time.
-    pub async fn left_after(&self, time: Duration) -> Option<&str> {
-        (!self.scratch.goes(time, self.poll).await).then_some(&self.scratch.name)
+    pub async fn namespace_remaining_after(&self, max_wait: Duration) -> Option<&str> {
+        (!self.scratch.wait_until_deleted(max_wait, self.poll_interval).await)
+            .then_some(&self.scratch.name)
     }
 
     /// What a diagnosis says about the trials. A fault explains what stayed untried, so that is named only without one.
@@ -111,7 +122,7 @@ impl Tried {
         let Checkup { unmet, untried, .. } = &self.checkup;
         let mut untried = untried.clone();
         untried.retain(|id, _| !NEEDS.iter().any(|need| need.id == *id && need.only_explains));
-        let finding = |unmet: &Unmet| {
+        let finding = |unmet: &UnmetNeed| {
             let need = unmet.need()?;
             // Many clusters change pods in ways that no spec notices.
             let severity =
@@ -121,27 +132,33 @@ impl Tried {
                     (false, false) => Severity::Warning,
                     (false, true) => Severity::Info,
                 };
-            let on = if unmet.nodes.is_empty() {
+            let node_suffix = if unmet.nodes.is_empty() {
                 String::new()
             } else {
-                format!(" ({})", some(&unmet.nodes))
+                format!(" ({})", abbreviated_list(&unmet.nodes))
             };
-            let (what, why) = (format!("{}{on}", need.fault), unmet.proof.clone());
-            Some(Finding { check: "probe", severity, what, why, todo: need.advice.clone() })
+            let (summary, why) = (format!("{}{node_suffix}", need.fault), unmet.proof.clone());
+            Some(Finding {
+                check: "probe",
+                severity,
+                what: summary,
+                why,
+                todo: need.advice.clone(),
+            })
         };
         let mut findings = Vec::from_iter(unmet.iter().filter_map(finding));
         let has_fault =
             has_other_fault || findings.iter().any(|finding| finding.severity == Severity::Error);
         if let Some(why) = untried.values().next().filter(|_| !has_fault) {
             findings.push(Finding {
-                check: UNPROBED,
+                check: INCONCLUSIVE_PROBE_CHECK,
                 severity: Severity::Warning,
                 what: format!(
                     "these spec requirements were not checked: {}",
-                    some(&Vec::from_iter(untried.keys().cloned()))
+                    abbreviated_list(&Vec::from_iter(untried.keys().cloned()))
                 ),
                 why: format!("the probe may have missed a fault ({why})"),
-                todo: UNPROBED_ADVICE.into(),
+                todo: INCONCLUSIVE_PROBE_ADVICE.into(),
             });
         }
         findings

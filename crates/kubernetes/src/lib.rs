@@ -24,6 +24,7 @@
 #[doc(hidden)]
 pub mod checkup;
 mod client;
+mod compat;
 mod diagnosis;
 mod leftovers;
 pub mod lock;
@@ -34,19 +35,21 @@ pub mod pods;
 pub use cleanup::{Baseline, CleanupReport, Scope};
 pub use client::cluster::{Cluster, Identity, Readiness};
 #[doc(hidden)]
-pub use client::credentials::prompt::show_login_prompts;
+pub use client::credentials::prompt::set_login_prompt_handler;
 pub use client::error::{ClusterError, Obstacle, Tries};
 pub use client::kubeconfig;
 #[doc(hidden)]
-pub use client::login::Login;
+pub use client::login::CredentialReplacements;
 pub use client::session::Timeouts;
 pub use diagnosis::{doctor, host, probe, pull};
-pub use doctor::{Diagnosis, Facts, Finding, Severity, Wanted, diagnose};
+pub use doctor::{Diagnosis, Facts, Finding, RunRequirements, Severity, diagnose};
 pub use kubeconfig::{Access, Server};
 pub use leftovers::mark::{InvalidMark, SuiteMark};
 pub use leftovers::{clean, cleanup};
 pub use lock::{LockError, LockSettings, Member, Policy, RunLock};
 #[doc(hidden)]
-pub use observe::makeup;
+pub use observe::components;
 pub use observe::{inspect, snapshot, watch};
 pub use pods::pull_secret::PullSecret;
+
+pub use crate::compat::root_names::*;

@@ -10,11 +10,11 @@
 mod decide;
 mod held;
 mod lease;
-mod places;
+mod locations;
 
 pub use decide::{Decision, Departure, LeaseView, Member, decide, depart};
 pub use held::{LockError, RunLock};
-pub(crate) use places::holder;
+pub(crate) use locations::holder;
 
 use std::time::Duration;
 

@@ -1,8 +1,8 @@
 //! Reads what goes on in a cluster, to explain failures. [`inspect`] reads single lists and logs, [`watch`] follows
 //! changes, and [`snapshot`] saves the whole cluster to files.
 
-pub mod inspect;
 #[doc(hidden)]
-pub mod makeup;
+pub mod components;
+pub mod inspect;
 pub mod snapshot;
 pub mod watch;

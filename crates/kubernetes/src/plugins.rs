@@ -5,16 +5,18 @@
 //! ended. This program runs commands in it through the API server: nothing connects to this machine.
 
 mod definition;
+mod deployment;
 mod nodes;
 mod objects;
-mod place;
 mod pod;
 mod sidecar;
 mod state;
 
 pub use definition::{Config, Definition, DefinitionError};
+pub use deployment::{PluginDeployment, create_namespace};
 pub use objects::Settings;
 #[doc(hidden)]
 pub use objects::default_pod_spec;
-pub use place::{PluginPlace, create_namespace};
-pub use pod::{News, PluginPod, Trouble, Wanted};
+pub use pod::{PluginPod, PluginPodError, PluginPodEvent, PluginResultFiles};
+
+pub use crate::compat::plugins_names::*;

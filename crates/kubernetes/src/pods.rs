@@ -8,28 +8,30 @@
 
 mod abandoned;
 mod account;
+mod binary;
 pub(crate) mod exec;
 #[doc(hidden)]
 pub mod forward;
 mod install;
+mod lifecycle;
 pub(crate) mod namespace;
 mod nodes;
 pub mod objects;
-mod place;
 #[doc(hidden)]
 pub mod placeholders;
-mod program;
 pub(crate) mod pull_secret;
 pub mod state;
 
 pub use abandoned::OwnPod;
 pub use account::{AccountError, write_kubeconfig};
+pub use binary::{Program, ProgramError};
 pub use install::INPUTS;
+pub use lifecycle::{PodError, RunPods};
 #[doc(hidden)]
-pub use namespace::OwnNamespace;
-pub use objects::{Site, WorkerPod};
-pub use place::{PodError, RunPods};
-pub use program::{Program, ProgramError};
+pub use namespace::ManagedNamespace;
+pub use objects::{RunNamespace, WorkerPod};
+
+pub use crate::compat::pods_names::*;
 
 /// What an administrator can create for users who may not do so.
 pub const PREPARED: &str = include_str!("pods/prepared.yaml");

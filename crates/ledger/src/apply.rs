@@ -3,27 +3,27 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use multibeam_model::command::{Change, Command, Decision, PartOf, Refusal, Reply, SuiteNode};
+use multibeam_model::command::{Change, Command, Decision, Refusal, Reply, ReportId, SuiteNode};
 use multibeam_model::link::SessionFact;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::record::{
-    Cancelled, CatalogRecord, Cleaned, NodeRecord, PayloadRef, ProcessRecord, RunRecord,
-    SessionRecord, TargetEnd,
+    CancellationRecord, CatalogRecord, CleanupRecord, NodeRecord, PayloadRef, ProcessRecord,
+    RunRecord, SessionRecord, TargetEnd,
 };
-use multibeam_model::reopen::Reopen;
+use multibeam_model::reopen::ReopenEntry;
 use multibeam_model::{Epoch, ProcessId, RunId, SessionId, TargetId, Timestamp};
 
 use crate::{Claim, Ledger, attempt, parts};
 
 /// What a change of a run depends on besides the run.
 #[derive(Clone, Copy)]
-pub(crate) struct Context {
+pub(crate) struct ApplyContext {
     /// The newest epoch.
     pub(crate) epoch: Epoch,
     /// The newest format that all members read.
     pub(crate) format: u8,
     /// The entry of the change.
-    pub(crate) here: PayloadRef,
+    pub(crate) entry: PayloadRef,
 }
 
 impl Ledger {
@@ -33,21 +33,23 @@ impl Ledger {
     /// If `index` is not after the last one that was applied: the caller has mixed up its log, and continuing
     /// would make this replica differ from the others. (Gaps are fine.)
     pub fn apply(&mut self, index: u64, command: &Command) -> Reply {
-        self.advance(index);
+        self.advance_applied_index(index);
         match command {
             Command::Claim { coordinator, at, take_over: _ } => self.apply_claim(coordinator, *at),
-            Command::CreateRun { run, spec, seed, at } => self.create(run, spec, *seed, *at),
+            Command::CreateRun { run, spec, seed, at } => self.create_run(run, spec, *seed, *at),
             Command::Expire { runs } => self.expire(runs),
             // The nodes compare states. This changes nothing in the state itself.
             Command::Witness { .. } => Reply::Done,
-            Command::Raise { format } => self.raise(*format),
-            Command::Learn(measurement) => self.learn(measurement),
-            Command::Plan { run, target, planned } => self.plan(run, *target, *planned),
+            Command::Raise { format } => self.raise_format(*format),
+            Command::Learn(measurement) => self.add_measurement(measurement),
+            Command::Plan { run, target, planned } => {
+                self.record_initial_forecast(run, *target, *planned)
+            }
             Command::Note { run, incident } => self.record_incident(run, incident),
             Command::Run { run, change } => {
-                let here = PayloadRef { index };
-                let context = Context { epoch: self.epoch(), format: self.format, here };
-                self.digests.forget(run);
+                let entry = PayloadRef { index };
+                let context = ApplyContext { epoch: self.epoch(), format: self.format, entry };
+                self.digests.invalidate(run);
                 match self.runs.get_mut(run) {
                     Some(run) => apply_change(Arc::make_mut(run), context, change),
                     None => Reply::Refused(Refusal::NoSuchRun),
@@ -58,10 +60,14 @@ impl Ledger {
 
     /// Applies the entry at `index` in the log, like a decision.
     #[doc(hidden)]
-    pub fn reopen(&mut self, index: u64, Reopen { run, epoch, attempt }: &Reopen) -> Reply {
-        self.advance(index);
+    pub fn reopen(
+        &mut self,
+        index: u64,
+        ReopenEntry { run, epoch, attempt }: &ReopenEntry,
+    ) -> Reply {
+        self.advance_applied_index(index);
         let newest = self.epoch();
-        self.digests.forget(run);
+        self.digests.invalidate(run);
         match self.runs.get_mut(run) {
             None => Reply::Refused(Refusal::NoSuchRun),
             Some(_) if *epoch != newest => Reply::Refused(Refusal::OldEpoch { newest }),
@@ -69,7 +75,7 @@ impl Ledger {
         }
     }
 
-    pub(crate) fn advance(&mut self, index: u64) {
+    pub(crate) fn advance_applied_index(&mut self, index: u64) {
         assert!(
             index > self.applied,
             "command {index} applied after command {}: the log is out of order",
@@ -90,23 +96,23 @@ impl Ledger {
     }
 
     fn expire(&mut self, runs: &[RunId]) -> Reply {
-        let known = || runs.iter().filter_map(|id| self.runs.get(id));
-        if let Some(run) = known().find(|run| run.ended.is_none()) {
+        let existing = || runs.iter().filter_map(|id| self.runs.get(id));
+        if let Some(run) = existing().find(|run| run.ended.is_none()) {
             return Reply::Refused(Refusal::UnderWay { run: run.run.clone() });
         }
-        if known().next().is_none() {
+        if existing().next().is_none() {
             return Reply::Duplicate;
         }
         for run in runs {
             self.runs.remove(run);
             self.attachments.remove(run);
-            self.digests.forget(run);
-            self.forget_plan(run);
+            self.digests.invalidate(run);
+            self.remove_forecasts_and_incidents(run);
         }
         Reply::Done
     }
 
-    fn raise(&mut self, format: u8) -> Reply {
+    fn raise_format(&mut self, format: u8) -> Reply {
         if format <= self.format {
             return Reply::Duplicate;
         }
@@ -114,7 +120,7 @@ impl Ledger {
         Reply::Done
     }
 
-    fn create(&mut self, id: &RunId, spec: &[u8], seed: i64, at: Timestamp) -> Reply {
+    fn create_run(&mut self, id: &RunId, spec: &[u8], seed: i64, at: Timestamp) -> Reply {
         if let Some(run) = self.runs.get(id) {
             let same = run.spec == spec && run.seed == seed;
             return if same { Reply::Duplicate } else { Reply::Refused(Refusal::RunExists) };
@@ -137,35 +143,35 @@ impl Ledger {
     }
 }
 
-fn apply_change(run: &mut RunRecord, context: Context, change: &Change) -> Reply {
-    let Context { epoch: newest, here, .. } = context;
+fn apply_change(run: &mut RunRecord, context: ApplyContext, change: &Change) -> Reply {
+    let ApplyContext { epoch: newest, entry, .. } = context;
     match change {
         Change::Decide { epoch, .. } if *epoch != newest => {
             Reply::Refused(Refusal::OldEpoch { newest })
         }
-        Change::Decide { decision, .. } => decide(run, context, decision),
+        Change::Decide { decision, .. } => apply_decision(run, context, decision),
         Change::Report(report) => {
-            let of = PartOf::Report { attempt: report.attempt, ordinal: report.ordinal };
-            let reply = attempt::report(run, here, report);
-            parts::join(run, of, here, &reply);
+            let owner = ReportId::Report { attempt: report.attempt, ordinal: report.ordinal };
+            let reply = attempt::add_report(run, entry, report);
+            parts::link_to_report(run, owner, entry, &reply);
             reply
         }
         Change::SuiteNode(node) => {
-            let of = PartOf::SuiteNode { process: node.process, ordinal: node.ordinal };
-            let reply = suite_node(run, here, node);
-            parts::join(run, of, here, &reply);
+            let owner = ReportId::SuiteNode { process: node.process, ordinal: node.ordinal };
+            let reply = add_suite_node(run, entry, node);
+            parts::link_to_report(run, owner, entry, &reply);
             reply
         }
-        Change::Part(part) => parts::part(run, here, part),
-        Change::Fact { session, fact } => state_fact(run, *session, fact),
+        Change::Part(part) => parts::add_part(run, entry, part),
+        Change::Fact { session, fact } => add_fact(run, *session, fact),
         Change::Cancel { by, force, at } => cancel(run, by, *force, *at),
     }
 }
 
-fn decide(run: &mut RunRecord, context: Context, decision: &Decision) -> Reply {
+fn apply_decision(run: &mut RunRecord, context: ApplyContext, decision: &Decision) -> Reply {
     match decision {
         Decision::AdmitCatalog { target, digest, catalog: _, at } => {
-            let record = CatalogRecord { digest: digest.clone(), payload: context.here, at: *at };
+            let record = CatalogRecord { digest: digest.clone(), payload: context.entry, at: *at };
             admit_catalog(run, *target, record)
         }
         Decision::OpenSession { session, target, cluster } => {
@@ -184,13 +190,13 @@ fn decide(run: &mut RunRecord, context: Context, decision: &Decision) -> Reply {
             Some(session) => set_once(&mut session.closed, *lost),
         },
         Decision::HandOut { attempt, process, worker, reports } => {
-            attempt::hand_out(run, context, *attempt, *process, worker, *reports)
+            attempt::assign(run, context, *attempt, *process, worker, *reports)
         }
-        Decision::Lose { attempt, cause } => attempt::lose(run, *attempt, cause),
-        Decision::Return { attempt } => attempt::give_back(run, *attempt),
+        Decision::Lose { attempt, cause } => attempt::mark_lost(run, *attempt, cause),
+        Decision::Return { attempt } => attempt::mark_returned(run, *attempt),
         Decision::GiveUp { target, group, cause } => attempt::give_up(run, *target, *group, cause),
         Decision::Clean { cluster, removed } => {
-            let cleaned = Cleaned { cluster: *cluster, removed: removed.clone() };
+            let cleaned = CleanupRecord { cluster: *cluster, removed: removed.clone() };
             // Lines contain generated object names, so equal lists are the same clean-up, reported twice.
             if run.cleaned.contains(&cleaned) {
                 return Reply::Duplicate;
@@ -229,10 +235,10 @@ fn decide(run: &mut RunRecord, context: Context, decision: &Decision) -> Reply {
 }
 
 /// Sets a value that must not be replaced.
-fn set_once<T: PartialEq>(place: &mut Option<T>, value: T) -> Reply {
-    match place {
+fn set_once<T: PartialEq>(slot: &mut Option<T>, value: T) -> Reply {
+    match slot {
         None => {
-            *place = Some(value);
+            *slot = Some(value);
             Reply::Done
         }
         Some(old) if *old == value => Reply::Duplicate,
@@ -280,11 +286,11 @@ fn start_process(run: &mut RunRecord, id: ProcessId, process: ProcessRecord) -> 
     }
 }
 
-fn suite_node(run: &mut RunRecord, here: PayloadRef, node: &SuiteNode) -> Reply {
+fn add_suite_node(run: &mut RunRecord, entry: PayloadRef, node: &SuiteNode) -> Reply {
     let Some(session) = run.sessions.get_mut(&node.process.session) else {
         return Reply::Refused(Refusal::Unknown);
     };
-    let record = NodeRecord { state: node.state, payload: here, len: node.payload.len() as u64 };
+    let record = NodeRecord { state: node.state, payload: entry, len: node.payload.len() as u64 };
     let nodes = session.nodes.entry(node.process).or_default();
     match nodes.get(&node.ordinal) {
         None => {
@@ -298,7 +304,7 @@ fn suite_node(run: &mut RunRecord, here: PayloadRef, node: &SuiteNode) -> Reply 
 
 /// Adds a fact. The first one of each kind stays: process 1 runs its before-suite again when it is started
 /// again, but by then nobody is left who could need another answer.
-fn state_fact(run: &mut RunRecord, session: SessionId, fact: &SessionFact) -> Reply {
+fn add_fact(run: &mut RunRecord, session: SessionId, fact: &SessionFact) -> Reply {
     let Some(session) = run.sessions.get_mut(&session) else {
         return Reply::Refused(Refusal::Unknown);
     };
@@ -318,7 +324,7 @@ fn cancel(run: &mut RunRecord, by: &str, force: bool, at: Timestamp) -> Reply {
             Reply::Done
         }
         none => {
-            *none = Some(Cancelled { by: by.to_owned(), force, at });
+            *none = Some(CancellationRecord { by: by.to_owned(), force, at });
             Reply::Done
         }
     }

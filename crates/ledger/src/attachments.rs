@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use multibeam_model::attachment::{Attachment, MAX_PAYLOAD_BYTES, MIN_ROOM, Subject};
+use multibeam_model::attachment::{
+    Attachment, AttachmentSubject, MAX_PAYLOAD_BYTES, MIN_CHARGED_BYTES,
+};
 use multibeam_model::command::{Refusal, Reply};
 use multibeam_model::{RunId, TargetId};
 use serde::{Deserialize, Serialize};
@@ -11,11 +13,11 @@ use serde::{Deserialize, Serialize};
 use crate::Ledger;
 
 /// The attachments of the runs that have any.
-pub(crate) type Attachments = BTreeMap<RunId, Arc<BTreeMap<Subject, Place>>>;
+pub(crate) type Attachments = BTreeMap<RunId, Arc<BTreeMap<AttachmentSubject, AttachmentSlot>>>;
 
 /// Where an attachment is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Place {
+pub(crate) struct AttachmentSlot {
     index: u64,
     version: u64,
     room: usize,
@@ -26,34 +28,37 @@ impl Ledger {
     /// [`Refusal::Conflict`] says that there is no room for it.
     #[doc(hidden)]
     #[must_use]
-    pub fn declines(&self, attachment: &Attachment) -> Option<Reply> {
+    pub fn precheck_attachment(&self, attachment: &Attachment) -> Option<Reply> {
         let Attachment { run, subject, version, payload } = attachment;
         if !self.runs.contains_key(run) {
             return Some(Reply::Refused(Refusal::NoSuchRun));
         }
-        if self.place(run, *subject).is_some_and(|old| old.version >= *version) {
+        if self.attachment_slot(run, *subject).is_some_and(|old| old.version >= *version) {
             return Some(Reply::Duplicate);
         }
-        let share = subject.share();
-        let others =
-            self.attached_to(run).filter(|(other, _)| other.share() == share && other != subject);
-        let needed = others.map(|(_, place)| place.room).sum::<usize>() + room(attachment);
-        let fits = payload.len() <= MAX_PAYLOAD_BYTES && needed <= share.room();
+        let quota = subject.quota_category();
+        let others = self
+            .attached_to(run)
+            .filter(|(other, _)| other.quota_category() == quota && other != subject);
+        let needed = others.map(|(_, slot)| slot.room).sum::<usize>() + quota_bytes(attachment);
+        let fits = payload.len() <= MAX_PAYLOAD_BYTES && needed <= quota.quota_bytes();
         (!fits).then_some(Reply::Refused(Refusal::Conflict))
     }
 
     /// Applies the attachment at `index` in the log. Also gives the entry that it replaces.
     #[doc(hidden)]
     pub fn attach(&mut self, index: u64, attachment: &Attachment) -> (Reply, Option<u64>) {
-        self.advance(index);
-        if let Some(reply) = self.declines(attachment) {
+        self.advance_applied_index(index);
+        if let Some(reply) = self.precheck_attachment(attachment) {
             return (reply, None);
         }
         let Attachment { run, subject, version, .. } = attachment;
-        self.digests.forget(run);
-        let places = Arc::make_mut(self.attachments.entry(run.clone()).or_default());
-        let old =
-            places.insert(*subject, Place { index, version: *version, room: room(attachment) });
+        self.digests.invalidate(run);
+        let slots = Arc::make_mut(self.attachments.entry(run.clone()).or_default());
+        let old = slots.insert(
+            *subject,
+            AttachmentSlot { index, version: *version, room: quota_bytes(attachment) },
+        );
         (Reply::Done, old.map(|old| old.index))
     }
 
@@ -61,27 +66,30 @@ impl Ledger {
     #[doc(hidden)]
     #[must_use]
     pub fn attachments(&self, run: &RunId, target: Option<TargetId>) -> Vec<u64> {
-        let wanted = self.attached_to(run).filter(|(subject, _)| subject.target() == target);
-        let mut entries = Vec::from_iter(wanted.map(|(_, place)| place.index));
+        let matching = self.attached_to(run).filter(|(subject, _)| subject.target() == target);
+        let mut entries = Vec::from_iter(matching.map(|(_, slot)| slot.index));
         entries.sort_unstable();
         entries
     }
 
     /// The entries with all attachments of a run, in no order.
     pub(crate) fn attached_entries(&self, run: &RunId) -> impl Iterator<Item = u64> {
-        self.attached_to(run).map(|(_, place)| place.index)
+        self.attached_to(run).map(|(_, slot)| slot.index)
     }
 
-    fn attached_to(&self, run: &RunId) -> impl Iterator<Item = (Subject, Place)> {
-        let places = self.attachments.get(run).into_iter().flat_map(|places| places.iter());
-        places.map(|(subject, place)| (*subject, *place))
+    fn attached_to(
+        &self,
+        run: &RunId,
+    ) -> impl Iterator<Item = (AttachmentSubject, AttachmentSlot)> {
+        let slots = self.attachments.get(run).into_iter().flat_map(|slots| slots.iter());
+        slots.map(|(subject, slot)| (*subject, *slot))
     }
 
-    fn place(&self, run: &RunId, subject: Subject) -> Option<&Place> {
+    fn attachment_slot(&self, run: &RunId, subject: AttachmentSubject) -> Option<&AttachmentSlot> {
         self.attachments.get(run)?.get(&subject)
     }
 }
 
-fn room(attachment: &Attachment) -> usize {
-    attachment.payload.len().max(MIN_ROOM)
+fn quota_bytes(attachment: &Attachment) -> usize {
+    attachment.payload.len().max(MIN_CHARGED_BYTES)
 }

@@ -3,44 +3,47 @@
 
 use multibeam_model::command::{Refusal, Reply, Report};
 use multibeam_model::record::{
-    AttemptRecord, AttemptState, GroupRecord, OFFER_FORMAT, PayloadRef, ReportRecord, RunRecord,
+    AttemptRecord, AttemptState, GroupRecord, PayloadRef, ReportRecord, RunRecord,
+    SKIP_RETRY_FORMAT,
 };
 use multibeam_model::{AttemptId, GroupId, LossCause, ProcessId, TargetId, WorkerId};
 
-use crate::apply::Context;
+use crate::apply::ApplyContext;
 use crate::plant::{self, Plant};
 
-pub(crate) fn hand_out(
+pub(crate) fn assign(
     run: &mut RunRecord,
-    Context { epoch, format, here }: Context,
+    ApplyContext { epoch, format, entry }: ApplyContext,
     id: AttemptId,
     process: ProcessId,
     worker: &WorkerId,
     reports: u32,
 ) -> Reply {
-    let known = run.group(id.target, id.group);
-    let expected = known.map_or(1, GroupRecord::next_number);
-    let closed = known.and_then(|group| closed_to_attempts(run, format, group, process));
+    let existing_group = run.group(id.target, id.group);
+    let expected = existing_group.map_or(1, GroupRecord::next_number);
+    let group_refusal =
+        existing_group.and_then(|group| new_attempt_refusal(run, format, group, process));
     if let Some(old) = run.attempt(id) {
         let same = (old.process, &old.worker, old.reports) == (process, worker, reports);
-        let refusal = closed.unwrap_or(Refusal::WrongNumber { expected });
+        let refusal = group_refusal.unwrap_or(Refusal::WrongNumber { expected });
         return if same { Reply::Duplicate } else { Reply::Refused(refusal) };
     }
     if run.cancelled.is_some() || run.ended.is_some() {
         return Reply::Refused(Refusal::RunOver);
     }
-    let open = run
+    let is_session_open = run
         .sessions
         .get(&process.session)
         .is_some_and(|session| session.closed.is_none() && session.target == id.target);
-    let Some(target) = run.targets.get_mut(&id.target).filter(|t| t.catalog.is_some() && open)
+    let Some(target) =
+        run.targets.get_mut(&id.target).filter(|t| t.catalog.is_some() && is_session_open)
     else {
         return Reply::Refused(Refusal::Unknown);
     };
     if target.end.is_some() {
         return Reply::Refused(Refusal::RunOver);
     }
-    if let Some(refusal) = closed {
+    if let Some(refusal) = group_refusal {
         return Reply::Refused(refusal);
     }
     if id.number != expected || reports == 0 {
@@ -54,7 +57,7 @@ pub(crate) fn hand_out(
         process,
         worker: worker.clone(),
         epoch,
-        handed_out: here.index,
+        handed_out: entry.index,
         reports,
         state: AttemptState::Live,
         received: Default::default(),
@@ -64,35 +67,36 @@ pub(crate) fn hand_out(
 }
 
 /// Why a group accepts no attempt in a process, if that is so. A group with skips can run once on each cluster.
-fn closed_to_attempts(
+fn new_attempt_refusal(
     run: &RunRecord,
     format: u8,
     group: &GroupRecord,
     process: ProcessId,
 ) -> Option<Refusal> {
-    let is_offer = format >= OFFER_FORMAT && group.has_skips();
+    let may_run_on_each_cluster = format >= SKIP_RETRY_FORMAT && group.has_skips();
     let cluster = run.sessions.get(&process.session).map(|session| session.cluster);
-    let has = |state: AttemptState| {
+    let has_attempt_in = |state: AttemptState| {
         let mut attempts = group.attempts.iter().filter(|attempt| attempt.state == state);
-        attempts.any(|attempt| !is_offer || run.cluster_of(attempt) == cluster)
+        attempts.any(|attempt| !may_run_on_each_cluster || run.cluster_of(attempt) == cluster)
     };
-    if has(AttemptState::Live) {
+    if has_attempt_in(AttemptState::Live) {
         Some(Refusal::LiveAttempt)
-    } else if has(AttemptState::Sealed) || group.given_up.is_some() {
+    } else if has_attempt_in(AttemptState::Sealed) || group.given_up.is_some() {
         Some(Refusal::GroupDone)
     } else {
         None
     }
 }
 
-pub(crate) fn report(run: &mut RunRecord, here: PayloadRef, report: &Report) -> Reply {
+pub(crate) fn add_report(run: &mut RunRecord, entry: PayloadRef, report: &Report) -> Reply {
     let id = report.attempt;
     let Some(group) = group_mut(run, id.target, id.group) else {
         return Reply::Refused(Refusal::Unknown);
     };
     // A failure while the cluster is gone is excused once for each group. The second time, the group itself
     // is the more likely reason, and its failure counts.
-    let excused = !group.losses().any(|cause| matches!(cause, LossCause::ClusterLost { .. }));
+    let is_outage_excused =
+        !group.losses().any(|cause| matches!(cause, LossCause::ClusterLost { .. }));
     let Some(attempt) = attempt_mut(group, id.number) else {
         return Reply::Refused(Refusal::Unknown);
     };
@@ -101,15 +105,15 @@ pub(crate) fn report(run: &mut RunRecord, here: PayloadRef, report: &Report) -> 
         state: report.state,
         explained: report.explained,
         cluster_lost: report.cluster_lost,
-        payload: here,
+        payload: entry,
         len: report.payload.len() as u64,
     };
-    let sealed = match &attempt.state {
+    let is_sealed = match &attempt.state {
         // Its worker sends the last report again, and still has to hear of the seal.
         AttemptState::Returned if attempt.is_reopened() => true,
         AttemptState::Lost(_) | AttemptState::Returned => {
-            let known = [&attempt.received, &attempt.late];
-            if !known.iter().any(|reports| reports.contains(report.ordinal)) {
+            let recorded = [&attempt.received, &attempt.late];
+            if !recorded.iter().any(|reports| reports.contains(report.ordinal)) {
                 attempt.late.insert(report.ordinal, record);
             }
             return Reply::Refused(Refusal::AttemptLost);
@@ -123,20 +127,21 @@ pub(crate) fn report(run: &mut RunRecord, here: PayloadRef, report: &Report) -> 
         if !same_report(old, &record) {
             return Reply::Refused(Refusal::Conflict);
         }
-        return if sealed { Reply::Sealed } else { Reply::Duplicate };
+        return if is_sealed { Reply::Sealed } else { Reply::Duplicate };
     }
     // A sealed attempt has every ordinal, so this one can only be beyond the end.
-    let beyond = report.ordinal >= attempt.reports;
+    let is_out_of_range = report.ordinal >= attempt.reports;
     let same_spec =
         |(ordinal, old): (u32, &ReportRecord)| ordinal != report.ordinal && old.spec == report.spec;
-    if beyond || attempt.received.iter().any(same_spec) {
+    if is_out_of_range || attempt.received.iter().any(same_spec) {
         return Reply::Refused(Refusal::Conflict);
     }
     attempt.received.insert(report.ordinal, record);
     let complete = attempt.received.len() as u64 == u64::from(attempt.reports);
-    let voids = |report: &ReportRecord| report.is_provisional() || excused && report.cluster_lost;
-    let voided = attempt.received.values().any(voids);
-    if complete && !voided {
+    let prevents_seal =
+        |report: &ReportRecord| report.is_provisional() || is_outage_excused && report.cluster_lost;
+    let is_invalidated = attempt.received.values().any(prevents_seal);
+    if complete && !is_invalidated {
         attempt.state = AttemptState::Sealed;
         return Reply::Sealed;
     }
@@ -149,12 +154,12 @@ fn same_report(a: &ReportRecord, b: &ReportRecord) -> bool {
     key(a) == key(b)
 }
 
-pub(crate) fn lose(run: &mut RunRecord, id: AttemptId, cause: &LossCause) -> Reply {
-    end(run, id, AttemptState::Lost(cause.clone()))
+pub(crate) fn mark_lost(run: &mut RunRecord, id: AttemptId, cause: &LossCause) -> Reply {
+    end_unsealed(run, id, AttemptState::Lost(cause.clone()))
 }
 
-pub(crate) fn give_back(run: &mut RunRecord, id: AttemptId) -> Reply {
-    end(run, id, AttemptState::Returned)
+pub(crate) fn mark_returned(run: &mut RunRecord, id: AttemptId) -> Reply {
+    end_unsealed(run, id, AttemptState::Returned)
 }
 
 /// Lets a coordinator of version 0.6 offer a result in which specs skipped themselves and nothing failed.
@@ -169,7 +174,10 @@ pub(crate) fn reopen(run: &mut RunRecord, id: AttemptId) -> Reply {
     if attempt.is_reopened() {
         return Reply::Duplicate;
     }
-    if attempt.state != AttemptState::Sealed || attempt.has_failed() || attempt.own_skips() == 0 {
+    if attempt.state != AttemptState::Sealed
+        || attempt.has_failed()
+        || attempt.self_skip_count() == 0
+    {
         return Reply::Refused(Refusal::Conflict);
     }
     attempt.state = AttemptState::Returned;
@@ -177,7 +185,7 @@ pub(crate) fn reopen(run: &mut RunRecord, id: AttemptId) -> Reply {
 }
 
 /// Ends a live attempt without a seal. An attempt that is already over stays as it is.
-fn end(run: &mut RunRecord, id: AttemptId, state: AttemptState) -> Reply {
+fn end_unsealed(run: &mut RunRecord, id: AttemptId, state: AttemptState) -> Reply {
     let attempt = group_mut(run, id.target, id.group).and_then(|g| attempt_mut(g, id.number));
     let Some(attempt) = attempt else {
         return Reply::Refused(Refusal::Unknown);

@@ -15,28 +15,28 @@ pub(crate) type Hash = [u8; 32];
 
 /// The hashes of parts that have not changed since.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Digests {
+pub(crate) struct HashCache {
     runs: BTreeMap<RunId, Hash>,
     expectations: Option<Hash>,
 }
 
 /// Digests are derived from the state, so they do not matter when two states are compared.
-impl PartialEq for Digests {
+impl PartialEq for HashCache {
     fn eq(&self, _: &Self) -> bool {
         true
     }
 }
 
-impl Eq for Digests {}
+impl Eq for HashCache {}
 
-impl Digests {
+impl HashCache {
     /// Drops the digest of a run that has changed or is gone.
-    pub(crate) fn forget(&mut self, run: &RunId) {
+    pub(crate) fn invalidate(&mut self, run: &RunId) {
         self.runs.remove(run);
     }
 
     /// The history, a plan, or an incident has changed.
-    pub(crate) fn forget_expectations(&mut self) {
+    pub(crate) fn invalidate_expectations(&mut self) {
         self.expectations = None;
     }
 }
@@ -59,7 +59,7 @@ impl Ledger {
     }
 
     /// Hashes the state, and keeps the hashes of the parts for the next time.
-    pub(crate) fn hash_and_keep(&mut self) -> Hash {
+    pub(crate) fn hash_and_cache(&mut self) -> Hash {
         for id in self.runs.keys() {
             if !self.digests.runs.contains_key(id) {
                 let hash = self.hash_run(id);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use multibeam_history::History;
 use multibeam_model::command::{Refusal, Reply};
 use multibeam_model::measurement::Measurement;
-use multibeam_model::plan::Planned;
+use multibeam_model::plan::InitialForecast;
 use multibeam_model::{RunId, TargetId};
 use serde::{Deserialize, Serialize};
 
@@ -18,7 +18,7 @@ use crate::incidents::Incidents;
 pub(crate) struct Expectations {
     pub(crate) history: History,
     /// What was expected of the targets of runs that have not expired.
-    pub(crate) planned: BTreeMap<RunId, BTreeMap<TargetId, Planned>>,
+    pub(crate) planned: BTreeMap<RunId, BTreeMap<TargetId, InitialForecast>>,
     pub(crate) incidents: Incidents,
 }
 
@@ -31,21 +31,26 @@ impl Expectations {
     }
 
     /// Whether the first release could read all of it.
-    pub(crate) fn are_of_first_release(&self) -> bool {
+    pub(crate) fn is_readable_by_first_release(&self) -> bool {
         self.incidents.values().flatten().all(|incident| incident.format() <= 2)
     }
 }
 
 impl Ledger {
-    pub(crate) fn learn(&mut self, measurement: &Measurement) -> Reply {
+    pub(crate) fn add_measurement(&mut self, measurement: &Measurement) -> Reply {
         if !Arc::make_mut(&mut self.expectations).history.learn(measurement) {
             return Reply::Duplicate;
         }
-        self.digests.forget_expectations();
+        self.digests.invalidate_expectations();
         Reply::Done
     }
 
-    pub(crate) fn plan(&mut self, run: &RunId, target: TargetId, planned: Planned) -> Reply {
+    pub(crate) fn record_initial_forecast(
+        &mut self,
+        run: &RunId,
+        target: TargetId,
+        forecast: InitialForecast,
+    ) -> Reply {
         if !self.runs.contains_key(run) {
             return Reply::Refused(Refusal::NoSuchRun);
         }
@@ -53,14 +58,15 @@ impl Ledger {
         if self.planned(run, target).is_some() {
             return Reply::Duplicate;
         }
-        let known = Arc::make_mut(&mut self.expectations).planned.entry(run.clone()).or_default();
-        known.insert(target, planned);
-        self.digests.forget_expectations();
+        let forecasts =
+            Arc::make_mut(&mut self.expectations).planned.entry(run.clone()).or_default();
+        forecasts.insert(target, forecast);
+        self.digests.invalidate_expectations();
         Reply::Done
     }
 
     /// Drops the plan of an expired run. What was learned from it stays.
-    pub(crate) fn forget_plan(&mut self, run: &RunId) {
+    pub(crate) fn remove_forecasts_and_incidents(&mut self, run: &RunId) {
         // A copy may share them. Then any change first copies all of them.
         let Expectations { planned, incidents, .. } = self.expectations.as_ref();
         if !planned.contains_key(run) && !incidents.contains_key(run) {
@@ -69,6 +75,6 @@ impl Ledger {
         let Expectations { planned, incidents, .. } = Arc::make_mut(&mut self.expectations);
         planned.remove(run);
         incidents.remove(run);
-        self.digests.forget_expectations();
+        self.digests.invalidate_expectations();
     }
 }

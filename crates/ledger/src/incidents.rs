@@ -23,7 +23,7 @@ impl Ledger {
         if incident.is_withdrawal() {
             let recorded = incidents.entry(run.clone()).or_default();
             let before = recorded.len();
-            recorded.retain(|earlier| !replaces(incident, earlier));
+            recorded.retain(|earlier| !has_same_subject(incident, earlier));
             let withdrawn = recorded.len() < before;
             if recorded.is_empty() {
                 incidents.remove(run);
@@ -31,30 +31,30 @@ impl Ledger {
             if !withdrawn {
                 return Reply::Duplicate;
             }
-            self.digests.forget_expectations();
+            self.digests.invalidate_expectations();
             return Reply::Done;
         }
         let recorded = incidents.entry(run.clone()).or_default();
-        match recorded.iter_mut().find(|earlier| replaces(incident, earlier)) {
+        match recorded.iter_mut().find(|earlier| has_same_subject(incident, earlier)) {
             Some(earlier) if earlier == incident => return Reply::Duplicate,
             Some(earlier) => earlier.clone_from(incident),
             None => recorded.push(incident.clone()),
         }
-        self.digests.forget_expectations();
+        self.digests.invalidate_expectations();
         Reply::Done
     }
 }
 
 /// Whether both incidents are about the same thing.
-fn replaces(new: &Incident, earlier: &Incident) -> bool {
+fn has_same_subject(new: &Incident, earlier: &Incident) -> bool {
     match (earlier, new) {
-        (Incident::OutputCut { process, .. }, Incident::OutputCut { process: of, .. }) => {
-            process == of
+        (Incident::OutputCut { process, .. }, Incident::OutputCut { process: new_subject, .. }) => {
+            process == new_subject
         }
         (
             Incident::WorkerRefused { target, worker, .. },
-            Incident::WorkerRefused { target: of, worker: who, .. },
-        ) => (target, worker) == (of, who),
+            Incident::WorkerRefused { target: new_subject, worker: new_worker, .. },
+        ) => (target, worker) == (new_subject, new_worker),
         _ => earlier == new,
     }
 }

@@ -16,6 +16,7 @@
 mod apply;
 mod attachments;
 mod attempt;
+mod compat;
 mod digest;
 mod expectations;
 mod incidents;
@@ -34,7 +35,7 @@ use std::sync::Arc;
 
 use multibeam_history::History;
 use multibeam_model::incident::Incident;
-use multibeam_model::plan::Planned;
+use multibeam_model::plan::InitialForecast;
 use multibeam_model::record::RunRecord;
 use multibeam_model::{Epoch, RunId, TargetId, Timestamp};
 use node::disk::NodeId;
@@ -42,7 +43,7 @@ use node::members::Member;
 use serde::{Deserialize, Serialize};
 
 use attachments::Attachments;
-use digest::Digests;
+use digest::HashCache;
 use expectations::Expectations;
 pub use snapshot::{SNAPSHOT_FORMAT, SnapshotError};
 
@@ -68,7 +69,7 @@ pub struct Ledger {
     attachments: Attachments,
     /// Cached hashes, which are not a part of the state.
     #[serde(skip)]
-    digests: Digests,
+    digests: HashCache,
 }
 
 /// The format of commands that a new ledger accepts.
@@ -84,7 +85,7 @@ impl Default for Ledger {
             runs: BTreeMap::new(),
             expectations: Arc::default(),
             attachments: Attachments::new(),
-            digests: Digests::default(),
+            digests: HashCache::default(),
         }
     }
 }
@@ -152,7 +153,7 @@ impl Ledger {
 
     /// What was expected of a target before it began, if that was recorded.
     #[must_use]
-    pub fn planned(&self, run: &RunId, target: TargetId) -> Option<&Planned> {
+    pub fn planned(&self, run: &RunId, target: TargetId) -> Option<&InitialForecast> {
         self.expectations.planned.get(run)?.get(&target)
     }
 

@@ -18,7 +18,7 @@ use multibeam_model::record::{
 use multibeam_model::{AttemptId, Cause, LossCause, ProcessId, SpecIndex, SpecState, TargetId};
 
 /// What Ginkgo says about a suite whose before-suite calls `Skip()`.
-const SKIPPED_ITSELF: &str = "Suite skipped in BeforeSuite";
+const SUITE_SKIPPED_MESSAGE: &str = "Suite skipped in BeforeSuite";
 
 /// One entry of a target's report.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -128,14 +128,14 @@ fn merge_with(
     plan: &[PlannedGroup],
     is_for_files: bool,
 ) -> Merge {
-    let none = TargetRecord::default();
-    let record = run.targets.get(&target).unwrap_or(&none);
+    let empty = TargetRecord::default();
+    let record = run.targets.get(&target).unwrap_or(&empty);
     let shows_provisional =
         record.end.as_ref().map_or(is_for_files, |end| end.verdict > Verdict::Failed);
     let mut reported = BTreeMap::new();
-    suite_nodes(run, target, &mut reported);
+    add_suite_nodes(run, target, &mut reported);
     if shows_provisional {
-        provisional_nodes(run, target, &mut reported);
+        add_interrupted_nodes(run, target, &mut reported);
     }
     let not_run = |spec| {
         if has_skipped_itself(record) {
@@ -146,17 +146,20 @@ fn merge_with(
     };
     let mut missing = Vec::new();
     for group in plan {
-        let Some(known) = record.groups.get(&group.id) else {
+        let Some(group_record) = record.groups.get(&group.id) else {
             missing.extend(group.selected.iter().copied().map(not_run));
             continue;
         };
-        let (mut best, unfinished) =
-            (known.best_reports(), unfinished(known, record, shows_provisional));
+        let (mut best, unfinished) = (
+            group_record.best_reports(),
+            unfinished_attempt(group_record, record, shows_provisional),
+        );
         let is_incomplete = record.end.as_ref().is_some_and(|end| end.verdict > Verdict::Failed);
-        let unanswered = is_incomplete.then(|| run.unanswered_loss(known)).flatten();
-        let mut cut = BTreeSet::new();
-        if let Some((attempt, _)) = unanswered {
-            cut = cut_short(known, attempt, &group.selected, &mut best);
+        let lost_retry = is_incomplete.then(|| run.unresolved_loss(group_record)).flatten();
+        let mut interrupted = BTreeSet::new();
+        if let Some((attempt, _)) = lost_retry {
+            interrupted =
+                specs_interrupted_by_lost_retry(group_record, attempt, &group.selected, &mut best);
         }
         let id =
             |attempt: &AttemptRecord| AttemptId { target, group: group.id, number: attempt.number };
@@ -169,10 +172,10 @@ fn merge_with(
             };
             let report = best.get(&spec).copied().or_else(|| {
                 let (attempt, _) = unfinished.as_ref()?;
-                Some((*attempt, find(attempt, spec)?))
+                Some((*attempt, find_report(attempt, spec)?))
             });
-            match (report, unanswered, &unfinished) {
-                (_, Some((attempt, cause)), _) if cut.contains(&spec) => {
+            match (report, lost_retry, &unfinished) {
+                (_, Some((attempt, cause)), _) if interrupted.contains(&spec) => {
                     missing.push(lost(attempt, cause));
                 }
                 (Some((attempt, &ReportRecord { state, payload, .. })), ..) => {
@@ -185,36 +188,38 @@ fn merge_with(
             }
         }
     }
-    let mut items = in_order(reported);
+    let mut items = in_ginkgo_order(reported);
     items.append(&mut missing);
-    sum_up(items)
+    summarize(items)
 }
 
 /// The specs that a lost offer leaves without a result: the skipped ones that it did not get through, or else the one
 /// at which it was lost. Its passes take the place of skips.
-fn cut_short<'a>(
+fn specs_interrupted_by_lost_retry<'a>(
     group: &GroupRecord,
     lost: &'a AttemptRecord,
     specs: &[SpecIndex],
     best: &mut BTreeMap<SpecIndex, (&'a AttemptRecord, &'a ReportRecord)>,
 ) -> BTreeSet<SpecIndex> {
-    let passed = |spec| find(lost, spec).filter(|report| report.state == SpecState::Passed);
-    let open = group.open_skips();
-    let cut = BTreeSet::from_iter(open.iter().copied().filter(|spec| passed(*spec).is_none()));
+    let passed = |spec| find_report(lost, spec).filter(|report| report.state == SpecState::Passed);
+    let skipped = group.unresolved_skips();
+    let interrupted =
+        BTreeSet::from_iter(skipped.iter().copied().filter(|spec| passed(*spec).is_none()));
     let has_failed = |spec| best.get(spec).is_some_and(|(_, report)| report.state.is_failure());
-    let running = specs.iter().find(|spec| find(lost, **spec).is_none() && !has_failed(spec));
-    let cut = match running {
-        _ if !cut.is_empty() || open.is_empty() => cut,
+    let running =
+        specs.iter().find(|spec| find_report(lost, **spec).is_none() && !has_failed(spec));
+    let interrupted = match running {
+        _ if !interrupted.is_empty() || skipped.is_empty() => interrupted,
         Some(running) => BTreeSet::from([*running]),
-        None => return open,
+        None => return skipped,
     };
-    best.extend(open.into_iter().filter_map(|spec| Some((spec, (lost, passed(spec)?)))));
-    cut
+    best.extend(skipped.into_iter().filter_map(|spec| Some((spec, (lost, passed(spec)?)))));
+    interrupted
 }
 
 /// The attempt that stands for the specs of a group that have no report that counts, and the loss that has interrupted
 /// them. There is no loss if the worker has shut down, and no attempt if the group never began or is not over yet.
-fn unfinished<'a>(
+fn unfinished_attempt<'a>(
     group: &'a GroupRecord,
     target: &TargetRecord,
     shows_provisional: bool,
@@ -236,9 +241,9 @@ fn unfinished<'a>(
 }
 
 /// The report of a spec in an unfinished attempt. Any other skip than its own means that the process did not get to it.
-fn find(attempt: &AttemptRecord, spec: SpecIndex) -> Option<&ReportRecord> {
-    let passed_over = |r: &ReportRecord| r.state == SpecState::Skipped && !r.explained;
-    attempt.received.values().find(|report| report.spec == spec && !passed_over(report))
+fn find_report(attempt: &AttemptRecord, spec: SpecIndex) -> Option<&ReportRecord> {
+    let never_reached = |r: &ReportRecord| r.state == SpecState::Skipped && !r.explained;
+    attempt.received.values().find(|report| report.spec == spec && !never_reached(report))
 }
 
 /// Whether the suite skipped itself, so that specs that were not run are no loss: its target says why it
@@ -255,13 +260,13 @@ fn not_run_cause(run: &RunRecord, target: &TargetRecord) -> Option<Cause> {
     }
 }
 
-fn suite_nodes(
+fn add_suite_nodes(
     run: &RunRecord,
     target: TargetId,
     reported: &mut BTreeMap<PayloadRef, (ProcessId, Item)>,
 ) {
     for (&id, _) in run.sessions.iter().filter(|(_, session)| session.target == target) {
-        for (process, ordinal, node) in run.counting_nodes(id) {
+        for (process, ordinal, node) in run.counted_nodes(id) {
             let (state, payload) = (node.state, node.payload);
             let item = match ordinal {
                 SuiteNode::END => Item::FailedProcess { process, payload },
@@ -273,7 +278,7 @@ fn suite_nodes(
 }
 
 /// Adds the suite nodes that a stop has interrupted in the last session of each cluster.
-fn provisional_nodes(
+fn add_interrupted_nodes(
     run: &RunRecord,
     target: TargetId,
     reported: &mut BTreeMap<PayloadRef, (ProcessId, Item)>,
@@ -293,7 +298,7 @@ fn provisional_nodes(
 
 /// Puts reports in Ginkgo's order. Those of one process stay in the order in which they came, which is that
 /// of the log: a process sends the next one only when the last one is durable.
-fn in_order(reported: BTreeMap<PayloadRef, (ProcessId, Item)>) -> Vec<Item> {
+fn in_ginkgo_order(reported: BTreeMap<PayloadRef, (ProcessId, Item)>) -> Vec<Item> {
     let mut by_process: BTreeMap<ProcessId, (PayloadRef, Vec<Item>)> = BTreeMap::new();
     for (payload, (process, item)) in reported {
         let (last, items) = by_process.entry(process).or_insert_with(|| (payload, Vec::new()));
@@ -309,7 +314,7 @@ fn in_order(reported: BTreeMap<PayloadRef, (ProcessId, Item)>) -> Vec<Item> {
     processes.into_iter().flat_map(|(_, (_, items))| items).collect()
 }
 
-fn sum_up(items: Vec<Item>) -> Merge {
+fn summarize(items: Vec<Item>) -> Merge {
     let mut merge = Merge::default();
     let mut not_run: BTreeMap<Option<Cause>, u32> = BTreeMap::new();
     let mut skipped_itself = false;
@@ -334,24 +339,28 @@ fn sum_up(items: Vec<Item>) -> Merge {
         }
     }
     if merge.interrupted > 0 {
-        let specs = specs(merge.interrupted);
+        let specs = spec_count_phrase(merge.interrupted);
         merge.reasons.push(format!("{specs} lost for good before giving a result"));
     }
     if skipped_itself {
-        merge.reasons.push(SKIPPED_ITSELF.to_owned());
+        merge.reasons.push(SUITE_SKIPPED_MESSAGE.to_owned());
     }
     if merge.failed_processes > 0 {
         let processes = multibeam_text::count(merge.failed_processes as usize, "suite process");
         merge.reasons.push(format!("{processes} failed outside of specs and suite nodes"));
     }
     for (cause, count) in not_run {
-        merge.reasons.push(format!("{} not run: {}", specs(count), not_run_text(cause.as_ref())));
+        merge.reasons.push(format!(
+            "{} not run: {}",
+            spec_count_phrase(count),
+            not_run_text(cause.as_ref())
+        ));
     }
     merge.items = items;
     merge
 }
 
-fn specs(count: u32) -> String {
+fn spec_count_phrase(count: u32) -> String {
     format!("{count} {}", multibeam_text::plural(count as usize, "spec was", "specs were"))
 }
 

@@ -15,20 +15,20 @@
 //! The raft crate randomises its election timeouts. That is the only randomness here, and a range of one
 //! ([`NodeConfig::election_ticks`]) removes it.
 
+mod active_coordinator;
 mod apply;
 mod compact;
 mod config;
 mod convert;
 pub mod disk;
-mod duties;
 pub mod envelope;
 mod id;
-mod incumbent;
 pub mod io;
+mod leadership;
 mod logger;
 pub mod members;
+mod pending;
 mod propose;
-mod questions;
 mod status;
 mod storage;
 
@@ -41,12 +41,12 @@ use raft::{RawNode, Ready, SnapshotStatus, StateRole};
 
 use crate::Ledger;
 use crate::snapshot::SnapshotError;
-use disk::{Install, NodeId, ReadLog, Recovered, Write};
-use envelope::Received;
-use incumbent::Incumbent;
-use io::{Answer, Done, Input, Outcome, Outgoing, SnapshotOrder, Ticket, Work};
-use propose::Gathered;
-use questions::{Proposals, Reads};
+use active_coordinator::ActiveCoordinator;
+use disk::{DiskContents, Install, NodeId, ReadLog, Write};
+use envelope::ReceivedMessage;
+use io::{Answer, FollowUpWork, Input, Outcome, OutgoingMessage, SnapshotOrder, Ticket, Work};
+use pending::{PendingProposals, PendingReads};
+use propose::ProposalBatch;
 use storage::LogStore;
 
 pub use compact::Compaction;
@@ -90,38 +90,38 @@ pub struct Node<L: ReadLog> {
     raw: RawNode<LogStore<L>>,
     ledger: Ledger,
     now: Moment,
-    proposals: Proposals,
+    proposals: PendingProposals,
     /// Proposals that are not in the log yet.
-    gathered: Gathered,
-    reads: Reads,
-    incumbent: Incumbent,
+    batch: ProposalBatch,
+    reads: PendingReads,
+    active_coordinator: ActiveCoordinator,
     /// Coordinators that say that they are alive. They are answered once a majority has confirmed that this
     /// node leads.
-    attending: BTreeMap<Ticket, Epoch>,
+    pending_heartbeats: BTreeMap<Ticket, Epoch>,
     /// Members that raft had heard from before it last forgot who is there.
     last_active: BTreeSet<NodeId>,
     /// The newest format that each other member reads, as far as it is known.
-    formats: BTreeMap<NodeId, u8>,
+    peer_formats: BTreeMap<NodeId, u8>,
     /// The format that this leader has proposed.
-    raising: u8,
+    proposed_format: u8,
     /// The hash of this node's state after the last entry at which states are compared.
-    own_hash: Option<(u64, [u8; 32])>,
+    last_state_hash: Option<(u64, [u8; 32])>,
     /// Commands of the leader itself, to be proposed after the current work.
     follow_ups: Vec<Command>,
     /// A state from another member that raft has not accepted yet.
-    staged: Option<(Vec<u8>, Ledger)>,
-    unstage: bool,
+    staged_snapshot: Option<(Vec<u8>, Ledger)>,
+    should_discard_staged: bool,
     /// Returned by [`Node::work`], to be completed by [`Node::written`].
-    under_way: Option<Ready>,
+    pending_ready: Option<Ready>,
     answers: Vec<(Ticket, Answer)>,
-    forget: Vec<u64>,
+    expired_payloads: Vec<u64>,
     /// The index of the state on the disk.
-    base: u64,
+    snapshot_index: u64,
     /// The size of the stored state, in bytes.
-    base_bytes: u64,
+    snapshot_bytes: u64,
     /// Whether there is a [`Compaction`] that the disk has not stored yet.
     compacting: bool,
-    removed: bool,
+    is_removed_from_group: bool,
 }
 
 impl<L: ReadLog> Node<L> {
@@ -129,42 +129,42 @@ impl<L: ReadLog> Node<L> {
     ///
     /// # Errors
     /// If the content of the disk contradicts itself.
-    pub fn new(config: NodeConfig, recovered: &Recovered, log: L) -> Outcome<Self> {
+    pub fn new(config: NodeConfig, recovered: &DiskContents, log: L) -> Outcome<Self> {
         let ledger = match recovered.base.index {
             0 => Ledger::default(),
             _ => Ledger::from_snapshot(&recovered.state).map_err(NodeError::State)?,
         };
         let store = LogStore::new(recovered, log);
         let logger = logger::logger(config.log);
-        let mut raw = RawNode::new(&config.raft(recovered.base.index), store, &logger)?;
+        let mut raw = RawNode::new(&config.to_raft_config(recovered.base.index), store, &logger)?;
         // Nobody else could win, so there is no need to wait for an election.
-        let alone = recovered.base.membership.voters == [config.id];
-        if alone && recovered.base.membership.outgoing.is_empty() {
+        let is_sole_voter = recovered.base.membership.voters == [config.id];
+        if is_sole_voter && recovered.base.membership.outgoing.is_empty() {
             raw.campaign()?;
         }
         Ok(Self {
             raw,
             ledger,
             now: Moment::default(),
-            proposals: Proposals::default(),
-            gathered: Gathered::default(),
-            reads: Reads::default(),
-            incumbent: Incumbent::new(config.office_silence),
-            attending: BTreeMap::new(),
+            proposals: PendingProposals::default(),
+            batch: ProposalBatch::default(),
+            reads: PendingReads::default(),
+            active_coordinator: ActiveCoordinator::new(config.office_silence),
+            pending_heartbeats: BTreeMap::new(),
             last_active: BTreeSet::new(),
-            formats: BTreeMap::new(),
-            raising: 0,
-            own_hash: None,
+            peer_formats: BTreeMap::new(),
+            proposed_format: 0,
+            last_state_hash: None,
             follow_ups: Vec::new(),
-            staged: None,
-            unstage: false,
-            under_way: None,
+            staged_snapshot: None,
+            should_discard_staged: false,
+            pending_ready: None,
             answers: Vec::new(),
-            forget: Vec::new(),
-            base: recovered.base.index,
-            base_bytes: recovered.state.len() as u64,
+            expired_payloads: Vec::new(),
+            snapshot_index: recovered.base.index,
+            snapshot_bytes: recovered.state.len() as u64,
             compacting: false,
-            removed: false,
+            is_removed_from_group: false,
             config,
         })
     }
@@ -199,33 +199,33 @@ impl<L: ReadLog> Node<L> {
     /// # Errors
     /// If the node cannot continue.
     pub fn handle(&mut self, now: Moment, input: Input) -> Outcome<()> {
-        assert!(self.under_way.is_none(), "the last work was not reported as written");
+        assert!(self.pending_ready.is_none(), "the last work was not reported as written");
         self.now = self.now.max(now);
         if !matches!(input, Input::Propose { .. }) {
             // All other inputs find the log as if each proposal had been added to it separately.
-            self.put_gathered();
+            self.flush_batch();
         }
         match input {
             Input::Tick => self.tick(),
             Input::Message(received) => self.step(received.message),
             Input::Propose { ticket, commands } => self.propose(ticket, commands),
             Input::Read { ticket } => {
-                self.reads.ask(ticket);
-                self.ask_to_read(ticket);
+                self.reads.add(ticket);
+                self.request_read_index(ticket);
             }
-            Input::Attend { ticket, epoch } => self.attend(ticket, epoch),
-            Input::Leave { ticket, epoch } => self.leave(ticket, epoch),
-            Input::Members { ticket, change, force } => self.change(ticket, &change, force),
+            Input::Attend { ticket, epoch } => self.on_coordinator_heartbeat(ticket, epoch),
+            Input::Leave { ticket, epoch } => self.on_coordinator_resigned(ticket, epoch),
+            Input::Members { ticket, change, force } => self.change_members(ticket, &change, force),
             Input::Unreachable(node) => self.raw.report_unreachable(node.0),
             Input::SnapshotSent { to, ok } => {
                 let status = if ok { SnapshotStatus::Finish } else { SnapshotStatus::Failure };
                 self.raw.report_snapshot(to.0, status);
             }
-            Input::Snapshot { message, state } => self.take_snapshot(message, state),
+            Input::Snapshot { message, state } => self.receive_snapshot(message, state),
             Input::Reads { node, format } => {
-                self.formats.insert(node, format);
+                self.peer_formats.insert(node, format);
             }
-            Input::Abdicate => self.abdicate(),
+            Input::Abdicate => self.transfer_leadership(),
         }
         Ok(())
     }
@@ -235,38 +235,38 @@ impl<L: ReadLog> Node<L> {
     /// # Errors
     /// If the node cannot continue.
     pub fn work(&mut self) -> Outcome<Option<Work>> {
-        self.put_gathered();
+        self.flush_batch();
         if !self.raw.has_ready() {
-            if self.answers.is_empty() && !self.unstage {
+            if self.answers.is_empty() && !self.should_discard_staged {
                 return Ok(None);
             }
             let answers = std::mem::take(&mut self.answers);
-            let unstage = std::mem::take(&mut self.unstage);
+            let unstage = std::mem::take(&mut self.should_discard_staged);
             return Ok(Some(Work { answers, unstage, ..Work::default() }));
         }
         let mut ready = self.raw.ready();
         if ready.ss().is_some() {
-            self.role_changed();
+            self.on_role_changed();
         }
         let mut work = Work::default();
         self.route(ready.take_messages(), &mut work.send, &mut work.snapshots);
         for state in ready.take_read_states() {
             if let Some(ticket) = self.ticket_of(&state.request_ctx) {
-                self.reads.confirmed(ticket, state.index);
+                self.reads.confirm(ticket, state.index);
             }
         }
         let hard = ready.hs().map(convert::hard_state);
         if !ready.snapshot().is_empty() {
             work.install = Some(self.install(&ready, hard)?);
         }
-        self.apply(ready.take_committed_entries())?;
-        let entries: Vec<_> = ready.entries().iter().map(convert::stored).collect();
+        self.apply_committed_entries(ready.take_committed_entries())?;
+        let entries: Vec<_> = ready.entries().iter().map(convert::log_entry).collect();
         if hard.is_some() || !entries.is_empty() {
             work.write = Some(Write { entries, hard, sync: ready.must_sync() });
         }
         work.answers = std::mem::take(&mut self.answers);
-        work.unstage = std::mem::take(&mut self.unstage);
-        self.under_way = Some(ready);
+        work.unstage = std::mem::take(&mut self.should_discard_staged);
+        self.pending_ready = Some(ready);
         Ok(Some(work))
     }
 
@@ -274,27 +274,27 @@ impl<L: ReadLog> Node<L> {
     ///
     /// # Errors
     /// If the node cannot continue.
-    pub fn written(&mut self) -> Outcome<Done> {
-        let mut done = Done::default();
-        let Some(mut ready) = self.under_way.take() else { return Ok(done) };
-        self.route(ready.take_persisted_messages(), &mut done.send, &mut done.snapshots);
+    pub fn written(&mut self) -> Outcome<FollowUpWork> {
+        let mut output = FollowUpWork::default();
+        let Some(mut ready) = self.pending_ready.take() else { return Ok(output) };
+        self.route(ready.take_persisted_messages(), &mut output.send, &mut output.snapshots);
         let store = self.raw.mut_store();
-        store.append(ready.take_entries().iter().map(convert::stored).collect());
+        store.append(ready.take_entries().iter().map(convert::log_entry).collect());
         if let Some(hard) = ready.hs() {
-            store.set_hard(convert::hard_state(hard));
+            store.set_hard_state(convert::hard_state(hard));
         }
         let mut light = self.raw.advance_append(ready);
-        self.route(light.take_messages(), &mut done.send, &mut done.snapshots);
-        self.apply(light.take_committed_entries())?;
+        self.route(light.take_messages(), &mut output.send, &mut output.snapshots);
+        self.apply_committed_entries(light.take_committed_entries())?;
         self.raw.advance_apply();
-        self.follow_up();
-        done.answers = std::mem::take(&mut self.answers);
-        done.forget = std::mem::take(&mut self.forget);
-        done.compact = self.compact();
-        done.removed = self.removed;
+        self.propose_follow_ups();
+        output.answers = std::mem::take(&mut self.answers);
+        output.forget = std::mem::take(&mut self.expired_payloads);
+        output.compact = self.start_compaction_if_due();
+        output.removed = self.is_removed_from_group;
         match self.raw.mut_store().take_failure() {
             Some(failure) => Err(NodeError::Disk(failure)),
-            None => Ok(done),
+            None => Ok(output),
         }
     }
 
@@ -306,7 +306,7 @@ impl<L: ReadLog> Node<L> {
         let _ = self.raw.step(message);
     }
 
-    fn ask_to_read(&mut self, ticket: Ticket) {
+    fn request_read_index(&mut self, ticket: Ticket) {
         let mut context = Vec::with_capacity(3 * size_of::<u64>());
         for part in [self.config.id.0, self.config.boot, ticket.0] {
             context.extend_from_slice(&part.to_le_bytes());
@@ -318,23 +318,23 @@ impl<L: ReadLog> Node<L> {
     fn ticket_of(&self, context: &[u8]) -> Option<Ticket> {
         let (id, rest) = context.split_first_chunk()?;
         let (boot, rest) = rest.split_first_chunk()?;
-        let own = (u64::from_le_bytes(*id), u64::from_le_bytes(*boot));
+        let origin = (u64::from_le_bytes(*id), u64::from_le_bytes(*boot));
         let ticket = Ticket(u64::from_le_bytes(*rest.first_chunk()?));
-        (own == (self.config.id.0, self.config.boot)).then_some(ticket)
+        (origin == (self.config.id.0, self.config.boot)).then_some(ticket)
     }
 
-    fn take_snapshot(&mut self, received: Received, state: Vec<u8>) {
+    fn receive_snapshot(&mut self, received: ReceivedMessage, state: Vec<u8>) {
         match Ledger::from_snapshot(&state) {
             Ok(ledger) if ledger.applied() == received.snapshot_index() => {
-                self.staged = Some((state, ledger));
+                self.staged_snapshot = Some((state, ledger));
                 self.step(received.message);
                 // Raft does not need it, or this node has caught up by itself in the meantime.
                 if self.raw.snap().is_none() {
-                    self.staged = None;
-                    self.unstage = true;
+                    self.staged_snapshot = None;
+                    self.should_discard_staged = true;
                 }
             }
-            _ => self.unstage = true,
+            _ => self.should_discard_staged = true,
         }
     }
 
@@ -344,15 +344,15 @@ impl<L: ReadLog> Node<L> {
         let membership = convert::membership(metadata.get_conf_state());
         let base = disk::Base { index: metadata.index, term: metadata.term, membership };
         let (state, ledger) = self
-            .staged
+            .staged_snapshot
             .take()
             .ok_or(NodeError::Raft(raft::Error::Store(raft::StorageError::SnapshotOutOfDate)))?;
-        let mut hard = hard.unwrap_or(self.raw.store().hard());
+        let mut hard = hard.unwrap_or(self.raw.store().hard_state());
         hard.commit = hard.commit.max(base.index);
         self.ledger = ledger;
-        self.base = base.index;
+        self.snapshot_index = base.index;
         self.compacted(state.len() as u64);
-        self.own_hash = None;
+        self.last_state_hash = None;
         self.raw.mut_store().install(&base, hard);
         Ok(Install { base, state, hard })
     }
@@ -361,7 +361,7 @@ impl<L: ReadLog> Node<L> {
     fn route(
         &self,
         messages: Vec<Message>,
-        send: &mut Vec<Outgoing>,
+        send: &mut Vec<OutgoingMessage>,
         snapshots: &mut Vec<SnapshotOrder>,
     ) {
         use protobuf::Message as _;
@@ -375,21 +375,21 @@ impl<L: ReadLog> Node<L> {
             if snapshot {
                 snapshots.push(SnapshotOrder { to, message, ledger: self.ledger.clone() });
             } else {
-                send.push(Outgoing { to, message });
+                send.push(OutgoingMessage { to, message });
             }
         }
     }
 
     /// This node has started or stopped leading, or another one has.
-    fn role_changed(&mut self) {
-        self.raising = 0;
+    fn on_role_changed(&mut self) {
+        self.proposed_format = 0;
         self.last_active.clear();
         if self.leads() {
-            self.incumbent.begin(self.now);
+            self.active_coordinator.reset(self.now);
             return;
         }
         let leader = self.leader();
-        let waiting = self.proposals.take();
+        let waiting = self.proposals.drain_tickets();
         self.answers.extend(waiting.map(|ticket| (ticket, Answer::NotLeader(leader))));
     }
 }

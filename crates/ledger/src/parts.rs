@@ -1,7 +1,7 @@
 //! Payloads that arrive in parts. The parts are durable before the report that they belong to, so that
 //! nothing counts before it is complete.
 
-use multibeam_model::command::{Part, PartOf, Refusal, Reply};
+use multibeam_model::command::{Part, Refusal, Reply, ReportId};
 use multibeam_model::record::{PayloadRef, RunRecord};
 
 use crate::Ledger;
@@ -10,19 +10,19 @@ use crate::Ledger;
 /// needs.
 const MAX_PARTS: usize = 1024;
 
-pub(crate) fn part(run: &mut RunRecord, here: PayloadRef, part: &Part) -> Reply {
-    if is_known(run, part.of) {
+pub(crate) fn add_part(run: &mut RunRecord, entry: PayloadRef, part: &Part) -> Reply {
+    if has_report(run, part.of) {
         // Its report is there, so all parts were.
         return Reply::Duplicate;
     }
-    if !may_come(run, part.of) {
+    if !has_owner(run, part.of) {
         return Reply::Refused(Refusal::Unknown);
     }
     let parts = run.parts.open.entry(part.of).or_default();
     match (part.number as usize).cmp(&parts.len()) {
         std::cmp::Ordering::Less => Reply::Duplicate,
         std::cmp::Ordering::Equal if parts.len() < MAX_PARTS => {
-            parts.push(here.index);
+            parts.push(entry.index);
             Reply::Done
         }
         _ => Reply::Refused(Refusal::Conflict),
@@ -30,25 +30,30 @@ pub(crate) fn part(run: &mut RunRecord, here: PayloadRef, part: &Part) -> Reply 
 }
 
 /// A report was answered. If it was accepted, the parts before it belong to it.
-pub(crate) fn join(run: &mut RunRecord, of: PartOf, here: PayloadRef, reply: &Reply) {
-    let new = matches!(reply, Reply::Done | Reply::Sealed);
+pub(crate) fn link_to_report(
+    run: &mut RunRecord,
+    report: ReportId,
+    entry: PayloadRef,
+    reply: &Reply,
+) {
+    let is_accepted = matches!(reply, Reply::Done | Reply::Sealed);
     // A report of a lost attempt stays on record as well.
-    let late = *reply == Reply::Refused(Refusal::AttemptLost);
-    if !(new || late) {
+    let is_late = *reply == Reply::Refused(Refusal::AttemptLost);
+    if !(is_accepted || is_late) {
         return;
     }
-    if let Some(parts) = run.parts.open.remove(&of) {
-        run.parts.joined.insert(here.index, parts);
+    if let Some(parts) = run.parts.open.remove(&report) {
+        run.parts.joined.insert(entry.index, parts);
     }
 }
 
 /// Whether the report has arrived.
-fn is_known(run: &RunRecord, of: PartOf) -> bool {
-    match of {
-        PartOf::Report { attempt, ordinal } => run.attempt(attempt).is_some_and(|attempt| {
+fn has_report(run: &RunRecord, report: ReportId) -> bool {
+    match report {
+        ReportId::Report { attempt, ordinal } => run.attempt(attempt).is_some_and(|attempt| {
             attempt.received.contains(ordinal) || attempt.late.contains(ordinal)
         }),
-        PartOf::SuiteNode { process, ordinal } => {
+        ReportId::SuiteNode { process, ordinal } => {
             let session = run.sessions.get(&process.session);
             let nodes = session.and_then(|session| session.nodes.get(&process));
             nodes.is_some_and(|nodes| nodes.contains_key(&ordinal))
@@ -57,10 +62,10 @@ fn is_known(run: &RunRecord, of: PartOf) -> bool {
 }
 
 /// Whether the ledger knows what the report belongs to.
-fn may_come(run: &RunRecord, of: PartOf) -> bool {
-    match of {
-        PartOf::Report { attempt, .. } => run.attempt(attempt).is_some(),
-        PartOf::SuiteNode { process, .. } => run.sessions.contains_key(&process.session),
+fn has_owner(run: &RunRecord, report: ReportId) -> bool {
+    match report {
+        ReportId::Report { attempt, .. } => run.attempt(attempt).is_some(),
+        ReportId::SuiteNode { process, .. } => run.sessions.contains_key(&process.session),
     }
 }
 

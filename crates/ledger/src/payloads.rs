@@ -11,18 +11,22 @@ impl Ledger {
     /// The indices in `range` of entries that carry payloads the state refers to, in order.
     #[must_use]
     pub fn payloads(&self, range: impl RangeBounds<u64>) -> Vec<u64> {
-        let all = self.runs().flat_map(|run| self.entries_of(run));
-        all.filter(|index| range.contains(index)).collect::<BTreeSet<u64>>().into_iter().collect()
+        let referenced = self.runs().flat_map(|run| self.referenced_log_indexes(run));
+        referenced
+            .filter(|index| range.contains(index))
+            .collect::<BTreeSet<u64>>()
+            .into_iter()
+            .collect()
     }
 
     /// The entries that one run needs, in no order.
-    pub(crate) fn entries_of(&self, run: &RunRecord) -> impl Iterator<Item = u64> {
-        of_run(run).chain(self.attached_entries(&run.run))
+    pub(crate) fn referenced_log_indexes(&self, run: &RunRecord) -> impl Iterator<Item = u64> {
+        payload_indexes(run).chain(self.attached_entries(&run.run))
     }
 }
 
 /// The entries whose payloads one run refers to, in no order.
-fn of_run(run: &RunRecord) -> impl Iterator<Item = u64> + '_ {
+fn payload_indexes(run: &RunRecord) -> impl Iterator<Item = u64> + '_ {
     let catalogs = run.targets.values().filter_map(|target| target.catalog.as_ref());
     let catalogs = catalogs.map(|catalog| catalog.payload);
     // Late reports never count, but run.json may be asked about them.

@@ -16,15 +16,15 @@ pub const SNAPSHOT_FORMAT: u8 = 5;
 const PLAIN_FORMAT: u8 = 2;
 
 /// The format with the incidents of the first release.
-const FIRST_INCIDENTS: u8 = 3;
+const BASIC_INCIDENTS_FORMAT: u8 = 3;
 
 /// The format with all incidents, and without attachments.
-const ALL_INCIDENTS: u8 = 4;
+const ALL_INCIDENTS_FORMAT: u8 = 4;
 
 const HASH_LEN: usize = 32;
 
 /// Where the state begins: after the format and the hash.
-const BODY: usize = 1 + HASH_LEN;
+const BODY_OFFSET: usize = 1 + HASH_LEN;
 
 /// A snapshot cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -56,23 +56,23 @@ impl Ledger {
     /// format 5 the attachments.
     #[must_use]
     pub fn snapshot(&self) -> Vec<u8> {
-        let mut bytes = vec![0; BODY];
+        let mut bytes = vec![0; BODY_OFFSET];
         let format = match () {
             () if !self.attachments.is_empty() => SNAPSHOT_FORMAT,
             () if self.expectations.is_empty() => PLAIN_FORMAT,
-            () if self.expectations.are_of_first_release() => FIRST_INCIDENTS,
-            () => ALL_INCIDENTS,
+            () if self.expectations.is_readable_by_first_release() => BASIC_INCIDENTS_FORMAT,
+            () => ALL_INCIDENTS_FORMAT,
         };
         bytes[0] = format;
         bytes = encode(bytes, self);
         if format > PLAIN_FORMAT {
             bytes = encode(bytes, &self.expectations);
         }
-        if format > ALL_INCIDENTS {
+        if format > ALL_INCIDENTS_FORMAT {
             bytes = encode(bytes, &self.attachments);
         }
-        let hash = Sha256::digest(&bytes[BODY..]);
-        bytes[1..BODY].copy_from_slice(&hash);
+        let hash = Sha256::digest(&bytes[BODY_OFFSET..]);
+        bytes[1..BODY_OFFSET].copy_from_slice(&hash);
         bytes
     }
 
@@ -97,7 +97,7 @@ impl Ledger {
             let (expectations, rest) =
                 postcard::take_from_bytes(rest).map_err(SnapshotError::Damaged)?;
             ledger.expectations = Arc::new(expectations);
-            if format > ALL_INCIDENTS {
+            if format > ALL_INCIDENTS_FORMAT {
                 ledger.attachments = postcard::from_bytes(rest).map_err(SnapshotError::Damaged)?;
             }
         }

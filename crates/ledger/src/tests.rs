@@ -22,12 +22,12 @@ use crate::Ledger;
 pub(crate) const TARGET: TargetId = TargetId(0);
 
 /// A ledger with one run, one target, and session 0 open, under epoch 1.
-pub(crate) struct Bench {
+pub(crate) struct Fixture {
     pub(crate) ledger: Ledger,
     pub(crate) index: u64,
 }
 
-impl Bench {
+impl Fixture {
     pub(crate) fn new() -> Self {
         let mut bench = Self { ledger: Ledger::default(), index: 0 };
         assert_eq!(bench.apply(claim("a", 1)), Reply::Claimed(Epoch(1)));

@@ -14,24 +14,25 @@ use crate::time::Timestamp;
 pub const ATTACHMENT_FORMAT: u8 = 4;
 
 /// The name under which aggregators serve the attachments of a run or target, one after the other.
-pub const ATTACHMENTS: &str = "attachments";
+pub const ATTACHMENTS_FILE_NAME: &str = "attachments";
 
 /// The most bytes of one payload, so that it delays no other entry of the log for long.
 pub const MAX_PAYLOAD_BYTES: usize = 1 << 20;
 
 /// The room that even the smallest attachment takes. This limits their number.
-pub const MIN_ROOM: usize = 4 << 10;
+pub const MIN_CHARGED_BYTES: usize = 4 << 10;
 
-const RECORDS_ROOM: usize = 1 << 20;
-const CAUSES_ROOM: usize = 4 << 20;
-const EVIDENCE_ROOM: usize = 8 << 20;
-const SUITE_FILES_ROOM: usize = 3 << 20;
+const RECORDS_QUOTA: usize = 1 << 20;
+const CAUSES_QUOTA: usize = 4 << 20;
+const EVIDENCE_QUOTA: usize = 8 << 20;
+const SUITE_FILES_QUOTA: usize = 3 << 20;
 
 /// The most bytes of the attachments of one run.
-pub const RUN_ROOM: usize = RECORDS_ROOM + CAUSES_ROOM + EVIDENCE_ROOM + SUITE_FILES_ROOM;
+pub const RUN_ATTACHMENT_QUOTA: usize =
+    RECORDS_QUOTA + CAUSES_QUOTA + EVIDENCE_QUOTA + SUITE_FILES_QUOTA;
 
-/// The path in the directory of a target of a [`LeftOut`] whose files are gone.
-pub const LOST_JSON: &str = "evidence/lost.json";
+/// The path in the directory of a target of a [`OmittedFiles`] whose files are gone.
+pub const LOST_FILES_JSON: &str = "evidence/lost.json";
 
 /// The path under which a worker sends the facts of its cluster, for the target's `context.json`.
 pub const CLUSTER_JSON: &str = "evidence/cluster.json";
@@ -42,7 +43,7 @@ pub struct Attachment {
     /// The run.
     pub run: RunId,
     /// What it is about.
-    pub subject: Subject,
+    pub subject: AttachmentSubject,
     /// A higher version replaces a lower one with the same subject. Others are duplicates.
     pub version: u64,
     /// The content, compressed with zstd.
@@ -52,7 +53,7 @@ pub struct Attachment {
 
 /// What an attachment is about. A run has at most one of each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Subject {
+pub enum AttachmentSubject {
     /// The first forecast, as the JSON of a [`Timeline`](crate::timeline::Timeline).
     Plan,
     /// What one coordinator has seen, as the JSON of a timeline.
@@ -65,11 +66,11 @@ pub enum Subject {
         /// The target.
         target: TargetId,
         /// Whose room it takes.
-        share: Share,
+        share: QuotaCategory,
         /// A hash of the content.
         id: u64,
     },
-    /// The files that one coordinator holds in place of the ledger, as the JSON of a [`LeftOut`].
+    /// The files that one coordinator holds in place of the ledger, as the JSON of a [`OmittedFiles`].
     LeftOut {
         /// The target.
         target: TargetId,
@@ -80,7 +81,7 @@ pub enum Subject {
 
 /// A part of the room of a run. So many logs leave room for the causes of later failures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Share {
+pub enum QuotaCategory {
     /// The timeline, and what was left out.
     Records,
     /// The summaries that causes are found in.
@@ -94,7 +95,7 @@ pub enum Share {
 /// Files of a target that are not in the ledger.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct LeftOut {
+pub struct OmittedFiles {
     /// How many.
     pub files: u64,
     /// Their size.
@@ -113,7 +114,7 @@ impl Attachment {
 
     /// Whether an entry of the log is an attachment, and no command.
     #[must_use]
-    pub fn is_in(entry: &[u8]) -> bool {
+    pub fn is_attachment(entry: &[u8]) -> bool {
         entry.first() == Some(&ATTACHMENT_FORMAT)
     }
 
@@ -127,12 +128,12 @@ impl Attachment {
             [ATTACHMENT_FORMAT, body @ ..] => {
                 postcard::take_from_bytes(body).map_err(DecodeError::Damaged)
             }
-            [found, ..] => Err(DecodeError::Format { found: *found }),
+            [format, ..] => Err(DecodeError::Format { found: *format }),
         }
     }
 }
 
-impl Subject {
+impl AttachmentSubject {
     /// Its target; `None` if it is about the whole run.
     #[must_use]
     pub fn target(self) -> Option<TargetId> {
@@ -144,24 +145,24 @@ impl Subject {
 
     /// Whose room it takes.
     #[must_use]
-    pub fn share(self) -> Share {
+    pub fn quota_category(self) -> QuotaCategory {
         match self {
             Self::File { share, .. } => share,
-            Self::Plan | Self::Timeline { .. } | Self::LeftOut { .. } => Share::Records,
+            Self::Plan | Self::Timeline { .. } | Self::LeftOut { .. } => QuotaCategory::Records,
         }
     }
 }
 
-impl Share {
+impl QuotaCategory {
     /// Its bytes in each run. All members of a group have to agree on them, so other numbers need
     /// another [`ATTACHMENT_FORMAT`].
     #[must_use]
-    pub fn room(self) -> usize {
+    pub fn quota_bytes(self) -> usize {
         match self {
-            Self::Records => RECORDS_ROOM,
-            Self::Causes => CAUSES_ROOM,
-            Self::Evidence => EVIDENCE_ROOM,
-            Self::SuiteFiles => SUITE_FILES_ROOM,
+            Self::Records => RECORDS_QUOTA,
+            Self::Causes => CAUSES_QUOTA,
+            Self::Evidence => EVIDENCE_QUOTA,
+            Self::SuiteFiles => SUITE_FILES_QUOTA,
         }
     }
 }

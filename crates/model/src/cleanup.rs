@@ -3,7 +3,7 @@
 
 use std::fmt::Display;
 
-const FAILED: &str = "could not ";
+const FAILURE_PREFIX: &str = "could not ";
 
 /// The line for an object that was removed.
 #[must_use]
@@ -14,17 +14,17 @@ pub fn removed(object: &str) -> String {
 /// The line for an object that could not be removed.
 #[must_use]
 pub fn not_removed(object: &str) -> String {
-    format!("{FAILED}remove {object}")
+    format!("{FAILURE_PREFIX}remove {object}")
 }
 
 /// The line for a clean-up that could not begin.
 #[must_use]
-pub fn not_begun(why: &impl Display) -> String {
-    format!("{FAILED}clean up: {why}")
+pub fn not_begun(reason: &impl Display) -> String {
+    format!("{FAILURE_PREFIX}clean up: {reason}")
 }
 
 /// Whether a line says that something is still there.
 #[must_use]
 pub fn is_failure(line: &str) -> bool {
-    line.starts_with(FAILED)
+    line.starts_with(FAILURE_PREFIX)
 }

@@ -5,6 +5,7 @@ mod encoding;
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::compat::command_names::*;
 use crate::ids::{
     AttemptId, ClusterId, Epoch, GroupId, ProcessId, RunId, SessionId, SpecIndex, TargetId,
     WorkerId,
@@ -13,7 +14,7 @@ use crate::incident::Incident;
 use crate::link::SessionFact;
 use crate::measurement::Measurement;
 use crate::outcome::{Cause, LossCause, SpecState, Verdict};
-use crate::plan::Planned;
+use crate::plan::InitialForecast;
 use crate::time::Timestamp;
 
 pub use encoding::{COMMAND_FORMAT, DecodeError};
@@ -78,7 +79,7 @@ pub enum Command {
         /// The target.
         target: TargetId,
         /// What is expected.
-        planned: Planned,
+        planned: InitialForecast,
     },
     /// Something that a user should know about a run. A repeated incident is a duplicate. For output that is
     /// cut off, the newest count of each process is kept. Since format 2.
@@ -129,7 +130,7 @@ pub enum Change {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Part {
     /// The report that the payload belongs to.
-    pub of: PartOf,
+    pub of: ReportId,
     /// The part's number within the payload, from 0. Parts come in order.
     pub number: u32,
     /// The bytes.
@@ -139,7 +140,7 @@ pub struct Part {
 
 /// Identifies a report within its run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum PartOf {
+pub enum ReportId {
     /// The report of a spec.
     Report {
         /// The report's attempt.

@@ -1,33 +1,35 @@
 //! How options are written into a [`RunSpec`](crate::run::RunSpec), which cannot get new fields: as variables, modes,
 //! and names. Stored runs, scripts, and services of earlier releases rely on these bytes.
 
+mod methods;
+
 use crate::outcome::Cause;
 use crate::run::{RunMode, SuiteSpec, TargetSpec};
 
 /// Makes discovery ask a suite for `--version`, which releases up to 0.3.0 always did.
-pub const ASK_VERSION: &str = "MULTIBEAM_ASK_VERSION";
+pub const ASK_VERSION_VARIABLE: &str = "MULTIBEAM_ASK_VERSION";
 
 /// Makes the engine treat Kubernetes' suite as `ginkgo` does. Older services do that anyway.
-const AS_GINKGO: &str = "MULTIBEAM_AS_GINKGO";
+const AS_GINKGO_VARIABLE: &str = "MULTIBEAM_AS_GINKGO";
 
 /// The mode of a run whose targets are rounds.
 const REPEAT_MODE: &str = "repeat";
 
 /// Whether a variable in the settings of a suite is an option for its worker. The suite does not get it.
 #[must_use]
-pub fn is_for_worker(variable: &str) -> bool {
-    [idle_waits::VARIABLE, "MULTIBEAM_PROBE", AS_GINKGO].contains(&variable)
+pub fn is_worker_variable(variable: &str) -> bool {
+    [idle_waits::VARIABLE, "MULTIBEAM_PROBE", AS_GINKGO_VARIABLE].contains(&variable)
 }
 
 /// Has a suite run as under `ginkgo`: it gets no flags for its nodes, and only its serial specs run alone.
 pub fn run_as_ginkgo(suite: &mut SuiteSpec) {
-    suite.env.insert(AS_GINKGO.to_owned(), "1".to_owned());
+    suite.env.insert(AS_GINKGO_VARIABLE.to_owned(), "1".to_owned());
 }
 
 /// Whether [`run_as_ginkgo`] was called for a suite.
 #[must_use]
 pub fn runs_as_ginkgo(suite: &SuiteSpec) -> bool {
-    suite.env.contains_key(AS_GINKGO)
+    suite.env.contains_key(AS_GINKGO_VARIABLE)
 }
 
 /// The mode of a run that has so many rounds of each target.
@@ -56,7 +58,7 @@ pub struct Round<'a> {
 impl<'a> Round<'a> {
     /// The round that is stored under a name in a run with this mode.
     #[must_use]
-    pub fn read(mode: Option<&RunMode>, name: &'a str) -> Self {
+    pub fn parse(mode: Option<&RunMode>, name: &'a str) -> Self {
         let parts = name.rsplit_once('#').filter(|_| has_rounds(mode));
         let round =
             parts.and_then(|(target, number)| Some(Self { target, number: number.parse().ok()? }));
@@ -65,7 +67,7 @@ impl<'a> Round<'a> {
 
     /// A round of a target as it is stored.
     #[must_use]
-    pub fn store(target: &TargetSpec, number: u32) -> TargetSpec {
+    pub fn stored_target(target: &TargetSpec, number: u32) -> TargetSpec {
         let name = format!("{}#{number}", target.name);
         TargetSpec {
             name,
@@ -76,7 +78,7 @@ impl<'a> Round<'a> {
 
     /// The user's target, from this round as it is stored.
     #[must_use]
-    pub fn restore(self, stored: &TargetSpec) -> TargetSpec {
+    pub fn original_target(self, stored: &TargetSpec) -> TargetSpec {
         let dir = stored.dir_name.strip_suffix(&format!("-round-{}", self.number));
         let dir_name = dir.unwrap_or(&stored.dir_name).to_owned();
         TargetSpec { name: self.target.to_owned(), dir_name, ..stored.clone() }
@@ -102,7 +104,7 @@ pub mod idle_waits {
     }
 
     /// Whether the user's own variables turn the option on.
-    pub fn is_among(env: &[(String, String)]) -> bool {
+    pub fn is_enabled_in(env: &[(String, String)]) -> bool {
         env.iter().any(|(name, value)| name == VARIABLE && value == "1")
     }
 
@@ -113,7 +115,7 @@ pub mod idle_waits {
 
     /// Gives a run with the option a mode. Older services do not know the option, but they write the warning of a
     /// mode into `run.json`.
-    pub fn mark(run: &mut RunSpec) {
+    pub fn set_run_mode(run: &mut RunSpec) {
         if run.targets.iter().any(|target| are_skipped(&target.suite)) {
             let cannot_certify = Some(NOT_CERTIFIABLE.to_owned());
             run.mode.get_or_insert(RunMode { name: "skip-idle-waits".to_owned(), cannot_certify });
@@ -125,13 +127,62 @@ impl Cause {
     /// Finds the cause that has this text. If several could, the result still has the same text.
     #[must_use]
     pub fn of_text(text: &str) -> Self {
-        let plain = [Self::FailFast, Self::Aborted, Self::Cancelled];
-        if let Some(plain) = plain.into_iter().find(|cause| cause.to_string() == text) {
-            return plain;
+        let without_detail = [Self::FailFast, Self::Aborted, Self::Cancelled];
+        if let Some(without_detail) =
+            without_detail.into_iter().find(|cause| cause.to_string() == text)
+        {
+            return without_detail;
         }
-        let with: [fn(String) -> Self; 2] = [Self::BeforeSuiteFailed, Self::NoCluster];
-        let rest = |of: fn(String) -> Self| text.strip_prefix(&of(String::new()).to_string());
-        let found = with.into_iter().find_map(|of| rest(of).map(|rest| of(rest.to_owned())));
-        found.unwrap_or_else(|| Self::Refused(text.to_owned()))
+        let with_detail: [fn(String) -> Self; 2] = [Self::BeforeSuiteFailed, Self::NoCluster];
+        let detail =
+            |variant: fn(String) -> Self| text.strip_prefix(&variant(String::new()).to_string());
+        let parsed = with_detail
+            .into_iter()
+            .find_map(|variant| detail(variant).map(|detail| variant(detail.to_owned())));
+        parsed.unwrap_or_else(|| Self::Refused(text.to_owned()))
     }
+}
+
+// Released names of renamed items, grouped by the module that exports them.
+
+pub(crate) mod command_names {
+    pub use crate::command::ReportId as PartOf;
+}
+
+pub(crate) mod counted_names {
+    pub use crate::counted::LedgerCounts as Counted;
+}
+
+pub(crate) mod event_names {
+    pub use crate::event::EventKind as What;
+}
+
+pub(crate) mod link_names {
+    pub use crate::link::{
+        DiscoverySummary as Prepared, ProcessEvent as ProcessNews, StopMode as StopHow,
+    };
+}
+
+pub(crate) mod measurement_names {
+    pub use crate::measurement::SpecTiming as Took;
+}
+
+pub(crate) mod plan_names {
+    pub use crate::plan::InitialForecast as Planned;
+}
+
+pub(crate) mod record_names {
+    pub use crate::record::{CancellationRecord as Cancelled, CleanupRecord as Cleaned};
+}
+
+pub(crate) mod remark_names {
+    pub use crate::remark::SpecWait as Waiting;
+}
+
+pub(crate) mod spec_text_names {
+    pub use crate::spec_text::matches_query as finds;
+}
+
+pub(crate) mod status_names {
+    pub use crate::status::UnsealedAttempt as Unsealed;
 }

@@ -7,13 +7,14 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::compat::counted_names::*;
 use crate::ids::{AttemptId, ClusterId};
 use crate::outcome::SpecState;
 
 /// How the specs of a target have ended so far, according to the ledger.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Counted {
+pub struct LedgerCounts {
     /// How many selected specs ended in each state, without those that did not run.
     pub states: BTreeMap<SpecState, u32>,
     /// Attempts that were lost.

@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::counted::Counted;
+pub use crate::compat::event_names::*;
+use crate::counted::LedgerCounts;
 use crate::ids::{AttemptId, ClusterId, ProcessId, RunId, SessionId, TargetId};
 use crate::outcome::{Cause, LossCause, ProcessEnd, SpecState, Verdict};
-use crate::plan::Planned;
-use crate::remark::Waiting;
+use crate::plan::InitialForecast;
+use crate::remark::SpecWait;
 use crate::time::Timestamp;
 
 /// The version of the event format. It is in the first line of every stream.
@@ -23,13 +24,13 @@ pub struct Event {
     pub at: Timestamp,
     /// What happened.
     #[serde(flatten)]
-    pub what: What,
+    pub what: EventKind,
 }
 
 /// What happened.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", rename_all_fields = "camelCase", tag = "event")]
-pub enum What {
+pub enum EventKind {
     /// The run began, or was resumed.
     RunStarted {
         /// The run's id.
@@ -60,7 +61,7 @@ pub enum What {
         /// The cluster.
         cluster: ClusterId,
     },
-    /// The run's turn has come. This ends the wait that [`What::Queued`] announced.
+    /// The run's turn has come. This ends the wait that [`EventKind::Queued`] announced.
     Dequeued,
     /// A worker connected.
     WorkerJoined {
@@ -141,20 +142,20 @@ pub enum What {
         since: Timestamp,
     },
     /// How the specs of a target have ended according to the ledger. This replaces what earlier events said.
-    /// Sent after [`What::TargetPrepared`] if the run was resumed or taken over, and before
-    /// [`What::TargetEnded`].
+    /// Sent after [`EventKind::TargetPrepared`] if the run was resumed or taken over, and before
+    /// [`EventKind::TargetEnded`].
     TargetCounted {
         /// The target.
         target: TargetId,
         /// What the ledger has.
-        counted: Counted,
+        counted: LedgerCounts,
     },
     /// The forecast of a target when it begins, from a simulation of the whole run.
     TargetPlanned {
         /// The target.
         target: TargetId,
         /// What is expected.
-        planned: Planned,
+        planned: InitialForecast,
     },
     /// How long a target will still take, from a simulation of the rest of the run. Sent regularly.
     Outlook {
@@ -216,7 +217,7 @@ pub enum What {
         spec: String,
     },
     /// What a spec that is late waits for, as far as its cluster shows it.
-    SpecWaiting(Waiting),
+    SpecWaiting(SpecWait),
     /// A spec ended. It counts once its attempt is sealed.
     SpecDone {
         /// The spec's attempt.

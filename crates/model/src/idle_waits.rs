@@ -8,16 +8,17 @@ use std::time::Duration;
 pub use crate::compat::idle_waits::*;
 
 /// How long a spec waits.
-pub const WAIT: Duration = Duration::from_secs(60);
+pub const IDLE_WAIT_TIME: Duration = Duration::from_secs(60);
 
 /// What the option usually saves for each such spec. The rest of the wait is needed for the pods of the last spec to go.
-pub const SAVED: Duration = Duration::from_secs(55);
+pub const TIME_SAVED_PER_SPEC: Duration = Duration::from_secs(55);
 
 /// The containers of specs that call `WaitForTotalHealthy` in Kubernetes' framework.
-const CONTAINERS: [&str; 4] =
+const WAITING_GINKGO_CONTAINERS: [&str; 4] =
     ["SchedulerPreemption", "SchedulerPriorities", "NoExecuteTaintManager", "Multi-AZ Clusters"];
 
 /// Whether the spec with this full text begins with the idle wait.
-pub fn has_wait(spec: &str) -> bool {
-    spec.contains("[Serial]") && CONTAINERS.iter().any(|container| spec.contains(container))
+pub fn has_idle_wait(spec: &str) -> bool {
+    spec.contains("[Serial]")
+        && WAITING_GINKGO_CONTAINERS.iter().any(|container| spec.contains(container))
 }

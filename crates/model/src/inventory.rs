@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use crate::ids::{AttemptId, ProcessId, RunId};
 use crate::outcome::SpecState;
-use crate::process::{ProcessNews, ProcessOrder, StopHow};
+use crate::process::{ProcessEvent, ProcessOrder, StopMode};
 use crate::time::Moment;
 
 /// A suite process as its worker knows it.
@@ -33,12 +33,12 @@ pub struct ListedProcess {
     /// For process 1: whether it was told that the others have ended.
     pub others_ended: bool,
     /// How the process is being stopped, if it is.
-    pub stop: Option<StopHow>,
+    pub stop: Option<StopMode>,
     /// Whether the process skips every group, because a spec was reported as not run or its before-suite did not pass.
     pub skips: bool,
     /// The process's news that still matters, in order: facts, suite nodes that did not pass, and the ends of attempts,
     /// of the suite, and of itself.
-    pub news: Vec<ProcessNews>,
+    pub news: Vec<ProcessEvent>,
 }
 
 /// An attempt that runs.
@@ -89,7 +89,7 @@ impl ListedProcess {
     /// Whether the process is gone.
     #[must_use]
     pub fn has_ended(&self) -> bool {
-        matches!(self.news.last(), Some(ProcessNews::Ended { .. }))
+        matches!(self.news.last(), Some(ProcessEvent::Ended { .. }))
     }
 }
 
@@ -103,32 +103,38 @@ impl ProcessInventory {
             let entry = || Entry { state: ListedProcess::new(process), running: Vec::new() };
             self.processes.entry(key).or_insert_with(entry);
         } else if let Some(entry) = self.processes.get_mut(&key) {
-            entry.note_order(order);
+            entry.apply_order(order);
         }
     }
 
     /// Updates a process with its news.
-    pub fn note_news(&mut self, run: &RunId, process: ProcessId, news: &ProcessNews, now: Moment) {
+    pub fn note_news(
+        &mut self,
+        run: &RunId,
+        process: ProcessId,
+        event: &ProcessEvent,
+        now: Moment,
+    ) {
         if let Some(entry) = self.processes.get_mut(&(run.clone(), process)) {
-            entry.note_news(news, now);
+            entry.apply_event(event, now);
         }
     }
 
     /// Forgets the processes of a run.
     pub fn forget(&mut self, run: &RunId) {
-        self.processes.retain(|(of, _), _| of != run);
+        self.processes.retain(|(process_run, _), _| process_run != run);
     }
 
     /// All processes as of now, by run.
     #[must_use]
     pub fn processes(&self, now: Moment) -> Vec<(RunId, ListedProcess)> {
         let entries = self.processes.iter();
-        entries.map(|((run, _), entry)| (run.clone(), entry.at(now))).collect()
+        entries.map(|((run, _), entry)| (run.clone(), entry.snapshot(now))).collect()
     }
 }
 
 impl Entry {
-    fn note_order(&mut self, order: &ProcessOrder) {
+    fn apply_order(&mut self, order: &ProcessOrder) {
         let state = &mut self.state;
         match order {
             // The process's news says whether the group was taken back.
@@ -142,80 +148,82 @@ impl Entry {
                 state.others_ended = true;
                 state.serial.clone_from(attempts);
             }
-            ProcessOrder::Stop(how) => state.stop = state.stop.max(Some(*how)),
+            ProcessOrder::Stop(mode) => state.stop = state.stop.max(Some(*mode)),
         }
     }
 
-    fn note_news(&mut self, news: &ProcessNews, now: Moment) {
-        match news {
-            ProcessNews::Up => return,
-            ProcessNews::WantsGroup => {
+    fn apply_event(&mut self, event: &ProcessEvent, now: Moment) {
+        match event {
+            ProcessEvent::Up => return,
+            ProcessEvent::WantsGroup => {
                 self.state.asked = true;
                 self.state.wants = self.state.queued.is_none();
                 return;
             }
-            ProcessNews::Started { attempt } => {
-                self.begin(*attempt, now);
+            ProcessEvent::Started { attempt } => {
+                self.start_attempt(*attempt, now);
                 return;
             }
-            ProcessNews::GivenBack { attempt } => {
-                self.end(*attempt);
+            ProcessEvent::GivenBack { attempt } => {
+                self.remove_attempt(*attempt);
                 self.state.wants = true;
                 return;
             }
-            ProcessNews::SpecDone { attempt, .. } => {
-                self.begin(*attempt, now);
-                for (running, _, sign) in &mut self.running {
+            ProcessEvent::SpecDone { attempt, .. } => {
+                self.start_attempt(*attempt, now);
+                for (running, _, last_activity) in &mut self.running {
                     if running == attempt {
-                        *sign = now;
+                        *last_activity = now;
                     }
                 }
                 return;
             }
-            ProcessNews::SuiteNodeDone { node, state, .. } => {
+            ProcessEvent::SuiteNodeDone { node, state, .. } => {
                 if *state == SpecState::Passed {
                     return;
                 }
                 self.state.skips |= node.ends_with("BeforeSuite") && !self.state.asked;
             }
-            ProcessNews::Sealed { attempt, .. } | ProcessNews::Lost { attempt, .. } => {
-                self.end(*attempt);
+            ProcessEvent::Sealed { attempt, .. } | ProcessEvent::Lost { attempt, .. } => {
+                self.remove_attempt(*attempt);
             }
-            ProcessNews::NotRun { attempt } => {
+            ProcessEvent::NotRun { attempt } => {
                 self.state.skips = true;
-                self.end(*attempt);
+                self.remove_attempt(*attempt);
             }
-            ProcessNews::OutputCut(_) => {
-                self.state.news.retain(|news| !matches!(news, ProcessNews::OutputCut(_)));
+            ProcessEvent::OutputCut(_) => {
+                self.state.news.retain(|event| !matches!(event, ProcessEvent::OutputCut(_)));
             }
-            ProcessNews::Fact(_)
-            | ProcessNews::Mismatch { .. }
-            | ProcessNews::Aborted
-            | ProcessNews::Ended { .. } => {}
+            ProcessEvent::Fact(_)
+            | ProcessEvent::Mismatch { .. }
+            | ProcessEvent::Aborted
+            | ProcessEvent::Ended { .. } => {}
         }
-        self.state.news.push(news.clone());
+        self.state.news.push(event.clone());
     }
 
-    fn begin(&mut self, attempt: AttemptId, now: Moment) {
-        let known = self.state.queued == Some(attempt) || self.state.serial.contains(&attempt);
-        if known {
-            self.end(attempt);
+    fn start_attempt(&mut self, attempt: AttemptId, now: Moment) {
+        let is_assigned =
+            self.state.queued == Some(attempt) || self.state.serial.contains(&attempt);
+        if is_assigned {
+            self.remove_attempt(attempt);
             self.running.push((attempt, now, now));
         }
     }
 
-    fn end(&mut self, attempt: AttemptId) {
+    fn remove_attempt(&mut self, attempt: AttemptId) {
         self.state.queued.take_if(|queued| *queued == attempt);
         self.state.serial.retain(|serial| *serial != attempt);
         self.running.retain(|(running, ..)| *running != attempt);
     }
 
-    fn at(&self, now: Moment) -> ListedProcess {
-        let running = self.running.iter().map(|&(attempt, since, sign)| ListedAttempt {
-            attempt,
-            elapsed: now.since(since),
-            quiet: now.since(sign),
-        });
+    fn snapshot(&self, now: Moment) -> ListedProcess {
+        let running =
+            self.running.iter().map(|&(attempt, started_at, last_activity)| ListedAttempt {
+                attempt,
+                elapsed: now.since(started_at),
+                quiet: now.since(last_activity),
+            });
         ListedProcess { running: running.collect(), ..self.state.clone() }
     }
 }
@@ -233,31 +241,31 @@ mod tests {
     }
 
     #[test]
-    fn a_process_is_listed_as_its_orders_and_news_say() {
+    fn the_inventory_reflects_orders_and_events() {
         let run = RunId::from("r");
         let (session, number) = (SessionId(1), ProcessNumber(1));
         let process = ProcessId { session, number, incarnation: 1 };
         let attempt = |group| AttemptId { target: TargetId(0), group: GroupId(group), number: 1 };
         let mut inventory = ProcessInventory::default();
         let at = |secs: u64| Moment(secs * 1_000_000);
-        inventory.note_news(&run, process, &ProcessNews::WantsGroup, at(0));
+        inventory.note_news(&run, process, &ProcessEvent::WantsGroup, at(0));
         assert_eq!(inventory.processes(at(0)), [], "nobody has started it");
 
         inventory.note_order(&run, process, &start());
-        inventory.note_news(&run, process, &ProcessNews::Up, at(1));
-        inventory.note_news(&run, process, &ProcessNews::WantsGroup, at(2));
+        inventory.note_news(&run, process, &ProcessEvent::Up, at(1));
+        inventory.note_news(&run, process, &ProcessEvent::WantsGroup, at(2));
         inventory.note_order(&run, process, &ProcessOrder::HandOut { attempt: attempt(3) });
         let state = inventory.processes(at(3)).remove(0).1;
         assert_eq!((state.asked, state.wants, state.queued), (true, false, Some(attempt(3))));
 
-        inventory.note_news(&run, process, &ProcessNews::Started { attempt: attempt(3) }, at(4));
-        inventory.note_news(&run, process, &ProcessNews::WantsGroup, at(4));
+        inventory.note_news(&run, process, &ProcessEvent::Started { attempt: attempt(3) }, at(4));
+        inventory.note_news(&run, process, &ProcessEvent::WantsGroup, at(4));
         inventory.note_order(&run, process, &ProcessOrder::HandOut { attempt: attempt(5) });
         inventory.note_order(&run, process, &ProcessOrder::TakeBack { attempt: attempt(5) });
         let state = inventory.processes(at(4)).remove(0).1;
         assert_eq!((state.wants, state.queued), (false, Some(attempt(5))), "it may have begun");
-        inventory.note_news(&run, process, &ProcessNews::GivenBack { attempt: attempt(5) }, at(4));
-        let done = ProcessNews::SpecDone {
+        inventory.note_news(&run, process, &ProcessEvent::GivenBack { attempt: attempt(5) }, at(4));
+        let done = ProcessEvent::SpecDone {
             attempt: attempt(3),
             spec: SpecIndex(0),
             state: SpecState::Passed,
@@ -270,15 +278,15 @@ mod tests {
         let running = ListedAttempt { attempt: attempt(3), elapsed: secs(5), quiet: secs(2) };
         assert_eq!((state.wants, state.queued, state.running), (true, None, vec![running]));
 
-        let sealed = ProcessNews::Sealed { attempt: attempt(3), failed: false };
+        let sealed = ProcessEvent::Sealed { attempt: attempt(3), failed: false };
         inventory.note_news(&run, process, &sealed, at(10));
         inventory.note_order(&run, process, &ProcessOrder::NoMoreGroups);
         let attempts = vec![attempt(7), attempt(8)];
         inventory.note_order(&run, process, &ProcessOrder::SerialPhase { attempts });
-        inventory.note_news(&run, process, &ProcessNews::Started { attempt: attempt(7) }, at(11));
-        inventory.note_order(&run, process, &ProcessOrder::Stop(StopHow::Interrupt));
-        inventory.note_news(&run, process, &ProcessNews::NotRun { attempt: attempt(7) }, at(12));
-        let ended = ProcessNews::Ended {
+        inventory.note_news(&run, process, &ProcessEvent::Started { attempt: attempt(7) }, at(11));
+        inventory.note_order(&run, process, &ProcessOrder::Stop(StopMode::Interrupt));
+        inventory.note_news(&run, process, &ProcessEvent::NotRun { attempt: attempt(7) }, at(12));
+        let ended = ProcessEvent::Ended {
             end: ProcessEnd::Exit(1),
             complete: true,
             last_output: String::new(),
@@ -287,7 +295,7 @@ mod tests {
         let state = inventory.processes(at(14)).remove(0).1;
         assert!(state.released && state.others_ended && state.skips && state.has_ended());
         assert_eq!((state.running.len(), state.serial), (0, vec![attempt(8)]));
-        assert_eq!(state.news, [sealed, ProcessNews::NotRun { attempt: attempt(7) }, ended]);
+        assert_eq!(state.news, [sealed, ProcessEvent::NotRun { attempt: attempt(7) }, ended]);
 
         inventory.forget(&run);
         assert_eq!(inventory.processes(at(15)), []);

@@ -54,5 +54,5 @@ pub use time::{Moment, Timestamp};
 
 /// The names of [`measurement`] before 0.3.0.
 pub mod lesson {
-    pub use crate::measurement::{Measurement as Lesson, Took};
+    pub use crate::measurement::{Measurement as Lesson, SpecTiming as Took};
 }

@@ -2,9 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::compat::link_names::*;
 use crate::ids::{Epoch, ProcessId, RunId, SessionId, TargetId, WorkerId};
 use crate::inventory::ListedProcess;
-pub use crate::process::{ProcessNews, ProcessOrder, SessionFact, StartProcess, StopHow};
+pub use crate::process::{ProcessEvent, ProcessOrder, SessionFact, StartProcess, StopMode};
 use crate::run::{Limits, SuiteSpec};
 use crate::time::Moment;
 
@@ -28,7 +29,7 @@ pub enum WorkerMessage {
         /// The target.
         target: TargetId,
         /// What was found, or why discovery failed.
-        result: Result<Prepared, PrepareError>,
+        result: Result<DiscoverySummary, PrepareError>,
     },
     /// Something happened to a process of a run.
     Process {
@@ -37,7 +38,7 @@ pub enum WorkerMessage {
         /// The process.
         process: ProcessId,
         /// What happened.
-        news: ProcessNews,
+        news: ProcessEvent,
     },
     /// The cluster's API server began or stopped answering.
     ClusterReady {
@@ -89,7 +90,7 @@ pub struct Hello {
 
 /// What discovery found on one worker.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Prepared {
+pub struct DiscoverySummary {
     /// SHA-256 of the suite binary, in hex.
     pub suite_digest: String,
     /// SHA-256 of the catalog's canonical JSON, in hex.

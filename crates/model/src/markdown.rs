@@ -8,7 +8,7 @@ pub fn code(text: &str) -> String {
         // Two backticks with nothing between them would open a span.
         return "` `".to_owned();
     }
-    let fence = "`".repeat(longest_run(&text) + 1);
+    let fence = "`".repeat(longest_backtick_run(&text) + 1);
     // A backtick at either end would become a part of the fence.
     let pad = if text.starts_with('`') || text.ends_with('`') { " " } else { "" };
     format!("{fence}{pad}{text}{pad}{fence}")
@@ -17,7 +17,7 @@ pub fn code(text: &str) -> String {
 /// Text as a code block of several lines. `language` selects the highlighting: `text`, `yaml`, or `console`.
 #[must_use]
 pub fn block(language: &str, text: &str) -> String {
-    let fence = "`".repeat(longest_run(text).max(2) + 1);
+    let fence = "`".repeat(longest_backtick_run(text).max(2) + 1);
     format!("{fence}{language}\n{}\n{fence}\n", text.trim_end_matches('\n'))
 }
 
@@ -28,7 +28,7 @@ pub fn cell(text: &str) -> String {
 }
 
 /// The most backticks in a row.
-fn longest_run(text: &str) -> usize {
+fn longest_backtick_run(text: &str) -> usize {
     text.split(|c| c != '`').map(str::len).max().unwrap_or(0)
 }
 
@@ -37,7 +37,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn foreign_text_cannot_leave_its_code() {
+    fn untrusted_text_cannot_escape_its_code_fence() {
         assert_eq!(code("a [b](c) <d>"), "`a [b](c) <d>`");
         assert_eq!(code("a ``b\nc"), "```a ``b c```");
         assert_eq!(code("`"), "`` ` ``");

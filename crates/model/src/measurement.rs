@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::compat::measurement_names::*;
 use crate::time::Timestamp;
 
 /// How long specs took in one target of one run, or a part of that.
@@ -18,12 +19,12 @@ pub struct Measurement {
     /// The labels of the target.
     pub labels: BTreeMap<String, String>,
     /// The specs, in no particular order.
-    pub durations: Vec<Took>,
+    pub durations: Vec<SpecTiming>,
 }
 
 /// How long one spec took.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Took {
+pub struct SpecTiming {
     /// The spec's full text.
     pub spec: String,
     /// How long, in milliseconds.
@@ -41,14 +42,14 @@ impl Measurement {
         let Self { source, at, labels, durations } = self;
         let mut parts: Vec<Self> = Vec::new();
         let mut bytes = PART_BYTES;
-        for took in durations {
-            bytes += took.spec.len() + size_of::<u32>();
+        for timing in durations {
+            bytes += timing.spec.len() + size_of::<u32>();
             match parts.last_mut().filter(|_| bytes <= PART_BYTES) {
-                Some(part) => part.durations.push(took),
+                Some(part) => part.durations.push(timing),
                 None => {
-                    bytes = took.spec.len();
+                    bytes = timing.spec.len();
                     let (source, labels) = (source.clone(), labels.clone());
-                    parts.push(Self { source, at, labels, durations: vec![took] });
+                    parts.push(Self { source, at, labels, durations: vec![timing] });
                 }
             }
         }
@@ -62,14 +63,14 @@ mod tests {
 
     #[test]
     fn a_long_measurement_comes_in_parts_and_an_empty_one_not_at_all() {
-        let took = |n: u32| Took { spec: format!("{n:0200}"), millis: n };
-        let durations: Vec<Took> = (0..2000).map(took).collect();
+        let timing = |n: u32| SpecTiming { spec: format!("{n:0200}"), millis: n };
+        let durations: Vec<SpecTiming> = (0..2000).map(timing).collect();
         let measurement =
             Measurement { source: "r/t".to_owned(), durations, ..Measurement::default() };
         let parts = measurement.clone().parts();
         assert_eq!(parts.len(), 4);
         assert!(parts.iter().all(|part| part.source == measurement.source));
-        let together: Vec<Took> = parts.into_iter().flat_map(|part| part.durations).collect();
+        let together: Vec<SpecTiming> = parts.into_iter().flat_map(|part| part.durations).collect();
         assert_eq!(together, measurement.durations);
         assert_eq!(Measurement::default().parts(), []);
     }

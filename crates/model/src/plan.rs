@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::compat::plan_names::*;
 use crate::ids::{GroupId, SpecIndex, TargetId};
 
 /// The selected groups of one target, as discovery found them.
@@ -54,7 +55,7 @@ pub struct PlannedGroup {
 /// The forecast of a target before it began. All times count from its start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Planned {
+pub struct InitialForecast {
     /// How long the target takes if every spec takes as long as expected.
     pub expected: Duration,
     /// The low estimate: one run in ten ends earlier. If the target would take even less with suites that start and end
@@ -65,7 +66,7 @@ pub struct Planned {
     pub high: Duration,
 }
 
-impl Planned {
+impl InitialForecast {
     /// Whether most of the durations behind the plan are guesses. Its times then mean nothing.
     #[must_use]
     pub fn is_guess(&self) -> bool {
@@ -75,7 +76,7 @@ impl Planned {
     /// The same plan, marked as a guess or as none.
     #[doc(hidden)]
     #[must_use]
-    pub fn guessed(self, is_guess: bool) -> Self {
+    pub fn with_guess_flag(self, is_guess: bool) -> Self {
         let low = if is_guess { Duration::ZERO } else { self.low.max(Duration::from_nanos(1)) };
         Self { low, ..self }
     }
@@ -100,7 +101,7 @@ impl GroupPlan {
     /// Whether the group has a limit that Multibeam sets itself.
     #[doc(hidden)]
     #[must_use]
-    pub fn has(&self, limit: BuiltInLimit) -> bool {
+    pub fn has_limit(&self, limit: BuiltInLimit) -> bool {
         self.tag_limits.contains(&(limit as u32))
     }
 
@@ -114,6 +115,6 @@ impl GroupPlan {
     /// Whether nothing else runs on a cluster beside the group, because it is serial or disruptive.
     #[must_use]
     pub fn takes_cluster(&self) -> bool {
-        self.serial || self.has(BuiltInLimit::Disruptive)
+        self.serial || self.has_limit(BuiltInLimit::Disruptive)
     }
 }

@@ -8,7 +8,7 @@ use crate::outcome::{LossCause, ProcessEnd, SpecState};
 
 /// What happened to a process.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ProcessNews {
+pub enum ProcessEvent {
     /// The process has built its spec tree and connected to the server.
     Up,
     /// A fact of its session is in the ledger.
@@ -128,7 +128,7 @@ pub enum ProcessOrder {
         attempts: Vec<AttemptId>,
     },
     /// End the process.
-    Stop(StopHow),
+    Stop(StopMode),
 }
 
 impl ProcessOrder {
@@ -149,7 +149,7 @@ impl ProcessOrder {
 
 /// How a process is stopped. A later variant replaces an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum StopHow {
+pub enum StopMode {
     /// Let the process finish the running group, and begin no other: those that have not started are returned. This is
     /// for a process 1 in its serial phase whose share will be divided again.
     Recall,

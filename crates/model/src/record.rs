@@ -10,7 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::command::{PartOf, SuiteNode};
+use crate::command::{ReportId, SuiteNode};
+pub use crate::compat::record_names::*;
 use crate::ids::{
     AttemptId, ClusterId, Epoch, GroupId, ProcessId, RunId, SessionId, SpecIndex, TargetId,
     WorkerId,
@@ -21,7 +22,7 @@ use crate::time::Timestamp;
 
 pub use reports::Reports;
 #[doc(hidden)]
-pub use results::OFFER_FORMAT;
+pub use results::SKIP_RETRY_FORMAT;
 pub use wire::{RECORD_FORMAT, RecordError};
 
 /// Refers to bytes that the ledger does not hold in memory: the command in its log that brought them.
@@ -44,7 +45,7 @@ pub struct RunRecord {
     /// When the run was made.
     pub created: Timestamp,
     /// Set while the run is cancelled. A later resume clears it.
-    pub cancelled: Option<Cancelled>,
+    pub cancelled: Option<CancellationRecord>,
     /// When the run was resumed, in order.
     pub resumed: Vec<Timestamp>,
     /// When the run ended; `None` while it runs.
@@ -54,7 +55,7 @@ pub struct RunRecord {
     /// All the run's sessions.
     pub sessions: BTreeMap<SessionId, SessionRecord>,
     /// What was removed from clusters, in order.
-    pub cleaned: Vec<Cleaned>,
+    pub cleaned: Vec<CleanupRecord>,
     /// Payloads that came in parts.
     pub parts: PartsRecord,
 }
@@ -63,14 +64,14 @@ pub struct RunRecord {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PartsRecord {
     /// Parts whose report has not arrived yet, in order.
-    pub open: BTreeMap<PartOf, Vec<u64>>,
+    pub open: BTreeMap<ReportId, Vec<u64>>,
     /// Parts that precede a report's own bytes, by the log index of the report.
     pub joined: BTreeMap<u64, Vec<u64>>,
 }
 
 /// Who cancelled a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Cancelled {
+pub struct CancellationRecord {
     /// Who, for people.
     pub by: String,
     /// Whether by force.
@@ -81,7 +82,7 @@ pub struct Cancelled {
 
 /// Something that was removed from a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Cleaned {
+pub struct CleanupRecord {
     /// The cluster.
     pub cluster: ClusterId,
     /// One line per object.
@@ -279,20 +280,23 @@ impl RunRecord {
     /// lost.
     #[must_use]
     pub fn queued(&self) -> BTreeSet<AttemptId> {
-        let mut first: BTreeMap<ProcessId, u64> = BTreeMap::new();
-        let holds = |attempt: &AttemptRecord| {
+        let mut first_assignment: BTreeMap<ProcessId, u64> = BTreeMap::new();
+        let occupies_process = |attempt: &AttemptRecord| {
             let lost = attempt.received.values().any(|report| report.cluster_lost);
             attempt.received.len() as u64 != u64::from(attempt.reports) && !lost
         };
-        for (_, attempt) in self.live().filter(|(_, attempt)| holds(attempt)) {
-            let first = first.entry(attempt.process).or_insert(attempt.handed_out);
-            *first = attempt.handed_out.min(*first);
+        for (_, attempt) in self.live().filter(|(_, attempt)| occupies_process(attempt)) {
+            let first_assignment =
+                first_assignment.entry(attempt.process).or_insert(attempt.handed_out);
+            *first_assignment = attempt.handed_out.min(*first_assignment);
         }
-        let behind = |attempt: &AttemptRecord| {
-            let first = first.get(&attempt.process);
-            attempt.received.is_empty() && first.is_some_and(|first| *first < attempt.handed_out)
+        let is_queued = |attempt: &AttemptRecord| {
+            let first_assignment = first_assignment.get(&attempt.process);
+            attempt.received.is_empty()
+                && first_assignment
+                    .is_some_and(|first_assignment| *first_assignment < attempt.handed_out)
         };
-        self.live().filter(|(_, attempt)| behind(attempt)).map(|(id, _)| id).collect()
+        self.live().filter(|(_, attempt)| is_queued(attempt)).map(|(id, _)| id).collect()
     }
 
     /// All attempts, by target, group, and number.
@@ -320,8 +324,8 @@ impl AttemptRecord {
     /// How many of its specs skipped themselves.
     #[doc(hidden)]
     #[must_use]
-    pub fn own_skips(&self) -> usize {
-        self.received.values().filter(|report| report.is_own_skip()).count()
+    pub fn self_skip_count(&self) -> usize {
+        self.received.values().filter(|report| report.is_self_skip()).count()
     }
 
     /// Whether it was sealed and then [reopened](crate::reopen). No other returned attempt has all its reports,
@@ -331,7 +335,7 @@ impl AttemptRecord {
     pub fn is_reopened(&self) -> bool {
         self.state == AttemptState::Returned
             && self.received.len() as u64 == u64::from(self.reports)
-            && self.own_skips() > 0
+            && self.self_skip_count() > 0
             && !self.received.values().any(|report| report.cluster_lost)
     }
 }

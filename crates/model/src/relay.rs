@@ -7,21 +7,21 @@ use std::collections::VecDeque;
 /// Messages that were sent and not yet acknowledged.
 #[derive(Debug)]
 pub struct Outbox<T> {
-    next: u64,
+    next_number: u64,
     unacknowledged: VecDeque<(u64, T)>,
 }
 
 impl<T> Default for Outbox<T> {
     fn default() -> Self {
-        Self { next: 1, unacknowledged: VecDeque::new() }
+        Self { next_number: 1, unacknowledged: VecDeque::new() }
     }
 }
 
 impl<T> Outbox<T> {
     /// Numbers a message, from 1, and keeps it.
     pub fn push(&mut self, message: T) -> u64 {
-        let number = self.next;
-        self.next += 1;
+        let number = self.next_number;
+        self.next_number += 1;
         self.unacknowledged.push_back((number, message));
         number
     }
@@ -48,9 +48,9 @@ pub struct Inbox {
 impl Inbox {
     /// Whether a message is new. A repeated one was received before the last stream broke.
     pub fn accept(&mut self, number: u64) -> bool {
-        let new = number > self.last;
+        let is_new = number > self.last;
         self.last = self.last.max(number);
-        new
+        is_new
     }
 
     /// The number to acknowledge.
@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_broken_stream_loses_and_doubles_nothing() {
+    fn a_broken_stream_loses_and_duplicates_nothing() {
         let mut outbox = Outbox::default();
         let mut inbox = Inbox::default();
         let mut received = Vec::new();

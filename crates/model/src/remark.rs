@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::compat::remark_names::*;
 use crate::ids::{AttemptId, ProcessId, WorkerId};
 use crate::load::HostId;
 
@@ -22,29 +23,29 @@ pub enum Remark {
         message: String,
     },
     /// What a spec waits for.
-    Waiting(Waiting),
+    Waiting(SpecWait),
     /// A spec waits for something that specs also bring about on purpose. It is only shown if the spec is late.
-    WaitingIfLate(Waiting),
+    WaitingIfLate(SpecWait),
 }
 
 /// What a worker tells its coordinator. Coordinators before 0.6 know only remarks.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
-pub enum Told {
+pub enum WorkerNotice {
     /// For the watchers.
     Remark(Remark),
     /// For the watchers: a note on a spec that names a fault which load does not explain.
     Cause { cause: Remark },
     /// For the scheduler.
-    Finding { cluster: String, finding: Finding },
+    Finding { cluster: String, finding: ClusterFinding },
 }
 
 /// What a worker has found out about its cluster. It says so again to a new coordinator.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Finding {
+pub enum ClusterFinding {
     /// All its nodes are on this host.
     Host(HostId),
     /// A probe has tried everything, and all of it works.
@@ -57,7 +58,7 @@ pub enum Finding {
 
 /// What a running spec waits for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Waiting {
+pub struct SpecWait {
     /// Where the spec runs.
     pub process: ProcessId,
     /// The spec's attempt.

@@ -13,7 +13,7 @@ pub const REOPEN_FORMAT: u8 = 5;
 
 /// A coordinator's decision that the group of a sealed attempt gets another.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Reopen {
+pub struct ReopenEntry {
     /// The run.
     pub run: RunId,
     /// The coordinator's epoch.
@@ -22,7 +22,7 @@ pub struct Reopen {
     pub attempt: AttemptId,
 }
 
-impl Reopen {
+impl ReopenEntry {
     /// The bytes that the ledger's log and the wire carry: the format, then postcard.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
@@ -32,7 +32,7 @@ impl Reopen {
 
     /// Whether an entry of the log is of this kind.
     #[must_use]
-    pub fn is_in(entry: &[u8]) -> bool {
+    pub fn is_reopen_entry(entry: &[u8]) -> bool {
         entry.first() == Some(&REOPEN_FORMAT)
     }
 
@@ -44,7 +44,7 @@ impl Reopen {
         match bytes {
             [] => Err(DecodeError::Empty),
             [REOPEN_FORMAT, body @ ..] => postcard::from_bytes(body).map_err(DecodeError::Damaged),
-            [found, ..] => Err(DecodeError::Format { found: *found }),
+            [format, ..] => Err(DecodeError::Format { found: *format }),
         }
     }
 }

@@ -256,8 +256,8 @@ impl RunMode {
     /// A warning for the beginning of the run; `None` if it can be used for certification.
     #[must_use]
     pub fn warning(&self) -> Option<String> {
-        let why = self.cannot_certify.as_ref()?;
-        Some(format!("mode {} cannot be used for certification: {why}", self.name))
+        let reason = self.cannot_certify.as_ref()?;
+        Some(format!("mode {} cannot be used for certification: {reason}", self.name))
     }
 }
 
@@ -288,7 +288,7 @@ impl Limits {
     /// process 1 the rest, because its teardown has to wait for them.
     #[doc(hidden)]
     #[must_use]
-    pub fn teardown(&self) -> Duration {
+    pub fn teardown_timeout(&self) -> Duration {
         self.grace.saturating_mul(4)
     }
 
@@ -296,7 +296,8 @@ impl Limits {
     /// the worker's own lease ends first: a tenth of it for clocks that run at different speeds, and a
     /// heartbeat for messages on their way.
     #[must_use]
-    pub fn patience(&self) -> Duration {
+    #[doc(hidden)]
+    pub fn worker_loss_timeout(&self) -> Duration {
         self.lease.saturating_add(self.lease / 10).saturating_add(self.heartbeat)
     }
 }
@@ -323,7 +324,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_image_without_a_tag_gets_that_of_the_release() {
+    fn an_untagged_image_is_tagged_with_the_release() {
         for (image, expected) in [
             ("registry.k8s.io/conformance", "registry.k8s.io/conformance:v1.36.2"),
             ("localhost:5000/conformance", "localhost:5000/conformance:v1.36.2"),
@@ -336,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn a_time_limit_looks_at_the_text_and_at_whole_labels() {
+    fn a_spec_timeout_matches_the_text_or_a_whole_label() {
         let applies = |tag: Option<&str>, text: &str, labels: &[&str]| {
             let labels: Vec<String> = labels.iter().map(|label| (*label).to_owned()).collect();
             let limit = Duration::from_secs(1);

@@ -7,11 +7,11 @@ use crate::spec_text::{TestKey, fold, tag_set, without_lists};
 
 /// Tags for the environment and the maturity of a test. They change between releases: `[k8s.io] x
 /// [LinuxOnly]` may become `[sig-node] x [Conformance]`.
-const STATUS: [&str; 6] =
+const STATUS_TAGS: [&str; 6] =
     ["Alpha", "Beta", "Conformance", "NodeConformance", "LinuxOnly", "k8s.io"];
 
 /// The beginnings of such tags that have a value.
-const STATUS_WITH_VALUE: [&str; 5] =
+const STATUS_TAG_PREFIXES: [&str; 5] =
     ["sig-", "MinimumKubeletVersion:", "Environment:", "Excluded:", "NodeFeature:"];
 
 /// Maps each text in some lists to the newest text of the same test. A list has the specs of one suite, or
@@ -25,20 +25,20 @@ pub fn same_tests<'a, L>(lists: impl IntoIterator<Item = L>) -> BTreeMap<&'a str
 where
     L: IntoIterator<Item = &'a str>,
 {
-    let mut places: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
-    let mut count = 0;
+    let mut lists_by_text: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+    let mut list_count = 0;
     for list in lists {
         for text in list {
-            let own = places.entry(text).or_default();
-            if own.last() != Some(&count) {
-                own.push(count);
+            let list_indices = lists_by_text.entry(text).or_default();
+            if list_indices.last() != Some(&list_count) {
+                list_indices.push(list_count);
             }
         }
-        count += 1;
+        list_count += 1;
     }
-    let each = places.into_iter().map(|(text, lists)| Test { texts: vec![text], lists });
-    let tests = join(each.collect(), count, TestKey::of, |_| true);
-    let tests = join(tests, count, without_changing_tags, none_exchanged);
+    let unmerged = lists_by_text.into_iter().map(|(text, lists)| Test { texts: vec![text], lists });
+    let tests = merge_by_key(unmerged.collect(), list_count, TestKey::of, |_| true);
+    let tests = merge_by_key(tests, list_count, without_changing_tags, no_tag_replaced);
     let newest = |test: Test<'a>| {
         let newest = test.newest();
         test.texts.into_iter().map(move |text| (text, newest))
@@ -60,32 +60,32 @@ impl<'a> Test<'a> {
     }
 }
 
-/// Joins tests with the same key, unless one of `count` lists has two of them, or they cannot be the same.
-fn join<'a, K: Ord>(
+/// Joins tests with the same key, unless one of `list_count` lists has two of them, or they cannot be the same.
+fn merge_by_key<'a, K: Ord>(
     tests: Vec<Test<'a>>,
-    count: usize,
+    list_count: usize,
     key: fn(&str) -> K,
-    fit: fn(&[Test<'_>]) -> bool,
+    can_merge: fn(&[Test<'_>]) -> bool,
 ) -> Vec<Test<'a>> {
     // A test that has the same name in all lists has no other name.
-    let (mut joined, open): (Vec<_>, Vec<_>) =
-        tests.into_iter().partition(|test| test.lists.len() == count);
-    let mut alike: BTreeMap<K, Vec<Test<'a>>> = BTreeMap::new();
-    for test in open {
-        alike.entry(key(test.newest())).or_default().push(test);
+    let (mut merged, candidates): (Vec<_>, Vec<_>) =
+        tests.into_iter().partition(|test| test.lists.len() == list_count);
+    let mut by_key: BTreeMap<K, Vec<Test<'a>>> = BTreeMap::new();
+    for test in candidates {
+        by_key.entry(key(test.newest())).or_default().push(test);
     }
-    for mut tests in alike.into_values() {
+    for mut tests in by_key.into_values() {
         tests.sort_by_key(|test| test.lists.last().copied());
         let mut lists: Vec<usize> = tests.iter().flat_map(|test| &test.lists).copied().collect();
         lists.sort_unstable();
-        if lists.windows(2).all(|pair| pair[0] < pair[1]) && fit(&tests) {
+        if lists.windows(2).all(|pair| pair[0] < pair[1]) && can_merge(&tests) {
             let texts = tests.into_iter().flat_map(|test| test.texts).collect();
-            joined.push(Test { texts, lists });
+            merged.push(Test { texts, lists });
         } else {
-            joined.append(&mut tests);
+            merged.append(&mut tests);
         }
     }
-    joined
+    merged
 }
 
 /// The part of a text that stays the same when the tags of the test change. It includes tags such as
@@ -106,16 +106,16 @@ fn is_variant(tag: &str) -> bool {
 
 /// Whether no tag replaced another one, apart from status tags: `[Feature:A] x` and `[Feature:B] x` are two
 /// tests.
-fn none_exchanged(tests: &[Test<'_>]) -> bool {
-    let lasting = |tag: &Cow<'_, str>| {
-        !STATUS.contains(&tag.as_ref())
-            && !STATUS_WITH_VALUE.iter().any(|begin| tag.starts_with(begin))
+fn no_tag_replaced(tests: &[Test<'_>]) -> bool {
+    let is_stable = |tag: &Cow<'_, str>| {
+        !STATUS_TAGS.contains(&tag.as_ref())
+            && !STATUS_TAG_PREFIXES.iter().any(|prefix| tag.starts_with(prefix))
     };
-    let lasting_of = |test: &Test<'_>| -> Vec<String> {
+    let stable_tags = |test: &Test<'_>| -> Vec<String> {
         let tags = tag_set(without_lists(test.newest())).into_iter();
-        tags.filter(lasting).map(Cow::into_owned).collect()
+        tags.filter(is_stable).map(Cow::into_owned).collect()
     };
-    let mut sets: Vec<Vec<String>> = tests.iter().map(lasting_of).collect();
+    let mut sets: Vec<Vec<String>> = tests.iter().map(stable_tags).collect();
     sets.sort_by_key(Vec::len);
     sets.windows(2).all(|pair| pair[0].iter().all(|tag| pair[1].contains(tag)))
 }

@@ -19,10 +19,10 @@ use crate::run::SuiteSpec;
 /// For the other crates of Multibeam. It may change in any release.
 #[doc(hidden)]
 pub mod internal {
-    pub use super::forms::is_time;
+    pub use super::forms::looks_like_timestamp;
     pub use super::mask::{mask_error, mask_text};
     pub use super::object::mask_object;
-    pub use super::redactor::Place;
+    pub use super::redactor::RedactionContext;
 }
 
 /// What stands in the place of a secret.
@@ -32,7 +32,7 @@ pub const REDACTED: &str = "[redacted]";
 pub const ENCRYPTED: &str = "multibeam-encrypted:";
 
 /// Parts of names whose values are secrets.
-const SECRET_PARTS: [&str; 12] = [
+const SECRET_SUBSTRINGS: [&str; 12] = [
     "password",
     "passwd",
     "passphrase",
@@ -66,7 +66,7 @@ const SECRET_WORDS: [&str; 14] = [
 ];
 
 /// Last words of names whose values only say where a secret is, or of what kind.
-const POINTERS: [&str; 11] = [
+const NON_SECRET_SUFFIXES: [&str; 11] = [
     "file",
     "path",
     "dir",
@@ -81,7 +81,7 @@ const POINTERS: [&str; 11] = [
 ];
 
 /// Values that only turn something on or off.
-const SWITCHES: [&str; 13] = [
+const TOGGLE_VALUES: [&str; 13] = [
     "", "0", "1", "true", "false", "yes", "no", "on", "off", "none", "enabled", "disabled",
     REDACTED,
 ];
@@ -109,20 +109,20 @@ const TOKEN_PREFIXES: [&str; 12] = [
 #[must_use]
 pub fn is_secret(name: &str, value: &str) -> bool {
     // These flags select specs and nodes, and name files.
-    let selects =
+    let is_selector =
         name.starts_with("ginkgo.") || name.starts_with("test.") || name == "non-blocking-taints";
-    if selects || SWITCHES.iter().any(|switch| value.eq_ignore_ascii_case(switch)) {
+    if is_selector || TOGGLE_VALUES.iter().any(|switch| value.eq_ignore_ascii_case(switch)) {
         return false;
     }
     has_secret_name(name, value) || has_secret_form(value)
 }
 
 fn has_secret_name(name: &str, value: &str) -> bool {
-    let words = words(name);
+    let words = split_name_into_words(name);
     // `TOKEN_FOR_NAMESPACE` is a token.
     let words: Vec<&str> =
         words.iter().map(String::as_str).take_while(|word| *word != "for").collect();
-    if words.last().is_some_and(|last| POINTERS.contains(last)) {
+    if words.last().is_some_and(|last| NON_SECRET_SUFFIXES.contains(last)) {
         return false;
     }
     let joined = words.concat();
@@ -130,12 +130,12 @@ fn has_secret_name(name: &str, value: &str) -> bool {
         ["/", "./", "../", "~/"].iter().any(|start| value.starts_with(start)) && !is_base64(value);
     let is_secret_word =
         |word: &&str| SECRET_WORDS.contains(word) || (word.ends_with("pass") && *word != "bypass");
-    SECRET_PARTS.iter().any(|part| joined.contains(part))
+    SECRET_SUBSTRINGS.iter().any(|part| joined.contains(part))
         || (!is_path && words.iter().any(is_secret_word))
 }
 
 /// The words of `api-key`, `API_KEY`, or `apiKey`, in lower case.
-fn words(name: &str) -> Vec<String> {
+fn split_name_into_words(name: &str) -> Vec<String> {
     let mut spaced = String::new();
     let mut after_lower = false;
     for letter in name.chars() {
@@ -184,7 +184,8 @@ fn has_secret_form(value: &str) -> bool {
 fn is_token(word: &str) -> bool {
     let is_plain = word.chars().all(|c| c.is_ascii_alphanumeric() || "+_-.~".contains(c));
     let is_known = TOKEN_PREFIXES.iter().any(|prefix| word.starts_with(prefix));
-    is_plain && ((is_known && word.len() >= 16) || (is_mixed(word) && word.len() >= 32))
+    is_plain
+        && ((is_known && word.len() >= 16) || (has_mixed_case_and_digits(word) && word.len() >= 32))
 }
 
 /// Whether a value is random bytes in Base64. It can have slashes, but unlike a path it has many capitals.
@@ -194,41 +195,44 @@ fn is_base64(value: &str) -> bool {
     value.len() >= 24
         && value.len().is_multiple_of(4)
         && letters.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+/".contains(&byte))
-        && is_mixed(letters)
+        && has_mixed_case_and_digits(letters)
         && capitals * 5 >= letters.len()
 }
 
-fn is_mixed(word: &str) -> bool {
+fn has_mixed_case_and_digits(word: &str) -> bool {
     let has = |kind: fn(&u8) -> bool| word.as_bytes().iter().any(kind);
     has(u8::is_ascii_uppercase) && has(u8::is_ascii_lowercase) && has(u8::is_ascii_digit)
 }
 
 /// Replaces each secret among the arguments of a Go program. `replace` gets the flag's name and its value.
-fn replace_in_arguments(args: &mut [String], replace: &mut impl FnMut(&str, &str) -> String) {
+fn replace_secrets_in_arguments(
+    args: &mut [String],
+    replace: &mut impl FnMut(&str, &str) -> String,
+) {
     // The flag that the next word may be the value of.
-    let mut open: Option<String> = None;
-    for word in args {
-        let before = open.take();
+    let mut pending_flag: Option<String> = None;
+    for arg in args {
+        let previous_flag = pending_flag.take();
         // A password can begin with a dash. Flags are in lower case, or have a value.
-        let is_flag = word.starts_with('-')
-            && !before.as_ref().is_some_and(|name| {
-                let is_odd = !word.starts_with("--")
-                    && !word.contains('=')
-                    && word.contains(|c: char| !c.is_ascii_lowercase() && !"-._".contains(c));
-                is_token(word) || (is_odd && has_secret_name(name, word))
+        let is_flag = arg.starts_with('-')
+            && !previous_flag.as_ref().is_some_and(|name| {
+                let is_unlike_flag = !arg.starts_with("--")
+                    && !arg.contains('=')
+                    && arg.contains(|c: char| !c.is_ascii_lowercase() && !"-._".contains(c));
+                is_token(arg) || (is_unlike_flag && has_secret_name(name, arg))
             });
         if !is_flag {
-            let name = before.unwrap_or_default();
-            if is_secret(&name, word) {
-                *word = replace(&name, word);
+            let name = previous_flag.unwrap_or_default();
+            if is_secret(&name, arg) {
+                *arg = replace(&name, arg);
             }
-        } else if let Some((flag, value)) = word.split_once('=') {
+        } else if let Some((flag, value)) = arg.split_once('=') {
             let name = flag.trim_start_matches('-');
             if is_secret(name, value) {
-                *word = format!("{flag}={}", replace(name, value));
+                *arg = format!("{flag}={}", replace(name, value));
             }
         } else {
-            open = Some(word.trim_start_matches('-').to_owned());
+            pending_flag = Some(arg.trim_start_matches('-').to_owned());
         }
     }
 }
@@ -237,7 +241,7 @@ fn replace_in_arguments(args: &mut [String], replace: &mut impl FnMut(&str, &str
 #[must_use]
 pub fn redact_arguments(args: &[String]) -> Vec<String> {
     let mut args = args.to_vec();
-    replace_in_arguments(&mut args, &mut |_, _| REDACTED.to_owned());
+    replace_secrets_in_arguments(&mut args, &mut |_, _| REDACTED.to_owned());
     args
 }
 
@@ -261,7 +265,7 @@ pub fn mask_line(line: &str) -> Cow<'_, str> {
 impl SuiteSpec {
     /// Replaces each secret in its arguments and environment. `replace` gets the name and the value.
     pub fn replace_secrets(&mut self, mut replace: impl FnMut(&str, &str) -> String) {
-        replace_in_arguments(&mut self.args, &mut replace);
+        replace_secrets_in_arguments(&mut self.args, &mut replace);
         for (name, value) in self.env.iter_mut().filter(|(name, value)| is_secret(name, value)) {
             *value = replace(name, value);
         }
@@ -273,7 +277,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn secrets_are_known_by_name_or_form() {
+    fn secrets_are_recognized_by_name_or_form() {
         for (name, value) in [
             ("DB_PASSWORD", "123456"),
             ("api-token", "abc"),

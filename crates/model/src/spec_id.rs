@@ -6,10 +6,10 @@ use std::sync::OnceLock;
 use serde::{Deserialize, Serialize};
 
 use crate::same_tests::same_tests;
-use crate::spec_text::{TestKey, finds, fold, squeeze, without_lists};
+use crate::spec_text::{TestKey, fold, matches_query, squeeze, without_lists};
 
 /// What Ginkgo writes into the name of a spec in logs and JUnit files: its state, and the node that failed.
-const MARKS: [&str; 17] = [
+const GINKGO_MARKERS: [&str; 17] = [
     "•",
     "[FAIL]",
     "[FAILED]",
@@ -39,7 +39,7 @@ pub struct SpecId {
 
 /// Who has written a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Writer {
+pub enum NameSource {
     /// A person, who may give only a part of it.
     Person,
     /// A tool. Its names are whole, but may be those of another release, and may or may not have the labels.
@@ -75,11 +75,12 @@ impl SpecId {
         &self.labels
     }
 
-    /// Whether Ginkgo writes `rest` behind the text: the labels, and then any constraints on versions.
-    fn is_followed_by(&self, rest: &str) -> bool {
+    /// Whether Ginkgo writes `suffix` behind the text: the labels, and then any constraints on versions.
+    fn matches_suffix(&self, suffix: &str) -> bool {
         let labels = format!(" [{}]", self.labels.join(", "));
-        let rest = if self.labels.is_empty() { Some(rest) } else { rest.strip_prefix(&labels) };
-        rest.is_some_and(|rest| without_lists(rest).is_empty())
+        let suffix =
+            if self.labels.is_empty() { Some(suffix) } else { suffix.strip_prefix(&labels) };
+        suffix.is_some_and(|suffix| without_lists(suffix).is_empty())
     }
 }
 
@@ -112,91 +113,109 @@ impl SpecList {
     /// All that has to run for these specs. No filter tells specs with the same text apart, and a spec of an Ordered
     /// container needs the others.
     #[must_use]
-    pub fn with_companions(&self, specs: impl IntoIterator<Item = usize>) -> BTreeSet<usize> {
-        let mut all: BTreeSet<usize> = specs.into_iter().collect();
+    pub fn with_inseparable_specs(
+        &self,
+        specs: impl IntoIterator<Item = usize>,
+    ) -> BTreeSet<usize> {
+        let mut selected: BTreeSet<usize> = specs.into_iter().collect();
         loop {
-            let texts: BTreeSet<_> = all.iter().map(|at| &self.specs[*at].text).collect();
+            let texts: BTreeSet<_> =
+                selected.iter().map(|index| &self.specs[*index].text).collect();
             let containers: BTreeSet<_> =
-                all.iter().filter_map(|at| self.containers.get(at)).collect();
-            let more = self.positions(|at| {
-                texts.contains(&self.specs[at].text)
-                    || self.containers.get(&at).is_some_and(|own| containers.contains(own))
+                selected.iter().filter_map(|index| self.containers.get(index)).collect();
+            let expanded = self.positions(|index| {
+                texts.contains(&self.specs[index].text)
+                    || self
+                        .containers
+                        .get(&index)
+                        .is_some_and(|container| containers.contains(container))
             });
-            if more.len() == all.len() {
-                return all;
+            if expanded.len() == selected.len() {
+                return selected;
             }
-            all.extend(more);
+            selected.extend(expanded);
         }
     }
 
     /// The positions of the specs that a name means: one, several, or none. The closest reading counts, so a whole name
     /// never means a spec that only contains it.
     #[must_use]
-    pub fn resolve(&self, written: &str, writer: Writer) -> Vec<usize> {
-        let name = squeeze(written);
-        let bare = squeeze(&MARKS.iter().fold(name.clone(), |name, mark| name.replace(mark, " ")));
+    pub fn resolve(&self, query: &str, source: NameSource) -> Vec<usize> {
+        let name = squeeze(query);
+        let bare = squeeze(
+            &GINKGO_MARKERS.iter().fold(name.clone(), |name, mark| name.replace(mark, " ")),
+        );
         let bare = if bare.is_empty() { &name } else { &bare };
-        let found = self.whole(&name, writer).or_else(|| self.whole(bare, writer));
-        let found = found.or_else(|| self.reordered(bare)).or_else(|| match writer {
-            Writer::Person => self.partly(bare),
-            Writer::Tool => self.in_other_release(bare),
-        });
-        found.unwrap_or_default()
+        let matches = self.match_exact(&name, source).or_else(|| self.match_exact(bare, source));
+        let matches =
+            matches.or_else(|| self.match_reordered_tags(bare)).or_else(|| match source {
+                NameSource::Person => self.match_partial(bare),
+                NameSource::Tool => self.match_other_release(bare),
+            });
+        matches.unwrap_or_default()
     }
 
     /// The specs that a person means by a name.
     #[must_use]
-    pub fn named(&self, written: &str) -> BTreeSet<SpecId> {
-        self.resolve(written, Writer::Person).into_iter().map(|at| self.specs[at].clone()).collect()
+    pub fn find_by_name(&self, query: &str) -> BTreeSet<SpecId> {
+        self.resolve(query, NameSource::Person)
+            .into_iter()
+            .map(|index| self.specs[index].clone())
+            .collect()
     }
 
-    fn whole(&self, name: &str, writer: Writer) -> Option<Vec<usize>> {
-        let is_text = |at: usize| self.texts[at] == name;
-        let is_printed = |at: usize| {
-            name.strip_prefix(&self.texts[at])
-                .is_some_and(|rest| self.specs[at].is_followed_by(rest))
+    fn match_exact(&self, name: &str, source: NameSource) -> Option<Vec<usize>> {
+        let is_text = |index: usize| self.texts[index] == name;
+        let is_printed = |index: usize| {
+            name.strip_prefix(&self.texts[index])
+                .is_some_and(|rest| self.specs[index].matches_suffix(rest))
         };
-        match writer {
-            Writer::Tool => self.any(|at| is_text(at) || is_printed(at)),
-            Writer::Person => self
-                .any(|at| is_text(at) && is_printed(at))
-                .or_else(|| self.any(is_text))
-                .or_else(|| self.any(is_printed)),
+        match source {
+            NameSource::Tool => {
+                self.non_empty_positions(|index| is_text(index) || is_printed(index))
+            }
+            NameSource::Person => self
+                .non_empty_positions(|index| is_text(index) && is_printed(index))
+                .or_else(|| self.non_empty_positions(is_text))
+                .or_else(|| self.non_empty_positions(is_printed)),
         }
     }
 
-    fn reordered(&self, name: &str) -> Option<Vec<usize>> {
+    fn match_reordered_tags(&self, name: &str) -> Option<Vec<usize>> {
         let keys =
             self.keys.get_or_init(|| self.texts.iter().map(|text| TestKey::of(text)).collect());
         let key = TestKey::of(name);
-        self.any(|at| keys[at] == key)
+        self.non_empty_positions(|index| keys[index] == key)
     }
 
-    fn partly(&self, part: &str) -> Option<Vec<usize>> {
-        let words = fold(part);
-        if words.is_empty() {
-            return self.any(|at| finds(part, &self.texts[at]));
+    fn match_partial(&self, part: &str) -> Option<Vec<usize>> {
+        let folded = fold(part);
+        if folded.is_empty() {
+            return self.non_empty_positions(|index| matches_query(part, &self.texts[index]));
         }
         // With its first words and its last tags, it is the whole name of a spec that is gone.
         let is_longer = |text: &str| {
             part.ends_with(']')
-                && fold(text).strip_prefix(&words).is_some_and(|rest| !rest.is_empty())
+                && fold(text).strip_prefix(&folded).is_some_and(|rest| !rest.is_empty())
         };
-        self.any(|at| self.texts[at].contains(part))
-            .or_else(|| self.any(|at| finds(part, &self.texts[at]) && !is_longer(&self.texts[at])))
+        self.non_empty_positions(|index| self.texts[index].contains(part)).or_else(|| {
+            self.non_empty_positions(|index| {
+                matches_query(part, &self.texts[index]) && !is_longer(&self.texts[index])
+            })
+        })
     }
 
-    fn in_other_release(&self, name: &str) -> Option<Vec<usize>> {
+    fn match_other_release(&self, name: &str) -> Option<Vec<usize>> {
         let names = same_tests([vec![name], self.texts.iter().map(String::as_str).collect()]);
-        self.any(|at| self.texts[at] == names[name])
+        self.non_empty_positions(|index| self.texts[index] == names[name])
     }
 
-    fn any(&self, is_wanted: impl Fn(usize) -> bool) -> Option<Vec<usize>> {
-        Some(self.positions(is_wanted)).filter(|found| !found.is_empty())
+    fn non_empty_positions(&self, predicate: impl Fn(usize) -> bool) -> Option<Vec<usize>> {
+        Some(self.positions(predicate)).filter(|matches| !matches.is_empty())
     }
 
-    fn positions(&self, is_wanted: impl Fn(usize) -> bool) -> Vec<usize> {
-        (0..self.specs.len()).filter(|at| is_wanted(*at)).collect()
+    fn positions(&self, predicate: impl Fn(usize) -> bool) -> Vec<usize> {
+        (0..self.specs.len()).filter(|index| predicate(*index)).collect()
     }
 }
 
@@ -219,8 +238,8 @@ mod tests {
     }
 
     #[test]
-    fn the_closest_reading_of_a_name_counts() {
-        for (written, by_person, by_tool) in [
+    fn a_name_resolves_to_its_closest_match() {
+        for (query, by_person, by_tool) in [
             ("[sig-a] keeps an item [Conformance]", &[0_usize][..], &[0_usize][..]),
             ("[Conformance] [sig-a]  keeps an item", &[0], &[0]),
             ("an item [Conformance]", &[0], &[]),
@@ -232,16 +251,16 @@ mod tests {
             ("sends [post]", &[4], &[4]),
             ("[It]", &[], &[]),
         ] {
-            assert_eq!(list().resolve(written, Writer::Person), by_person, "{written}");
-            assert_eq!(list().resolve(written, Writer::Tool), by_tool, "{written}");
+            assert_eq!(list().resolve(query, NameSource::Person), by_person, "{query}");
+            assert_eq!(list().resolve(query, NameSource::Tool), by_tool, "{query}");
         }
     }
 
     #[test]
-    fn a_spec_brings_its_namesakes_and_their_containers() {
+    fn a_spec_pulls_in_specs_with_the_same_text_and_their_containers() {
         let mut list = list();
         list.add_container(&[2, 3]);
-        assert_eq!(list.with_companions([4]), [2, 3, 4].into());
-        assert_eq!(list.with_companions([0]), [0].into());
+        assert_eq!(list.with_inseparable_specs([4]), [2, 3, 4].into());
+        assert_eq!(list.with_inseparable_specs([0]), [0].into());
     }
 }

@@ -8,6 +8,8 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
+pub use crate::compat::spec_text_names::*;
+
 /// Identifies a test: two texts with equal keys are the same test. The key consists of the text without tags,
 /// and of the set of its tags. So the order, position, and repetition of tags do not matter, and neither do
 /// white space and [the lists that Ginkgo adds](without_lists).
@@ -20,7 +22,7 @@ pub struct TestKey(String);
 /// change. Several tests of one suite may have the same.
 #[must_use]
 pub fn fold(text: &str) -> String {
-    words(without_lists(text)).to_lowercase()
+    strip_tags(without_lists(text)).to_lowercase()
 }
 
 /// Whether a spec of Kubernetes' suite restarts or stops what other specs use.
@@ -45,15 +47,16 @@ pub fn sig(text: &str) -> &str {
 
 /// The tags, in order and without the brackets.
 pub fn tags(text: &str) -> impl Iterator<Item = &str> {
-    tag_places(text).map(|place| text[place.start + 1..place.end - 1].trim())
+    tag_ranges(text).map(|range| text[range.start + 1..range.end - 1].trim())
 }
 
-/// Whether a search for `wanted` finds this text. It has to contain `wanted`, or the same words and tags in
+/// Whether a search for `query` finds this text. It has to contain `query`, or the same words and tags in
 /// another order, because releases order them differently.
 #[must_use]
-pub fn finds(wanted: &str, text: &str) -> bool {
-    let has_tags = || tags(wanted).all(|wanted| tags(text).any(|tag| tag == wanted));
-    text.contains(wanted) || has_tags() && words(text).contains(&words(without_lists(wanted)))
+pub fn matches_query(query: &str, text: &str) -> bool {
+    let has_tags = || tags(query).all(|query| tags(text).any(|tag| tag == query));
+    text.contains(query)
+        || has_tags() && strip_tags(text).contains(&strip_tags(without_lists(query)))
 }
 
 /// The text without the lists that Ginkgo adds to it in JUnit files and logs: labels (`[sig-node,
@@ -64,7 +67,7 @@ pub fn without_lists(text: &str) -> &str {
     let mut rest = text.trim_end();
     // There is at most one of each.
     for _ in 0..3 {
-        match last_brackets(rest) {
+        match split_trailing_brackets(rest) {
             Some((before, list)) if is_constraint(list) || is_labels(list, before) => rest = before,
             _ => break,
         }
@@ -79,7 +82,7 @@ impl TestKey {
     #[must_use]
     pub fn of(text: &str) -> Self {
         let text = without_lists(text);
-        let mut key = words(text);
+        let mut key = strip_tags(text);
         for tag in tag_set(text) {
             // The text contains no line break at this point.
             key.push('\n');
@@ -90,10 +93,10 @@ impl TestKey {
 }
 
 /// The text without tags, with single spaces.
-fn words(text: &str) -> String {
+fn strip_tags(text: &str) -> String {
     let mut words = String::with_capacity(text.len());
     let mut from = 0;
-    for tag in tag_places(text) {
+    for tag in tag_ranges(text) {
         push_words(&mut words, &text[from..tag.start]);
         from = tag.end;
     }
@@ -107,45 +110,46 @@ fn words(text: &str) -> String {
     words
 }
 
-fn push_words(to: &mut String, text: &str) {
+fn push_words(out: &mut String, text: &str) {
     for word in text.split_whitespace() {
-        if !to.is_empty() {
-            to.push(' ');
+        if !out.is_empty() {
+            out.push(' ');
         }
-        to.push_str(word);
+        out.push_str(word);
     }
 }
 
 /// The tags with single spaces, sorted and without duplicates.
 pub(crate) fn tag_set(text: &str) -> Vec<Cow<'_, str>> {
-    let mut set: Vec<Cow<'_, str>> = tags(text).map(single_blanks).collect();
+    let mut set: Vec<Cow<'_, str>> = tags(text).map(with_single_spaces).collect();
     set.sort_unstable();
     set.dedup();
     set
 }
 
-fn single_blanks(text: &str) -> Cow<'_, str> {
+fn with_single_spaces(text: &str) -> Cow<'_, str> {
     let is_word = |word: &str| !word.is_empty() && !word.contains(char::is_whitespace);
     if text.split(' ').all(is_word) { Cow::Borrowed(text) } else { Cow::Owned(squeeze(text)) }
 }
 
 /// The positions of the tags, including their brackets.
-fn tag_places(text: &str) -> impl Iterator<Item = Range<usize>> {
-    let (mut at, mut last) = (0, 0);
+fn tag_ranges(text: &str) -> impl Iterator<Item = Range<usize>> {
+    let (mut offset, mut last_tag_end) = (0, 0);
     std::iter::from_fn(move || {
         loop {
-            let open = at + text[at..].find('[')?;
-            let Some(close) = closing(text, open) else {
-                at = open + 1;
+            let open = offset + text[offset..].find('[')?;
+            let Some(close) = closing_bracket(text, open) else {
+                offset = open + 1;
                 continue;
             };
-            at = close + 1;
-            let is_apart = open == last || text[..open].ends_with(char::is_whitespace);
+            offset = close + 1;
+            let is_separate = open == last_tag_end || text[..open].ends_with(char::is_whitespace);
             let first = text[open + 1..close].trim_start().chars().next();
             // `disruptive[Disruptive]` has a tag, and `map[string]` has none.
-            if first.is_some_and(|c| if is_apart { c.is_alphabetic() } else { c.is_uppercase() }) {
-                last = at;
-                return Some(open..at);
+            if first.is_some_and(|c| if is_separate { c.is_alphabetic() } else { c.is_uppercase() })
+            {
+                last_tag_end = offset;
+                return Some(open..offset);
             }
         }
     })
@@ -153,7 +157,7 @@ fn tag_places(text: &str) -> impl Iterator<Item = Range<usize>> {
 
 /// The bracket that closes the one at `open`. There may be at most one pair within it, so that no text takes
 /// long to read.
-fn closing(text: &str, open: usize) -> Option<usize> {
+fn closing_bracket(text: &str, open: usize) -> Option<usize> {
     let mut depth = 0;
     for (at, byte) in text.bytes().enumerate().skip(open) {
         match byte {
@@ -168,7 +172,7 @@ fn closing(text: &str, open: usize) -> Option<usize> {
 }
 
 /// Splits a text into what is before its last brackets and what is in them, if there is a space before them.
-fn last_brackets(text: &str) -> Option<(&str, &str)> {
+fn split_trailing_brackets(text: &str) -> Option<(&str, &str)> {
     let mut depth = 0;
     for (at, byte) in text.bytes().enumerate().rev() {
         match byte {
@@ -193,10 +197,10 @@ fn is_constraint(list: &str) -> bool {
 }
 
 /// `sig-node, Conformance`: Kubernetes also writes its labels as tags.
-fn is_labels(list: &str, before: &str) -> bool {
+fn is_labels(list: &str, preceding_text: &str) -> bool {
     // The labels of the outermost container come first.
     let labels = || list.split(", ").take(8);
-    labels().count() > 1 && tags(before).any(|tag| labels().any(|label| label == tag))
+    labels().count() > 1 && tags(preceding_text).any(|tag| labels().any(|label| label == tag))
 }
 
 #[cfg(test)]
@@ -226,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn tags_are_told_from_other_brackets() {
+    fn tags_are_distinguished_from_other_brackets() {
         for (text, expected) in [
             ("[a] x [b][c] [d", &["a", "b", "c"][..]),
             (
@@ -267,24 +271,23 @@ mod tests {
     #[test]
     fn a_text_is_found_by_its_names_in_other_releases() {
         let text = "[sig-a] Namespaces should work [Conformance] [Serial]";
-        for wanted in [
+        for query in [
             "should wo",
             "[sig-a] Namespaces [Serial] should work [Conformance]",
             "Namespaces [Serial] should",
             "[Serial] [Conformance]",
             "",
         ] {
-            assert!(finds(wanted, text), "{wanted}");
+            assert!(matches_query(query, text), "{query}");
         }
-        for wanted in
-            ["Namespaces [Slow] should", "namespaces", "work should", "[Serial x", "sig-b"]
+        for query in ["Namespaces [Slow] should", "namespaces", "work should", "[Serial x", "sig-b"]
         {
-            assert!(!finds(wanted, text), "{wanted}");
+            assert!(!matches_query(query, text), "{query}");
         }
     }
 
     #[test]
-    fn a_test_is_known_by_its_text_and_the_set_of_its_tags() {
+    fn a_test_is_identified_by_its_text_and_tag_set() {
         let same = |a: &str, b: &str| TestKey::of(a) == TestKey::of(b);
         let test = "[sig-a] Namespaces [Serial] should work [Conformance]";
         for other in [

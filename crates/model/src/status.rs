@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::compat::status_names::*;
 pub use crate::counted::Failure;
 use crate::event::{Phase, Work};
 use crate::ids::{AttemptId, ClusterId, ProcessId, SessionId, TargetId};
 use crate::outcome::{Cause, SpecState, Verdict};
-use crate::plan::Planned;
-use crate::remark::Waiting;
+use crate::plan::InitialForecast;
+use crate::remark::SpecWait;
 use crate::time::Timestamp;
 
 pub use apply::waiting_for;
@@ -51,7 +52,7 @@ pub struct RunStatus {
     pub warnings: Vec<String>,
     /// What running specs wait for, if they are late.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub waiting: Vec<Waiting>,
+    pub waiting: Vec<SpecWait>,
 }
 
 // === impl RunStatus ===
@@ -116,7 +117,7 @@ pub struct TargetStatus {
     pub expected: Duration,
     /// The target's forecast from before it began, once that is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub planned: Option<Planned>,
+    pub planned: Option<InitialForecast>,
     /// The last forecast of how long it will still take.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outlook: Option<Outlook>,
@@ -141,7 +142,7 @@ pub struct TargetStatus {
     /// When the target ended.
     pub ended: Option<Timestamp>,
     /// Reports of attempts that are not sealed yet. They are removed again if the attempt is lost.
-    pub unsealed: Vec<Unsealed>,
+    pub unsealed: Vec<UnsealedAttempt>,
 }
 
 /// A worker that cannot serve a target.
@@ -162,7 +163,7 @@ impl TargetStatus {
     /// Whether a fifth of the specs has ended. Guessed durations give no time left before that.
     #[doc(hidden)]
     #[must_use]
-    pub fn has_sample(&self) -> bool {
+    pub fn has_enough_samples(&self) -> bool {
         self.done >= self.selected / 5
     }
 }
@@ -190,7 +191,7 @@ pub struct Outlook {
 /// What an attempt has reported before it was sealed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Unsealed {
+pub struct UnsealedAttempt {
     /// The attempt.
     pub attempt: AttemptId,
     /// The states of the attempt's selected specs so far.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::event::{Event, What};
+use crate::event::{Event, EventKind};
 use crate::ids::{AttemptId, ClusterId};
 use crate::time::Timestamp;
 
@@ -12,7 +12,7 @@ use crate::time::Timestamp;
 const MAX_TROUBLES: usize = 1000;
 
 /// How many bytes of the details of a trouble are kept.
-const DETAIL: usize = 300;
+const MAX_DETAIL_BYTES: usize = 300;
 
 /// The content of `timeline.json`. Times are those of the coordinator's clock.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -88,7 +88,7 @@ pub struct Recorder {
     timeline: Timeline,
     clusters: Vec<String>,
     /// When the attempts began that are neither sealed nor lost.
-    begun: BTreeMap<AttemptId, Timestamp>,
+    start_times: BTreeMap<AttemptId, Timestamp>,
 }
 
 // === impl Timeline ===
@@ -104,7 +104,7 @@ impl Timeline {
         // An outage may have ended since.
         let is_same =
             |a: &Trouble, b: &Trouble| (a.from, a.kind, &a.cluster) == (b.from, b.kind, &b.cluster);
-        self.troubles.retain(|known| !later.troubles.iter().any(|new| is_same(new, known)));
+        self.troubles.retain(|existing| !later.troubles.iter().any(|new| is_same(new, existing)));
         self.troubles.extend(later.troubles);
     }
 }
@@ -122,50 +122,63 @@ impl Recorder {
     pub fn apply(&mut self, event: &Event) {
         let at = event.at;
         match &event.what {
-            What::RunStarted { run, clusters, .. } => {
+            EventKind::RunStarted { run, clusters, .. } => {
                 self.timeline.run.clone_from(&run.0);
                 self.clusters.clone_from(clusters);
             }
-            What::SpecStarted { attempt, .. } => {
-                self.begun.entry(*attempt).or_insert(at);
+            EventKind::SpecStarted { attempt, .. } => {
+                self.start_times.entry(*attempt).or_insert(at);
             }
-            What::AttemptSealed { attempt } => {
-                self.begun.remove(attempt);
+            EventKind::AttemptSealed { attempt } => {
+                self.start_times.remove(attempt);
             }
-            What::AttemptLost { attempt, .. } => {
-                let from = self.begun.remove(attempt).unwrap_or(at);
+            EventKind::AttemptLost { attempt, .. } => {
+                let from = self.start_times.remove(attempt).unwrap_or(at);
                 self.timeline.lost_attempts.insert(attempt.to_string(), Loss { from, to: at });
             }
-            What::ClusterReady { cluster, ready, detail } => match self.outage(*cluster) {
+            EventKind::ClusterReady { cluster, ready, detail } => match self
+                .ongoing_outage(*cluster)
+            {
                 Some(outage) if *ready => outage.to = Some(at),
-                None if !ready => self.note(*cluster, TroubleKind::Outage, at, detail),
+                None if !ready => self.record_trouble(*cluster, TroubleKind::Outage, at, detail),
                 _ => {}
             },
-            What::WorkerLeft { worker, cluster, reason } => {
-                self.note(*cluster, TroubleKind::WorkerLeft, at, &format!("{worker}: {reason}"));
+            EventKind::WorkerLeft { worker, cluster, reason } => {
+                self.record_trouble(
+                    *cluster,
+                    TroubleKind::WorkerLeft,
+                    at,
+                    &format!("{worker}: {reason}"),
+                );
             }
-            What::ClusterGivenUp { cluster, reason } => {
-                self.note(*cluster, TroubleKind::GivenUp, at, reason);
+            EventKind::ClusterGivenUp { cluster, reason } => {
+                self.record_trouble(*cluster, TroubleKind::GivenUp, at, reason);
             }
             _ => {}
         }
     }
 
     /// The outage of a cluster that goes on.
-    fn outage(&mut self, cluster: ClusterId) -> Option<&mut Trouble> {
+    fn ongoing_outage(&mut self, cluster: ClusterId) -> Option<&mut Trouble> {
         let name = self.clusters.get(cluster.0 as usize)?;
-        let mut all = self.timeline.troubles.iter_mut();
-        all.rfind(|open| {
-            open.kind == TroubleKind::Outage && open.to.is_none() && open.cluster == *name
+        let mut troubles = self.timeline.troubles.iter_mut();
+        troubles.rfind(|trouble| {
+            trouble.kind == TroubleKind::Outage && trouble.to.is_none() && trouble.cluster == *name
         })
     }
 
-    fn note(&mut self, cluster: ClusterId, kind: TroubleKind, from: Timestamp, detail: &str) {
+    fn record_trouble(
+        &mut self,
+        cluster: ClusterId,
+        kind: TroubleKind,
+        from: Timestamp,
+        detail: &str,
+    ) {
         let troubles = &mut self.timeline.troubles;
         if let Some(cluster) = self.clusters.get(cluster.0 as usize).cloned()
             && troubles.len() < MAX_TROUBLES
         {
-            let detail = detail[..detail.floor_char_boundary(DETAIL)].to_owned();
+            let detail = detail[..detail.floor_char_boundary(MAX_DETAIL_BYTES)].to_owned();
             troubles.push(Trouble { cluster, kind, from, to: None, detail });
         }
     }
@@ -181,16 +194,20 @@ mod tests {
     fn an_outage_lasts_until_its_own_cluster_is_ready_and_is_kept_once() {
         let mut recorder =
             Recorder { clusters: vec!["a".into(), "b".into()], ..Recorder::default() };
-        let mut kept = Timeline::default();
-        let said = [(0, true), (0, false), (0, false), (1, true), (0, true), (0, false)];
-        for (at, (cluster, ready)) in (0..).zip(said) {
-            let what =
-                What::ClusterReady { cluster: ClusterId(cluster), ready, detail: String::new() };
-            recorder.apply(&Event { at: Timestamp(at), what });
-            kept.add(recorder.timeline().clone());
+        let mut stored = Timeline::default();
+        let readiness_changes =
+            [(0, true), (0, false), (0, false), (1, true), (0, true), (0, false)];
+        for (at, (cluster, ready)) in (0..).zip(readiness_changes) {
+            let kind = EventKind::ClusterReady {
+                cluster: ClusterId(cluster),
+                ready,
+                detail: String::new(),
+            };
+            recorder.apply(&Event { at: Timestamp(at), what: kind });
+            stored.add(recorder.timeline().clone());
         }
         let times: Vec<_> =
-            kept.troubles.iter().map(|span| (span.from.0, span.to.map(|to| to.0))).collect();
+            stored.troubles.iter().map(|span| (span.from.0, span.to.map(|to| to.0))).collect();
         assert_eq!(times, [(1, Some(4)), (5, None)]);
 
         // After a resume, another coordinator knows nothing of this.
@@ -199,10 +216,10 @@ mod tests {
         let (spec, cause) = (String::new(), LossCause::Killed);
         next.apply(&Event {
             at: Timestamp(9),
-            what: What::AttemptLost { attempt, spec, cause, given_up: false },
+            what: EventKind::AttemptLost { attempt, spec, cause, given_up: false },
         });
-        kept.add(next.timeline().clone());
-        assert_eq!(kept.troubles.len(), 2);
-        assert_eq!(kept.lost_attempts["t0g1#1"], Loss { from: Timestamp(9), to: Timestamp(9) });
+        stored.add(next.timeline().clone());
+        assert_eq!(stored.troubles.len(), 2);
+        assert_eq!(stored.lost_attempts["t0g1#1"], Loss { from: Timestamp(9), to: Timestamp(9) });
     }
 }

@@ -11,21 +11,21 @@ pub fn code(caption: &str, text: &str) -> Markup {
     block(caption, &html! { (visible(text)) })
 }
 
-/// A log of which at most `room` bytes are shown, more of its end than of its beginning. `rest` says where
+/// A log of which at most `max_bytes` bytes are shown, more of its end than of its beginning. `full_log_hint` says where
 /// all of it is: `"all of it is in v1.36/e2e.log, from line 120"`.
 #[must_use]
-pub fn log(caption: &str, text: &str, room: usize, rest: &str) -> Markup {
-    let Some((from, to)) = cut(text, room) else {
+pub fn log(caption: &str, text: &str, max_bytes: usize, full_log_hint: &str) -> Markup {
+    let Some((from, to)) = omitted_range(text, max_bytes) else {
         return code(caption, text);
     };
-    let left_out = &text[from..to];
-    let lines = match left_out.matches('\n').count() {
+    let omitted = &text[from..to];
+    let lines = match omitted.matches('\n').count() {
         0 => String::new(),
         n => format!(" ({})", count(n, "line")),
     };
     let text = html! {
         (visible(&text[..from]))
-        span.cut { (size(left_out.len() as u64)) (lines) " left out; " (visible(rest)) }
+        span.cut { (size(omitted.len() as u64)) (lines) " left out; " (visible(full_log_hint)) }
         (visible(&text[to..]))
     };
     block(caption, &text)
@@ -41,16 +41,16 @@ fn block(caption: &str, text: &Markup) -> Markup {
     }
 }
 
-/// The part of a text that is left out so that the rest has `room` bytes. It is whole lines, unless a single
+/// The part of a text that is left out so that the rest has `max_bytes` bytes. It is whole lines, unless a single
 /// line is too long.
-fn cut(text: &str, room: usize) -> Option<(usize, usize)> {
-    if text.len() <= room {
+fn omitted_range(text: &str, max_bytes: usize) -> Option<(usize, usize)> {
+    if text.len() <= max_bytes {
         return None;
     }
-    let head = &text[..text.floor_char_boundary(room / 3)];
-    let from = head.rfind('\n').map_or(head.len(), |at| at + 1);
-    let tail = text.ceil_char_boundary(text.len() - (room - room / 3));
-    let to = text[tail..].find('\n').map_or(tail, |at| tail + at + 1);
+    let head = &text[..text.floor_char_boundary(max_bytes / 3)];
+    let from = head.rfind('\n').map_or(head.len(), |index| index + 1);
+    let tail = text.ceil_char_boundary(text.len() - (max_bytes - max_bytes / 3));
+    let to = text[tail..].find('\n').map_or(tail, |index| tail + index + 1);
     Some((from, if to == text.len() { tail } else { to }))
 }
 
@@ -77,7 +77,7 @@ mod tests {
     proptest! {
         #[test]
         fn what_is_shown_fits(text in "[a-z\né]{0,60}", room in 0_usize..70) {
-            match cut(&text, room) {
+            match omitted_range(&text, room) {
                 None => prop_assert!(text.len() <= room),
                 Some((from, to)) => {
                     prop_assert!(from <= to && text.is_char_boundary(from) && text.is_char_boundary(to));

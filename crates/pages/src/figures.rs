@@ -37,14 +37,14 @@ pub fn figures(figures: &[Figure<'_>]) -> Markup {
 #[must_use]
 pub fn shares(parts: &[(State, usize)]) -> Markup {
     let parts: Vec<_> = parts.iter().filter(|(_, count)| *count > 0).collect();
-    let all: usize = parts.iter().map(|(_, count)| count).sum();
-    let mut before = 0;
+    let total: usize = parts.iter().map(|(_, count)| count).sum();
+    let mut offset = 0;
     html! {
         div.shares {
             svg aria-hidden="true" {
                 @for (state, count) in &parts {
-                    rect class=(state.class()) x=(percent(before, all)) width=(percent(*count, all)) {}
-                    ({ before += count; "" })
+                    rect class=(state.class()) x=(percent(offset, total)) width=(percent(*count, total)) {}
+                    ({ offset += count; "" })
                 }
             }
             @for (state, count) in &parts { (badge(*state, &format!("{count} {}", state.word()))) " " }
@@ -52,16 +52,16 @@ pub fn shares(parts: &[(State, usize)]) -> Markup {
     }
 }
 
-/// A bar beside a number, as long as `part` is of `all`.
+/// A bar beside a number, as long as `part` is of `total`.
 #[must_use]
-pub fn bar(state: State, part: usize, all: usize) -> Markup {
+pub fn bar(state: State, part: usize, total: usize) -> Markup {
     html! {
-        svg.bar aria-hidden="true" { rect class=(state.class()) width=(percent(part, all)) {} }
+        svg.bar aria-hidden="true" { rect class=(state.class()) width=(percent(part, total)) {} }
     }
 }
 
-fn percent(part: usize, all: usize) -> String {
-    format!("{:.2}%", 100.0 * part as f64 / all.max(1) as f64)
+fn percent(part: usize, total: usize) -> String {
+    format!("{:.2}%", 100.0 * part as f64 / total.max(1) as f64)
 }
 
 /// A line through values, oldest first, with gaps where there is none. `label` says in words what it shows:
@@ -72,19 +72,19 @@ pub fn sparkline(label: &str, values: &[Option<f64>]) -> Markup {
     let highest = values.iter().flatten().copied().filter(|value| value.is_finite());
     let highest = highest.fold(0.0, f64::max).max(f64::MIN_POSITIVE);
     let mut path = String::new();
-    let mut pen = 'M';
-    for (at, value) in values.iter().enumerate() {
+    let mut command = 'M';
+    for (index, value) in values.iter().enumerate() {
         let Some(value) = value.filter(|value| value.is_finite()) else {
-            pen = 'M';
+            command = 'M';
             continue;
         };
         let y = HEIGHT - (value / highest).clamp(0.0, 1.0) * HEIGHT;
-        let _ = write!(path, "{pen}{at} {y:.1}");
-        if pen == 'M' {
+        let _ = write!(path, "{command}{index} {y:.1}");
+        if command == 'M' {
             // A value without neighbours is a dot.
             path.push_str("h0");
         }
-        pen = 'L';
+        command = 'L';
     }
     let width = values.len().saturating_sub(1).max(1);
     html! {

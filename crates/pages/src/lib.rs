@@ -20,6 +20,7 @@
 
 mod block;
 mod card;
+mod compat;
 mod figures;
 mod filter;
 mod page;
@@ -37,5 +38,7 @@ pub use maud::{Markup, PreEscaped, Render, html};
 pub use page::{Page, with_menu};
 pub use state::{State, badge, verdict};
 pub use table::{Column, cell, table};
-pub use text::{exact, short, visible};
+pub use text::{precise_duration, short_duration, visible};
 pub use timeline::{Bar, Kind, Lane, Mark, Row, Timeline};
+
+pub use crate::compat::root_names::*;

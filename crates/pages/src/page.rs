@@ -111,15 +111,16 @@ impl Page {
     /// The page as a text.
     #[must_use]
     pub fn render(self) -> String {
-        let needed = |mark: &str| self.sections.iter().any(|part| part.content.0.contains(mark));
-        let parts = SCRIPTS.iter().filter(|(mark, _)| needed(mark)).map(|(_, script)| *script);
-        let scripts: Vec<&str> = parts.chain(self.script).collect();
+        let is_used = |tag: &str| self.sections.iter().any(|part| part.content.0.contains(tag));
+        let component_scripts =
+            SCRIPTS.iter().filter(|(tag, _)| is_used(tag)).map(|(_, script)| *script);
+        let scripts: Vec<&str> = component_scripts.chain(self.script).collect();
         let page = html! {
             (DOCTYPE)
             html lang="en" {
                 head {
                     meta charset="utf-8";
-                    meta http-equiv="Content-Security-Policy" content=(policy(&self.style, &scripts, self.is_served));
+                    meta http-equiv="Content-Security-Policy" content=(content_security_policy(&self.style, &scripts, self.is_served));
                     meta name="viewport" content="width=device-width, initial-scale=1";
                     meta name="color-scheme" content="light dark";
                     meta name="referrer" content="no-referrer";
@@ -176,7 +177,7 @@ pub fn with_menu(page: &str, links: &[(&str, String)]) -> String {
 }
 
 /// Allows nothing but this style and these scripts and, if it is served, requests to its server.
-fn policy(style: &str, scripts: &[&str], is_served: bool) -> String {
+fn content_security_policy(style: &str, scripts: &[&str], is_served: bool) -> String {
     let requests =
         if is_served { "connect-src 'self'; form-action 'self'" } else { "form-action 'none'" };
     let scripts = match scripts {

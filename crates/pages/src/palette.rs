@@ -72,29 +72,31 @@ mod tests {
 
     /// Relative luminance, by WCAG 2.2.
     fn luminance(colour: &str) -> f64 {
-        let channel = |at: usize| {
-            let value = f64::from(u8::from_str_radix(&colour[at..at + 2], 16).unwrap()) / 255.0;
+        let channel = |offset: usize| {
+            let value =
+                f64::from(u8::from_str_radix(&colour[offset..offset + 2], 16).unwrap()) / 255.0;
             if value <= 0.04045 { value / 12.92 } else { ((value + 0.055) / 1.055).powf(2.4) }
         };
         0.2126 * channel(1) + 0.7152 * channel(3) + 0.0722 * channel(5)
     }
 
-    fn contrast(one: &str, other: &str) -> f64 {
-        let (a, b) = (luminance(one), luminance(other));
+    fn contrast(first: &str, second: &str) -> f64 {
+        let (a, b) = (luminance(first), luminance(second));
         (a.max(b) + 0.05) / (a.min(b) + 0.05)
     }
 
     #[test]
     fn text_has_enough_contrast() {
         assert!((contrast("#ffffff", "#000000") - 21.0).abs() < 1e-9);
-        let colour = |name: &str| COLOURS.iter().find(|(known, _, _)| *known == name).unwrap();
-        let pairs = PAIRS.map(|(text, ground)| (text, ground, 4.5));
+        let colour =
+            |name: &str| COLOURS.iter().find(|(colour_name, _, _)| *colour_name == name).unwrap();
+        let pairs = PAIRS.map(|(text, background)| (text, background, 4.5));
         let areas = AREAS.map(|area| (area, "panel", 3.0));
-        for (text, ground, least) in pairs.into_iter().chain(areas) {
-            let (text, ground) = (colour(text), colour(ground));
-            for (a, b) in [(text.1, ground.1), (text.2, ground.2)] {
+        for (text, background, min_contrast) in pairs.into_iter().chain(areas) {
+            let (text, background) = (colour(text), colour(background));
+            for (a, b) in [(text.1, background.1), (text.2, background.2)] {
                 let contrast = contrast(a, b);
-                assert!(contrast >= least, "{} on {}: {contrast:.2}", text.0, ground.0);
+                assert!(contrast >= min_contrast, "{} on {}: {contrast:.2}", text.0, background.0);
             }
         }
     }

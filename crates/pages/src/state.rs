@@ -72,12 +72,12 @@ impl Render for State {
 
 /// A badge with own words, which have to say what the state is: `badge(State::Failed, "3 failed")`.
 #[must_use]
-pub fn badge(state: State, words: &str) -> Markup {
-    html! { span class={ "badge " (state.class()) } { (visible(words)) } }
+pub fn badge(state: State, label: &str) -> Markup {
+    html! { span class={ "badge " (state.class()) } { (visible(label)) } }
 }
 
 /// The answer to the question of a page, in large letters: `verdict(State::Passed, "This run can be certified.")`.
 #[must_use]
-pub fn verdict(state: State, words: &str) -> Markup {
-    html! { p class={ "verdict " (state.class()) } { (visible(words)) } }
+pub fn verdict(state: State, label: &str) -> Markup {
+    html! { p class={ "verdict " (state.class()) } { (visible(label)) } }
 }

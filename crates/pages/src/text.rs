@@ -5,14 +5,14 @@ use std::time::Duration;
 use multibeam_text::shorten;
 pub use multibeam_text::visible;
 
-/// The text on one line, and not longer than `most` characters.
-pub(crate) fn line(text: &str, most: usize) -> String {
-    visible(&shorten(text, most)).replace(['\n', '\t'], " ")
+/// The text on one line, and not longer than `max_chars` characters.
+pub(crate) fn single_line(text: &str, max_chars: usize) -> String {
+    visible(&shorten(text, max_chars)).replace(['\n', '\t'], " ")
 }
 
 /// A length of time in two units: `12s`, `3m05s`, `2h07m`, `3d04h`.
 #[must_use]
-pub fn short(time: Duration) -> String {
+pub fn short_duration(time: Duration) -> String {
     let secs = time.as_secs();
     match secs {
         0..60 => format!("{secs}s"),
@@ -22,10 +22,14 @@ pub fn short(time: Duration) -> String {
     }
 }
 
-/// Like [`short`], with tenths below a minute: how long a spec took.
+/// Like [`short_duration`], with tenths below a minute: how long a spec took.
 #[must_use]
-pub fn exact(time: Duration) -> String {
-    if time.as_millis() < 59_950 { format!("{:.1}s", time.as_secs_f64()) } else { short(time) }
+pub fn precise_duration(time: Duration) -> String {
+    if time.as_millis() < 59_950 {
+        format!("{:.1}s", time.as_secs_f64())
+    } else {
+        short_duration(time)
+    }
 }
 
 #[cfg(test)]
@@ -34,13 +38,13 @@ mod tests {
 
     #[test]
     fn a_line_has_no_breaks() {
-        assert_eq!(line("ab\ncd\u{7}", 4), "ab c…");
-        assert_eq!(line("ab\ncd", 5), "ab cd");
+        assert_eq!(single_line("ab\ncd\u{7}", 4), "ab c…");
+        assert_eq!(single_line("ab\ncd", 5), "ab cd");
     }
 
     #[test]
     fn units_change_at_their_bounds() {
-        let at = |secs| short(Duration::from_secs(secs));
+        let at = |secs| short_duration(Duration::from_secs(secs));
         assert_eq!([at(0), at(59), at(60)], ["0s", "59s", "1m00s"]);
         assert_eq!([at(3_599), at(3_600)], ["59m59s", "1h00m"]);
         assert_eq!([at(86_399), at(86_400)], ["23h59m", "1d00h"]);

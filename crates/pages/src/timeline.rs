@@ -15,20 +15,20 @@ use std::time::Duration;
 use maud::{Markup, PreEscaped, Render, html};
 
 use crate::state::State;
-use crate::text::{line, short, visible};
+use crate::text::{short_duration, single_line, visible};
 
 /// The script of timelines.
 pub(crate) const SCRIPT: &str = include_str!("script/timeline.js");
 
 /// Pixels of a row.
-const ROW: usize = 14;
+const ROW_HEIGHT: usize = 14;
 
 /// Pixels of a row with a plan below its bars, and the middle of that.
-const ROW_WITH_PLAN: usize = 22;
-const PLAN: usize = 16;
+const ROW_HEIGHT_WITH_PLAN: usize = 22;
+const PLAN_LINE_Y: usize = 16;
 
 /// Characters of a bar's text.
-const TEXT: usize = 500;
+const MAX_LABEL_CHARS: usize = 500;
 
 /// A chart of what ran when. In markup, `(timeline)` draws it.
 #[derive(Clone, Debug, Default)]
@@ -129,7 +129,7 @@ impl Kind {
         }
     }
 
-    fn word(self) -> &'static str {
+    fn label(self) -> &'static str {
         match self {
             Self::Spec(state) => state.word(),
             Self::Parallel => "parallel",
@@ -143,10 +143,10 @@ impl Kind {
 
 impl Render for Timeline<'_> {
     fn render(&self) -> Markup {
-        let width = tenths(self.end).max(1);
-        let mut texts = Texts::default();
+        let width = tenths_of_second(self.end).max(1);
+        let mut labels = BarLabels::default();
         let lanes: Vec<Markup> =
-            self.lanes.iter().map(|lane| lane.draw(self.end, width, &mut texts)).collect();
+            self.lanes.iter().map(|lane| lane.draw(self.end, width, &mut labels)).collect();
         html! {
             div.timeline id=(self.id) {
                 (self.legend())
@@ -155,7 +155,7 @@ impl Render for Timeline<'_> {
                 }
                 output aria-live="polite" {}
                 (self.marks())
-                div hidden[true] data-order=(texts.order) { (texts.list) }
+                div hidden[true] data-order=(labels.order) { (labels.list) }
             }
         }
     }
@@ -168,14 +168,14 @@ impl Timeline<'_> {
         let mut kinds: Vec<Kind> = bars().map(|bar| bar.kind).collect();
         kinds.sort_unstable();
         kinds.dedup();
-        let mut known: Vec<_> = kinds.iter().map(|kind| (kind.class(), kind.word())).collect();
+        let mut entries: Vec<_> = kinds.iter().map(|kind| (kind.class(), kind.label())).collect();
         if bars().any(|bar| bar.is_critical) {
-            known.push(("c", "on the critical path"));
+            entries.push(("c", "on the critical path"));
         }
         html! {
             div.legend {
                 ul {
-                    @for (class, word) in known {
+                    @for (class, word) in entries {
                         li {
                             svg aria-hidden="true" { g.bars { rect class=(class) width="22" {} } }
                             span data-kind=(class) { (word) }
@@ -215,7 +215,7 @@ impl Timeline<'_> {
         html! {
             ul.marks {
                 @for (lane, mark) in marks {
-                    li { (visible(lane.name)) ", " (mark.when()) ": " (visible(&mark.text)) }
+                    li { (visible(lane.name)) ", " (mark.time_text()) ": " (visible(&mark.text)) }
                 }
             }
         }
@@ -223,20 +223,20 @@ impl Timeline<'_> {
 }
 
 impl Mark<'_> {
-    fn when(&self) -> String {
+    fn time_text(&self) -> String {
         match self.to {
-            Some(to) => format!("{} to {}", short(self.from), short(to)),
-            None => short(self.from),
+            Some(to) => format!("{} to {}", short_duration(self.from), short_duration(to)),
+            None => short_duration(self.from),
         }
     }
 
     fn draw(&self, width: u64) -> Markup {
-        let from = tenths(self.from).min(width);
+        let from = tenths_of_second(self.from).min(width);
         let class = format!("mark {}", self.state.class());
         html! {
             @match self.to {
                 Some(to) => {
-                    rect class=(class) x=(from) width=(tenths(to).min(width).saturating_sub(from).max(1))
+                    rect class=(class) x=(from) width=(tenths_of_second(to).min(width).saturating_sub(from).max(1))
                         height="100%" {}
                 }
                 None => line class=(class) x1=(from) x2=(from) y2="100%" {},
@@ -250,10 +250,10 @@ impl Lane<'_> {
         self.rows.iter().any(|row| !row.planned.is_empty())
     }
 
-    fn draw(&self, end: Duration, width: u64, texts: &mut Texts) -> Markup {
-        let step = if self.has_plan() { ROW_WITH_PLAN } else { ROW };
-        let height = self.rows.len() * step;
-        let names: Vec<String> = self.rows.iter().map(|row| line(&row.name, 12)).collect();
+    fn draw(&self, end: Duration, width: u64, labels: &mut BarLabels) -> Markup {
+        let row_height = if self.has_plan() { ROW_HEIGHT_WITH_PLAN } else { ROW_HEIGHT };
+        let height = self.rows.len() * row_height;
+        let names: Vec<String> = self.rows.iter().map(|row| single_line(&row.name, 12)).collect();
         html! {
             p.lane { span { (visible(self.name)) " " span.muted { (visible(&self.note)) } } }
             div.names.with-plan[self.has_plan()] aria-hidden="true" { (names.join("\n")) }
@@ -262,10 +262,10 @@ impl Lane<'_> {
             {
                 (ticks::lines(end))
                 @for mark in &self.marks { (mark.draw(width)) }
-                @for (at, row) in self.rows.iter().enumerate() {
-                    g.bars transform={ "translate(0 " (at * step) ")" }
-                        data-name={ (visible(self.name)) ", process " (names[at]) }
-                    { (row.draw(width, texts)) (row.plan(width)) }
+                @for (index, row) in self.rows.iter().enumerate() {
+                    g.bars transform={ "translate(0 " (index * row_height) ")" }
+                        data-name={ (visible(self.name)) ", process " (names[index]) }
+                    { (row.draw(width, labels)) (row.draw_plan(width)) }
                 }
             }
         }
@@ -274,25 +274,26 @@ impl Lane<'_> {
 
 impl Row<'_> {
     /// Two paths that take turns, so that neighbours have different shades.
-    fn plan(&self, width: u64) -> Markup {
+    fn draw_plan(&self, width: u64) -> Markup {
         let mut paths = [String::new(), String::new()];
-        for (at, planned) in self.planned.iter().enumerate() {
-            let (from, to) = (tenths(planned.start), tenths(planned.end).min(width));
+        for (index, planned) in self.planned.iter().enumerate() {
+            let (from, to) =
+                (tenths_of_second(planned.start), tenths_of_second(planned.end).min(width));
             if from < to {
-                let _ = write!(paths[at % 2], "M{from} {PLAN}h{}", to - from);
+                let _ = write!(paths[index % 2], "M{from} {PLAN_LINE_Y}h{}", to - from);
             }
         }
         html! { @for steps in paths.iter().filter(|path| !path.is_empty()) { path d=(steps) {} } }
     }
 
-    fn draw(&self, width: u64, texts: &mut Texts) -> Markup {
+    fn draw(&self, width: u64, labels: &mut BarLabels) -> Markup {
         let mut bars: Vec<&Bar<'_>> = self.bars.iter().collect();
         bars.sort_by_key(|bar| (bar.from, bar.to));
         let mut out = String::with_capacity(bars.len() * 40);
         for bar in bars {
-            texts.add(&bar.text);
-            let from = tenths(bar.from).min(width - 1);
-            let length = tenths(bar.to).min(width).saturating_sub(from).max(1);
+            labels.add(&bar.text);
+            let from = tenths_of_second(bar.from).min(width - 1);
+            let length = tenths_of_second(bar.to).min(width).saturating_sub(from).max(1);
             let mut rect = format!("<rect x={from} width={length}");
             let class = match (bar.kind.class(), bar.is_critical) {
                 (class, false) => class.to_owned(),
@@ -306,7 +307,7 @@ impl Row<'_> {
             match &bar.link {
                 None => out.push_str(&rect),
                 Some(link) => {
-                    let title = line(&bar.text, TEXT);
+                    let title = single_line(&bar.text, MAX_LABEL_CHARS);
                     let rect = PreEscaped(rect);
                     let linked = html! { a href=(link) tabindex="-1" { title { (title) } (rect) } };
                     out.push_str(&linked.0);
@@ -319,28 +320,28 @@ impl Row<'_> {
 
 /// The texts of all bars: each once, with the order in which the bars need them.
 #[derive(Debug, Default)]
-struct Texts {
-    places: BTreeMap<String, usize>,
+struct BarLabels {
+    indices: BTreeMap<String, usize>,
     list: String,
     order: String,
 }
 
-impl Texts {
+impl BarLabels {
     fn add(&mut self, text: &str) {
-        let text = line(text, TEXT);
-        let next = self.places.len();
-        let place = *self.places.entry(text.clone()).or_insert(next);
-        if place == next {
+        let text = single_line(text, MAX_LABEL_CHARS);
+        let next = self.indices.len();
+        let index = *self.indices.entry(text.clone()).or_insert(next);
+        if index == next {
             let separator = if next == 0 { "" } else { "\n" };
             self.list.push_str(separator);
             self.list.push_str(&text);
         }
         let separator = if self.order.is_empty() { "" } else { " " };
-        let _ = write!(self.order, "{separator}{place}");
+        let _ = write!(self.order, "{separator}{index}");
     }
 }
 
 /// The unit of the chart: tenths of a second.
-fn tenths(time: Duration) -> u64 {
+fn tenths_of_second(time: Duration) -> u64 {
     u64::try_from(time.as_millis() / 100).unwrap_or(u64::MAX)
 }

@@ -6,17 +6,17 @@
 use multibeam_text::{list, shorten};
 use serde_json::Value;
 
-use crate::needs::{NEEDS, Unmet};
-use crate::state::{items, text};
+use crate::needs::{NEEDS, UnmetNeed};
+use crate::state::{json_items, json_str};
 
 /// The most changes that are kept of one object.
 const MAX_CHANGES: usize = 20;
 
 /// The most changes that a proof names.
-const MAX_NAMED: usize = 3;
+const MAX_LISTED_CHANGES: usize = 3;
 
 /// Parts of the fields that Kubernetes itself sets in every cluster.
-const USUAL: [&str; 11] = [
+const BUILT_IN_FIELDS: [&str; 11] = [
     "spec.serviceAccount",
     "spec.nodeName",
     "spec.priority",
@@ -41,55 +41,59 @@ pub struct Change {
 
 /// What admission has added to a pod or ConfigMap. The object needs its `managedFields`.
 #[must_use]
-pub fn added(object: &Value) -> Vec<Change> {
-    let managers = items(&object["metadata"]["managedFields"]);
+pub fn added_fields(object: &Value) -> Vec<Change> {
+    let managers = json_items(&object["metadata"]["managedFields"]);
     let owners = Vec::from_iter(managers.iter().map(|manager| &manager["fieldsV1"]));
     let mut changes = Vec::new();
     // A client that applies an object does not own its defaults.
     if managers.is_empty() || managers.iter().any(|manager| manager["operation"] == "Apply") {
         return changes;
     }
-    let of_metadata = below(&owners, "metadata");
+    let metadata_owners = field_owners(&owners, "metadata");
     for key in ["labels", "annotations", "finalizers"] {
-        unowned(
+        collect_unowned(
             &format!("metadata.{key}"),
             &object["metadata"][key],
-            &below(&of_metadata, key),
+            &field_owners(&metadata_owners, key),
             &mut changes,
         );
     }
-    let of_spec = below(&owners, "spec");
-    if !of_spec.is_empty() {
-        unowned("spec", &object["spec"], &of_spec, &mut changes);
+    let spec_owners = field_owners(&owners, "spec");
+    if !spec_owners.is_empty() {
+        collect_unowned("spec", &object["spec"], &spec_owners, &mut changes);
     }
     changes
 }
 
-/// What admission has made of the request `asked`, according to the answer `got`.
+/// What admission has made of the request `request`, according to the answer `response`.
 #[must_use]
-pub fn changed(asked: &Value, got: &Value) -> Vec<Change> {
-    let mut changes = added(got);
-    replaced("spec", &asked["spec"], &got["spec"], &mut changes);
+pub fn changed_fields(request: &Value, response: &Value) -> Vec<Change> {
+    let mut changes = added_fields(response);
+    collect_replaced("spec", &request["spec"], &response["spec"], &mut changes);
     changes
 }
 
 /// The needs that the changes of an object violate. `object` is such as `pod web`.
 #[must_use]
-pub fn unmet(object: &str, changes: &[Change]) -> Vec<Unmet> {
-    let mut left = Vec::from_iter(changes);
-    let mut found = Vec::new();
+pub fn unmet_needs(object: &str, changes: &[Change]) -> Vec<UnmetNeed> {
+    let mut remaining = Vec::from_iter(changes);
+    let mut violations = Vec::new();
     for need in NEEDS.iter() {
-        let own = Vec::from_iter(left.extract_if(.., |change| need.fields.finds(&change.field)));
-        if !own.is_empty() {
-            let named = Vec::from_iter(own.iter().take(MAX_NAMED).map(|change| change.describe()));
-            let names = own.iter().filter_map(|change| change.name()).map(str::to_owned).collect();
-            found.push(Unmet {
+        let matching =
+            Vec::from_iter(remaining.extract_if(.., |change| need.fields.is_match(&change.field)));
+        if !matching.is_empty() {
+            let descriptions = Vec::from_iter(
+                matching.iter().take(MAX_LISTED_CHANGES).map(|change| change.describe()),
+            );
+            let names =
+                matching.iter().filter_map(|change| change.name()).map(str::to_owned).collect();
+            violations.push(UnmetNeed {
                 names,
-                ..Unmet::new(&need.id, &format!("{object} got {}", list(&named)))
+                ..UnmetNeed::new(&need.id, &format!("{object} got {}", list(&descriptions)))
             });
         }
     }
-    found
+    violations
 }
 
 impl Change {
@@ -108,13 +112,13 @@ impl Change {
 }
 
 /// The owners' entries for a field of the object that they describe.
-fn below<'a>(owners: &[&'a Value], key: &str) -> Vec<&'a Value> {
+fn field_owners<'a>(owners: &[&'a Value], key: &str) -> Vec<&'a Value> {
     let key = format!("f:{key}");
     owners.iter().filter_map(|owner| owner.get(&key)).collect()
 }
 
 /// The owners' entries for an item of the list that they describe.
-fn for_item<'a>(owners: &[&'a Value], item: &Value) -> Vec<&'a Value> {
+fn item_owners<'a>(owners: &[&'a Value], item: &Value) -> Vec<&'a Value> {
     let selects = |key: &str| match key.get(2..).and_then(|json| serde_json::from_str(json).ok()) {
         Some(Value::Object(keys)) => keys.iter().all(|(name, value)| item[name] == *value),
         value => value.as_ref() == Some(item),
@@ -123,7 +127,7 @@ fn for_item<'a>(owners: &[&'a Value], item: &Value) -> Vec<&'a Value> {
     entries.filter(|(key, _)| selects(key)).map(|(_, entry)| entry).collect()
 }
 
-fn unowned(field: &str, value: &Value, owners: &[&Value], changes: &mut Vec<Change>) {
+fn collect_unowned(field: &str, value: &Value, owners: &[&Value], changes: &mut Vec<Change>) {
     // An entry without children means that the client owns the whole value. But these two are empty in most requests.
     let may_be_empty = field.ends_with(".securityContext") || field.ends_with(".resources");
     if !may_be_empty
@@ -135,39 +139,50 @@ fn unowned(field: &str, value: &Value, owners: &[&Value], changes: &mut Vec<Chan
         Value::Null => {}
         Value::Object(fields) => {
             for (key, value) in fields {
-                unowned(&format!("{field}.{key}"), value, &below(owners, key), changes);
+                collect_unowned(
+                    &format!("{field}.{key}"),
+                    value,
+                    &field_owners(owners, key),
+                    changes,
+                );
             }
         }
-        Value::Array(all) => {
-            for item in all {
-                let (field, owners) = (item_field(field, item), for_item(owners, item));
+        Value::Array(elements) => {
+            for item in elements {
+                let (field, owners) = (item_field(field, item), item_owners(owners, item));
                 if owners.is_empty() {
-                    note(field, None, changes);
+                    record_change(field, None, changes);
                 } else {
-                    unowned(&field, item, &owners, changes);
+                    collect_unowned(&field, item, &owners, changes);
                 }
             }
         }
-        single => note(field.to_owned(), Some(single), changes),
+        scalar => record_change(field.to_owned(), Some(scalar), changes),
     }
 }
 
-fn replaced(field: &str, asked: &Value, got: &Value, changes: &mut Vec<Change>) {
-    match asked {
+fn collect_replaced(field: &str, request: &Value, response: &Value, changes: &mut Vec<Change>) {
+    match request {
         Value::Null => {}
         Value::Object(fields) => {
             for (key, value) in fields {
-                replaced(&format!("{field}.{key}"), value, &got[key], changes);
+                collect_replaced(&format!("{field}.{key}"), value, &response[key], changes);
             }
         }
-        Value::Array(all) => {
-            for item in all {
-                let same = items(got).iter().find(|other| other["name"] == item["name"]);
-                replaced(&item_field(field, item), item, same.unwrap_or(&Value::Null), changes);
+        Value::Array(elements) => {
+            for item in elements {
+                let counterpart =
+                    json_items(response).iter().find(|other| other["name"] == item["name"]);
+                collect_replaced(
+                    &item_field(field, item),
+                    item,
+                    counterpart.unwrap_or(&Value::Null),
+                    changes,
+                );
             }
         }
-        _ if asked == got => {}
-        _ => note(field.to_owned(), Some(got), changes),
+        _ if request == response => {}
+        _ => record_change(field.to_owned(), Some(response), changes),
     }
 }
 
@@ -177,13 +192,19 @@ fn item_field(list: &str, item: &Value) -> String {
     format!("{list}[{}]", name.unwrap_or_default())
 }
 
-fn note(field: String, value: Option<&Value>, changes: &mut Vec<Change>) {
-    if changes.len() >= MAX_CHANGES || USUAL.iter().any(|usual| field.contains(usual)) {
+fn record_change(field: String, value: Option<&Value>, changes: &mut Vec<Change>) {
+    if changes.len() >= MAX_CHANGES
+        || BUILT_IN_FIELDS.iter().any(|built_in| field.contains(built_in))
+    {
         return;
     }
-    let shown = |value: &Value| {
-        if value.is_string() { shorten(text(value), 200).into_owned() } else { value.to_string() }
+    let display = |value: &Value| {
+        if value.is_string() {
+            shorten(json_str(value), 200).into_owned()
+        } else {
+            value.to_string()
+        }
     };
     let is_private = field.contains(".env") || field.contains(".annotations.");
-    changes.push(Change { value: value.filter(|_| !is_private).map(shown), field });
+    changes.push(Change { value: value.filter(|_| !is_private).map(display), field });
 }

@@ -3,14 +3,15 @@
 use crate::fault::Kind;
 use crate::observation::{Check, NO_ANSWER, Observation, Observations, Outcome, Path};
 use crate::script::WRONG_ANSWER;
-use crate::state::{Wait, lacks_sandbox_image};
+use crate::state::{ContainerWaitReason, lacks_sandbox_image};
 
 /// The kind of fault that an observation shows by itself; `None` if it shows none.
-pub(crate) fn kind(seen: &Observations, observed: &Observation) -> Option<Kind> {
+pub(crate) fn fault_kind(observations: &Observations, observed: &Observation) -> Option<Kind> {
     let Path { check, from, to, .. } = &observed.path;
-    let is = |check, outcome| seen.find(check, outcome, |other| other.to == *to).is_some();
+    let has_outcome =
+        |check, outcome| observations.find(check, outcome, |other| other.to == *to).is_some();
     if *check == Check::Start && observed.outcome == Outcome::Open {
-        return is(Check::Kubelet, Outcome::Failed).then_some(Kind::Kubelet);
+        return has_outcome(Check::Kubelet, Outcome::Failed).then_some(Kind::Kubelet);
     } else if observed.outcome != Outcome::Failed {
         return None;
     }
@@ -20,11 +21,11 @@ pub(crate) fn kind(seen: &Observations, observed: &Observation) -> Option<Kind> 
         Check::Controller | Check::Endpoints => Kind::Controllers,
         Check::Start => start_fault(&observed.said),
         Check::Ready => Kind::Readiness,
-        Check::Exec if is(Check::Logs, Outcome::Failed) => Kind::KubeletAccess,
+        Check::Exec if has_outcome(Check::Logs, Outcome::Failed) => Kind::KubeletAccess,
         // The kubelet answers, and a busy node takes long to start a process.
         Check::Exec if observed.said == NO_ANSWER => return None,
         Check::Exec => Kind::Exec,
-        Check::Logs if is(Check::Exec, Outcome::Failed) => Kind::KubeletAccess,
+        Check::Logs if has_outcome(Check::Exec, Outcome::Failed) => Kind::KubeletAccess,
         Check::Logs => Kind::Logs,
         Check::Proxy => Kind::ApiServerToPod,
         Check::Tcp if from == to => Kind::SameNode,
@@ -35,7 +36,7 @@ pub(crate) fn kind(seen: &Observations, observed: &Observation) -> Option<Kind> 
         Check::Hairpin => Kind::Hairpin,
         Check::NodePort => Kind::NodePorts,
         Check::ApiService => Kind::ApiService,
-        Check::Dns if passed(seen, Check::DnsService, from) => Kind::DnsResolver,
+        Check::Dns if has_passed_from(observations, Check::DnsService, from) => Kind::DnsResolver,
         Check::Dns | Check::DnsNew => Kind::Dns,
         Check::DnsTcp => Kind::DnsTcp,
         Check::DnsDomain => Kind::DnsDomain,
@@ -45,11 +46,13 @@ pub(crate) fn kind(seen: &Observations, observed: &Observation) -> Option<Kind> 
     })
 }
 
-fn start_fault(said: &str) -> Kind {
-    let (reason, message) = said.split_once(':').unwrap_or((said, ""));
+fn start_fault(text: &str) -> Kind {
+    let (reason, message) = text.split_once(':').unwrap_or((text, ""));
     match reason {
         "NodeNotReady" => Kind::Kubelet,
-        _ if Wait::from_reason(reason).lacks_image() || message.contains("pull image") => {
+        _ if ContainerWaitReason::from_reason(reason).lacks_image()
+            || message.contains("pull image") =>
+        {
             Kind::Image
         }
         "FailedCreatePodSandBox" if lacks_sandbox_image(message) => Kind::Image,
@@ -58,76 +61,90 @@ fn start_fault(said: &str) -> Kind {
     }
 }
 
-pub(crate) fn passed(seen: &Observations, check: Check, from: &str) -> bool {
-    seen.find(check, Outcome::Passed, |path| path.from == from).is_some()
+pub(crate) fn has_passed_from(observations: &Observations, check: Check, from: &str) -> bool {
+    observations.find(check, Outcome::Passed, |path| path.from == from).is_some()
 }
 
 /// The failure at the beginning of the chain that leads to this one, which may be itself.
-pub(crate) fn first<'a>(seen: &'a Observations, observed: &'a Observation) -> &'a Observation {
+pub(crate) fn root_cause<'a>(
+    observations: &'a Observations,
+    observed: &'a Observation,
+) -> &'a Observation {
     // Each step leads to a lower layer, or to the main version of IP.
-    cause(seen, observed).map_or(observed, |cause| first(seen, cause))
+    direct_cause(observations, observed).map_or(observed, |cause| root_cause(observations, cause))
 }
 
 /// The failure of something that this check needs. That may still be open: its checks may have begun later, and
 /// then nothing is known yet about what fails first.
-fn cause<'a>(seen: &'a Observations, observed: &Observation) -> Option<&'a Observation> {
+fn direct_cause<'a>(
+    observations: &'a Observations,
+    observed: &Observation,
+) -> Option<&'a Observation> {
     let Path { check, from, to, second } = &observed.path;
-    let failed = |check, fits: &dyn Fn(&Path) -> bool| {
-        let fits = |path: &Path| path.second == *second && fits(path);
-        seen.find(check, Outcome::Failed, fits).or_else(|| seen.find(check, Outcome::Open, fits))
+    let failed = |check, matches: &dyn Fn(&Path) -> bool| {
+        let matches = |path: &Path| path.second == *second && matches(path);
+        observations
+            .find(check, Outcome::Failed, matches)
+            .or_else(|| observations.find(check, Outcome::Open, matches))
     };
     let between = |check, a: &str, b: &str| {
         failed(check, &|path| (path.from == a && path.to == b) || (path.from == b && path.to == a))
     };
-    let on = |check, node: &str| between(check, node, node);
-    let around = |check, node: &str| failed(check, &|path| path.from == node || path.to == node);
-    let main = Path { second: None, ..observed.path.clone() };
-    let in_main = second.and_then(|_| seen.find(*check, Outcome::Failed, |path| *path == main));
-    in_main.or_else(|| match check {
-        Check::Ready => on(Check::Tcp, to),
+    let within = |check, node: &str| between(check, node, node);
+    let involving = |check, node: &str| failed(check, &|path| path.from == node || path.to == node);
+    let primary = Path { second: None, ..observed.path.clone() };
+    let primary_failure =
+        second.and_then(|_| observations.find(*check, Outcome::Failed, |path| *path == primary));
+    primary_failure.or_else(|| match check {
+        Check::Ready => within(Check::Tcp, to),
         Check::Proxy => {
-            failed(Check::Ready, &|path| path.to == *to).or_else(|| around(Check::Tcp, to))
+            failed(Check::Ready, &|path| path.to == *to).or_else(|| involving(Check::Tcp, to))
         }
-        Check::Tcp if from != to => on(Check::Tcp, from).or_else(|| on(Check::Tcp, to)),
+        Check::Tcp if from != to => within(Check::Tcp, from).or_else(|| within(Check::Tcp, to)),
         Check::Large | Check::Udp | Check::Service => between(Check::Tcp, from, to),
-        Check::ServiceUdp => on(Check::Service, from).or_else(|| on(Check::Udp, from)),
-        Check::Hairpin => on(Check::Service, from),
+        Check::ServiceUdp => within(Check::Service, from).or_else(|| within(Check::Udp, from)),
+        Check::Hairpin => within(Check::Service, from),
         Check::NodePort => between(Check::Tcp, from, to)
-            .or_else(|| on(Check::Service, to))
-            .or_else(|| on(Check::Service, from)),
-        Check::ApiService => on(Check::Service, from)
-            .or_else(|| around(Check::Tcp, from))
-            .or_else(|| around(Check::Large, from)),
+            .or_else(|| within(Check::Service, to))
+            .or_else(|| within(Check::Service, from)),
+        Check::ApiService => within(Check::Service, from)
+            .or_else(|| involving(Check::Tcp, from))
+            .or_else(|| involving(Check::Large, from)),
         Check::Dns if observed.said.starts_with(WRONG_ANSWER) => None,
-        Check::Dns if passed(seen, Check::DnsService, from) => None,
+        Check::Dns if has_passed_from(observations, Check::DnsService, from) => None,
         Check::Dns => {
-            let way = |node: &str| {
-                if seen.nodes.iter().any(|known| known == node) {
+            let route_failure = |node: &str| {
+                if observations.nodes.iter().any(|probed| probed == node) {
                     between(Check::Tcp, from, node).or_else(|| between(Check::Udp, from, node))
                 } else {
-                    around(Check::Tcp, from).or_else(|| around(Check::Udp, from))
+                    involving(Check::Tcp, from).or_else(|| involving(Check::Udp, from))
                 }
             };
-            let service = || on(Check::Service, from).or_else(|| on(Check::ServiceUdp, from));
-            let is_asked = |server: &&Observation| {
+            let service =
+                || within(Check::Service, from).or_else(|| within(Check::ServiceUdp, from));
+            let is_queried_server = |server: &&Observation| {
                 server.path.check == Check::DnsServer && server.path.from == *from
             };
-            let ways: Vec<_> =
-                seen.checks.iter().filter(is_asked).map(|server| way(&server.path.to)).collect();
-            if passed(seen, Check::DnsServer, from) {
-                service().or_else(|| ways.into_iter().flatten().next())
-            } else if ways.is_empty() {
-                way("").or_else(service)
+            let route_failures: Vec<_> = observations
+                .checks
+                .iter()
+                .filter(is_queried_server)
+                .map(|server| route_failure(&server.path.to))
+                .collect();
+            if has_passed_from(observations, Check::DnsServer, from) {
+                service().or_else(|| route_failures.into_iter().flatten().next())
+            } else if route_failures.is_empty() {
+                route_failure("").or_else(service)
             } else {
                 // A server that is silent though the way to it is free has a fault of its own.
-                ways.into_iter().collect::<Option<Vec<_>>>()?.pop()
+                route_failures.into_iter().collect::<Option<Vec<_>>>()?.pop()
             }
         }
         Check::DnsTcp | Check::DnsNew | Check::DnsDomain => {
-            let is_own = |path: &Path| path.from == *from;
-            let dns = |outcome| seen.find(Check::Dns, outcome, is_own);
+            let is_from_client = |path: &Path| path.from == *from;
+            let dns = |outcome| observations.find(Check::Dns, outcome, is_from_client);
             let is_silent = !observed.said.starts_with(WRONG_ANSWER);
-            let network = || around(Check::Tcp, from).filter(|_| is_silent);
+            let network = || involving(Check::Tcp, from).filter(|_| is_silent);
             dns(Outcome::Failed).or_else(|| dns(Outcome::Open)).or_else(network)
         }
         _ => None,

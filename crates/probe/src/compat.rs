@@ -1,5 +1,7 @@
 //! How the mode is stored with a run and reaches its workers: as a variable in the settings of a suite.
 
+mod methods;
+
 use std::collections::BTreeMap;
 
 use crate::mode::Mode;
@@ -8,7 +10,7 @@ use crate::mode::Mode;
 const VARIABLE: &str = "MULTIBEAM_PROBE";
 
 impl Mode {
-    fn word(self) -> &'static str {
+    fn as_str(self) -> &'static str {
         match self {
             Self::Off => "off",
             Self::Warn => "warn",
@@ -19,12 +21,21 @@ impl Mode {
     /// Reads the mode from the environment of a suite.
     #[must_use]
     pub fn of(env: &BTreeMap<String, String>) -> Self {
-        let is_named = |mode: &Self| env.get(VARIABLE).is_some_and(|word| word == mode.word());
-        [Self::Off, Self::Require].into_iter().find(is_named).unwrap_or(Self::Warn)
+        let is_selected =
+            |mode: &Self| env.get(VARIABLE).is_some_and(|value| value == mode.as_str());
+        [Self::Off, Self::Require].into_iter().find(is_selected).unwrap_or(Self::Warn)
     }
 
     /// Writes the mode into the environment of a suite.
     pub fn set(self, env: &mut BTreeMap<String, String>) {
-        env.insert(VARIABLE.to_owned(), self.word().to_owned());
+        env.insert(VARIABLE.to_owned(), self.as_str().to_owned());
     }
+}
+
+// Released names of renamed items, grouped by the module that exports them.
+
+pub(crate) mod root_names {
+    pub use crate::diagnose::ProbeDiagnosis as Probed;
+    pub use crate::site::{ProbeTopology as Site, sample_nodes as sample};
+    pub use crate::tracker::CheckTracker as Board;
 }

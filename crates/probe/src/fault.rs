@@ -81,11 +81,12 @@ pub struct Fault {
 }
 
 /// Specs that need the same: what they are called, and parts of their texts.
-pub(crate) type Specs = (&'static str, &'static [&'static str]);
+pub(crate) type SpecCategory = (&'static str, &'static [&'static str]);
 
-const DNS: Specs = ("DNS", &["DNS should provide DNS", "DNS should resolve DNS"]);
-const EXTERNAL_NAMES: Specs = ("ExternalName Services", &["Services should be able to change the"]);
-const SERVICES: Specs = (
+const DNS: SpecCategory = ("DNS", &["DNS should provide DNS", "DNS should resolve DNS"]);
+const EXTERNAL_NAMES: SpecCategory =
+    ("ExternalName Services", &["Services should be able to change the"]);
+const SERVICES: SpecCategory = (
     "Services",
     &[
         "Services should serve",
@@ -96,7 +97,7 @@ const SERVICES: Specs = (
     ],
 );
 /// Most specs of Services also use their names.
-const SERVICE_NAMES: Specs = (
+const SERVICE_NAMES: SpecCategory = (
     "Services",
     &[
         "Services should serve a basic",
@@ -106,13 +107,14 @@ const SERVICE_NAMES: Specs = (
         "session affinity",
     ],
 );
-const NODE_PORTS: Specs =
+const NODE_PORTS: SpecCategory =
     ("node ports", &["functioning NodePort service", "to NodePort", "for NodePort service"]);
-const GUESTBOOK: Specs = ("the guestbook", &["Guestbook application"]);
-const WEBHOOKS: Specs = ("webhooks", &["AdmissionWebhook", "CustomResourceConversionWebhook"]);
-const AGGREGATOR: Specs = ("the aggregator", &["Aggregator Should be able"]);
-const ISSUER: Specs = ("OIDC discovery", &["ServiceAccountIssuerDiscovery"]);
-const PROXY: Specs = (
+const GUESTBOOK: SpecCategory = ("the guestbook", &["Guestbook application"]);
+const WEBHOOKS: SpecCategory =
+    ("webhooks", &["AdmissionWebhook", "CustomResourceConversionWebhook"]);
+const AGGREGATOR: SpecCategory = ("the aggregator", &["Aggregator Should be able"]);
+const ISSUER: SpecCategory = ("OIDC discovery", &["ServiceAccountIssuerDiscovery"]);
+const PROXY: SpecCategory = (
     "proxies",
     &[
         "Proxy version v1",
@@ -122,15 +124,16 @@ const PROXY: Specs = (
         "/etc/hosts entries",
     ],
 );
-const POD_NETWORK: Specs = (
+const POD_NETWORK: SpecCategory = (
     "pod networking",
     &["Granular Checks: Pods", "PreStop should", "Container Lifecycle Hook", "pod DNS nameservers"],
 );
-const UDP: Specs = ("UDP", &["communication: udp", "different protocols", "pod DNS nameservers"]);
+const UDP: SpecCategory =
+    ("UDP", &["communication: udp", "different protocols", "pod DNS nameservers"]);
 
 impl Kind {
     /// The conformance specs that need what this kind of fault breaks; `None` if their names do not tell.
-    pub(crate) fn specs(self) -> Option<&'static [Specs]> {
+    pub(crate) fn affected_specs(self) -> Option<&'static [SpecCategory]> {
         Some(match self {
             Self::SameNode | Self::AcrossNodes => &[POD_NETWORK, SERVICES, GUESTBOOK],
             Self::ApiServerToPod => &[WEBHOOKS, AGGREGATOR, PROXY, DNS, GUESTBOOK],
@@ -152,9 +155,9 @@ impl Kind {
 
 /// Whether the spec with this name needs a part of the network that a probe checks.
 #[must_use]
-pub fn needs_network(spec: &str) -> bool {
+pub fn spec_needs_network(spec: &str) -> bool {
     let kinds = [Kind::AcrossNodes, Kind::ApiServerToPod, Kind::Udp, Kind::NodePorts, Kind::Dns];
-    let specs = kinds.into_iter().filter_map(Kind::specs).flatten();
+    let specs = kinds.into_iter().filter_map(Kind::affected_specs).flatten();
     specs.flat_map(|(_, parts)| *parts).any(|part| spec.contains(part))
 }
 
@@ -166,8 +169,14 @@ impl Fault {
         if self.is_minor {
             return Some(false);
         }
-        let follow = self.follow_kinds.iter().filter_map(|kind| kind.specs()).flatten();
-        let mut parts = self.kind.specs()?.iter().chain(follow).flat_map(|(_, parts)| *parts);
+        let affected_by_consequences =
+            self.follow_kinds.iter().filter_map(|kind| kind.affected_specs()).flatten();
+        let mut parts = self
+            .kind
+            .affected_specs()?
+            .iter()
+            .chain(affected_by_consequences)
+            .flat_map(|(_, parts)| *parts);
         Some(parts.any(|part| spec.contains(part)))
     }
 

@@ -1,7 +1,7 @@
 //! The probe of a cluster: what its pods try, and what it means if they fail.
 //!
 //! This crate opens no socket and reads no clock. `multibeam_kubernetes::probe` makes the pods, and reports to a
-//! [`Board`] what it sees. The board says what to try next, and ends with [`Observations`]. [`diagnose`] turns those
+//! [`CheckTracker`] what it sees. The board says what to try next, and ends with [`Observations`]. [`diagnose`] turns those
 //! into faults.
 //!
 //! All else that specs need of a cluster is in the table of `needs`, with the steps that try it.
@@ -11,11 +11,11 @@
 
 #[doc(hidden)]
 pub mod admission;
-mod board;
 mod causes;
 mod compat;
 mod diagnose;
 mod fault;
+mod messages;
 mod mode;
 #[doc(hidden)]
 pub mod needs;
@@ -27,16 +27,18 @@ mod site;
 pub mod state;
 #[doc(hidden)]
 pub mod suspicion;
-mod words;
+mod tracker;
 
 #[cfg(test)]
 mod tests;
 
-pub use board::{Board, Round};
-pub use diagnose::{Probed, diagnose, doubts, untried};
+pub use diagnose::{ProbeDiagnosis, diagnose, doubts, untried};
 #[doc(hidden)]
-pub use fault::needs_network;
+pub use fault::spec_needs_network;
 pub use fault::{Fault, Kind};
 pub use mode::Mode;
 pub use observation::{Check, Family, Observation, Observations, Outcome, Path};
-pub use site::{Dns, Node, Role, Service, Site, agnhost, dns_domain, sample};
+pub use site::{Dns, Node, ProbeTopology, Role, Service, agnhost, dns_domain, sample_nodes};
+pub use tracker::{CheckTracker, Round};
+
+pub use crate::compat::root_names::*;

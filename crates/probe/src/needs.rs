@@ -2,21 +2,21 @@
 //! of failures are made.
 //!
 //! A need says how it is found to be unmet, and which failures fit it. The table is in the YAML files beside this one.
-//! The checks of the network are not in it, because they depend on each other: see [`Board`](crate::Board).
+//! The checks of the network are not in it, because they depend on each other: see [`CheckTracker`](crate::Board).
 
 mod step;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{LazyLock, OnceLock};
 
-use multibeam_text::{clean, shorten};
+use multibeam_text::{sanitize_line, shorten};
 use regex::Regex;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-pub use step::{BROKEN_OFF, Request, Step, Variables, Verdict};
+pub use step::{Request, STATUS_TRUNCATED, Step, StepVerdict, Variables};
 
 /// The most characters of a proof.
-const MAX_PROOF: usize = 400;
+const MAX_PROOF_CHARS: usize = 400;
 
 /// If a failure fits several unmet needs equally well, the first one counts.
 const TABLES: [&str; 9] = [
@@ -32,7 +32,7 @@ const TABLES: [&str; 9] = [
 ];
 
 /// The id of the row that says that our own pods took places while a spec ran.
-pub const OWN_PODS: &str = "own-pods";
+pub const OWN_PODS_NEED_ID: &str = "own-pods";
 
 /// All needs.
 pub static NEEDS: LazyLock<Vec<Need>> = LazyLock::new(|| {
@@ -41,7 +41,7 @@ pub static NEEDS: LazyLock<Vec<Need>> = LazyLock::new(|| {
 });
 
 /// What has to be there before needs are tried.
-pub static SETUP: LazyLock<Setup> = LazyLock::new(|| parse(include_str!("needs/setup.yaml")));
+pub static SETUP_STEPS: LazyLock<Setup> = LazyLock::new(|| parse(include_str!("needs/setup.yaml")));
 
 /// Something that specs need of a cluster.
 #[derive(Debug, Default, Deserialize)]
@@ -77,7 +77,7 @@ pub struct Need {
     /// Finds the fault in a line that a failed container of a spec has printed.
     pub output: Pattern,
     /// When a run believes the check of `doctor` that has this id.
-    pub doctor: Option<Believed>,
+    pub doctor: Option<DoctorTrust>,
     /// Whether a warning of that check counts, and not only an error.
     pub with_warnings: bool,
 
@@ -94,7 +94,7 @@ pub struct Need {
 /// When a run believes a check of `doctor`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Believed {
+pub enum DoctorTrust {
     /// Only before the first spec, because specs bring the same about on purpose.
     AtStart,
     /// At any time.
@@ -135,7 +135,7 @@ pub struct Pattern {
 /// A need that a cluster does not meet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Unmet {
+pub struct UnmetNeed {
     /// The [`Need::id`].
     pub kind: String,
     /// What shows that the need is unmet.
@@ -157,7 +157,7 @@ pub struct Checkup {
     /// The ids of the needs that were met.
     pub met: BTreeSet<String>,
     /// The needs that were not met.
-    pub unmet: Vec<Unmet>,
+    pub unmet: Vec<UnmetNeed>,
     /// Why other needs could not be tried, by their ids.
     pub untried: BTreeMap<String, String>,
 }
@@ -171,7 +171,7 @@ impl Pattern {
 
     /// Whether the pattern is found in a text.
     #[must_use]
-    pub fn finds(&self, text: &str) -> bool {
+    pub fn is_match(&self, text: &str) -> bool {
         !self.is_empty() && self.regex().is_match(text)
     }
 
@@ -185,16 +185,16 @@ impl Need {
     /// Whether the spec with this name cannot pass without the need.
     #[must_use]
     pub fn is_needed_by(&self, spec: &str) -> bool {
-        !self.only_explains && self.specs.finds(spec) && !self.unless.finds(spec)
+        !self.only_explains && self.specs.is_match(spec) && !self.unless.is_match(spec)
     }
 }
 
-impl Unmet {
+impl UnmetNeed {
     /// The proof is cut to one short line.
     #[must_use]
     pub fn new(id: &str, proof: &str) -> Self {
         let line = Vec::from_iter(proof.split_whitespace()).join(" ");
-        let proof = shorten(&clean(&line), MAX_PROOF).into_owned();
+        let proof = shorten(&sanitize_line(&line), MAX_PROOF_CHARS).into_owned();
         Self { kind: id.to_owned(), proof, ..Self::default() }
     }
 
@@ -215,12 +215,12 @@ fn expand(mut row: Value) -> Vec<Value> {
     let Some(Value::Object(each)) = row.as_object_mut().and_then(|row| row.remove("each")) else {
         return vec![row];
     };
-    let one = |(name, more): (String, Value)| {
+    let expand_entry = |(name, extra_keys): (String, Value)| {
         let mut row = row.clone();
-        for (key, value) in more.as_object().into_iter().flatten() {
+        for (key, value) in extra_keys.as_object().into_iter().flatten() {
             row[key] = value.clone();
         }
         serde_json::from_str(&row.to_string().replace("$EACH", &name)).unwrap_or_default()
     };
-    each.into_iter().map(one).collect()
+    each.into_iter().map(expand_entry).collect()
 }

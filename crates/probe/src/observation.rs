@@ -129,7 +129,7 @@ pub struct Observations {
 
 impl Check {
     /// Whether the check only helps to explain others, so that its failure alone is no fault.
-    pub(crate) fn only_explains(self) -> bool {
+    pub(crate) fn is_diagnostic_only(self) -> bool {
         matches!(self, Self::Kubelet | Self::DnsService | Self::DnsServer | Self::Resolver)
     }
 
@@ -162,9 +162,9 @@ impl Path {
 impl Observations {
     /// The observations of a probe that could not begin.
     #[must_use]
-    pub fn none(why: String) -> Self {
+    pub fn none(reason: String) -> Self {
         let path = Path::at(Check::Setup, "");
-        let checks = vec![Observation { path, outcome: Outcome::Skipped, said: why }];
+        let checks = vec![Observation { path, outcome: Outcome::Skipped, said: reason }];
         Self { nodes: Vec::new(), checks }
     }
 
@@ -173,9 +173,11 @@ impl Observations {
         &self,
         check: Check,
         outcome: Outcome,
-        fits: impl Fn(&Path) -> bool,
+        matches: impl Fn(&Path) -> bool,
     ) -> Option<&Observation> {
-        let mut all = self.checks.iter();
-        all.find(|seen| seen.path.check == check && seen.outcome == outcome && fits(&seen.path))
+        let mut results = self.checks.iter();
+        results.find(|result| {
+            result.path.check == check && result.outcome == outcome && matches(&result.path)
+        })
     }
 }

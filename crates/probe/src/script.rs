@@ -10,7 +10,7 @@ pub(crate) const WRONG_ANSWER: &str = "wrong answer";
 
 /// Each check prints one line: its number, its status, and what it has said. The large header fills several packets
 /// of any usual size.
-const FUNCTIONS: &str = r#"set -f
+const SHELL_FUNCTIONS: &str = r#"set -f
 t() { n=$1; shift; o=$("$@" 2>&1); s=$?; set -- $o; printf '%s %s %.200s\n' $n $s "$*"; }
 get() { curl -gksS --noproxy '*' -m $W "$@"; }
 large() { get -H "X-Padding: $(printf %020000d 0)" "$@"; }
@@ -28,11 +28,11 @@ pub(crate) struct Command {
 
 /// What became of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Answer {
-    Right(String),
-    Wrong(String),
+pub(crate) enum CommandResult {
+    Passed(String),
+    Failed(String),
     /// The image lacks the program.
-    Impossible(String),
+    Unavailable(String),
 }
 
 impl Command {
@@ -41,7 +41,7 @@ impl Command {
         Self { line: format!("get 'http://{to}/'"), expected: Some(pod) }
     }
 
-    pub(crate) fn large(to: SocketAddr, pod: String) -> Self {
+    pub(crate) fn large_request(to: SocketAddr, pod: String) -> Self {
         Self { line: format!("large 'http://{to}/'"), expected: Some(pod) }
     }
 
@@ -50,7 +50,7 @@ impl Command {
     }
 
     /// Calls the API server. Any answer will do, also a refusal.
-    pub(crate) fn api(to: SocketAddr) -> Self {
+    pub(crate) fn call_api_server(to: SocketAddr) -> Self {
         Self { line: format!("get -o /dev/null 'https://{to}/livez'"), expected: None }
     }
 
@@ -65,32 +65,36 @@ impl Command {
         Self { line: format!("ask @{} -p {} {name}", at.ip(), at.port()), expected: None }
     }
 
-    pub(crate) fn resolver() -> Self {
+    pub(crate) fn print_resolver_config() -> Self {
         Self { line: "grep -e ^nameserver -e ^search /etc/resolv.conf".to_owned(), expected: None }
     }
 
-    fn judge(&self, status: u8, said: &str) -> Answer {
-        let is_expected = |expected: &String| said.split(' ').any(|word| word == expected);
+    fn evaluate(&self, status: u8, output: &str) -> CommandResult {
+        let is_expected = |expected: &String| output.split(' ').any(|word| word == expected);
         let is_dig = self.line.starts_with("ask");
         match status {
-            126 | 127 => Answer::Impossible(said.to_owned()),
-            _ if self.expected.as_ref().is_some_and(is_expected) => Answer::Right(String::new()),
-            0 if self.expected.is_none() && is_dig => Answer::Right(String::new()),
-            0 if self.expected.is_none() => Answer::Right(said.to_owned()),
-            0 if is_dig && said.is_empty() => Answer::Wrong(format!("{WRONG_ANSWER}: no address")),
-            _ if said.is_empty() => Answer::Wrong(NO_ANSWER.to_owned()),
-            0 => Answer::Wrong(format!("{WRONG_ANSWER}: {said}")),
-            // The first message of dig says most.
-            _ => {
-                Answer::Wrong(said.split(';').find(|part| !part.is_empty()).unwrap_or(said).into())
+            126 | 127 => CommandResult::Unavailable(output.to_owned()),
+            _ if self.expected.as_ref().is_some_and(is_expected) => {
+                CommandResult::Passed(String::new())
             }
+            0 if self.expected.is_none() && is_dig => CommandResult::Passed(String::new()),
+            0 if self.expected.is_none() => CommandResult::Passed(output.to_owned()),
+            0 if is_dig && output.is_empty() => {
+                CommandResult::Failed(format!("{WRONG_ANSWER}: no address"))
+            }
+            _ if output.is_empty() => CommandResult::Failed(NO_ANSWER.to_owned()),
+            0 => CommandResult::Failed(format!("{WRONG_ANSWER}: {output}")),
+            // The first message of dig says most.
+            _ => CommandResult::Failed(
+                output.split(';').find(|part| !part.is_empty()).unwrap_or(output).into(),
+            ),
         }
     }
 }
 
-/// A script for `sh`, in which each command waits for at most `seconds`.
-pub(crate) fn script(commands: &[Command], seconds: u64) -> String {
-    let mut script = format!("W={seconds}\n{FUNCTIONS}");
+/// A script for `sh`, in which each command waits for at most `timeout_secs`.
+pub(crate) fn build_script(commands: &[Command], timeout_secs: u64) -> String {
+    let mut script = format!("W={timeout_secs}\n{SHELL_FUNCTIONS}");
     for (number, command) in commands.iter().enumerate() {
         let _ = writeln!(script, "t {number} {} &", command.line);
     }
@@ -98,15 +102,15 @@ pub(crate) fn script(commands: &[Command], seconds: u64) -> String {
 }
 
 /// The answer to each command of a script; `None` if the output has none.
-pub(crate) fn answers(commands: &[Command], output: &str) -> Vec<Option<Answer>> {
+pub(crate) fn parse_results(commands: &[Command], output: &str) -> Vec<Option<CommandResult>> {
     let mut answers = vec![None; commands.len()];
-    let read = |line: &str| {
+    let parse_line = |line: &str| {
         let mut parts = line.splitn(3, ' ');
         let number: usize = parts.next()?.parse().ok()?;
         let status = parts.next()?.parse().ok()?;
-        Some((number, commands.get(number)?.judge(status, parts.next().unwrap_or_default())))
+        Some((number, commands.get(number)?.evaluate(status, parts.next().unwrap_or_default())))
     };
-    for (number, answer) in output.lines().filter_map(read) {
+    for (number, answer) in output.lines().filter_map(parse_line) {
         answers[number] = Some(answer);
     }
     answers
@@ -119,12 +123,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_shell_runs_the_script_and_each_answer_finds_its_command() {
+    fn a_shell_runs_the_script_and_each_result_is_matched_to_its_command() {
         let to: SocketAddr = "[fd00::1]:80".parse().unwrap();
         let commands = [
             Command::tcp(to, "server-1".to_owned()),
             Command::tcp(to, "server-10".to_owned()),
-            Command::large(to, "20011".to_owned()),
+            Command::large_request(to, "20011".to_owned()),
             Command::look_up("kubernetes", to.ip()),
             Command::look_up("other", to.ip()),
             Command::udp(to, "server-1".to_owned()),
@@ -133,21 +137,21 @@ mod tests {
             curl() { case $7 in X-*) echo ${#7};; *) [ "$6" = 'http://[fd00::1]:80/' ] && echo server-1;; esac; }
             dig() { [ "$4 $5" = 'other AAAA' ] || { printf ';; timed out\n\n; * more\n'; return 9; }; }
         "#;
-        let input = format!("{programs}{}", script(&commands, 1));
+        let input = format!("{programs}{}", build_script(&commands, 1));
         let output = process::Command::new("/bin/sh").args(["-c", &input]).output().unwrap();
         let output = String::from_utf8(output.stdout).unwrap();
-        let answers = answers(&commands, &format!("99 0 x\nnoise\n{output}"));
-        let wrong = |said: &str| Some(Answer::Wrong(said.to_owned()));
-        let right = Some(Answer::Right(String::new()));
-        let no_address = wrong("wrong answer: no address");
+        let answers = parse_results(&commands, &format!("99 0 x\nnoise\n{output}"));
+        let failed = |message: &str| Some(CommandResult::Failed(message.to_owned()));
+        let passed = Some(CommandResult::Passed(String::new()));
+        let no_address = failed("wrong answer: no address");
         let expected = [
-            right.clone(),
-            wrong("wrong answer: server-1"),
-            right,
-            wrong(" timed out "),
+            passed.clone(),
+            failed("wrong answer: server-1"),
+            passed,
+            failed(" timed out "),
             no_address,
         ];
         assert_eq!(answers[..5], expected, "{output}");
-        assert!(matches!(answers[5], Some(Answer::Impossible(_))), "{output}");
+        assert!(matches!(answers[5], Some(CommandResult::Unavailable(_))), "{output}");
     }
 }

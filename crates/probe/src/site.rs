@@ -45,7 +45,7 @@ pub struct Dns {
 
 /// The nodes and addresses of a cluster that a probe uses.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Site {
+pub struct ProbeTopology {
     /// The nodes. Pods and Services are named by their index here.
     pub nodes: Vec<Node>,
     /// The Service `kubernetes`. Its version of IP is the cluster's main one.
@@ -95,10 +95,10 @@ impl Service {
 
 /// All nodes, or some at even distances: the nodes of a pool or zone have similar names.
 #[must_use]
-pub fn sample<T: Ord + Clone>(mut nodes: Vec<T>) -> Vec<T> {
+pub fn sample_nodes<T: Ord + Clone>(mut nodes: Vec<T>) -> Vec<T> {
     nodes.sort();
-    let taken = nodes.len().min(MAX_NODES);
-    (0..taken).map(|index| nodes[index * nodes.len() / taken].clone()).collect()
+    let sample_size = nodes.len().min(MAX_NODES);
+    (0..sample_size).map(|index| nodes[index * nodes.len() / sample_size].clone()).collect()
 }
 
 /// The newest agnhost among the images of a suite, which also has older ones.
@@ -108,15 +108,15 @@ pub fn agnhost<'a>(images: impl IntoIterator<Item = &'a str>) -> Option<&'a str>
         let numbers = tag.split([':', '.', '-']).skip(1);
         Some(numbers.map_while(|number| number.parse().ok()).collect())
     };
-    let all = images.into_iter().filter_map(|image| Some((version(image)?, image)));
-    all.max().map(|(_, image)| image)
+    let versioned = images.into_iter().filter_map(|image| Some((version(image)?, image)));
+    versioned.max().map(|(_, image)| image)
 }
 
 /// The domain that a suite expects, given its `--dns-domain`. It is safe in a command line.
 #[must_use]
-pub fn dns_domain(named: Option<&str>) -> String {
+pub fn dns_domain(configured: Option<&str>) -> String {
     let is_name = |name: &&str| name.chars().all(|c| c.is_ascii_alphanumeric() || ".-".contains(c));
-    named.filter(is_name).unwrap_or("cluster.local").to_owned()
+    configured.filter(is_name).unwrap_or("cluster.local").to_owned()
 }
 
 #[cfg(test)]
@@ -126,10 +126,10 @@ mod tests {
     #[test]
     fn a_large_cluster_is_sampled_over_all_its_pools() {
         let pool = |pool: &'static str| (0..50).map(move |n| format!("{pool}-{n:02}"));
-        let taken = sample(pool("west").chain(pool("east")).collect());
+        let taken = sample_nodes(pool("west").chain(pool("east")).collect());
         assert_eq!(taken.iter().filter(|node| node.starts_with("east")).count(), 10);
         assert_eq!(taken.len(), MAX_NODES);
-        assert_eq!(sample(pool("west").take(3).collect()).len(), 3);
+        assert_eq!(sample_nodes(pool("west").take(3).collect()).len(), 3);
     }
 
     #[test]

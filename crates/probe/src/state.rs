@@ -4,7 +4,7 @@ use serde_json::Value;
 
 /// Why a container waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Wait {
+pub enum ContainerWaitReason {
     /// The kubelet is still starting the container.
     Starting,
     /// The node did not get the image, and tries again. A busy registry may give it later.
@@ -21,7 +21,7 @@ pub enum Wait {
     Other,
 }
 
-impl Wait {
+impl ContainerWaitReason {
     /// Reads the kubelet's reason, such as `ImagePullBackOff`.
     #[must_use]
     pub fn from_reason(reason: &str) -> Self {
@@ -49,7 +49,7 @@ impl Wait {
 
 /// Whether a pod in this phase has ended.
 #[must_use]
-pub fn has_ended(phase: &str) -> bool {
+pub fn is_terminal_pod_phase(phase: &str) -> bool {
     matches!(phase, "Succeeded" | "Failed")
 }
 
@@ -68,30 +68,32 @@ pub fn is_node_full(reason: &str) -> bool {
 /// Whether the message of a failed sandbox blames the sandbox's image.
 #[must_use]
 pub fn lacks_sandbox_image(message: &str) -> bool {
-    ["sandbox image", "pull image", "pulling image"].iter().any(|words| message.contains(words))
+    ["sandbox image", "pull image", "pulling image"].iter().any(|phrase| message.contains(phrase))
 }
 
 /// A JSON string; empty if the value is something else.
 #[must_use]
-pub fn text(value: &Value) -> &str {
+pub fn json_str(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
 /// The items of a JSON array; none if the value is something else.
 #[must_use]
-pub fn items(value: &Value) -> &[Value] {
+pub fn json_items(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 
 /// A condition of an object; null if the object has none of this type.
 #[must_use]
-pub fn condition<'a>(object: &'a Value, kind: &str) -> &'a Value {
-    let mut all = items(&object["status"]["conditions"]).iter();
-    all.find(|condition| condition["type"] == kind).unwrap_or(&Value::Null)
+pub fn status_condition<'a>(object: &'a Value, kind: &str) -> &'a Value {
+    let mut conditions = json_items(&object["status"]["conditions"]).iter();
+    conditions.find(|condition| condition["type"] == kind).unwrap_or(&Value::Null)
 }
 
 /// The statuses of a pod's containers, init containers first.
-pub fn containers(pod: &Value) -> impl Iterator<Item = &Value> {
+pub fn container_statuses(pod: &Value) -> impl Iterator<Item = &Value> {
     let status = &pod["status"];
-    items(&status["initContainerStatuses"]).iter().chain(items(&status["containerStatuses"]))
+    json_items(&status["initContainerStatuses"])
+        .iter()
+        .chain(json_items(&status["containerStatuses"]))
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::fault::Fault;
-use crate::needs::{Need, Unmet};
+use crate::needs::{Need, UnmetNeed};
 
 /// The most that a slow cluster multiplies the time for which a check has to fail.
 const MAX_STRETCH: u32 = 3;
@@ -21,7 +21,7 @@ pub struct Suspicions {
     /// Of pods, nodes, and the network.
     pub faults: Vec<Suspicion<Fault>>,
     /// Of the other requirements of specs.
-    pub unmet: Vec<Suspicion<Unmet>>,
+    pub unmet: Vec<Suspicion<UnmetNeed>>,
     /// Older files have one start time for all suspicions.
     #[serde(skip_serializing_if = "Option::is_none")]
     since: Option<u64>,
@@ -40,7 +40,7 @@ pub struct Suspicion<T> {
 /// A problem that one part of the probe can find.
 pub trait Problem: Clone {
     /// The suspicions of this type.
-    fn list(all: &mut Suspicions) -> &mut Vec<Suspicion<Self>>;
+    fn list(suspicions: &mut Suspicions) -> &mut Vec<Suspicion<Self>>;
 
     /// Whether the same thing is broken on at least one of the same nodes.
     fn overlaps(&self, other: &Self) -> bool;
@@ -50,8 +50,8 @@ pub trait Problem: Clone {
 }
 
 impl Problem for Fault {
-    fn list(all: &mut Suspicions) -> &mut Vec<Suspicion<Self>> {
-        &mut all.faults
+    fn list(suspicions: &mut Suspicions) -> &mut Vec<Suspicion<Self>> {
+        &mut suspicions.faults
     }
 
     fn overlaps(&self, other: &Self) -> bool {
@@ -63,9 +63,9 @@ impl Problem for Fault {
     }
 }
 
-impl Problem for Unmet {
-    fn list(all: &mut Suspicions) -> &mut Vec<Suspicion<Self>> {
-        &mut all.unmet
+impl Problem for UnmetNeed {
+    fn list(suspicions: &mut Suspicions) -> &mut Vec<Suspicion<Self>> {
+        &mut suspicions.unmet
     }
 
     fn overlaps(&self, other: &Self) -> bool {
@@ -78,8 +78,8 @@ impl Problem for Unmet {
 }
 
 /// An empty list stands for all nodes.
-fn share_a_node(one: &[String], other: &[String]) -> bool {
-    one.is_empty() || other.is_empty() || one.iter().any(|node| other.contains(node))
+fn share_a_node(left: &[String], right: &[String]) -> bool {
+    left.is_empty() || right.is_empty() || left.iter().any(|node| right.contains(node))
 }
 
 /// How sure a probe is that a check fails.
@@ -95,11 +95,11 @@ impl Certainty {
     /// How long a check has to fail. If it waits for a part of the cluster to act, such as kube-proxy, `pod_start` is how
     /// long the probe's first pod has taken to start: load that delays the kubelet delays the other parts as well.
     #[must_use]
-    pub fn failing_time(self, usual: Duration, pod_start: Duration) -> Duration {
-        let proof = (2 * pod_start).clamp(usual, MAX_STRETCH * usual);
+    pub fn required_failure_time(self, base_threshold: Duration, pod_start: Duration) -> Duration {
+        let time_to_prove = (2 * pod_start).clamp(base_threshold, MAX_STRETCH * base_threshold);
         match self {
-            Self::Suspected => proof / 2,
-            Self::Proven => proof,
+            Self::Suspected => time_to_prove / 2,
+            Self::Proven => time_to_prove,
         }
     }
 }
@@ -126,7 +126,11 @@ impl Suspicions {
 
     /// The problems of a list that were suspected by `deadline`, each with its start time.
     #[must_use]
-    pub fn raised_by<T: Problem>(&self, list: &[Suspicion<T>], deadline: u64) -> Vec<(u64, T)> {
+    pub fn suspected_as_of<T: Problem>(
+        &self,
+        list: &[Suspicion<T>],
+        deadline: u64,
+    ) -> Vec<(u64, T)> {
         let since = |suspicion: &Suspicion<T>| suspicion.since.or(self.since).unwrap_or_default();
         let raised = list.iter().filter(|suspicion| since(suspicion) <= deadline);
         raised.map(|suspicion| (since(suspicion), suspicion.problem.clone())).collect()
@@ -134,15 +138,15 @@ impl Suspicions {
 
     /// Describes the first suspected fault that the spec with this name cannot pass with.
     #[must_use]
-    pub fn against(&self, spec: &str) -> Option<&str> {
+    pub fn blocker_for(&self, spec: &str) -> Option<&str> {
         let faults = self.faults.iter().map(|suspicion| &suspicion.problem);
         let needs = self.unmet.iter().filter_map(|suspicion| suspicion.problem.need());
-        blocker_of(spec, faults, needs)
+        describe_spec_blocker(spec, faults, needs)
     }
 }
 
 /// Describes the first fault, or else the first unmet need, that the spec with this name cannot pass with.
-pub fn blocker_of<'a>(
+pub fn describe_spec_blocker<'a>(
     spec: &str,
     faults: impl IntoIterator<Item = &'a Fault>,
     unmet: impl IntoIterator<Item = &'static Need>,
@@ -158,30 +162,37 @@ mod tests {
 
     #[test]
     fn each_suspicion_has_its_own_start_time() {
-        let [early, late] = ["host-ports", "webhooks"].map(|kind| Unmet::new(kind, ""));
-        let mut all = Suspicions::default();
-        all.replace(Vec::<Unmet>::new(), 5);
-        assert_eq!(all.at, None);
-        all.replace(vec![early.clone()], 10);
-        all.replace(vec![early.clone(), late.clone()], 900);
-        let mut all: Suspicions =
-            serde_json::from_str(&serde_json::to_string(&all).unwrap()).unwrap();
-        assert_eq!(all.raised_by(&all.unmet, 899), [(10, early.clone())]);
-        assert_eq!(all.raised_by(&all.unmet, 900), [(10, early.clone()), (900, late.clone())]);
+        let [early, late] = ["host-ports", "webhooks"].map(|kind| UnmetNeed::new(kind, ""));
+        let mut suspicions = Suspicions::default();
+        suspicions.replace(Vec::<UnmetNeed>::new(), 5);
+        assert_eq!(suspicions.at, None);
+        suspicions.replace(vec![early.clone()], 10);
+        suspicions.replace(vec![early.clone(), late.clone()], 900);
+        let mut suspicions: Suspicions =
+            serde_json::from_str(&serde_json::to_string(&suspicions).unwrap()).unwrap();
+        assert_eq!(suspicions.suspected_as_of(&suspicions.unmet, 899), [(10, early.clone())]);
+        assert_eq!(
+            suspicions.suspected_as_of(&suspicions.unmet, 900),
+            [(10, early.clone()), (900, late.clone())]
+        );
 
-        all.replace(vec![late.clone()], 910);
-        all.replace(vec![early, late.clone()], 920);
-        assert_eq!(all.raised_by(&all.unmet, 919), [(900, late)], "the other had a break");
+        suspicions.replace(vec![late.clone()], 910);
+        suspicions.replace(vec![early, late.clone()], 920);
+        assert_eq!(
+            suspicions.suspected_as_of(&suspicions.unmet, 919),
+            [(900, late)],
+            "the other had a break"
+        );
     }
 
     #[test]
     fn a_suspicion_starts_again_if_it_moves_to_other_nodes() {
-        let mut all = Suspicions::default();
+        let mut suspicions = Suspicions::default();
         for (now, nodes, since) in [(10, "a", 10), (20, "a b", 10), (30, "c", 30), (40, "", 30)] {
             let nodes = nodes.split_whitespace().map(str::to_owned).collect();
-            let unmet = Unmet { nodes, ..Unmet::new("host-ports", "") };
-            all.replace(vec![unmet.clone()], now);
-            assert_eq!(all.raised_by(&all.unmet, now), [(since, unmet)]);
+            let unmet = UnmetNeed { nodes, ..UnmetNeed::new("host-ports", "") };
+            suspicions.replace(vec![unmet.clone()], now);
+            assert_eq!(suspicions.suspected_as_of(&suspicions.unmet, now), [(since, unmet)]);
         }
     }
 }

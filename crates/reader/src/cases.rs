@@ -8,9 +8,9 @@ use multibeam_ginkgo::report::SuiteHeader;
 use multibeam_model::Timestamp;
 use multibeam_model::spec_text::{TestKey, without_lists};
 
-use crate::end::Stated;
+use crate::end::ReportedRunStatus;
 use crate::error::{FileError, Warning};
-use crate::limits::{CASE_BYTES, CASES};
+use crate::limits::{MAX_RUN_CASES, MAX_TOTAL_CASE_BYTES};
 use crate::model::{Role, Test};
 use crate::outcome::Outcome;
 use crate::roster::Roster;
@@ -20,13 +20,13 @@ const MAX_LOOKBACK: usize = 1000;
 
 /// What a file says, as far as it could be read.
 #[derive(Debug, Default)]
-pub(crate) struct Content {
+pub(crate) struct FileResults {
     /// Each case, with the number of the suite and class within which it may be retried.
     cases: Vec<(Test, Option<usize>)>,
     /// The cases and their bytes in the run so far.
-    pub(crate) used: (usize, usize),
+    pub(crate) case_count_and_bytes: (usize, usize),
     pub(crate) started: Option<Timestamp>,
-    pub(crate) stated: Stated,
+    pub(crate) reported_status: ReportedRunStatus,
     /// See [`TargetRun::may_hide_specs`](crate::TargetRun::may_hide_specs).
     pub(crate) may_hide_specs: bool,
     /// The suites in a JSON report of Ginkgo.
@@ -37,65 +37,66 @@ pub(crate) struct Content {
     pub(crate) warnings: Vec<Warning>,
 }
 
-impl Content {
+impl FileResults {
     /// Adds a case. A later pass in the same `scope` is a retry.
     pub(crate) fn add(&mut self, test: Test, scope: Option<usize>) -> Result<(), FileError> {
-        let printed = test
-            .printed
-            .as_ref()
-            .map(|printed| printed.failure.text.len() + printed.output.text.len());
+        let text =
+            test.printed.as_ref().map(|text| text.failure.text.len() + text.output.text.len());
         let message = match &test.outcome {
             Outcome::Failed { message, .. } => message.len(),
             _ => 0,
         };
-        self.used.0 += 1;
-        self.used.1 += test.name.len() + message + printed.unwrap_or_default();
-        if self.used.0 > CASES {
-            return Err(FileError::Limit { most: CASES as u64, what: "test cases in a run" });
+        self.case_count_and_bytes.0 += 1;
+        self.case_count_and_bytes.1 += test.name.len() + message + text.unwrap_or_default();
+        if self.case_count_and_bytes.0 > MAX_RUN_CASES {
+            return Err(FileError::Limit {
+                most: MAX_RUN_CASES as u64,
+                what: "test cases in a run",
+            });
         }
-        if self.used.1 > CASE_BYTES {
-            let what = "bytes of names and messages in a run";
-            return Err(FileError::Limit { most: CASE_BYTES as u64, what });
+        if self.case_count_and_bytes.1 > MAX_TOTAL_CASE_BYTES {
+            let unit = "bytes of names and messages in a run";
+            return Err(FileError::Limit { most: MAX_TOTAL_CASE_BYTES as u64, what: unit });
         }
         self.cases.push((test, scope));
         Ok(())
     }
 
     /// Gives a message to the newest cases whose names have this beginning, and that failed without one.
-    pub(crate) fn explain(&mut self, start: &str, text: &str) {
+    pub(crate) fn fill_missing_messages(&mut self, prefix: &str, text: &str) {
         let newest = self.cases.iter_mut().rev().take(MAX_LOOKBACK);
-        for (test, _) in newest.filter(|(test, _)| test.name.starts_with(start)) {
+        for (test, _) in newest.filter(|(test, _)| test.name.starts_with(prefix)) {
             if let Outcome::Failed { message, .. } = &mut test.outcome
                 && message.is_empty()
-                && self.used.1 <= CASE_BYTES
+                && self.case_count_and_bytes.1 <= MAX_TOTAL_CASE_BYTES
             {
-                self.used.1 += text.len();
+                self.case_count_and_bytes.1 += text.len();
                 text.clone_into(message);
             }
         }
     }
 
-    pub(crate) fn state(&mut self, stated: Stated) {
-        self.stated = std::mem::take(&mut self.stated).and(stated);
+    pub(crate) fn merge_status(&mut self, status: ReportedRunStatus) {
+        self.reported_status = std::mem::take(&mut self.reported_status).worst(status);
     }
 
     /// Takes the cases, with the attempts of a test joined.
     pub(crate) fn take_tests(&mut self) -> Vec<Test> {
         let mut cases = std::mem::take(&mut self.cases);
         cases.sort_by(|a, b| (&a.0.name, a.1).cmp(&(&b.0.name, b.1)));
-        cases.dedup_by(|(next, scope), (known, known_scope)| {
-            let is_retry = scope.is_some() && scope == known_scope && next.name == known.name;
+        cases.dedup_by(|(next, scope), (kept, kept_scope)| {
+            let is_retry = scope.is_some() && scope == kept_scope && next.name == kept.name;
             if is_retry {
                 // Suite nodes run in each process, so a pass is not a further attempt.
-                if known.role == Role::Test
-                    && known.has_failed()
+                if kept.role == Role::Test
+                    && kept.has_failed()
                     && next.outcome.failed() == Some(false)
                 {
-                    (known.outcome, known.printed) = (Outcome::Flaked, None);
+                    (kept.outcome, kept.printed) = (Outcome::Flaked, None);
                 }
-                let attempts = known.attempts.saturating_add(next.attempts);
-                keep_worse(known, next);
-                known.attempts = attempts;
+                let attempts = kept.attempts.saturating_add(next.attempts);
+                keep_worse(kept, next);
+                kept.attempts = attempts;
             }
             is_retry
         });
@@ -104,7 +105,7 @@ impl Content {
 }
 
 /// Whether a case is one of Ginkgo's. Ginkgo 1 writes no `[It]`.
-pub(crate) fn is_of_ginkgo(class: &str, name: &str) -> bool {
+pub(crate) fn is_ginkgo_case(class: &str, name: &str) -> bool {
     let end = class.as_bytes().last_chunk::<6>();
     name.starts_with("[It] ")
         || name.starts_with("[sig-")
@@ -112,7 +113,7 @@ pub(crate) fn is_of_ginkgo(class: &str, name: &str) -> bool {
 }
 
 /// The test of a case with this class and name.
-pub(crate) fn test(class: &str, name: &str, outcome: Outcome) -> Test {
+pub(crate) fn test_from_case(class: &str, name: &str, outcome: Outcome) -> Test {
     let role = match (class, name) {
         // The steps of kubetest and kubetest2, and those of OpenShift's jobs, which do not say which of them tests.
         ("e2e.go" | "kubetest2", "Test" | "Node Tests") | ("step graph", _) => Role::Runner,
@@ -122,65 +123,68 @@ pub(crate) fn test(class: &str, name: &str, outcome: Outcome) -> Test {
         _ if is_spec(name) => Role::Test,
         _ => Role::Setup,
     };
-    let own = required_name(name);
+    let case_name = required_name(name);
     // The class of a spec is the description of its suite, which JSON reports do not put into names either.
-    if role != Role::Test || class.is_empty() || is_of_ginkgo(class, name) {
-        return Test::new(without_lists(&own).to_owned(), role, outcome);
+    if role != Role::Test || class.is_empty() || is_ginkgo_case(class, name) {
+        return Test::new(without_lists(&case_name).to_owned(), role, outcome);
     }
-    let name = [class, ".", without_lists(&own)].concat();
-    Test { own_name: class.len() + 1, ..Test::new(name, role, outcome) }
+    let name = [class, ".", without_lists(&case_name)].concat();
+    Test { own_name_offset: class.len() + 1, ..Test::new(name, role, outcome) }
 }
 
 /// The tests of a target: those in its JSON reports of Ginkgo, and those in all other files.
-pub(crate) fn join(reported: Vec<Test>, mut tests: Vec<Test>) -> Vec<Test> {
-    if !reported.is_empty() && !tests.is_empty() {
+pub(crate) fn merge_tests(from_reports: Vec<Test>, mut tests: Vec<Test>) -> Vec<Test> {
+    if !from_reports.is_empty() && !tests.is_empty() {
         // A JUnit file beside a report has the same specs, but spells them in another way.
-        let names =
-            BTreeMap::from_iter(reported.iter().map(|test| (TestKey::of(&test.name), &test.name)));
+        let names = BTreeMap::from_iter(
+            from_reports.iter().map(|test| (TestKey::of(&test.name), &test.name)),
+        );
         for test in &mut tests {
             if let Some(name) = names.get(&TestKey::of(&test.name)) {
                 test.name.clone_from(name);
             }
         }
     }
-    tests.splice(..0, reported);
+    tests.splice(..0, from_reports);
     tests.sort_by(|a, b| a.name.cmp(&b.name));
-    tests.dedup_by(|next, known| {
-        let is_same = next.name == known.name;
+    tests.dedup_by(|next, kept| {
+        let is_same = next.name == kept.name;
         if is_same {
-            keep_worse(known, next);
+            keep_worse(kept, next);
         }
         is_same
     });
-    mark_repeats(&mut tests);
+    mark_derived_failures(&mut tests);
     tests
 }
 
-fn keep_worse(known: &mut Test, next: &mut Test) {
-    let lacks_result = known.lacks_result || next.lacks_result;
-    if next.outcome.rank() > known.outcome.rank() {
-        *known = replace(next, Test::new(String::new(), Role::Test, Outcome::Skipped));
+fn keep_worse(kept: &mut Test, next: &mut Test) {
+    let lacks_result = kept.lacks_result || next.lacks_result;
+    if next.outcome.rank() > kept.outcome.rank() {
+        *kept = replace(next, Test::new(String::new(), Role::Test, Outcome::Skipped));
     }
-    known.lacks_result = lacks_result;
+    kept.lacks_result = lacks_result;
 }
 
 /// Marks what fails, or is retried, whenever a test below it is. The tests are sorted by name.
-fn mark_repeats(tests: &mut [Test]) {
-    let is_bad = |test: &&Test| test.outcome.rank() >= Outcome::Flaked.rank();
+fn mark_derived_failures(tests: &mut [Test]) {
+    let failed_or_flaked = |test: &&Test| test.outcome.rank() >= Outcome::Flaked.rank();
     let mut repeats = Vec::new();
-    for test in tests.iter().filter(is_bad) {
-        let above = test.ancestors();
-        let above =
-            above.filter_map(|name| tests.binary_search_by(|test| (*test.name).cmp(name)).ok());
+    for test in tests.iter().filter(failed_or_flaked) {
+        let ancestors = test.ancestors();
+        let ancestors =
+            ancestors.filter_map(|name| tests.binary_search_by(|test| (*test.name).cmp(name)).ok());
         let rank = test.outcome.rank();
-        repeats
-            .extend(above.filter(|at| is_bad(&&tests[*at]) && tests[*at].outcome.rank() <= rank));
+        repeats.extend(ancestors.filter(|index| {
+            failed_or_flaked(&&tests[*index]) && tests[*index].outcome.rank() <= rank
+        }));
     }
     if tests.iter().any(|test| test.role == Role::Test && test.has_failed()) {
-        let is_repeat = |at: &usize| tests[*at].role == Role::Runner && tests[*at].has_failed();
+        let is_repeat =
+            |index: &usize| tests[*index].role == Role::Runner && tests[*index].has_failed();
         repeats.extend((0..tests.len()).filter(is_repeat));
     }
-    for at in repeats {
-        tests[at].role = Role::Repeat;
+    for index in repeats {
+        tests[index].role = Role::Repeat;
     }
 }

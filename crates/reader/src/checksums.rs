@@ -14,22 +14,22 @@ use sha2::{Digest as _, Sha256};
 
 use crate::error::{FileError, ReadError};
 use crate::files::read_small;
-use crate::limits::SUMMARY;
+use crate::limits::MAX_SUMMARY_BYTES;
 
 /// The file with the checksums, in the format of `sha256sum --check`.
-pub const CHECKSUMS: &str = "checksums.sha256";
+pub const CHECKSUMS_FILE: &str = "checksums.sha256";
 
 /// The copy of the record of the `ginkgo` command that has made a run.
-pub const COMMAND: &str = "command.job";
+pub const COMMAND_JOB_FILE: &str = "command.job";
 
 /// Says that a run has ended with an error after its results were written.
-pub const ERROR_MARK: &str = "job.failed";
+pub const ERROR_MARKER_FILE: &str = "job.failed";
 
 /// The checksums of a run.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Checksums {
-    run: PathBuf,
+    run_dir: PathBuf,
     /// The SHA-256 of each file in hex, by its path in the run.
     pub files: BTreeMap<String, String>,
 }
@@ -39,9 +39,9 @@ impl Checksums {
     ///
     /// # Errors
     /// When the list is damaged.
-    pub fn read(run: &Path) -> Result<Self, ReadError> {
-        let path = run.join(CHECKSUMS);
-        let bytes = match path.is_file().then(|| read_small(&path, SUMMARY)) {
+    pub fn read(run_dir: &Path) -> Result<Self, ReadError> {
+        let path = run_dir.join(CHECKSUMS_FILE);
+        let bytes = match path.is_file().then(|| read_small(&path, MAX_SUMMARY_BYTES)) {
             // The run has just been resumed.
             Some(Err(_)) if !path.exists() => Vec::new(),
             bytes => bytes.transpose()?.unwrap_or_default(),
@@ -52,7 +52,7 @@ impl Checksums {
         };
         let files = String::from_utf8_lossy(&bytes).lines().map(entry).collect::<Option<_>>();
         let files = files.ok_or_else(|| ReadError::file(&path, FileError::Checksum))?;
-        Ok(Self { run: run.to_owned(), files })
+        Ok(Self { run_dir: run_dir.to_owned(), files })
     }
 
     /// Compares the wanted files with their checksums. People leave out logs and snapshots to save space, so a file
@@ -60,15 +60,17 @@ impl Checksums {
     ///
     /// # Errors
     /// Names the first file that is damaged or missing.
-    pub fn check(&self, is_wanted: impl Fn(&str) -> bool) -> Result<(), ReadError> {
-        for name in self.files.keys().filter(|name| is_wanted(name)) {
-            let path = self.run.join(name);
+    pub fn check(&self, is_selected: impl Fn(&str) -> bool) -> Result<(), ReadError> {
+        for name in self.files.keys().filter(|name| is_selected(name)) {
+            let path = self.run_dir.join(name);
             match fs::metadata(&path) {
                 Ok(file) if file.is_file() => {
                     let content = File::open(&path).map_err(ReadError::io(&path))?;
                     self.compare(name, content.take(file.len()))?;
                 }
-                _ if is_needed(name) => return Err(ReadError::file(&path, FileError::Missing)),
+                _ if is_essential_file(name) => {
+                    return Err(ReadError::file(&path, FileError::Missing));
+                }
                 _ => {}
             }
         }
@@ -78,7 +80,7 @@ impl Checksums {
     /// Compares the content of a file with its checksum, if it has one.
     pub(crate) fn compare(&self, name: &str, content: impl Read) -> Result<(), ReadError> {
         let Some(expected) = self.files.get(name) else { return Ok(()) };
-        let path = self.run.join(name);
+        let path = self.run_dir.join(name);
         if sha256(content).map_err(ReadError::io(&path))? != *expected {
             return Err(ReadError::file(&path, FileError::Checksum));
         }
@@ -94,16 +96,16 @@ impl fmt::Display for Checksums {
 
 /// Whether a directory is a run by its checksums. Without its summary, it would be taken for another tool's results.
 #[must_use]
-pub fn had_summary(directory: &Path) -> bool {
+pub fn checksums_list_run_json(directory: &Path) -> bool {
     Checksums::read(directory).is_ok_and(|checksums| checksums.files.contains_key(RUN_JSON))
 }
 
 /// A JSON file that a run need not have, unless it has a checksum.
-pub(crate) fn read_json<T: DeserializeOwned>(
-    run: &Path,
+pub(crate) fn read_verified_json<T: DeserializeOwned>(
+    run_dir: &Path,
     name: &str,
 ) -> Result<Option<T>, ReadError> {
-    let (path, checksums) = (run.join(name), Checksums::read(run)?);
+    let (path, checksums) = (run_dir.join(name), Checksums::read(run_dir)?);
     if !path.is_file() {
         return if checksums.files.contains_key(name) {
             Err(ReadError::file(&path, FileError::Missing))
@@ -111,16 +113,16 @@ pub(crate) fn read_json<T: DeserializeOwned>(
             Ok(None)
         };
     }
-    let bytes = read_small(&path, SUMMARY)?;
+    let bytes = read_small(&path, MAX_SUMMARY_BYTES)?;
     checksums.compare(name, &bytes[..])?;
     serde_json::from_slice(&bytes).map_err(|error| ReadError::file(&path, error))
 }
 
 /// Whether a run could pass without this file, or seem to have other tests, and nothing else would show it.
 #[must_use]
-pub fn is_needed(name: &str) -> bool {
+pub fn is_essential_file(name: &str) -> bool {
     let mut in_plugin = name.split('/').skip_while(|part| *part != PLUGINS).skip(2);
-    [RUN_JSON, COMMAND, ERROR_MARK].contains(&name)
+    [RUN_JSON, COMMAND_JOB_FILE, ERROR_MARKER_FILE].contains(&name)
         || in_plugin.next().is_some_and(|part| [PLUGIN_JSON, RESULTS].contains(&part))
 }
 

@@ -46,7 +46,7 @@ pub enum Reason {
 
 /// What files say about their run, apart from the tests.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Stated {
+pub enum ReportedRunStatus {
     /// Nothing.
     #[default]
     Nothing,
@@ -64,37 +64,40 @@ pub enum Stated {
 
 impl End {
     /// The end of a run with these outcomes, each with whether it is that of a test and not of a suite node.
-    pub fn of<'a>(stated: Stated, outcomes: impl IntoIterator<Item = (&'a Outcome, bool)>) -> Self {
+    pub fn of<'a>(
+        status: ReportedRunStatus,
+        outcomes: impl IntoIterator<Item = (&'a Outcome, bool)>,
+    ) -> Self {
         let (mut has_failed, mut has_run) = (false, false);
         for (outcome, is_test) in outcomes {
             has_failed |= outcome.failed() == Some(true);
             has_run |= is_test && outcome.failed().is_some();
         }
-        match stated {
-            Stated::Running => Self::Running,
-            Stated::Incomplete(reason) => Self::Incomplete(reason),
+        match status {
+            ReportedRunStatus::Running => Self::Running,
+            ReportedRunStatus::Incomplete(reason) => Self::Incomplete(reason),
             _ if has_failed => Self::Failed,
             _ if !has_run => Self::Incomplete(Reason::NothingRan),
-            Stated::Failed => Self::Incomplete(Reason::OutsideOfTests(None)),
-            Stated::Passed => Self::Passed,
-            Stated::Nothing => Self::NoFailure,
+            ReportedRunStatus::Failed => Self::Incomplete(Reason::OutsideOfTests(None)),
+            ReportedRunStatus::Passed => Self::Passed,
+            ReportedRunStatus::Nothing => Self::NoFailure,
         }
     }
 }
 
-// === impl Stated ===
+// === impl ReportedRunStatus ===
 
-impl Stated {
+impl ReportedRunStatus {
     /// What the suites in a JSON report of Ginkgo say.
     pub fn of_suites<'a>(suites: impl IntoIterator<Item = &'a SuiteHeader>) -> Self {
-        let of = |suite: &SuiteHeader| {
+        let suite_status = |suite: &SuiteHeader| {
             if suite.suite_succeeded {
                 Self::Passed
             } else {
                 Self::failed(&suite.special_suite_failure_reasons.join(", "))
             }
         };
-        suites.into_iter().map(of).fold(Self::Nothing, Self::and)
+        suites.into_iter().map(suite_status).fold(Self::Nothing, Self::worst)
     }
 
     /// A suite has failed, with these reasons apart from its tests.
@@ -107,8 +110,8 @@ impl Stated {
 
     /// What two files say together: the worse of it.
     #[must_use]
-    pub(crate) fn and(self, other: Self) -> Self {
-        let rank = |stated: &Self| match stated {
+    pub(crate) fn worst(self, other: Self) -> Self {
+        let rank = |status: &Self| match status {
             Self::Nothing => 0,
             Self::Passed => 1,
             Self::Failed => 2,

@@ -8,7 +8,7 @@ use multibeam_conformance::junit::JunitError;
 use multibeam_ginkgo::report::ReportError;
 use multibeam_results::run_json::RunJsonError;
 
-use crate::checksums::CHECKSUMS;
+use crate::checksums::CHECKSUMS_FILE;
 
 /// Why results cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -42,7 +42,7 @@ pub enum ReadError {
     /// A run has only the record of what it was meant to have.
     #[doc(hidden)]
     #[error("run {run} {why}")]
-    NoResults { run: String, why: Absence },
+    NoResults { run: String, why: NoResultsReason },
     /// Something in an archive cannot be read.
     #[doc(hidden)]
     #[error("in {}", path.display())]
@@ -55,7 +55,7 @@ pub enum ReadError {
 /// Why a run has only its `expected.json`.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Absence {
+pub enum NoResultsReason {
     /// It is over, for this reason.
     #[error("did not start: {0}")]
     NotStarted(String),
@@ -101,11 +101,11 @@ pub enum FileError {
     Limit { most: u64, what: &'static str },
     /// It was changed after its run had ended.
     #[error(
-        "it is damaged, by the checksums of its run (hint: if you have changed it yourself, delete {CHECKSUMS})"
+        "it is damaged, by the checksums of its run (hint: if you have changed it yourself, delete {CHECKSUMS_FILE})"
     )]
     Checksum,
     /// It was removed after its run had ended.
-    #[error("it is missing (hint: if you have removed it yourself, delete {CHECKSUMS})")]
+    #[error("it is missing (hint: if you have removed it yourself, delete {CHECKSUMS_FILE})")]
     Missing,
 }
 
@@ -141,7 +141,7 @@ pub enum Warning {
     /// A link looks like a run or its results.
     #[error("{} is left out: links are not followed", path.display())]
     Link { path: PathBuf },
-    /// A directory lies deeper than [`DEPTH`](crate::limits::DEPTH).
+    /// A directory lies deeper than [`MAX_SEARCH_DEPTH`](crate::limits::DEPTH).
     #[error("{} is left out: it is nested too deeply", path.display())]
     Depth { path: PathBuf },
     /// A file lies beside the directories of runs, and in none of them.

@@ -6,46 +6,48 @@ use std::time::UNIX_EPOCH;
 
 use multibeam_files::read_at_most;
 use multibeam_model::Timestamp;
-use multibeam_results::triage::CONFIRMED;
+use multibeam_results::triage::CONFIRM_DIRECTORY;
 
 use crate::error::{FileError, ReadError, Warning};
 use crate::formats::may_be_results;
-use crate::layout::{ARCHIVES, OTHER_ARCHIVES, is_plain_folder, is_run};
-use crate::limits::{DEPTH, FILES};
+use crate::layout::{
+    ARCHIVE_EXTENSIONS, UNSUPPORTED_ARCHIVE_EXTENSIONS, is_generic_dir, is_run_name,
+};
+use crate::limits::{MAX_RUN_FILES, MAX_SEARCH_DEPTH};
 
 /// Whether a file has no bytes, as after an upload that was cut off.
-pub(crate) fn is_empty(path: &Path) -> bool {
+pub(crate) fn is_empty_file(path: &Path) -> bool {
     path.metadata().is_ok_and(|file| file.is_file() && file.len() == 0)
 }
 
-/// Reads a whole file, unless it has more than `most` bytes.
+/// Reads a whole file, unless it has more than `max_bytes` bytes.
 ///
 /// # Errors
 /// When it cannot be read, or is larger.
-pub fn read_small(path: &Path, most: u64) -> Result<Vec<u8>, ReadError> {
+pub fn read_small(path: &Path, max_bytes: u64) -> Result<Vec<u8>, ReadError> {
     let file = File::open(path).map_err(ReadError::io(path))?;
     // A pipe has no length.
     let length = file.metadata().map_err(ReadError::io(path))?.len();
-    let bytes = if length <= most { read_at_most(file, most) } else { Ok(None) };
-    let too_large = || ReadError::file(path, FileError::Limit { most, what: "bytes" });
+    let bytes = if length <= max_bytes { read_at_most(file, max_bytes) } else { Ok(None) };
+    let too_large = || ReadError::file(path, FileError::Limit { most: max_bytes, what: "bytes" });
     bytes.map_err(ReadError::io(path))?.ok_or_else(too_large)
 }
 
 /// When a file or directory was changed.
-pub(crate) fn changed(path: &Path) -> Option<Timestamp> {
-    let since = fs::metadata(path).ok()?.modified().ok()?.duration_since(UNIX_EPOCH).ok()?;
-    i64::try_from(since.as_nanos()).ok().map(Timestamp)
+pub(crate) fn modification_time(path: &Path) -> Option<Timestamp> {
+    let since_epoch = fs::metadata(path).ok()?.modified().ok()?.duration_since(UNIX_EPOCH).ok()?;
+    i64::try_from(since_epoch.as_nanos()).ok().map(Timestamp)
 }
 
 /// The last part of a path.
-pub(crate) fn name(path: &Path) -> std::borrow::Cow<'_, str> {
+pub(crate) fn file_name_lossy(path: &Path) -> std::borrow::Cow<'_, str> {
     path.file_name().unwrap_or_default().to_string_lossy()
 }
 
 /// Whether a file or directory is passed over: what is hidden, Sonobuoy's copies of what its plugins print, and the
 /// logs of specs that ran again.
-pub(crate) fn is_passed_over(name: &str) -> bool {
-    name.starts_with('.') && !is_plain_folder(name) || ["podlogs", CONFIRMED].contains(&name)
+pub(crate) fn is_ignored_entry(name: &str) -> bool {
+    name.starts_with('.') && !is_generic_dir(name) || ["podlogs", CONFIRM_DIRECTORY].contains(&name)
 }
 
 /// What a directory has, each by name.
@@ -56,11 +58,11 @@ pub(crate) struct Listing {
     pub(crate) archives: Vec<PathBuf>,
     pub(crate) directories: Vec<PathBuf>,
     /// Whether it has anything at all.
-    pub(crate) is_used: bool,
+    pub(crate) has_entries: bool,
 }
 
 /// Lists a directory at this depth.
-pub(crate) fn list(
+pub(crate) fn list_directory(
     directory: &Path,
     depth: usize,
     warnings: &mut Vec<Warning>,
@@ -69,19 +71,21 @@ pub(crate) fn list(
     for entry in fs::read_dir(directory).map_err(ReadError::io(directory))? {
         let entry = entry.map_err(ReadError::io(directory))?;
         let path = entry.path();
-        let name = name(&path);
-        if is_passed_over(&name) {
+        let name = file_name_lossy(&path);
+        if is_ignored_entry(&name) {
             continue;
         }
-        listing.is_used = true;
+        listing.has_entries = true;
         let kind = entry.file_type().map_err(ReadError::io(&path))?;
-        let is_archive = ARCHIVES.iter().any(|ending| name.ends_with(ending))
-            || OTHER_ARCHIVES.iter().any(|ending| name.strip_suffix(ending).is_some_and(is_run));
+        let is_archive = ARCHIVE_EXTENSIONS.iter().any(|extension| name.ends_with(extension))
+            || UNSUPPORTED_ARCHIVE_EXTENSIONS
+                .iter()
+                .any(|extension| name.strip_suffix(extension).is_some_and(is_run_name));
         if kind.is_symlink() {
-            if name.ends_with(".xml") || is_archive || is_plain_folder(&name) || is_run(&name) {
+            if name.ends_with(".xml") || is_archive || is_generic_dir(&name) || is_run_name(&name) {
                 warnings.push(Warning::Link { path });
             }
-        } else if kind.is_dir() && depth >= DEPTH {
+        } else if kind.is_dir() && depth >= MAX_SEARCH_DEPTH {
             warnings.push(Warning::Depth { path });
         } else if kind.is_dir() {
             listing.directories.push(path);
@@ -98,15 +102,18 @@ pub(crate) fn list(
 }
 
 /// The files in a listed directory and below it that may be results, by path.
-pub(crate) fn below(top: Listing, warnings: &mut Vec<Warning>) -> Result<Vec<PathBuf>, ReadError> {
+pub(crate) fn result_files_under(
+    top: Listing,
+    warnings: &mut Vec<Warning>,
+) -> Result<Vec<PathBuf>, ReadError> {
     let mut files = top.files;
-    let mut open = Vec::from_iter(top.directories.into_iter().map(|path| (path, 1)));
-    while let Some((directory, depth)) = open.pop() {
-        let listing = list(&directory, depth, warnings)?;
+    let mut pending = Vec::from_iter(top.directories.into_iter().map(|path| (path, 1)));
+    while let Some((directory, depth)) = pending.pop() {
+        let listing = list_directory(&directory, depth, warnings)?;
         files.extend(listing.files);
-        open.extend(listing.directories.into_iter().map(|path| (path, depth + 1)));
-        if files.len() > FILES {
-            let limit = FileError::Limit { most: FILES as u64, what: "files in a run" };
+        pending.extend(listing.directories.into_iter().map(|path| (path, depth + 1)));
+        if files.len() > MAX_RUN_FILES {
+            let limit = FileError::Limit { most: MAX_RUN_FILES as u64, what: "files in a run" };
             return Err(ReadError::file(&directory, limit));
         }
     }

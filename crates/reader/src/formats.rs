@@ -18,10 +18,10 @@ use multibeam_files::read_head;
 use multibeam_results::layout::{LOG, REPORT};
 
 /// How many bytes tell the format.
-const HEAD: u64 = 16 << 10;
+const HEAD_BYTES: u64 = 16 << 10;
 
 /// How many bytes tell the format if Go lists the modules that it downloads before its first event.
-const LONG_HEAD: u64 = 1 << 20;
+const LONG_HEAD_BYTES: u64 = 1 << 20;
 
 /// What a file is.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,54 +32,55 @@ pub(crate) enum Format {
     /// `e2e.log`
     Log,
     /// Prow's `started.json`
-    Started,
+    ProwStarted,
     /// Prow's `finished.json`
-    Finished,
+    ProwFinished,
     /// Results that are not read: the name of their format, or their root element.
-    Other(String),
+    Unsupported(String),
     /// The JSON report of this tool. It is not read, and mostly repeats a JUnit file.
-    Json(&'static str),
+    UnsupportedJson(&'static str),
     Unrelated,
 }
 
 /// Whether a file with this name is looked at.
 pub(crate) fn may_be_results(name: &str) -> bool {
-    let ending = name.rsplit_once('.').map_or("", |(_, ending)| ending);
-    let endings = ["xml", "json", "jsonl", "ndjson", "out", "log", "txt", "trx", "tap"];
-    endings.iter().any(|known| known.eq_ignore_ascii_case(ending)) || is_packed_junit(name)
+    let extension = name.rsplit_once('.').map_or("", |(_, extension)| extension);
+    let extensions = ["xml", "json", "jsonl", "ndjson", "out", "log", "txt", "trx", "tap"];
+    extensions.iter().any(|candidate| candidate.eq_ignore_ascii_case(extension))
+        || is_gzipped_junit(name)
 }
 
-fn is_packed_junit(name: &str) -> bool {
+fn is_gzipped_junit(name: &str) -> bool {
     name.starts_with("junit") && name.ends_with(".xml.gz")
 }
 
 /// Whether only results have this name, so that other content is damage.
-pub(crate) fn is_always_results(name: &str) -> bool {
+pub(crate) fn is_reserved_result_name(name: &str) -> bool {
     let is_junit = name == "junit.xml" || name.starts_with("junit_") || name.starts_with("TEST-");
     is_junit && name.ends_with(".xml") || name == LOG
 }
 
 /// Whether test jobs of Kubernetes use this name.
-pub(crate) fn is_usual_name(name: &str) -> bool {
+pub(crate) fn is_kubernetes_result_name(name: &str) -> bool {
     name.starts_with("junit") && name.ends_with(".xml") || ["test.xml", LOG].contains(&name)
 }
 
 /// The format of a file, and its content in UTF-8. A file that the user has named is taken for what its ending says.
-pub(crate) fn open<R: Read>(
+pub(crate) fn detect_and_decode<R: Read>(
     name: &str,
-    is_named: bool,
+    is_named_by_user: bool,
     input: R,
 ) -> io::Result<(Format, impl BufRead + use<R>)> {
     let mut input =
         DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(input);
-    let mut head = read_head(&mut input, HEAD)?;
+    let mut head = read_head(&mut input, HEAD_BYTES)?;
     let is_download = |line: &str| line.starts_with("go: ");
     if String::from_utf8_lossy(&head).lines().nth_back(1).is_some_and(is_download) {
-        head.extend(read_head(&mut input, LONG_HEAD - HEAD)?);
+        head.extend(read_head(&mut input, LONG_HEAD_BYTES - HEAD_BYTES)?);
     }
-    let format = format(
+    let format = detect_format(
         &name.to_ascii_lowercase(),
-        is_named || is_always_results(name),
+        is_named_by_user || is_reserved_result_name(name),
         &String::from_utf8_lossy(&head),
     );
     // The encoding that it declares is not the one that it has by now.
@@ -91,7 +92,7 @@ pub(crate) fn open<R: Read>(
     Ok((format, BufReader::new(Cursor::new(head).chain(input))))
 }
 
-fn format(name: &str, is_meant: bool, head: &str) -> Format {
+fn detect_format(name: &str, expects_results: bool, head: &str) -> Format {
     let head = head.trim_start();
     let is_event = |line: &str| line.starts_with('{') && go::is_event(line);
     let is_report = head.starts_with('[')
@@ -99,32 +100,36 @@ fn format(name: &str, is_meant: bool, head: &str) -> Format {
             .iter()
             .any(|key| head.contains(key));
     match name {
-        "started.json" => Format::Started,
-        "finished.json" => Format::Finished,
-        _ if name.ends_with(".trx") => Format::Other("TRX".to_owned()),
-        _ if name.ends_with(".tap") => Format::Other("TAP".to_owned()),
-        _ if is_packed_junit(name) => Format::Other("gzip".to_owned()),
-        _ if name.ends_with(".xml") || is_meant && head.starts_with('<') => match root(head) {
-            Some("testsuites" | "testsuite") => Format::Junit,
-            _ if is_meant => Format::Junit,
-            Some(root) if has_other_results(root, head) => Format::Other(format!("<{root}>")),
-            None if ["junit", "test", "result", "report"]
-                .iter()
-                .any(|word| name.contains(word)) =>
-            {
-                Format::Junit
+        "started.json" => Format::ProwStarted,
+        "finished.json" => Format::ProwFinished,
+        _ if name.ends_with(".trx") => Format::Unsupported("TRX".to_owned()),
+        _ if name.ends_with(".tap") => Format::Unsupported("TAP".to_owned()),
+        _ if is_gzipped_junit(name) => Format::Unsupported("gzip".to_owned()),
+        _ if name.ends_with(".xml") || expects_results && head.starts_with('<') => {
+            match root_element(head) {
+                Some("testsuites" | "testsuite") => Format::Junit,
+                _ if expects_results => Format::Junit,
+                Some(root) if has_other_results(root, head) => {
+                    Format::Unsupported(format!("<{root}>"))
+                }
+                None if ["junit", "test", "result", "report"]
+                    .iter()
+                    .any(|word| name.contains(word)) =>
+                {
+                    Format::Junit
+                }
+                _ => Format::Unrelated,
             }
-            _ => Format::Unrelated,
-        },
+        }
         _ if is_report => Format::Ginkgo,
         _ if head.lines().any(is_event) => Format::Go,
         LOG => Format::Log,
         _ if name.ends_with(".json")
-            && let Some(tool) = other_json(head) =>
+            && let Some(tool) = unsupported_json_tool(head) =>
         {
-            Format::Json(tool)
+            Format::UnsupportedJson(tool)
         }
-        _ if name.ends_with(".json") && is_meant
+        _ if name.ends_with(".json") && expects_results
             || name == REPORT && matches!(head.trim_end(), "" | "[" | "[{") =>
         {
             Format::Ginkgo
@@ -134,7 +139,7 @@ fn format(name: &str, is_meant: bool, head: &str) -> Format {
 }
 
 /// The tool whose JSON report begins like this.
-fn other_json(head: &str) -> Option<&'static str> {
+fn unsupported_json_tool(head: &str) -> Option<&'static str> {
     const KEYS: [(&str, [&str; 3]); 5] = [
         ("Jest or Vitest", ["numFailedTests", "numPassedTests", "numTotalTestSuites"]),
         ("Mocha", ["stats", "passes", "failures"]),
@@ -142,9 +147,9 @@ fn other_json(head: &str) -> Option<&'static str> {
         ("pytest", ["exitcode", "summary", "collected"]),
         ("a CTRF reporter", ["results", "tool", "pending"]),
     ];
-    let has = |key: &&str| head.contains(&format!("\"{key}\":"));
-    let found = KEYS.iter().find(|(_, keys)| head.starts_with('{') && keys.iter().all(has));
-    found.map(|(tool, _)| *tool)
+    let has_key = |key: &&str| head.contains(&format!("\"{key}\":"));
+    let matched = KEYS.iter().find(|(_, keys)| head.starts_with('{') && keys.iter().all(has_key));
+    matched.map(|(tool, _)| *tool)
 }
 
 /// Whether XML with another root than JUnit's has results of tests, and not settings with the same elements.
@@ -168,7 +173,7 @@ fn has_other_results(root: &str, head: &str) -> bool {
 }
 
 /// The name of the first element, without its prefix; `None` if the text has none, or ends within it.
-fn root(mut text: &str) -> Option<&str> {
+fn root_element(mut text: &str) -> Option<&str> {
     loop {
         text = text.split_once('<')?.1;
         if let Some(comment) = text.strip_prefix("!--") {

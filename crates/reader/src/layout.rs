@@ -5,21 +5,21 @@ use std::path::{Path, PathBuf};
 use crate::time;
 
 /// The words of which the names of folders are made that only hold results, such as `_artifacts` or `test-results`.
-const FOLDER_WORDS: &str = "artifact artifacts build failsafe ginkgo junit log logs out output outputs report \
+const GENERIC_DIR_WORDS: &str = "artifact artifacts build failsafe ginkgo junit log logs out output outputs report \
     reports result results surefire target test testlogs testresults tests xml";
 
 /// The words before the number of a run.
 const RUN_WORDS: &str = "attempt build ci day job night nightly pipeline run week";
 
 /// The endings of archives.
-pub(crate) const ARCHIVES: [&str; 5] = [".tar.gz", ".tgz", ".tar", ".tar.zst", ".zip"];
+pub(crate) const ARCHIVE_EXTENSIONS: [&str; 5] = [".tar.gz", ".tgz", ".tar", ".tar.zst", ".zip"];
 
 /// Archives that cannot be read. One that is named like a run counts as a broken run.
-pub(crate) const OTHER_ARCHIVES: [&str; 3] = [".tar.xz", ".tar.bz2", ".7z"];
+pub(crate) const UNSUPPORTED_ARCHIVE_EXTENSIONS: [&str; 3] = [".tar.xz", ".tar.bz2", ".7z"];
 
 /// The run and the target of some results.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Names {
+pub(crate) struct InferredNames {
     /// The directory or file that has all results of this target in this run.
     pub(crate) path: PathBuf,
     pub(crate) run: String,
@@ -31,57 +31,76 @@ pub(crate) struct Names {
 /// The names for a directory with results, an archive, or a file that is a run. `root` is where the search began.
 ///
 /// The layout is `TARGET/RUN` or `RUN/TARGET`. Folders such as `artifacts` below them do not count.
-pub(crate) fn names(path: &Path, root: &Path) -> Names {
-    let above: Vec<&Path> = path.ancestors().collect();
-    let name = |at: usize| stem(above.get(at).copied().unwrap_or(Path::new("")));
-    let is_plain = |at: usize| {
-        let own = name(at);
-        is_plain_folder(&own) || own.contains("_sonobuoy_") && is_run(&name(at + 1))
+pub(crate) fn infer_names(path: &Path, root: &Path) -> InferredNames {
+    let ancestors: Vec<&Path> = path.ancestors().collect();
+    let name = |level: usize| {
+        name_without_extension(ancestors.get(level).copied().unwrap_or(Path::new("")))
     };
-    let inside =
-        above.iter().take_while(|folder| folder.starts_with(root)).count().saturating_sub(1);
-    let last = (0..above.len()).find(|at| !is_plain(*at)).unwrap_or_default();
+    let is_generic = |level: usize| {
+        let component = name(level);
+        is_generic_dir(&component)
+            || component.contains("_sonobuoy_") && is_run_name(&name(level + 1))
+    };
+    let root_level = ancestors
+        .iter()
+        .take_while(|directory| directory.starts_with(root))
+        .count()
+        .saturating_sub(1);
+    let deepest_named = (0..ancestors.len()).find(|level| !is_generic(*level)).unwrap_or_default();
     // Names above the root say little: only the last two count.
-    let run = (last..inside.max(last + 2)).find(|at| is_run(&name(*at)));
+    let run_level =
+        (deepest_named..root_level.max(deepest_named + 2)).find(|level| is_run_name(&name(*level)));
     // In `2026-12-01/job-1`, both could be the run.
-    let begins_with_digit = |at| name(at).starts_with(|c: char| c.is_ascii_digit());
-    let is_above = begins_with_digit(last + 1) && !begins_with_digit(last);
-    let run =
-        if is_above && (run.is_none() || is_run(&name(last + 1))) { Some(last + 1) } else { run };
-    let run = run.unwrap_or(last.min(inside));
-    let below = Vec::from_iter((last..run).rev().filter(|at| !is_plain(*at)).map(name));
-    let (target, job) = if below.is_empty() {
-        (name(run + 1), None)
+    let starts_with_digit = |level| name(level).starts_with(|c: char| c.is_ascii_digit());
+    let parent_may_be_run =
+        starts_with_digit(deepest_named + 1) && !starts_with_digit(deepest_named);
+    let run_level =
+        if parent_may_be_run && (run_level.is_none() || is_run_name(&name(deepest_named + 1))) {
+            Some(deepest_named + 1)
+        } else {
+            run_level
+        };
+    let run_level = run_level.unwrap_or(deepest_named.min(root_level));
+    let target_parts = Vec::from_iter(
+        (deepest_named..run_level).rev().filter(|level| !is_generic(*level)).map(name),
+    );
+    let (target, job) = if target_parts.is_empty() {
+        (name(run_level + 1), None)
     } else {
-        (below.join("/"), Some(name(run + 1)))
+        (target_parts.join("/"), Some(name(run_level + 1)))
     };
-    Names { path: above[last.min(inside)].to_owned(), run: name(run), target, job }
+    InferredNames {
+        path: ancestors[deepest_named.min(root_level)].to_owned(),
+        run: name(run_level),
+        target,
+        job,
+    }
 }
 
 /// The last part of a path, without the ending of a file.
-pub(crate) fn stem(path: &Path) -> String {
+pub(crate) fn name_without_extension(path: &Path) -> String {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let mut endings = ARCHIVES
+    let mut extensions = ARCHIVE_EXTENSIONS
         .iter()
-        .chain(&OTHER_ARCHIVES)
+        .chain(&UNSUPPORTED_ARCHIVE_EXTENSIONS)
         .chain(&[".xml", ".json", ".jsonl", ".ndjson", ".out", ".log", ".txt"]);
-    endings.find_map(|ending| name.strip_suffix(ending)).unwrap_or(&name).to_owned()
+    extensions.find_map(|extension| name.strip_suffix(extension)).unwrap_or(&name).to_owned()
 }
 
 /// Whether a folder is named after what it holds, and not after a run or a target.
-pub(crate) fn is_plain_folder(name: &str) -> bool {
+pub(crate) fn is_generic_dir(name: &str) -> bool {
     let mut words = name.split(['-', '_', '.', ' ']).filter(|word| !word.is_empty()).peekable();
-    words.peek().is_some() && words.all(|word| is_among(FOLDER_WORDS, word))
+    words.peek().is_some() && words.all(|word| is_among(GENERIC_DIR_WORDS, word))
 }
 
 /// Whether `name` is the name of a run: a number, a date, a commit, or something like `run-7`. `1.36` is a release.
-pub(crate) fn is_run(name: &str) -> bool {
+pub(crate) fn is_run_name(name: &str) -> bool {
     let Some(digit) = name.find(|c: char| c.is_ascii_digit()) else { return false };
     let (before, rest) = name.split_at(digit);
     let is_release = rest.trim_start_matches(|c: char| c.is_ascii_digit()).starts_with('.');
     let word = before.rsplit(|c: char| !c.is_alphabetic()).find(|word| !word.is_empty());
     let is_numbered = !is_release && word.is_none_or(|word| is_among(RUN_WORDS, word));
-    is_numbered || is_commit(name) || time::in_name(name).is_some()
+    is_numbered || is_commit(name) || time::parse_from_name(name).is_some()
 }
 
 /// Whether `name` is the hash of a commit, or its beginning.
@@ -118,14 +137,17 @@ mod tests {
             ("job/monday/artifacts", "monday", "job"),
             ("a/b", "b", "a"),
         ] {
-            let found = names(&Path::new("/root").join(path), Path::new("/root"));
-            assert_eq!((&*found.run, &*found.target), (run, target), "{path}");
+            let actual = infer_names(&Path::new("/root").join(path), Path::new("/root"));
+            assert_eq!((&*actual.run, &*actual.target), (run, target), "{path}");
         }
         for (path, run, target) in
             [("/job/7/artifacts", "7", "job"), ("/a/results", "results", "a"), ("/", "", "")]
         {
-            let found = names(Path::new(path), Path::new(path));
-            assert_eq!((&*found.run, &*found.target, &*found.path), (run, target, Path::new(path)));
+            let actual = infer_names(Path::new(path), Path::new(path));
+            assert_eq!(
+                (&*actual.run, &*actual.target, &*actual.path),
+                (run, target, Path::new(path))
+            );
         }
     }
 }

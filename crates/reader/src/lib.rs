@@ -3,7 +3,7 @@
 //! ```no_run
 //! # fn main() -> Result<(), multibeam_reader::ReadError> {
 //! # let now = multibeam_model::Timestamp(0);
-//! let run = multibeam_reader::read("results/sonobuoy.tar.gz".as_ref(), now)?.whole()?;
+//! let run = multibeam_reader::read("results/sonobuoy.tar.gz".as_ref(), now)?.require_readable()?;
 //! for target in &run.targets {
 //!     println!("{}: {:?}", target.name, target.end);
 //!     for test in target.tests.iter().filter(|test| test.has_failed()) {
@@ -15,7 +15,7 @@
 //!
 //! [`read`] takes the path of one run: a run of Multibeam, a Sonobuoy archive, a folder of Hydrophone or Prow, or a
 //! single file of JUnit, of Ginkgo's JSON, or of `go test -json`. [`find`] takes a tree of many runs, and gives a
-//! [`Place`] for each. Both lead to a [`Run`], which has a [`TargetRun`] for each target, and these have the [`Test`]s.
+//! [`RunLocation`] for each. Both lead to a [`Run`], which has a [`TargetRun`] for each target, and these have the [`Test`]s.
 //!
 //! Every judgement is made in one place, so that all who show results agree:
 //!
@@ -40,6 +40,7 @@ mod cases;
 #[doc(hidden)]
 pub mod checksums;
 mod collect;
+mod compat;
 mod context;
 mod end;
 mod error;
@@ -47,12 +48,12 @@ mod files;
 pub mod formats;
 mod layout;
 pub mod limits;
+mod location;
 mod model;
 pub mod order;
 mod outcome;
 pub mod outcomes;
 pub mod own;
-mod place;
 pub mod plugins;
 #[doc(hidden)]
 pub mod recorded;
@@ -70,12 +71,14 @@ mod tests;
 
 pub use archive::archive_files;
 pub use collect::SpecObserver;
-pub use end::{End, Reason, Stated};
+pub use end::{End, Reason, ReportedRunStatus};
 pub use error::{FileError, ReadError, Warning};
 pub use files::read_small;
+pub use location::{RunLocation, RunLocationKind, read, read_observed};
 pub use model::{Role, Run, TargetRun, Test, comparable};
 pub use outcome::Outcome;
 pub use own::RunResults;
-pub use place::{Place, PlaceKind, read, read_observed};
-pub use search::{Found, find};
+pub use search::{DiscoveredRuns, find};
 pub use sonobuoy::sonobuoy_results;
+
+pub use crate::compat::root_names::*;

@@ -1,31 +1,33 @@
 //! How much is accepted. Archives and XML have [the limits of `verify`](multibeam_conformance::limits) besides.
 
+pub use crate::compat::limits_names::*;
+
 /// Bytes of a `run.json` or `timeline.json`.
-pub const SUMMARY: u64 = 64 << 20;
+pub const MAX_SUMMARY_BYTES: u64 = 64 << 20;
 
 /// Bytes of a `started.json` or `finished.json`.
-pub const BUILD_FILE: u64 = 4 << 20;
+pub const MAX_BUILD_FILE_BYTES: u64 = 4 << 20;
 
 /// Bytes of a plugin's file in Sonobuoy's own format.
-pub const MANUAL: u64 = 64 << 20;
+pub const MAX_MANUAL_FILE_BYTES: u64 = 64 << 20;
 
 /// YAML nodes of a plugin's file in Sonobuoy's own format.
 pub const MANUAL_NODES: usize = 2_000_000;
 
 /// Test cases in all files of a run.
-pub const CASES: usize = 1_000_000;
+pub const MAX_RUN_CASES: usize = 1_000_000;
 
 /// Bytes of the names, messages, and output of all test cases of a run.
-pub const CASE_BYTES: usize = 256 << 20;
+pub const MAX_TOTAL_CASE_BYTES: usize = 256 << 20;
 
 /// Bytes of a line of `go test -json`.
-pub const LINE: usize = 4 << 20;
+pub const MAX_EVENT_LINE_BYTES: usize = 4 << 20;
 
 /// Files of a run that may be results, and all files of a zip archive.
-pub const FILES: usize = 100_000;
+pub const MAX_RUN_FILES: usize = 100_000;
 
 /// Levels of directories that are searched.
-pub const DEPTH: usize = 24;
+pub const MAX_SEARCH_DEPTH: usize = 24;
 
 /// Earlier runs that tell since when a spec fails.
 pub const EARLIER_RUNS: usize = 10;
@@ -34,10 +36,10 @@ pub const EARLIER_RUNS: usize = 10;
 pub const EARLIER_BYTES: u64 = 512 << 20;
 
 /// Bytes of the names of all specs of a run, with those that did not run. Beyond it, no spec counts as left out.
-pub(crate) const ROSTER_BYTES: usize = 128 << 20;
+pub(crate) const MAX_ROSTER_BYTES: usize = 128 << 20;
 
 /// Bytes that are kept of the reason why a spec skipped itself.
-pub(crate) const SKIP_REASON: usize = 300;
+pub(crate) const MAX_SKIP_REASON_BYTES: usize = 300;
 
 /// Bytes of a `context.json`.
-pub(crate) const CONTEXT: u64 = 4 << 20;
+pub(crate) const MAX_CONTEXT_BYTES: u64 = 4 << 20;

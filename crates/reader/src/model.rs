@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use multibeam_conformance::junit::Printed;
+use multibeam_conformance::junit::FailedCaseText;
 use multibeam_ginkgo::report::SuiteHeader;
 use multibeam_model::Timestamp;
 
@@ -12,7 +12,7 @@ use crate::error::{ReadError, Warning};
 use crate::order::{self, Slot};
 use crate::outcome::Outcome;
 use crate::outcomes::{self};
-use crate::recorded::Recorded;
+use crate::recorded::TargetRunMetadata;
 use crate::roster::Roster;
 
 /// A run.
@@ -69,7 +69,7 @@ pub struct TargetRun {
     pub roster: Roster,
     /// What its run has recorded for a gate.
     #[doc(hidden)]
-    pub recorded: Option<Recorded>,
+    pub recorded: Option<TargetRunMetadata>,
 }
 
 /// A test in a run of a target.
@@ -91,14 +91,14 @@ pub struct Test {
     /// What stands in the place of its duration, if that is not understood.
     pub unread_time: Option<Box<str>>,
     /// The text of its failure and its output, if it failed and the file has them beside the message.
-    pub printed: Option<Box<Printed>>,
+    pub printed: Option<Box<FailedCaseText>>,
     /// Its line in its file, from 1.
     pub line: Option<u64>,
     /// Whether it, or a spec with the same name, was kept from running.
     #[doc(hidden)]
     pub lacks_result: bool,
     /// Where its own name begins in `name`.
-    pub(crate) own_name: usize,
+    pub(crate) own_name_offset: usize,
 }
 
 /// What a [`Test`] is.
@@ -122,7 +122,7 @@ impl Run {
     ///
     /// # Errors
     /// The first of its [`errors`](Self::errors).
-    pub fn whole(mut self) -> Result<Self, ReadError> {
+    pub fn require_readable(mut self) -> Result<Self, ReadError> {
         if self.errors.is_empty() { Ok(self) } else { Err(self.errors.swap_remove(0)) }
     }
 }
@@ -137,12 +137,12 @@ pub fn comparable(runs: Vec<Run>) -> Vec<outcomes::Run> {
         written: run.written,
     });
     let times = order::times(&Vec::from_iter(slots));
-    let of = |(run, placed): (Run, order::Placed)| outcomes::Run {
+    let to_outcomes = |(run, run_time): (Run, order::RunSortTime)| outcomes::Run {
         id: run.id,
-        started: placed.time.0,
+        started: run_time.time.0,
         targets: run.targets.into_iter().map(TargetRun::into_outcomes).collect(),
     };
-    runs.into_iter().zip(times).map(of).collect()
+    runs.into_iter().zip(times).map(to_outcomes).collect()
 }
 
 // === impl TargetRun ===
@@ -151,7 +151,7 @@ impl TargetRun {
     /// Whether it shows which tests were not selected, and which are gone.
     #[doc(hidden)]
     #[must_use]
-    pub fn is_whole(&self) -> bool {
+    pub fn is_complete(&self) -> bool {
         let has_run = |test: &Test| test.role == Role::Test && test.outcome.failed().is_some();
         !matches!(self.end, End::Running | End::Incomplete(_))
             && !self.may_hide_specs
@@ -193,14 +193,14 @@ impl Test {
             printed: None,
             line: None,
             lacks_result: false,
-            own_name: 0,
+            own_name_offset: 0,
         }
     }
 
     /// The test's name without its class or package.
     #[must_use]
     pub fn own_name(&self) -> &str {
-        self.name.get(self.own_name..).unwrap_or(&self.name)
+        self.name.get(self.own_name_offset..).unwrap_or(&self.name)
     }
 
     /// The name of the test above it, if it is a subtest of Go.
@@ -211,12 +211,13 @@ impl Test {
 
     /// The names of all tests above it, the nearest first.
     pub(crate) fn ancestors(&self) -> impl Iterator<Item = &str> {
-        let own = self.own_name();
+        let short_name = self.own_name();
         // Elsewhere a slash is just text, as in `GET /users`.
-        let is_go = ["Test", "Fuzz", "Benchmark"].iter().any(|start| own.starts_with(start))
-            && !own.contains(' ');
-        let slashes = if is_go { own } else { "" }.rmatch_indices('/');
-        slashes.map(|(at, _)| &self.name[..self.name.len() - own.len() + at])
+        let is_go =
+            ["Test", "Fuzz", "Benchmark"].iter().any(|prefix| short_name.starts_with(prefix))
+                && !short_name.contains(' ');
+        let slashes = if is_go { short_name } else { "" }.rmatch_indices('/');
+        slashes.map(|(at, _)| &self.name[..self.name.len() - short_name.len() + at])
     }
 
     /// Whether the test failed, and that counts.

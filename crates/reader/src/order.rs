@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use multibeam_model::Timestamp;
 
+pub use crate::compat::order_names::*;
 use crate::layout::is_commit;
 use crate::time;
 
@@ -25,7 +26,7 @@ pub struct Slot<'a> {
 
 /// The place of a run in time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Placed {
+pub struct RunSortTime {
     /// When it started, or a time that puts it in the right order.
     pub time: Timestamp,
     /// Whether nothing but the time of its folder says so.
@@ -34,42 +35,45 @@ pub struct Placed {
 
 /// A time for each of these runs.
 #[must_use]
-pub fn times(slots: &[Slot<'_>]) -> Vec<Placed> {
-    let first = |slot: &Slot<'_>| {
+pub fn times(slots: &[Slot<'_>]) -> Vec<RunSortTime> {
+    let initial_time = |slot: &Slot<'_>| {
         // No run was written before it began.
-        let is_past =
-            |at: &Timestamp| slot.written.is_none_or(|written| at.0 - time::AHEAD < written.0);
-        let known = slot.started.or_else(|| time::in_name(slot.run).filter(is_past));
-        let is_guess = known.is_none() && numbers(slot.run).is_empty();
-        Placed { time: known.or(slot.written).unwrap_or(Timestamp(0)), is_guess }
+        let is_past = |at: &Timestamp| {
+            slot.written.is_none_or(|written| at.0 - time::TIME_ZONE_TOLERANCE < written.0)
+        };
+        let start_time = slot.started.or_else(|| time::parse_from_name(slot.run).filter(is_past));
+        let is_guess = start_time.is_none() && numbers(slot.run).is_empty();
+        RunSortTime { time: start_time.or(slot.written).unwrap_or(Timestamp(0)), is_guess }
     };
-    let mut placed: Vec<Placed> = slots.iter().map(first).collect();
+    let mut sort_times: Vec<RunSortTime> = slots.iter().map(initial_time).collect();
     // A date and a number cannot be compared.
-    let mut alike: BTreeMap<(&str, usize), Vec<_>> = BTreeMap::new();
+    let mut comparable_runs: BTreeMap<(&str, usize), Vec<_>> = BTreeMap::new();
     for (at, slot) in slots.iter().enumerate() {
         let numbers = numbers(slot.run);
         if !numbers.is_empty() {
-            let runs = alike.entry((slot.target, numbers.len())).or_default();
-            runs.push((numbers, placed[at].time.0, at));
+            let runs = comparable_runs.entry((slot.target, numbers.len())).or_default();
+            runs.push((numbers, sort_times[at].time.0, at));
         }
     }
-    for mut runs in alike.into_values() {
+    for mut runs in comparable_runs.into_values() {
         runs.sort();
-        let (mut before, mut after) = (i64::MIN, i64::MAX);
+        let (mut latest_preceding, mut earliest_following) = (i64::MIN, i64::MAX);
         for &(.., at) in &runs {
             if slots[at].started.is_none() {
-                placed[at].time.0 = placed[at].time.0.max(before.saturating_add(1));
+                sort_times[at].time.0 =
+                    sort_times[at].time.0.max(latest_preceding.saturating_add(1));
             }
-            before = before.max(placed[at].time.0);
+            latest_preceding = latest_preceding.max(sort_times[at].time.0);
         }
         for &(.., at) in runs.iter().rev() {
             if slots[at].started.is_none() {
-                placed[at].time.0 = placed[at].time.0.min(after.saturating_sub(1));
+                sort_times[at].time.0 =
+                    sort_times[at].time.0.min(earliest_following.saturating_sub(1));
             }
-            after = after.min(placed[at].time.0);
+            earliest_following = earliest_following.min(sort_times[at].time.0);
         }
     }
-    placed
+    sort_times
 }
 
 /// What runs are sorted by, the oldest first: their time in nanoseconds, and then their name, with 9 before 10.
@@ -104,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn files_decide_then_names_then_folders() {
+    fn start_times_take_precedence_over_names_and_modification_times() {
         assert_eq!(sorted(&[("1", Some(20), 0), ("2", Some(10), 0)]), ["2", "1"]);
         assert_eq!(sorted(&[("10", Some(5), 0), ("9", Some(5), 0)]), ["9", "10"]);
         assert_eq!(

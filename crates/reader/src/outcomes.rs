@@ -8,7 +8,7 @@ use multibeam_model::spec_text::squeeze;
 use multibeam_results::run_json::{RunJson, TargetJson, timestamp};
 use multibeam_results::summary::Interruption;
 
-use crate::end::{End, Stated};
+use crate::end::{End, ReportedRunStatus};
 pub use crate::outcome::Outcome;
 
 /// A run.
@@ -47,14 +47,15 @@ pub fn lost_specs(target: &TargetJson) -> BTreeSet<String> {
 }
 
 /// After a stop or a cancel, an interrupted spec has not failed, unless it has another cause.
-pub(crate) fn set_cancelled_apart<'a>(
+pub(crate) fn mark_interrupted<'a>(
     run: &RunJson,
     target: &TargetJson,
     specs: impl Iterator<Item = (&'a String, &'a mut Outcome)>,
 ) {
-    let interruption = Interruption::stored(run, target);
+    let interruption = Interruption::from_run_json(run, target);
     for (spec, outcome) in specs {
-        if matches!(outcome, Outcome::Failed { state, .. } if interruption.covers(spec, *state)) {
+        if matches!(outcome, Outcome::Failed { state, .. } if interruption.was_merely_interrupted(spec, *state))
+        {
             *outcome = Outcome::Interrupted;
         }
     }
@@ -68,7 +69,7 @@ impl Run {
     #[must_use]
     pub fn of(summary: &RunJson, outcomes: Vec<Target>) -> Self {
         let targets = summary.targets.iter().zip(outcomes).map(|(target, mut outcomes)| {
-            set_cancelled_apart(summary, target, outcomes.specs.iter_mut());
+            mark_interrupted(summary, target, outcomes.specs.iter_mut());
             let (name, labels) = (target.name.clone(), target.labels.clone());
             Target { name, labels, ..outcomes }
         });
@@ -94,9 +95,9 @@ impl Target {
 
     /// How a run with these outcomes ended, if its files state this.
     #[must_use]
-    pub fn end(&self, stated: Stated) -> End {
+    pub fn end(&self, status: ReportedRunStatus) -> End {
         let is_spec = |name: &String| !self.suite_nodes.contains(name);
-        End::of(stated, self.specs.iter().map(|(name, outcome)| (outcome, is_spec(name))))
+        End::of(status, self.specs.iter().map(|(name, outcome)| (outcome, is_spec(name))))
     }
 
     /// The outcomes that count.
@@ -108,7 +109,7 @@ impl Target {
     /// Adds the outcome of a spec. Outcomes with the same text are combined (see [`Outcome::and`]).
     pub fn add(&mut self, spec: String, outcome: Outcome) {
         match self.specs.remove(&spec) {
-            Some(known) => self.specs.insert(spec, known.and(outcome)),
+            Some(existing) => self.specs.insert(spec, existing.and(outcome)),
             None => self.specs.insert(spec, outcome),
         };
     }

@@ -10,30 +10,32 @@ use std::path::{Path, PathBuf};
 use multibeam_conformance::text::decode;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::timeline::Timeline;
-use multibeam_results::expected::{EXPECTED_JSON, Expected, FORMAT, Scope};
+use multibeam_results::expected::{
+    EXPECTED_JSON, EXPECTED_JSON_FORMAT, ExpectedResults, MatrixScope,
+};
 use multibeam_results::layout::{JUNIT, REPORT, RUN_JSON, RunDirectory, TIMELINE};
 use multibeam_results::plugins::PLUGINS;
 use multibeam_results::summary::RunState;
 use multibeam_results::{RunJson, TargetJson};
-use multibeam_state::{Activity, Phase, has_run_here, is_observable, observe};
+use multibeam_state::{Activity, Phase, has_run_here, is_liveness_observable, observe_phase};
 use serde::de::Error as _;
 pub use summary::{run, tests};
 #[doc(hidden)]
 pub use summary::{run_with_rosters, tests_with_roster};
 
-use crate::cases::{Content, join};
-use crate::checksums::{Checksums, had_summary, is_needed, read_json};
+use crate::cases::{FileResults, merge_tests};
+use crate::checksums::{Checksums, checksums_list_run_json, is_essential_file, read_verified_json};
 #[doc(hidden)]
-pub use crate::context::{add_context, contexts};
-use crate::end::{End, Reason, Stated};
+pub use crate::context::{add_context, read_contexts};
+use crate::end::{End, Reason, ReportedRunStatus};
 #[doc(hidden)]
-pub use crate::error::Absence;
+pub use crate::error::NoResultsReason;
 use crate::error::ReadError;
 use crate::files::read_small;
 use crate::formats::junit;
-use crate::limits::{EARLIER_BYTES, EARLIER_RUNS, SUMMARY};
+use crate::limits::{EARLIER_BYTES, EARLIER_RUNS, MAX_SUMMARY_BYTES};
 use crate::model::{Run, TargetRun, Test};
-use crate::roster::{Roster, list_left_out_failures};
+use crate::roster::{Roster, mark_unselected_failures_skipped};
 use crate::{context, plugins};
 
 /// The files of a run of Multibeam.
@@ -58,27 +60,27 @@ pub fn is_foreign(results: &Path, path: &Path) -> bool {
 }
 
 /// Whether a path is that of a file which makes its directory a run.
-pub(crate) fn is_run_file(path: &str) -> bool {
+pub(crate) fn is_run_marker_file(path: &str) -> bool {
     [RUN_JSON, EXPECTED_JSON].iter().any(|name| Path::new(path).ends_with(name))
 }
 
 /// Whether the visible files of a directory are those of a run, with or without results.
 #[doc(hidden)]
 #[must_use]
-pub fn is_recorded(directory: &Path) -> bool {
+pub fn has_run_files(directory: &Path) -> bool {
     // Other tools have files of the same name, so a damaged record counts only in a directory that is named like a run.
     let name = RunDirectory::at(directory).name();
     let is_id = || name.split('-').map(str::len).eq([8, 6, 4]);
-    let is_closed =
+    let is_inaccessible =
         || fs::read_dir(directory).is_err_and(|error| error.kind() == ErrorKind::PermissionDenied);
     has_results(directory)
-        || is_id() && is_closed()
-        || expected(directory).map_or_else(|_| is_id(), |found| found.is_some())
+        || is_id() && is_inaccessible()
+        || read_expected_results(directory).map_or_else(|_| is_id(), |record| record.is_some())
 }
 
 /// Whether a run has written its summary, even if that is missing now.
 pub(crate) fn has_results(directory: &Path) -> bool {
-    is_run(directory) || had_summary(directory)
+    is_run(directory) || checksums_list_run_json(directory)
 }
 
 /// What the run in a directory was meant to have, if it has recorded that.
@@ -86,12 +88,13 @@ pub(crate) fn has_results(directory: &Path) -> bool {
 /// # Errors
 /// When the record is damaged, or has another format.
 #[doc(hidden)]
-pub fn expected(run: &Path) -> Result<Option<Expected>, ReadError> {
-    match read_json::<Expected>(run, EXPECTED_JSON)? {
-        Some(Expected { format, .. }) if format != FORMAT => {
-            let error =
-                serde_json::Error::custom(format!("expected format {FORMAT}, found {format}"));
-            Err(ReadError::file(&run.join(EXPECTED_JSON), error))
+pub fn read_expected_results(run_dir: &Path) -> Result<Option<ExpectedResults>, ReadError> {
+    match read_verified_json::<ExpectedResults>(run_dir, EXPECTED_JSON)? {
+        Some(ExpectedResults { format, .. }) if format != EXPECTED_JSON_FORMAT => {
+            let error = serde_json::Error::custom(format!(
+                "expected format {EXPECTED_JSON_FORMAT}, found {format}"
+            ));
+            Err(ReadError::file(&run_dir.join(EXPECTED_JSON), error))
         }
         expected => Ok(expected),
     }
@@ -100,25 +103,30 @@ pub fn expected(run: &Path) -> Result<Option<Expected>, ReadError> {
 /// Why a run has no results, unless its phase says that it may still get some.
 #[doc(hidden)]
 #[must_use]
-pub fn absence(run: &RunDirectory) -> Option<Absence> {
-    let expected = (!has_results(run.path())).then(|| expected(run.path()))?.ok()??;
-    let why = match expected.not_started {
-        Some(why) => why,
-        None if expected.scope == Scope::Merged => "the merge has failed".to_owned(),
+pub fn no_results_reason(run: &RunDirectory) -> Option<NoResultsReason> {
+    let expected =
+        (!has_results(run.path())).then(|| read_expected_results(run.path()))?.ok()??;
+    let reason = match expected.not_started {
+        Some(reason) => reason,
+        None if expected.scope == MatrixScope::Merged => "the merge has failed".to_owned(),
         None if has_run_here(run) && !has_died_starting(run) => return None,
-        None if is_observable(run) => "its process has exited".to_owned(),
-        None => return Some(Absence::Unknown),
+        None if is_liveness_observable(run) => "its process has exited".to_owned(),
+        None => return Some(NoResultsReason::Unknown),
     };
-    Some(Absence::NotStarted(why))
+    Some(NoResultsReason::NotStarted(reason))
 }
 
 /// The state of a run, from its phase. If that is missing, copied, or belongs to another user, from its `run.json`.
 #[doc(hidden)]
 #[must_use]
-pub fn state(run: &RunDirectory, summary: Option<&RunJson>) -> RunState {
-    match observe(run) {
-        _ if matches!(absence(run), Some(Absence::NotStarted(_))) => RunState::NotStarted,
-        _ if !is_observable(run) => summary.map_or(RunState::Unknown, RunState::of_files),
+pub fn determine_run_state(run: &RunDirectory, summary: Option<&RunJson>) -> RunState {
+    match observe_phase(run) {
+        _ if matches!(no_results_reason(run), Some(NoResultsReason::NotStarted(_))) => {
+            RunState::NotStarted
+        }
+        _ if !is_liveness_observable(run) => {
+            summary.map_or(RunState::Unknown, RunState::from_run_json)
+        }
         Phase::Active(Activity::Starting | Activity::Resuming) => RunState::Starting,
         Phase::Active(Activity::Running) => RunState::Running,
         Phase::Active(Activity::Finishing(_)) => RunState::Finishing,
@@ -130,25 +138,25 @@ pub fn state(run: &RunDirectory, summary: Option<&RunJson>) -> RunState {
 }
 
 fn has_died_starting(run: &RunDirectory) -> bool {
-    observe(run) == Phase::Died(Activity::Starting)
+    observe_phase(run) == Phase::Died(Activity::Starting)
 }
 
 /// Whether `run` looks like the directory of a run, which may not have written its files yet.
 fn exists(run: &RunDirectory) -> bool {
-    run.hidden().is_dir() || is_recorded(run.path())
+    run.hidden().is_dir() || has_run_files(run.path())
 }
 
 /// The runs in a results directory with those that did not start, the oldest first. (Ids begin with the time.)
 #[doc(hidden)]
 #[must_use]
-pub fn records_in(results: &Path) -> Vec<RunDirectory> {
+pub fn all_run_directories(results: &Path) -> Vec<RunDirectory> {
     let entries = fs::read_dir(results).into_iter().flatten().flatten();
     let mut names =
         Vec::from_iter(entries.map(|entry| entry.file_name().to_string_lossy().into_owned()));
     names.sort();
     // A start that has died before it recorded anything leaves nothing to show or to resume.
     let is_shown = |run: &RunDirectory| {
-        is_recorded(run.path()) || run.hidden().is_dir() && !has_died_starting(run)
+        has_run_files(run.path()) || run.hidden().is_dir() && !has_died_starting(run)
     };
     names.iter().map(|name| RunDirectory::new(results, name)).filter(is_shown).collect()
 }
@@ -156,8 +164,8 @@ pub fn records_in(results: &Path) -> Vec<RunDirectory> {
 /// All runs in a results directory, the oldest first, except those that did not start.
 #[must_use]
 pub fn runs_in(results: &Path) -> Vec<RunDirectory> {
-    let mut runs = records_in(results);
-    runs.retain(|run| !matches!(absence(run), Some(Absence::NotStarted(_))));
+    let mut runs = all_run_directories(results);
+    runs.retain(|run| !matches!(no_results_reason(run), Some(NoResultsReason::NotStarted(_))));
     runs
 }
 
@@ -170,11 +178,11 @@ pub fn find(results: &Path, run: Option<&str>) -> Result<RunDirectory, ReadError
         return Ok(exact);
     }
     let mut runs = runs_in(results);
-    if let Some(start) = run {
-        runs.retain(|run| !start.is_empty() && run.name().starts_with(start));
+    if let Some(prefix) = run {
+        runs.retain(|run| !prefix.is_empty() && run.name().starts_with(prefix));
         if runs.len() > 1 {
             let runs = runs.iter().map(RunDirectory::name).collect();
-            return Err(ReadError::SeveralRuns { start: start.to_owned(), runs });
+            return Err(ReadError::SeveralRuns { start: prefix.to_owned(), runs });
         }
     }
     let path = run.filter(|run| run.contains('/')).and_then(|run| fs::canonicalize(run).ok());
@@ -186,14 +194,14 @@ pub fn find(results: &Path, run: Option<&str>) -> Result<RunDirectory, ReadError
 /// The timeline in the directory of a run; an empty one if there is none that can be read.
 #[must_use]
 pub fn timeline(directory: &Path, run: &str) -> Timeline {
-    let bytes = read_small(&directory.join(TIMELINE), SUMMARY).unwrap_or_default();
-    let found = serde_json::from_slice::<Timeline>(&bytes).ok();
+    let bytes = read_small(&directory.join(TIMELINE), MAX_SUMMARY_BYTES).unwrap_or_default();
+    let parsed = serde_json::from_slice::<Timeline>(&bytes).ok();
     // `multibeam results --to` can write one run over another.
-    found.filter(|found| found.run == run).unwrap_or_default()
+    parsed.filter(|parsed| parsed.run == run).unwrap_or_default()
 }
 
 /// The targets of a run without a summary: those of the runs beside it for which it has a directory.
-pub(crate) fn usual_targets(run: &Path) -> Vec<TargetRun> {
+pub(crate) fn guess_targets(run: &Path) -> Vec<TargetRun> {
     let others = run.parent().map(runs_in).unwrap_or_default();
     let targets = others
         .iter()
@@ -225,9 +233,9 @@ impl RunResults {
         let path = directory.join(RUN_JSON);
         // They are written after the summary, so they are read before it.
         let checksums = Checksums::read(&directory)?;
-        let bytes = read_small(&path, SUMMARY).map_err(|error| {
+        let bytes = read_small(&path, MAX_SUMMARY_BYTES).map_err(|error| {
             let run = RunDirectory::at(&directory);
-            match (error, absence(&run)) {
+            match (error, no_results_reason(&run)) {
                 (_, Some(why)) => ReadError::NoResults { run: run.name(), why },
                 (ReadError::Io { path, source }, None) => ReadError::NoSummary { path, source },
                 (other, None) => other,
@@ -250,7 +258,7 @@ impl RunResults {
     #[doc(hidden)]
     #[must_use]
     pub fn state(&self) -> RunState {
-        state(&RunDirectory::at(&self.directory), Some(&self.summary))
+        determine_run_state(&RunDirectory::at(&self.directory), Some(&self.summary))
     }
 
     /// A target's file and its length. A target that was never discovered has none.
@@ -261,7 +269,7 @@ impl RunResults {
         let path = self.directory.join(&target.dir).join(name);
         let file = File::open(&path).map_err(ReadError::io(&path))?;
         let bytes = file.metadata().map_err(ReadError::io(&path))?.len();
-        self.check(|listed| listed.split_once('/') == Some((&target.dir, name)))?;
+        self.verify_checksums(|listed| listed.split_once('/') == Some((&target.dir, name)))?;
         Ok((file, bytes))
     }
 
@@ -270,36 +278,44 @@ impl RunResults {
     /// # Errors
     /// Names the first file that is damaged.
     #[doc(hidden)]
-    pub fn check(&self, is_wanted: impl Fn(&str) -> bool) -> Result<(), ReadError> {
-        Checksums::read(&self.directory)?.check(is_wanted)
+    pub fn verify_checksums(&self, is_selected: impl Fn(&str) -> bool) -> Result<(), ReadError> {
+        Checksums::read(&self.directory)?.check(is_selected)
     }
 
-    fn check_plugins(&self, target: &TargetJson) -> Result<(), ReadError> {
-        self.check(|name| Path::new(name).starts_with(&target.dir) && is_needed(name))
+    fn verify_plugin_checksums(&self, target: &TargetJson) -> Result<(), ReadError> {
+        self.verify_checksums(|name| {
+            Path::new(name).starts_with(&target.dir) && is_essential_file(name)
+        })
     }
 
     /// Reads the tests of all targets.
     #[must_use]
     pub fn read(&self) -> Run {
-        let mut stated = Vec::new();
-        let read = self.summary.targets.iter().map(|target| {
-            let more = plugins::of_target(&self.summary, &self.directory.join(&target.dir));
-            stated.push(more.as_ref().map(|(_, stated)| stated.clone()).unwrap_or_default());
+        let mut plugin_status = Vec::new();
+        let target_tests = self.summary.targets.iter().map(|target| {
+            let plugin_results =
+                plugins::of_target(&self.summary, &self.directory.join(&target.dir));
+            plugin_status.push(
+                plugin_results
+                    .as_ref()
+                    .map(|(_, plugin_status)| plugin_status.clone())
+                    .unwrap_or_default(),
+            );
             let (mut tests, roster) = self.tests(target)?;
-            tests.extend(more?.0);
-            self.check_plugins(target)?;
+            tests.extend(plugin_results?.0);
+            self.verify_plugin_checksums(target)?;
             tests.sort_by(|a, b| a.name.cmp(&b.name));
             Ok((tests, roster))
         });
-        let mut run = run_with_rosters(&self.summary, read);
+        let mut run = run_with_rosters(&self.summary, target_tests);
         for (target, summary) in run.targets.iter_mut().zip(&self.summary.targets) {
-            context::add(target, &self.directory.join(&summary.dir));
+            context::add_contexts_from_dir(target, &self.directory.join(&summary.dir));
         }
-        for (target, stated) in run.targets.iter_mut().zip(stated) {
-            if stated != Stated::Nothing
+        for (target, plugin_status) in run.targets.iter_mut().zip(plugin_status) {
+            if plugin_status != ReportedRunStatus::Nothing
                 && !matches!(target.end, End::Incomplete(Reason::Unreadable))
             {
-                target.end = End::of(stated, []);
+                target.end = End::of(plugin_status, []);
             }
         }
         run
@@ -312,8 +328,8 @@ impl RunResults {
         let mut is_damaged = false;
         let add = |target: &TargetJson| {
             let directory = self.directory.join(&target.dir);
-            let mut target = plugins::added_to(&self.summary, target.clone(), &directory);
-            if self.check_plugins(&target).is_err() {
+            let mut target = plugins::add_to_summary(&self.summary, target.clone(), &directory);
+            if self.verify_plugin_checksums(&target).is_err() {
                 is_damaged = true;
                 target.verdict = target.verdict.max(Some(Verdict::Incomplete));
                 target
@@ -332,53 +348,56 @@ impl RunResults {
     /// The tests in a target's report, or in its JUnit file if only that was kept.
     fn tests(&self, target: &TargetJson) -> Result<(Vec<Test>, Roster), ReadError> {
         let directory = self.directory.join(&target.dir);
-        let missing = match self.file(target, REPORT) {
+        let report_error = match self.file(target, REPORT) {
             Ok((file, _)) => {
                 return tests_with_roster(BufReader::new(file), &directory.join(REPORT));
             }
             Err(error) => error,
         };
-        if !matches!(&missing, ReadError::Io { source, .. } if source.kind() == ErrorKind::NotFound)
+        if !matches!(&report_error, ReadError::Io { source, .. } if source.kind() == ErrorKind::NotFound)
         {
-            return Err(missing);
+            return Err(report_error);
         }
-        let mut content = Content::default();
+        let mut content = FileResults::default();
         let path = directory.join(JUNIT);
         if path.exists() {
             let (file, _) = self.file(target, JUNIT)?;
             junit::read(file, &path, &mut content)
                 .map_err(|error| ReadError::file(&path, error))?;
         }
-        let tests = join(Vec::new(), content.take_tests());
+        let tests = merge_tests(Vec::new(), content.take_tests());
         let has_files = target.suite.is_some() && target.verdict.is_some();
-        if tests.is_empty() && has_files { Err(missing) } else { Ok((tests, content.roster)) }
+        if tests.is_empty() && has_files { Err(report_error) } else { Ok((tests, content.roster)) }
     }
 
     /// The newest runs before this one in `results` that had one of its targets. Repetitions of failures are no runs
     /// of their own.
     #[must_use]
     pub fn earlier(&self, results: &Path) -> Vec<Run> {
-        let is_own =
-            |target: &&TargetJson| self.summary.targets.iter().any(|own| own.name == target.name);
+        let is_shared = |target: &&TargetJson| {
+            self.summary.targets.iter().any(|current| current.name == target.name)
+        };
         let before = runs_in(results).into_iter().rev().filter(|run| run.name() < self.summary.run);
-        let others =
-            before.filter_map(|run| Self::of(run.path())).filter(|run| !run.summary.is_extra());
+        let others = before
+            .filter_map(|run| Self::of(run.path()))
+            .filter(|run| !run.summary.is_rerun_or_repeat());
         let sized = others.map(|other| {
-            let reports = other.summary.targets.iter().filter(is_own).filter_map(|target| {
+            let reports = other.summary.targets.iter().filter(is_shared).filter_map(|target| {
                 other.directory.join(&target.dir).join(REPORT).metadata().ok()
             });
             let has_plugins =
                 |target: &TargetJson| other.directory.join(&target.dir).join(PLUGINS).is_dir();
-            let plugins = other.summary.targets.iter().filter(is_own).any(has_plugins);
+            let plugins = other.summary.targets.iter().filter(is_shared).any(has_plugins);
             (reports.map(|report| report.len()).sum::<u64>() + u64::from(plugins), other)
         });
         let mut bytes = 0;
-        let within = sized.filter(|(size, _)| *size > 0).take_while(|(size, _)| {
+        let within_budget = sized.filter(|(size, _)| *size > 0).take_while(|(size, _)| {
             bytes += size;
             bytes <= EARLIER_BYTES
         });
-        let mut runs = Vec::from_iter(within.take(EARLIER_RUNS).map(|(_, other)| other.read()));
-        list_left_out_failures(&mut runs);
+        let mut runs =
+            Vec::from_iter(within_budget.take(EARLIER_RUNS).map(|(_, other)| other.read()));
+        mark_unselected_failures_skipped(&mut runs);
         runs
     }
 }

@@ -14,23 +14,23 @@ use multibeam_results::plugins::{
 };
 use multibeam_results::run_json::{RunJson, SpecStateJson, TargetJson};
 
-use crate::cases::{Content, join};
-use crate::end::{End, Reason, Stated};
+use crate::cases::{FileResults, merge_tests};
+use crate::end::{End, Reason, ReportedRunStatus};
 use crate::error::{FileError, ReadError};
-use crate::files::{name, read_small};
+use crate::files::{file_name_lossy, read_small};
 use crate::formats::{self, go, junit, manual};
-use crate::limits::{FILES, SUMMARY};
+use crate::limits::{MAX_RUN_FILES, MAX_SUMMARY_BYTES};
 use crate::model::{Role, Test};
 use crate::outcomes::Outcome;
 
 /// How the names of their tests begin.
-const PREFIX: &str = "plugin ";
+const TEST_NAME_PREFIX: &str = "plugin ";
 
 /// The test of a plugin that only gathers data.
-const DELIVERS: &str = "hands back its results";
+const DATA_PLUGIN_TEST: &str = "hands back its results";
 
 /// How many of the nodes on which a test fails are named.
-const NAMED_NODES: usize = 5;
+const MAX_NAMED_NODES: usize = 5;
 
 /// What the files of a plugin say.
 #[derive(Debug, Default)]
@@ -47,7 +47,7 @@ pub struct PluginResults {
 /// Whether a test is one of a plugin.
 #[must_use]
 pub fn is_plugin_test(name: &str) -> bool {
-    let plugin = name.strip_prefix(PREFIX).and_then(|rest| rest.split_once(": "));
+    let plugin = name.strip_prefix(TEST_NAME_PREFIX).and_then(|rest| rest.split_once(": "));
     plugin.is_some_and(|(plugin, _)| !plugin.contains(' '))
 }
 
@@ -55,17 +55,17 @@ pub fn is_plugin_test(name: &str) -> bool {
 ///
 /// # Errors
 /// When the summary of one cannot be read.
-pub fn records(target: &Path) -> Result<Vec<PluginJson>, ReadError> {
-    let entries = fs::read_dir(target.join(PLUGINS)).into_iter().flatten().flatten();
+pub fn records(target_dir: &Path) -> Result<Vec<PluginJson>, ReadError> {
+    let entries = fs::read_dir(target_dir.join(PLUGINS)).into_iter().flatten().flatten();
     let mut paths = Vec::from_iter(entries.map(|entry| entry.path()).filter(|path| path.is_dir()));
     paths.sort();
     let read = |directory: PathBuf| {
         let path = directory.join(PLUGIN_JSON);
-        let record: PluginJson = serde_json::from_slice(&read_small(&path, SUMMARY)?)
+        let record: PluginJson = serde_json::from_slice(&read_small(&path, MAX_SUMMARY_BYTES)?)
             .map_err(|error| ReadError::file(&path, error))?;
-        let is_inside = record.name == name(&directory)
+        let has_safe_paths = record.name == file_name_lossy(&directory)
             && record.pods.iter().all(|pod| is_plain_name(&pod.node));
-        if record.format == PLUGIN_JSON_FORMAT && is_inside {
+        if record.format == PLUGIN_JSON_FORMAT && has_safe_paths {
             Ok(record)
         } else {
             Err(ReadError::file(&path, FileError::Plugin))
@@ -83,22 +83,22 @@ pub fn result_files(
     record: &PluginJson,
     node: &str,
 ) -> Result<Vec<PathBuf>, ReadError> {
-    let (mut files, mut open) = (Vec::new(), vec![plugin.join(RESULTS).join(node)]);
-    while let Some(directory) = open.pop() {
+    let (mut files, mut pending) = (Vec::new(), vec![plugin.join(RESULTS).join(node)]);
+    while let Some(directory) = pending.pop() {
         for entry in fs::read_dir(&directory).map_err(ReadError::io(&directory))? {
             let entry = entry.map_err(ReadError::io(&directory))?;
             let (path, kind) =
                 (entry.path(), entry.file_type().map_err(ReadError::io(&directory))?);
             if kind.is_dir() {
-                open.push(path);
-            } else if kind.is_file() && record.is_result_file(&name(&path)) {
+                pending.push(path);
+            } else if kind.is_file() && record.is_result_file(&file_name_lossy(&path)) {
                 files.push(path);
             }
         }
-        if files.len() > FILES {
+        if files.len() > MAX_RUN_FILES {
             return Err(ReadError::file(
                 &directory,
-                FileError::Limit { most: FILES as u64, what: "files" },
+                FileError::Limit { most: MAX_RUN_FILES as u64, what: "files" },
             ));
         }
     }
@@ -111,26 +111,37 @@ pub fn result_files(
 /// # Errors
 /// When it is not in the plugin's format.
 pub fn file_tests(record: &PluginJson, file: &Path) -> Result<Vec<Test>, ReadError> {
-    let mut content = Content::default();
+    let mut content = FileResults::default();
     read_file(record.result_format, file, &mut content)
         .map_err(|error| ReadError::file(file, error))?;
-    Ok(join(Vec::new(), content.take_tests()))
+    Ok(merge_tests(Vec::new(), content.take_tests()))
 }
 
-fn read_file(format: ResultFormat, path: &Path, content: &mut Content) -> Result<(), FileError> {
-    let input = || formats::open(&name(path), true, File::open(path)?).map(|(_, input)| input);
-    let before = content.used;
+fn read_file(
+    format: ResultFormat,
+    path: &Path,
+    content: &mut FileResults,
+) -> Result<(), FileError> {
+    let input = || {
+        formats::detect_and_decode(&file_name_lossy(path), true, File::open(path)?)
+            .map(|(_, input)| input)
+    };
+    let before = content.case_count_and_bytes;
     let is_data = match format {
         ResultFormat::Raw => true,
         ResultFormat::Manual => manual::read(input()?, content)?,
         ResultFormat::Junit => return junit::read(input()?, path, content),
         ResultFormat::Gojson => {
             go::read(input()?, path, content)?;
-            return if content.used == before { Err(FileError::Event { line: 1 }) } else { Ok(()) };
+            return if content.case_count_and_bytes == before {
+                Err(FileError::Event { line: 1 })
+            } else {
+                Ok(())
+            };
         }
     };
     if is_data {
-        content.add(Test::new(DELIVERS.to_owned(), Role::Test, Outcome::Passed), None)
+        content.add(Test::new(DATA_PLUGIN_TEST.to_owned(), Role::Test, Outcome::Passed), None)
     } else {
         Ok(())
     }
@@ -138,11 +149,11 @@ fn read_file(format: ResultFormat, path: &Path, content: &mut Content) -> Result
 
 /// Reads the results of a plugin in the directory of a target.
 #[must_use]
-pub fn read(target: &Path, record: &PluginJson) -> PluginResults {
-    let directory = target.join(PLUGINS).join(&record.name);
-    let (mut content, mut error) = (Content::default(), None);
+pub fn read(target_dir: &Path, record: &PluginJson) -> PluginResults {
+    let directory = target_dir.join(PLUGINS).join(&record.name);
+    let (mut content, mut error) = (FileResults::default(), None);
     // Each test, with the nodes on which it has failed.
-    let mut all: BTreeMap<String, (Test, Vec<&str>)> = BTreeMap::new();
+    let mut by_name: BTreeMap<String, (Test, Vec<&str>)> = BTreeMap::new();
     for pod in record.pods.iter().filter(|pod| pod.error.is_none()) {
         let files = result_files(&directory, record, &pod.node).and_then(|files| {
             if files.is_empty() {
@@ -154,45 +165,51 @@ pub fn read(target: &Path, record: &PluginJson) -> PluginResults {
                 Ok(files)
             }
         });
-        for file in files.map_err(|unlisted| _ = error.get_or_insert(unlisted)).unwrap_or_default()
+        for file in
+            files.map_err(|list_error| _ = error.get_or_insert(list_error)).unwrap_or_default()
         {
-            if let Err(unread) = read_file(record.result_format, &file, &mut content) {
-                error.get_or_insert(ReadError::file(&file, unread));
+            if let Err(read_error) = read_file(record.result_format, &file, &mut content) {
+                error.get_or_insert(ReadError::file(&file, read_error));
             }
         }
-        for test in join(Vec::new(), content.take_tests()) {
+        for test in merge_tests(Vec::new(), content.take_tests()) {
             let failed_on = test.has_failed().then_some(pod.node.as_str());
             let weight = |test: &Test| (test.outcome.rank(), test.role != Role::Repeat);
-            match all.entry(test.name.clone()) {
+            match by_name.entry(test.name.clone()) {
                 Entry::Vacant(entry) => _ = entry.insert((test, Vec::from_iter(failed_on))),
                 Entry::Occupied(entry) => {
-                    let (known, nodes) = entry.into_mut();
+                    let (existing, nodes) = entry.into_mut();
                     nodes.extend(failed_on);
-                    if weight(&test) > weight(known) {
-                        *known = test;
+                    if weight(&test) > weight(existing) {
+                        *existing = test;
                     }
                 }
             }
         }
     }
-    let tests = Vec::from_iter(all.into_values().map(|(test, nodes)| named(record, test, &nodes)));
-    let stated =
-        if error.is_some() { Stated::Incomplete(Reason::Unreadable) } else { content.stated };
-    let end = End::of(stated, tests.iter().map(|test| (&test.outcome, test.role == Role::Test)));
+    let tests = Vec::from_iter(
+        by_name.into_values().map(|(test, nodes)| qualify_test(record, test, &nodes)),
+    );
+    let status = if error.is_some() {
+        ReportedRunStatus::Incomplete(Reason::Unreadable)
+    } else {
+        content.reported_status
+    };
+    let end = End::of(status, tests.iter().map(|test| (&test.outcome, test.role == Role::Test)));
     PluginResults { tests, end, error }
 }
 
 /// A test as its target has it. Nodes are not in its name, because the next cluster has other ones.
-fn named(record: &PluginJson, mut test: Test, failed_on: &[&str]) -> Test {
-    let prefix = format!("{PREFIX}{}: ", record.name);
+fn qualify_test(record: &PluginJson, mut test: Test, failed_on: &[&str]) -> Test {
+    let prefix = format!("{TEST_NAME_PREFIX}{}: ", record.name);
     test.name.insert_str(0, &prefix);
-    test.own_name += prefix.len();
+    test.own_name_offset += prefix.len();
     if let (Driver::DaemonSet, Outcome::Failed { message, .. }) = (record.driver, &mut test.outcome)
     {
-        let (some, rest) = failed_on.split_at(failed_on.len().min(NAMED_NODES));
+        let (listed, rest) = failed_on.split_at(failed_on.len().min(MAX_NAMED_NODES));
         let more =
             if rest.is_empty() { String::new() } else { format!(", and {} more", rest.len()) };
-        *message = format!("{message}\non {}{more}", some.join(", ")).trim_start().to_owned();
+        *message = format!("{message}\non {}{more}", listed.join(", ")).trim_start().to_owned();
     }
     test
 }
@@ -201,31 +218,38 @@ fn named(record: &PluginJson, mut test: Test, failed_on: &[&str]) -> Test {
 ///
 /// # Errors
 /// When a file was damaged after its plugin had ended.
-pub fn of_target(run: &RunJson, target: &Path) -> Result<(Vec<Test>, Stated), ReadError> {
-    let (mut tests, mut stated) = (Vec::new(), Stated::Nothing);
-    for record in records(target)? {
-        let found = read(target, &record);
-        if let Some(error) = found.error.filter(|_| record.is_whole()) {
+pub fn of_target(
+    run: &RunJson,
+    target_dir: &Path,
+) -> Result<(Vec<Test>, ReportedRunStatus), ReadError> {
+    let (mut tests, mut status) = (Vec::new(), ReportedRunStatus::Nothing);
+    for record in records(target_dir)? {
+        let results = read(target_dir, &record);
+        if let Some(error) = results.error.filter(|_| record.is_whole()) {
             return Err(error);
         }
-        tests.extend(found.tests);
-        stated = stated.and(match (record.verdict_in(run), cause(&record)) {
-            (None, _) => Stated::Running,
-            (_, Some(cause)) => Stated::Incomplete(Reason::NotAllRan(cause)),
-            (_, None) => Stated::Nothing,
+        tests.extend(results.tests);
+        status = status.worst(match (record.verdict_in(run), incomplete_cause(&record)) {
+            (None, _) => ReportedRunStatus::Running,
+            (_, Some(cause)) => ReportedRunStatus::Incomplete(Reason::NotAllRan(cause)),
+            (_, None) => ReportedRunStatus::Nothing,
         });
     }
-    Ok((tests, stated))
+    Ok((tests, status))
 }
 
 /// Why a plugin does not have all of its results.
-fn cause(record: &PluginJson) -> Option<String> {
-    let why = record.cause.as_deref().unwrap_or("it has not ended");
-    (!record.is_whole()).then(|| format!("{PREFIX}{}: {why}", record.name))
+fn incomplete_cause(record: &PluginJson) -> Option<String> {
+    let cause = record.cause.as_deref().unwrap_or("it has not ended");
+    (!record.is_whole()).then(|| format!("{TEST_NAME_PREFIX}{}: {cause}", record.name))
 }
 
 /// A target of a run with the tests and verdicts of the plugins in its directory.
-pub(crate) fn added_to(run: &RunJson, mut target: TargetJson, directory: &Path) -> TargetJson {
+pub(crate) fn add_to_summary(
+    run: &RunJson,
+    mut target: TargetJson,
+    directory: &Path,
+) -> TargetJson {
     let mut causes = Vec::from_iter(target.cause.take());
     let records = records(directory).unwrap_or_else(|_| {
         causes.push(format!("the {PLUGIN_JSON} of a plugin cannot be read"));
@@ -235,7 +259,7 @@ pub(crate) fn added_to(run: &RunJson, mut target: TargetJson, directory: &Path) 
     for record in &records {
         target.verdict = worst([target.verdict, record.verdict_in(run)]);
         target.ended = latest([target.ended, record.ended]).filter(|_| target.verdict.is_some());
-        causes.extend(cause(record));
+        causes.extend(incomplete_cause(record));
         let specs = target.specs.get_or_insert_default();
         let states = [SpecState::Passed, SpecState::Failed, SpecState::Skipped];
         for (state, number) in

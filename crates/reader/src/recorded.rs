@@ -5,33 +5,33 @@ use std::collections::BTreeSet;
 
 use multibeam_model::Timestamp;
 use multibeam_model::outcome::Verdict;
-use multibeam_results::expected::Expected;
-pub use multibeam_results::expected::{Matrix, Scope};
+use multibeam_results::expected::ExpectedResults;
+pub use multibeam_results::expected::{MatrixScope, RunFileOutline};
 use multibeam_results::layout::RunDirectory;
-use multibeam_results::problem::{Kind, Problem};
+use multibeam_results::problem::{Problem, ProblemKind};
 use multibeam_results::run_json::timestamp;
 use multibeam_results::triage::{TRIAGE_JSON, Triage};
 use multibeam_results::{Conclusion, RunJson};
-use multibeam_state::{Activity, Phase, Step, is_observable, observe};
+use multibeam_state::{Activity, Phase, Step, is_liveness_observable, observe_phase};
 use serde::{Deserialize, Serialize};
 
-use crate::checksums::{ERROR_MARK, read_json};
+use crate::checksums::{ERROR_MARKER_FILE, read_verified_json};
 use crate::end::{End, Reason};
 use crate::error::ReadError;
+use crate::location::{RunLocation, RunLocationKind};
 use crate::model::{Run, TargetRun};
-use crate::own::{RunResults, absence, expected, has_results};
-use crate::place::{Place, PlaceKind};
+use crate::own::{RunResults, has_results, no_results_reason, read_expected_results};
 pub use crate::search::find_with_unfinished as find;
 
 /// What a run has recorded about one of its targets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Recorded {
+pub struct TargetRunMetadata {
     /// When the run or the merge began.
     pub created: Timestamp,
     /// How much of a matrix the run covers.
-    pub scope: Scope,
+    pub scope: MatrixScope,
     /// Its run file.
-    pub run_file: Option<Matrix>,
+    pub run_file: Option<RunFileOutline>,
     /// The text of its known failures.
     pub notes: Option<String>,
     /// The jobs whose results the target has. None if a merge has found nothing for it.
@@ -42,25 +42,26 @@ pub struct Recorded {
     pub objection: Option<String>,
 }
 
-/// Like [`Place::read`], but each expected target is there, and is incomplete unless its job has come to a conclusion.
+/// Like [`RunLocation::read`], but each expected target is there, and is incomplete unless its job has come to a conclusion.
 ///
 /// # Errors
-/// As [`Place::read`], and when a record is damaged.
-pub fn read(place: &Place, now: Timestamp) -> Result<Run, ReadError> {
-    let path = &place.path;
-    let expected = if place.kind == PlaceKind::Own { expected(path)? } else { None };
-    let Some(expected) = expected else { return place.read(now) };
+/// As [`RunLocation::read`], and when a record is damaged.
+pub fn read_with_metadata(location: &RunLocation, now: Timestamp) -> Result<Run, ReadError> {
+    let path = &location.path;
+    let expected =
+        if location.kind == RunLocationKind::Own { read_expected_results(path)? } else { None };
+    let Some(expected) = expected else { return location.read(now) };
     let directory = RunDirectory::at(path);
-    let phase = observe(&directory);
+    let phase = observe_phase(&directory);
     let has_summary = has_results(path);
     let mut run = Run { id: directory.name(), name: directory.name(), ..Run::default() };
     if has_summary {
-        let mut triage: Triage = read_json(path, TRIAGE_JSON)?.unwrap_or_default();
-        triage
-            .problems
-            .extend(path.join(ERROR_MARK).exists().then(|| Problem::new(Kind::JobError)));
-        run = place.read(now)?;
-        add(
+        let mut triage: Triage = read_verified_json(path, TRIAGE_JSON)?.unwrap_or_default();
+        triage.problems.extend(
+            path.join(ERROR_MARKER_FILE).exists().then(|| Problem::new(ProblemKind::JobError)),
+        );
+        run = location.read(now)?;
+        apply_metadata(
             &mut run,
             &expected,
             &RunResults::in_directory(path.clone())?.with_plugins().summary,
@@ -68,23 +69,23 @@ pub fn read(place: &Place, now: Timestamp) -> Result<Run, ReadError> {
         );
     } else {
         run.started = Some(timestamp(&expected.created).min(now));
-        add_targets(&mut run, &expected);
+        add_expected_targets(&mut run, &expected);
     }
     let end = match phase {
-        _ if expected.scope == Scope::Merged => None,
+        _ if expected.scope == MatrixScope::Merged => None,
         // Further attempts of failed specs never change the conclusion.
         Phase::Active(Activity::Finishing(Step::Tries))
         | Phase::Died(Activity::Finishing(Step::Tries)) => None,
         Phase::Prepared | Phase::Active(_) => Some(End::Running),
         Phase::Stopped | Phase::Cancelled { .. } | Phase::Ended if has_summary => None,
         Phase::Died(_) | Phase::Stopped | Phase::Cancelled { .. } | Phase::Ended => {
-            let why = absence(&directory).map(|why| why.to_string());
-            let why = why.as_deref().unwrap_or(if is_observable(&directory) {
+            let reason = no_results_reason(&directory).map(|reason| reason.to_string());
+            let reason = reason.as_deref().unwrap_or(if is_liveness_observable(&directory) {
                 "was killed or has crashed"
             } else {
                 "was killed, or is still running elsewhere"
             });
-            Some(incomplete(format!("run {} {why}", run.name)))
+            Some(incomplete(format!("run {} {reason}", run.name)))
         }
     };
     if let Some(end) = end {
@@ -94,15 +95,22 @@ pub fn read(place: &Place, now: Timestamp) -> Result<Run, ReadError> {
 }
 
 /// Adds the records of a run that has a summary.
-pub fn add(run: &mut Run, expected: &Expected, summary: &RunJson, triage: Triage) {
-    add_targets(run, expected);
-    let is_open = |target: &TargetRun| matches!(target.end, End::Running | End::Incomplete(_));
-    let lacks_unnamed = summary.verdict > Some(Verdict::Failed) && !run.targets.iter().any(is_open);
+pub fn apply_metadata(
+    run: &mut Run,
+    expected: &ExpectedResults,
+    summary: &RunJson,
+    triage: Triage,
+) {
+    add_expected_targets(run, expected);
+    let is_unfinished =
+        |target: &TargetRun| matches!(target.end, End::Running | End::Incomplete(_));
+    let is_incomplete_elsewhere =
+        summary.verdict > Some(Verdict::Failed) && !run.targets.iter().any(is_unfinished);
     // The conclusion of an incomplete run says nothing about its complete targets.
     let conclusion =
         Conclusion::new(&RunJson { verdict: Some(Verdict::Failed), ..summary.clone() }, triage);
-    for target in run.targets.iter_mut().filter(|target| !is_open(target)) {
-        if lacks_unnamed {
+    for target in run.targets.iter_mut().filter(|target| !is_unfinished(target)) {
+        if is_incomplete_elsewhere {
             target.end = incomplete(format!("run {} is incomplete", summary.run));
         }
         let problems = conclusion.triage().problems.iter();
@@ -111,32 +119,42 @@ pub fn add(run: &mut Run, expected: &Expected, summary: &RunJson, triage: Triage
         {
             let text = Problem { target: String::new(), ..problem.clone() }.to_string();
             match problem.kind {
-                Kind::Incomplete
-                | Kind::Unexamined
-                | Kind::JobError
-                | Kind::Masked
-                | Kind::MaskedByStop
-                | Kind::Inseparable => {
+                ProblemKind::Incomplete
+                | ProblemKind::Unexamined
+                | ProblemKind::JobError
+                | ProblemKind::Masked
+                | ProblemKind::MaskedByStop
+                | ProblemKind::Inseparable => {
                     target.end = incomplete(text);
                 }
-                Kind::SuiteNode | Kind::Process | Kind::Suite | Kind::NoResult => {
+                ProblemKind::SuiteNode
+                | ProblemKind::Process
+                | ProblemKind::Suite
+                | ProblemKind::NoResult => {
                     if let Some(recorded) = &mut target.recorded {
                         recorded.objection.get_or_insert(text);
                     }
                 }
                 // The history of these tests decides.
-                Kind::Failure | Kind::Crash | Kind::CutShort | Kind::HeldBack | Kind::Plugin => {}
+                ProblemKind::Failure
+                | ProblemKind::Crash
+                | ProblemKind::CutShort
+                | ProblemKind::HeldBack
+                | ProblemKind::Plugin => {}
                 // Only reruns and earlier releases have these.
-                Kind::Missing | Kind::AllSkipped | Kind::Inherited | Kind::Stated => {}
+                ProblemKind::Missing
+                | ProblemKind::AllSkipped
+                | ProblemKind::Inherited
+                | ProblemKind::Stated => {}
             }
         }
     }
 }
 
-fn add_targets(run: &mut Run, expected: &Expected) {
+fn add_expected_targets(run: &mut Run, expected: &ExpectedResults) {
     let started = run.targets.iter().filter_map(|target| target.started).max();
     for (name, target) in &expected.targets {
-        if run.targets.iter().all(|found| found.name != *name) {
+        if run.targets.iter().all(|existing| existing.name != *name) {
             let end = incomplete(format!("run {} has no results for this target", run.name));
             run.targets.push(TargetRun {
                 name: name.clone(),
@@ -147,24 +165,24 @@ fn add_targets(run: &mut Run, expected: &Expected) {
             });
         }
     }
-    let own = (expected.scope != Scope::Merged).then_some(&run.id);
+    let this_job = (expected.scope != MatrixScope::Merged).then_some(&run.id);
     let all_jobs = BTreeSet::from_iter(
-        expected.targets.values().flat_map(|target| &target.jobs).chain(own).cloned(),
+        expected.targets.values().flat_map(|target| &target.jobs).chain(this_job).cloned(),
     );
     for target in &mut run.targets {
         let jobs = expected.targets.get(&target.name).into_iter().flat_map(|target| &target.jobs);
-        target.recorded = Some(Recorded {
+        target.recorded = Some(TargetRunMetadata {
             created: timestamp(&expected.created),
             scope: expected.scope,
             run_file: expected.run_file.clone(),
             notes: expected.notes.clone(),
-            jobs: jobs.chain(own).cloned().collect(),
+            jobs: jobs.chain(this_job).cloned().collect(),
             all_jobs: all_jobs.clone(),
             objection: None,
         });
     }
 }
 
-fn incomplete(why: String) -> End {
-    End::Incomplete(Reason::NotAllRan(why))
+fn incomplete(reason: String) -> End {
+    End::Incomplete(Reason::NotAllRan(reason))
 }

@@ -2,17 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use multibeam_ginkgo::compat::Fate;
-use multibeam_ginkgo::labels::selects;
+use multibeam_ginkgo::compat::SpecDisposition;
+use multibeam_ginkgo::labels::filter_matches;
 use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
 use multibeam_ginkgo::spec::SpecState;
-pub use multibeam_ginkgo::terms::{Matcher, terms};
-pub use multibeam_results::context::{CLUSTER_FACT, Skip};
+pub use multibeam_ginkgo::terms::{SpecPatternMatcher, split_alternatives};
+pub use multibeam_results::context::{CLUSTER_FACT_PREFIX, SkipWithReason};
 use multibeam_text::{cut, without_colours};
 use serde::{Deserialize, Serialize};
 
 use crate::formats::ginkgo::name;
-use crate::limits::{ROSTER_BYTES, SKIP_REASON};
+use crate::limits::{MAX_ROSTER_BYTES, MAX_SKIP_REASON_BYTES};
 use crate::model::{Role, Run, Test};
 use crate::outcome::Outcome;
 
@@ -21,8 +21,8 @@ use crate::outcome::Outcome;
 pub struct Roster {
     /// The specs that were selected.
     pub selected: BTreeSet<String>,
-    /// Why selected specs did not run. Those that their run did not get to have [`Excuse::Unknown`].
-    pub excuses: BTreeMap<String, Excuse>,
+    /// Why selected specs did not run. Those that their run did not get to have [`NoResultCause::Unknown`].
+    pub no_result_causes: BTreeMap<String, NoResultCause>,
     /// The specs that filters left out.
     pub filtered: BTreeSet<String>,
     /// The specs that the source marks as pending.
@@ -44,7 +44,7 @@ pub struct Roster {
 
 /// Why a selected test has no result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Excuse<T = String> {
+pub enum NoResultCause<T = String> {
     /// It skipped itself with this message, which may be empty.
     Skipped(T),
     /// A failure in its Ordered container kept it from running.
@@ -65,7 +65,7 @@ pub struct Filters {
     /// The label filter and the focused files. Names alone do not show what these select.
     pub others: Vec<String>,
     /// The skips for which the run file gives a reason.
-    pub explained: Vec<Skip>,
+    pub explained: Vec<SkipWithReason>,
     /// The specs that match both the label filter and one of these skips.
     pub labelled: BTreeSet<String>,
 }
@@ -98,7 +98,7 @@ impl Roster {
         }
         let name = name(summary);
         if summary.is_unselected() {
-            if self.has_room(
+            if self.try_reserve(
                 name.len()
                     + summary
                         .labels
@@ -111,17 +111,17 @@ impl Roster {
             return self.add_unselected(name, summary.state == SpecState::Pending);
         }
         let file = summary.file.rsplit('/').next().unwrap_or_default();
-        let fate = Fate::read(summary);
+        let disposition = SpecDisposition::from_summary(summary);
         let blocker = self
             .last_failed
             .get(&summary.parallel_process)
-            .filter(|_| fate == Fate::HeldBack)
+            .filter(|_| disposition == SpecDisposition::HeldBack)
             .cloned();
-        if self.has_room(2 * name.len() + file.len() + blocker.as_ref().map_or(0, String::len)) {
+        if self.try_reserve(2 * name.len() + file.len() + blocker.as_ref().map_or(0, String::len)) {
             self.locations.insert(name.clone(), format!("{file}:{}", summary.line));
             self.blockers.extend(blocker.map(|blocker| (name.clone(), blocker)));
             self.last_failed
-                .extend(fate.is_failure().then(|| (summary.parallel_process, name.clone())));
+                .extend(disposition.is_failure().then(|| (summary.parallel_process, name.clone())));
         }
         let message = summary.failure_message.as_deref();
         self.add_selected(name, message.filter(|_| summary.state == SpecState::Skipped));
@@ -144,14 +144,18 @@ impl Roster {
         };
         self.by_labels.retain(|labels, _| {
             config.focus_files.is_empty()
-                && selects(&config.label_filter, &[&labels[..], &suite.suite_labels].concat())
-                    == Some(true)
+                && filter_matches(
+                    &config.label_filter,
+                    &[&labels[..], &suite.suite_labels].concat(),
+                ) == Some(true)
         });
     }
 
     /// Adds the skips for which the run file gives a reason.
-    pub(crate) fn explain(&mut self, skips: Vec<Skip>) {
-        let matcher = |skip: &Skip| Matcher::new(&skip.pattern, &self.filters.description);
+    pub(crate) fn set_explained_skips(&mut self, skips: Vec<SkipWithReason>) {
+        let matcher = |skip: &SkipWithReason| {
+            SpecPatternMatcher::new(&skip.pattern, &self.filters.description)
+        };
         let matchers = Vec::from_iter(skips.iter().filter_map(matcher));
         let labelled = std::mem::take(&mut self.by_labels).into_values().flatten();
         self.filters.labelled =
@@ -160,34 +164,34 @@ impl Roster {
     }
 
     pub(crate) fn add_selected(&mut self, name: String, skip_message: Option<&str>) {
-        let excuse = skip_message.map(|message| match Fate::from_skip(message) {
-            Fate::HeldBack => Excuse::HeldBack,
-            Fate::NotRun => Excuse::Unknown,
-            _ => Excuse::Skipped(first_line(message)),
+        let cause = skip_message.map(|message| match SpecDisposition::from_skip_message(message) {
+            SpecDisposition::HeldBack => NoResultCause::HeldBack,
+            SpecDisposition::NotRun => NoResultCause::Unknown,
+            _ => NoResultCause::Skipped(first_line(message)),
         });
-        if self.has_room(name.len() + excuse.as_ref().map_or(0, |_| SKIP_REASON)) {
-            self.excuses.extend(excuse.map(|excuse| (name.clone(), excuse)));
+        if self.try_reserve(name.len() + cause.as_ref().map_or(0, |_| MAX_SKIP_REASON_BYTES)) {
+            self.no_result_causes.extend(cause.map(|cause| (name.clone(), cause)));
             self.selected.insert(name);
         }
     }
 
     pub(crate) fn add_unselected(&mut self, name: String, is_pending: bool) {
-        if self.has_room(name.len()) {
+        if self.try_reserve(name.len()) {
             if is_pending { &mut self.pending } else { &mut self.filtered }.insert(name);
         }
     }
 
-    fn has_room(&mut self, bytes: usize) -> bool {
+    fn try_reserve(&mut self, bytes: usize) -> bool {
         // An entry needs memory even if its name is empty.
         self.bytes = self.bytes.saturating_add(bytes + size_of::<String>());
-        self.is_partial |= self.bytes > ROSTER_BYTES;
-        self.bytes <= ROSTER_BYTES
+        self.is_partial |= self.bytes > MAX_ROSTER_BYTES;
+        self.bytes <= MAX_ROSTER_BYTES
     }
 
     /// Adds what another file of the same target says.
     pub(crate) fn extend(&mut self, other: Self) {
         self.selected.extend(other.selected);
-        self.excuses.extend(other.excuses);
+        self.no_result_causes.extend(other.no_result_causes);
         self.filtered.extend(other.filtered);
         self.pending.extend(other.pending);
         self.is_partial |= other.is_partial;
@@ -198,43 +202,45 @@ impl Roster {
 
     /// Why a test that is listed as skipped did not run.
     #[must_use]
-    pub fn excuse(&self, name: &str) -> Excuse<&str> {
-        self.excuses.get(name).map_or(Excuse::Skipped(""), |excuse| excuse.map(String::as_str))
+    pub fn no_result_cause(&self, name: &str) -> NoResultCause<&str> {
+        self.no_result_causes
+            .get(name)
+            .map_or(NoResultCause::Skipped(""), |cause| cause.map(String::as_str))
     }
 
     /// The terms of a pattern that match no spec of the suite, whether it was selected or not.
     #[must_use]
-    pub fn unmatched<'a>(&self, pattern: &'a str) -> Vec<&'a str> {
-        let all = || self.selected.iter().chain(&self.filtered).chain(&self.pending);
+    pub fn unmatched_terms<'a>(&self, pattern: &'a str) -> Vec<&'a str> {
+        let all_specs = || self.selected.iter().chain(&self.filtered).chain(&self.pending);
         let is_unmatched = |term: &&str| {
-            let matcher = Matcher::new(term, &self.filters.description);
-            matcher.is_some_and(|matcher| !all().any(|name| matcher.matches(name)))
+            let matcher = SpecPatternMatcher::new(term, &self.filters.description);
+            matcher.is_some_and(|matcher| !all_specs().any(|name| matcher.matches(name)))
         };
-        terms(pattern).into_iter().filter(is_unmatched).collect()
+        split_alternatives(pattern).into_iter().filter(is_unmatched).collect()
     }
 }
 
 fn first_line(message: &str) -> String {
-    let plain = without_colours(cut(message.trim_start(), 4 * SKIP_REASON));
-    cut(plain.lines().next().unwrap_or_default().trim(), SKIP_REASON).to_owned()
+    let plain = without_colours(cut(message.trim_start(), 4 * MAX_SKIP_REASON_BYTES));
+    cut(plain.lines().next().unwrap_or_default().trim(), MAX_SKIP_REASON_BYTES).to_owned()
 }
 
-// === impl Excuse ===
+// === impl NoResultCause ===
 
-impl<T> Excuse<T> {
+impl<T> NoResultCause<T> {
     /// The same excuse with another form of its message.
-    pub fn map<'a, U>(&'a self, change: impl FnOnce(&'a T) -> U) -> Excuse<U> {
+    pub fn map<'a, U>(&'a self, convert: impl FnOnce(&'a T) -> U) -> NoResultCause<U> {
         match self {
-            Self::Skipped(message) => Excuse::Skipped(change(message)),
-            Self::HeldBack => Excuse::HeldBack,
-            Self::Unknown => Excuse::Unknown,
+            Self::Skipped(message) => NoResultCause::Skipped(convert(message)),
+            Self::HeldBack => NoResultCause::HeldBack,
+            Self::Unknown => NoResultCause::Unknown,
         }
     }
 }
 
 /// Lists a spec as skipped in the runs that left it out, if it has failed in another. Otherwise it would seem to be of
 /// a tool that lists only failures, and [to have passed](crate::trend::marks) there.
-pub fn list_left_out_failures(runs: &mut [Run]) {
+pub fn mark_unselected_failures_skipped(runs: &mut [Run]) {
     let tests = runs.iter().flat_map(|run| &run.targets).flat_map(|target| &target.tests);
     let failed =
         BTreeSet::from_iter(tests.filter(|test| test.has_failed()).map(|test| test.name.clone()));

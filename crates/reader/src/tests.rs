@@ -27,7 +27,7 @@ fn tree(files: &[(&str, &str)]) -> TempDir {
 
 /// The run in a directory with these files.
 fn read(files: &[(&str, &str)]) -> Run {
-    crate::place::read(tree(files).path(), NOW).unwrap()
+    crate::location::read(tree(files).path(), NOW).unwrap()
 }
 
 /// The tests that count, each with the letter for its outcome, or the message of its failure.

@@ -5,16 +5,16 @@ use jiff::fmt::temporal::Pieces;
 use jiff::tz::Offset;
 use multibeam_model::Timestamp;
 
-pub(crate) const SECOND: i64 = 1_000_000_000;
+pub(crate) const NANOS_PER_SECOND: i64 = 1_000_000_000;
 
 /// A time without a zone is read as UTC, so it can seem some hours ahead. More than this is the future.
-pub(crate) const AHEAD: i64 = 24 * 3600 * SECOND;
+pub(crate) const TIME_ZONE_TOLERANCE: i64 = 24 * 3600 * NANOS_PER_SECOND;
 
 /// Reads a time of RFC 3339 or RFC 2822, or a number since 1970. Without a zone it is UTC.
 pub(crate) fn parse(text: &str) -> Option<Timestamp> {
     let text = text.trim();
     if let Ok(number) = text.parse() {
-        return since_1970(number);
+        return from_unix(number);
     }
     if let Ok(time) = jiff::fmt::rfc2822::DateTimeParser::new().parse_timestamp(text) {
         return Some(from_jiff(time));
@@ -32,15 +32,17 @@ pub(crate) fn parse(text: &str) -> Option<Timestamp> {
 }
 
 /// A number since 1970. Its size tells whether it counts seconds, or thousandths, millionths, or billionths of them.
-fn since_1970(number: f64) -> Option<Timestamp> {
+fn from_unix(number: f64) -> Option<Timestamp> {
     let unit = [1e0, 1e3, 1e6, 1e9].into_iter().find(|unit| number / unit < 1e11)?;
     let seconds = number / unit;
-    let whole = (seconds as i64).saturating_mul(SECOND);
-    Some(Timestamp(whole.saturating_add((seconds.fract() * 1e3).round() as i64 * 1_000_000)))
+    let whole_second_nanos = (seconds as i64).saturating_mul(NANOS_PER_SECOND);
+    Some(Timestamp(
+        whole_second_nanos.saturating_add((seconds.fract() * 1e3).round() as i64 * 1_000_000),
+    ))
 }
 
 /// The date in the name of a run, with the time after it: `night-2026-12-21`, `20261221-020000-ab`, `202612210200`.
-pub(crate) fn in_name(name: &str) -> Option<Timestamp> {
+pub(crate) fn parse_from_name(name: &str) -> Option<Timestamp> {
     let words = name.split(|c: char| c == 'T' || c == 'Z' || !c.is_alphanumeric());
     let is_number =
         |word: &&str| !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_digit());
@@ -82,7 +84,7 @@ mod tests {
             "1735787045000",
             "1735787045000000",
         ] {
-            assert_eq!(parse(text).map(|time| time.0 / SECOND), Some(TIME), "{text}");
+            assert_eq!(parse(text).map(|time| time.0 / NANOS_PER_SECOND), Some(TIME), "{text}");
         }
         for text in ["", "01/02/2025 03:04:05", "2025-01-02T03:04:05 CET", "NaN", "inf"] {
             assert_eq!(parse(text), None, "{text}");
@@ -99,7 +101,11 @@ mod tests {
             ("2025010203040512345", None),
             ("run-7", None),
         ] {
-            assert_eq!(in_name(name).map(|time| time.0 / SECOND), seconds, "{name}");
+            assert_eq!(
+                parse_from_name(name).map(|time| time.0 / NANOS_PER_SECOND),
+                seconds,
+                "{name}"
+            );
         }
     }
 }

@@ -3,6 +3,7 @@
 
 use serde::Serialize;
 
+pub use crate::compat::trend_names::*;
 use crate::outcome::Outcome;
 
 /// The numbers that decide what is reported.
@@ -38,7 +39,7 @@ pub enum Mark {
 
 /// What a run says about a test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Seen {
+pub enum TestObservation {
     /// It has this result.
     Result(Mark),
     /// It was skipped or interrupted.
@@ -86,7 +87,7 @@ pub struct Judgement {
     pub results: usize,
 }
 
-impl From<Option<&Outcome>> for Seen {
+impl From<Option<&Outcome>> for TestObservation {
     fn from(outcome: Option<&Outcome>) -> Self {
         match outcome {
             Some(Outcome::Passed) => Self::Result(Mark::Passed),
@@ -104,32 +105,37 @@ impl From<Option<&Outcome>> for Seen {
 /// Some tools list a test only when it fails. So if a test is never listed otherwise, and a later run of about the same
 /// size lacks it, it has passed in all such runs. Any other test that a run lacks was not selected there.
 #[must_use]
-pub fn marks(runs: &[(Seen, usize)]) -> Vec<(usize, Mark)> {
-    let failed = Seen::Result(Mark::Failed);
-    let only_fails =
-        runs.iter().all(|(seen, _)| [failed, Seen::Absent, Seen::Unknown].contains(seen));
-    let first = runs.iter().position(|(seen, _)| *seen == failed).filter(|_| only_fails);
-    let usual =
-        first.and_then(|_| runs.iter().filter(|run| run.0 == failed).map(|run| run.1).min());
-    let is_pass = |(seen, size): &(Seen, usize)| {
-        *seen == Seen::Absent && usual.is_some_and(|usual| size * 10 >= usual * 9)
+pub fn marks(runs: &[(TestObservation, usize)]) -> Vec<(usize, Mark)> {
+    let failed = TestObservation::Result(Mark::Failed);
+    let only_fails = runs.iter().all(|(observation, _)| {
+        [failed, TestObservation::Absent, TestObservation::Unknown].contains(observation)
+    });
+    let first_failure =
+        runs.iter().position(|(observation, _)| *observation == failed).filter(|_| only_fails);
+    let usual_size = first_failure
+        .and_then(|_| runs.iter().filter(|run| run.0 == failed).map(|run| run.1).min());
+    let is_pass = |(observation, size): &(TestObservation, usize)| {
+        *observation == TestObservation::Absent
+            && usual_size.is_some_and(|usual_size| size * 10 >= usual_size * 9)
     };
-    let hides_passes = first.is_some_and(|first| runs[first..].iter().any(is_pass));
-    let mark = |(at, run): (usize, &(Seen, usize))| match run.0 {
-        Seen::Result(mark) => Some((at, mark)),
+    let hides_passes =
+        first_failure.is_some_and(|first_failure| runs[first_failure..].iter().any(is_pass));
+    let mark = |(at, run): (usize, &(TestObservation, usize))| match run.0 {
+        TestObservation::Result(mark) => Some((at, mark)),
         _ => (hides_passes && is_pass(run)).then_some((at, Mark::Passed)),
     };
     runs.iter().enumerate().filter_map(mark).collect()
 }
 
-/// Judges the results of a test, the oldest of which comes first. Those from index `recent` on are recent.
+/// Judges the results of a test, the oldest of which comes first. Those from index `first_recent` on are recent.
 #[must_use]
-pub fn judge(marks: &[Mark], recent: usize, rules: &Rules) -> Judgement {
+pub fn judge(marks: &[Mark], first_recent: usize, rules: &Rules) -> Judgement {
     let outages = outages(marks, rules);
-    let is_apart = |at: usize| outages.iter().all(|outage| at < outage.first || at >= outage.end);
-    let apart = || marks.iter().enumerate().filter(|(at, _)| is_apart(*at));
-    let flaky = || apart().filter(|(_, mark)| **mark != Mark::Passed);
-    let (flakes, results) = (flaky().count(), apart().count());
+    let is_outside_outages =
+        |at: usize| outages.iter().all(|outage| at < outage.first || at >= outage.end);
+    let outside_outages = || marks.iter().enumerate().filter(|(at, _)| is_outside_outages(*at));
+    let flaky = || outside_outages().filter(|(_, mark)| **mark != Mark::Passed);
+    let (flakes, results) = (flaky().count(), outside_outages().count());
     let last_failures = marks.iter().rev().take_while(|mark| **mark == Mark::Failed).count();
     let trend = match outages.last() {
         Some(&Outage { first, end }) if end == marks.len() => Trend::Steady {
@@ -139,8 +145,8 @@ pub fn judge(marks: &[Mark], recent: usize, rules: &Rules) -> Judgement {
         None if last_failures > 0 && flakes == last_failures => {
             Trend::New { failures: last_failures }
         }
-        _ if last_failures > 0 || flaky().any(|(at, _)| at >= recent) => Trend::Flaky,
-        Some(outage) if outage.end >= recent => Trend::Fixed { first: outage.end },
+        _ if last_failures > 0 || flaky().any(|(at, _)| at >= first_recent) => Trend::Flaky,
+        Some(outage) if outage.end >= first_recent => Trend::Fixed { first: outage.end },
         _ => Trend::Passing,
     };
     Judgement { trend, flakes, results }
@@ -157,26 +163,26 @@ struct Outage {
 
 /// All steady failures in these results, the oldest of which comes first.
 fn outages(marks: &[Mark], rules: &Rules) -> Vec<Outage> {
-    let mut found: Vec<Outage> = Vec::new();
+    let mut periods: Vec<Outage> = Vec::new();
     let (mut failures, mut passes) = (0, 0);
-    let mut lasts = false;
+    let mut is_ongoing = false;
     for (at, mark) in marks.iter().enumerate() {
         (failures, passes) = match mark {
             Mark::Passed => (0, passes + 1),
             Mark::Retried => (0, 0),
             Mark::Failed => (failures + 1, 0),
         };
-        if !lasts && failures >= rules.failures.max(1) {
-            lasts = true;
-            found.push(Outage { first: at + 1 - failures, end: marks.len() });
-        } else if lasts && passes >= rules.passes.max(1) {
-            lasts = false;
-            if let Some(outage) = found.last_mut() {
+        if !is_ongoing && failures >= rules.failures.max(1) {
+            is_ongoing = true;
+            periods.push(Outage { first: at + 1 - failures, end: marks.len() });
+        } else if is_ongoing && passes >= rules.passes.max(1) {
+            is_ongoing = false;
+            if let Some(outage) = periods.last_mut() {
                 outage.end = at + 1 - passes;
             }
         }
     }
-    found
+    periods
 }
 
 #[cfg(test)]
@@ -194,13 +200,13 @@ mod tests {
         letters.chars().map(mark).collect()
     }
 
-    fn of(letters: &str, failures: usize, passes: usize) -> Vec<(usize, usize)> {
+    fn outage_ranges(letters: &str, failures: usize, passes: usize) -> Vec<(usize, usize)> {
         let rules = Rules { failures, passes, ..Rules::default() };
         outages(&marks(letters), &rules).iter().map(|outage| (outage.first, outage.end)).collect()
     }
 
     #[test]
-    fn a_failure_is_steady_after_some_in_a_row_until_passes_in_a_row() {
+    fn an_outage_starts_after_consecutive_failures_and_ends_after_consecutive_passes() {
         for (letters, failures, passes, expected) in [
             ("", 3, 1, &[][..]),
             ("PFFPFF", 3, 1, &[]),
@@ -217,21 +223,27 @@ mod tests {
             ("PF", 1, 1, &[(1, 2)]),
             ("PF", 0, 0, &[(1, 2)]),
         ] {
-            assert_eq!(of(letters, failures, passes), expected, "{letters} {failures} {passes}");
+            assert_eq!(
+                outage_ranges(letters, failures, passes),
+                expected,
+                "{letters} {failures} {passes}"
+            );
         }
     }
 
     #[test]
-    fn only_a_test_that_is_listed_only_when_it_fails_passes_where_it_is_absent() {
+    fn absence_is_a_pass_only_for_tests_that_are_listed_only_on_failure() {
         // `-` is absent from a run of the usual size, `.` from a small one.
         let counted = |letters: &str| {
-            let seen = letters.chars().map(|letter| match letter {
-                '-' => (Seen::Absent, 100),
-                '.' => (Seen::Absent, 3),
-                'S' => (Seen::Skipped, 100),
-                other => (Seen::Result(marks(&other.to_string())[0]), 100),
+            let observation = letters.chars().map(|letter| match letter {
+                '-' => (TestObservation::Absent, 100),
+                '.' => (TestObservation::Absent, 3),
+                'S' => (TestObservation::Skipped, 100),
+                other => (TestObservation::Result(marks(&other.to_string())[0]), 100),
             });
-            Vec::from_iter(super::marks(&Vec::from_iter(seen)).into_iter().map(|(_, mark)| mark))
+            Vec::from_iter(
+                super::marks(&Vec::from_iter(observation)).into_iter().map(|(_, mark)| mark),
+            )
         };
         for (letters, expected) in
             [("-F-F", "PFPF"), ("--F", "F"), ("F.F", "FF"), ("PF-F", "PFF"), ("SF-F", "FF")]
@@ -242,25 +254,25 @@ mod tests {
 
     /// Whether a failure is steady at the end, as one would say it: somewhere there are enough failures in a
     /// row, and nowhere after them enough passes in a row.
-    fn lasts(marks: &[Mark], failures: usize, passes: usize) -> bool {
-        let are = |part: &[Mark], wanted| part.iter().all(|mark| *mark == wanted);
+    fn has_ongoing_outage(marks: &[Mark], failures: usize, passes: usize) -> bool {
+        let all_are = |part: &[Mark], expected| part.iter().all(|mark| *mark == expected);
         (0..=marks.len().saturating_sub(failures)).any(|from| {
             let (row, after) = marks[from..].split_at(failures.min(marks.len() - from));
             row.len() == failures
-                && are(row, Mark::Failed)
-                && !after.windows(passes).any(|part| are(part, Mark::Passed))
+                && all_are(row, Mark::Failed)
+                && !after.windows(passes).any(|part| all_are(part, Mark::Passed))
         })
     }
 
     proptest! {
         #[test]
-        fn the_rule_is_the_one_that_people_say(
+        fn outages_match_the_reference_implementation(
             letters in "[PPFFR]{0,24}", failures in 1usize..5, passes in 1usize..4
         ) {
-            let found = of(&letters, failures, passes);
-            let open = found.last().is_some_and(|(_, end)| *end == letters.len());
-            prop_assert_eq!(open, lasts(&marks(&letters), failures, passes));
-            for (first, end) in found {
+            let actual = outage_ranges(&letters, failures, passes);
+            let open = actual.last().is_some_and(|(_, end)| *end == letters.len());
+            prop_assert_eq!(open, has_ongoing_outage(&marks(&letters), failures, passes));
+            for (first, end) in actual {
                 prop_assert!(first + failures <= end);
                 prop_assert!(letters[first..].starts_with(&"F".repeat(failures)));
             }

@@ -5,25 +5,25 @@ use std::io::{self, Cursor, Read, Seek};
 
 use flate2::read::{MultiGzDecoder, ZlibDecoder};
 use multibeam_files::{read_at_most, read_head};
-use multibeam_model::secrets::internal::Place;
+use multibeam_model::secrets::internal::RedactionContext;
 use zip::ZipArchive;
 
 use crate::Cleaner;
 
 /// How many bytes all archives in a file may unpack to.
-const MAX_UNPACKED: u64 = 1 << 30;
+const MAX_UNPACKED_BYTES: u64 = 1 << 30;
 
 /// How many archives may be within one another. A `.tar.gz` counts as two.
 const MAX_NESTED: u8 = 6;
 
 /// The largest zip file. It is read into memory, because its index is at its end.
-const MAX_ZIP: u64 = 256 << 20;
+const MAX_ZIP_BYTES: u64 = 256 << 20;
 
 /// Enough to tell the format, and to see the name in the header of gzip.
 const HEAD_BYTES: u64 = 512;
 
 /// A format whose content does not show in its bytes, or which has names beside its content.
-pub(crate) enum Packing {
+pub(crate) enum ArchiveFormat {
     Gzip,
     Zlib,
     Zstd,
@@ -33,7 +33,7 @@ pub(crate) enum Packing {
     Other(&'static str),
 }
 
-impl Packing {
+impl ArchiveFormat {
     pub(crate) fn from_head(head: &[u8]) -> Option<Self> {
         Some(match head {
             _ if matches!(head.get(257..263), Some(b"ustar\0" | b"ustar "))
@@ -56,21 +56,22 @@ impl Packing {
 }
 
 /// What comes out of a decompressor, within the limit.
-struct Unpacked<'a, R> {
-    from: R,
-    left: &'a Cell<u64>,
+struct LimitedOutput<'a, R> {
+    inner: R,
+    remaining: &'a Cell<u64>,
 }
 
-impl<R: Read> Read for Unpacked<'_, R> {
+impl<R: Read> Read for LimitedOutput<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let read = match self.from.read(buffer) {
+        let read = match self.inner.read(buffer) {
             // Its process was killed. Nobody can read more of it than we have.
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => 0,
             read => read?,
         };
-        let too_much =
-            || io::Error::other(format!("it unpacks to more than {} GiB", MAX_UNPACKED >> 30));
-        self.left.set(self.left.get().checked_sub(read as u64).ok_or_else(too_much)?);
+        let too_much = || {
+            io::Error::other(format!("it unpacks to more than {} GiB", MAX_UNPACKED_BYTES >> 30))
+        };
+        self.remaining.set(self.remaining.get().checked_sub(read as u64).ok_or_else(too_much)?);
         Ok(read)
     }
 }
@@ -79,48 +80,55 @@ impl Cleaner<'_> {
     /// Whether a file, or anything that is packed in it, has a secret.
     pub(crate) fn holds_secret(&self, mut file: impl Read + Seek) -> io::Result<bool> {
         // Decompressors pass over comments and padding.
-        if self.stream(&mut file, io::sink(), Place::Name)? {
+        if self.redact_stream(&mut file, io::sink(), RedactionContext::Name)? {
             return Ok(true);
         }
         file.rewind()?;
-        self.search(&mut file, 0, &Cell::new(MAX_UNPACKED))
+        self.search(&mut file, 0, &Cell::new(MAX_UNPACKED_BYTES))
     }
 
-    fn search(&self, file: &mut dyn Read, nested: u8, left: &Cell<u64>) -> io::Result<bool> {
+    fn search(&self, file: &mut dyn Read, depth: u8, remaining: &Cell<u64>) -> io::Result<bool> {
         let head = read_head(&mut *file, HEAD_BYTES)?;
         let file = head.as_slice().chain(file);
-        let Some(packing) = Packing::from_head(&head) else {
-            return self.stream(file, io::sink(), Place::Text);
+        let Some(archive_format) = ArchiveFormat::from_head(&head) else {
+            return self.redact_stream(file, io::sink(), RedactionContext::Text);
         };
-        if nested == MAX_NESTED {
+        if depth == MAX_NESTED {
             return Err(io::Error::other(format!(
                 "it has more than {MAX_NESTED} archives within one another"
             )));
         }
-        let in_names = |bytes: &[u8]| !self.redactor.find(bytes, Place::Name).is_empty();
-        let unpack =
-            |from: &mut dyn Read| self.search(&mut Unpacked { from, left }, nested + 1, left);
-        match packing {
-            Packing::Gzip => Ok(in_names(&head) || unpack(&mut MultiGzDecoder::new(file))?),
-            Packing::Zlib => unpack(&mut ZlibDecoder::new(file)),
-            Packing::Zstd => unpack(&mut zstd::Decoder::new(file)?),
-            Packing::Tar => {
+        let has_secret_in_names =
+            |bytes: &[u8]| !self.redactor.find(bytes, RedactionContext::Name).is_empty();
+        let unpack = |from: &mut dyn Read| {
+            self.search(&mut LimitedOutput { inner: from, remaining }, depth + 1, remaining)
+        };
+        match archive_format {
+            ArchiveFormat::Gzip => {
+                Ok(has_secret_in_names(&head) || unpack(&mut MultiGzDecoder::new(file))?)
+            }
+            ArchiveFormat::Zlib => unpack(&mut ZlibDecoder::new(file)),
+            ArchiveFormat::Zstd => unpack(&mut zstd::Decoder::new(file)?),
+            ArchiveFormat::Tar => {
                 let mut archive = tar::Archive::new(file);
                 archive.set_ignore_zeros(true);
                 // Long names come as entries, so that none is held in memory.
                 for entry in archive.entries()?.raw(true) {
                     let mut entry = entry?;
-                    if in_names(entry.header().as_bytes())
-                        || self.search(&mut entry, nested + 1, left)?
+                    if has_secret_in_names(entry.header().as_bytes())
+                        || self.search(&mut entry, depth + 1, remaining)?
                     {
                         return Ok(true);
                     }
                 }
                 Ok(false)
             }
-            Packing::Zip => {
-                let bytes = read_at_most(file, MAX_ZIP)?.ok_or_else(|| {
-                    io::Error::other(format!("it is a zip file of more than {} MiB", MAX_ZIP >> 20))
+            ArchiveFormat::Zip => {
+                let bytes = read_at_most(file, MAX_ZIP_BYTES)?.ok_or_else(|| {
+                    io::Error::other(format!(
+                        "it is a zip file of more than {} MiB",
+                        MAX_ZIP_BYTES >> 20
+                    ))
                 })?;
                 let mut archive = ZipArchive::new(Cursor::new(&bytes))?;
                 for index in 0..archive.len() {
@@ -128,9 +136,11 @@ impl Cleaner<'_> {
                         return Ok(true);
                     }
                 }
-                Ok(in_names(&bytes))
+                Ok(has_secret_in_names(&bytes))
             }
-            Packing::Other(name) => Err(io::Error::other(format!("{name} cannot be unpacked"))),
+            ArchiveFormat::Other(name) => {
+                Err(io::Error::other(format!("{name} cannot be unpacked")))
+            }
         }
     }
 }

@@ -3,11 +3,11 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
-use multibeam_model::secrets::internal::{Place, is_time};
+use multibeam_model::secrets::internal::{RedactionContext, looks_like_timestamp};
 use multibeam_model::secrets::{REDACTED, is_secret};
 
-use crate::text::{Edit, apply, changed};
-use crate::{Cleaner, LeftOut, json};
+use crate::text::{Edit, apply_edits, string_if_modified};
+use crate::{Cleaner, RedactionError, json};
 
 /// How the keys end whose values are names, states, or times.
 const NAME_KEYS: [&str; 19] = [
@@ -33,7 +33,7 @@ const NAME_KEYS: [&str; 19] = [
 ];
 
 /// The length of `2026-01-01T00:00`.
-const SHORTEST_TIME: usize = 16;
+const MIN_TIMESTAMP_LEN: usize = 16;
 
 /// How many documents within strings of one another keep their structure. Deeper ones count as text.
 const MAX_NESTING: u8 = 4;
@@ -44,7 +44,7 @@ pub(crate) struct Document<'a> {
     pub(crate) source: &'a [u8],
     secrets: Vec<Range<usize>>,
     /// The secrets that cannot be a match by chance, wherever they stand.
-    certain: Vec<Range<usize>>,
+    certain_secrets: Vec<Range<usize>>,
     edits: Vec<Edit>,
 }
 
@@ -58,35 +58,47 @@ pub(crate) struct Scalar<'a> {
 }
 
 /// What kind of text the value of a key is.
-pub(crate) fn place(key: &str, value: &[u8]) -> Place {
+pub(crate) fn classify_value(key: &str, value: &[u8]) -> RedactionContext {
     let lower = key.to_ascii_lowercase();
-    let is_time = value.len() >= SHORTEST_TIME && str::from_utf8(value).is_ok_and(is_time);
-    let is_name = is_time || NAME_KEYS.iter().any(|end| lower.ends_with(end));
-    if is_name && !is_secret(key, "any") { Place::Name } else { Place::Text }
+    let is_time =
+        value.len() >= MIN_TIMESTAMP_LEN && str::from_utf8(value).is_ok_and(looks_like_timestamp);
+    let is_name = is_time || NAME_KEYS.iter().any(|suffix| lower.ends_with(suffix));
+    if is_name && !is_secret(key, "any") { RedactionContext::Name } else { RedactionContext::Text }
 }
 
 impl Cleaner<'_> {
     /// Cleans a document. `visit` shows it the parts that may change, and `parses` checks the result.
-    pub(crate) fn document<'s>(
+    pub(crate) fn redact_document<'s>(
         &self,
         source: &'s [u8],
         visit: impl FnOnce(&mut Document<'_>),
         parses: impl FnOnce(&[u8]) -> bool,
-    ) -> Result<Cow<'s, [u8]>, LeftOut> {
-        let secrets = self.redactor.find(source, Place::Text);
-        let certain =
-            if secrets.is_empty() { Vec::new() } else { self.redactor.find(source, Place::Name) };
-        let mut document = Document { cleaner: *self, source, secrets, certain, edits: Vec::new() };
+    ) -> Result<Cow<'s, [u8]>, RedactionError> {
+        let secrets = self.redactor.find(source, RedactionContext::Text);
+        let certain = if secrets.is_empty() {
+            Vec::new()
+        } else {
+            self.redactor.find(source, RedactionContext::Name)
+        };
+        let mut document = Document {
+            cleaner: *self,
+            source,
+            secrets,
+            certain_secrets: certain,
+            edits: Vec::new(),
+        };
         visit(&mut document);
-        if document.edits.is_empty() && document.certain.is_empty() {
+        if document.edits.is_empty() && document.certain_secrets.is_empty() {
             return Ok(source.into());
         }
         // What is left is in a tag or an anchor, where only letters fit.
-        let edited = apply(source, document.edits);
-        let mut rest = self.overwriting().edits(&edited, Place::Name);
-        rest.retain(|(secret, _)| !edited[secret.start..].starts_with(REDACTED.as_bytes()));
-        let cleaned = apply(&edited, rest).into_owned();
-        if parses(&cleaned) { Ok(cleaned.into()) } else { Err(LeftOut::Structure) }
+        let edited = apply_edits(source, document.edits);
+        let mut remaining_edits =
+            self.overwriting().redaction_edits(&edited, RedactionContext::Name);
+        remaining_edits
+            .retain(|(secret, _)| !edited[secret.start..].starts_with(REDACTED.as_bytes()));
+        let cleaned = apply_edits(&edited, remaining_edits).into_owned();
+        if parses(&cleaned) { Ok(cleaned.into()) } else { Err(RedactionError::Structure) }
     }
 }
 
@@ -97,14 +109,14 @@ impl Document<'_> {
     }
 
     /// Replaces a scalar that has a secret by a string in double quotes, which is the same in JSON and YAML.
-    pub(crate) fn scalar(&mut self, Scalar { span, text, key }: Scalar<'_>) {
+    pub(crate) fn redact_scalar(&mut self, Scalar { span, text, key }: Scalar<'_>) {
         // The secret is a document itself, or a line of one.
-        let is_within_secret = overlapping(&self.certain, &span)
+        let is_within_secret = overlapping(&self.certain_secrets, &span)
             .any(|secret| secret.start < span.start || secret.end > span.end);
         let new = match key {
-            None => self.cleaner.string(text, Place::Name),
-            Some(_) if is_within_secret => Some(self.cleaner.filler(text.as_bytes())),
-            Some(key) => self.value(key, text),
+            None => self.cleaner.redact_str(text, RedactionContext::Name),
+            Some(_) if is_within_secret => Some(self.cleaner.replacement(text.as_bytes())),
+            Some(key) => self.redact_value(key, text),
         };
         let Some(new) = new else { return };
         let is_number = |text: &[u8]| text.iter().all(u8::is_ascii_digit);
@@ -112,23 +124,24 @@ impl Document<'_> {
         self.edits.push((span, if stays_number { new } else { json::quote(&new) }));
     }
 
-    fn value(&self, key: &str, text: &str) -> Option<String> {
+    fn redact_value(&self, key: &str, text: &str) -> Option<String> {
         let cleaner = self.cleaner;
-        let as_text = cleaner.string(text, place(key, text.as_bytes()))?;
+        let as_text = cleaner.redact_str(text, classify_value(key, text.as_bytes()))?;
         if cleaner.nesting == MAX_NESTING || !json::is_document(text.as_bytes()) {
             return Some(as_text);
         }
         let inner = Cleaner { nesting: cleaner.nesting + 1, ..cleaner };
-        inner.json(text.as_bytes()).map_or(Some(as_text), changed)
+        inner.json(text.as_bytes()).map_or(Some(as_text), string_if_modified)
     }
 
     /// Replaces the secrets in a part of the source that can take any letters and brackets.
-    pub(crate) fn free(&mut self, span: Range<usize>, place: Place) {
-        let secrets = if place == Place::Text { &self.secrets } else { &self.certain };
+    pub(crate) fn redact_span(&mut self, span: Range<usize>, context: RedactionContext) {
+        let secrets =
+            if context == RedactionContext::Text { &self.secrets } else { &self.certain_secrets };
         for secret in overlapping(secrets, &span) {
             let part = secret.start.max(span.start)..secret.end.min(span.end);
             if !self.source[part.clone()].trim_ascii().is_empty() {
-                let mut filler = self.cleaner.filler(&self.source[part.clone()]);
+                let mut filler = self.cleaner.replacement(&self.source[part.clone()]);
                 // In XML, `]]>` would end a section.
                 if matches!(self.source[part.end..span.end], [b']', b'>', ..]) {
                     filler.push(' ');
@@ -139,13 +152,19 @@ impl Document<'_> {
     }
 
     /// Replaces the secrets in a span whose lines a parser joins to `text`, which can bring a secret together.
-    pub(crate) fn folded(&mut self, span: Range<usize>, text: &str, place: Place) {
-        let count = |text: &[u8]| self.cleaner.redactor.find(text, place).len();
+    pub(crate) fn redact_folded(
+        &mut self,
+        span: Range<usize>,
+        text: &str,
+        context: RedactionContext,
+    ) {
+        let count = |text: &[u8]| self.cleaner.redactor.find(text, context).len();
         let content = self.source[span.clone()].trim_ascii_end();
         if count(text.as_bytes()) > count(content) {
-            self.edits.push((span.start..span.start + content.len(), self.cleaner.filler(content)));
+            self.edits
+                .push((span.start..span.start + content.len(), self.cleaner.replacement(content)));
         } else {
-            self.free(span, place);
+            self.redact_span(span, context);
         }
     }
 }

@@ -4,13 +4,13 @@ use std::borrow::Cow;
 use std::io::{self, Read, Seek, Write};
 
 use multibeam_files::read_head;
-use multibeam_model::secrets::internal::Place;
+use multibeam_model::secrets::internal::RedactionContext;
 
-use crate::archive::Packing;
-use crate::{Cleaner, LeftOut, json, xml, yaml};
+use crate::archive::ArchiveFormat;
+use crate::{Cleaner, RedactionError, json, xml, yaml};
 
 /// The largest file that is taken apart. A larger one is cleaned as a stream.
-const MAX_PARSED: u64 = 64 << 20;
+const MAX_PARSED_BYTES: u64 = 64 << 20;
 
 /// How binary files begin that may look like text.
 const BINARY_HEADS: [&[u8]; 3] = [b"%PDF-", b"!<arch>\n", b"k8s\0"];
@@ -19,7 +19,7 @@ const BINARY_HEADS: [&[u8]; 3] = [b"%PDF-", b"!<arch>\n", b"k8s\0"];
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 #[derive(PartialEq, Eq)]
-enum Kind {
+enum FileFormat {
     Binary,
     Json,
     Xml,
@@ -27,7 +27,7 @@ enum Kind {
     Text,
 }
 
-impl Kind {
+impl FileFormat {
     /// What a file seems to be. It may not parse.
     fn new(name: &str, content: &[u8]) -> Self {
         let extension = name.rsplit_once('.').map_or("", |(_, end)| end).to_ascii_lowercase();
@@ -37,7 +37,7 @@ impl Kind {
         let is_log = matches!(&*extension, "log" | "txt" | "out") && controls * 10 < content.len();
         let begins_as_text =
             content.utf8_chunks().next().is_none_or(|first| !first.valid().is_empty());
-        if Packing::from_head(content).is_some()
+        if ArchiveFormat::from_head(content).is_some()
             || BINARY_HEADS.iter().any(|head| content.starts_with(head))
             || matches!(&*extension, "bin" | "pb")
             || ((controls > 0 || !begins_as_text) && !is_log)
@@ -65,26 +65,28 @@ impl Cleaner<'_> {
         name: &str,
         mut from: impl Read + Seek,
         mut to: impl Write,
-    ) -> io::Result<Result<(), LeftOut>> {
-        let content = read_head(&mut from, MAX_PARSED + 1)?;
-        let is_whole = content.len() as u64 <= MAX_PARSED;
-        let kind = Kind::new(name, &content);
+    ) -> io::Result<Result<(), RedactionError>> {
+        let content = read_head(&mut from, MAX_PARSED_BYTES + 1)?;
+        let fits_in_memory = content.len() as u64 <= MAX_PARSED_BYTES;
+        let kind = FileFormat::new(name, &content);
         from.rewind()?;
         match kind {
-            Kind::Binary => {
+            FileFormat::Binary => {
                 match self.holds_secret(&mut from) {
                     Ok(false) => from.rewind()?,
-                    Ok(true) => return Ok(Err(LeftOut::Binary)),
-                    Err(error) => return Ok(Err(LeftOut::Unsearchable(error))),
+                    Ok(true) => return Ok(Err(RedactionError::Binary)),
+                    Err(error) => return Ok(Err(RedactionError::Unsearchable(error))),
                 }
                 io::copy(&mut from, &mut to)?;
             }
-            Kind::Text => self.copy_text(from, to)?,
+            FileFormat::Text => self.copy_text(from, to)?,
             // Letters fit wherever such a secret can be.
-            _ if !is_whole => _ = self.overwriting().stream(from, to, Place::Name)?,
+            _ if !fits_in_memory => {
+                _ = self.overwriting().redact_stream(from, to, RedactionContext::Name)?
+            }
             _ => {
                 let body = content.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&content);
-                let cleaned = match self.parsed(&kind, body) {
+                let cleaned = match self.redact_structured(&kind, body) {
                     Ok(cleaned) => cleaned,
                     Err(why) => return Ok(Err(why)),
                 };
@@ -95,29 +97,33 @@ impl Cleaner<'_> {
         Ok(Ok(()))
     }
 
-    fn parsed<'c>(&self, kind: &Kind, content: &'c [u8]) -> Result<Cow<'c, [u8]>, LeftOut> {
+    fn redact_structured<'c>(
+        &self,
+        kind: &FileFormat,
+        content: &'c [u8],
+    ) -> Result<Cow<'c, [u8]>, RedactionError> {
         match kind {
-            Kind::Json if json::parses(content) => self.json(content),
-            Kind::Xml if xml::parses(content) => self.xml(content),
-            Kind::Yaml if yaml::parses(content) => self.yaml(content),
+            FileFormat::Json if json::parses(content) => self.json(content),
+            FileFormat::Xml if xml::parses(content) => self.redact_xml(content),
+            FileFormat::Yaml if yaml::parses(content) => self.redact_yaml(content),
             // A log in JSON may have other lines, and its last one may be cut.
-            Kind::Json => {
+            FileFormat::Json => {
                 let mut out = Vec::new();
                 let lines = Vec::from_iter(content.split_inclusive(|byte| *byte == b'\n'));
-                for part in
-                    lines.chunk_by(|one, next| !json::is_document(one) && !json::is_document(next))
+                for part in lines
+                    .chunk_by(|line, next| !json::is_document(line) && !json::is_document(next))
                 {
                     let part = part.concat();
                     let is_json = json::is_document(&part);
                     out.extend_from_slice(&if is_json {
                         self.json(&part)?
                     } else {
-                        self.text(&part, Place::Text)
+                        self.redact_bytes(&part, RedactionContext::Text)
                     });
                 }
                 Ok(out.into())
             }
-            _ => Ok(self.text(content, Place::Text)),
+            _ => Ok(self.redact_bytes(content, RedactionContext::Text)),
         }
     }
 }

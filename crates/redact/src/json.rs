@@ -3,12 +3,12 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
-use multibeam_model::secrets::internal::Place;
+use multibeam_model::secrets::internal::RedactionContext;
 use serde::de::IgnoredAny;
 
 use crate::document::{Document, Scalar};
-use crate::text::apply;
-use crate::{Cleaner, LeftOut};
+use crate::text::apply_edits;
+use crate::{Cleaner, RedactionError};
 
 /// What is nested deeper is not taken apart.
 const MAX_DEPTH: usize = 1_000;
@@ -32,11 +32,11 @@ pub(crate) struct Token<'a> {
 }
 
 /// Visits all keys and values. It does not check the syntax.
-pub(crate) fn walk(json: &[u8], mut visit: impl FnMut(Token<'_>)) {
-    let (mut path, mut at, mut is_key) = (Vec::<Level<'_>>::new(), 0, false);
-    while let Some(byte) = json.get(at).filter(|_| path.len() <= MAX_DEPTH) {
-        let (start, key) = (at, path.last().map_or("", |level| level.key));
-        at += 1;
+pub(crate) fn visit_tokens(json: &[u8], mut visit: impl FnMut(Token<'_>)) {
+    let (mut path, mut offset, mut is_key) = (Vec::<Level<'_>>::new(), 0, false);
+    while let Some(byte) = json.get(offset).filter(|_| path.len() <= MAX_DEPTH) {
+        let (start, key) = (offset, path.last().map_or("", |level| level.key));
+        offset += 1;
         match byte {
             b'{' | b'[' => {
                 is_key = *byte == b'{';
@@ -50,11 +50,12 @@ pub(crate) fn walk(json: &[u8], mut visit: impl FnMut(Token<'_>)) {
             b':' => is_key = false,
             b' ' | b'\t' | b'\r' | b'\n' => {}
             _ => {
-                at = end_of_token(json, start);
+                offset = end_of_token(json, start);
                 if is_key && let Some(level) = path.last_mut() {
-                    level.key = str::from_utf8(&json[start..at]).unwrap_or("").trim_matches('"');
+                    level.key =
+                        str::from_utf8(&json[start..offset]).unwrap_or("").trim_matches('"');
                 }
-                visit(Token { path: &path, span: start..at, key: (!is_key).then_some(key) });
+                visit(Token { path: &path, span: start..offset, key: (!is_key).then_some(key) });
             }
         }
     }
@@ -62,16 +63,16 @@ pub(crate) fn walk(json: &[u8], mut visit: impl FnMut(Token<'_>)) {
 
 /// Where the string, number, or word ends that begins at `start`.
 pub(crate) fn end_of_token(json: &[u8], start: usize) -> usize {
-    let mut at = start + 1;
+    let mut offset = start + 1;
     if json[start] != b'"' {
-        return at
-            + json[at..].iter().take_while(|byte| !b",:]}[{\" \t\r\n".contains(byte)).count();
+        return offset
+            + json[offset..].iter().take_while(|byte| !b",:]}[{\" \t\r\n".contains(byte)).count();
     }
-    while let Some(next) = json.get(at..).and_then(|rest| memchr::memchr2(b'"', b'\\', rest)) {
-        if json[at + next] == b'"' {
-            return at + next + 1;
+    while let Some(next) = json.get(offset..).and_then(|rest| memchr::memchr2(b'"', b'\\', rest)) {
+        if json[offset + next] == b'"' {
+            return offset + next + 1;
         }
-        at += next + 2;
+        offset += next + 2;
     }
     json.len()
 }
@@ -100,16 +101,16 @@ impl Cleaner<'_> {
     ///
     /// # Errors
     /// If it would not parse afterwards.
-    pub fn json<'j>(&self, json: &'j [u8]) -> Result<Cow<'j, [u8]>, LeftOut> {
+    pub fn json<'j>(&self, json: &'j [u8]) -> Result<Cow<'j, [u8]>, RedactionError> {
         let visit = |document: &mut Document<'_>| {
             if document.has_secrets() {
-                walk(json, |Token { span, key, .. }| {
+                visit_tokens(json, |Token { span, key, .. }| {
                     let text = unquote(&json[span.clone()]);
-                    document.scalar(Scalar { span, text: &text, key });
+                    document.redact_scalar(Scalar { span, text: &text, key });
                 });
             }
         };
-        self.document(json, visit, parses)
+        self.redact_document(json, visit, parses)
     }
 
     /// Cleans a JSON file of our own, whose free text is clean already. Its names stay, since they link it to specs,
@@ -117,12 +118,12 @@ impl Cleaner<'_> {
     #[must_use]
     pub fn record<'j>(&self, json: &'j [u8]) -> Cow<'j, [u8]> {
         let mut edits = Vec::new();
-        walk(json, |Token { span, key, .. }| {
+        visit_tokens(json, |Token { span, key, .. }| {
             if json[span.start] == b'"' && !matches!(key, None | Some("name" | "kind")) {
-                let new = self.string(&unquote(&json[span.clone()]), Place::Name);
+                let new = self.redact_str(&unquote(&json[span.clone()]), RedactionContext::Name);
                 edits.extend(new.map(|new| (span, quote(&new))));
             }
         });
-        apply(json, edits)
+        apply_edits(json, edits)
     }
 }

@@ -9,6 +9,7 @@
 #![doc(hidden)]
 
 mod archive;
+mod compat;
 mod document;
 mod file;
 mod json;
@@ -23,6 +24,7 @@ use std::io;
 use multibeam_model::secrets::Redactor;
 
 pub use self::masks::Masks;
+pub use crate::compat::root_names::*;
 
 /// Cleans reports and files of the secrets of a [`Redactor`].
 #[derive(Clone, Copy, Debug)]
@@ -37,7 +39,7 @@ pub struct Cleaner<'a> {
 /// Why a file cannot be passed on.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
-pub enum LeftOut {
+pub enum RedactionError {
     /// It is an archive or another binary file, and has a secret.
     #[error("it has a secret, and a binary file cannot be changed")]
     Binary,

@@ -3,7 +3,7 @@
 use memchr::memmem;
 use multibeam_text::internal::masked_values;
 
-use crate::json::{Token, unquote, walk};
+use crate::json::{Token, unquote, visit_tokens};
 
 /// How many bytes of values are kept. Beyond that, the oldest ones are forgotten.
 const MAX_BYTES: usize = 256 << 10;
@@ -35,7 +35,7 @@ impl Masks {
     pub fn read_report(&mut self, json: &[u8]) -> bool {
         let mut has_new = false;
         if may_have_command(json) {
-            walk(json, |Token { span, key, .. }| {
+            visit_tokens(json, |Token { span, key, .. }| {
                 if key.is_some_and(|key| key.starts_with("Captured")) {
                     has_new |= self.read_text(unquote(&json[span]).as_bytes());
                 }

@@ -5,18 +5,18 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use multibeam_model::secrets::REDACTED;
-use multibeam_model::secrets::internal::Place;
+use multibeam_model::secrets::internal::RedactionContext;
 
 use crate::Cleaner;
-use crate::json::{Token, quote, unquote, walk};
-use crate::text::{Edit, apply, changed};
+use crate::json::{Token, quote, unquote, visit_tokens};
+use crate::text::{Edit, apply_edits, string_if_modified};
 
 /// The field that the offsets of a timeline refer to.
-const WRITER: &str = "CapturedGinkgoWriterOutput";
+const WRITER_OUTPUT: &str = "CapturedGinkgoWriterOutput";
 
 /// The fields with what a suite has said.
 const FREE_TEXT: [&str; 9] = [
-    WRITER,
+    WRITER_OUTPUT,
     "CapturedStdOutErr",
     "Message",
     "ForwardedPanic",
@@ -36,10 +36,10 @@ impl Cleaner<'_> {
         }
         let mut edits: Vec<Edit> = Vec::new();
         // Each by the start of its spec: what has changed in its output, and the offsets into that.
-        let (mut moves, mut offsets) = (BTreeMap::new(), Vec::new());
+        let (mut shifts, mut offsets) = (BTreeMap::new(), Vec::new());
         // The messages of these events are the names of nodes.
         let mut node_event = None;
-        walk(json, |Token { path, span, key }| {
+        visit_tokens(json, |Token { path, span, key }| {
             let (Some(key), Some(parent)) = (key, path.last()) else { return };
             let depth = if path[0].key == "SpecReports" { 2 } else { 0 };
             let Some(spec) = path.get(depth).map(|level| level.start) else { return };
@@ -52,46 +52,48 @@ impl Cleaner<'_> {
                     None
                 }
                 "Message" if node_event == Some(parent.start) => None,
-                "AsJSON" => {
-                    self.json(unquote(token).as_bytes()).map_or(Some(quote(REDACTED)), changed)
-                }
-                WRITER if parent.start == spec => {
+                "AsJSON" => self
+                    .json(unquote(token).as_bytes())
+                    .map_or(Some(quote(REDACTED)), string_if_modified),
+                WRITER_OUTPUT if parent.start == spec => {
                     let output = unquote(token);
-                    let changes = self.edits(output.as_bytes(), Place::Text);
-                    moves.insert(spec, Moves::new(&changes));
-                    changed(apply(output.as_bytes(), changes))
+                    let changes = self.redaction_edits(output.as_bytes(), RedactionContext::Text);
+                    shifts.insert(spec, OffsetShifts::new(&changes));
+                    string_if_modified(apply_edits(output.as_bytes(), changes))
                 }
-                _ if FREE_TEXT.contains(&key) => self.string(&unquote(token), Place::Text),
+                _ if FREE_TEXT.contains(&key) => {
+                    self.redact_str(&unquote(token), RedactionContext::Text)
+                }
                 _ => None,
             };
             edits.extend(new.map(|new| (span, quote(&new))));
         });
         for (spec, span) in offsets {
             let offset = unquote(&json[span.clone()]).parse().ok();
-            let moved =
-                moves.get(&spec).zip(offset).and_then(|(moves, offset)| moves.moved(offset));
-            edits.extend(moved.map(|offset| (span, offset.to_string())));
+            let shifted =
+                shifts.get(&spec).zip(offset).and_then(|(shifts, offset)| shifts.shift(offset));
+            edits.extend(shifted.map(|offset| (span, offset.to_string())));
         }
-        apply(json, edits)
+        apply_edits(json, edits)
     }
 }
 
 /// For each secret in a text: where it was, and where its replacement ends in the new text.
-struct Moves(Vec<(Range<usize>, usize)>);
+struct OffsetShifts(Vec<(Range<usize>, usize)>);
 
-impl Moves {
+impl OffsetShifts {
     fn new(edits: &[Edit]) -> Self {
         let (mut old_end, mut new_end) = (0, 0);
-        let moves = edits.iter().map(|(old, new)| {
+        let shifts = edits.iter().map(|(old, new)| {
             new_end += old.start - old_end + new.len();
             old_end = old.end;
             (old.clone(), new_end)
         });
-        Self(moves.collect())
+        Self(shifts.collect())
     }
 
     /// `None` if no secret begins before the offset.
-    fn moved(&self, offset: usize) -> Option<usize> {
+    fn shift(&self, offset: usize) -> Option<usize> {
         let (old, new_end) =
             self.0[..self.0.partition_point(|(old, _)| old.start < offset)].last()?;
         Some(new_end.saturating_add(offset.saturating_sub(old.end)))

@@ -5,7 +5,7 @@ use std::io::{self, Read, Write};
 use std::ops::Range;
 
 use multibeam_model::secrets::REDACTED;
-use multibeam_model::secrets::internal::Place;
+use multibeam_model::secrets::internal::RedactionContext;
 
 use crate::Cleaner;
 
@@ -19,7 +19,7 @@ const ESCAPED_GROWTH: usize = 8;
 pub(crate) type Edit = (Range<usize>, String);
 
 /// The text with these edits. Of two that overlap, the first one counts.
-pub(crate) fn apply(text: &[u8], mut edits: Vec<Edit>) -> Cow<'_, [u8]> {
+pub(crate) fn apply_edits(text: &[u8], mut edits: Vec<Edit>) -> Cow<'_, [u8]> {
     if edits.is_empty() {
         return text.into();
     }
@@ -40,7 +40,7 @@ impl Cleaner<'_> {
     /// A file's name or path without secrets. Ordinary words stay.
     #[must_use]
     pub fn name(&self, name: &str) -> String {
-        self.string(name, Place::Name).unwrap_or_else(|| name.to_owned())
+        self.redact_str(name, RedactionContext::Name).unwrap_or_else(|| name.to_owned())
     }
 
     /// Copies free text of any length.
@@ -48,28 +48,29 @@ impl Cleaner<'_> {
     /// # Errors
     /// If it cannot be read or written.
     pub fn copy_text(&self, from: impl Read, to: impl Write) -> io::Result<()> {
-        self.stream(from, to, Place::Text).map(drop)
+        self.redact_stream(from, to, RedactionContext::Text).map(drop)
     }
 
     /// Returns whether there was a secret.
-    pub(crate) fn stream(
+    pub(crate) fn redact_stream(
         &self,
         mut from: impl Read,
         mut to: impl Write,
-        place: Place,
+        context: RedactionContext,
     ) -> io::Result<bool> {
         let (mut text, mut had_secret) = (Vec::new(), false);
         loop {
             let is_last =
                 (from.by_ref().take(CHUNK_BYTES).read_to_end(&mut text)? as u64) < CHUNK_BYTES;
             // The end of what was read may be the beginning of a secret.
-            let held_back = if is_last { 0 } else { self.redactor.longest() * ESCAPED_GROWTH };
-            let settled = text.len().saturating_sub(held_back);
-            let mut edits = self.edits(&text, place);
-            edits.retain(|(secret, _)| secret.start < settled);
-            let done = edits.last().map_or(settled, |(secret, _)| secret.end.max(settled));
+            let held_back =
+                if is_last { 0 } else { self.redactor.max_pattern_len() * ESCAPED_GROWTH };
+            let safe_len = text.len().saturating_sub(held_back);
+            let mut edits = self.redaction_edits(&text, context);
+            edits.retain(|(secret, _)| secret.start < safe_len);
+            let done = edits.last().map_or(safe_len, |(secret, _)| secret.end.max(safe_len));
             had_secret |= !edits.is_empty();
-            to.write_all(&apply(&text[..done], edits))?;
+            to.write_all(&apply_edits(&text[..done], edits))?;
             text.drain(..done);
             if is_last {
                 return Ok(had_secret);
@@ -78,21 +79,25 @@ impl Cleaner<'_> {
     }
 
     /// The text without its secrets; `None` if it has none.
-    pub(crate) fn string(&self, text: &str, place: Place) -> Option<String> {
-        changed(self.text(text.as_bytes(), place))
+    pub(crate) fn redact_str(&self, text: &str, context: RedactionContext) -> Option<String> {
+        string_if_modified(self.redact_bytes(text.as_bytes(), context))
     }
 
-    pub(crate) fn text<'t>(&self, text: &'t [u8], place: Place) -> Cow<'t, [u8]> {
-        apply(text, self.edits(text, place))
+    pub(crate) fn redact_bytes<'t>(
+        &self,
+        text: &'t [u8],
+        context: RedactionContext,
+    ) -> Cow<'t, [u8]> {
+        apply_edits(text, self.redaction_edits(text, context))
     }
 
-    pub(crate) fn edits(&self, text: &[u8], place: Place) -> Vec<Edit> {
-        let secrets = self.redactor.find(text, place).into_iter();
-        secrets.map(|secret| (secret.clone(), self.filler(&text[secret]))).collect()
+    pub(crate) fn redaction_edits(&self, text: &[u8], context: RedactionContext) -> Vec<Edit> {
+        let secrets = self.redactor.find(text, context).into_iter();
+        secrets.map(|secret| (secret.clone(), self.replacement(&text[secret]))).collect()
     }
 
     /// What stands in the place of a secret.
-    pub(crate) fn filler(&self, secret: &[u8]) -> String {
+    pub(crate) fn replacement(&self, secret: &[u8]) -> String {
         if !self.overwrites {
             return REDACTED.to_owned();
         }
@@ -101,7 +106,7 @@ impl Cleaner<'_> {
 }
 
 /// The new text, if there is one.
-pub(crate) fn changed(text: Cow<'_, [u8]>) -> Option<String> {
+pub(crate) fn string_if_modified(text: Cow<'_, [u8]>) -> Option<String> {
     match text {
         Cow::Borrowed(_) => None,
         Cow::Owned(text) => Some(String::from_utf8_lossy(&text).into_owned()),

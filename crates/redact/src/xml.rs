@@ -3,12 +3,12 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
-use multibeam_model::secrets::internal::Place;
+use multibeam_model::secrets::internal::RedactionContext;
 use quick_xml::Reader;
 use quick_xml::events::Event;
 
-use crate::document::{Document, place};
-use crate::{Cleaner, LeftOut};
+use crate::document::{Document, classify_value};
+use crate::{Cleaner, RedactionError};
 
 pub(crate) fn parses(xml: &[u8]) -> bool {
     walk(xml, |_, _| {})
@@ -29,8 +29,8 @@ fn walk(xml: &[u8], mut visit: impl FnMut(&Event<'_>, Range<usize>)) -> bool {
 }
 
 impl Cleaner<'_> {
-    pub(crate) fn xml<'x>(&self, xml: &'x [u8]) -> Result<Cow<'x, [u8]>, LeftOut> {
-        self.document(xml, visit, parses)
+    pub(crate) fn redact_xml<'x>(&self, xml: &'x [u8]) -> Result<Cow<'x, [u8]>, RedactionError> {
+        self.redact_document(xml, visit, parses)
     }
 }
 
@@ -42,36 +42,40 @@ fn visit(document: &mut Document<'_>) {
         if matches!(event, Event::Text(_) | Event::GeneralRef(_)) {
             return;
         }
-        document.free(text_start..span.start, place(element, &xml[text_start..span.start]));
+        document.redact_span(
+            text_start..span.start,
+            classify_value(element, &xml[text_start..span.start]),
+        );
         text_start = span.end;
         let within = |open: &str| span.start + open.len()..span.end - "]]>".len();
         match event {
-            Event::CData(_) => document.free(within("<![CDATA["), place(element, &[])),
-            Event::Comment(_) => document.free(within("<!--"), Place::Text),
-            Event::Start(_) => element = tag(document, span),
-            Event::Empty(_) => _ = tag(document, span),
+            Event::CData(_) => {
+                document.redact_span(within("<![CDATA["), classify_value(element, &[]))
+            }
+            Event::Comment(_) => document.redact_span(within("<!--"), RedactionContext::Text),
+            Event::Start(_) => element = redact_tag(document, span),
+            Event::Empty(_) => _ = redact_tag(document, span),
             _ => element = "",
         }
     });
-    document.free(text_start..xml.len(), Place::Text);
+    document.redact_span(text_start..xml.len(), RedactionContext::Text);
 }
 
 /// Cleans the attributes of a tag, and returns its name.
-fn tag<'a>(document: &mut Document<'a>, span: Range<usize>) -> &'a str {
+fn redact_tag<'a>(document: &mut Document<'a>, span: Range<usize>) -> &'a str {
     let xml = &document.source[..span.end];
     let words = |part: Range<usize>| {
         let text = str::from_utf8(&xml[part]).unwrap_or("");
-        text.split(|letter: char| letter.is_whitespace() || "<>=".contains(letter))
-            .filter(|word| !word.is_empty())
+        text.split(|c: char| c.is_whitespace() || "<>=".contains(c)).filter(|word| !word.is_empty())
     };
-    let mut at = span.start;
-    while let Some(open) = memchr::memchr2(b'"', b'\'', &xml[at..]).map(|next| at + next)
+    let mut offset = span.start;
+    while let Some(open) = memchr::memchr2(b'"', b'\'', &xml[offset..]).map(|next| offset + next)
         && let Some(length) = memchr::memchr(xml[open], &xml[open + 1..])
     {
         let (name, value) =
-            (words(at..open).next_back().unwrap_or(""), open + 1..open + 1 + length);
-        at = value.end + 1;
-        document.free(value.clone(), place(name, &xml[value]));
+            (words(offset..open).next_back().unwrap_or(""), open + 1..open + 1 + length);
+        offset = value.end + 1;
+        document.redact_span(value.clone(), classify_value(name, &xml[value]));
     }
     words(span).next().unwrap_or("")
 }

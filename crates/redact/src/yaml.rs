@@ -3,12 +3,12 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
-use multibeam_model::secrets::internal::Place;
+use multibeam_model::secrets::internal::RedactionContext;
 use saphyr_parser::{Event, Parser, ScalarStyle};
 
-use crate::document::{Document, Scalar, place};
+use crate::document::{Document, Scalar, classify_value};
 use crate::json::end_of_token;
-use crate::{Cleaner, LeftOut};
+use crate::{Cleaner, RedactionError};
 
 /// A mapping or a list that is being read.
 #[derive(Default)]
@@ -25,19 +25,23 @@ pub(crate) fn parses(yaml: &[u8]) -> bool {
 }
 
 impl Cleaner<'_> {
-    pub(crate) fn yaml<'y>(&self, yaml: &'y [u8]) -> Result<Cow<'y, [u8]>, LeftOut> {
-        self.document(yaml, |document| visit(document, str::from_utf8(yaml).unwrap_or("")), parses)
+    pub(crate) fn redact_yaml<'y>(&self, yaml: &'y [u8]) -> Result<Cow<'y, [u8]>, RedactionError> {
+        self.redact_document(
+            yaml,
+            |document| visit(document, str::from_utf8(yaml).unwrap_or("")),
+            parses,
+        )
     }
 }
 
 fn visit(document: &mut Document<'_>, yaml: &str) {
-    let (mut path, mut done) = (Vec::<Level>::new(), 0);
+    let (mut path, mut last_end) = (Vec::<Level>::new(), 0);
     // The parser counts characters. Scalars come in the order of the source.
-    let (mut letters, mut bytes) = (0, 0);
-    let mut byte_of = |letter: usize| {
-        let more = yaml[bytes..].chars().take(letter.saturating_sub(letters));
+    let (mut chars, mut bytes) = (0, 0);
+    let mut byte_offset = |char_index: usize| {
+        let more = yaml[bytes..].chars().take(char_index.saturating_sub(chars));
         bytes += more.map(char::len_utf8).sum::<usize>();
-        letters = letters.max(letter);
+        chars = chars.max(char_index);
         bytes
     };
     for (event, span) in Parser::new_from_str(yaml).map_while(Result::ok) {
@@ -60,21 +64,25 @@ fn visit(document: &mut Document<'_>, yaml: &str) {
             // A missing value has no place of its own.
             Event::Scalar(text, ScalarStyle::Plain, ..) if matches!(&*text, "" | "~") => {}
             Event::Scalar(text, style, ..) => {
-                let start = byte_of(span.start.index());
+                let start = byte_offset(span.start.index());
                 // The parser's end of a quoted scalar is behind its comment.
                 let end = match style {
                     ScalarStyle::DoubleQuoted if start < yaml.len() => {
                         end_of_token(yaml.as_bytes(), start)
                     }
                     ScalarStyle::SingleQuoted => end_of_single_quoted(yaml.as_bytes(), start),
-                    _ => byte_of(span.end.index()),
+                    _ => byte_offset(span.end.index()),
                 };
-                comments(document, done.min(start)..start);
-                done = end;
+                redact_comments(document, last_end.min(start)..start);
+                last_end = end;
                 match style {
-                    ScalarStyle::Literal => document.free(start..end, place(key, &[])),
-                    ScalarStyle::Folded => document.folded(start..end, &text, place(key, &[])),
-                    _ => document.scalar(Scalar {
+                    ScalarStyle::Literal => {
+                        document.redact_span(start..end, classify_value(key, &[]))
+                    }
+                    ScalarStyle::Folded => {
+                        document.redact_folded(start..end, &text, classify_value(key, &[]))
+                    }
+                    _ => document.redact_scalar(Scalar {
                         span: start..end,
                         text: &text,
                         key: (!is_key).then_some(key),
@@ -87,7 +95,7 @@ fn visit(document: &mut Document<'_>, yaml: &str) {
             _ => {}
         }
     }
-    comments(document, done..yaml.len());
+    redact_comments(document, last_end..yaml.len());
 }
 
 fn end_of_single_quoted(yaml: &[u8], start: usize) -> usize {
@@ -103,11 +111,14 @@ fn end_of_single_quoted(yaml: &[u8], start: usize) -> usize {
 }
 
 /// Cleans the comments between two scalars.
-fn comments(document: &mut Document<'_>, between: Range<usize>) {
+fn redact_comments(document: &mut Document<'_>, between: Range<usize>) {
     let mut start = between.start;
     for line in document.source[between].split_inclusive(|byte| *byte == b'\n') {
-        if let Some(sign) = line.iter().position(|byte| *byte == b'#') {
-            document.free(start + sign + 1..start + line.trim_ascii_end().len(), Place::Text);
+        if let Some(hash) = line.iter().position(|byte| *byte == b'#') {
+            document.redact_span(
+                start + hash + 1..start + line.trim_ascii_end().len(),
+                RedactionContext::Text,
+            );
         }
         start += line.len();
     }

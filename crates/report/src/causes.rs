@@ -6,7 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_compare::input::Outcome;
 use multibeam_compare::message::normalise;
-use multibeam_evidence::cause::{Failed, Proven, Seen, explain};
+use multibeam_evidence::cause::{
+    FailureObservations, ProvenCause, ReportedFailure, explain_failure,
+};
 use multibeam_ginkgo::catalog::KUBERNETES_SUITE;
 use multibeam_model::Timestamp;
 use multibeam_model::spec_text::squeeze;
@@ -14,13 +16,14 @@ use multibeam_reader::outcomes::lost_specs;
 use multibeam_results::TargetJson;
 
 pub use crate::compat::Signed;
-use crate::evidence::Found;
+pub use crate::compat::causes_names::*;
+use crate::evidence::FailureEvidence;
 use crate::input::Run;
 use crate::reading::Failure;
 use crate::signs::printed_events;
 
 /// More lines of proof say nothing new.
-const MAX_PROOF: usize = 3;
+const MAX_PROOF_LINES: usize = 3;
 
 /// Why something did not pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,7 +44,7 @@ pub struct Cause<'a> {
     /// Why the specs did not pass.
     pub kind: Kind,
     /// The known cause, if their evidence, messages, or events show one.
-    pub known: Option<Known>,
+    pub known: Option<RecognizedCause>,
     /// Whether all messages are the same, apart from what differs from run to run.
     pub is_one_message: bool,
     /// What failed, by name.
@@ -50,7 +53,7 @@ pub struct Cause<'a> {
 
 /// A cause that has a name.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Known {
+pub struct RecognizedCause {
     /// What is wrong.
     pub title: String,
     /// What to do.
@@ -82,18 +85,18 @@ impl Cause<'_> {
 }
 
 /// What a summary says about the failures of a target. The names are squeezed.
-struct Stated {
+struct LostOrTimedOutSpecs {
     lost: BTreeSet<String>,
     over_time: BTreeSet<String>,
 }
 
-// === impl Stated ===
+// === impl LostOrTimedOutSpecs ===
 
-impl Stated {
+impl LostOrTimedOutSpecs {
     fn from_target(target: &TargetJson) -> Self {
         let lost = lost_specs(target);
-        let caused = target.failures.iter().filter(|failure| failure.cause.is_some());
-        let over_time = caused.map(|failure| squeeze(&failure.spec));
+        let with_cause = target.failures.iter().filter(|failure| failure.cause.is_some());
+        let over_time = with_cause.map(|failure| squeeze(&failure.spec));
         Self { over_time: over_time.filter(|spec| !lost.contains(spec)).collect(), lost }
     }
 
@@ -111,21 +114,31 @@ impl Stated {
 
 /// The known cause of a failure. What the cluster has shown says more than what the spec has printed.
 #[must_use]
-pub fn known(failure: &Failure, evidence: Option<Found<'_>>) -> Option<Proven> {
-    let seen = evidence.map(|Found { spec, cluster, .. }| Seen {
+pub fn known_cause(
+    failure: &Failure,
+    evidence: Option<FailureEvidence<'_>>,
+) -> Option<ProvenCause> {
+    let observations = evidence.map(|FailureEvidence { spec, cluster, .. }| FailureObservations {
         spec,
         cluster,
         unmet: &[],
         checkups: &[],
         suspicions: None,
     });
-    explained(failure, seen, true)
+    find_proven_cause(failure, observations, true)
 }
 
-fn explained(failure: &Failure, seen: Option<Seen<'_>>, is_kubernetes: bool) -> Option<Proven> {
-    let failed =
-        Failed { message: &failure.message, log: &failure.log.before, at: Timestamp(failure.at) };
-    explain(&failure.name, failed, &printed_events(failure), seen, is_kubernetes)
+fn find_proven_cause(
+    failure: &Failure,
+    observations: Option<FailureObservations<'_>>,
+    is_kubernetes: bool,
+) -> Option<ProvenCause> {
+    let failed = ReportedFailure {
+        message: &failure.message,
+        log: &failure.log.before,
+        at: Timestamp(failure.at),
+    };
+    explain_failure(&failure.name, failed, &printed_events(failure), observations, is_kubernetes)
 }
 
 /// All failures of a run by cause: first what failed, with known causes first, and then the most frequent one.
@@ -136,54 +149,58 @@ pub fn causes(run: &Run) -> Vec<Cause<'_>> {
     let outcomes = run.outcomes();
     let mut members: BTreeMap<(Key, &str), Member<'_>> = BTreeMap::new();
     let mut messages: BTreeMap<Key, BTreeSet<String>> = BTreeMap::new();
-    let mut named: BTreeMap<Key, Known> = BTreeMap::new();
+    let mut known_causes: BTreeMap<Key, RecognizedCause> = BTreeMap::new();
     for (index, target) in run.targets.iter().enumerate() {
-        let stated = Stated::from_target(&run.summary.targets[index]);
+        let lost_or_timed_out = LostOrTimedOutSpecs::from_target(&run.summary.targets[index]);
         let suite = target.reported.suite.as_ref();
         let is_kubernetes = suite.is_none_or(|suite| suite.suite_description == KUBERNETES_SUITE);
         for failure in &target.reported.failures {
             let outcome = outcomes.targets[index].specs.get(&failure.name);
-            let (kind, evidence) = (stated.kind(failure, outcome), target.evidence.seen(failure));
-            let found = match kind {
-                Kind::Failed => explained(failure, evidence, is_kubernetes),
+            let (kind, evidence) =
+                (lost_or_timed_out.kind(failure, outcome), target.evidence.observations(failure));
+            let diagnosis = match kind {
+                Kind::Failed => find_proven_cause(failure, evidence, is_kubernetes),
                 // A spec that took too long has failed if the cluster shows what it waited for.
                 Kind::OverTime => {
-                    let waited = Failure { message: "timed out".to_owned(), ..failure.clone() };
-                    explained(&waited, evidence, is_kubernetes)
-                        .filter(|found| !found.proof.is_empty())
+                    let timeout = Failure { message: "timed out".to_owned(), ..failure.clone() };
+                    find_proven_cause(&timeout, evidence, is_kubernetes)
+                        .filter(|diagnosis| !diagnosis.proof.is_empty())
                 }
                 Kind::Lost | Kind::Cancelled => None,
             };
-            let general = normalise(&failure.message);
-            let key = match &found {
+            let normalized = normalise(&failure.message);
+            let key = match &diagnosis {
                 _ if kind == Kind::Cancelled => (kind, false, String::new()),
-                Some(found) => (Kind::Failed, true, found.key.clone()),
-                None => (kind, false, general.clone()),
+                Some(diagnosis) => (Kind::Failed, true, diagnosis.key.clone()),
+                None => (kind, false, normalized.clone()),
             };
-            if let Some(Proven { title, advice, proof, nodes, .. }) = found {
-                let new = Known { title, advice, proof: Vec::new(), nodes: BTreeSet::new() };
-                let all = named.entry(key.clone()).or_insert(new);
-                all.nodes.extend(nodes);
-                let is_new = all.proof.iter().all(|known| normalise(known) != normalise(&proof));
-                all.proof.extend(
-                    (is_new && !proof.is_empty() && all.proof.len() < MAX_PROOF).then_some(proof),
+            if let Some(ProvenCause { title, advice, proof, nodes, .. }) = diagnosis {
+                let initial =
+                    RecognizedCause { title, advice, proof: Vec::new(), nodes: BTreeSet::new() };
+                let merged = known_causes.entry(key.clone()).or_insert(initial);
+                merged.nodes.extend(nodes);
+                let is_new =
+                    merged.proof.iter().all(|existing| normalise(existing) != normalise(&proof));
+                merged.proof.extend(
+                    (is_new && !proof.is_empty() && merged.proof.len() < MAX_PROOF_LINES)
+                        .then_some(proof),
                 );
             }
-            messages.entry(key.clone()).or_default().insert(general);
-            let new = || Member { name: &failure.name, failures: Vec::new() };
-            let member = members.entry((key, &failure.name)).or_insert_with(new);
+            messages.entry(key.clone()).or_default().insert(normalized);
+            let initial = || Member { name: &failure.name, failures: Vec::new() };
+            let member = members.entry((key, &failure.name)).or_insert_with(initial);
             member.failures.push((index, failure));
         }
     }
     let mut causes: BTreeMap<Key, Cause<'_>> = BTreeMap::new();
     for ((key, _), member) in members {
-        let new = || Cause {
+        let initial = || Cause {
             kind: key.0,
-            known: named.remove(&key),
+            known: known_causes.remove(&key),
             is_one_message: messages[&key].len() == 1,
             members: Vec::new(),
         };
-        causes.entry(key.clone()).or_insert_with(new).members.push(member);
+        causes.entry(key.clone()).or_insert_with(initial).members.push(member);
     }
     let mut causes: Vec<Cause<'_>> = causes.into_values().collect();
     causes.sort_by_key(|cause| {

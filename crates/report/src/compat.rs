@@ -8,7 +8,7 @@ use multibeam_results::plugins::PluginJson;
 
 use crate::causes::Cause;
 use crate::input::Run;
-use crate::page::{Details, render_alone};
+use crate::page::{TargetDetails, render_standalone};
 use crate::signs::Sign;
 
 /// The whole page. It stays below some megabytes, however much the specs have printed.
@@ -20,11 +20,11 @@ pub fn page(run: &Run) -> String {
 /// Like [`page`], for a run with these plugins in each of its targets.
 #[must_use]
 pub fn page_with_plugins(run: &Run, plugins: &[Vec<PluginJson>]) -> String {
-    render_alone(run, plugins, &Details::default())
+    render_standalone(run, plugins, &TargetDetails::default())
 }
 
 /// The sentence about a cancel. A program that does not know its user stores "somebody".
-pub(crate) fn cancelled(by: &str) -> String {
+pub(crate) fn describe_cancellation(by: &str) -> String {
     match by {
         "" | "somebody" => "Cancelled.".to_owned(),
         "somebody in a browser" => "Cancelled in a browser.".to_owned(),
@@ -48,7 +48,39 @@ impl Deref for Cause<'_> {
         static ALL: LazyLock<Vec<Signed>> =
             LazyLock::new(|| signs::all().map(|sign| Signed { sign: Some(sign) }).collect());
         let title = self.known.as_ref().map(|known| known.title.as_str());
-        let found = ALL.iter().find(|signed| signed.sign.map(|sign| sign.title) == title);
-        found.unwrap_or(&Signed { sign: None })
+        let matching = ALL.iter().find(|signed| signed.sign.map(|sign| sign.title) == title);
+        matching.unwrap_or(&Signed { sign: None })
     }
+}
+
+// Released names of renamed items, grouped by the module that exports them.
+
+pub(crate) mod causes_names {
+    pub use crate::causes::{RecognizedCause as Known, known_cause as known};
+}
+
+pub(crate) mod evidence_names {
+    pub use crate::evidence::{FailureEvidence as Found, TargetEvidence as Collected};
+}
+
+pub(crate) mod foreign_names {
+    pub use crate::foreign::ForeignResults as Read;
+}
+
+pub(crate) mod input_names {
+    pub use crate::input::ConformanceListEntry as Listed;
+}
+
+pub(crate) mod moments_names {
+    pub use crate::moments::{SuspectedOutage as Moment, find_outages as moments};
+}
+
+pub(crate) mod reading_names {
+    pub use crate::reading::{
+        ExecutionOutcome as How, ReportedResults as Reported, SpecExecution as Ran,
+    };
+}
+
+pub(crate) mod timeline_names {
+    pub use crate::timeline::critical_sessions as waited_for;
 }

@@ -3,39 +3,40 @@
 use std::collections::BTreeMap;
 
 use multibeam_evidence::SECOND;
-use multibeam_evidence::cause::Seen;
-use multibeam_evidence::record::{Evidence, Incident, Needs, Record, Spec};
-use multibeam_model::attachment::LeftOut;
+use multibeam_evidence::cause::FailureObservations;
+use multibeam_evidence::record::{Evidence, EvidenceFile, Incident, RequirementEvidence, Spec};
+use multibeam_model::attachment::OmittedFiles;
 use multibeam_model::spec_text::squeeze;
 use multibeam_text::{count, size};
 
+pub use crate::compat::evidence_names::*;
 use crate::reading::Failure;
 
 /// All that workers have seen of the clusters of a target.
 #[derive(Clone, Debug, Default)]
-pub struct Collected {
+pub struct TargetEvidence {
     /// By their names, without a spec.
     clusters: BTreeMap<String, Evidence>,
     /// By the squeezed text of the spec.
-    specs: BTreeMap<String, Vec<Failed>>,
+    specs: BTreeMap<String, Vec<FailedSpecRecord>>,
     /// The checkups and the latest suspicions of each cluster, by its name.
-    needs: BTreeMap<String, Needs>,
+    requirements: BTreeMap<String, RequirementEvidence>,
     /// The files that went with their coordinator.
-    pub(crate) lost: Option<LeftOut>,
+    pub(crate) lost_files: Option<OmittedFiles>,
 }
 
 /// The file of a failed spec, without what it says about the cluster.
 #[derive(Clone, Debug)]
-struct Failed {
-    folder: String,
+struct FailedSpecRecord {
+    directory: String,
     cluster: String,
     spec: Spec,
-    needs: Needs,
+    requirements: RequirementEvidence,
 }
 
 /// The evidence of one failure.
 #[derive(Clone, Copy, Debug)]
-pub struct Found<'a> {
+pub struct FailureEvidence<'a> {
     /// Its folder, below that of its target.
     pub folder: &'a str,
     /// What its spec had in the cluster.
@@ -47,7 +48,7 @@ pub struct Found<'a> {
 /// Says which files are gone, and why.
 #[doc(hidden)]
 #[must_use]
-pub fn lost_text(lost: &LeftOut) -> String {
+pub fn describe_lost_files(lost: &OmittedFiles) -> String {
     format!(
         "the ledger did not keep {} of workers ({}), and the coordinator that did has no copy any \
          more; the first is {}",
@@ -57,65 +58,82 @@ pub fn lost_text(lost: &LeftOut) -> String {
     )
 }
 
-impl Collected {
+impl TargetEvidence {
     /// Notes the files that are gone.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_lost(self, lost: Option<LeftOut>) -> Self {
-        Self { lost, ..self }
+    pub fn with_lost_files(self, lost_files: Option<OmittedFiles>) -> Self {
+        Self { lost_files, ..self }
     }
 
     /// Adds the file in a folder below that of the target.
-    pub fn add(&mut self, folder: &str, file: Evidence) {
-        self.add_record(folder, Record { evidence: file, needs: Needs::default() });
+    pub fn add(&mut self, directory: &str, evidence: Evidence) {
+        self.add_evidence_file(
+            directory,
+            EvidenceFile { evidence, needs: RequirementEvidence::default() },
+        );
     }
 
     /// Like [`Self::add`], with all keys of the file.
     #[doc(hidden)]
-    pub fn add_record(&mut self, folder: &str, Record { evidence: file, mut needs }: Record) {
-        let name = &file.cluster;
-        let Needs { checkups: known, suspicions, .. } = self.needs.entry(name.clone()).or_default();
-        for checkup in needs.checkups.drain(..) {
-            if !known.contains(&checkup) {
-                known.push(checkup);
+    pub fn add_evidence_file(
+        &mut self,
+        directory: &str,
+        EvidenceFile { evidence, needs: mut requirements }: EvidenceFile,
+    ) {
+        let cluster_name = &evidence.cluster;
+        let RequirementEvidence { checkups, suspicions, .. } =
+            self.requirements.entry(cluster_name.clone()).or_default();
+        for checkup in requirements.checkups.drain(..) {
+            if !checkups.contains(&checkup) {
+                checkups.push(checkup);
             }
         }
-        known.sort_by_key(|checkup| checkup.at);
-        *suspicions =
-            suspicions.take().into_iter().chain(needs.suspicions.take()).max_by_key(|all| all.at);
-        let new = || Evidence { cluster: name.clone(), ..Evidence::default() };
-        self.clusters.entry(name.clone()).or_insert_with(new).add(&file);
-        if let Some(spec) = file.spec {
-            self.specs.entry(squeeze(&spec.name)).or_default().push(Failed {
-                folder: folder.to_owned(),
-                cluster: file.cluster,
+        checkups.sort_by_key(|checkup| checkup.at);
+        *suspicions = suspicions
+            .take()
+            .into_iter()
+            .chain(requirements.suspicions.take())
+            .max_by_key(|candidate| candidate.at);
+        let empty = || Evidence { cluster: cluster_name.clone(), ..Evidence::default() };
+        self.clusters.entry(cluster_name.clone()).or_insert_with(empty).add(&evidence);
+        if let Some(spec) = evidence.spec {
+            self.specs.entry(squeeze(&spec.name)).or_default().push(FailedSpecRecord {
+                directory: directory.to_owned(),
+                cluster: evidence.cluster,
                 spec,
-                needs,
+                requirements,
             });
         }
     }
 
     /// The evidence of a failure. That of an attempt that was lost has another time.
     #[must_use]
-    pub fn of(&self, failure: &Failure) -> Option<Found<'_>> {
-        let Failed { folder, cluster, spec, .. } = self.find(failure)?;
-        Some(Found { folder, spec, cluster: self.clusters.get(cluster)? })
+    pub fn of(&self, failure: &Failure) -> Option<FailureEvidence<'_>> {
+        let FailedSpecRecord { directory, cluster, spec, .. } = self.find(failure)?;
+        Some(FailureEvidence { folder: directory, spec, cluster: self.clusters.get(cluster)? })
     }
 
     /// All that the cause of a failure is found in.
-    pub(crate) fn seen(&self, failure: &Failure) -> Option<Seen<'_>> {
-        let Failed { cluster, spec, needs, .. } = self.find(failure)?;
-        let Needs { checkups, suspicions, .. } = self.needs.get(cluster)?;
+    pub(crate) fn observations(&self, failure: &Failure) -> Option<FailureObservations<'_>> {
+        let FailedSpecRecord { cluster, spec, requirements, .. } = self.find(failure)?;
+        let RequirementEvidence { checkups, suspicions, .. } = self.requirements.get(cluster)?;
         let (suspicions, cluster) = (suspicions.as_ref(), self.clusters.get(cluster)?);
-        Some(Seen { spec, cluster, unmet: &needs.unmet, checkups, suspicions })
+        Some(FailureObservations {
+            spec,
+            cluster,
+            unmet: &requirements.unmet,
+            checkups,
+            suspicions,
+        })
     }
 
-    fn find(&self, failure: &Failure) -> Option<&Failed> {
+    fn find(&self, failure: &Failure) -> Option<&FailedSpecRecord> {
         let name = squeeze(&failure.name);
         // Suite nodes have their type in front.
         let text = || name.strip_prefix('[')?.split_once(']').map(|(_, text)| text.trim_start());
-        let mut all = self.specs.get(&name).or_else(|| self.specs.get(text()?))?.iter();
-        all.find(|Failed { spec, .. }| {
+        let mut candidates = self.specs.get(&name).or_else(|| self.specs.get(text()?))?.iter();
+        candidates.find(|FailedSpecRecord { spec, .. }| {
             (spec.from.0.saturating_sub(SECOND)..=spec.to.0).contains(&failure.at)
         })
     }

@@ -12,19 +12,22 @@ use multibeam_model::outcome::Verdict;
 use multibeam_model::timeline::Timeline;
 use multibeam_model::{SpecState, Timestamp};
 use multibeam_reader::roster::Omissions;
-use multibeam_reader::{End, ReadError, Stated, TargetRun, Test, Warning, read_observed};
+use multibeam_reader::{
+    End, ReadError, ReportedRunStatus, TargetRun, Test, Warning, read_observed,
+};
 use multibeam_results::run_json::SpecsJson;
 use multibeam_results::{RunJson, TargetJson};
 use serde_json::value::RawValue;
 
+pub use crate::compat::foreign_names::*;
 use crate::input::{Run, Target};
 use crate::junit::add_details;
-use crate::reading::{Failure, Reading, Reported, read_memory};
+use crate::reading::{Failure, ReportCollector, ReportedResults, read_memory};
 
 /// Another tool's results.
 #[derive(Debug)]
 #[non_exhaustive]
-pub struct Read {
+pub struct ForeignResults {
     /// What the page shows, without certificates.
     pub run: Run,
     /// For each target, the directories with its results, below the path.
@@ -40,41 +43,42 @@ pub struct Read {
 ///
 /// # Errors
 /// When there are none, or one of their files cannot be read.
-pub fn read(path: &Path, now: Timestamp) -> Result<Read, ReadError> {
-    let mut readings: BTreeMap<String, Reading> = BTreeMap::new();
+pub fn read(path: &Path, now: Timestamp) -> Result<ForeignResults, ReadError> {
+    let mut collectors: BTreeMap<String, ReportCollector> = BTreeMap::new();
     let mut observer = |directory: &str, summary: &SpecSummary, raw: &RawValue| {
-        readings.entry(directory.to_owned()).or_default().take(summary, raw);
+        collectors.entry(directory.to_owned()).or_default().record_spec(summary, raw);
     };
-    let found = read_observed(path, now, Some(&mut observer))?.whole()?;
-    let (mut all, mut directories, mut rest) = (Vec::new(), Vec::new(), Vec::new());
-    let skipped = found.targets.iter().map(|target| skipped_by_reason(&target.roster));
+    let results = read_observed(path, now, Some(&mut observer))?.require_readable()?;
+    let (mut reports, mut directories, mut ends_and_versions) =
+        (Vec::new(), Vec::new(), Vec::new());
+    let skipped = results.targets.iter().map(|target| skipped_by_reason(&target.roster));
     let omissions = skipped.map(|skipped| Omissions { skipped, unmatched: Vec::new() }).collect();
-    for mut target in found.targets {
-        let mut reported = Reported::default();
-        for reading in target.directories.iter().filter_map(|path| readings.remove(path)) {
-            let one = reading
+    for mut target in results.targets {
+        let mut reported = ReportedResults::default();
+        for collector in target.directories.iter().filter_map(|path| collectors.remove(path)) {
+            let part = collector
                 .finish()
                 .map_err(|error| ReadError::File { path: path.to_owned(), source: error.into() })?;
-            reported.ran.extend(one.ran);
-            reported.failures.extend(one.failures);
+            reported.ran.extend(part.ran);
+            reported.failures.extend(part.failures);
         }
         directories.push(std::mem::take(&mut target.directories));
-        rest.push((target.end.clone(), target.version.take()));
-        all.push(with_tests(reported, target));
+        ends_and_versions.push((target.end.clone(), target.version.take()));
+        reports.push(with_tests(reported, target));
     }
-    let ends = rest.iter().map(|(end, _)| end.clone());
-    let summary = summary_of(&path.to_string_lossy(), found.started, &all, ends);
-    let targets = all.into_iter().zip(rest);
+    let ends = ends_and_versions.iter().map(|(end, _)| end.clone());
+    let summary = summary_with_ends(&path.to_string_lossy(), results.started, &reports, ends);
+    let targets = reports.into_iter().zip(ends_and_versions);
     let targets =
         targets.map(|(reported, (_, version))| Target { reported, version, ..Target::default() });
     let (timeline, earlier) = (Timeline::default(), Vec::new());
     let run = Run { summary, timeline, targets: targets.collect(), earlier, commands: None };
-    Ok(Read { run, directories, warnings: found.warnings, omissions })
+    Ok(ForeignResults { run, directories, warnings: results.warnings, omissions })
 }
 
 /// What the page shows of one report of Ginkgo that is in memory.
 #[doc(hidden)]
-pub fn from_memory(report: &MemorySource) -> Result<Run, ReportError> {
+pub fn run_from_memory_report(report: &MemorySource) -> Result<Run, ReportError> {
     let reported = read_memory(report)?;
     let summary = summary("", 0, std::slice::from_ref(&reported));
     let targets = vec![Target { reported, ..Target::default() }];
@@ -82,23 +86,26 @@ pub fn from_memory(report: &MemorySource) -> Result<Run, ReportError> {
 }
 
 /// Adds the outcomes of a target, and those of its failures that no report of Ginkgo has.
-fn with_tests(mut reported: Reported, mut target: TargetRun) -> Reported {
-    let known = BTreeSet::from_iter(reported.failures.iter().map(|failure| failure.name.clone()));
-    for test in
-        target.tests.iter_mut().filter(|test| test.has_failed() && !known.contains(&test.name))
+fn with_tests(mut reported: ReportedResults, mut target: TargetRun) -> ReportedResults {
+    let already_reported =
+        BTreeSet::from_iter(reported.failures.iter().map(|failure| failure.name.clone()));
+    for test in target
+        .tests
+        .iter_mut()
+        .filter(|test| test.has_failed() && !already_reported.contains(&test.name))
     {
-        let Some(mut failure) = failure(&test.name, &test.outcome) else { continue };
+        let Some(mut failure) = failure_from_outcome(&test.name, &test.outcome) else { continue };
         if let Some(printed) = test.printed.take() {
             // Other tools than Ginkgo have the stack or the output in the text of the failure.
-            let has_more = printed.output.text.is_empty()
+            let has_details_in_failure_text = printed.output.text.is_empty()
                 && fold(printed.failure.text.trim()) != failure.message;
-            let log = if has_more { &printed.failure } else { &printed.output };
+            let log = if has_details_in_failure_text { &printed.failure } else { &printed.output };
             add_details(&mut failure, &printed.failure.text, &log.text, log.left_out);
         }
         reported.failures.push(failure);
     }
     let mut suites = std::mem::take(&mut target.suites).into_iter();
-    Reported {
+    ReportedResults {
         suite: suites.next(),
         more_suites: suites.collect(),
         outcomes: target.into_outcomes(),
@@ -107,10 +114,10 @@ fn with_tests(mut reported: Reported, mut target: TargetRun) -> Reported {
 }
 
 /// Adds tests that are in no report of Ginkgo, such as those of plugins.
-pub fn add_tests(reported: &mut Reported, tests: Vec<Test>) {
+pub fn add_tests(reported: &mut ReportedResults, tests: Vec<Test>) {
     let mut target = TargetRun::default();
     target.tests = tests;
-    let more = with_tests(Reported::default(), target);
+    let more = with_tests(ReportedResults::default(), target);
     reported.failures.extend(more.failures);
     reported.outcomes.specs.extend(more.outcomes.specs);
     reported.outcomes.suite_nodes.extend(more.outcomes.suite_nodes);
@@ -118,12 +125,13 @@ pub fn add_tests(reported: &mut Reported, tests: Vec<Test>) {
 
 /// What outcomes alone tell about a target: names, states, and messages.
 #[must_use]
-pub fn reported(outcomes: Outcomes) -> Reported {
-    let failures = outcomes.specs.iter().filter_map(|(name, outcome)| failure(name, outcome));
-    Reported { failures: failures.collect(), outcomes, ..Reported::default() }
+pub fn reported(outcomes: Outcomes) -> ReportedResults {
+    let failures =
+        outcomes.specs.iter().filter_map(|(name, outcome)| failure_from_outcome(name, outcome));
+    ReportedResults { failures: failures.collect(), outcomes, ..ReportedResults::default() }
 }
 
-fn failure(name: &str, outcome: &Outcome) -> Option<Failure> {
+fn failure_from_outcome(name: &str, outcome: &Outcome) -> Option<Failure> {
     let Outcome::Failed { state, message } = outcome else { return None };
     let (name, state, message) = (name.to_owned(), state.to_string(), fold(message).into_owned());
     Some(Failure { name, state, message, ..Failure::default() })
@@ -131,46 +139,54 @@ fn failure(name: &str, outcome: &Outcome) -> Option<Failure> {
 
 /// The summary of a run that Multibeam has not made. Its targets are named after the results.
 #[must_use]
-pub fn summary(name: &str, started: i64, targets: &[Reported]) -> RunJson {
-    let end = |target: &Reported| {
-        target.outcomes.end(Stated::of_suites(target.suite.iter().chain(&target.more_suites)))
+pub fn summary(name: &str, started: i64, targets: &[ReportedResults]) -> RunJson {
+    let end = |target: &ReportedResults| {
+        target
+            .outcomes
+            .end(ReportedRunStatus::of_suites(target.suite.iter().chain(&target.more_suites)))
     };
-    summary_of(name, (started > 0).then_some(Timestamp(started)), targets, targets.iter().map(end))
+    summary_with_ends(
+        name,
+        (started > 0).then_some(Timestamp(started)),
+        targets,
+        targets.iter().map(end),
+    )
 }
 
-fn summary_of(
+fn summary_with_ends(
     name: &str,
     started: Option<Timestamp>,
-    targets: &[Reported],
+    targets: &[ReportedResults],
     ends: impl Iterator<Item = End>,
 ) -> RunJson {
-    let begun = |one: &Reported| one.suite.as_ref().map(|suite| suite.start_time);
-    let ended = |one: &Reported| one.suite.as_ref().map(|suite| suite.end_time);
+    let start_time =
+        |results: &ReportedResults| results.suite.as_ref().map(|suite| suite.start_time);
+    let end_time = |results: &ReportedResults| results.suite.as_ref().map(|suite| suite.end_time);
     let latest = |times: Vec<GoTime>| times.into_iter().max_by(GoTime::cmp_instant);
-    let first = targets.iter().filter_map(begun).min_by(GoTime::cmp_instant);
-    let stated = started.map(|time| GoTime::from_unix_nanos(time.0));
+    let earliest_start = targets.iter().filter_map(start_time).min_by(GoTime::cmp_instant);
+    let recorded_start = started.map(|time| GoTime::from_unix_nanos(time.0));
     let targets_json: Vec<TargetJson> = targets
         .iter()
         .zip(ends)
-        .map(|(one, end)| TargetJson {
-            name: one.outcomes.name.clone(),
-            labels: one.outcomes.labels.clone(),
-            clusters: vec![one.outcomes.name.clone()],
+        .map(|(results, end)| TargetJson {
+            name: results.outcomes.name.clone(),
+            labels: results.outcomes.labels.clone(),
+            clusters: vec![results.outcomes.name.clone()],
             verdict: verdict(&end),
             cause: if let End::Incomplete(reason) = end { Some(reason.to_string()) } else { None },
-            started: begun(one),
-            ended: ended(one),
-            specs: Some(specs(one)),
+            started: start_time(results),
+            ended: end_time(results),
+            specs: Some(count_specs(results)),
             ..TargetJson::default()
         })
         .collect();
     RunJson {
-        ended: latest(targets.iter().filter_map(ended).collect()),
+        ended: latest(targets.iter().filter_map(end_time).collect()),
         verdict: targets_json
             .iter()
             .try_fold(Verdict::Passed, |worst, target| Some(worst.max(target.verdict?))),
         targets: targets_json,
-        ..RunJson::new(name.to_owned(), first.or(stated).unwrap_or_default())
+        ..RunJson::new(name.to_owned(), earliest_start.or(recorded_start).unwrap_or_default())
     }
 }
 
@@ -183,10 +199,10 @@ fn verdict(end: &End) -> Option<Verdict> {
     }
 }
 
-fn specs(one: &Reported) -> SpecsJson {
+fn count_specs(target: &ReportedResults) -> SpecsJson {
     let mut states: BTreeMap<SpecState, u32> = BTreeMap::new();
-    let specs = one.outcomes.specs.iter();
-    for (_, outcome) in specs.filter(|(name, _)| !one.outcomes.suite_nodes.contains(*name)) {
+    let specs = target.outcomes.specs.iter();
+    for (_, outcome) in specs.filter(|(name, _)| !target.outcomes.suite_nodes.contains(*name)) {
         let state = match outcome {
             Outcome::Passed | Outcome::Flaked => SpecState::Passed,
             Outcome::Failed { state, .. } => *state,

@@ -6,12 +6,13 @@ use std::collections::BTreeMap;
 use multibeam_compare::input::{Run as Outcomes, Target as TargetOutcomes};
 use multibeam_model::outcome::Verdict;
 use multibeam_model::timeline::Timeline;
-use multibeam_reader::{End, Stated};
+use multibeam_reader::{End, ReportedRunStatus};
 use multibeam_results::RunJson;
 
-use crate::clusters::ByCluster;
-use crate::evidence::Collected;
-use crate::reading::Reported;
+use crate::clusters::ClusterBreakdown;
+pub use crate::compat::input_names::*;
+use crate::evidence::TargetEvidence;
+use crate::reading::ReportedResults;
 
 /// A run.
 #[derive(Clone, Debug)]
@@ -32,9 +33,9 @@ pub struct Run {
 #[derive(Clone, Debug, Default)]
 pub struct Target {
     /// What its report says.
-    pub reported: Reported,
+    pub reported: ReportedResults,
     /// What its workers have seen of its clusters.
-    pub evidence: Collected,
+    pub evidence: TargetEvidence,
     /// Whether its results prove conformance; `None` if they have nothing to do with it.
     pub certificate: Option<Certificate>,
     /// The version of Kubernetes that its suite belongs to, if that is known.
@@ -77,12 +78,12 @@ pub struct Certificate {
     /// What is wrong, the most serious first.
     pub problems: Vec<Problem>,
     /// The list of conformance tests, by their texts with single spaces.
-    pub listed: BTreeMap<String, Listed>,
+    pub listed: BTreeMap<String, ConformanceListEntry>,
 }
 
 /// What the list of conformance tests says about one of them.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Listed {
+pub struct ConformanceListEntry {
     /// The release that promoted it; empty if it is unknown.
     pub since: String,
     /// What it demands of a cluster; empty if it is unknown.
@@ -105,18 +106,21 @@ pub struct Problem {
 impl Run {
     /// The run with the ends that the reader gives its targets, for results without a conclusion: a target without a
     /// failure is incomplete if all of its specs were skipped, or if its verdict is that it failed.
-    pub(crate) fn with_ends(&self) -> Cow<'_, Self> {
+    pub(crate) fn with_corrected_verdicts(&self) -> Cow<'_, Self> {
         let mut run = Cow::Borrowed(self);
-        for (at, (summary, target)) in self.summary.targets.iter().zip(&self.targets).enumerate() {
+        for (index, (summary, target)) in self.summary.targets.iter().zip(&self.targets).enumerate()
+        {
             let stated = match summary.verdict {
-                Some(Verdict::Passed) => Stated::Passed,
-                Some(Verdict::Failed) if target.reported.failures.is_empty() => Stated::Failed,
+                Some(Verdict::Passed) => ReportedRunStatus::Passed,
+                Some(Verdict::Failed) if target.reported.failures.is_empty() => {
+                    ReportedRunStatus::Failed
+                }
                 _ => continue,
             };
             if let End::Incomplete(reason) = target.reported.outcomes.end(stated) {
                 let summary = &mut run.to_mut().summary;
-                summary.targets[at].verdict = Some(Verdict::Incomplete);
-                summary.targets[at].cause.get_or_insert_with(|| reason.to_string());
+                summary.targets[index].verdict = Some(Verdict::Incomplete);
+                summary.targets[index].cause.get_or_insert_with(|| reason.to_string());
                 summary.verdict = summary.verdict.map(|verdict| verdict.max(Verdict::Incomplete));
             }
         }
@@ -126,8 +130,11 @@ impl Run {
     /// What each cluster has contributed, if a target has several.
     #[doc(hidden)]
     #[must_use]
-    pub fn by_cluster(&self) -> Vec<ByCluster> {
-        ByCluster::all(&self.summary, self.targets.iter().map(|target| &target.reported.ran[..]))
+    pub fn cluster_breakdowns(&self) -> Vec<ClusterBreakdown> {
+        ClusterBreakdown::for_run(
+            &self.summary,
+            self.targets.iter().map(|target| &target.reported.ran[..]),
+        )
     }
 
     /// The outcomes of the run's specs, for comparisons.

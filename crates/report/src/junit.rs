@@ -5,27 +5,29 @@ use std::sync::LazyLock;
 pub use multibeam_reader::formats::message::message;
 use regex::Regex;
 
-use crate::log::{MAX_LOG, events, push};
+use crate::log::{MAX_LOG, append_lines, parse_printed_events};
 use crate::reading::Failure;
 
 /// The line after a message, and the line with which a spec's own code begins.
-static PLACES: LazyLock<[Regex; 2]> = LazyLock::new(|| {
+static LOCATION_PATTERNS: LazyLock<[Regex; 2]> = LazyLock::new(|| {
     [r"(?m)^In \[[^\n]*\] at: (\S+:\d+).*\n?", r"(?m)^> Enter \[It\] .* - (\S+:\d+) @ "].map(
         |pattern| Regex::new(pattern).expect("the pattern is a constant, and a test compiles it"),
     )
 });
 
-/// Adds what the text of a `failure` element and the log of its case say. `left_out` bytes follow the log.
-pub fn add_details(failure: &mut Failure, text: &str, log: &str, left_out: usize) {
-    let [failed, entered] = &*PLACES;
-    let place = |pattern: &Regex, text| pattern.captures(text).map(|found| found[1].to_owned());
-    failure.place = place(failed, text).unwrap_or_default();
-    failure.source = place(entered, log).unwrap_or_default();
-    (failure.events, failure.more_events) = events(log);
-    let (before, after) = log.split_at(failed.find(log).map_or(log.len(), |line| line.end()));
-    push(&mut failure.log.before, before);
-    push(&mut failure.log.after, after);
-    failure.log.left_after = left_out;
+/// Adds what the text of a `failure` element and the log of its case say. `truncated_bytes` bytes follow the log.
+pub fn add_details(failure: &mut Failure, text: &str, log: &str, truncated_bytes: usize) {
+    let [failure_pattern, spec_pattern] = &*LOCATION_PATTERNS;
+    let find_location =
+        |pattern: &Regex, text| pattern.captures(text).map(|captures| captures[1].to_owned());
+    failure.place = find_location(failure_pattern, text).unwrap_or_default();
+    failure.source = find_location(spec_pattern, log).unwrap_or_default();
+    (failure.events, failure.more_events) = parse_printed_events(log);
+    let (before, after) =
+        log.split_at(failure_pattern.find(log).map_or(log.len(), |line| line.end()));
+    append_lines(&mut failure.log.before, before);
+    append_lines(&mut failure.log.after, after);
+    failure.log.left_after = truncated_bytes;
     failure.log.shrink(MAX_LOG);
 }
 
@@ -34,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_message_is_without_its_state_place_and_stack() {
+    fn a_message_excludes_the_state_location_and_stack() {
         for (text, expected) in [
             ("[FAILED] a\n\nb\nIn [It] at: x.go:1 @ 12/18/26 15:38:30.709\n", "a\n\nb"),
             (

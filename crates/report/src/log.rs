@@ -17,7 +17,7 @@ pub const MAX_LOG: usize = 32 << 10;
 pub const MOST_LOG: usize = MAX_LOG;
 
 /// Longer lines are cut. They are dumps of whole objects.
-const MAX_LINE: usize = 1 << 10;
+const MAX_LINE_BYTES: usize = 1 << 10;
 
 /// How many steps of a spec are listed. The others are only in its log.
 const MAX_STEPS: usize = 100;
@@ -75,81 +75,83 @@ static EVENT: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// The steps of a spec, in order, and how many more there are.
-pub(crate) fn steps(report: &SpecReport) -> (Vec<Step>, usize) {
-    let begun =
+pub(crate) fn spec_steps(report: &SpecReport) -> (Vec<Step>, usize) {
+    let starts =
         report.spec_events.iter().filter(|event| event.spec_event_type == SpecEventType::ByStart);
     // The last ones are closest to the failure.
-    let more = begun.clone().count().saturating_sub(MAX_STEPS);
+    let omitted = starts.clone().count().saturating_sub(MAX_STEPS);
     let ends =
         report.spec_events.iter().filter(|event| event.spec_event_type == SpecEventType::NodeEnd);
-    let aside = steps_aside(report);
-    let steps = begun.skip(more).map(|event| {
-        let begin = &event.timeline_location;
-        let end = if aside.contains(&begin.order) {
+    let unrelated = unrelated_steps(report);
+    let steps = starts.skip(omitted).map(|event| {
+        let start = &event.timeline_location;
+        let end = if unrelated.contains(&start.order) {
             Some(event)
         } else {
-            ends.clone().find(|end| end.timeline_location.order > begin.order)
+            ends.clone().find(|end| end.timeline_location.order > start.order)
         };
         Step {
-            text: line(&without_colours(&event.message)),
-            at: nanos(&begin.time),
-            until: end.map(|end| nanos(&end.timeline_location.time)),
+            text: truncate_line(&without_colours(&event.message)),
+            at: unix_nanos(&start.time),
+            until: end.map(|end| unix_nanos(&end.timeline_location.time)),
         }
     });
-    (steps.collect(), more)
+    (steps.collect(), omitted)
 }
 
 /// The places in the timeline of the last steps that did not lead to the failure.
 ///
 /// Ginkgo dates a failure after the deferred calls of its node, and these often have steps. So the
 /// failure's stack decides: its step is the latest one that stands closest above one of its calls.
-fn steps_aside(report: &SpecReport) -> Range<i64> {
+fn unrelated_steps(report: &SpecReport) -> Range<i64> {
     let failure = &report.failure;
-    let failed = failure.timeline_location.order;
+    let failure_order = failure.timeline_location.order;
     let lines = failure.location.full_stack_trace.lines().take(MAX_STACK_LINES);
-    let calls: Vec<(&str, i64)> = lines.filter_map(call).collect();
+    let frames: Vec<(&str, i64)> = lines.filter_map(parse_stack_frame).collect();
     // A timeout or an interrupt is dated when it happens.
-    if calls.is_empty() || !matches!(report.state, SpecState::Failed | SpecState::Panicked) {
+    if frames.is_empty() || !matches!(report.state, SpecState::Failed | SpecState::Panicked) {
         return 0..0;
     }
     let earlier = report.spec_events.iter().rev();
     let steps: Vec<_> = earlier
-        .filter(|event| event.timeline_location.order < failed)
+        .filter(|event| event.timeline_location.order < failure_order)
         .take_while(|event| event.spec_event_type != SpecEventType::NodeEnd)
         .filter(|event| event.spec_event_type == SpecEventType::ByStart)
         .map(|event| (&event.code_location, event.timeline_location.order))
         .collect();
-    let closest = calls.into_iter().filter_map(|(file, line)| {
-        let above = steps.iter().filter(|(at, _)| at.file_name == file && at.line_number <= line);
-        above.map(|(at, order)| (at.line_number, *order)).max().map(|(_, order)| order)
+    let closest = frames.into_iter().filter_map(|(file, line)| {
+        let above = steps
+            .iter()
+            .filter(|(location, _)| location.file_name == file && location.line_number <= line);
+        above.map(|(location, order)| (location.line_number, *order)).max().map(|(_, order)| order)
     });
-    closest.max().map_or(0, |order| order.saturating_add(1))..failed
+    closest.max().map_or(0, |order| order.saturating_add(1))..failure_order
 }
 
 /// The file and line in a line of a Go stack trace, such as `\t/src/a.go:12 +0x1f`.
-fn call(line: &str) -> Option<(&str, i64)> {
+fn parse_stack_frame(line: &str) -> Option<(&str, i64)> {
     let (file, rest) = line.strip_prefix('\t')?.rsplit_once(':')?;
     Some((file, rest.split(' ').next()?.parse().ok()?))
 }
 
 /// The events that the spec has printed, and how many more there are.
-pub(crate) fn events(output: &str) -> (Vec<Event>, usize) {
-    let mut found = EVENT.captures_iter(output).map(|found| Event {
-        at: found["at"].to_owned(),
-        object: found["object"].to_owned(),
-        source: found["source"].trim().to_owned(),
-        reason: found["reason"].to_owned(),
-        message: line(&found["message"]),
+pub(crate) fn parse_printed_events(output: &str) -> (Vec<Event>, usize) {
+    let mut matched = EVENT.captures_iter(output).map(|matched| Event {
+        at: matched["at"].to_owned(),
+        object: matched["object"].to_owned(),
+        source: matched["source"].trim().to_owned(),
+        reason: matched["reason"].to_owned(),
+        message: truncate_line(&matched["message"]),
     });
-    let events = found.by_ref().take(MAX_EVENTS).collect();
-    (events, found.count())
+    let events = matched.by_ref().take(MAX_EVENTS).collect();
+    (events, matched.count())
 }
 
 /// What the spec printed, with its steps in between, as in `e2e.log`.
-pub(crate) fn log(report: &SpecReport) -> Log {
+pub(crate) fn spec_log(report: &SpecReport) -> Log {
     let output = report.captured_ginkgo_writer_output.as_str();
-    let failed = &report.failure.timeline_location;
-    let is_known = !report.failure.is_zero();
+    let failure_location = &report.failure.timeline_location;
+    let has_failure = !report.failure.is_zero();
     let mut log = Log::default();
     let mut cursor = 0;
     let steps =
@@ -158,51 +160,54 @@ pub(crate) fn log(report: &SpecReport) -> Log {
     steps.sort_by_key(|step| step.timeline_location.order);
     let (earlier, later): (Vec<_>, Vec<_>) = steps
         .into_iter()
-        .partition(|step| !is_known || step.timeline_location.order < failed.order);
-    let end = if is_known { place(output, failed.offset, 0) } else { output.len() };
-    let mut part = |steps: &[&multibeam_ginkgo::report::SpecEvent], end: usize, to: &mut String| {
-        for step in steps {
-            let at = place(output, step.timeline_location.offset, cursor).min(end.max(cursor));
-            push(to, &output[cursor..at]);
-            cursor = at;
-            let time = step.timeline_location.time.console();
-            push(to, &format!("STEP: {} @ {time}\n", step.message));
-        }
-        push(to, &output[cursor..end.max(cursor)]);
-        cursor = end.max(cursor);
-    };
-    part(&earlier, end, &mut log.before);
-    part(&later, output.len(), &mut log.after);
-    push(&mut log.after, &report.captured_std_out_err);
+        .partition(|step| !has_failure || step.timeline_location.order < failure_location.order);
+    let end =
+        if has_failure { clamp_offset(output, failure_location.offset, 0) } else { output.len() };
+    let mut append_part =
+        |steps: &[&multibeam_ginkgo::report::SpecEvent], end: usize, buffer: &mut String| {
+            for step in steps {
+                let offset = clamp_offset(output, step.timeline_location.offset, cursor)
+                    .min(end.max(cursor));
+                append_lines(buffer, &output[cursor..offset]);
+                cursor = offset;
+                let time = step.timeline_location.time.console();
+                append_lines(buffer, &format!("STEP: {} @ {time}\n", step.message));
+            }
+            append_lines(buffer, &output[cursor..end.max(cursor)]);
+            cursor = end.max(cursor);
+        };
+    append_part(&earlier, end, &mut log.before);
+    append_part(&later, output.len(), &mut log.after);
+    append_lines(&mut log.after, &report.captured_std_out_err);
     log.shrink(MAX_LOG);
     log
 }
 
 /// A position in a text: not before `cursor`, and not within a character.
-fn place(text: &str, offset: i64, cursor: usize) -> usize {
+fn clamp_offset(text: &str, offset: i64, cursor: usize) -> usize {
     let offset = usize::try_from(offset).unwrap_or(0).clamp(cursor, text.len());
     text.ceil_char_boundary(offset)
 }
 
 /// Adds lines, without colours and without the rest of long ones.
-pub(crate) fn push(to: &mut String, text: &str) {
-    if !to.is_empty() && !to.ends_with('\n') && !text.is_empty() {
-        to.push('\n');
+pub(crate) fn append_lines(buffer: &mut String, text: &str) {
+    if !buffer.is_empty() && !buffer.ends_with('\n') && !text.is_empty() {
+        buffer.push('\n');
     }
-    for one in text.split_inclusive('\n') {
-        if one.len() > MAX_LINE {
-            to.push_str(&line(one));
-            to.push('\n');
+    for raw_line in text.split_inclusive('\n') {
+        if raw_line.len() > MAX_LINE_BYTES {
+            buffer.push_str(&truncate_line(raw_line));
+            buffer.push('\n');
         } else {
-            to.push_str(&without_colours(one))
+            buffer.push_str(&without_colours(raw_line))
         }
     }
 }
 
 /// A single line of limited length.
-fn line(text: &str) -> String {
+fn truncate_line(text: &str) -> String {
     let text = text.trim_end();
-    let end = text.floor_char_boundary(MAX_LINE);
+    let end = text.floor_char_boundary(MAX_LINE_BYTES);
     match text.len() - end {
         0 => text.to_owned(),
         more => format!("{} … ({more} more bytes in this line)", &text[..end]),
@@ -210,7 +215,7 @@ fn line(text: &str) -> String {
 }
 
 /// A time in nanoseconds since 1970.
-pub(crate) fn nanos(time: &GoTime) -> i64 {
+pub(crate) fn unix_nanos(time: &GoTime) -> i64 {
     multibeam_results::run_json::timestamp(time).0
 }
 
@@ -258,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn steps_stand_where_they_began_and_the_log_is_parted_at_the_failure() {
+    fn steps_are_interleaved_and_the_log_is_split_at_the_failure() {
         let report = report(
             r#"{"CapturedGinkgoWriterOutput":"one\ntwo\nafter\n","CapturedStdOutErr":"out\n",
             "SpecEvents":[
@@ -269,11 +274,11 @@ mod tests {
               {"SpecEventType":"By","Message":"collect","TimelineLocation":{"Order":5,"Offset":8,"Time":"2026-01-01T00:00:03Z"}}],
             "Failure":{"Message":"no","TimelineLocation":{"Order":4,"Offset":8}}}"#,
         );
-        let log = log(&report);
+        let log = spec_log(&report);
         let before = "STEP: create @ 01/01/26 00:00:01\none\nSTEP: wait @ 01/01/26 00:00:02\ntwo\n";
         assert_eq!(log.before, before);
         assert_eq!(log.after, "STEP: collect @ 01/01/26 00:00:03\nafter\nout\n");
-        let (steps, more) = steps(&report);
+        let (steps, more) = spec_steps(&report);
         let texts: Vec<&str> = steps.iter().map(|step| step.text.as_str()).collect();
         assert_eq!((texts, more), (vec!["create", "wait", "collect"], 0));
         assert_eq!(steps[0].at, 1_767_225_601_000_000_000);
@@ -294,8 +299,8 @@ mod tests {
             let json = json!({"State": state, "SpecEvents": events, "Failure": failure});
             let report = report(&json.to_string());
             let failure = Failure {
-                at: nanos(&report.failure.timeline_location.time),
-                steps: super::steps(&report).0,
+                at: unix_nanos(&report.failure.timeline_location.time),
+                steps: super::spec_steps(&report).0,
                 ..Failure::default()
             };
             failure.failed_step().map(|step| failure.steps[step].text.clone()).unwrap_or_default()
@@ -315,7 +320,7 @@ mod tests {
         let report = report(
             r#"{"CapturedGinkgoWriterOutput":"I0101 00:00:00.1 7 dump.go:53] At 2026-01-01 00:00:00 +0000 UTC - event for web-0: {kubelet node-1} Failed: no: image\nI0101 x] At 2026-01-01 00:00:01 +0000 UTC - event for web-0: {default-scheduler } Scheduled: ok\n"}"#,
         );
-        let (events, more) = events(&report.captured_ginkgo_writer_output);
+        let (events, more) = parse_printed_events(&report.captured_ginkgo_writer_output);
         assert_eq!((events.len(), more), (2, 0));
         let expected = Event {
             at: "2026-01-01 00:00:00 +0000 UTC".to_owned(),
@@ -340,8 +345,10 @@ mod tests {
         log.shrink(3);
         assert_eq!((log.after.as_str(), log.left_after), ("4\n", 4));
         let mut long = String::new();
-        push(&mut long, &format!("{}\nnext", "ä".repeat(MAX_LINE)));
-        assert!(long.len() < MAX_LINE + 60 && long.ends_with("more bytes in this line)\nnext"));
+        append_lines(&mut long, &format!("{}\nnext", "ä".repeat(MAX_LINE_BYTES)));
+        assert!(
+            long.len() < MAX_LINE_BYTES + 60 && long.ends_with("more bytes in this line)\nnext")
+        );
     }
 
     #[test]
@@ -352,7 +359,7 @@ mod tests {
                           {"SpecEventType":"By","Message":"t","TimelineLocation":{"Order":9,"Offset":-1}}],
             "Failure":{"Message":"no","TimelineLocation":{"Order":2,"Offset":1}}}"#,
         );
-        let log = log(&report);
+        let log = spec_log(&report);
         assert!(log.before.starts_with("ä\nSTEP: s"), "{log:?}");
         assert!(log.after.contains("STEP: t") && log.after.ends_with('b'), "{log:?}");
     }

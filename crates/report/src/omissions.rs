@@ -7,16 +7,16 @@ use multibeam_results::{RunJson, TargetJson};
 
 /// The specs of a target that skipped themselves, and the terms of the user's filters that match no spec.
 #[must_use]
-pub fn omissions(run: &RunJson, target: &TargetJson, roster: &Roster) -> Omissions {
+pub fn find_omissions(run: &RunJson, target: &TargetJson, roster: &Roster) -> Omissions {
     // The patterns of modes and of reruns are not the user's.
-    let is_users = run.mode.is_none() && run.rerun_of.is_none();
-    let has_all =
+    let has_user_filters = run.mode.is_none() && run.rerun_of.is_none();
+    let is_roster_complete =
         target.verdict.is_some() && !(roster.selected.is_empty() && roster.filtered.is_empty());
     let mut unmatched = Vec::new();
-    for suite in target.suite.iter().filter(|_| is_users && has_all) {
+    for suite in target.suite.iter().filter(|_| has_user_filters && is_roster_complete) {
         for filter in ["focus", "skip"] {
             for pattern in take(&mut suite.arguments.clone(), &[&format!("ginkgo.{filter}")]) {
-                let terms = roster.unmatched(&pattern).into_iter();
+                let terms = roster.unmatched_terms(&pattern).into_iter();
                 unmatched
                     .extend(terms.map(|term| format!("the {filter} `{term}` matches no spec")));
             }

@@ -14,22 +14,23 @@ use multibeam_ginkgo::spec::SpecState;
 use multibeam_reader::roster::Roster;
 use serde_json::value::RawValue;
 
-use crate::log::{Event, Log, Step, events, log, nanos, steps};
-use crate::page::words::span;
+pub use crate::compat::reading_names::*;
+use crate::log::{Event, Log, Step, parse_printed_events, spec_log, spec_steps, unix_nanos};
+use crate::page::formatting::format_duration;
 
 /// How much of a message is kept.
-const MAX_MESSAGE: usize = 16 << 10;
+const MAX_MESSAGE_BYTES: usize = 16 << 10;
 
 /// With more bytes of logs than this in memory, only the first failure with a message keeps its log.
-const MANY_LOGS: usize = 24 << 20;
+const SOFT_LOG_LIMIT: usize = 24 << 20;
 
 /// What the report of a target says.
 #[derive(Clone, Debug, Default)]
-pub struct Reported {
+pub struct ReportedResults {
     /// How each spec ended.
     pub outcomes: Target,
     /// Everything that ran, in the order of the file.
-    pub ran: Vec<Ran>,
+    pub ran: Vec<SpecExecution>,
     /// What failed, in the order of the file.
     pub failures: Vec<Failure>,
     /// The settings of the suite; absent without a JSON report.
@@ -40,7 +41,7 @@ pub struct Reported {
 
 /// A spec or suite node that ran.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Ran {
+pub struct SpecExecution {
     /// Its full text. Suite nodes begin with their type in brackets.
     pub name: String,
     /// Its position among all reports of the file.
@@ -52,7 +53,7 @@ pub struct Ran {
     /// When it ended.
     pub to: i64,
     /// How it ended.
-    pub how: How,
+    pub how: ExecutionOutcome,
     /// Whether it is a suite node.
     pub is_node: bool,
     /// Whether it has the label `Serial`, as the serial specs of Kubernetes do.
@@ -61,7 +62,7 @@ pub struct Ran {
 
 /// How something ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum How {
+pub enum ExecutionOutcome {
     /// It passed.
     Passed,
     /// It skipped itself.
@@ -104,44 +105,44 @@ pub struct Failure {
 impl Failure {
     /// The index of the step at which the spec failed.
     pub(crate) fn failed_step(&self) -> Option<usize> {
-        let lasts = |step: &Step| step.until.is_none_or(|end| end >= self.at);
-        self.steps.iter().rposition(|step| step.at <= self.at && lasts(step))
+        let is_still_running = |step: &Step| step.until.is_none_or(|end| end >= self.at);
+        self.steps.iter().rposition(|step| step.at <= self.at && is_still_running(step))
     }
 
     /// Where the spec stood when it failed, such as `5m00s at the step "waiting for the pod"`.
     #[doc(hidden)]
     #[must_use]
-    pub fn stood_at(&self) -> Option<String> {
+    pub fn describe_failed_step(&self) -> Option<String> {
         let step = &self.steps[self.failed_step()?];
         Some(format!(
             "{} at the step \"{}\"",
-            span(self.at.saturating_sub(step.at)),
+            format_duration(self.at.saturating_sub(step.at)),
             multibeam_text::shorten(&step.text, 200)
         ))
     }
 }
 
 /// [`read`] for a report in memory.
-pub(crate) fn read_memory(report: &MemorySource) -> Result<Reported, ReportError> {
-    let mut reading = Reading::default();
+pub(crate) fn read_memory(report: &MemorySource) -> Result<ReportedResults, ReportError> {
+    let mut collector = ReportCollector::default();
     for index in 0..report.len() {
         let summary = report.summary(index);
-        add(&mut reading.reported.outcomes, summary);
-        reading.add(summary, index);
+        add(&mut collector.reported.outcomes, summary);
+        collector.add_execution(summary, index);
         if summary.state.is_failure() {
             let Ok(json) = report.load(index);
-            reading.add_failure(name(summary), &SpecReport::parse(&json)?);
+            collector.add_failure(name(summary), &SpecReport::parse(&json)?);
         }
     }
-    conclude(&mut reading.reported.outcomes);
-    Ok(Reported { suite: Some(report.suite().clone()), ..reading.reported })
+    conclude(&mut collector.reported.outcomes);
+    Ok(ReportedResults { suite: Some(report.suite().clone()), ..collector.reported })
 }
 
 /// Reads a report. Only what failed stays in memory, and of long logs only the part around the failure.
 ///
 /// # Errors
 /// If the input cannot be read, or is not a report.
-pub fn read(report: impl Read) -> Result<Reported, ReportError> {
+pub fn read(report: impl Read) -> Result<ReportedResults, ReportError> {
     Ok(read_with_roster(report)?.0)
 }
 
@@ -150,19 +151,19 @@ pub fn read(report: impl Read) -> Result<Reported, ReportError> {
 /// # Errors
 /// As [`read`].
 #[doc(hidden)]
-pub fn read_with_roster(report: impl Read) -> Result<(Reported, Roster), ReportError> {
-    let (mut reading, mut roster) = (Reading::default(), Roster::default());
+pub fn read_with_roster(report: impl Read) -> Result<(ReportedResults, Roster), ReportError> {
+    let (mut collector, mut roster) = (ReportCollector::default(), Roster::default());
     let suites = read_reports(report, |raw: Box<RawValue>| {
         match SpecSummary::parse(raw.get().as_bytes()) {
             Ok(summary) => {
-                add(&mut reading.reported.outcomes, &summary);
+                add(&mut collector.reported.outcomes, &summary);
                 roster.add(&summary);
-                reading.take(&summary, &raw);
+                collector.record_spec(&summary, &raw);
             }
-            Err(error) => reading.fail(error),
+            Err(error) => collector.record_error(error),
         }
     })?;
-    let mut reported = reading.finish()?;
+    let mut reported = collector.finish()?;
     conclude(&mut reported.outcomes);
     roster.add_suites(&suites);
     let mut suites = suites.into_iter();
@@ -173,101 +174,107 @@ pub fn read_with_roster(report: impl Read) -> Result<(Reported, Roster), ReportE
 
 /// A report that is being read.
 #[derive(Default)]
-pub(crate) struct Reading {
-    reported: Reported,
+pub(crate) struct ReportCollector {
+    reported: ReportedResults,
     position: usize,
     /// The bytes of the logs that are kept.
-    logs: usize,
+    log_bytes: usize,
     /// The messages of the failures so far.
     messages: std::collections::BTreeSet<String>,
     error: Option<ReportError>,
 }
 
-impl Reading {
+impl ReportCollector {
     /// Takes the times of the next spec, and its details if it failed.
-    pub(crate) fn take(&mut self, summary: &SpecSummary, raw: &RawValue) {
-        self.add(summary, self.position);
+    pub(crate) fn record_spec(&mut self, summary: &SpecSummary, raw: &RawValue) {
+        self.add_execution(summary, self.position);
         self.position += 1;
         if summary.state.is_failure() {
             match SpecReport::parse(raw.get().as_bytes()) {
                 Ok(report) => self.add_failure(name(summary), &report),
-                Err(error) => self.fail(error),
+                Err(error) => self.record_error(error),
             }
         }
     }
 
-    fn fail(&mut self, error: ReportError) {
+    fn record_error(&mut self, error: ReportError) {
         self.error.get_or_insert(error);
     }
 
-    pub(crate) fn finish(self) -> Result<Reported, ReportError> {
+    pub(crate) fn finish(self) -> Result<ReportedResults, ReportError> {
         self.error.map_or(Ok(self.reported), Err)
     }
 
-    fn add(&mut self, summary: &SpecSummary, position: usize) {
-        let how = match summary.state {
-            SpecState::Passed => How::Passed,
-            state if state.is_failure() => How::Failed,
-            SpecState::Skipped if !summary.is_unselected() => How::Skipped,
+    fn add_execution(&mut self, summary: &SpecSummary, position: usize) {
+        let outcome = match summary.state {
+            SpecState::Passed => ExecutionOutcome::Passed,
+            state if state.is_failure() => ExecutionOutcome::Failed,
+            SpecState::Skipped if !summary.is_unselected() => ExecutionOutcome::Skipped,
             _ => return,
         };
         if summary.start_time.is_zero() || summary.end_time.is_zero() {
             return;
         }
-        let ran = Ran {
+        let execution = SpecExecution {
             name: name(summary),
             position,
             process: u32::try_from(summary.parallel_process).unwrap_or_default(),
-            from: nanos(&summary.start_time),
-            to: nanos(&summary.end_time),
-            how,
+            from: unix_nanos(&summary.start_time),
+            to: unix_nanos(&summary.end_time),
+            how: outcome,
             is_node: !summary.is_spec(),
             is_serial: summary.labels.iter().any(|label| label == "Serial"),
         };
-        self.reported.ran.push(ran);
+        self.reported.ran.push(execution);
     }
 
     fn add_failure(&mut self, name: String, report: &SpecReport) {
         let failure = &report.failure;
         let is_new = self.messages.insert(normalise(&failure.message));
-        let with_log = self.logs < MANY_LOGS || is_new && self.logs < 2 * MANY_LOGS;
-        let at = &failure.timeline_location.time;
-        let mut found = Failure {
+        let keep_log =
+            self.log_bytes < SOFT_LOG_LIMIT || is_new && self.log_bytes < 2 * SOFT_LOG_LIMIT;
+        let failure_time = &failure.timeline_location.time;
+        let mut details = Failure {
             name,
             state: report.state.to_string(),
-            message: message(report),
-            place: place(&failure.location),
-            source: place(&report.leaf_node_location),
+            message: failure_message(report),
+            place: format_location(&failure.location),
+            source: format_location(&report.leaf_node_location),
             process: report.parallel_process,
-            at: if at.is_zero() { nanos(&report.end_time) } else { nanos(at) },
+            at: if failure_time.is_zero() {
+                unix_nanos(&report.end_time)
+            } else {
+                unix_nanos(failure_time)
+            },
             took: report.run_time,
             ..Failure::default()
         };
-        if with_log {
-            (found.steps, found.more_steps) = steps(report);
-            (found.events, found.more_events) = events(&report.captured_ginkgo_writer_output);
-            found.log = log(report);
-            self.logs += found.log.len();
+        if keep_log {
+            (details.steps, details.more_steps) = spec_steps(report);
+            (details.events, details.more_events) =
+                parse_printed_events(&report.captured_ginkgo_writer_output);
+            details.log = spec_log(report);
+            self.log_bytes += details.log.len();
         }
-        self.reported.failures.push(found);
+        self.reported.failures.push(details);
     }
 }
 
 /// The whole message. For a panic, Ginkgo only says that there was one, and keeps its text apart.
-fn message(report: &SpecReport) -> String {
+fn failure_message(report: &SpecReport) -> String {
     let parts = [&report.failure.message, &report.failure.forwarded_panic].into_iter();
     let parts = parts.map(|part| part.trim_end()).filter(|part| !part.is_empty());
-    let whole = parts.collect::<Vec<_>>().join("\n");
-    let whole = fold(&whole);
-    let end = whole.floor_char_boundary(MAX_MESSAGE);
-    let mut message = without_colours(&whole[..end]).into_owned();
-    if end < whole.len() {
-        message += &format!("\n… ({} more bytes)", whole.len() - end);
+    let full_text = parts.collect::<Vec<_>>().join("\n");
+    let full_text = fold(&full_text);
+    let end = full_text.floor_char_boundary(MAX_MESSAGE_BYTES);
+    let mut message = without_colours(&full_text[..end]).into_owned();
+    if end < full_text.len() {
+        message += &format!("\n… ({} more bytes)", full_text.len() - end);
     }
     message
 }
 
-fn place(location: &Location) -> String {
+fn format_location(location: &Location) -> String {
     if location.is_zero() { String::new() } else { location.to_string() }
 }
 
@@ -290,22 +297,23 @@ mod tests {
               "Failure":{{"Message":"\u001b[1mTest Panicked\u001b[0m","ForwardedPanic":"nil map","Location":{{"FileName":"x.go","LineNumber":7}}}}}}
             ]}}]"#
         );
-        let found = read(json.as_bytes()).unwrap();
-        let ran: Vec<_> = found.ran.iter().map(|ran| (&*ran.name, ran.position, ran.how)).collect();
+        let results = read(json.as_bytes()).unwrap();
+        let ran: Vec<_> =
+            results.ran.iter().map(|ran| (&*ran.name, ran.position, ran.how)).collect();
         let expected = [
-            ("[SynchronizedBeforeSuite]", 0, How::Passed),
-            ("a b", 1, How::Passed),
-            ("c", 3, How::Failed),
+            ("[SynchronizedBeforeSuite]", 0, ExecutionOutcome::Passed),
+            ("a b", 1, ExecutionOutcome::Passed),
+            ("c", 3, ExecutionOutcome::Failed),
         ];
         assert_eq!(ran, expected);
-        assert_eq!(found.ran[1].to - found.ran[1].from, 2_000_000_000);
-        assert_eq!(found.outcomes.specs["a b"], Outcome::Passed);
-        let [failure] = &found.failures[..] else { panic!("{:?}", found.failures) };
+        assert_eq!(results.ran[1].to - results.ran[1].from, 2_000_000_000);
+        assert_eq!(results.outcomes.specs["a b"], Outcome::Passed);
+        let [failure] = &results.failures[..] else { panic!("{:?}", results.failures) };
         assert_eq!(
             (&*failure.message, &*failure.place, &*failure.log.after),
             ("Test Panicked\nnil map", "x.go:7", "y\n")
         );
-        assert_eq!(found.suite.unwrap().suite_description, "d");
+        assert_eq!(results.suite.unwrap().suite_description, "d");
     }
 
     #[test]

@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn what_every_dump_of_an_object_has_is_no_cause() {
+    fn text_common_to_all_object_dumps_is_not_a_cause() {
         let dump = "Timed out after 300s.\n key: node.kubernetes.io/not-ready\n type: DiskPressure\n reason: KubeletHasNoDiskPressure";
         assert_eq!(title("", dump, &[]), "");
         assert_eq!(

@@ -1,15 +1,15 @@
 //! Where a line of Kubernetes' source can be read: at the tag that the suite was built from.
 
 /// The repository.
-const REPOSITORY: &str = "https://github.com/kubernetes/kubernetes/blob";
+const SOURCE_BASE_URL: &str = "https://github.com/kubernetes/kubernetes/blob";
 
 /// The address of a place such as `k8s.io/kubernetes/test/e2e/network/dns.go:52`; `None` if it is not in
 /// Kubernetes' repository.
 #[must_use]
-pub fn address(place: &str, tag: &str) -> Option<String> {
-    let (file, line) = place.rsplit_once(':')?;
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-/".contains(c);
-    if !file.ends_with(".go") || !file.chars().all(is_plain) || file.contains("..") {
+pub fn address(location: &str, tag: &str) -> Option<String> {
+    let (file, line) = location.rsplit_once(':')?;
+    let is_path_char = |c: char| c.is_ascii_alphanumeric() || "._-/".contains(c);
+    if !file.ends_with(".go") || !file.chars().all(is_path_char) || file.contains("..") {
         return None;
     }
     let line: u32 = line.parse().ok()?;
@@ -23,7 +23,7 @@ pub fn address(place: &str, tag: &str) -> Option<String> {
         Some(module) => format!("staging/src/k8s.io/{module}"),
         None => path,
     };
-    Some(format!("{REPOSITORY}/{tag}/{path}#L{line}"))
+    Some(format!("{SOURCE_BASE_URL}/{tag}/{path}#L{line}"))
 }
 
 #[cfg(test)]
@@ -32,14 +32,20 @@ mod tests {
 
     #[test]
     fn only_files_of_kubernetes_have_an_address() {
-        let of = |place| address(place, "v1.36.2");
-        let at = |path: &str| Some(format!("{REPOSITORY}/v1.36.2/{path}"));
-        assert_eq!(of("k8s.io/kubernetes/test/e2e/a.go:52"), at("test/e2e/a.go#L52"));
-        assert_eq!(of("/go/src/k8s.io/kubernetes/test/e2e/a.go:1"), at("test/e2e/a.go#L1"));
-        assert_eq!(of("test/e2e/a.go:1"), at("test/e2e/a.go#L1"));
+        let url_of = |location| address(location, "v1.36.2");
+        let expected_url = |path: &str| Some(format!("{SOURCE_BASE_URL}/v1.36.2/{path}"));
+        assert_eq!(url_of("k8s.io/kubernetes/test/e2e/a.go:52"), expected_url("test/e2e/a.go#L52"));
+        assert_eq!(
+            url_of("/go/src/k8s.io/kubernetes/test/e2e/a.go:1"),
+            expected_url("test/e2e/a.go#L1")
+        );
+        assert_eq!(url_of("test/e2e/a.go:1"), expected_url("test/e2e/a.go#L1"));
         let staging = "staging/src/k8s.io/client-go/a.go#L7";
-        assert_eq!(of("k8s.io/client-go/a.go:7"), at(staging));
-        assert_eq!(of("k8s.io/kubernetes/vendor/k8s.io/client-go/a.go:7"), at(staging));
+        assert_eq!(url_of("k8s.io/client-go/a.go:7"), expected_url(staging));
+        assert_eq!(
+            url_of("k8s.io/kubernetes/vendor/k8s.io/client-go/a.go:7"),
+            expected_url(staging)
+        );
         for other in [
             "example.com/x.go:7",
             "test/e2e/a.go",
@@ -47,7 +53,7 @@ mod tests {
             "test/e2e/../../x.go:1",
             "outside of specs and suite nodes",
         ] {
-            assert_eq!(of(other), None, "{other}");
+            assert_eq!(url_of(other), None, "{other}");
         }
     }
 }

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use multibeam_results::TargetJson;
 use multibeam_results::run_json::LostAttemptJson;
 
-use crate::reading::Ran;
+pub use crate::compat::timeline_names::*;
+use crate::reading::SpecExecution;
 
 /// What ran on a cluster in one session.
 #[derive(Clone, Debug)]
@@ -30,7 +31,7 @@ pub struct Lane<'a> {
     /// Its number.
     pub process: u32,
     /// What it ran, in order.
-    pub ran: Vec<&'a Ran>,
+    pub ran: Vec<&'a SpecExecution>,
     /// What was lost with it.
     pub lost: Vec<&'a LostAttemptJson>,
 }
@@ -53,32 +54,42 @@ pub struct Phases<'a> {
     /// After the last spec: the after-suite.
     pub end: i64,
     /// What the end waited for, from the last spec to the first. Without any of these, it would have been earlier.
-    pub critical: Vec<&'a Ran>,
+    pub critical: Vec<&'a SpecExecution>,
 }
 
 /// The sessions of a target, by cluster and beginning.
 #[must_use]
-pub fn sessions<'a>(target: &'a TargetJson, ran: &'a [Ran]) -> Vec<Session<'a>> {
-    let mut found = Vec::new();
-    let counted: usize = target.sessions.iter().filter_map(|session| session.reports).sum();
-    if counted == 0 {
+pub fn sessions<'a>(target: &'a TargetJson, ran: &'a [SpecExecution]) -> Vec<Session<'a>> {
+    let mut sessions = Vec::new();
+    let report_count: usize = target.sessions.iter().filter_map(|session| session.reports).sum();
+    if report_count == 0 {
         let attempts: Vec<&LostAttemptJson> = target.lost_attempts.iter().collect();
-        found.push(session(target.clusters.join(", "), false, ran.iter().collect(), &attempts));
+        sessions.push(build_session(
+            target.clusters.join(", "),
+            false,
+            ran.iter().collect(),
+            &attempts,
+        ));
     }
     // The file has the reports of each session one after the other. What follows them was never reported.
     let mut from = 0;
-    for one in target.sessions.iter().filter(|_| counted > 0) {
-        let to = from + one.reports.unwrap_or_default();
-        let own = ran.iter().filter(|ran| (from..to).contains(&ran.position)).collect();
-        let prefix = format!("s{}p", one.session);
+    for session_json in target.sessions.iter().filter(|_| report_count > 0) {
+        let to = from + session_json.reports.unwrap_or_default();
+        let executions = ran.iter().filter(|ran| (from..to).contains(&ran.position)).collect();
+        let prefix = format!("s{}p", session_json.session);
         let lost = target.lost_attempts.iter().filter(|lost| lost.process.starts_with(&prefix));
         let lost: Vec<&LostAttemptJson> = lost.collect();
-        found.push(session(one.cluster.clone(), one.lost == Some(true), own, &lost));
+        sessions.push(build_session(
+            session_json.cluster.clone(),
+            session_json.lost == Some(true),
+            executions,
+            &lost,
+        ));
         from = to;
     }
-    found.retain(|session| !session.lanes.is_empty());
-    found.sort_by(|a, b| (&a.cluster, a.from).cmp(&(&b.cluster, b.from)));
-    found
+    sessions.retain(|session| !session.lanes.is_empty());
+    sessions.sort_by(|a, b| (&a.cluster, a.from).cmp(&(&b.cluster, b.from)));
+    sessions
 }
 
 /// The indices of the sessions that the ends of their targets waited for. Each comes with the name of its target.
@@ -86,47 +97,55 @@ pub fn sessions<'a>(target: &'a TargetJson, ran: &'a [Ran]) -> Vec<Session<'a>> 
 /// These are the last session of each target, the one that ended last before that began, and so on: a session opens when
 /// its cluster becomes free, or when another one has given work back.
 #[must_use]
-pub fn waited_for(all: &[(&str, &Session<'_>)]) -> BTreeSet<usize> {
-    let last = |fits: &dyn Fn(usize) -> bool| {
-        (0..all.len()).filter(|index| fits(*index)).max_by_key(|index| all[*index].1.to)
+pub fn critical_sessions(sessions: &[(&str, &Session<'_>)]) -> BTreeSet<usize> {
+    let latest_matching = |predicate: &dyn Fn(usize) -> bool| {
+        (0..sessions.len())
+            .filter(|index| predicate(*index))
+            .max_by_key(|index| sessions[*index].1.to)
     };
-    let mut found = BTreeSet::new();
-    for (target, _) in all {
-        let mut next = last(&|index| all[index].0 == *target);
+    let mut critical = BTreeSet::new();
+    for (target, _) in sessions {
+        let mut next = latest_matching(&|index| sessions[index].0 == *target);
         while let Some((target, session)) =
-            next.filter(|index| found.insert(*index)).map(|index| all[index])
+            next.filter(|index| critical.insert(*index)).map(|index| sessions[index])
         {
-            next = last(&|index| {
-                let (of, other) = all[index];
-                other.to <= session.from && (of == target || other.cluster == session.cluster)
+            next = latest_matching(&|index| {
+                let (other_target, other) = sessions[index];
+                other.to <= session.from
+                    && (other_target == target || other.cluster == session.cluster)
             });
         }
     }
-    found
+    critical
 }
 
-fn session<'a>(
+fn build_session<'a>(
     cluster: String,
     lost: bool,
-    mut ran: Vec<&'a Ran>,
+    mut ran: Vec<&'a SpecExecution>,
     attempts: &[&'a LostAttemptJson],
 ) -> Session<'a> {
     ran.sort_by_key(|ran| (ran.process, ran.from, ran.to));
     let mut lanes: Vec<Lane<'a>> = Vec::new();
-    for one in ran.iter().copied() {
+    for execution in ran.iter().copied() {
         // If it is not known which cluster ran what, several ran something under the same number.
-        let free = |lane: &&mut Lane<'_>| {
-            lane.process == one.process && lane.ran.last().is_none_or(|last| last.to <= one.from)
+        let is_free = |lane: &&mut Lane<'_>| {
+            lane.process == execution.process
+                && lane.ran.last().is_none_or(|last| last.to <= execution.from)
         };
-        match lanes.iter_mut().find(free) {
-            Some(lane) => lane.ran.push(one),
+        match lanes.iter_mut().find(is_free) {
+            Some(lane) => lane.ran.push(execution),
             None => {
-                lanes.push(Lane { process: one.process, ran: vec![one], ..Lane::default() });
+                lanes.push(Lane {
+                    process: execution.process,
+                    ran: vec![execution],
+                    ..Lane::default()
+                });
             }
         }
     }
     for attempt in attempts.iter().copied() {
-        let process = number(&attempt.process);
+        let process = process_number(&attempt.process);
         match lanes.iter_mut().find(|lane| lane.process == process) {
             Some(lane) => lane.lost.push(attempt),
             None => lanes.push(Lane { process, ran: Vec::new(), lost: vec![attempt] }),
@@ -140,47 +159,54 @@ fn session<'a>(
 }
 
 /// The number in a process's name, such as `s0p3` or `s0p1.2`.
-fn number(process: &str) -> u32 {
+fn process_number(process: &str) -> u32 {
     let rest = process.rsplit_once('p').map_or("", |(_, rest)| rest);
     let digits: String = rest.chars().take_while(char::is_ascii_digit).collect();
     digits.parse().unwrap_or_default()
 }
 
 fn phases<'a>(lanes: &[Lane<'a>], from: i64, to: i64) -> Phases<'a> {
-    let specs_of = |lane: &Lane<'a>| -> Vec<&'a Ran> {
-        lane.ran.iter().copied().filter(|ran| !ran.is_node).collect()
+    let specs_of = |lane: &Lane<'a>| -> Vec<&'a SpecExecution> {
+        lane.ran.iter().copied().filter(|execution| !execution.is_node).collect()
     };
-    let mut specs: Vec<Vec<&Ran>> = lanes.iter().map(specs_of).collect();
-    let Some(first) = specs.iter().flatten().map(|ran| ran.from).min() else {
+    let mut specs: Vec<Vec<&SpecExecution>> = lanes.iter().map(specs_of).collect();
+    let Some(first_start) = specs.iter().flatten().map(|execution| execution.from).min() else {
         return Phases { start: to - from, ..Phases::default() };
     };
-    let last = specs.iter().flatten().map(|ran| ran.to).max().unwrap_or(first);
+    let last = specs.iter().flatten().map(|execution| execution.to).max().unwrap_or(first_start);
     // Process 1 runs the serial specs when all others have ended.
-    let others =
+    let others_end =
         lanes.iter().zip(&specs).filter(|(lane, _)| lane.process != 1).flat_map(|(_, specs)| specs);
-    let others = others.map(|ran| ran.to).max();
-    let mut serial: Vec<&Ran> = Vec::new();
-    if let Some(own) = lanes.iter().position(|lane| lane.process == 1) {
-        let is_serial = |ran: &&Ran| others.map_or(ran.is_serial, |others| ran.from >= others);
-        (serial, specs[own]) = specs[own].iter().copied().partition(is_serial);
+    let others_end = others_end.map(|execution| execution.to).max();
+    let mut serial: Vec<&SpecExecution> = Vec::new();
+    if let Some(lane_entry) = lanes.iter().position(|lane| lane.process == 1) {
+        let is_serial = |execution: &&SpecExecution| {
+            others_end.map_or(execution.is_serial, |others_end| execution.from >= others_end)
+        };
+        (serial, specs[lane_entry]) = specs[lane_entry].iter().copied().partition(is_serial);
     }
-    let parallel_end = specs.iter().flatten().map(|ran| ran.to).max().unwrap_or(first);
-    let busy: i64 = specs.iter().flatten().map(|ran| ran.to - ran.from).sum();
-    let working: Vec<i64> =
-        specs.iter().filter_map(|specs| specs.iter().map(|ran| ran.to).max()).collect();
-    let parallel = parallel_end - first;
-    let whole = parallel as f64 * working.len() as f64;
-    let mut ends = working;
+    let parallel_end =
+        specs.iter().flatten().map(|execution| execution.to).max().unwrap_or(first_start);
+    let busy: i64 = specs.iter().flatten().map(|execution| execution.to - execution.from).sum();
+    let process_ends: Vec<i64> =
+        specs.iter().filter_map(|specs| specs.iter().map(|execution| execution.to).max()).collect();
+    let parallel = parallel_end - first_start;
+    let total_process_time = parallel as f64 * process_ends.len() as f64;
+    let mut ends = process_ends;
     ends.sort_unstable();
-    let waited_for = specs.iter().flatten().copied().max_by_key(|ran| ran.to);
-    let own = waited_for.and_then(|last| specs.iter().find(|specs| specs.contains(&last)));
-    let critical = serial.iter().rev().chain(own.into_iter().flat_map(|own| own.iter().rev()));
-    let half = ends.get(ends.len().saturating_sub(1) / 2).copied().unwrap_or(parallel_end);
+    let last_parallel_spec = specs.iter().flatten().copied().max_by_key(|execution| execution.to);
+    let lane_entry =
+        last_parallel_spec.and_then(|last| specs.iter().find(|specs| specs.contains(&last)));
+    let critical = serial
+        .iter()
+        .rev()
+        .chain(lane_entry.into_iter().flat_map(|lane_entry| lane_entry.iter().rev()));
+    let median_end = ends.get(ends.len().saturating_sub(1) / 2).copied().unwrap_or(parallel_end);
     Phases {
-        start: first - from,
+        start: first_start - from,
         parallel,
-        busy: if whole > 0.0 { busy as f64 / whole } else { 1.0 },
-        waited: if ends.len() > 1 { parallel_end - half } else { 0 },
+        busy: if total_process_time > 0.0 { busy as f64 / total_process_time } else { 1.0 },
+        waited: if ends.len() > 1 { parallel_end - median_end } else { 0 },
         serial: if serial.is_empty() { 0 } else { last - parallel_end },
         serial_specs: serial.len(),
         end: to - last,
@@ -193,20 +219,20 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::reading::How;
+    use crate::reading::ExecutionOutcome;
 
     const SECOND: i64 = 1_000_000_000;
 
-    fn ran(position: usize, process: u32, from: i64, to: i64) -> Ran {
+    fn ran(position: usize, process: u32, from: i64, to: i64) -> SpecExecution {
         let (from, to) = (from * SECOND, to * SECOND);
         let name = format!("spec {position}");
-        Ran {
+        SpecExecution {
             name,
             position,
             process,
             from,
             to,
-            how: How::Passed,
+            how: ExecutionOutcome::Passed,
             is_node: false,
             is_serial: false,
         }
@@ -230,7 +256,7 @@ mod tests {
             {"session": 0, "cluster": "a", "lost": false, "reports": 4},
             {"session": 1, "cluster": "b", "lost": false, "reports": 1},
         ]));
-        let mut all = vec![
+        let mut executions = vec![
             ran(0, 1, 10, 20),
             // Serial.
             ran(1, 1, 40, 70),
@@ -238,13 +264,13 @@ mod tests {
             ran(3, 2, 30, 40),
             ran(4, 1, 5, 15),
         ];
-        all.push(Ran { is_node: true, ..ran(0, 1, 8, 9) });
-        let found = sessions(&target, &all);
+        executions.push(SpecExecution { is_node: true, ..ran(0, 1, 8, 9) });
+        let timelines = sessions(&target, &executions);
         let clusters: Vec<_> =
-            found.iter().map(|session| (&*session.cluster, session.lanes.len())).collect();
+            timelines.iter().map(|session| (&*session.cluster, session.lanes.len())).collect();
         assert_eq!(clusters, [("a", 2), ("b", 2)]);
-        assert_eq!(found[1].lanes[1].lost.len(), 1);
-        let phases = &found[0].phases;
+        assert_eq!(timelines[1].lanes[1].lost.len(), 1);
+        let phases = &timelines[0].phases;
         let seconds = [phases.start, phases.parallel, phases.waited, phases.serial, phases.end]
             .map(|time| time / SECOND);
         assert_eq!(seconds, [2, 30, 20, 30, 0]);
@@ -258,11 +284,11 @@ mod tests {
     fn a_single_process_has_a_serial_phase_too() {
         let target = target(&json!([{"session": 0, "cluster": "a", "lost": false, "reports": 2}]));
         for (is_serial, expected) in [(false, (10, 30, 1)), (true, (0, 40, 2))] {
-            let all = [
-                Ran { is_serial, ..ran(0, 1, 10, 20) },
-                Ran { is_serial: true, ..ran(1, 1, 20, 50) },
+            let executions = [
+                SpecExecution { is_serial, ..ran(0, 1, 10, 20) },
+                SpecExecution { is_serial: true, ..ran(1, 1, 20, 50) },
             ];
-            let phases = &sessions(&target, &all)[0].phases;
+            let phases = &sessions(&target, &executions)[0].phases;
             assert_eq!(
                 (phases.parallel / SECOND, phases.serial / SECOND, phases.serial_specs),
                 expected
@@ -271,35 +297,39 @@ mod tests {
     }
 
     #[test]
-    fn without_that_what_ran_at_once_is_kept_apart() {
+    fn without_report_counts_overlapping_specs_get_separate_lanes() {
         let target = target(&json!([{"session": 0, "cluster": "a", "lost": null}]));
-        let all = [ran(0, 1, 0, 9), ran(1, 1, 3, 5), ran(2, 1, 5, 7)];
-        let found = sessions(&target, &all);
-        assert_eq!((found.len(), &*found[0].cluster), (1, "a, b"));
-        let lanes: Vec<usize> = found[0].lanes.iter().map(|lane| lane.ran.len()).collect();
+        let executions = [ran(0, 1, 0, 9), ran(1, 1, 3, 5), ran(2, 1, 5, 7)];
+        let timelines = sessions(&target, &executions);
+        assert_eq!((timelines.len(), &*timelines[0].cluster), (1, "a, b"));
+        let lanes: Vec<usize> = timelines[0].lanes.iter().map(|lane| lane.ran.len()).collect();
         assert_eq!(lanes, [1, 2, 0], "the last one is that of the lost attempt");
     }
 
     #[test]
-    fn a_short_last_session_does_not_hide_what_it_waited_for() {
+    fn the_critical_path_includes_sessions_before_a_short_last_one() {
         let span = |cluster: &str, from, to| Session {
             from,
             to,
-            ..session(cluster.to_owned(), false, Vec::new(), &[])
+            ..build_session(cluster.to_owned(), false, Vec::new(), &[])
         };
-        let all =
+        let spans =
             [span("a", 0, 700), span("a", 1305, 1340), span("b", 0, 1300), span("b", 1305, 1380)];
-        let named: Vec<_> = all.iter().map(|span| ("t", span)).collect();
-        assert_eq!(waited_for(&named), BTreeSet::from([2, 3]));
+        let named: Vec<_> = spans.iter().map(|span| ("t", span)).collect();
+        assert_eq!(critical_sessions(&named), BTreeSet::from([2, 3]));
         let other = span("c", 0, 1302);
         let named = [named, vec![("u", &other)]].concat();
-        assert_eq!(waited_for(&named), BTreeSet::from([2, 3, 4]), "it shares nothing with them");
+        assert_eq!(
+            critical_sessions(&named),
+            BTreeSet::from([2, 3, 4]),
+            "it shares nothing with them"
+        );
     }
 
     #[test]
-    fn a_process_is_known_by_its_number() {
+    fn the_process_number_is_parsed_from_its_name() {
         for (name, expected) in [("s0p3", 3), ("s10p1.2", 1), ("", 0)] {
-            assert_eq!(number(name), expected, "{name}");
+            assert_eq!(process_number(name), expected, "{name}");
         }
     }
 }

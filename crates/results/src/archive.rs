@@ -12,7 +12,7 @@ use crate::input::Input;
 pub struct Archive<W: Write> {
     out: tar::Builder<GzEncoder<W>>,
     /// In seconds since 1970, for every member.
-    time: i64,
+    mtime: i64,
 }
 
 impl<W: Write> Archive<W> {
@@ -20,7 +20,7 @@ impl<W: Write> Archive<W> {
     pub fn new(out: W, time: i64) -> Self {
         // The head of the stream has no name and no time, so the same content gives the same bytes.
         let zipped = GzBuilder::new().mtime(0).write(out, Compression::default());
-        Self { out: tar::Builder::new(zipped), time }
+        Self { out: tar::Builder::new(zipped), mtime: time }
     }
 
     /// Adds a small file as JSON, which is also valid YAML.
@@ -39,10 +39,13 @@ impl<W: Write> Archive<W> {
     /// # Errors
     /// When the file cannot be read or does not have the expected length, or the output cannot be written.
     pub fn file(&mut self, path: &str, input: Input<'_>) -> Result<(), ExportError> {
-        let mut found = 0;
-        let content = Counting { of: (&mut *input.content).take(input.bytes), found: &mut found };
+        let mut bytes_read = 0;
+        let content = CountingReader {
+            inner: (&mut *input.content).take(input.bytes),
+            bytes_read: &mut bytes_read,
+        };
         self.add(path, input.bytes, content)?;
-        input.check(found)
+        input.check_length(bytes_read)
     }
 
     fn add(&mut self, path: &str, bytes: u64, content: impl Read) -> Result<(), ExportError> {
@@ -51,7 +54,7 @@ impl<W: Write> Archive<W> {
         header.set_mode(0o644);
         header.set_uid(0);
         header.set_gid(0);
-        header.set_mtime(u64::try_from(self.time).unwrap_or_default());
+        header.set_mtime(u64::try_from(self.mtime).unwrap_or_default());
         header.set_entry_type(tar::EntryType::Regular);
         Ok(self.out.append_data(&mut header, path, content)?)
     }
@@ -66,15 +69,15 @@ impl<W: Write> Archive<W> {
 }
 
 /// Counts the bytes that are read.
-struct Counting<'a, R> {
-    of: R,
-    found: &'a mut u64,
+struct CountingReader<'a, R> {
+    inner: R,
+    bytes_read: &'a mut u64,
 }
 
-impl<R: Read> Read for Counting<'_, R> {
+impl<R: Read> Read for CountingReader<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let read = self.of.read(buffer)?;
-        *self.found += u64::try_from(read).unwrap_or_default();
+        let read = self.inner.read(buffer)?;
+        *self.bytes_read += u64::try_from(read).unwrap_or_default();
         Ok(read)
     }
 }

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 
-use crate::export::testgrid::TAKEN;
+use crate::export::testgrid::RESERVED_KEYS;
 
 /// The keys with the version of what was tested, the best one first.
-const VERSIONS: [&str; 4] = ["job-version", "repo-version", "revision", "repo-commit"];
+const VERSION_KEYS: [&str; 4] = ["job-version", "repo-version", "revision", "repo-commit"];
 
 /// What the two files say about a build. Anything that they do not say is `None` or empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -44,14 +44,18 @@ impl Build {
             bytes.map_or_else(|| Ok(Map::new()), serde_json::from_slice)
         };
         let (started, finished) = (object(started)?, object(finished)?);
-        let nothing = Map::new();
-        let metadata = finished.get("metadata").and_then(Value::as_object).unwrap_or(&nothing);
-        let text = |from: &Map<String, Value>, key: &str| {
-            from.get(key).and_then(Value::as_str).filter(|text| !text.is_empty()).map(str::to_owned)
+        let empty = Map::new();
+        let metadata = finished.get("metadata").and_then(Value::as_object).unwrap_or(&empty);
+        let text = |fields: &Map<String, Value>, key: &str| {
+            fields
+                .get(key)
+                .and_then(Value::as_str)
+                .filter(|text| !text.is_empty())
+                .map(str::to_owned)
         };
-        let time = |from: &Map<String, Value>| from.get("timestamp").and_then(Value::as_i64);
+        let time = |fields: &Map<String, Value>| fields.get("timestamp").and_then(Value::as_i64);
         let version = |key: &&str| {
-            [metadata, &finished, &started].into_iter().find_map(|from| text(from, key))
+            [metadata, &finished, &started].into_iter().find_map(|fields| text(fields, key))
         };
         let passed = finished.get("passed").and_then(Value::as_bool);
         let run = text(metadata, "multibeam-run");
@@ -59,7 +63,7 @@ impl Build {
             started: time(&started),
             ended: time(&finished),
             passed: passed.or_else(|| text(&finished, "result").map(|result| result == "SUCCESS")),
-            version: VERSIONS.iter().find_map(version),
+            version: VERSION_KEYS.iter().find_map(version),
             target: text(metadata, "multibeam-target"),
             verdict: text(metadata, "multibeam-verdict"),
             // Other tools put things there that differ in every build, such as the name of a pod.
@@ -71,9 +75,10 @@ impl Build {
 
 fn labels(metadata: &Map<String, Value>) -> BTreeMap<String, String> {
     let labels = metadata.iter().filter_map(|(key, value)| {
-        let own = key.strip_prefix("label-").filter(|own| TAKEN.contains(own));
-        let is_label = !TAKEN.contains(&key.as_str()) && !key.starts_with("multibeam-");
-        is_label.then_some((own.unwrap_or(key).to_owned(), value.as_str()?.to_owned()))
+        let unprefixed =
+            key.strip_prefix("label-").filter(|unprefixed| RESERVED_KEYS.contains(unprefixed));
+        let is_label = !RESERVED_KEYS.contains(&key.as_str()) && !key.starts_with("multibeam-");
+        is_label.then_some((unprefixed.unwrap_or(key).to_owned(), value.as_str()?.to_owned()))
     });
     labels.collect()
 }

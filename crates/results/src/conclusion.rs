@@ -8,12 +8,15 @@ use multibeam_text::count;
 use serde::Serialize;
 
 use crate::compat;
-use crate::problem::{Kind, Problem};
+use crate::problem::{Problem, ProblemKind};
 use crate::run_json::{RunJson, TargetJson};
-use crate::triage::{MAX_REASONS, NotedSpec, Row, Section, Tally, Triage, UncheckedSkips};
+use crate::triage::{
+    KnownFailureSpec, MAX_FAILURE_REASONS, PassFailTally, Triage, TriageRow, TriageSection,
+    UncheckedSkips,
+};
 
 /// The exit status for wrong input.
-const WRONG_INPUT: u8 = 3;
+const INVALID_INPUT_EXIT_STATUS: u8 = 3;
 
 /// What a run comes to: whether its job passes, why not, and what tries and notes have shown.
 ///
@@ -39,23 +42,27 @@ impl Conclusion {
     pub fn new(run: &RunJson, mut triage: Triage) -> Self {
         let verdict = run.verdict.unwrap_or(Verdict::Incomplete);
         if verdict > Verdict::Failed {
-            triage.problems = vec![Problem::new(Kind::Incomplete)];
-        } else if triage.problems.iter().all(|problem| problem.kind != Kind::Stated) {
-            let shown = run.targets.iter().flat_map(|target| problems_of(run, target, &triage));
-            let all: BTreeSet<Problem> = shown.chain(triage.problems.iter().cloned()).collect();
-            triage.problems = all.into_iter().collect();
+            triage.problems = vec![Problem::new(ProblemKind::Incomplete)];
+        } else if triage.problems.iter().all(|problem| problem.kind != ProblemKind::Stated) {
+            let from_summary =
+                run.targets.iter().flat_map(|target| target_problems(run, target, &triage));
+            let all_problems: BTreeSet<Problem> =
+                from_summary.chain(triage.problems.iter().cloned()).collect();
+            triage.problems = all_problems.into_iter().collect();
         }
-        let has = |kind| triage.problems.iter().any(|problem| problem.kind == kind);
-        let has_known = triage.notes.as_ref().is_some_and(|notes| !notes.known.is_empty());
-        let has_failed = verdict == Verdict::Failed && !has_known
-            || triage.problems.iter().any(|problem| problem.kind != Kind::Inherited);
+        let has_problem = |kind| triage.problems.iter().any(|problem| problem.kind == kind);
+        let has_known_failures = triage.notes.as_ref().is_some_and(|notes| !notes.known.is_empty());
+        let has_failed = verdict == Verdict::Failed && !has_known_failures
+            || triage.problems.iter().any(|problem| problem.kind != ProblemKind::Inherited);
         let exit_status = match verdict {
             Verdict::Incomplete | Verdict::Environment => verdict.exit_status(),
-            _ if has(Kind::JobError) => Verdict::Environment.exit_status(),
-            _ if has(Kind::Missing) || has(Kind::AllSkipped) => WRONG_INPUT,
-            _ if has(Kind::Unexamined) => Verdict::Incomplete.exit_status(),
+            _ if has_problem(ProblemKind::JobError) => Verdict::Environment.exit_status(),
+            _ if has_problem(ProblemKind::Missing) || has_problem(ProblemKind::AllSkipped) => {
+                INVALID_INPUT_EXIT_STATUS
+            }
+            _ if has_problem(ProblemKind::Unexamined) => Verdict::Incomplete.exit_status(),
             _ if has_failed => Verdict::Failed.exit_status(),
-            _ if has(Kind::Inherited) => Verdict::Incomplete.exit_status(),
+            _ if has_problem(ProblemKind::Inherited) => Verdict::Incomplete.exit_status(),
             _ => Verdict::Passed.exit_status(),
         };
         let targets: BTreeSet<&str> =
@@ -70,7 +77,7 @@ impl Conclusion {
             triage,
             has_several_targets: targets.len() > 1,
         };
-        conclusion.triage.notes = compat::stated_notes(&conclusion);
+        conclusion.triage.notes = compat::known_failures_with_summary(&conclusion);
         conclusion
     }
 
@@ -102,14 +109,19 @@ impl Conclusion {
     #[must_use]
     pub fn reasons(&self) -> Vec<String> {
         let (failures, others): (Vec<_>, Vec<_>) =
-            self.triage.problems.iter().partition(|problem| problem.kind == Kind::Failure);
+            self.triage.problems.iter().partition(|problem| problem.kind == ProblemKind::Failure);
         let specs: BTreeSet<_> = failures.iter().map(|failure| &failure.subject).collect();
-        let unknown = match specs.len() {
+        let unknown_failures_reason = match specs.len() {
             0 => None,
             1 => Some("1 failed spec is not a known failure".to_owned()),
             count => Some(format!("{count} failed specs are not known failures")),
         };
-        others.iter().map(ToString::to_string).chain(unknown).take(MAX_REASONS).collect()
+        others
+            .iter()
+            .map(ToString::to_string)
+            .chain(unknown_failures_reason)
+            .take(MAX_FAILURE_REASONS)
+            .collect()
     }
 
     /// The findings of tries, rounds, and notes, and all problems.
@@ -122,7 +134,7 @@ impl Conclusion {
     /// What it says beyond the verdict, in words.
     #[doc(hidden)]
     #[must_use]
-    pub fn sections<'a>(&'a self) -> Vec<Section<'a>> {
+    pub fn display_sections<'a>(&'a self) -> Vec<TriageSection<'a>> {
         let subject = |spec: &str, target: &str| {
             if self.has_several_targets && !target.is_empty() {
                 format!("{spec} (in {target})")
@@ -130,53 +142,65 @@ impl Conclusion {
                 spec.to_owned()
             }
         };
-        let counted = |tally: &'a Tally| Row {
+        let tally_row = |tally: &'a PassFailTally| TriageRow {
             finding: tally.finding.clone(),
             subject: subject(&tally.spec, &tally.target),
             reason: "",
             failures: &tally.failures,
         };
-        let noted = |note: &'a NotedSpec| Row {
+        let known_failure_row = |note: &'a KnownFailureSpec| TriageRow {
             finding: format!("line {}", note.line),
             subject: subject(&note.spec, &note.target),
             reason: &note.reason,
             failures: &[],
         };
-        let section =
-            |title: &str, rows| Section { title: title.to_owned(), rows, remarks: Vec::new() };
+        let section = |title: &str, rows| TriageSection {
+            title: title.to_owned(),
+            rows,
+            remarks: Vec::new(),
+        };
         let Triage { alone, repeated, notes, test_main_unchecked, skips_unchecked, .. } =
             &self.triage;
         let mut sections = vec![
-            section("Failed specs, retried in isolation", alone.iter().map(counted).collect()),
-            section("Failure rates", repeated.iter().map(counted).collect()),
+            section("Failed specs, retried in isolation", alone.iter().map(tally_row).collect()),
+            section("Failure rates", repeated.iter().map(tally_row).collect()),
         ];
-        let is_surprise = self.exit_status != self.verdict.exit_status();
-        let reasons = self.reasons().into_iter().filter(|_| notes.is_some() || is_surprise);
-        let fails = reasons.map(|why| format!("The job fails: {why}."));
-        let passes =
+        let differs_from_verdict = self.exit_status != self.verdict.exit_status();
+        let reasons =
+            self.reasons().into_iter().filter(|_| notes.is_some() || differs_from_verdict);
+        let failure_remarks = reasons.map(|reason| format!("The job fails: {reason}."));
+        let pass_remark =
             self.has_only_known_failures().then_some("The job passes: all failures are known.");
-        let doubts = test_main_unchecked.iter().map(|target| {
+        let test_main_remarks = test_main_unchecked.iter().map(|target| {
             format!("Multibeam cannot tell whether a TestMain would fail {target}: a known failure, a stop, or a lost process hides its exit status.")
         });
-        let skips = skips_unchecked.iter().map(|UncheckedSkips { target, cluster, specs }| {
-            let specs = count(*specs, "skipped spec");
-            format!("In {target}, cluster {cluster} could not be asked to run {specs}.")
-        });
-        let remarks = fails.chain(passes.map(str::to_owned)).chain(doubts).chain(skips).collect();
+        let skip_remarks =
+            skips_unchecked.iter().map(|UncheckedSkips { target, cluster, specs }| {
+                let specs = count(*specs, "skipped spec");
+                format!("In {target}, cluster {cluster} could not be asked to run {specs}.")
+            });
+        let remarks = failure_remarks
+            .chain(pass_remark.map(str::to_owned))
+            .chain(test_main_remarks)
+            .chain(skip_remarks)
+            .collect();
         if let Some(notes) = notes {
             sections.extend([
                 section(
                     "Known failures that match no spec",
-                    notes.unmatched.iter().map(noted).collect(),
+                    notes.unmatched.iter().map(known_failure_row).collect(),
                 ),
-                section("Known failures that pass", notes.passing.iter().map(noted).collect()),
-                Section {
+                section(
+                    "Known failures that pass",
+                    notes.passing.iter().map(known_failure_row).collect(),
+                ),
+                TriageSection {
                     remarks,
-                    ..section("Known failures", notes.known.iter().map(noted).collect())
+                    ..section("Known failures", notes.known.iter().map(known_failure_row).collect())
                 },
             ]);
         } else {
-            sections.push(Section { remarks, ..section("Notes on the verdict", Vec::new()) });
+            sections.push(TriageSection { remarks, ..section("Notes on the verdict", Vec::new()) });
         }
         sections.retain(|section| !section.rows.is_empty() || !section.remarks.is_empty());
         sections
@@ -184,32 +208,36 @@ impl Conclusion {
 }
 
 /// What the summary of a target shows, apart from known failures.
-fn problems_of(run: &RunJson, target: &TargetJson, triage: &Triage) -> Vec<Problem> {
+fn target_problems(run: &RunJson, target: &TargetJson, triage: &Triage) -> Vec<Problem> {
     let round = run.round(target);
     let problem = |kind| Problem::in_round(kind, round);
     let specs = target.specs.clone().unwrap_or_default();
     // The summary has a hidden failure as that of a process without a name.
-    let is_hidden = |own: &Problem| own.is_hidden_failure() && own.target == round.target;
-    let is_explained = triage.problems.iter().any(is_hidden)
+    let is_masked_failure = |stored_problem: &Problem| {
+        stored_problem.is_masked_failure() && stored_problem.target == round.target
+    };
+    let is_explained = triage.problems.iter().any(is_masked_failure)
         && target.failed_processes.iter().all(|failed| failed.process.is_empty());
-    let counted = [
-        (specs.failed_suite_nodes > 0, Kind::SuiteNode),
-        (!target.failed_processes.is_empty() && !is_explained, Kind::Process),
-        (specs.lost > 0 || specs.not_run > 0, Kind::NoResult),
+    let conditions = [
+        (specs.failed_suite_nodes > 0, ProblemKind::SuiteNode),
+        (!target.failed_processes.is_empty() && !is_explained, ProblemKind::Process),
+        (specs.lost > 0 || specs.not_run > 0, ProblemKind::NoResult),
     ];
     let mut problems: Vec<_> =
-        counted.into_iter().filter(|(holds, _)| *holds).map(|(_, kind)| problem(kind)).collect();
+        conditions.into_iter().filter(|(holds, _)| *holds).map(|(_, kind)| problem(kind)).collect();
     if target.verdict != Some(Verdict::Passed) {
         let is_unexplained = problems.is_empty() && target.failures.is_empty() && !is_explained;
         let cause = target.cause.as_deref().or(is_unexplained.then_some("no spec says why"));
-        problems.extend(cause.map(|cause| problem(Kind::Suite).about(cause)));
+        problems.extend(cause.map(|cause| problem(ProblemKind::Suite).with_subject(cause)));
     }
     let notes = triage.notes.iter().flat_map(|notes| &notes.known);
-    let known: BTreeSet<_> =
+    let known_failures: BTreeSet<_> =
         notes.filter(|note| note.target == round.target).map(|note| squeeze(&note.spec)).collect();
     let failed = target.failures.iter().map(|failure| squeeze(&failure.spec));
     problems.extend(
-        failed.filter(|spec| !known.contains(spec)).map(|spec| problem(Kind::Failure).about(spec)),
+        failed
+            .filter(|spec| !known_failures.contains(spec))
+            .map(|spec| problem(ProblemKind::Failure).with_subject(spec)),
     );
     problems
 }

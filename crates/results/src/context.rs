@@ -8,30 +8,30 @@ use serde::{Deserialize, Serialize};
 pub const CONTEXT_JSON: &str = "context.json";
 
 /// The version of the file. Readers ignore any other.
-pub const FORMAT: u32 = 1;
+pub const CONTEXT_JSON_FORMAT: u32 = 1;
 
 /// The label of a target that has only one shard of its specs.
 pub const SHARD_LABEL: &str = "multibeam.dev/shard";
 
 /// How the directories begin in which a merged target has the other files of its shards.
-pub const SHARD_FOLDER: &str = "shard-";
+pub const SHARD_DIRECTORY_PREFIX: &str = "shard-";
 
 /// What comes before the name of a fact about clusters, among the facts of a run.
-pub const CLUSTER_FACT: &str = "cluster's ";
+pub const CLUSTER_FACT_PREFIX: &str = "cluster's ";
 
 /// All values of each fact, such as `kernel`. A fact that could not be read is absent.
-pub type Facts = BTreeMap<String, BTreeSet<String>>;
+pub type ClusterFacts = BTreeMap<String, BTreeSet<String>>;
 
 /// The content of the file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Context {
-    /// [`FORMAT`].
+pub struct TargetContext {
+    /// [`CONTEXT_JSON_FORMAT`].
     pub format: u32,
     /// What the target's clusters were made of when the run began.
-    pub cluster: Facts,
+    pub cluster: ClusterFacts,
     /// The skips that the run file adds for this target.
-    pub skips: Vec<Skip>,
+    pub skips: Vec<SkipWithReason>,
     /// Whether the run took the suite from the conformance image in Kubernetes' own registry.
     #[serde(rename = "officialSuite", skip_serializing_if = "std::ops::Not::not")]
     pub has_official_suite: bool,
@@ -39,18 +39,18 @@ pub struct Context {
 
 /// A pattern that leaves specs out, with its reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Skip {
+pub struct SkipWithReason {
     /// A Go regular expression.
     pub pattern: String,
     /// Why these specs do not run.
     pub reason: String,
 }
 
-impl Context {
+impl TargetContext {
     /// The context of a target with these skips, before any cluster is added.
     #[must_use]
-    pub fn new(skips: Vec<Skip>) -> Self {
-        Self { format: FORMAT, skips, ..Self::default() }
+    pub fn new(skips: Vec<SkipWithReason>) -> Self {
+        Self { format: CONTEXT_JSON_FORMAT, skips, ..Self::default() }
     }
 
     /// Whether there is nothing to say.
@@ -60,9 +60,9 @@ impl Context {
     }
 
     /// Adds the facts of another cluster of the same target.
-    pub fn add_cluster(&mut self, facts: Facts) {
-        for (what, values) in facts {
-            self.cluster.entry(what).or_default().extend(values);
+    pub fn add_cluster(&mut self, facts: ClusterFacts) {
+        for (name, values) in facts {
+            self.cluster.entry(name).or_default().extend(values);
         }
     }
 }

@@ -13,20 +13,20 @@ use crate::run_json::{RunJson, TargetJson};
 pub const EXPECTED_JSON: &str = "expected.json";
 
 /// The version of the file.
-pub const FORMAT: u32 = 1;
+pub const EXPECTED_JSON_FORMAT: u32 = 1;
 
 /// The content of the file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Expected {
-    /// [`FORMAT`].
+pub struct ExpectedResults {
+    /// [`EXPECTED_JSON_FORMAT`].
     pub format: u32,
     /// When the run or the merge began.
     pub created: GoTime,
     /// How much of a matrix it covers.
-    pub scope: Scope,
+    pub scope: MatrixScope,
     /// Its run file, if the user gave one.
-    pub run_file: Option<Matrix>,
+    pub run_file: Option<RunFileOutline>,
     /// The targets that need results, by name.
     pub targets: BTreeMap<String, ExpectedTarget>,
     /// The text of the file with known failures.
@@ -45,20 +45,20 @@ pub struct Expected {
     pub not_started: Option<String>,
 }
 
-impl Expected {
+impl ExpectedResults {
     /// Whether another run was meant to have the same specs in the same targets. Version 0.6 recorded no selection.
     #[must_use]
-    pub fn is_like(&self, other: &Self) -> bool {
+    pub fn has_same_selection(&self, other: &Self) -> bool {
         let selections = self.selection.as_ref().zip(other.selection.as_ref());
-        (self.scope == Scope::Merged) == (other.scope == Scope::Merged)
+        (self.scope == MatrixScope::Merged) == (other.scope == MatrixScope::Merged)
             && self.targets == other.targets
-            && selections.is_none_or(|(own, theirs)| own == theirs)
+            && selections.is_none_or(|(ours, theirs)| ours == theirs)
     }
 
     /// What stands for the summary of a run that has none: all its targets are incomplete for this cause, and have no
     /// directory.
     #[must_use]
-    pub fn summary(&self, run: String, cause: &str) -> RunJson {
+    pub fn placeholder_summary(&self, run: String, cause: &str) -> RunJson {
         let verdict = Some(Verdict::Incomplete);
         let targets = self.targets.iter().map(|(name, target)| TargetJson {
             name: name.clone(),
@@ -76,7 +76,7 @@ impl Expected {
 /// How much of a matrix a run covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Scope {
+pub enum MatrixScope {
     /// One job runs everything.
     Whole,
     /// One job runs one target.
@@ -89,7 +89,7 @@ pub enum Scope {
 
 /// A run file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Matrix {
+pub struct RunFileOutline {
     /// Its key `name`.
     pub name: String,
     /// Its file name, without the directory.

@@ -15,13 +15,13 @@ pub struct Input<'a> {
 }
 
 impl Input<'_> {
-    /// Checks that the file had the expected length. `found` bytes were read, at most that many.
-    pub(crate) fn check(self, found: u64) -> Result<(), ExportError> {
-        let more = self.content.read(&mut [0])?;
-        let found = found.saturating_add(u64::try_from(more).unwrap_or_default());
-        if found == self.bytes {
+    /// Checks that the file had the expected length. `bytes_read` bytes were read, at most that many.
+    pub(crate) fn check_length(self, bytes_read: u64) -> Result<(), ExportError> {
+        let extra_bytes = self.content.read(&mut [0])?;
+        let bytes_read = bytes_read.saturating_add(u64::try_from(extra_bytes).unwrap_or_default());
+        if bytes_read == self.bytes {
             return Ok(());
         }
-        Err(ExportError::Length { file: self.name, expected: self.bytes, found })
+        Err(ExportError::Length { file: self.name, expected: self.bytes, found: bytes_read })
     }
 }

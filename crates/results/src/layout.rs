@@ -145,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_one_name_is_plain() {
+    fn only_a_single_path_component_is_a_plain_name() {
         assert!(is_plain_name("v1.36-cilium"));
         for other in ["", ".", "..", "/a", "a/b", "../a"] {
             assert!(!is_plain_name(other), "{other:?}");

@@ -181,8 +181,8 @@ pub fn latest(times: impl IntoIterator<Item = Option<GoTime>>) -> Option<GoTime>
 /// that a plugin cannot change what a certificate rests on.
 pub fn conclude(run: &mut RunJson, plugins: &[PluginJson]) {
     run.resumable |= plugins.iter().any(|plugin| plugin.state == State::Stopped);
-    let own = run.targets.iter().map(|target| target.verdict);
-    run.verdict = worst(own.chain(plugins.iter().map(|plugin| plugin.verdict_in(run))));
+    let target_verdicts = run.targets.iter().map(|target| target.verdict);
+    run.verdict = worst(target_verdicts.chain(plugins.iter().map(|plugin| plugin.verdict_in(run))));
     let target_ends = run.targets.iter().map(|target| target.ended);
     let ends = target_ends.chain(plugins.iter().map(|plugin| plugin.ended));
     run.ended = latest(ends.chain([run.ended])).filter(|_| run.verdict.is_some() && !run.resumable);

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Problem {
     /// What is wrong.
-    pub kind: Kind,
+    pub kind: ProblemKind,
     /// The user's name of the target; empty if it concerns the whole run.
     pub target: String,
     /// The round of the target, from 1.
@@ -21,7 +21,7 @@ pub struct Problem {
 /// What is wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Kind {
+pub enum ProblemKind {
     /// The verdict is neither passed nor failed.
     Incomplete,
     /// The run's program has ended before it had examined the results.
@@ -65,25 +65,25 @@ pub enum Kind {
 impl Problem {
     /// A problem of the whole run.
     #[must_use]
-    pub fn new(kind: Kind) -> Self {
+    pub fn new(kind: ProblemKind) -> Self {
         Self { kind, target: String::new(), round: 1, subject: String::new() }
     }
 
     /// A problem of a target.
     #[must_use]
-    pub fn in_round(kind: Kind, round: Round<'_>) -> Self {
+    pub fn in_round(kind: ProblemKind, round: Round<'_>) -> Self {
         Self { target: round.target.to_owned(), round: round.number, ..Self::new(kind) }
     }
 
     /// Whether it is a failure of `TestMain` that a stop or a known failure had hidden.
     #[must_use]
-    pub fn is_hidden_failure(&self) -> bool {
-        matches!(self.kind, Kind::Masked | Kind::MaskedByStop)
+    pub fn is_masked_failure(&self) -> bool {
+        matches!(self.kind, ProblemKind::Masked | ProblemKind::MaskedByStop)
     }
 
     /// Adds the subject.
     #[must_use]
-    pub fn about(self, subject: impl Into<String>) -> Self {
+    pub fn with_subject(self, subject: impl Into<String>) -> Self {
         Self { subject: subject.into(), ..self }
     }
 }
@@ -97,41 +97,45 @@ impl fmt::Display for Problem {
             write!(f, "in {target}, ")?;
         }
         match kind {
-            Kind::Incomplete => write!(f, "the run is incomplete"),
-            Kind::Unexamined => {
+            ProblemKind::Incomplete => write!(f, "the run is incomplete"),
+            ProblemKind::Unexamined => {
                 write!(f, "the results are not examined yet (hint: resume the run)")
             }
-            Kind::JobError => write!(f, "the run exited with an error"),
-            Kind::SuiteNode => write!(f, "a suite node failed"),
-            Kind::Process => write!(f, "a suite process failed outside of its specs"),
-            Kind::Masked => write!(f, "the suite fails without its known failures too: {subject}"),
-            Kind::MaskedByStop => write!(
+            ProblemKind::JobError => write!(f, "the run exited with an error"),
+            ProblemKind::SuiteNode => write!(f, "a suite node failed"),
+            ProblemKind::Process => write!(f, "a suite process failed outside of its specs"),
+            ProblemKind::Masked => {
+                write!(f, "the suite fails without its known failures too: {subject}")
+            }
+            ProblemKind::MaskedByStop => write!(
                 f,
                 "the suite fails when the specs of its stopped processes run again: {subject}"
             ),
-            Kind::Inseparable => write!(
+            ProblemKind::Inseparable => write!(
                 f,
                 "cannot tell whether a known failure hides one of TestMain, because a spec that passed has the same text and labels: {subject} (hint: give one of them another text or label)"
             ),
-            Kind::Suite => write!(f, "the suite failed: {subject}"),
-            Kind::Plugin => write!(f, "plugin {subject} did not pass"),
-            Kind::NoResult => write!(f, "not every spec has a result"),
-            Kind::Crash => write!(f, "{subject:?} ended its process before the end of the suite"),
-            Kind::CutShort => write!(f, "{subject:?} was interrupted or aborted"),
-            Kind::HeldBack => write!(
+            ProblemKind::Suite => write!(f, "the suite failed: {subject}"),
+            ProblemKind::Plugin => write!(f, "plugin {subject} did not pass"),
+            ProblemKind::NoResult => write!(f, "not every spec has a result"),
+            ProblemKind::Crash => {
+                write!(f, "{subject:?} ended its process before the end of the suite")
+            }
+            ProblemKind::CutShort => write!(f, "{subject:?} was interrupted or aborted"),
+            ProblemKind::HeldBack => write!(
                 f,
                 "a failure in its Ordered container kept {subject:?} from running, which is not listed as known"
             ),
-            Kind::Failure => write!(f, "{subject:?} failed"),
-            Kind::Missing => write!(f, "the suite lacks or leaves out {subject:?}"),
-            Kind::AllSkipped => write!(
+            ProblemKind::Failure => write!(f, "{subject:?} failed"),
+            ProblemKind::Missing => write!(f, "the suite lacks or leaves out {subject:?}"),
+            ProblemKind::AllSkipped => write!(
                 f,
                 "this run shows nothing, because it has skipped all specs (hint: give the suite the arguments of the earlier run, and a cluster of the same kind)"
             ),
-            Kind::Inherited => {
+            ProblemKind::Inherited => {
                 write!(f, "the earlier run lacks more than specs can make up for: {subject}")
             }
-            Kind::Stated => write!(f, "{subject}"),
+            ProblemKind::Stated => write!(f, "{subject}"),
         }
     }
 }

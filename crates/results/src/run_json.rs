@@ -11,7 +11,7 @@ use multibeam_model::run::RunMode;
 use multibeam_model::{SpecState, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use crate::compat::STOPPED;
+use crate::compat::STOPPED_CAUSE;
 use crate::layout::is_plain_name;
 
 /// The version of `run.json`. It is increased when a reader of the old one would misread the new one.
@@ -322,14 +322,14 @@ impl RunJson {
     /// When it is not valid, has another format, or names a directory outside of the run's.
     pub fn read(bytes: &[u8]) -> Result<Self, RunJsonError> {
         #[derive(Deserialize)]
-        struct Head {
+        struct FormatHeader {
             format: u32,
         }
         let summary: Self = serde_json::from_slice(bytes).map_err(|error| {
             // Another format may have other keys.
             match serde_json::from_slice(bytes) {
-                Ok(Head { format: found }) if found != RUN_JSON_FORMAT => {
-                    RunJsonError::Format { found }
+                Ok(FormatHeader { format: stored_format }) if stored_format != RUN_JSON_FORMAT => {
+                    RunJsonError::Format { found: stored_format }
                 }
                 _ => RunJsonError::Json(error),
             }
@@ -351,7 +351,7 @@ impl RunJson {
         }
         for target in self.targets.iter_mut().filter(|target| target.verdict.is_none()) {
             target.verdict = Some(Verdict::Incomplete);
-            target.cause = Some(STOPPED.to_owned());
+            target.cause = Some(STOPPED_CAUSE.to_owned());
         }
         self.verdict = self.targets.iter().filter_map(|target| target.verdict).max();
         self.resumable = true;
@@ -381,11 +381,12 @@ impl TargetJson {
     /// Why the CNCF may not accept results that pass all its rules, for people.
     #[doc(hidden)]
     #[must_use]
-    pub fn lack_of_precedent(&self) -> Option<String> {
-        let used = BTreeSet::from_iter(self.sessions.iter().map(|session| &session.cluster)).len();
-        (used > 1).then(|| {
+    pub fn multi_cluster_warning(&self) -> Option<String> {
+        let cluster_count =
+            BTreeSet::from_iter(self.sessions.iter().map(|session| &session.cluster)).len();
+        (cluster_count > 1).then(|| {
             format!(
-                "target {} ran on {used} clusters, and no such submission is known to have been accepted by the CNCF (hint: a run on one cluster, without shards, is the safe choice)",
+                "target {} ran on {cluster_count} clusters, and no such submission is known to have been accepted by the CNCF (hint: a run on one cluster, without shards, is the safe choice)",
                 self.name
             )
         })

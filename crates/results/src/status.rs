@@ -6,18 +6,18 @@ use std::time::Duration;
 use multibeam_ginkgo::report::FailedProcess;
 use multibeam_model::ClusterId;
 use multibeam_model::outcome::SpecState;
-use multibeam_model::plan::Planned;
+use multibeam_model::plan::InitialForecast;
 use multibeam_model::status::{Failure, RefusedWorker, RunStatus, TargetStatus};
 
-use crate::compat::{cause, is_forced_stop};
+use crate::compat::{is_forced_stop, parse_cause};
 use crate::run_json::{PlannedJson, RunJson, timestamp};
 
 /// The name for failed suite nodes. A summary has only their number.
 pub const SUITE_NODE: &str = "suite node";
 
-fn planned(json: PlannedJson) -> Planned {
+fn forecast_from_json(json: PlannedJson) -> InitialForecast {
     let time = |seconds| Duration::try_from_secs_f64(seconds).unwrap_or_default();
-    Planned {
+    InitialForecast {
         expected: time(json.expected_seconds),
         low: time(json.low_seconds),
         high: time(json.high_seconds),
@@ -48,7 +48,7 @@ pub fn status_of(summary: &RunJson) -> RunStatus {
             message: lost.get(failure.spec.as_str()).copied().unwrap_or_default().to_owned(),
             lost: lost.get(failure.spec.as_str()).is_some_and(|cause| !is_forced_stop(cause)),
         });
-        let processes = target.failed_processes.iter().map(|process| Failure {
+        let process_failures = target.failed_processes.iter().map(|process| Failure {
             attempt: None,
             spec: FailedProcess::NAME.to_owned(),
             state: SpecState::Failed,
@@ -56,7 +56,7 @@ pub fn status_of(summary: &RunJson) -> RunStatus {
             message: FailedProcess::message(&process.reason, &process.output),
             lost: false,
         });
-        let nodes = (0..specs.failed_suite_nodes).map(|_| Failure {
+        let node_failures = (0..specs.failed_suite_nodes).map(|_| Failure {
             attempt: None,
             spec: SUITE_NODE.to_owned(),
             state: SpecState::Failed,
@@ -74,7 +74,7 @@ pub fn status_of(summary: &RunJson) -> RunStatus {
             refused: refused.collect(),
             prepared: target.suite.is_some(),
             // The plan was for the whole run.
-            planned: target.planned.filter(|_| resumed.is_none()).map(planned),
+            planned: target.planned.filter(|_| resumed.is_none()).map(forecast_from_json),
             selected: specs.selected,
             done: specs.states.values().sum(),
             states: specs.states,
@@ -82,9 +82,9 @@ pub fn status_of(summary: &RunJson) -> RunStatus {
             prepared_at: resumed.or(started).unwrap_or_default(),
             ended,
             failed_suite_nodes: specs.failed_suite_nodes,
-            failures: failures.chain(nodes).chain(processes).collect(),
+            failures: failures.chain(node_failures).chain(process_failures).collect(),
             verdict: target.verdict,
-            cause: target.cause.as_deref().map(cause),
+            cause: target.cause.as_deref().map(parse_cause),
             ..TargetStatus::default()
         }
     });
@@ -105,33 +105,35 @@ pub fn status_of(summary: &RunJson) -> RunStatus {
 /// The final status of a run that was watched. The numbers come from the summary, because events do not tell
 /// how lost specs ended, and those of a resumed run begin at the resume. Messages come from the events.
 #[must_use]
-pub fn end_status(summary: &RunJson, watched: &RunStatus) -> RunStatus {
-    let mut end = status_of(summary);
-    end.warnings.clone_from(&watched.warnings);
-    for (target, watched) in end.targets.iter_mut().zip(&watched.targets) {
-        if watched.cause.is_some() {
-            target.cause.clone_from(&watched.cause);
+pub fn end_status(summary: &RunJson, live_status: &RunStatus) -> RunStatus {
+    let mut status = status_of(summary);
+    status.warnings.clone_from(&live_status.warnings);
+    for (target, live_status) in status.targets.iter_mut().zip(&live_status.targets) {
+        if live_status.cause.is_some() {
+            target.cause.clone_from(&live_status.cause);
         }
-        let (specs, nodes): (Vec<&Failure>, Vec<&Failure>) =
-            watched.failures.iter().partition(|failure| failure.attempt.is_some());
-        let in_status: BTreeMap<&str, &Failure> =
-            specs.into_iter().map(|failure| (failure.spec.as_str(), failure)).collect();
+        let (spec_failures, node_failures): (Vec<&Failure>, Vec<&Failure>) =
+            live_status.failures.iter().partition(|failure| failure.attempt.is_some());
+        let from_events: BTreeMap<&str, &Failure> =
+            spec_failures.into_iter().map(|failure| (failure.spec.as_str(), failure)).collect();
         for failure in &mut target.failures {
-            if let Some(in_status) = in_status.get(failure.spec.as_str()) {
-                failure.message.clone_from(&in_status.message);
+            if let Some(from_events) = from_events.get(failure.spec.as_str()) {
+                failure.message.clone_from(&from_events.message);
             }
         }
         // The watched status may itself be made from a summary, where no failure has an attempt.
-        let known = BTreeSet::from_iter(target.failures.iter().map(|failure| &failure.spec));
-        let is_new =
-            |node: &&Failure| node.spec != FailedProcess::NAME && !known.contains(&node.spec);
-        let nodes: Vec<Failure> = nodes.into_iter().filter(is_new).cloned().collect();
-        if !nodes.is_empty() {
+        let listed_specs = BTreeSet::from_iter(target.failures.iter().map(|failure| &failure.spec));
+        let is_new = |node: &&Failure| {
+            node.spec != FailedProcess::NAME && !listed_specs.contains(&node.spec)
+        };
+        let node_failures: Vec<Failure> =
+            node_failures.into_iter().filter(is_new).cloned().collect();
+        if !node_failures.is_empty() {
             target.failures.retain(|failure| failure.spec != SUITE_NODE);
         }
-        target.failures.extend(nodes);
+        target.failures.extend(node_failures);
     }
-    end
+    status
 }
 
 #[cfg(test)]
@@ -172,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn a_resumed_run_counts_from_there() {
+    fn a_resumed_run_is_timed_from_the_resume() {
         let mut summary = summary();
         let time = |text: &str| serde_json::from_value(json!(text)).unwrap();
         let target = &mut summary.targets[0];
@@ -197,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_kill_interrupts_is_not_lost_otherwise() {
+    fn specs_interrupted_by_a_kill_are_not_lost() {
         let mut summary = summary();
         let lost = |summary: &RunJson| {
             status_of(summary).targets[0]
@@ -212,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn the_end_counts_what_no_event_tells_and_keeps_what_only_events_tell() {
+    fn final_status_takes_counts_from_the_summary_and_messages_from_events() {
         let failure = |spec: &str, attempt, message: &str| Failure {
             attempt,
             spec: spec.to_owned(),

@@ -14,10 +14,10 @@ use multibeam_model::Timestamp;
 use multibeam_model::outcome::{Cause, Verdict};
 use multibeam_model::status::{Failure, RunStatus, TargetStatus};
 
-pub use self::counts::Counts;
+pub use self::counts::SpecResultCounts;
 pub use self::interruption::Interruption;
 pub use self::state::RunState;
-use crate::compat::STOPPED;
+use crate::compat::STOPPED_CAUSE;
 use crate::conclusion::Conclusion;
 use crate::run_json::RunJson;
 use crate::status::end_status;
@@ -34,7 +34,7 @@ pub struct Summary<'a> {
     /// Its targets, in the order of the status.
     pub targets: Vec<TargetSummary>,
     /// The command that continues it, if there is one.
-    pub resume: Option<String>,
+    pub resume_command: Option<String>,
     /// The details: names, messages, clusters, and running specs.
     pub status: Cow<'a, RunStatus>,
 }
@@ -43,27 +43,27 @@ pub struct Summary<'a> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TargetSummary {
     /// Its specs in numbers.
-    pub counts: Counts,
+    pub counts: SpecResultCounts,
     /// Why specs were not run, if any were not.
-    pub cause: Option<Halt>,
+    pub cause: Option<HaltCause>,
     /// How long it has run; `None` if it has not started, or the time of its last activity is unknown.
-    pub took: Option<Duration>,
+    pub elapsed: Option<Duration>,
     interruption: Interruption,
 }
 
 /// Why a target did not run all of its specs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Halt {
+pub enum HaltCause {
     /// The run was stopped. Events and statuses report this as [`Cause::Cancelled`].
     Stopped,
     /// Any other cause.
     Other(Cause),
 }
 
-impl fmt::Display for Halt {
+impl fmt::Display for HaltCause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Stopped => f.write_str(STOPPED),
+            Self::Stopped => f.write_str(STOPPED_CAUSE),
             Self::Other(cause) => cause.fmt(f),
         }
     }
@@ -74,18 +74,18 @@ impl<'a> Summary<'a> {
     #[must_use]
     pub fn live(status: Cow<'a, RunStatus>) -> Self {
         let interruptions = status.targets.iter().map(Interruption::live).collect();
-        Self::new(RunState::of_status(&status), status, interruptions)
+        Self::new(RunState::from_status(&status), status, interruptions)
     }
 
-    /// The summary of a run from its `run.json`. `watched` adds what only its events tell.
+    /// The summary of a run from its `run.json`. `live_status` adds what only its events tell.
     #[must_use]
-    pub fn stored(run: &RunJson, state: RunState, watched: &RunStatus) -> Self {
-        let mut status = end_status(run, watched);
+    pub fn from_run_json(run: &RunJson, state: RunState, live_status: &RunStatus) -> Self {
+        let mut status = end_status(run, live_status);
         if state.is_under_way() {
-            status.updated = status.updated.max(watched.updated);
+            status.updated = status.updated.max(live_status.updated);
         }
         let interruptions =
-            run.targets.iter().map(|target| Interruption::stored(run, target)).collect();
+            run.targets.iter().map(|target| Interruption::from_run_json(run, target)).collect();
         Self::new(state, Cow::Owned(status), interruptions)
     }
 
@@ -96,16 +96,18 @@ impl<'a> Summary<'a> {
     }
 
     fn new(state: RunState, status: Cow<'a, RunStatus>, interruptions: Vec<Interruption>) -> Self {
-        let last = last_activity(&status);
+        let last_active_at = last_activity(&status);
         let target = |(target, interruption): (&TargetStatus, Interruption)| TargetSummary {
-            counts: Counts::of(target, &interruption),
+            counts: SpecResultCounts::from_status(target, &interruption),
             cause: target.cause.clone().map(|cause| match cause {
-                Cause::Cancelled if !status.cancelling && state != RunState::Ended => Halt::Stopped,
-                other => Halt::Other(other),
+                Cause::Cancelled if !status.cancelling && state != RunState::Ended => {
+                    HaltCause::Stopped
+                }
+                other => HaltCause::Other(other),
             }),
-            took: (target.ended.or(last))
+            elapsed: (target.ended.or(last_active_at))
                 .filter(|_| target.prepared)
-                .map(|until| between(target.prepared_at, until)),
+                .map(|until| duration_between(target.prepared_at, until)),
             interruption,
         };
         Self {
@@ -113,21 +115,21 @@ impl<'a> Summary<'a> {
             verdict: status.verdict.filter(|_| !state.is_under_way()),
             conclusion: None,
             targets: status.targets.iter().zip(interruptions).map(target).collect(),
-            resume: None,
+            resume_command: None,
             status,
         }
     }
 
     /// Adds the conclusion, if the suite has a verdict. With `None`, it cannot be read.
     #[must_use]
-    pub fn concluded(mut self, conclusion: Option<Conclusion>) -> Self {
-        let least = match conclusion.as_ref().map(Conclusion::exit_status) {
+    pub fn with_conclusion(mut self, conclusion: Option<Conclusion>) -> Self {
+        let job_verdict = match conclusion.as_ref().map(Conclusion::exit_status) {
             Some(0) => Verdict::Passed,
             Some(1) => Verdict::Failed,
             _ => Verdict::Incomplete,
         };
-        if self.verdict == Some(Verdict::Passed) && least != Verdict::Passed {
-            (self.verdict, self.status.to_mut().verdict) = (Some(least), Some(least));
+        if self.verdict == Some(Verdict::Passed) && job_verdict != Verdict::Passed {
+            (self.verdict, self.status.to_mut().verdict) = (Some(job_verdict), Some(job_verdict));
         }
         self.conclusion = conclusion.filter(|_| self.status.verdict.is_some());
         self
@@ -135,19 +137,19 @@ impl<'a> Summary<'a> {
 
     /// The specs of all targets in numbers.
     #[must_use]
-    pub fn counts(&self) -> Counts {
+    pub fn counts(&self) -> SpecResultCounts {
         self.targets.iter().map(|target| target.counts).sum()
     }
 
     /// How long the run has taken since its start or its last resume, if that is known.
     #[must_use]
-    pub fn took(&self) -> Option<Duration> {
-        last_activity(&self.status).map(|until| between(self.status.started, until))
+    pub fn elapsed(&self) -> Option<Duration> {
+        last_activity(&self.status).map(|until| duration_between(self.status.started, until))
     }
 
     /// The verdict and the state together, such as `passed`, `running`, or `incomplete (stopped)`.
     #[must_use]
-    pub fn outcome(&self) -> String {
+    pub fn outcome_text(&self) -> String {
         match (self.verdict, self.state) {
             (None, state) => state.to_string(),
             (Some(verdict), RunState::Ended) => verdict.to_string(),
@@ -157,14 +159,14 @@ impl<'a> Summary<'a> {
 
     /// The verdict of a target, or else the state of the run.
     #[must_use]
-    pub fn outcome_of(&self, target: usize) -> String {
+    pub fn target_outcome_text(&self, target: usize) -> String {
         let verdict = self.status.targets[target].verdict;
         verdict.map_or_else(|| self.state.to_string(), |verdict| verdict.to_string())
     }
 
     /// What has to follow the verdict if that alone would mislead.
     #[must_use]
-    pub fn caveat(&self) -> &'static str {
+    pub fn verdict_caveat(&self) -> &'static str {
         let conclusion = self.conclusion.as_ref().filter(|_| self.verdict.is_some());
         if conclusion.is_some_and(Conclusion::has_only_known_failures) {
             ", but only with known failures"
@@ -176,46 +178,49 @@ impl<'a> Summary<'a> {
     /// Whether the run has ended before its time, because a target had no usable cluster.
     #[must_use]
     pub fn has_lost_cluster(&self) -> bool {
-        let has_none = |target: &TargetStatus| matches!(target.cause, Some(Cause::NoCluster(_)));
-        self.state == RunState::Ended && self.status.targets.iter().any(has_none)
+        let has_no_cluster =
+            |target: &TargetStatus| matches!(target.cause, Some(Cause::NoCluster(_)));
+        self.state == RunState::Ended && self.status.targets.iter().any(has_no_cluster)
     }
 
     /// What a state means for the user, if its word does not say that.
     #[must_use]
-    pub fn remark(&self) -> Option<String> {
-        let (what, condition) = match self.state {
-            RunState::Stopped => (STOPPED, ""),
+    pub fn state_explanation(&self) -> Option<String> {
+        let (explanation, condition) = match self.state {
+            RunState::Stopped => (STOPPED_CAUSE, ""),
             RunState::Died => ("the run died: its process has exited unexpectedly", ""),
             RunState::Unknown => (
                 "cannot tell whether the run is alive: these files were written before it finished",
                 "if it is not, ",
             ),
-            _ if self.has_lost_cluster() && self.resume.is_some() => {
+            _ if self.has_lost_cluster() && self.resume_command.is_some() => {
                 ("a target had no usable cluster", "once it has one, ")
             }
             _ => return None,
         };
-        let resume =
-            self.resume.as_ref().map(|resume| format!("; {condition}continue with `{resume}`"));
-        Some(format!("{what}{}", resume.unwrap_or_default()))
+        let resume = self
+            .resume_command
+            .as_ref()
+            .map(|resume| format!("; {condition}continue with `{resume}`"));
+        Some(format!("{explanation}{}", resume.unwrap_or_default()))
     }
 
     /// What has ended the specs that count as interrupted.
     #[must_use]
-    pub fn interrupter(&self) -> &'static str {
+    pub fn interruption_cause(&self) -> &'static str {
         if self.status.cancelling { "the cancellation" } else { "the stop" }
     }
 
     /// Whether an entry in the failures of a target was only interrupted, which says nothing about it.
     #[must_use]
     pub fn is_interrupted(&self, target: usize, failure: &Failure) -> bool {
-        self.targets[target].interruption.covers(&failure.spec, failure.state)
+        self.targets[target].interruption.was_merely_interrupted(&failure.spec, failure.state)
     }
 
     /// The specs, suite nodes, and suite processes of a target that have failed or were lost.
     pub fn failures(&self, target: usize) -> impl Iterator<Item = &Failure> {
-        let all = self.status.targets[target].failures.iter();
-        all.filter(move |failure| !self.is_interrupted(target, failure))
+        let failures = self.status.targets[target].failures.iter();
+        failures.filter(move |failure| !self.is_interrupted(target, failure))
     }
 }
 
@@ -234,6 +239,6 @@ fn last_activity(status: &RunStatus) -> Option<Timestamp> {
 
 /// The time from `from` to `to`; zero if `to` is earlier, because the clock was set back.
 #[must_use]
-pub fn between(from: Timestamp, to: Timestamp) -> Duration {
+pub fn duration_between(from: Timestamp, to: Timestamp) -> Duration {
     Duration::from_nanos(to.0.saturating_sub(from.0).try_into().unwrap_or_default())
 }

@@ -16,21 +16,21 @@ pub const TRIAGE_JSON: &str = "triage.json";
 pub const TRIAGE_FORMAT: u32 = 1;
 
 /// The folder of a run with the logs and evidence of specs that failed alone. No target has such a name.
-pub const CONFIRMED: &str = "_confirm";
+pub const CONFIRM_DIRECTORY: &str = "_confirm";
 
 /// The most sentences under `notCovered`.
-pub(crate) const MAX_REASONS: usize = 10_000;
+pub(crate) const MAX_FAILURE_REASONS: usize = 10_000;
 
 /// What is known about the failures of a run, beside its results.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Triage {
     /// The failed specs, and how each fared alone.
-    pub alone: Vec<Tally>,
+    pub alone: Vec<PassFailTally>,
     /// All specs of a repeated run, the highest rate of failure first.
-    pub repeated: Vec<Tally>,
+    pub repeated: Vec<PassFailTally>,
     /// What the user's notes say, if there are any.
-    pub notes: Option<Noted>,
+    pub notes: Option<KnownFailureComparison>,
     /// What keeps the job from passing, and is not in `run.json`.
     #[serde(default)]
     pub problems: Vec<Problem>,
@@ -56,7 +56,7 @@ pub struct UncheckedSkips {
 /// How often a spec has passed and failed in a target.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Tally {
+pub struct PassFailTally {
     /// The target's name, without a round.
     pub target: String,
     /// The spec's full text.
@@ -83,24 +83,24 @@ pub struct FailedRound {
 /// The failures of a run, compared with the user's notes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Noted {
+pub struct KnownFailureComparison {
     /// Whether the job passes although the run has failed.
     pub only_known_failures: bool,
     /// Why the job fails in spite of the notes.
     #[serde(deserialize_with = "reasons")]
     pub not_covered: Vec<String>,
     /// The failures that a note covers.
-    pub known: Vec<NotedSpec>,
+    pub known: Vec<KnownFailureSpec>,
     /// The notes whose specs have all passed, each with one of its specs.
-    pub passing: Vec<NotedSpec>,
+    pub passing: Vec<KnownFailureSpec>,
     /// The notes that name no spec of the suite, each with its own text.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub unmatched: Vec<NotedSpec>,
+    pub unmatched: Vec<KnownFailureSpec>,
 }
 
 /// A spec, and the note about it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NotedSpec {
+pub struct KnownFailureSpec {
     /// The target's name, without a round.
     pub target: String,
     /// The spec's full text.
@@ -113,18 +113,18 @@ pub struct NotedSpec {
 
 /// A part of the triage in words, which the terminal, the page, and the summary of a job all show.
 #[derive(Debug)]
-pub struct Section<'a> {
+pub struct TriageSection<'a> {
     /// The heading.
     pub title: String,
     /// The specs.
-    pub rows: Vec<Row<'a>>,
+    pub rows: Vec<TriageRow<'a>>,
     /// Sentences that follow the specs.
     pub remarks: Vec<String>,
 }
 
-/// A spec in a [`Section`].
+/// A spec in a [`TriageSection`].
 #[derive(Debug)]
-pub struct Row<'a> {
+pub struct TriageRow<'a> {
     /// What was found.
     pub finding: String,
     /// The spec, with its target if the run has several.
@@ -138,9 +138,9 @@ pub struct Row<'a> {
 /// Counts before it reads: an empty sentence takes eight times as much memory as in the file.
 fn reasons<'de, D: Deserializer<'de>>(input: D) -> Result<Vec<String>, D::Error> {
     let raw = Box::<RawValue>::deserialize(input)?;
-    let all: Vec<IgnoredAny> = serde_json::from_str(raw.get()).map_err(D::Error::custom)?;
-    if all.len() > MAX_REASONS {
-        return Err(D::Error::custom(format!("expected at most {MAX_REASONS} reasons")));
+    let entries: Vec<IgnoredAny> = serde_json::from_str(raw.get()).map_err(D::Error::custom)?;
+    if entries.len() > MAX_FAILURE_REASONS {
+        return Err(D::Error::custom(format!("expected at most {MAX_FAILURE_REASONS} reasons")));
     }
     serde_json::from_str(raw.get()).map_err(D::Error::custom)
 }

@@ -12,7 +12,7 @@ use tower::{Layer, Service};
 
 use crate::identity::{Identity, Role};
 use crate::memory::MemoryConnectInfo;
-use crate::reverse::Reached;
+use crate::reverse::ReverseConnectInfo;
 use crate::tls::ConnectInfo;
 
 /// Where a request comes from. Services find it in the request's extensions.
@@ -88,7 +88,7 @@ impl RequireRole {
     fn check<B>(&self, request: &http::Request<B>) -> Result<Peer, Status> {
         let path = request.uri().path();
         let service = path.rsplit_once('/').map_or("", |(service, _)| service);
-        let peer = peer(request, self.plaintext)?;
+        let peer = identify_peer(request, self.plaintext)?;
         let roles = self.table.get(path).or_else(|| self.table.get(service));
         let Some(roles) = roles else {
             return Err(Status::unimplemented("no such method is served here"));
@@ -104,7 +104,7 @@ impl RequireRole {
     }
 }
 
-fn peer<B>(request: &http::Request<B>, plaintext: bool) -> Result<Peer, Status> {
+fn identify_peer<B>(request: &http::Request<B>, plaintext: bool) -> Result<Peer, Status> {
     let extensions = request.extensions();
     let tcp = extensions.get::<ConnectInfo>();
     if let Some(certificates) = tcp.and_then(|info| info.certificates.as_ref()) {
@@ -114,7 +114,7 @@ fn peer<B>(request: &http::Request<B>, plaintext: bool) -> Result<Peer, Status> 
             .map(Peer::Certified)
             .map_err(|error| Status::unauthenticated(error.to_string()));
     }
-    if let Some(Reached(identity)) = extensions.get() {
+    if let Some(ReverseConnectInfo(identity)) = extensions.get() {
         return Ok(Peer::Reached(identity.clone()));
     }
     if extensions.get::<MemoryConnectInfo>().is_some() {
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_in_the_table_is_refused() {
+    fn methods_missing_from_the_table_are_refused() {
         let rules =
             RequireRole::new().allow("/a.S", &[Role::User]).allow("/a.S/Work", &[Role::Worker]);
         let code = |path, peer: fn(&mut http::Extensions)| {

@@ -17,8 +17,9 @@ use std::thread::JoinHandle;
 
 use tokio::sync::oneshot;
 
-pub use readiness::{Latch, Readiness, Unready};
+pub use readiness::{Latch, Readiness, UnreadyComponent};
 
+pub use crate::compat::admin_names::*;
 use crate::metrics::Metrics;
 
 /// The pages cannot be served.
@@ -42,7 +43,7 @@ pub enum AdminError {
 #[derive(Debug)]
 pub struct Admin {
     address: SocketAddr,
-    end: oneshot::Sender<()>,
+    shutdown_tx: oneshot::Sender<()>,
     thread: JoinHandle<()>,
 }
 
@@ -70,14 +71,14 @@ impl Admin {
             .enable_all()
             .build()
             .map_err(AdminError::Thread)?;
-        let (end, ended) = oneshot::channel();
-        let pages = server::Pages { readiness, metrics };
+        let (shutdown_tx, shutdown_rx) = oneshot::channel();
+        let handler = server::AdminHandler { readiness, metrics };
         let thread = std::thread::Builder::new()
             .name("admin".to_owned())
-            .spawn(move || runtime.block_on(server::serve(listener, pages, ended)))
+            .spawn(move || runtime.block_on(server::serve(listener, handler, shutdown_rx)))
             .map_err(AdminError::Thread)?;
         tracing::info!(address = %bound, "admin endpoints");
-        Ok(Self { address: bound, end, thread })
+        Ok(Self { address: bound, shutdown_tx, thread })
     }
 
     /// The address of the pages.
@@ -89,7 +90,7 @@ impl Admin {
     /// Stops accepting connections, lets responses that have started finish (for up to a second), and shuts
     /// down. Call this at the very end of a service: probes are answered while it drains.
     pub fn shutdown(self) {
-        drop(self.end);
+        drop(self.shutdown_tx);
         if self.thread.join().is_err() {
             tracing::error!("the thread of the admin endpoints panicked");
         }

@@ -9,10 +9,10 @@ use thread_priority::{NormalThreadSchedulePolicy, ThreadPriority, ThreadSchedule
 use tokio::sync::oneshot;
 
 /// The lowest priority with which a thread still gets a share of the time (`nice(2)`).
-const LAST: i32 = 19;
+const MAX_NICENESS: i32 = 19;
 
 /// The niceness with which a thread gets about a tenth of the time of a normal one.
-const BEHIND: i32 = 10;
+const TENTH_SHARE_NICENESS: i32 = 10;
 
 /// How far work gives way to all other threads of this machine. While processors are idle, that makes no
 /// difference.
@@ -42,14 +42,14 @@ pub async fn in_background<T: Send + 'static>(
     priority: Priority,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<(T, Duration)> {
-    let (done, result) = oneshot::channel();
+    let (sender, result) = oneshot::channel();
     let thread = std::thread::Builder::new().name(name.to_owned());
     thread.spawn(move || {
-        priority.begin();
+        priority.apply();
         let result = work();
         // A thread's clock starts with the thread.
-        let took = clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default();
-        let _ = done.send((result, took));
+        let cpu_time = clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default();
+        let _ = sender.send((result, cpu_time));
     })?;
     result.await.map_err(|_| io::Error::other(format!("{name} panicked")))
 }
@@ -58,15 +58,15 @@ pub async fn in_background<T: Send + 'static>(
 
 impl Priority {
     /// Lowers the priority of the calling thread. If that fails, its work only disturbs others more.
-    fn begin(self) {
+    fn apply(self) {
         match self {
             // Each thread has its own niceness.
-            Self::Tenth => drop(rustix::process::nice(BEHIND)),
-            Self::SmallShare => drop(rustix::process::nice(LAST)),
+            Self::Tenth => drop(rustix::process::nice(TENTH_SHARE_NICENESS)),
+            Self::SmallShare => drop(rustix::process::nice(MAX_NICENESS)),
             Self::Leftovers => {
                 let idle = ThreadSchedulePolicy::Normal(NormalThreadSchedulePolicy::Idle);
-                let me = thread_native_id();
-                drop(set_thread_priority_and_policy(me, ThreadPriority::Min, idle));
+                let thread_id = thread_native_id();
+                drop(set_thread_priority_and_policy(thread_id, ThreadPriority::Min, idle));
             }
         }
     }
@@ -80,20 +80,20 @@ mod tests {
 
     #[tokio::test]
     async fn only_the_working_thread_gets_a_lower_priority() {
-        let how = || (rustix::process::nice(0).unwrap(), thread_schedule_policy().unwrap());
-        let (niceness, policy) = how();
-        let (share, _) = in_background("test", Priority::SmallShare, how).await.unwrap();
-        assert_eq!(share, (LAST, policy));
-        let (tenth, _) = in_background("test", Priority::Tenth, how).await.unwrap();
-        assert_eq!(tenth, ((niceness + BEHIND).min(LAST), policy));
+        let scheduling = || (rustix::process::nice(0).unwrap(), thread_schedule_policy().unwrap());
+        let (niceness, policy) = scheduling();
+        let (share, _) = in_background("test", Priority::SmallShare, scheduling).await.unwrap();
+        assert_eq!(share, (MAX_NICENESS, policy));
+        let (tenth, _) = in_background("test", Priority::Tenth, scheduling).await.unwrap();
+        assert_eq!(tenth, ((niceness + TENTH_SHARE_NICENESS).min(MAX_NICENESS), policy));
         let idle = ThreadSchedulePolicy::Normal(NormalThreadSchedulePolicy::Idle);
-        let (leftovers, _) = in_background("test", Priority::Leftovers, how).await.unwrap();
+        let (leftovers, _) = in_background("test", Priority::Leftovers, scheduling).await.unwrap();
         assert_eq!(leftovers.1, idle);
-        assert_eq!(how(), (niceness, policy));
+        assert_eq!(scheduling(), (niceness, policy));
     }
 
     #[tokio::test]
-    async fn only_work_takes_processor_time() {
+    async fn only_work_takes_cpu_time() {
         let sum = || (0..1_000_000_u64).map(std::hint::black_box).sum::<u64>();
         let (_, worked) = in_background("test", Priority::SmallShare, sum).await.unwrap();
         let wait = || std::thread::sleep(Duration::from_millis(1));

@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use tonic::{Code, Status};
 
+pub use crate::compat::backoff_names::*;
+
 /// Waits that grow exponentially from `min` to `max`, each lengthened by a random part of itself.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Backoff {
@@ -124,7 +126,7 @@ impl Recover for tonic::transport::Error {
 
 /// Whether a call failed because the server's certificate does not have the name that was dialled.
 #[must_use]
-pub fn is_of_another_name(status: &Status) -> bool {
+pub fn is_hostname_mismatch(status: &Status) -> bool {
     use rustls::CertificateError::{NotValidForName, NotValidForNameContext};
     causes(status).filter_map(|cause| cause.downcast_ref()).any(|cause| {
         matches!(
@@ -136,7 +138,7 @@ pub fn is_of_another_name(status: &Status) -> bool {
 
 /// Whether a server did not answer in time. It may hang, and another one may take its place.
 #[must_use]
-pub fn is_silent(status: &Status) -> bool {
+pub fn is_timeout_status(status: &Status) -> bool {
     status.code() == Code::DeadlineExceeded
         || causes(status).any(|cause| {
             let io = cause.downcast_ref::<std::io::Error>();
@@ -149,7 +151,7 @@ pub fn is_silent(status: &Status) -> bool {
 /// The innermost cause of a failed call, which is the one to act on. The outer ones only say that there was
 /// no connection.
 #[must_use]
-pub fn innermost(status: &Status) -> String {
+pub fn root_cause_message(status: &Status) -> String {
     match causes(status).skip(1).last() {
         Some(reason) => reason.to_string(),
         None => status.message().to_owned(),
@@ -200,7 +202,7 @@ mod tests {
     const SEC: Duration = Duration::from_secs(1);
 
     #[test]
-    fn what_would_not_work_is_refused() {
+    fn invalid_settings_are_refused() {
         assert_eq!(Backoff::new(Duration::ZERO, SEC, 0.0), Err(InvalidBackoff::ZeroMin));
         assert_eq!(
             Backoff::new(2 * SEC, SEC, 0.0),
@@ -247,26 +249,27 @@ mod tests {
 
     #[test]
     fn a_certificate_with_another_name_is_recognised() {
-        let refused = |why| {
-            let refused = rustls::Error::InvalidCertificate(why);
-            is_of_another_name(&Status::from_error(Box::new(std::io::Error::other(refused))))
+        let refused = |reason| {
+            let refused = rustls::Error::InvalidCertificate(reason);
+            is_hostname_mismatch(&Status::from_error(Box::new(std::io::Error::other(refused))))
         };
         assert!(refused(rustls::CertificateError::NotValidForName));
         assert!(!refused(rustls::CertificateError::Expired));
-        assert!(!is_of_another_name(&Status::unavailable("")));
+        assert!(!is_hostname_mismatch(&Status::unavailable("")));
     }
 
     #[tokio::test(start_paused = true)]
     async fn tries_again_until_it_succeeds_or_cannot() {
         let start = tokio::time::Instant::now();
-        let mut left = 3;
+        let mut failures_left = 3;
         let backoff = Backoff::new(SEC, 60 * SEC, 0.0).unwrap();
         let result = retry(
             backoff,
             || 0.0,
             || {
-                left -= 1;
-                let result = if left == 0 { Ok(7) } else { Err(Status::unavailable("not yet")) };
+                failures_left -= 1;
+                let result =
+                    if failures_left == 0 { Ok(7) } else { Err(Status::unavailable("not yet")) };
                 async move { result }
             },
         );

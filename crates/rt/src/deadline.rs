@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tonic::Status;
 
-use crate::layer::{Answer, BoxedAnswer, wrapping_layer};
+use crate::layer::{CallFuture, CallResult, wrapping_layer};
 use crate::limits;
 
 /// A layer that ends calls that are not answered in time with `DEADLINE_EXCEEDED`. The handler is dropped.
@@ -54,15 +54,15 @@ impl Deadlines {
     }
 
     /// Limits the wait for an answer to the deadline of the method at `path`.
-    fn wrap<E, F>(&self, path: String, answer: F) -> BoxedAnswer<E>
+    fn wrap<E, F>(&self, path: String, response: F) -> CallFuture<E>
     where
-        F: Future<Output = Answer<E>> + Send + 'static,
+        F: Future<Output = CallResult<E>> + Send + 'static,
     {
         let deadline = self.table.get(path.as_str()).unwrap_or(&Some(limits::CALL_DEADLINE));
-        let Some(deadline) = *deadline else { return Box::pin(answer) };
-        let answer = tokio::time::timeout(deadline, answer);
+        let Some(deadline) = *deadline else { return Box::pin(response) };
+        let response = tokio::time::timeout(deadline, response);
         Box::pin(async move {
-            answer.await.unwrap_or_else(|_| {
+            response.await.unwrap_or_else(|_| {
                 tracing::warn!(path, ?deadline, "ended a call that was not answered in time");
                 let status = Status::deadline_exceeded(format!(
                     "no answer within {} s (hint: the service is overloaded or stuck; try again)",

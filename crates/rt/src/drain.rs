@@ -8,6 +8,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::admin::Latch;
 use crate::clock;
+pub use crate::compat::drain_names::*;
 use crate::tasks::{TaskGroup, TaskPanicked};
 
 /// SIGTERM and SIGINT. Once this exists, they no longer kill the process. So create it when the service is
@@ -20,14 +21,14 @@ pub struct Signals {
 
 /// The signal that asked a service to stop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Asked {
+pub enum ShutdownSignal {
     /// Sent by service managers.
     Terminate,
     /// Ctrl-C.
     Interrupt,
 }
 
-impl fmt::Display for Asked {
+impl fmt::Display for ShutdownSignal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
             Self::Terminate => "SIGTERM",
@@ -52,10 +53,11 @@ impl Signals {
     }
 
     /// Returns at the next signal.
-    pub async fn asked(&mut self) -> Asked {
+    #[doc(hidden)]
+    pub async fn recv(&mut self) -> ShutdownSignal {
         tokio::select! {
-            _ = self.terminate.recv() => Asked::Terminate,
-            _ = self.interrupt.recv() => Asked::Interrupt,
+            _ = self.terminate.recv() => ShutdownSignal::Terminate,
+            _ = self.interrupt.recv() => ShutdownSignal::Interrupt,
         }
     }
 }
@@ -64,25 +66,25 @@ impl Signals {
 /// terminal has already sent.
 #[doc(hidden)]
 #[derive(Debug, Default)]
-pub struct Debounce(Option<tokio::time::Instant>);
+pub struct SignalDebouncer(Option<tokio::time::Instant>);
 
-impl Debounce {
+impl SignalDebouncer {
     /// Signals within this time count as one. Nobody reads a message and reacts any faster.
     const WINDOW: Duration = Duration::from_millis(500);
 
     /// Whether a signal that has come just now counts.
-    pub fn counts(&mut self) -> bool {
-        let counts = self.0.is_none_or(|last| last.elapsed() >= Self::WINDOW);
-        if counts {
+    pub fn is_new_signal(&mut self) -> bool {
+        let is_new = self.0.is_none_or(|last| last.elapsed() >= Self::WINDOW);
+        if is_new {
             self.0 = Some(tokio::time::Instant::now());
         }
-        counts
+        is_new
     }
 }
 
 /// How a service ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Drained {
+pub enum DrainOutcome {
     /// Everything finished in time.
     InTime,
     /// The grace period was over. These tasks were aborted.
@@ -98,29 +100,31 @@ pub enum Drained {
 /// # Errors
 /// If a task has panicked, during the shutdown or before. All tasks have ended then, too.
 pub async fn drain(
-    asked: Asked,
+    asked: ShutdownSignal,
     signals: &mut Signals,
     latch: &Latch,
     tasks: TaskGroup,
     grace: Duration,
-) -> Result<Drained, TaskPanicked> {
-    let begun_us = clock::now_us();
+) -> Result<DrainOutcome, TaskPanicked> {
+    let started_us = clock::now_us();
     latch.unready(format!("draining after {asked}"));
     // At the second signal the group is dropped, which aborts its tasks.
-    let drained = tokio::select! {
-        ended = tasks.shutdown(grace) => match ended? {
-            aborted if aborted.is_empty() => Drained::InTime,
-            aborted => Drained::Forced(aborted),
+    let outcome = tokio::select! {
+        result = tasks.shutdown(grace) => match result? {
+            aborted if aborted.is_empty() => DrainOutcome::InTime,
+            aborted => DrainOutcome::Forced(aborted),
         },
-        _ = signals.asked() => Drained::Hurried,
+        _ = signals.recv() => DrainOutcome::Hurried,
     };
-    let took_ms = (clock::now_us() - begun_us) / 1000;
-    match &drained {
-        Drained::InTime => tracing::info!(%asked, took_ms, "ended: drained in time"),
-        Drained::Forced(tasks) => {
+    let took_ms = (clock::now_us() - started_us) / 1000;
+    match &outcome {
+        DrainOutcome::InTime => tracing::info!(%asked, took_ms, "ended: drained in time"),
+        DrainOutcome::Forced(tasks) => {
             tracing::warn!(%asked, took_ms, ?tasks, "ended: forced after the grace period");
         }
-        Drained::Hurried => tracing::warn!(%asked, took_ms, "ended: forced by a second signal"),
+        DrainOutcome::Hurried => {
+            tracing::warn!(%asked, took_ms, "ended: forced by a second signal")
+        }
     }
-    Ok(drained)
+    Ok(outcome)
 }

@@ -19,7 +19,7 @@ use tonic::transport::Channel;
 use tower::Service;
 
 /// In responses: the URL of a server that can answer the same call without forwarding it.
-const BETTER: &str = "multibeam-leader";
+const LEADER_HEADER: &str = "multibeam-leader";
 
 /// Makes a channel that connects when it is first used.
 pub type Dial = Arc<dyn Fn() -> Channel + Send + Sync>;
@@ -30,7 +30,7 @@ pub struct Endpoints {
     servers: Arc<[Server]>,
     current: Arc<AtomicUsize>,
     /// Chosen when the service was ready, for the next call.
-    ready: Option<(Used, Channel)>,
+    ready: Option<(ChannelId, Channel)>,
 }
 
 /// One address.
@@ -43,9 +43,9 @@ struct Server {
 
 /// A server, and which of its channels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Used {
-    place: usize,
-    channel: u64,
+struct ChannelId {
+    server_index: usize,
+    generation: u64,
 }
 
 // === impl Server ===
@@ -57,11 +57,11 @@ impl Server {
 
     /// Makes the next call use a new connection, unless somebody else has already done so. Calls in progress
     /// keep theirs.
-    fn redial(&self, failed: u64) {
+    fn redial(&self, failed_generation: u64) {
         let Some(dial) = &self.dial else { return };
         let mut channel = self.channel.lock().unwrap_or_else(PoisonError::into_inner);
-        if channel.0 == failed {
-            *channel = (failed + 1, dial());
+        if channel.0 == failed_generation {
+            *channel = (failed_generation + 1, dial());
         }
     }
 }
@@ -103,20 +103,20 @@ impl Endpoints {
     /// Switches to the next server, because the current one is of no use to the caller. For streams, which
     /// end without an error.
     pub fn next(&self) {
-        self.leave(self.take().0);
+        self.fail_over(self.current_channel().0);
     }
 
     /// The server in use, and its channel.
-    fn take(&self) -> (Used, Channel) {
-        let place = self.current.load(Ordering::Relaxed);
-        let (number, channel) = self.servers[place].channel();
-        (Used { place, channel: number }, channel)
+    fn current_channel(&self) -> (ChannelId, Channel) {
+        let server_index = self.current.load(Ordering::Relaxed);
+        let (generation, channel) = self.servers[server_index].channel();
+        (ChannelId { server_index, generation }, channel)
     }
 
     /// Switches to the next server, unless somebody else has already done so.
-    fn leave(&self, used: Used) {
-        let failed = used.place;
-        self.servers[failed].redial(used.channel);
+    fn fail_over(&self, channel_id: ChannelId) {
+        let failed = channel_id.server_index;
+        self.servers[failed].redial(channel_id.generation);
         let next = (failed + 1) % self.servers.len();
         let moved =
             self.current.compare_exchange(failed, next, Ordering::Relaxed, Ordering::Relaxed);
@@ -130,18 +130,19 @@ impl Endpoints {
     }
 
     /// Reads in the headers of a response which server to use next.
-    fn learn(&self, used: Used, headers: &HeaderMap) {
-        let better = headers.get(BETTER).and_then(|url| url.to_str().ok());
-        let place = better.and_then(|url| self.servers.iter().position(|server| server.url == url));
+    fn follow_response(&self, channel_id: ChannelId, headers: &HeaderMap) {
+        let leader = headers.get(LEADER_HEADER).and_then(|url| url.to_str().ok());
+        let server_index =
+            leader.and_then(|url| self.servers.iter().position(|server| server.url == url));
         let unavailable = tonic::Code::Unavailable as i32;
         let status = headers.get("grpc-status").and_then(|status| status.to_str().ok());
-        match place {
-            Some(place) => {
-                let (from, to) = (used.place, place);
+        match server_index {
+            Some(server_index) => {
+                let (from, to) = (channel_id.server_index, server_index);
                 let _ =
                     self.current.compare_exchange(from, to, Ordering::Relaxed, Ordering::Relaxed);
             }
-            None if status == Some(unavailable.to_string().as_str()) => self.leave(used),
+            None if status == Some(unavailable.to_string().as_str()) => self.fail_over(channel_id),
             None => {}
         }
     }
@@ -165,29 +166,29 @@ impl Service<Request<Body>> for Endpoints {
     type Future = Pin<Box<dyn Future<Output = Result<Self::Response, Self::Error>> + Send>>;
 
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Self::Error>> {
-        let current = self.take();
-        if self.ready.as_ref().is_none_or(|(used, _)| *used != current.0) {
+        let current = self.current_channel();
+        if self.ready.as_ref().is_none_or(|(channel_id, _)| *channel_id != current.0) {
             self.ready = Some(current);
         }
-        let Some((used, channel)) = &mut self.ready else { return Poll::Pending };
-        let (used, ready) = (*used, channel.poll_ready(cx));
+        let Some((channel_id, channel)) = &mut self.ready else { return Poll::Pending };
+        let (channel_id, ready) = (*channel_id, channel.poll_ready(cx));
         if let Poll::Ready(Err(_)) = ready {
             self.ready = None;
-            self.leave(used);
+            self.fail_over(channel_id);
         }
         ready
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
-        let (used, mut channel) = self.ready.take().unwrap_or_else(|| self.take());
+        let (channel_id, mut channel) = self.ready.take().unwrap_or_else(|| self.current_channel());
         let this = self.clone();
         Box::pin(async move {
-            let answer = channel.call(request).await;
-            match &answer {
-                Ok(answer) => this.learn(used, answer.headers()),
-                Err(_) => this.leave(used),
+            let response = channel.call(request).await;
+            match &response {
+                Ok(response) => this.follow_response(channel_id, response.headers()),
+                Err(_) => this.fail_over(channel_id),
             }
-            answer
+            response
         })
     }
 }
@@ -196,7 +197,7 @@ impl Service<Request<Body>> for Endpoints {
 mod tests {
     use super::*;
 
-    fn three() -> Endpoints {
+    fn three_endpoints() -> Endpoints {
         let channel = |port: u16| {
             let url = format!("http://127.0.0.1:{port}");
             let endpoint = tonic::transport::Endpoint::from_shared(url.clone()).unwrap();
@@ -207,32 +208,32 @@ mod tests {
 
     #[tokio::test]
     async fn a_server_that_does_not_answer_is_replaced_by_the_next_one() {
-        let mut endpoints = three();
+        let mut endpoints = three_endpoints();
         for expected in ["http://127.0.0.1:2", "http://127.0.0.1:3", "http://127.0.0.1:1"] {
             let ready = std::future::poll_fn(|cx| endpoints.poll_ready(cx)).await;
-            let answer = match ready {
+            let response = match ready {
                 Ok(()) => endpoints.call(Request::new(Body::empty())).await.map(drop),
                 Err(error) => Err(error),
             };
-            assert!(answer.is_err(), "nothing listens there");
+            assert!(response.is_err(), "nothing listens there");
             assert_eq!(endpoints.current(), expected);
         }
     }
 
     #[tokio::test]
     async fn responses_say_which_server_is_next() {
-        let endpoints = three();
+        let endpoints = three_endpoints();
         let header = |key: &'static str, value: &'static str| {
             HeaderMap::from_iter([(http::HeaderName::from_static(key), value.parse().unwrap())])
         };
-        let used = |place| Used { place, channel: 0 };
-        endpoints.learn(used(0), &header(BETTER, "http://127.0.0.1:3"));
+        let channel_id = |server_index| ChannelId { server_index, generation: 0 };
+        endpoints.follow_response(channel_id(0), &header(LEADER_HEADER, "http://127.0.0.1:3"));
         assert_eq!(endpoints.current(), "http://127.0.0.1:3");
-        endpoints.learn(used(2), &header(BETTER, "http://elsewhere"));
+        endpoints.follow_response(channel_id(2), &header(LEADER_HEADER, "http://elsewhere"));
         assert_eq!(endpoints.current(), "http://127.0.0.1:3");
-        endpoints.learn(used(2), &header("grpc-status", "14"));
+        endpoints.follow_response(channel_id(2), &header("grpc-status", "14"));
         assert_eq!(endpoints.current(), "http://127.0.0.1:1");
-        endpoints.learn(used(2), &header("grpc-status", "14"));
+        endpoints.follow_response(channel_id(2), &header("grpc-status", "14"));
         assert_eq!(endpoints.current(), "http://127.0.0.1:1", "somebody was faster");
     }
 
@@ -245,12 +246,12 @@ mod tests {
             tonic::transport::Endpoint::from_static("http://127.0.0.1:1").connect_lazy()
         });
         let endpoints = Endpoints::dialling([("http://127.0.0.1:1".to_owned(), dial)]);
-        let (first, _) = endpoints.take();
+        let (first, _) = endpoints.current_channel();
         endpoints.next();
-        let (second, _) = endpoints.take();
+        let (second, _) = endpoints.current_channel();
         assert_ne!(first, second);
-        endpoints.leave(first);
-        assert_eq!(endpoints.take().0, second, "somebody was faster");
+        endpoints.fail_over(first);
+        assert_eq!(endpoints.current_channel().0, second, "somebody was faster");
         assert_eq!(dialled.load(Ordering::Relaxed), 2);
     }
 }

@@ -111,7 +111,7 @@ impl Identity {
     #[must_use]
     pub fn to_uri(&self) -> String {
         let (role, kind) = (self.role, self.role.kind());
-        format!("{SCHEME}role/{role}/{kind}/{}", encode(&self.name))
+        format!("{SCHEME}role/{role}/{kind}/{}", percent_encode_name(&self.name))
     }
 
     /// Reads what [`Identity::to_uri`] wrote.
@@ -122,7 +122,7 @@ impl Identity {
         let parse = || {
             let mut parts = uri.strip_prefix(SCHEME)?.strip_prefix("role/")?.split('/');
             let role: Role = parts.next()?.parse().ok()?;
-            let (kind, name, rest) = (parts.next()?, decode(parts.next()?)?, parts.next());
+            let (kind, name, rest) = (parts.next()?, percent_decode(parts.next()?)?, parts.next());
             (kind == role.kind() && !name.is_empty() && rest.is_none())
                 .then_some(Self { role, name })
         };
@@ -153,11 +153,11 @@ impl fmt::Display for Identity {
 }
 
 /// Percent-encodes all but RFC 3986's unreserved characters.
-pub(crate) fn encode(text: &str) -> String {
+pub(crate) fn percent_encode_name(text: &str) -> String {
     multibeam_text::internal::percent_encode(text, b"-._~")
 }
 
-fn decode(text: &str) -> Option<String> {
+fn percent_decode(text: &str) -> Option<String> {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.as_bytes();
     while let [first, after @ ..] = rest {

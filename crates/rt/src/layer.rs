@@ -3,10 +3,10 @@
 use std::pin::Pin;
 
 /// The response to a call, or the error of the service inside the layer.
-pub(crate) type Answer<E> = Result<http::Response<tonic::body::Body>, E>;
+pub(crate) type CallResult<E> = Result<http::Response<tonic::body::Body>, E>;
 
-/// An [`Answer`] that is still to come.
-pub(crate) type BoxedAnswer<E> = Pin<Box<dyn Future<Output = Answer<E>> + Send>>;
+/// An [`CallResult`] that is still to come.
+pub(crate) type CallFuture<E> = Pin<Box<dyn Future<Output = CallResult<E>> + Send>>;
 
 /// Makes `$layer` a tower layer, and defines its `$service`, which passes each call to `$layer::wrap(path, answer)`.
 /// This is a macro because each service is a public type of its own.

@@ -8,6 +8,7 @@ pub mod admin;
 pub mod background;
 pub mod backoff;
 pub mod clock;
+mod compat;
 pub mod deadline;
 pub mod drain;
 pub mod endpoints;

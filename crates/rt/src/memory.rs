@@ -51,7 +51,7 @@ pub fn duplex() -> (Connector, Incoming) {
 #[must_use]
 pub fn server() -> Server {
     // Pings detect lost hosts. Within a process they would only detect a busy one.
-    transport::server().http2_keepalive_interval(None)
+    transport::server_builder().http2_keepalive_interval(None)
 }
 
 impl Connector {
@@ -69,7 +69,7 @@ impl Connector {
                 }
             }
         });
-        transport::endpoint(Endpoint::from_static("http://in-memory"))
+        transport::configure_endpoint(Endpoint::from_static("http://in-memory"))
             .keep_alive_while_idle(false)
             .connect_with_connector_lazy(connect)
     }

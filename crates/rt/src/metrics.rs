@@ -32,12 +32,12 @@ impl Metrics {
     #[must_use]
     pub fn new(service: &'static str, version: &'static str) -> Self {
         let mut registry = Registry::default();
-        registry.register_collector(Box::new(process::Process::begun_now()));
-        let ours = registry.sub_registry_with_prefix(PREFIX);
+        registry.register_collector(Box::new(process::ProcessCollector::started_now()));
+        let prefixed = registry.sub_registry_with_prefix(PREFIX);
         // The library adds `_info` to the name.
         let labels = [("service", service), ("version", version)];
-        ours.register("build", "The service and its version", Info::new(labels));
-        ours.register_collector(Box::new(process::TaskPanics));
+        prefixed.register("build", "The service and its version", Info::new(labels));
+        prefixed.register_collector(Box::new(process::TaskPanicCollector));
         Self { registry: Arc::new(Mutex::new(registry)) }
     }
 

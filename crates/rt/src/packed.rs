@@ -8,7 +8,7 @@ use zstd::stream::read::Decoder;
 use zstd::zstd_safe::DCtx;
 
 /// The most memory that a thread keeps for its next call, in bytes.
-const KEPT: usize = 512 << 10;
+const MAX_CACHED_CONTEXT_BYTES: usize = 512 << 10;
 
 thread_local! {
     /// Making a context takes longer than unpacking a report.
@@ -23,18 +23,18 @@ pub struct TooLarge {
     pub most: usize,
 }
 
-/// Unpacks zstd data piece by piece: whatever the data says about its size, not much more than `most` bytes
+/// Unpacks zstd data piece by piece: whatever the data says about its size, not much more than `max_bytes` bytes
 /// are ever in memory.
 ///
 /// # Errors
 /// [`TooLarge`] within an error of kind [`io::ErrorKind::InvalidData`], or another error if the data is
 /// damaged.
-pub fn unpack(packed: &[u8], most: usize) -> io::Result<Vec<u8>> {
+pub fn unpack(packed: &[u8], max_bytes: usize) -> io::Result<Vec<u8>> {
     let mut context = CONTEXT.take().unwrap_or_default();
-    let bytes = read_at_most(Decoder::with_context(packed, &mut context), most as u64)?
-        .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, TooLarge { most }))?;
+    let bytes = read_at_most(Decoder::with_context(packed, &mut context), max_bytes as u64)?
+        .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, TooLarge { most: max_bytes }))?;
     // After an error the context would be in the middle of a frame.
-    CONTEXT.set(Some(context).filter(|context| context.sizeof() <= KEPT));
+    CONTEXT.set(Some(context).filter(|context| context.sizeof() <= MAX_CACHED_CONTEXT_BYTES));
     Ok(bytes)
 }
 

@@ -11,7 +11,7 @@ use rcgen::{
     KeyUsagePurpose, SanType, date_time_ymd,
 };
 
-use crate::identity::{Identity, encode};
+use crate::identity::{Identity, percent_encode_name};
 use crate::tls::{Credentials, PemFiles, TlsError};
 
 /// The file of the authority's certificate in its directory.
@@ -22,16 +22,16 @@ pub const AUTHORITY_KEY: &str = "ca.key";
 /// How long the commands make an authority valid. Ten years: making a new one means touching every
 /// host.
 #[doc(hidden)]
-pub const AUTHORITY_VALID: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
+pub const CA_VALIDITY: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 /// How long the commands make a certificate valid. One year is common for such certificates.
 #[doc(hidden)]
-pub const VALID: Duration = Duration::from_secs(365 * 24 * 3600);
+pub const CERTIFICATE_VALIDITY: Duration = Duration::from_secs(365 * 24 * 3600);
 
 /// The name of every authority that is made here. Only their keys distinguish them.
-const AUTHORITY_NAME: &str = "multibeam authority";
+const CA_NAME: &str = "multibeam authority";
 
 /// How long before their creation certificates become valid, for machines whose clocks are behind.
-const BACKDATED: Duration = Duration::from_secs(3600);
+const CLOCK_SKEW_ALLOWANCE: Duration = Duration::from_secs(3600);
 
 /// A certificate cannot be made.
 #[derive(Debug, thiserror::Error)]
@@ -61,21 +61,21 @@ pub enum PkiError {
     Unusable(#[source] TlsError),
 }
 
-/// Makes an authority in `dir` (made if missing), valid for `valid` from now.
+/// Makes an authority in `dir` (made if missing), valid for `validity` from now.
 ///
 /// # Errors
 /// If there is one already, or the file system refuses.
-pub fn make_ca(dir: &Path, valid: Duration) -> Result<(), PkiError> {
+pub fn make_ca(dir: &Path, validity: Duration) -> Result<(), PkiError> {
     let (certificate_path, key_path) = (dir.join(AUTHORITY_CERTIFICATE), dir.join(AUTHORITY_KEY));
     refuse_existing(&[&certificate_path, &key_path])?;
     fs::create_dir_all(dir).map_err(io_error("create", dir))?;
     let key = KeyPair::generate()?;
-    let certificate = authority_params(valid).self_signed(&key)?;
+    let certificate = ca_params(validity).self_signed(&key)?;
     write_new(&key_path, key.serialize_pem().as_bytes(), 0o600)?;
     write_new(&certificate_path, certificate.pem().as_bytes(), 0o644)
 }
 
-/// Issues a certificate for `identity` from the authority in `dir`, valid for `valid` from now, and writes it
+/// Issues a certificate for `identity` from the authority in `dir`, valid for `validity` from now, and writes it
 /// there as `<role>-<name>.pem` and `.key`. `hosts` are the DNS names and IP addresses at which a server is
 /// reached; empty for pure clients.
 ///
@@ -85,19 +85,18 @@ pub fn issue(
     dir: &Path,
     identity: &Identity,
     hosts: &[String],
-    valid: Duration,
+    validity: Duration,
 ) -> Result<PemFiles, PkiError> {
-    let files = files_of(dir, identity);
+    let files = pem_files_for(dir, identity);
     refuse_existing(&[&files.certificate, &files.key])?;
-    let authority_key = dir.join(AUTHORITY_KEY);
-    let authority_key =
-        fs::read_to_string(&authority_key).map_err(io_error("read", &authority_key))?;
-    let authority_key = KeyPair::from_pem(&authority_key)?;
+    let ca_key = dir.join(AUTHORITY_KEY);
+    let ca_key = fs::read_to_string(&ca_key).map_err(io_error("read", &ca_key))?;
+    let ca_key = KeyPair::from_pem(&ca_key)?;
     // Only the name and the key of the authority matter for the certificates that it issues.
-    let authority = Issuer::new(authority_params(valid), authority_key);
+    let issuer = Issuer::new(ca_params(validity), ca_key);
 
     let key = KeyPair::generate()?;
-    let certificate = holder_params(identity, hosts, valid)?.signed_by(&key, &authority)?;
+    let certificate = leaf_params(identity, hosts, validity)?.signed_by(&key, &issuer)?;
     write_new(&files.key, key.serialize_pem().as_bytes(), 0o600)?;
     write_new(&files.certificate, certificate.pem().as_bytes(), 0o644)?;
     if let Err(error) = Credentials::read(&files) {
@@ -112,8 +111,8 @@ pub fn issue(
 /// The files that [`issue`] gives a holder.
 #[doc(hidden)]
 #[must_use]
-pub fn files_of(dir: &Path, identity: &Identity) -> PemFiles {
-    let stem = format!("{}-{}", identity.role, encode(&identity.name));
+pub fn pem_files_for(dir: &Path, identity: &Identity) -> PemFiles {
+    let stem = format!("{}-{}", identity.role, percent_encode_name(&identity.name));
     PemFiles {
         authority: dir.join(AUTHORITY_CERTIFICATE),
         certificate: dir.join(format!("{stem}.pem")),
@@ -121,19 +120,19 @@ pub fn files_of(dir: &Path, identity: &Identity) -> PemFiles {
     }
 }
 
-fn authority_params(valid: Duration) -> CertificateParams {
-    let mut params = params(valid, AUTHORITY_NAME);
+fn ca_params(validity: Duration) -> CertificateParams {
+    let mut params = params(validity, CA_NAME);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     params
 }
 
-fn holder_params(
+fn leaf_params(
     identity: &Identity,
     hosts: &[String],
-    valid: Duration,
+    validity: Duration,
 ) -> Result<CertificateParams, PkiError> {
-    let mut params = params(valid, &identity.to_string());
+    let mut params = params(validity, &identity.to_string());
     params.subject_alt_names = CertificateParams::new(hosts)?.subject_alt_names;
     let uri = identity.to_uri();
     params.subject_alt_names.push(SanType::URI(uri.try_into()?));
@@ -145,12 +144,12 @@ fn holder_params(
     Ok(params)
 }
 
-fn params(valid: Duration, common_name: &str) -> CertificateParams {
+fn params(validity: Duration, common_name: &str) -> CertificateParams {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let epoch = date_time_ymd(1970, 1, 1);
     let mut params = CertificateParams::default();
-    params.not_before = epoch + now.saturating_sub(BACKDATED);
-    params.not_after = epoch + (now + valid);
+    params.not_before = epoch + now.saturating_sub(CLOCK_SKEW_ALLOWANCE);
+    params.not_after = epoch + (now + validity);
     params.distinguished_name = rcgen::DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, common_name);
     params

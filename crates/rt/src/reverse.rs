@@ -2,7 +2,7 @@
 //!
 //! A worker in a pod cannot reach the program that has work for it: that may be a laptop behind a firewall. But
 //! the program reaches the pod, through the API server. So the worker listens, and is the client of every
-//! connection that it accepts ([`Accepted`]). The program opens connections, and serves them ([`Opener`]).
+//! connection that it accepts ([`ReverseListener`]). The program opens connections, and serves them ([`Opener`]).
 //!
 //! The program always keeps one connection open that is not in use. So a client that needs a new one gets it
 //! at once.
@@ -25,16 +25,17 @@ use tonic::transport::server::Connected;
 use tonic::transport::{Channel, Endpoint, Server, Uri};
 
 use crate::backoff::{Backoff, random};
+pub use crate::compat::reverse_names::*;
 use crate::endpoints::{Dial, Endpoints};
 use crate::identity::Identity;
 use crate::tasks::Spawner;
 use crate::transport;
 
 /// How long an unused connection is kept before it is replaced: a proxy on its way may have forgotten it.
-const FRESH: Duration = Duration::from_secs(15);
+const SPARE_LIFETIME: Duration = Duration::from_secs(15);
 
 /// How many new connections may wait for the server.
-const WAITING: usize = 16;
+const BACKLOG: usize = 16;
 
 /// How long to wait after a failed accept, for example when no file descriptors are left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -43,20 +44,20 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Connections that others have opened to this program, for its clients; cheap to clone.
 #[derive(Clone, Debug)]
-pub struct Accepted {
-    shared: Arc<Arrivals>,
+pub struct ReverseListener {
+    shared: Arc<ListenerState>,
     port: u16,
 }
 
 #[derive(Debug, Default)]
-struct Arrivals {
+struct ListenerState {
     /// The last connection that came, until a client uses it.
     newest: Mutex<Option<TcpStream>>,
     /// How many have come.
     count: watch::Sender<u64>,
 }
 
-impl Accepted {
+impl ReverseListener {
     /// Accepts connections to this port on the loopback addresses, `127.0.0.1` and `::1`, of which some
     /// machines have only one. For port 0 the system picks one. Whoever can connect there is trusted.
     ///
@@ -66,19 +67,19 @@ impl Accepted {
     /// # Panics
     /// Outside of a tokio runtime.
     pub async fn listen(port: u16, spawner: &Spawner) -> io::Result<Self> {
-        let first = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await;
-        let chosen = match &first {
+        let ipv4 = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await;
+        let chosen = match &ipv4 {
             Ok(listener) => listener.local_addr()?.port(),
             Err(_) => port,
         };
-        let second = TcpListener::bind((Ipv6Addr::LOCALHOST, chosen)).await;
+        let ipv6 = TcpListener::bind((Ipv6Addr::LOCALHOST, chosen)).await;
         let is_taken = |error: &io::Error| error.kind() == io::ErrorKind::AddrInUse;
-        let listeners = match (first, second) {
+        let listeners = match (ipv4, ipv6) {
             // Another program would get some of the connections.
             (Err(error), _) if is_taken(&error) => return Err(error),
             (Ok(_), Err(error)) if port != 0 && is_taken(&error) => return Err(error),
             (Err(error), Err(_)) => return Err(error),
-            (first, second) => first.into_iter().chain(second),
+            (ipv4, ipv6) => ipv4.into_iter().chain(ipv6),
         };
         let this = Self { shared: Arc::default(), port: chosen };
         for listener in listeners {
@@ -123,17 +124,17 @@ impl Accepted {
         let this = self.clone();
         let connect = tower::service_fn(move |_: Uri| {
             let this = this.clone();
-            async move { Ok::<_, io::Error>(TokioIo::new(this.next().await)) }
+            async move { Ok::<_, io::Error>(TokioIo::new(this.next_connection().await)) }
         });
-        transport::endpoint(Endpoint::from_static("http://accepted"))
+        transport::configure_endpoint(Endpoint::from_static("http://accepted"))
             .connect_with_connector_lazy(connect)
     }
 
     /// Waits until nothing has connected for this long. The other side opens a connection at least every 15 s, so
     /// it is gone then.
-    pub async fn abandoned(&self, patience: Duration) {
+    pub async fn abandoned(&self, idle_timeout: Duration) {
         let mut count = self.shared.count.subscribe();
-        while let Ok(Ok(())) = tokio::time::timeout(patience, count.changed()).await {}
+        while let Ok(Ok(())) = tokio::time::timeout(idle_timeout, count.changed()).await {}
     }
 
     /// Waits for the next connection.
@@ -143,7 +144,7 @@ impl Accepted {
     }
 
     /// The newest connection that is not in use yet.
-    async fn next(&self) -> TcpStream {
+    async fn next_connection(&self) -> TcpStream {
         let mut count = self.shared.count.subscribe();
         loop {
             count.borrow_and_update();
@@ -181,24 +182,24 @@ pub trait Open: Send {
 /// Passes connections to a server; cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Opener {
-    opened: mpsc::Sender<Opened>,
+    opened: mpsc::Sender<ReverseConnection>,
 }
 
 /// The connections as a stream for `serve_with_incoming_shutdown`.
 #[derive(Debug)]
 pub struct Incoming {
-    opened: mpsc::Receiver<Opened>,
+    opened: mpsc::Receiver<ReverseConnection>,
 }
 
 /// A connection that this program has opened.
-pub struct Opened {
+pub struct ReverseConnection {
     io: Box<dyn Io>,
     client: Identity,
-    unused: Option<Unused>,
+    spare: Option<SpareState>,
 }
 
-/// The other end of [`Idle`].
-struct Unused {
+/// The other end of [`SpareHandle`].
+struct SpareState {
     used: oneshot::Sender<()>,
     /// Ready when nobody waits for the use of the connection any more.
     dropped: oneshot::Receiver<()>,
@@ -206,41 +207,41 @@ struct Unused {
 
 /// A connection that is not in use yet. Dropping this closes it, unless it is in use by then.
 #[derive(Debug)]
-struct Idle {
+struct SpareHandle {
     used: oneshot::Receiver<()>,
     _open: oneshot::Sender<()>,
 }
 
 /// The client of a connection that this program has opened. Services find it in the request's extensions.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Reached(pub Identity);
+pub struct ReverseConnectInfo(pub Identity);
 
 /// A transport for connections that this program opens.
 #[must_use]
 pub fn connections() -> (Opener, Incoming) {
-    let (sender, receiver) = mpsc::channel(WAITING);
+    let (sender, receiver) = mpsc::channel(BACKLOG);
     (Opener { opened: sender }, Incoming { opened: receiver })
 }
 
 /// A server with the settings that fit this transport.
 #[must_use]
 pub fn server() -> Server {
-    transport::server()
+    transport::server_builder()
 }
 
 impl Opener {
     /// Keeps one unused connection to a client open, next to those in use. When one cannot be opened, there is
     /// another try after a growing pause. Ends when the server does.
-    pub async fn keep_open(self, client: Identity, mut to: impl Open) {
-        let mut idle: Option<Idle> = None;
+    pub async fn keep_open(self, client: Identity, mut dialer: impl Open) {
+        let mut spare: Option<SpareHandle> = None;
         let mut failures = 0;
         loop {
-            match to.open().await {
+            match dialer.open().await {
                 Ok(stream) => {
                     let Some(next) = self.serve(stream, &client).await else { return };
                     // The client closes the last one when it gets a newer one.
-                    let used = &mut idle.insert(next).used;
-                    match tokio::time::timeout(FRESH, used).await {
+                    let used = &mut spare.insert(next).used;
+                    match tokio::time::timeout(SPARE_LIFETIME, used).await {
                         Ok(Ok(())) | Err(_) => failures = 0,
                         Ok(Err(_)) => {
                             tracing::debug!(%client, "a connection was closed before its use");
@@ -260,32 +261,32 @@ impl Opener {
     }
 
     /// Gives a connection to the server. `None` if there is none any more.
-    async fn serve(&self, stream: impl Io, client: &Identity) -> Option<Idle> {
+    async fn serve(&self, stream: impl Io, client: &Identity) -> Option<SpareHandle> {
         let ((used_tx, used), (open, dropped)) = (oneshot::channel(), oneshot::channel());
-        let unused = Some(Unused { used: used_tx, dropped });
-        let opened = Opened { io: Box::new(stream), client: client.clone(), unused };
+        let spare = Some(SpareState { used: used_tx, dropped });
+        let opened = ReverseConnection { io: Box::new(stream), client: client.clone(), spare };
         self.opened.send(opened).await.ok()?;
-        Some(Idle { used, _open: open })
+        Some(SpareHandle { used, _open: open })
     }
 }
 
 impl Stream for Incoming {
-    type Item = io::Result<Opened>;
+    type Item = io::Result<ReverseConnection>;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         self.opened.poll_recv(cx).map(|opened| opened.map(Ok))
     }
 }
 
-impl Connected for Opened {
-    type ConnectInfo = Reached;
+impl Connected for ReverseConnection {
+    type ConnectInfo = ReverseConnectInfo;
 
-    fn connect_info(&self) -> Reached {
-        Reached(self.client.clone())
+    fn connect_info(&self) -> ReverseConnectInfo {
+        ReverseConnectInfo(self.client.clone())
     }
 }
 
-impl AsyncRead for Opened {
+impl AsyncRead for ReverseConnection {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -293,23 +294,23 @@ impl AsyncRead for Opened {
     ) -> Poll<io::Result<()>> {
         let before = buf.filled().len();
         let read = Pin::new(&mut self.io).poll_read(cx, buf);
-        let Some(unused) = &mut self.unused else { return read };
+        let Some(spare) = &mut self.spare else { return read };
         if read.is_pending() {
             // The end of the stream.
-            return Pin::new(&mut unused.dropped).poll(cx).map(|_| Ok(()));
+            return Pin::new(&mut spare.dropped).poll(cx).map(|_| Ok(()));
         }
         ready!(read)?;
         // The client speaks first.
         if buf.filled().len() > before
-            && let Some(unused) = self.unused.take()
+            && let Some(spare) = self.spare.take()
         {
-            let _ = unused.used.send(());
+            let _ = spare.used.send(());
         }
         Poll::Ready(Ok(()))
     }
 }
 
-impl AsyncWrite for Opened {
+impl AsyncWrite for ReverseConnection {
     fn poll_write(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -327,7 +328,7 @@ impl AsyncWrite for Opened {
     }
 }
 
-impl std::fmt::Debug for Opened {
+impl std::fmt::Debug for ReverseConnection {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Opened").field("client", &self.client).finish_non_exhaustive()
     }

@@ -18,20 +18,20 @@ use tracing::Instrument;
 /// The tasks of one service. Dropping the group aborts them all.
 #[derive(Debug)]
 pub struct TaskGroup {
-    shared: Arc<Shared>,
+    shared: Arc<GroupInner>,
 }
 
 /// Starts tasks in a [`TaskGroup`]; cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Spawner {
-    shared: Arc<Shared>,
+    shared: Arc<GroupInner>,
 }
 
 /// One task of a group. Dropping it changes nothing: the group owns the task.
 #[derive(Debug)]
 pub struct Task {
     id: u64,
-    shared: Arc<Shared>,
+    shared: Arc<GroupInner>,
 }
 
 /// Says when the tasks of a group should finish.
@@ -60,7 +60,7 @@ pub fn panics() -> u64 {
 }
 
 #[derive(Debug)]
-struct Shared {
+struct GroupInner {
     state: Mutex<State>,
     /// Counts finished tasks, so that nobody has to poll for the end of one.
     ended: watch::Sender<u64>,
@@ -70,13 +70,13 @@ struct Shared {
 #[derive(Debug, Default)]
 struct State {
     closed: bool,
-    next: u64,
-    running: BTreeMap<u64, Running>,
+    next_id: u64,
+    running: BTreeMap<u64, RunningTask>,
     panicked: Option<TaskPanicked>,
 }
 
 #[derive(Debug)]
-struct Running {
+struct RunningTask {
     name: Cow<'static, str>,
     /// Missing for a moment, until the registered task has started.
     abort: Option<AbortHandle>,
@@ -93,7 +93,7 @@ impl TaskGroup {
     #[must_use]
     pub fn new() -> Self {
         Self {
-            shared: Arc::new(Shared {
+            shared: Arc::new(GroupInner {
                 state: Mutex::default(),
                 ended: watch::Sender::new(0),
                 draining: watch::Sender::new(false),
@@ -121,9 +121,9 @@ impl TaskGroup {
     pub async fn shutdown(self, grace: Duration) -> Result<Vec<String>, TaskPanicked> {
         self.shared.lock().closed = true;
         self.shared.draining.send_replace(true);
-        let gone = self.shared.wait(|state| state.running.is_empty().then_some(()));
+        let all_finished = self.shared.wait(|state| state.running.is_empty().then_some(()));
         let mut aborted = Vec::new();
-        if tokio::time::timeout(grace, gone).await.is_err() {
+        if tokio::time::timeout(grace, all_finished).await.is_err() {
             aborted = self.shared.abort_all();
             tracing::debug!(tasks = ?aborted, ?grace, "aborted tasks that did not end in time");
             self.shared.wait(|state| state.running.is_empty().then_some(())).await;
@@ -157,21 +157,21 @@ impl Spawner {
         let span = tracing::info_span!(parent: None, "task", task = %name);
         let id = {
             let mut state = self.shared.lock();
-            let id = state.next;
-            state.next += 1;
+            let id = state.next_id;
+            state.next_id += 1;
             if state.closed {
                 tracing::debug!(task = %name, "not started: the group is closed");
                 return self.task(id);
             }
-            state.running.insert(id, Running { name, abort: None });
+            state.running.insert(id, RunningTask { name, abort: None });
             id
         };
-        let end = End { id, shared: Arc::clone(&self.shared) };
+        let exit_guard = TaskExitGuard { id, shared: Arc::clone(&self.shared) };
         let body = async move {
             // Moved in, so that it also runs if the task is aborted before its first step.
-            let end = end;
+            let exit_guard = exit_guard;
             if let Err(panic) = AssertUnwindSafe(future).catch_unwind().await {
-                end.panicked(&*panic);
+                exit_guard.record_panic(&*panic);
             }
         };
         #[expect(clippy::disallowed_methods, reason = "the one place")]
@@ -245,7 +245,7 @@ impl Drain {
     }
 }
 
-impl Shared {
+impl GroupInner {
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().expect("nothing that can panic runs under this lock")
     }
@@ -272,13 +272,13 @@ impl Shared {
 }
 
 /// Removes a task from the list when it ends, in whatever way.
-struct End {
+struct TaskExitGuard {
     id: u64,
-    shared: Arc<Shared>,
+    shared: Arc<GroupInner>,
 }
 
-impl End {
-    fn panicked(&self, panic: &(dyn Any + Send)) {
+impl TaskExitGuard {
+    fn record_panic(&self, panic: &(dyn Any + Send)) {
         let message = panic
             .downcast_ref::<&str>()
             .map(|text| (*text).to_owned())
@@ -296,7 +296,7 @@ impl End {
     }
 }
 
-impl Drop for End {
+impl Drop for TaskExitGuard {
     fn drop(&mut self) {
         self.shared.lock().running.remove(&self.id);
         self.shared.ended.send_modify(|count| *count += 1);

@@ -82,10 +82,13 @@ impl Telemetry {
     /// # Panics
     /// With a collector, outside of a tokio runtime.
     pub fn init(self) -> Result<TelemetryGuard, TelemetryError> {
-        let filter = parse(self.filter.clone())?;
+        let filter = parse_filter(self.filter.clone())?;
         // Events quote what suites and clusters say.
-        let stderr =
-            || multibeam_text::ci::AsText::new(multibeam_files::Waiting(io::stderr().lock()));
+        let stderr = || {
+            multibeam_text::ci::CiEscapingWriter::new(multibeam_files::BlockingWriter(
+                io::stderr().lock(),
+            ))
+        };
         let lines: Box<dyn Layer<Registry> + Send + Sync> = match self.format {
             LogFormat::Human => fmt::layer()
                 .with_writer(stderr)
@@ -119,13 +122,13 @@ impl Telemetry {
         };
         let exporter = match exporter(endpoint) {
             Ok(exporter) => exporter,
-            Err(why) => {
-                let warning = format!("no traces are exported to {endpoint}: {why}");
+            Err(error) => {
+                let warning = format!("no traces are exported to {endpoint}: {error}");
                 return Ok((None, TelemetryGuard { provider: None, warning: Some(warning) }));
             }
         };
-        let excess = sizes::Excess::from_variables(|name| std::env::var(name).ok());
-        let provider = excess.provider(exporter).with_resource(resource(self.service)).build();
+        let oversized = sizes::OversizedVariables::from_variables(|name| std::env::var(name).ok());
+        let provider = oversized.provider(exporter).with_resource(resource(self.service)).build();
         opentelemetry::global::set_text_map_propagator(
             opentelemetry_sdk::propagation::TraceContextPropagator::new(),
         );
@@ -140,7 +143,7 @@ impl Telemetry {
             .with_filter(filter_fn(is_exported).with_max_level_hint(LevelFilter::DEBUG))
             .boxed();
         let provider = Some(provider);
-        Ok((Some(layer), TelemetryGuard { provider, warning: excess.warning() }))
+        Ok((Some(layer), TelemetryGuard { provider, warning: oversized.warning() }))
     }
 }
 
@@ -166,7 +169,7 @@ fn exporter(
     let mut builder =
         opentelemetry_otlp::SpanExporter::builder().with_tonic().with_endpoint(endpoint);
     if endpoint.starts_with("https://") {
-        crate::tls::install_provider();
+        crate::tls::install_crypto_provider();
         let files = environment::TlsFiles::read(|name| std::env::var(name).ok())?;
         let mut tls = match files.authorities {
             Some(authorities) => {
@@ -195,7 +198,7 @@ fn is_exported(metadata: &tracing::Metadata<'_>) -> bool {
 
 type BoxedLayer = Box<dyn Layer<Registry> + Send + Sync>;
 
-fn parse(filter: String) -> Result<EnvFilter, TelemetryError> {
+fn parse_filter(filter: String) -> Result<EnvFilter, TelemetryError> {
     EnvFilter::builder()
         .with_default_directive(LevelFilter::WARN.into())
         .parse(&filter)
@@ -227,9 +230,9 @@ mod tests {
 
     #[test]
     fn filters_are_checked() {
-        let error = parse("info,multibeam=loud".to_owned()).unwrap_err();
+        let error = parse_filter("info,multibeam=loud".to_owned()).unwrap_err();
         assert!(error.to_string().starts_with("`info,multibeam=loud` is no"));
-        parse("info,multibeam_worker=debug".to_owned()).unwrap();
-        parse(String::new()).unwrap();
+        parse_filter("info,multibeam_worker=debug".to_owned()).unwrap();
+        parse_filter(String::new()).unwrap();
     }
 }

@@ -18,11 +18,12 @@ use std::sync::Arc;
 use tokio::net::TcpListener;
 use tonic::transport::{Channel, Endpoint, Server, Uri};
 
-pub use accept::{ConnectInfo, Connection, Cutter, Incoming};
+pub use accept::{ConnectInfo, Connection, ConnectionCloser, Incoming};
 pub use credentials::Credentials;
 #[cfg(feature = "otlp")]
-pub(crate) use credentials::install_provider;
+pub(crate) use credentials::install_crypto_provider;
 
+pub use crate::compat::tls_names::*;
 use crate::endpoints::Dial;
 use crate::identity::{Identity, IdentityError};
 use crate::transport;
@@ -200,7 +201,7 @@ impl Security {
     /// [`Security::incoming`], because the server itself knows nothing about TLS.
     #[must_use]
     pub fn server(&self) -> Server {
-        transport::server()
+        transport::server_builder()
     }
 
     /// The certificates, if there are any.
@@ -237,7 +238,7 @@ impl Security {
                 dial::channel(uri, &host, credentials.clone()).ok_or_else(bad)
             }
             Self::Plaintext if is_loopback(&host) => {
-                Ok(transport::endpoint(Endpoint::from(uri)).connect_lazy())
+                Ok(transport::configure_endpoint(Endpoint::from(uri)).connect_lazy())
             }
             Self::Plaintext => Err(TlsError::PlaintextBeyondLoopback { address: host }),
         }

@@ -4,7 +4,7 @@ use tonic::transport::{Endpoint, Server};
 
 use crate::limits;
 
-pub(crate) fn server() -> Server {
+pub(crate) fn server_builder() -> Server {
     Server::builder()
         .initial_stream_window_size(limits::STREAM_WINDOW_BYTES)
         .initial_connection_window_size(limits::CONNECTION_WINDOW_BYTES)
@@ -14,7 +14,7 @@ pub(crate) fn server() -> Server {
         .http2_keepalive_timeout(Some(limits::KEEP_ALIVE_TIMEOUT))
 }
 
-pub(crate) fn endpoint(endpoint: Endpoint) -> Endpoint {
+pub(crate) fn configure_endpoint(endpoint: Endpoint) -> Endpoint {
     endpoint
         .tcp_nodelay(true)
         .connect_timeout(limits::CONNECT_TIMEOUT)

@@ -15,7 +15,7 @@ use tonic::transport::{Channel, Endpoint, Server, Uri};
 use crate::transport;
 
 /// The longest path that fits into a socket address, without the final NUL (`unix(7)`).
-const MAX_PATH: usize = 107;
+const MAX_SOCKET_PATH_BYTES: usize = 107;
 
 /// How long a server may be silent. The kernel reports its end, so it can only be suspended.
 const SUSPENSION_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
@@ -84,9 +84,9 @@ pub enum SocketError {
 /// Outside of a tokio runtime.
 pub async fn listen(path: &Path) -> Result<Listener, SocketError> {
     let io_error = |source| SocketError::Io { path: path.to_owned(), source };
-    let (dir, name) = split(path)?;
+    let (dir, name) = split_dir_and_name(path)?;
     match fs::symlink_metadata(path) {
-        Ok(found) if !found.file_type().is_socket() => {
+        Ok(metadata) if !metadata.file_type().is_socket() => {
             return Err(SocketError::NotASocket { path: path.to_owned() });
         }
         Ok(_) => match connect_stream(path).await {
@@ -114,13 +114,13 @@ pub async fn listen(path: &Path) -> Result<Listener, SocketError> {
 }
 
 fn bind_in(private: &Path, path: &Path) -> io::Result<UnixListener> {
-    let made = private.join("s");
+    let temporary = private.join("s");
     let listener = {
-        let (short, _dir) = shorten(&made)?;
+        let (short, _dir) = short_socket_path(&temporary)?;
         UnixListener::bind(short)?
     };
-    fs::set_permissions(&made, Permissions::from_mode(0o600))?;
-    fs::rename(&made, path)?;
+    fs::set_permissions(&temporary, Permissions::from_mode(0o600))?;
+    fs::rename(&temporary, path)?;
     Ok(listener)
 }
 
@@ -136,7 +136,7 @@ impl Listener {
 
 impl Drop for SocketFile {
     fn drop(&mut self) {
-        if fs::symlink_metadata(&self.path).is_ok_and(|found| found.ino() == self.inode)
+        if fs::symlink_metadata(&self.path).is_ok_and(|metadata| metadata.ino() == self.inode)
             && let Err(error) = fs::remove_file(&self.path)
         {
             tracing::warn!(path = %self.path.display(), %error, "cannot remove the socket");
@@ -147,7 +147,7 @@ impl Drop for SocketFile {
 /// A server with the settings that fit this transport.
 #[must_use]
 pub fn server() -> Server {
-    transport::server().http2_keepalive_interval(None)
+    transport::server_builder().http2_keepalive_interval(None)
 }
 
 /// Connects to the socket at `path`, and again whenever the connection has ended.
@@ -156,13 +156,13 @@ pub fn server() -> Server {
 /// If nobody is listening on it, or the file system refuses.
 pub async fn connect(path: &Path) -> Result<Channel, SocketError> {
     // Tried separately first, because the error of a channel does not say what is wrong with the socket.
-    connect_stream(path).await.map_err(|source| unreached(path, source))?;
+    connect_stream(path).await.map_err(|source| connect_error(path, source))?;
     let path = path.to_owned();
     let connect = tower::service_fn(move |_: Uri| {
         let path = path.clone();
         async move { connect_stream(&path).await.map(TokioIo::new) }
     });
-    Ok(transport::endpoint(Endpoint::from_static("http://unix-socket"))
+    Ok(transport::configure_endpoint(Endpoint::from_static("http://unix-socket"))
         .keep_alive_timeout(SUSPENSION_TIMEOUT)
         .connect_with_connector_lazy(connect))
 }
@@ -173,10 +173,10 @@ pub async fn connect(path: &Path) -> Result<Channel, SocketError> {
 /// As [`connect`].
 pub async fn process_at(path: &Path) -> Result<Option<i32>, SocketError> {
     let peer = connect_stream(path).await.and_then(|stream| stream.peer_cred());
-    Ok(peer.map_err(|source| unreached(path, source))?.pid().filter(|pid| *pid > 0))
+    Ok(peer.map_err(|source| connect_error(path, source))?.pid().filter(|pid| *pid > 0))
 }
 
-fn unreached(path: &Path, source: io::Error) -> SocketError {
+fn connect_error(path: &Path, source: io::Error) -> SocketError {
     let path = path.to_owned();
     match source.kind() {
         io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => {
@@ -187,11 +187,11 @@ fn unreached(path: &Path, source: io::Error) -> SocketError {
 }
 
 async fn connect_stream(path: &Path) -> io::Result<UnixStream> {
-    let (short, _dir) = shorten(path)?;
+    let (short, _dir) = short_socket_path(path)?;
     UnixStream::connect(short).await
 }
 
-fn split(path: &Path) -> Result<(&Path, &str), SocketError> {
+fn split_dir_and_name(path: &Path) -> Result<(&Path, &str), SocketError> {
     let bad = || SocketError::BadPath { path: path.to_owned() };
     let name = path.file_name().and_then(|name| name.to_str());
     let dir = path.parent().ok_or_else(bad)?;
@@ -201,14 +201,14 @@ fn split(path: &Path) -> Result<(&Path, &str), SocketError> {
 
 /// A path to the same socket that fits into a socket address. If it goes through an open directory, that is
 /// returned as well, and has to stay open while the path is used.
-fn shorten(path: &Path) -> io::Result<(PathBuf, Option<File>)> {
-    if path.as_os_str().len() <= MAX_PATH {
+fn short_socket_path(path: &Path) -> io::Result<(PathBuf, Option<File>)> {
+    if path.as_os_str().len() <= MAX_SOCKET_PATH_BYTES {
         return Ok((path.to_owned(), None));
     }
     let (Some(dir), Some(name)) = (path.parent(), path.file_name()) else {
         return Err(io::ErrorKind::InvalidInput.into());
     };
     let dir = File::open(dir)?;
-    let through = format!("/proc/self/fd/{}", dir.as_raw_fd());
-    Ok((Path::new(&through).join(name), Some(dir)))
+    let fd_path = format!("/proc/self/fd/{}", dir.as_raw_fd());
+    Ok((Path::new(&fd_path).join(name), Some(dir)))
 }

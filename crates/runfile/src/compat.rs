@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::mode::Mode;
 use crate::settings::plugins::PluginList;
-use crate::{Contents, Examined, read};
+use crate::{RunFileAnalysis, RunFileContents, read};
 
 /// Does the same as [`examine`](crate::examine), and also returns what the file says about plugins.
 #[must_use]
@@ -13,12 +13,19 @@ pub fn examine_with_plugins(
     file_name: &str,
     bytes: &[u8],
     mode: Option<Mode>,
-) -> (Examined, PluginList) {
-    let Contents { examined, plugins, .. } = read(file_name, bytes, mode);
-    (examined, plugins)
+) -> (RunFileAnalysis, PluginList) {
+    let RunFileContents { analysis, plugins, .. } = read(file_name, bytes, mode);
+    (analysis, plugins)
 }
 
 /// Writes `skipIdleWaits` where callers find it who have only a [`RunFile`](crate::RunFile).
-pub(crate) fn skip_idle_waits(env: &mut BTreeMap<String, String>) {
+pub(crate) fn set_skip_idle_waits_variable(env: &mut BTreeMap<String, String>) {
     env.insert("MULTIBEAM_SKIP_IDLE_WAITS".to_owned(), "1".to_owned());
+}
+
+// Released names of renamed items, grouped by the module that exports them.
+
+pub(crate) mod root_names {
+    pub use crate::mention::MentionedResource as Mentioned;
+    pub use crate::{ParsedRunFile as Parsed, RunFileAnalysis as Examined};
 }

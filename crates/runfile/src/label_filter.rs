@@ -16,7 +16,7 @@ use multibeam_document::render::quote;
 use crate::pattern;
 
 /// The characters that end a label.
-const SPECIAL: &str = "&|!,()/";
+const DELIMITERS: &str = "&|!,()/";
 
 /// Ginkgo ignores the case of these.
 const SET_OPERATIONS: [&str; 5] =
@@ -29,7 +29,7 @@ const IS_EMPTY: &str = "isEmpty";
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct FilterError {
     /// The first wrong character, from 0.
-    pub(crate) from: usize,
+    pub(crate) start: usize,
     /// How many characters are wrong.
     pub(crate) length: usize,
     /// A lower-case fragment.
@@ -43,61 +43,67 @@ pub(crate) struct FilterError {
 /// # Errors
 /// Returns the first mistake.
 pub(crate) fn check(filter: &str) -> Result<(), FilterError> {
-    Reader { text: filter.chars().collect(), at: 0, open: Vec::new(), last: None }.read()
+    FilterParser {
+        text: filter.chars().collect(),
+        position: 0,
+        open_groups: Vec::new(),
+        last_token: None,
+    }
+    .read()
 }
 
-struct Reader {
+struct FilterParser {
     text: Vec<char>,
-    at: usize,
+    position: usize,
     /// Where each group begins that is not closed yet.
-    open: Vec<usize>,
+    open_groups: Vec<usize>,
     /// Where the last token begins, and whether a term must follow it: after an operator, `!`, or `(`.
-    last: Option<(usize, bool)>,
+    last_token: Option<(usize, bool)>,
 }
 
-impl Reader {
+impl FilterParser {
     fn read(mut self) -> Result<(), FilterError> {
         loop {
             self.skip_spaces();
-            let from = self.at;
+            let from = self.position;
             let Some(&first) = self.text.get(from) else { break };
-            let wants_term = self.last.is_none_or(|(_, waits)| waits);
+            let expects_term = self.last_token.is_none_or(|(_, needs_term)| needs_term);
             match first {
                 '&' | '|' => {
                     if self.text.get(from + 1) != Some(&first) {
                         let hint = format!("write {first}{first}");
                         return Err(self.error(from, 1, format!("a single \"{first}\""), hint));
                     }
-                    self.operator(from, 2, wants_term)?;
+                    self.read_operator(from, 2, expects_term)?;
                 }
-                ',' => self.operator(from, 1, wants_term)?,
-                ')' => self.close(from, wants_term)?,
-                _ if !wants_term => {
+                ',' => self.read_operator(from, 1, expects_term)?,
+                ')' => self.close_group(from, expects_term)?,
+                _ if !expects_term => {
                     let hint = "write &&, ||, or a comma before it".to_owned();
                     let message = "an operator is missing before this".to_owned();
                     return Err(self.error(from, self.text.len() - from, message, hint));
                 }
                 '!' | '(' => {
                     if first == '(' {
-                        self.open.push(from);
+                        self.open_groups.push(from);
                     }
-                    self.at += 1;
-                    self.last = Some((from, true));
+                    self.position += 1;
+                    self.last_token = Some((from, true));
                 }
                 _ => {
                     if first == '/' {
-                        self.regexp()?
+                        self.read_regexp()?
                     } else {
-                        self.label()?
+                        self.read_label()?
                     }
-                    self.last = Some((from, false));
+                    self.last_token = Some((from, false));
                 }
             }
         }
-        match (self.last, self.open.last()) {
+        match (self.last_token, self.open_groups.last()) {
             (Some((from, true)), _) => {
                 let hint = "a label, a /regexp/, or a group is missing".to_owned();
-                Err(self.error(from, self.at - from, "nothing follows this".to_owned(), hint))
+                Err(self.error(from, self.position - from, "nothing follows this".to_owned(), hint))
             }
             (_, Some(&from)) => {
                 let message = "\"(\" without \")\"".to_owned();
@@ -107,8 +113,13 @@ impl Reader {
         }
     }
 
-    fn operator(&mut self, from: usize, length: usize, wants: bool) -> Result<(), FilterError> {
-        if wants {
+    fn read_operator(
+        &mut self,
+        from: usize,
+        length: usize,
+        expects_term: bool,
+    ) -> Result<(), FilterError> {
+        if expects_term {
             let hint = "a label, a /regexp/, or a group is missing before it".to_owned();
             return Err(self.error(
                 from,
@@ -117,138 +128,145 @@ impl Reader {
                 hint,
             ));
         }
-        self.at += length;
-        self.last = Some((from, true));
+        self.position += length;
+        self.last_token = Some((from, true));
         Ok(())
     }
 
-    fn close(&mut self, from: usize, wants: bool) -> Result<(), FilterError> {
-        let Some(begin) = self.open.pop() else {
+    fn close_group(&mut self, from: usize, expects_term: bool) -> Result<(), FilterError> {
+        let Some(group_start) = self.open_groups.pop() else {
             let hint = "remove it, or open the group".to_owned();
             return Err(self.error(from, 1, "\")\" without \"(\"".to_owned(), hint));
         };
-        if wants {
+        if expects_term {
             let hint = "a label, a /regexp/, or a group is missing before \")\"".to_owned();
             let message = "an incomplete group".to_owned();
-            return Err(self.error(begin, from + 1 - begin, message, hint));
+            return Err(self.error(group_start, from + 1 - group_start, message, hint));
         }
-        self.at += 1;
-        self.last = Some((from, false));
+        self.position += 1;
+        self.last_token = Some((from, false));
         Ok(())
     }
 
     /// A regular expression. Without its second slash, it goes to the end of the filter, as in Ginkgo.
-    fn regexp(&mut self) -> Result<(), FilterError> {
-        self.at += 1;
-        let from = self.at;
-        let text = self.until("/");
-        self.at += 1;
+    fn read_regexp(&mut self) -> Result<(), FilterError> {
+        self.position += 1;
+        let from = self.position;
+        let text = self.consume_until("/");
+        self.position += 1;
         pattern::check(&text).map_err(|error| {
             let message = format!("not a Go regular expression: {}", error.message);
             let hint = format!("see {}", quote(&text));
-            self.error(from + error.from, error.length, message, hint)
+            self.error(from + error.start, error.length, message, hint)
         })
     }
 
     /// A label or a set operation.
-    fn label(&mut self) -> Result<(), FilterError> {
-        let from = self.at;
-        let mut label = self.until("&|!,()/:").trim().to_owned();
-        if self.text.get(self.at) == Some(&':') {
-            if self.text.get(self.at + 1) == Some(&' ') {
+    fn read_label(&mut self) -> Result<(), FilterError> {
+        let from = self.position;
+        let mut label = self.consume_until("&|!,()/:").trim().to_owned();
+        if self.text.get(self.position) == Some(&':') {
+            if self.text.get(self.position + 1) == Some(&' ') {
                 if label.is_empty() {
                     let message = "a set operation without a key".to_owned();
-                    return Err(self.error(from, 1, message, set_hint()));
+                    return Err(self.error(from, 1, message, set_operation_hint()));
                 }
-                self.at += 1;
-                return self.set_operation(from);
+                self.position += 1;
+                return self.read_set_operation(from);
             }
-            let rest = self.until(SPECIAL);
+            let rest = self.consume_until(DELIMITERS);
             if rest.trim() == ":" {
                 let message = "a key without a set operation".to_owned();
-                return Err(self.error(from, self.at - from, message, set_hint()));
+                return Err(self.error(from, self.position - from, message, set_operation_hint()));
             }
             label.push_str(rest.trim());
         }
         let lower = label.to_lowercase();
         let operation = SET_OPERATIONS.iter().find(|operation| {
-            lower.find(&format!(" {}", operation.to_lowercase())).is_some_and(|at| at > 0)
+            lower.find(&format!(" {}", operation.to_lowercase())).is_some_and(|index| index > 0)
         });
         match operation {
             None => Ok(()),
             Some(operation) => {
                 let message = format!("{operation} without a \":\" after its key");
-                Err(self.error(from, self.at - from, message, set_hint()))
+                Err(self.error(from, self.position - from, message, set_operation_hint()))
             }
         }
     }
 
-    fn set_operation(&mut self, key: usize) -> Result<(), FilterError> {
+    fn read_set_operation(&mut self, key_start: usize) -> Result<(), FilterError> {
         self.skip_spaces();
-        let from = self.at;
-        let written = self.until(" )");
-        let known = SET_OPERATIONS.iter().find(|known| known.eq_ignore_ascii_case(&written));
-        let Some(operation) = known else {
-            let message = format!("{} is not a set operation", quote(&written));
-            return Err(self.error(from, written.chars().count(), message, set_hint()));
+        let from = self.position;
+        let name = self.consume_until(" )");
+        let candidate =
+            SET_OPERATIONS.iter().find(|candidate| candidate.eq_ignore_ascii_case(&name));
+        let Some(operation) = candidate else {
+            let message = format!("{} is not a set operation", quote(&name));
+            return Err(self.error(from, name.chars().count(), message, set_operation_hint()));
         };
         self.skip_spaces();
-        let from = self.at;
+        let from = self.position;
         let argument = if self.text.get(from) == Some(&'{') {
-            self.at += 1;
-            let inner = self.until("}");
-            if self.at >= self.text.len() {
+            self.position += 1;
+            let inner = self.consume_until("}");
+            if self.position >= self.text.len() {
                 let message = "\"{\" without \"}\"".to_owned();
                 return Err(self.error(from, 1, message, "close the set".to_owned()));
             }
-            self.at += 1;
+            self.position += 1;
             inner
         } else {
-            self.until(SPECIAL).trim().to_owned()
+            self.consume_until(DELIMITERS).trim().to_owned()
         };
         if *operation == IS_EMPTY {
             if argument.is_empty() {
                 return Ok(());
             }
             let message = format!("{IS_EMPTY} takes no argument");
-            return Err(self.error(from, self.at - from, message, "remove it".to_owned()));
+            return Err(self.error(from, self.position - from, message, "remove it".to_owned()));
         }
         if argument.is_empty() {
             let message = format!("{operation} needs an argument");
-            return Err(self.error(key, self.at - key, message, set_hint()));
+            return Err(self.error(
+                key_start,
+                self.position - key_start,
+                message,
+                set_operation_hint(),
+            ));
         }
-        let bad = |value: &str| value.is_empty() || value.contains(|c| SPECIAL.contains(c));
-        match argument.split(',').map(str::trim).find(|value| bad(value)) {
+        let is_invalid =
+            |value: &str| value.is_empty() || value.contains(|c| DELIMITERS.contains(c));
+        match argument.split(',').map(str::trim).find(|value| is_invalid(value)) {
             None => Ok(()),
             Some(value) => {
                 let message = format!("{} cannot be a value in a set", quote(value));
-                let hint = format!("a value must not be empty or contain any of {SPECIAL}");
-                Err(self.error(from, self.at - from, message, hint))
+                let hint = format!("a value must not be empty or contain any of {DELIMITERS}");
+                Err(self.error(from, self.position - from, message, hint))
             }
         }
     }
 
     fn skip_spaces(&mut self) {
-        while self.text.get(self.at) == Some(&' ') {
-            self.at += 1;
+        while self.text.get(self.position) == Some(&' ') {
+            self.position += 1;
         }
     }
 
     /// Reads up to the first of these characters.
-    fn until(&mut self, ends: &str) -> String {
-        let rest = self.text.get(self.at..).unwrap_or_default();
-        let text: String = rest.iter().take_while(|c| !ends.contains(**c)).collect();
-        self.at += text.chars().count();
+    fn consume_until(&mut self, delimiters: &str) -> String {
+        let rest = self.text.get(self.position..).unwrap_or_default();
+        let text: String = rest.iter().take_while(|c| !delimiters.contains(**c)).collect();
+        self.position += text.chars().count();
         text
     }
 
     fn error(&self, from: usize, length: usize, message: String, hint: String) -> FilterError {
         let length = length.min(self.text.len().saturating_sub(from)).max(1);
-        FilterError { from, length, message, hint }
+        FilterError { start: from, length, message, hint }
     }
 }
 
-fn set_hint() -> String {
+fn set_operation_hint() -> String {
     format!(
         "such as \"Feature: containsAny {{A, B}}\" or \"Feature: isEmpty\"; the operations are {}",
         SET_OPERATIONS.join(", ")
@@ -260,7 +278,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_ginkgo_accepts_is_good() {
+    fn filters_that_ginkgo_accepts_are_valid() {
         for filter in [
             "",
             " ",
@@ -317,8 +335,8 @@ mod tests {
             ("k: containsAny {a} b", 19, 1, "an operator is missing before this"),
         ] {
             let error = check(filter).expect_err(filter);
-            let found = (error.from, error.length, error.message.as_str());
-            assert_eq!(found, (from, length, message), "{filter}");
+            let actual = (error.start, error.length, error.message.as_str());
+            assert_eq!(actual, (from, length, message), "{filter}");
             assert!(!error.hint.is_empty());
         }
     }

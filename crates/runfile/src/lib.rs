@@ -34,12 +34,12 @@ mod tests;
 #[expect(deprecated, reason = "it was released")]
 pub use compat::examine_with_plugins;
 pub use example::{Example, template};
-pub use mention::{Mention, Mentioned};
+pub use mention::{Mention, MentionedResource};
 pub use mode::Mode;
 pub use multibeam_document::human::{ByteSize, HumanDuration, ParseDurationError, ParseSizeError};
 pub use multibeam_document::{Code, Diagnostic, Diagnostics, Place, Severity, Styles};
 #[doc(hidden)]
-pub use name::is_label;
+pub use name::is_label_key;
 pub use name::{MAX_PLAIN_NAME, MAX_TARGET_NAME, is_target_name};
 pub use schema::{schema, schema_text};
 pub use settings::cluster::{
@@ -65,8 +65,10 @@ pub use settings::target::Target;
 use multibeam_document::Format;
 use serde_json::Value;
 
+pub use crate::compat::root_names::*;
+
 /// The format of run files.
-static FORMAT: Format = Format {
+static RUN_FILE_FORMAT: Format = Format {
     root: &settings::RUN,
     api_version: API_VERSION,
     kind: KIND,
@@ -76,7 +78,7 @@ static FORMAT: Format = Format {
 
 /// A run file without mistakes.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Parsed {
+pub struct ParsedRunFile {
     /// The run that it describes.
     pub run: RunFile,
     /// What is probably a mistake. To be shown, but not a reason to stop.
@@ -87,7 +89,7 @@ pub struct Parsed {
 
 /// A run file that may have mistakes.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Examined {
+pub struct RunFileAnalysis {
     /// The run that it describes, if it has no mistakes.
     pub run: Option<RunFile>,
     /// Every mistake and every warning.
@@ -100,7 +102,7 @@ pub struct Examined {
 ///
 /// # Errors
 /// Returns every mistake in the file, including warnings.
-pub fn parse(file_name: &str, text: &str) -> Result<Parsed, Diagnostics> {
+pub fn parse(file_name: &str, text: &str) -> Result<ParsedRunFile, Diagnostics> {
     parse_as(file_name, text, None)
 }
 
@@ -108,7 +110,11 @@ pub fn parse(file_name: &str, text: &str) -> Result<Parsed, Diagnostics> {
 ///
 /// # Errors
 /// Returns every mistake in the file, including warnings. Settings that contradict the mode are mistakes.
-pub fn parse_as(file_name: &str, text: &str, mode: Option<Mode>) -> Result<Parsed, Diagnostics> {
+pub fn parse_as(
+    file_name: &str,
+    text: &str,
+    mode: Option<Mode>,
+) -> Result<ParsedRunFile, Diagnostics> {
     parse_bytes_as(file_name, text.as_bytes(), mode)
 }
 
@@ -116,7 +122,7 @@ pub fn parse_as(file_name: &str, text: &str, mode: Option<Mode>) -> Result<Parse
 ///
 /// # Errors
 /// Returns every mistake in the file, including warnings.
-pub fn parse_bytes(file_name: &str, bytes: &[u8]) -> Result<Parsed, Diagnostics> {
+pub fn parse_bytes(file_name: &str, bytes: &[u8]) -> Result<ParsedRunFile, Diagnostics> {
     parse_bytes_as(file_name, bytes, None)
 }
 
@@ -128,32 +134,32 @@ pub fn parse_bytes_as(
     file_name: &str,
     bytes: &[u8],
     mode: Option<Mode>,
-) -> Result<Parsed, Diagnostics> {
+) -> Result<ParsedRunFile, Diagnostics> {
     match examine(file_name, bytes, mode) {
-        Examined { run: Some(run), found: warnings, mentions } => {
-            Ok(Parsed { run, warnings, mentions })
+        RunFileAnalysis { run: Some(run), found: warnings, mentions } => {
+            Ok(ParsedRunFile { run, warnings, mentions })
         }
-        Examined { found, .. } => Err(found),
+        RunFileAnalysis { found: diagnostics, .. } => Err(diagnostics),
     }
 }
 
 /// Does the same as [`parse_bytes_as`], but also returns what can be read of a file with mistakes. So
 /// callers can check the files and directories that it names, and report all mistakes together.
 #[must_use]
-pub fn examine(file_name: &str, bytes: &[u8], mode: Option<Mode>) -> Examined {
-    read(file_name, bytes, mode).examined
+pub fn examine(file_name: &str, bytes: &[u8], mode: Option<Mode>) -> RunFileAnalysis {
+    read(file_name, bytes, mode).analysis
 }
 
 /// All that a run file says.
 #[doc(hidden)]
 #[derive(Debug)]
-pub struct Contents {
+pub struct RunFileContents {
     /// The run, and the file's mistakes.
-    pub examined: Examined,
+    pub analysis: RunFileAnalysis,
     /// Its plugins.
     pub plugins: PluginList,
     /// The pattern and the reason of each entry of `alsoSkip`, by the name of its target.
-    pub skips: resolve::Skips,
+    pub skips: resolve::SkipsByTarget,
     /// The keys of the top level that have a single value, each with its place. The options of a run are among them.
     pub scalars: Vec<(String, Value, Place)>,
 }
@@ -161,38 +167,48 @@ pub struct Contents {
 /// Reads a run file as far as its mistakes allow.
 #[doc(hidden)]
 #[must_use]
-pub fn read(file_name: &str, bytes: &[u8], mode: Option<Mode>) -> Contents {
-    contents(file_name, bytes, mode, false)
+pub fn read(file_name: &str, bytes: &[u8], mode: Option<Mode>) -> RunFileContents {
+    read_contents(file_name, bytes, mode, false)
 }
 
 /// Like [`read`], but a target need not name a suite: workers get that of their cluster's release.
 #[doc(hidden)]
 #[must_use]
-pub fn read_for_services(file_name: &str, bytes: &[u8], mode: Option<Mode>) -> Contents {
-    contents(file_name, bytes, mode, true)
+pub fn read_for_services(file_name: &str, bytes: &[u8], mode: Option<Mode>) -> RunFileContents {
+    read_contents(file_name, bytes, mode, true)
 }
 
-fn contents(file_name: &str, bytes: &[u8], mode: Option<Mode>, is_for_services: bool) -> Contents {
+fn read_contents(
+    file_name: &str,
+    bytes: &[u8],
+    mode: Option<Mode>,
+    is_for_services: bool,
+) -> RunFileContents {
     let mut plugins = PluginList::default();
-    let (mut scalars, mut skips) = (Vec::new(), resolve::Skips::new());
-    let (read, found) = multibeam_document::examine(&FORMAT, file_name, bytes, |root, sink| {
-        let raw = RawRun { is_for_services, ..settings::run::read(root, mode, sink) };
-        let (mut run, mentions, listed, explained) = resolve::resolve(raw, sink);
-        (plugins, skips) = (listed, explained);
-        scalars.extend(root.entries().iter().filter_map(|entry| {
-            let node = &entry.value;
-            let number = node.integer().and_then(|number| i64::try_from(number).ok());
-            let value = node.boolean().map(Value::from).or(number.map(Value::from));
-            Some((
-                entry.key.value.clone(),
-                value.or(node.string().map(Value::from))?,
-                sink.place(node.span),
-            ))
-        }));
-        run.coverage = settings::coverage::read(root, &run.targets, sink);
-        (run, mentions.placed(|at| sink.place(at)))
-    });
-    let (run, mentions) = read.map(|(run, mentions)| (Some(run), mentions)).unwrap_or_default();
-    let examined = Examined { run: run.filter(|_| !found.has_errors()), found, mentions };
-    Contents { examined, plugins, skips, scalars }
+    let (mut scalars, mut skips) = (Vec::new(), resolve::SkipsByTarget::new());
+    let (parsed, diagnostics) =
+        multibeam_document::examine(&RUN_FILE_FORMAT, file_name, bytes, |root, sink| {
+            let raw = RawRun { is_for_services, ..settings::run::read(root, mode, sink) };
+            let (mut run, mentions, resolved_plugins, resolved_skips) = resolve::resolve(raw, sink);
+            (plugins, skips) = (resolved_plugins, resolved_skips);
+            scalars.extend(root.entries().iter().filter_map(|entry| {
+                let node = &entry.value;
+                let number = node.integer().and_then(|number| i64::try_from(number).ok());
+                let value = node.boolean().map(Value::from).or(number.map(Value::from));
+                Some((
+                    entry.key.value.clone(),
+                    value.or(node.string().map(Value::from))?,
+                    sink.place(node.span),
+                ))
+            }));
+            run.coverage = settings::coverage::read(root, &run.targets, sink);
+            (run, mentions.with_positions(|span| sink.place(span)))
+        });
+    let (run, mentions) = parsed.map(|(run, mentions)| (Some(run), mentions)).unwrap_or_default();
+    let analysis = RunFileAnalysis {
+        run: run.filter(|_| !diagnostics.has_errors()),
+        found: diagnostics,
+        mentions,
+    };
+    RunFileContents { analysis, plugins, skips, scalars }
 }

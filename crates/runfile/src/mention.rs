@@ -10,7 +10,7 @@ use crate::settings::suite::{RawSuite, Suite};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mention {
     /// What is named.
-    pub what: Mentioned,
+    pub what: MentionedResource,
     /// Where the path is written.
     pub place: Place,
     /// Where the context of a kubeconfig is written, if there is one.
@@ -19,7 +19,7 @@ pub struct Mention {
 
 /// What a run file names.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Mentioned {
+pub enum MentionedResource {
     /// The suite of a target.
     Binary {
         /// The target's name; empty when it has none.
@@ -69,53 +69,58 @@ pub enum Mentioned {
 
 /// Collects mentions. Empty paths are left out, because they are reported as mistakes.
 #[derive(Debug, Default)]
-pub(crate) struct Mentions(Vec<(Mentioned, Span, Option<Span>)>);
+pub(crate) struct Mentions(Vec<(MentionedResource, Span, Option<Span>)>);
 
 impl Mentions {
-    pub(crate) fn add(&mut self, what: Mentioned, at: Span) {
-        self.add_with_context(what, at, None);
+    pub(crate) fn add(&mut self, resource: MentionedResource, span: Span) {
+        self.add_with_context(resource, span, None);
     }
 
     /// Adds a kubeconfig whose context is written at `context`.
-    pub(crate) fn add_with_context(&mut self, what: Mentioned, at: Span, context: Option<Span>) {
-        let (Mentioned::Binary { path, .. }
-        | Mentioned::Digest { path, .. }
-        | Mentioned::Release { release: path, .. }
-        | Mentioned::WorkDir { path }
-        | Mentioned::Kubeconfig { path, .. }
-        | Mentioned::DockerConfig { path }
-        | Mentioned::Results { path }) = &what;
+    pub(crate) fn add_with_context(
+        &mut self,
+        resource: MentionedResource,
+        span: Span,
+        context: Option<Span>,
+    ) {
+        let (MentionedResource::Binary { path, .. }
+        | MentionedResource::Digest { path, .. }
+        | MentionedResource::Release { release: path, .. }
+        | MentionedResource::WorkDir { path }
+        | MentionedResource::Kubeconfig { path, .. }
+        | MentionedResource::DockerConfig { path }
+        | MentionedResource::Results { path }) = &resource;
         if !path.trim().is_empty() {
-            self.0.push((what, at, context));
+            self.0.push((resource, span, context));
         }
     }
 
     /// Adds what the suite of a target names.
-    pub(crate) fn add_suite(&mut self, target: &str, written: &RawSuite, suite: &Suite) {
-        if let Some(at) = &written.binary {
+    pub(crate) fn add_suite(&mut self, target: &str, raw: &RawSuite, suite: &Suite) {
+        if let Some(value) = &raw.binary {
             let (target, path) = (target.to_owned(), suite.binary.clone());
-            self.add(Mentioned::Binary { target, path }, at.span);
+            self.add(MentionedResource::Binary { target, path }, value.span);
         }
-        if let (Some(at), Some(release)) = (&written.release, &suite.release) {
+        if let (Some(value), Some(release)) = (&raw.release, &suite.release) {
             let (target, release) = (target.to_owned(), release.clone());
-            self.add(Mentioned::Release { target, release }, at.span);
+            self.add(MentionedResource::Release { target, release }, value.span);
         }
-        if let (Some(at), Some(sha256)) = (&written.sha256, &suite.sha256) {
+        if let (Some(value), Some(sha256)) = (&raw.sha256, &suite.sha256) {
             let (path, sha256) = (suite.binary.clone(), sha256.clone());
-            self.add(Mentioned::Digest { path, sha256 }, at.span);
+            self.add(MentionedResource::Digest { path, sha256 }, value.span);
         }
-        if let (Some(at), Some(path)) = (&written.workdir, &suite.workdir) {
-            self.add(Mentioned::WorkDir { path: path.clone() }, at.span);
+        if let (Some(value), Some(path)) = (&raw.workdir, &suite.workdir) {
+            self.add(MentionedResource::WorkDir { path: path.clone() }, value.span);
         }
     }
 
     /// All mentions with their places, in the order in which they were added.
-    pub(crate) fn placed(self, place: impl Fn(Span) -> Place) -> Vec<Mention> {
-        let placed = self.0.into_iter().map(|(what, at, context)| Mention {
-            what,
-            place: place(at),
-            context: context.map(&place),
+    pub(crate) fn with_positions(self, locate: impl Fn(Span) -> Place) -> Vec<Mention> {
+        let mentions = self.0.into_iter().map(|(resource, span, context)| Mention {
+            what: resource,
+            place: locate(span),
+            context: context.map(&locate),
         });
-        placed.collect()
+        mentions.collect()
     }
 }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 const CONFORMANCE: &str = r"\[Conformance\]";
 
 /// What `conformance-lite` leaves out: the text of a tag or of a spec on each line.
-const LITE: &str = include_str!("../data/conformance-lite.txt");
+const LITE_SKIPS: &str = include_str!("../data/conformance-lite.txt");
 
 /// A preset that selects specs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -80,14 +80,14 @@ impl Mode {
             Self::NonDisruptiveConformance => {
                 vec![r"\[Disruptive\]".to_owned(), "NoExecuteTaintManager".to_owned()]
             }
-            Self::ConformanceLite => LITE.lines().map(any_release).collect(),
+            Self::ConformanceLite => LITE_SKIPS.lines().map(pattern_for_any_release).collect(),
         }
     }
 }
 
 /// A pattern that matches a spec's text in every release. Since v1.37 most tags are at the end of the name,
 /// and older releases have spaces that newer ones lack.
-fn any_release(text: &str) -> String {
+fn pattern_for_any_release(text: &str) -> String {
     /// Tags that only some releases have at this position.
     const TAGS: &str = r" +(?:\[[^\]]*\] +)*";
     let Some((sig, rest)) = text.strip_prefix('[').and_then(|text| text.split_once(']')) else {
@@ -115,15 +115,15 @@ impl fmt::Display for Mode {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Parsed, parse_as, pattern};
+    use crate::{ParsedRunFile, parse_as, pattern};
 
     const HEAD: &str = "apiVersion: multibeam.dev/v1\nkind: Run\n";
 
-    fn parse(mode: Mode, suite: &str, more: &str) -> Result<Parsed, String> {
+    fn parse(mode: Mode, suite: &str, more: &str) -> Result<ParsedRunFile, String> {
         let text = format!(
             "{HEAD}{more}\nsuite: {{binary: ./e2e.test{suite}}}\ntargets: [{{name: a, clusters: [{{name: x}}]}}]\n"
         );
-        parse_as("run.yaml", &text, Some(mode)).map_err(|found| found.to_string())
+        parse_as("run.yaml", &text, Some(mode)).map_err(|error| error.to_string())
     }
 
     #[test]
@@ -199,9 +199,9 @@ mod tests {
             (Mode::CertifiedConformance, ", labelFilter: x", "", "suite.labelFilter selects"),
             (Mode::ConformanceLite, "", "certified: true", "error: certified: true cannot be"),
         ] {
-            let found = parse(mode, suite, more).unwrap_err();
-            assert!(found.contains(expected), "{expected:?} in {found}");
-            assert!(found.contains("1 error"), "{found}");
+            let error = parse(mode, suite, more).unwrap_err();
+            assert!(error.contains(expected), "{expected:?} in {error}");
+            assert!(error.contains("1 error"), "{error}");
         }
     }
 }

@@ -9,11 +9,11 @@ pub const MAX_TARGET_NAME: usize = 100;
 pub const MAX_PLAIN_NAME: usize = 63;
 
 /// The rule for the names of targets, in words.
-pub(crate) const TARGET_RULE: &str = "up to 100 characters: letters, digits, spaces, and \
+pub(crate) const TARGET_NAME_RULE: &str = "up to 100 characters: letters, digits, spaces, and \
      . _ - / + = : @ , ( ), starting with a letter or digit, without \"..\"";
 
 /// The rule for the names of runs and clusters, in words.
-pub(crate) const PLAIN_RULE: &str = "up to 63 letters, digits, dots, dashes, and underscores, starting and ending with a letter or digit";
+pub(crate) const RUN_OR_CLUSTER_NAME_RULE: &str = "up to 63 letters, digits, dots, dashes, and underscores, starting and ending with a letter or digit";
 
 /// Names that a run uses for other things beside the directories of its targets, and device names
 /// that Windows reserves.
@@ -21,7 +21,7 @@ const RESERVED_DIRS: [&str; 9] =
     ["ledger", "spool", "logs", "con", "prn", "aux", "nul", "run", "runs"];
 
 /// Endings of files that a run writes beside the directories of its targets.
-const RESERVED_ENDINGS: [&str; 6] = [".json", ".xml", ".sock", ".log", ".lock", ".tmp"];
+const RESERVED_EXTENSIONS: [&str; 6] = [".json", ".xml", ".sock", ".log", ".lock", ".tmp"];
 
 /// Why a target cannot have a name.
 #[derive(Debug, PartialEq, thiserror::Error)]
@@ -69,7 +69,7 @@ pub(crate) fn target_dir(name: &str) -> Result<String, NameError> {
     let dir = slug(name);
     let lower = dir.to_ascii_lowercase();
     if RESERVED_DIRS.contains(&lower.as_str())
-        || RESERVED_ENDINGS.iter().any(|e| lower.ends_with(e))
+        || RESERVED_EXTENSIONS.iter().any(|e| lower.ends_with(e))
     {
         return Err(NameError::Reserved(dir));
     }
@@ -97,17 +97,17 @@ fn slug(name: &str) -> String {
 }
 
 /// Whether a run or cluster can have this name.
-pub(crate) fn is_plain(name: &str) -> bool {
-    let inner = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
-    let outer = |c: char| c.is_ascii_alphanumeric();
+pub(crate) fn is_run_or_cluster_name(name: &str) -> bool {
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
+    let is_allowed_at_ends = |c: char| c.is_ascii_alphanumeric();
     name.len() <= MAX_PLAIN_NAME
-        && name.starts_with(outer)
-        && name.ends_with(outer)
-        && name.chars().all(inner)
+        && name.starts_with(is_allowed_at_ends)
+        && name.ends_with(is_allowed_at_ends)
+        && name.chars().all(is_allowed)
 }
 
 /// Whether an axis can have this name: `[A-Za-z][A-Za-z0-9_-]*`, at most 63 characters.
-pub(crate) fn is_axis(name: &str) -> bool {
+pub(crate) fn is_axis_name(name: &str) -> bool {
     name.len() <= 63
         && name.starts_with(|c: char| c.is_ascii_alphabetic())
         && name.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '-'))
@@ -115,7 +115,7 @@ pub(crate) fn is_axis(name: &str) -> bool {
 
 /// Whether a label can have this name: `[A-Za-z0-9][A-Za-z0-9._/-]*`, at most 63 characters.
 #[must_use]
-pub fn is_label(name: &str) -> bool {
+pub fn is_label_key(name: &str) -> bool {
     name.len() <= 63
         && name.starts_with(|c: char| c.is_ascii_alphanumeric())
         && name.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '/' | '-'))
@@ -123,7 +123,7 @@ pub fn is_label(name: &str) -> bool {
 
 /// Whether an environment variable can have this name: `[A-Za-z_][A-Za-z0-9_]*`, as in a POSIX
 /// shell, and at most 128 characters.
-pub(crate) fn is_variable(name: &str) -> bool {
+pub(crate) fn is_variable_name(name: &str) -> bool {
     name.len() <= 128
         && name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
         && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
@@ -178,10 +178,10 @@ mod tests {
     #[test]
     fn plain_names() {
         for name in ["a", "cluster-1", "v1.36_x"] {
-            assert!(is_plain(name), "{name}");
+            assert!(is_run_or_cluster_name(name), "{name}");
         }
         for name in ["", "-a", "a-", "a b", "a/b", "é", &"x".repeat(64)] {
-            assert!(!is_plain(name), "{name}");
+            assert!(!is_run_or_cluster_name(name), "{name}");
         }
     }
 }

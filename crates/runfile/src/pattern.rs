@@ -18,7 +18,7 @@ const NEST_LIMIT: u32 = 200;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct PatternError {
     /// The first wrong character, from 0.
-    pub(crate) from: usize,
+    pub(crate) start: usize,
     /// How many characters are wrong.
     pub(crate) length: usize,
     /// A lower-case fragment.
@@ -30,10 +30,10 @@ pub(crate) struct PatternError {
 /// # Errors
 /// Returns the first mistake.
 pub(crate) fn check(pattern: &str) -> Result<(), PatternError> {
-    let (text, origin) = rewrite(pattern);
+    let (text, origin) = rewrite_go_syntax(pattern);
     let error = |span: &ast::Span, message: String| {
         let (from, to) = (origin[span.start.offset], origin[span.end.offset]);
-        Err(PatternError { from, length: to.saturating_sub(from).max(1), message })
+        Err(PatternError { start: from, length: to.saturating_sub(from).max(1), message })
     };
     let mut parser = ast::parse::ParserBuilder::new().octal(true).nest_limit(NEST_LIMIT).build();
     let tree = match parser.parse(&text) {
@@ -51,41 +51,41 @@ pub(crate) fn check(pattern: &str) -> Result<(), PatternError> {
 
 /// Whether a valid pattern matches any spec, whatever its text is.
 pub(crate) fn matches_everything(pattern: &str) -> bool {
-    fn needs_nothing(hir: &Hir) -> bool {
+    fn matches_empty(hir: &Hir) -> bool {
         match hir.kind() {
             HirKind::Empty | HirKind::Look(Look::Start) => true,
             HirKind::Literal(_) | HirKind::Class(_) | HirKind::Look(_) => false,
-            HirKind::Repetition(repeated) => repeated.min == 0 || needs_nothing(&repeated.sub),
-            HirKind::Capture(group) => needs_nothing(&group.sub),
-            HirKind::Concat(parts) => parts.iter().all(needs_nothing),
-            HirKind::Alternation(choices) => choices.iter().any(needs_nothing),
+            HirKind::Repetition(repeated) => repeated.min == 0 || matches_empty(&repeated.sub),
+            HirKind::Capture(group) => matches_empty(&group.sub),
+            HirKind::Concat(parts) => parts.iter().all(matches_empty),
+            HirKind::Alternation(choices) => choices.iter().any(matches_empty),
         }
     }
-    regex_syntax::parse(&rewrite(pattern).0).is_ok_and(|hir| needs_nothing(&hir))
+    regex_syntax::parse(&rewrite_go_syntax(pattern).0).is_ok_and(|hir| matches_empty(&hir))
 }
 
 /// Finds a tag such as `[Conformance]` whose brackets are not escaped, so that it is a character class, which
 /// matches nearly every spec. Returns the index of its first character.
-pub(crate) fn unescaped_tag(pattern: &str) -> Option<(usize, String)> {
+pub(crate) fn find_unescaped_tag(pattern: &str) -> Option<(usize, String)> {
     let chars: Vec<char> = pattern.chars().collect();
-    let mut at = 0;
-    while at < chars.len() {
-        match chars[at] {
-            '\\' if chars.get(at + 1) == Some(&'Q') => {
-                let end = chars[at..].windows(2).position(|pair| pair == ['\\', 'E']);
-                at += end? + 2;
+    let mut index = 0;
+    while index < chars.len() {
+        match chars[index] {
+            '\\' if chars.get(index + 1) == Some(&'Q') => {
+                let end = chars[index..].windows(2).position(|pair| pair == ['\\', 'E']);
+                index += end? + 2;
             }
-            '\\' => at += 2,
+            '\\' => index += 2,
             '[' => {
-                let length = chars[at..].iter().position(|c| *c == ']')? + 1;
-                let repeats = matches!(chars.get(at + length), Some('*' | '+' | '?' | '{'));
-                let inner: String = chars[at + 1..at + length - 1].iter().collect();
+                let length = chars[index..].iter().position(|c| *c == ']')? + 1;
+                let repeats = matches!(chars.get(index + length), Some('*' | '+' | '?' | '{'));
+                let inner: String = chars[index + 1..index + length - 1].iter().collect();
                 if !repeats && is_tag(&inner) {
-                    return Some((at, format!("[{inner}]")));
+                    return Some((index, format!("[{inner}]")));
                 }
-                at += length;
+                index += length;
             }
-            _ => at += 1,
+            _ => index += 1,
         }
     }
     None
@@ -94,14 +94,15 @@ pub(crate) fn unescaped_tag(pattern: &str) -> Option<(usize, String)> {
 /// `Conformance`, `sig-network`, `Feature:Volumes`; not `A-Za-z` or `aeiou`.
 fn is_tag(text: &str) -> bool {
     let word = text.split(':').next().unwrap_or_default();
-    let lower = |text: &str| text.len() > 2 && text.bytes().all(|b| b.is_ascii_lowercase());
+    let is_lowercase_word =
+        |text: &str| text.len() > 2 && text.bytes().all(|b| b.is_ascii_lowercase());
     match word.strip_prefix("sig-") {
-        Some(rest) => rest.split('-').all(lower),
+        Some(rest) => rest.split('-').all(is_lowercase_word),
         None => {
             let mut letters = word.chars();
             letters.next().is_some_and(|first| first.is_ascii_uppercase())
                 && letters.all(|c| c.is_ascii_alphabetic())
-                && lower(&word[word.len().saturating_sub(3)..])
+                && is_lowercase_word(&word[word.len().saturating_sub(3)..])
         }
     }
 }
@@ -136,21 +137,21 @@ impl Visitor for GoRules {
                         "Go does not allow a repetition of a repetition",
                     ));
                 }
-                let most = match &repetition.op.kind {
-                    RepetitionKind::Range(RepetitionRange::Bounded(_, most)) => *most,
+                let count = match &repetition.op.kind {
+                    RepetitionKind::Range(RepetitionRange::Bounded(_, count)) => *count,
                     RepetitionKind::Range(
-                        RepetitionRange::Exactly(most) | RepetitionRange::AtLeast(most),
-                    ) => *most,
+                        RepetitionRange::Exactly(count) | RepetitionRange::AtLeast(count),
+                    ) => *count,
                     _ => 0,
                 };
-                if most > MAX_REPEAT {
+                if count > MAX_REPEAT {
                     return Err((repetition.op.span, "Go repeats at most 1000 times"));
                 }
             }
-            Ast::Flags(set) => return flags(&set.flags),
+            Ast::Flags(set) => return check_flags(&set.flags),
             Ast::Group(group) => {
-                if let ast::GroupKind::NonCapturing(found) = &group.kind {
-                    return flags(found);
+                if let ast::GroupKind::NonCapturing(group_flags) = &group.kind {
+                    return check_flags(group_flags);
                 }
             }
             _ => {}
@@ -159,7 +160,7 @@ impl Visitor for GoRules {
     }
 }
 
-fn flags(flags: &ast::Flags) -> Result<(), (ast::Span, &'static str)> {
+fn check_flags(flags: &ast::Flags) -> Result<(), (ast::Span, &'static str)> {
     use ast::{Flag, FlagsItemKind};
     for item in &flags.items {
         if let FlagsItemKind::Flag(Flag::Unicode | Flag::CRLF | Flag::IgnoreWhitespace) = item.kind
@@ -172,42 +173,43 @@ fn flags(flags: &ast::Flags) -> Result<(), (ast::Span, &'static str)> {
 
 /// Rewrites what only Go accepts so that Rust's parser accepts it. Also returns, for each byte of the
 /// new text, the index of the character in the old one that it comes from.
-fn rewrite(pattern: &str) -> (String, Vec<usize>) {
+fn rewrite_go_syntax(pattern: &str) -> (String, Vec<usize>) {
     let chars: Vec<char> = pattern.chars().collect();
     let mut out = String::new();
     let mut origin = Vec::new();
-    let mut emit = |text: &str, at: usize| {
+    let mut emit = |text: &str, index: usize| {
         out.push_str(text);
-        origin.resize(out.len(), at);
+        origin.resize(out.len(), index);
     };
     let mut buffer = [0; 4];
     // Where the current character class began, if there is one.
-    let mut class: Option<usize> = None;
+    let mut class_start: Option<usize> = None;
     let mut i = 0;
     while i < chars.len() {
         let (c, next) = (chars[i], chars.get(i + 1).copied());
         match (c, next) {
-            ('\\', Some('Q')) if class.is_none() => {
+            ('\\', Some('Q')) if class_start.is_none() => {
                 i += 2;
                 while i < chars.len() && !(chars[i] == '\\' && chars.get(i + 1) == Some(&'E')) {
                     if chars[i].is_ascii_punctuation() {
                         emit("\\", i);
                     }
-                    emit(literal(chars[i]).encode_utf8(&mut buffer), i);
+                    emit(escapable_stand_in(chars[i]).encode_utf8(&mut buffer), i);
                     i += 1;
                 }
                 i += 2;
                 continue;
             }
             // Go ignores a `\E` without a `\Q`.
-            ('\\', Some('E')) if class.is_none() => {
+            ('\\', Some('E')) if class_start.is_none() => {
                 i += 2;
                 continue;
             }
             // In Go, every escaped punctuation character stands for itself.
             ('\\', Some(mark)) => {
                 emit("\\", i);
-                let mark = if mark.is_ascii_punctuation() { literal(mark) } else { mark };
+                let mark =
+                    if mark.is_ascii_punctuation() { escapable_stand_in(mark) } else { mark };
                 emit(mark.encode_utf8(&mut buffer), i + 1);
                 i += 2;
                 // This brace belongs to a class name or code point, and must not be escaped.
@@ -217,9 +219,9 @@ fn rewrite(pattern: &str) -> (String, Vec<usize>) {
                 }
                 continue;
             }
-            ('[', _) if class.is_none() => {
+            ('[', _) if class_start.is_none() => {
                 emit("[", i);
-                class = Some(i);
+                class_start = Some(i);
                 i += 1;
                 if chars.get(i) == Some(&'^') {
                     emit("^", i);
@@ -238,8 +240,8 @@ fn rewrite(pattern: &str) -> (String, Vec<usize>) {
                     .find(|e| !chars[*e].is_ascii_alphabetic() && chars[*e] != '^');
                 match end {
                     Some(end) if chars[end] == ':' && chars.get(end + 1) == Some(&']') => {
-                        for (at, c) in chars.iter().enumerate().take(end + 2).skip(i) {
-                            emit(c.encode_utf8(&mut buffer), at);
+                        for (index, c) in chars.iter().enumerate().take(end + 2).skip(i) {
+                            emit(c.encode_utf8(&mut buffer), index);
                         }
                         i = end + 2;
                         continue;
@@ -248,17 +250,17 @@ fn rewrite(pattern: &str) -> (String, Vec<usize>) {
                 }
             }
             ('[', _) => emit("\\[", i),
-            (']', _) if class.is_some() => {
+            (']', _) if class_start.is_some() => {
                 emit("]", i);
-                class = None;
+                class_start = None;
             }
             // Go has no set operations.
-            ('&' | '~', _) if class.is_some() => {
+            ('&' | '~', _) if class_start.is_some() => {
                 emit("\\", i);
                 emit(c.encode_utf8(&mut buffer), i);
             }
             // A brace that does not begin a repeat count stands for itself.
-            ('{', _) if class.is_none() && !is_count(&chars[i..]) => emit("\\{", i),
+            ('{', _) if class_start.is_none() && !is_repeat_count(&chars[i..]) => emit("\\{", i),
             _ => emit(c.encode_utf8(&mut buffer), i),
         }
         i += 1;
@@ -269,7 +271,7 @@ fn rewrite(pattern: &str) -> (String, Vec<usize>) {
 }
 
 /// Replaces punctuation that has a special meaning for Rust's parser after a backslash, such as `\<`.
-fn literal(c: char) -> char {
+fn escapable_stand_in(c: char) -> char {
     match c {
         '<' | '>' | '_' => '!',
         c => c,
@@ -277,14 +279,14 @@ fn literal(c: char) -> char {
 }
 
 /// Whether the text begins with `{n}`, `{n,}` or `{n,m}`.
-fn is_count(chars: &[char]) -> bool {
+fn is_repeat_count(chars: &[char]) -> bool {
     let Some(end) = chars.iter().position(|c| *c == '}') else {
         return false;
     };
     let text: String = chars[1..end].iter().collect();
-    let (least, most) = text.split_once(',').unwrap_or((&text, ""));
+    let (min, max) = text.split_once(',').unwrap_or((&text, ""));
     let digits = |s: &str| s.bytes().all(|b| b.is_ascii_digit());
-    !least.is_empty() && digits(least) && digits(most)
+    !min.is_empty() && digits(min) && digits(max)
 }
 
 #[cfg(test)]
@@ -317,13 +319,13 @@ mod tests {
 
     #[test]
     fn a_tag_without_backslashes_is_found() {
-        for (pattern, at, tag) in [
+        for (pattern, index, tag) in [
             ("[Conformance]", 0, "[Conformance]"),
             (r"\[sig-node\].*[NodeConformance]", 14, "[NodeConformance]"),
             ("[sig-network] DNS", 0, "[sig-network]"),
             (r"\Q[Slow]\E|[Feature:Volumes]", 11, "[Feature:Volumes]"),
         ] {
-            assert_eq!(unescaped_tag(pattern), Some((at, tag.to_owned())), "{pattern}");
+            assert_eq!(find_unescaped_tag(pattern), Some((index, tag.to_owned())), "{pattern}");
         }
         for good in [
             r"\[Conformance\]",
@@ -336,7 +338,7 @@ mod tests {
             "[",
             "[ÄÖÜ]",
         ] {
-            assert_eq!(unescaped_tag(good), None, "{good}");
+            assert_eq!(find_unescaped_tag(good), None, "{good}");
         }
     }
 
@@ -361,7 +363,7 @@ mod tests {
         ] {
             let error = check(pattern).expect_err(pattern);
             assert!(error.message.contains(part), "{pattern}: {error:?}");
-            assert_eq!(error.from, from, "{pattern}: {error:?}");
+            assert_eq!(error.start, from, "{pattern}: {error:?}");
         }
     }
 

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::FORMAT;
+use crate::RUN_FILE_FORMAT;
 
 /// The JSON schema (draft 2020-12) of run files, for editors and for programs that write run
 /// files. It checks less than [`crate::parse`]: not references, regular expressions, or the bounds of
@@ -10,7 +10,7 @@ use crate::FORMAT;
 #[must_use]
 pub fn schema() -> Value {
     let id = "urn:multibeam:schema:v1:run";
-    multibeam_document::schema(&FORMAT, id, "Multibeam run file")
+    multibeam_document::schema(&RUN_FILE_FORMAT, id, "Multibeam run file")
 }
 
 /// [`schema`] as the text of a file.
@@ -26,29 +26,30 @@ mod tests {
 
     use crate::settings::RUN;
 
-    fn rules(object: &'static Object, found: &mut Vec<&'static KeyRule>) {
-        let extra = object.extra.iter().inspect(|extra| found.push(&extra.keys));
-        let own: Vec<&Ty> = extra.map(|extra| &extra.value).collect();
-        for mut ty in object.fields.iter().map(|field| &field.ty).chain(own) {
+    fn collect_key_rules(object: &'static Object, key_rules: &mut Vec<&'static KeyRule>) {
+        let extra = object.extra.iter().inspect(|extra| key_rules.push(&extra.keys));
+        let extra_types: Vec<&Ty> = extra.map(|extra| &extra.value).collect();
+        for mut ty in object.fields.iter().map(|field| &field.ty).chain(extra_types) {
             while let Ty::List { item, .. } = ty {
                 ty = item;
             }
             if let Ty::Object(inner) = ty {
-                rules(inner, found);
+                collect_key_rules(inner, key_rules);
             }
         }
     }
 
     #[test]
     fn patterns_of_keys_accept_the_same_as_their_checks() {
-        let mut found = Vec::new();
-        rules(&RUN, &mut found);
-        let kinds: std::collections::BTreeSet<&str> = found.iter().map(|rule| rule.what).collect();
+        let mut key_rules = Vec::new();
+        collect_key_rules(&RUN, &mut key_rules);
+        let kinds: std::collections::BTreeSet<&str> =
+            key_rules.iter().map(|rule| rule.what).collect();
         assert_eq!(kinds.len(), 3, "{kinds:?}");
         let long = ["x".repeat(63), "x".repeat(64), "X".repeat(128), "X".repeat(129)];
         let words =
             ["", "a", "A1", "1a", "_a", "-a", "a-b", "a_b", "a.b", "a/b", "a b", "é", "a\n"];
-        for rule in found {
+        for rule in key_rules {
             let schema = json!({ "pattern": rule.pattern });
             let validator = jsonschema::validator_for(&schema).unwrap();
             for word in words.into_iter().chain(long.iter().map(String::as_str)) {

@@ -25,7 +25,7 @@ use multibeam_document::render::quote;
 use multibeam_document::table::{Extra, KeyRule, Ty};
 use multibeam_document::yaml::{Node, Spanned};
 
-use crate::template::{Scope, Template};
+use crate::template::{ReferenceScope, Template};
 
 pub(crate) static TEXT: Ty = Ty::Text;
 pub(crate) static SCALAR: Ty = Ty::Scalar;
@@ -36,32 +36,41 @@ pub(crate) static LABELS: Extra = Extra {
         what: "a label",
         pattern: "^[A-Za-z0-9][A-Za-z0-9._/-]{0,62}$",
         rule: "up to 63 letters, digits, and . _ / -, starting with a letter or digit",
-        allows: crate::name::is_label,
+        allows: crate::name::is_label_key,
     },
     value: Ty::Scalar,
 };
 
 /// A string that can have references.
-pub(crate) fn text(node: &Node, key: &str, scope: Scope, sink: &mut Sink<'_>) -> Option<Template> {
+pub(crate) fn read_template(
+    node: &Node,
+    key: &str,
+    scope: ReferenceScope,
+    sink: &mut Sink<'_>,
+) -> Option<Template> {
     let value = node.get(key)?;
     value.string()?;
     Template::read(value, scope, sink)
 }
 
 /// A list of strings that can have references. Items that are not strings have been reported already.
-pub(crate) fn texts(node: &Node, key: &str, sink: &mut Sink<'_>) -> Option<Spanned<Vec<Template>>> {
+pub(crate) fn read_template_list(
+    node: &Node,
+    key: &str,
+    sink: &mut Sink<'_>,
+) -> Option<Spanned<Vec<Template>>> {
     let list = node.get(key)?;
     let value = list
         .items()
         .iter()
         .filter(|item| item.string().is_some())
-        .filter_map(|item| Template::read(item, Scope::Target, sink))
+        .filter_map(|item| Template::read(item, ReferenceScope::Target, sink))
         .collect();
     Some(Spanned { value, span: list.span })
 }
 
 /// Keys that users choose themselves, with scalars as values.
-pub(crate) fn pairs(
+pub(crate) fn read_template_map(
     node: &Node,
     key: &str,
     sink: &mut Sink<'_>,
@@ -70,47 +79,47 @@ pub(crate) fn pairs(
     entries
         .iter()
         .filter_map(|entry| {
-            warn_number(&entry.value, sink);
-            let value = Template::read(&entry.value, Scope::Target, sink)?;
+            warn_if_number_needs_quotes(&entry.value, sink);
+            let value = Template::read(&entry.value, ReferenceScope::Target, sink)?;
             Some((entry.key.clone(), value))
         })
         .collect()
 }
 
 /// A whole number that passed the type check.
-pub(crate) fn number(node: &Node, key: &str) -> Option<u32> {
+pub(crate) fn read_u32(node: &Node, key: &str) -> Option<u32> {
     u32::try_from(node.get(key)?.integer()?).ok()
 }
 
 /// The `match` of a rule: a part of a spec's text, or a label. `None` if it is not a string. An empty one is
-/// a mistake, because it matches every spec; `instead` is the key to use for that.
-pub(crate) fn tag<'a>(
+/// a mistake, because it matches every spec; `catch_all_key` is the key to use for that.
+pub(crate) fn read_rule_match<'a>(
     rule: &'a Node,
-    instead: &str,
+    catch_all_key: &str,
     sink: &mut Sink<'_>,
 ) -> Option<(&'a Node, &'a str)> {
     let node = rule.get("match")?;
-    let word = node.string()?;
-    if word.trim().is_empty() {
-        let hint = format!("an empty string matches every spec; use {instead} for that");
+    let pattern = node.string()?;
+    if pattern.trim().is_empty() {
+        let hint = format!("an empty string matches every spec; use {catch_all_key} for that");
         sink.error(Code::BadValue, node.span, "match is empty", Some(hint));
     }
-    Some((node, word))
+    Some((node, pattern))
 }
 
 /// A value with a unit that passed the type check.
-pub(crate) fn unit<T: FromStr>(node: &Node, key: &str) -> Option<T> {
+pub(crate) fn read_duration_or_size<T: FromStr>(node: &Node, key: &str) -> Option<T> {
     node.get(key)?.string()?.parse().ok()
 }
 
 /// Warns about a number whose text matters: `1.30` without quotes stays 1.30 here, but other YAML readers
 /// make it 1.3.
-pub(crate) fn warn_number(node: &Node, sink: &mut Sink<'_>) {
+pub(crate) fn warn_if_number_needs_quotes(node: &Node, sink: &mut Sink<'_>) {
     let Some(text) = node.plain().filter(|_| node.describe() == "a number") else {
         return;
     };
-    let same = text.parse::<f64>().is_ok_and(|n| n.to_string() == text);
-    if !same {
+    let round_trips = text.parse::<f64>().is_ok_and(|n| n.to_string() == text);
+    if !round_trips {
         let message = format!(
             "{} is a number for other YAML readers, and may lose its exact text",
             quote(text)

@@ -7,11 +7,11 @@ use multibeam_document::render::quote;
 use multibeam_document::yaml::{Node, Pos, Span, Spanned};
 
 /// One row of a matrix: the value of each axis.
-pub(crate) type Row = BTreeMap<String, String>;
+pub(crate) type MatrixRow = BTreeMap<String, String>;
 
 /// The part of the file that a string belongs to, which decides which references it can have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Scope {
+pub(crate) enum ReferenceScope {
     /// Outside of targets: none.
     Run,
     /// In a target, or in a section that all targets share: the matrix.
@@ -40,25 +40,29 @@ enum Part {
 impl Template {
     /// Reads a scalar. Returns `None` if it is not a scalar (which the type check reports), or if a
     /// reference in it cannot be used (which is reported here).
-    pub(crate) fn read(node: &Node, scope: Scope, sink: &mut Sink<'_>) -> Option<Template> {
+    pub(crate) fn read(
+        node: &Node,
+        scope: ReferenceScope,
+        sink: &mut Sink<'_>,
+    ) -> Option<Template> {
         let text = node.scalar()?;
-        let plain = !text.contains("${");
-        let verbatim = node.verbatim().filter(|_| plain);
+        let has_no_references = !text.contains("${");
+        let verbatim = node.verbatim().filter(|_| has_no_references);
         let mut template = Template { span: node.span, verbatim, parts: Vec::new() };
         let mut literal = String::new();
-        let mut good = true;
+        let mut is_valid = true;
         let mut rest = text;
-        while let Some(at) = rest.find("${") {
+        while let Some(offset) = rest.find("${") {
             // `$${` stands for a literal `${`.
-            if let Some(before) = rest[..at].strip_suffix('$') {
+            if let Some(before) = rest[..offset].strip_suffix('$') {
                 literal.push_str(before);
                 literal.push_str("${");
-                rest = &rest[at + 2..];
+                rest = &rest[offset + 2..];
                 continue;
             }
-            literal.push_str(&rest[..at]);
-            let from = text[..text.len() - rest.len() + at].chars().count();
-            let Some(length) = rest[at..].find('}') else {
+            literal.push_str(&rest[..offset]);
+            let from = text[..text.len() - rest.len() + offset].chars().count();
+            let Some(length) = rest[offset..].find('}') else {
                 let hint = "write $${ for a literal ${".to_owned();
                 sink.error(
                     Code::BadReference,
@@ -68,10 +72,10 @@ impl Template {
                 );
                 return None;
             };
-            let whole = &rest[at..=at + length];
-            let span = node.within(from, whole.chars().count());
-            let name = whole[2..whole.len() - 1].trim();
-            match reference(name, span, scope) {
+            let reference_text = &rest[offset..=offset + length];
+            let span = node.within(from, reference_text.chars().count());
+            let name = reference_text[2..reference_text.len() - 1].trim();
+            match parse_reference(name, span, scope) {
                 Ok(part) => {
                     if !literal.is_empty() {
                         template.parts.push(Part::Text(std::mem::take(&mut literal)));
@@ -79,22 +83,22 @@ impl Template {
                     template.parts.push(part);
                 }
                 Err(hint) => {
-                    let message = format!("{} cannot be used here", quote(whole));
+                    let message = format!("{} cannot be used here", quote(reference_text));
                     sink.error(Code::BadReference, span, message, Some(hint.to_owned()));
-                    good = false;
+                    is_valid = false;
                 }
             }
-            rest = &rest[at + length + 1..];
+            rest = &rest[offset + length + 1..];
         }
         literal.push_str(rest);
         if !literal.is_empty() {
             template.parts.push(Part::Text(literal));
         }
-        good.then_some(template)
+        is_valid.then_some(template)
     }
 
     /// The position of a part of the string; that of the whole scalar if the exact one is not known.
-    pub(crate) fn within(&self, from: usize, length: usize) -> Span {
+    pub(crate) fn subspan(&self, from: usize, length: usize) -> Span {
         let Some(Span { start: Pos { line, column }, .. }) = self.verbatim else {
             return self.span;
         };
@@ -120,25 +124,25 @@ impl Template {
     }
 
     /// How many bytes [`Self::expand`] returns at most.
-    pub(crate) fn expanded_len(&self, row: &Row) -> usize {
-        let of = |part: &Part| match part {
+    pub(crate) fn expanded_len(&self, row: &MatrixRow) -> usize {
+        let part_length = |part: &Part| match part {
             Part::Text(text) => text.len(),
             Part::Axis(name) => row.get(&name.value).map_or(0, String::len),
             // The digits of the largest number.
             Part::ClusterIndex => 10,
         };
-        self.parts.iter().map(of).sum()
+        self.parts.iter().map(part_length).sum()
     }
 
     /// The string for one row of the matrix and one index of the cluster. An axis that the row does not
     /// have gives an empty text; it has been reported before.
-    pub(crate) fn expand(&self, row: &Row, index: u32) -> String {
+    pub(crate) fn expand(&self, row: &MatrixRow, cluster_index: u32) -> String {
         let mut out = String::new();
         for part in &self.parts {
             match part {
                 Part::Text(text) => out.push_str(text),
                 Part::Axis(name) => out.push_str(row.get(&name.value).map_or("", String::as_str)),
-                Part::ClusterIndex => out.push_str(&index.to_string()),
+                Part::ClusterIndex => out.push_str(&cluster_index.to_string()),
             }
         }
         out
@@ -146,18 +150,18 @@ impl Template {
 }
 
 /// Reads the name between `${` and `}`. The error is the hint of the diagnostic.
-fn reference(name: &str, span: Span, scope: Scope) -> Result<Part, &'static str> {
+fn parse_reference(name: &str, span: Span, scope: ReferenceScope) -> Result<Part, &'static str> {
     if let Some(axis) = name.strip_prefix("matrix.").filter(|axis| !axis.is_empty()) {
         return match scope {
-            Scope::Run => Err("matrix values can only be used in targets"),
-            Scope::Target | Scope::Cluster => {
+            ReferenceScope::Run => Err("matrix values can only be used in targets"),
+            ReferenceScope::Target | ReferenceScope::Cluster => {
                 Ok(Part::Axis(Spanned { value: axis.to_owned(), span }))
             }
         };
     }
     if name == "cluster.index" {
         return match scope {
-            Scope::Cluster => Ok(Part::ClusterIndex),
+            ReferenceScope::Cluster => Ok(Part::ClusterIndex),
             _ => Err("${cluster.index} can only be used in an entry of clusters"),
         };
     }
@@ -169,19 +173,21 @@ fn reference(name: &str, span: Span, scope: Scope) -> Result<Part, &'static str>
 mod tests {
     use super::*;
 
-    fn read(text: &str, scope: Scope) -> (Option<Template>, Vec<(usize, usize, String)>) {
+    fn read(text: &str, scope: ReferenceScope) -> (Option<Template>, Vec<(usize, usize, String)>) {
         let yaml = format!("'{text}'");
         let mut sink = Sink::new("t", &yaml);
-        let node = multibeam_document::yaml::load(&crate::FORMAT, &yaml, &mut sink).unwrap();
+        let node =
+            multibeam_document::yaml::load(&crate::RUN_FILE_FORMAT, &yaml, &mut sink).unwrap();
         let template = Template::read(&node, scope, &mut sink);
         let items = sink.finish().items;
         (template, items.into_iter().map(|d| (d.column, d.length, d.message)).collect())
     }
 
     fn expand(text: &str) -> String {
-        let row = Row::from([("a".into(), "1.30".into()), ("kube-proxy".into(), "ipvs".into())]);
-        let (template, found) = read(text, Scope::Cluster);
-        assert_eq!(found, []);
+        let row =
+            MatrixRow::from([("a".into(), "1.30".into()), ("kube-proxy".into(), "ipvs".into())]);
+        let (template, errors) = read(text, ReferenceScope::Cluster);
+        assert_eq!(errors, []);
         template.unwrap().expand(&row, 7)
     }
 
@@ -195,12 +201,12 @@ mod tests {
 
     #[test]
     fn mistakes_point_at_the_reference() {
-        let (template, found) = read("ä-${HOME}-${matrix.a", Scope::Target);
+        let (template, found) = read("ä-${HOME}-${matrix.a", ReferenceScope::Target);
         assert!(template.is_none());
         assert_eq!(found[0], (4, 7, "\"${HOME}\" cannot be used here".into()));
         assert_eq!(found[1].0, 12);
-        assert_eq!(read("${cluster.index}", Scope::Target).1.len(), 1);
-        assert_eq!(read("${matrix.a}", Scope::Run).1.len(), 1);
-        assert_eq!(read("${matrix.}", Scope::Target).1.len(), 1);
+        assert_eq!(read("${cluster.index}", ReferenceScope::Target).1.len(), 1);
+        assert_eq!(read("${matrix.a}", ReferenceScope::Run).1.len(), 1);
+        assert_eq!(read("${matrix.}", ReferenceScope::Target).1.len(), 1);
     }
 }

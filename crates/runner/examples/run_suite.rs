@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use multibeam_runner::model::event::What;
+use multibeam_runner::model::event::EventKind;
 use multibeam_runner::{Error, Event, Run};
 
 fn main() -> Result<ExitCode, Box<dyn std::error::Error>> {
@@ -18,7 +18,7 @@ async fn run(file: String) -> Result<ExitCode, Error> {
     let mut run = Run::from_file(file).start();
     while let Some(event) = run.next_event().await {
         if let Event::Run(event) = event
-            && let What::SpecDone { spec, state, .. } = event.what
+            && let EventKind::SpecDone { spec, state, .. } = event.what
         {
             println!("{state} {spec}");
         }

@@ -75,11 +75,14 @@ pub use multibeam_runfile::Mode;
 pub use notice::{Notice, Notices};
 pub use report_dir::ReportDir;
 pub use run::{
-    Control, Detached, Event, Handle, InCluster, Outcome, Resolved, Run, run_as_guard, watch,
+    Control, DetachedRun, Event, Handle, InCluster, Outcome, ResolvedRun, Run, run_as_guard, watch,
 };
 #[doc(hidden)]
 pub use run::{
-    DRY_RUN_FLAGS, WorkerSetup, await_tries, confirm_ended_runs, dry_runs, look_at_environment,
+    DRY_RUN_FLAGS, WorkerSetup, await_retries, dry_runs_dir, inspect_environment,
+    retry_failures_of_ended_runs,
 };
-pub use run_file::clusters::Clusters;
+pub use run_file::clusters::ClusterSelection;
 pub use suites::selection::Selection;
+
+pub use crate::compat::root_names::*;

@@ -8,7 +8,6 @@ pub(crate) mod disk;
 pub(crate) mod embedded;
 pub(crate) mod inputs;
 pub(crate) mod limits;
-pub(crate) mod own_workers;
 mod pods;
 pub mod roles;
 pub(crate) mod secrets;
@@ -16,3 +15,4 @@ pub mod served;
 pub mod server;
 #[doc(hidden)]
 pub mod site;
+pub(crate) mod workers;

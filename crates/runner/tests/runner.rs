@@ -8,7 +8,7 @@ use std::process::{Command, ExitCode};
 
 use libtest_mimic::{Arguments, Trial};
 use multibeam_fixtures::{WAIT_TIMEOUT, suites};
-use multibeam_runner::model::event::What;
+use multibeam_runner::model::event::EventKind;
 use multibeam_runner::model::outcome::Verdict;
 use multibeam_runner::{ErrorKind, Event, Handle, Location, Outcome, Run};
 use serde_json::json;
@@ -105,7 +105,7 @@ fn open_gate(folder: &Path, phase: &str) {
 async fn next_finished_spec(run: &mut Handle<Outcome>) -> Option<String> {
     loop {
         if let Event::Run(event) = run.next_event().await?
-            && let What::SpecDone { spec, selected: true, .. } = event.what
+            && let EventKind::SpecDone { spec, selected: true, .. } = event.what
         {
             return Some(spec);
         }

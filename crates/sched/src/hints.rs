@@ -22,7 +22,7 @@ impl Hints {
     }
 
     /// How long an ordinary group takes that is as much work as this one.
-    pub(crate) fn work(&self, plan: &GroupPlan) -> Duration {
+    pub(crate) fn weighted_time(&self, plan: &GroupPlan) -> Duration {
         let seconds = plan.expected.as_secs_f64() * self.weight(plan.id);
         Duration::try_from_secs_f64(seconds).unwrap_or_default()
     }

@@ -49,6 +49,7 @@
 //! | A new coordinator adopts what still runs. | `steps::takeover` |
 //! | In large runs, routine news does not lead to a full pass. | `steps::passes` |
 
+mod compat;
 mod hints;
 mod messages;
 mod policy;
@@ -62,7 +63,7 @@ use std::time::Duration;
 
 use multibeam_model::load::Load;
 use multibeam_model::record::{AttemptRecord, RunRecord};
-use multibeam_model::remark::Finding;
+use multibeam_model::remark::ClusterFinding;
 use multibeam_model::run::Limits;
 use multibeam_model::{
     AttemptId, ClusterId, GroupId, Moment, ProcessId, SpecIndex, TargetId, WorkerId,
@@ -70,18 +71,20 @@ use multibeam_model::{
 
 pub use hints::Hints;
 #[doc(hidden)]
-pub use messages::Notice;
+pub use messages::SchedulerNotice;
 pub use messages::{Input, Order, Output};
-use policy::availability::table::Table;
+use policy::availability::table::AvailabilityTable;
 pub use policy::limit::Bounds;
 pub use state::pace::Paces;
 #[doc(hidden)]
 pub use state::pool::VISITS;
 pub use state::recovered::{
-    Recovered, RecoveredGroup, RecoveredSession, RecoveredTarget, Takeover,
+    RecoveredGroup, RecoveredRun, RecoveredSession, RecoveredTarget, Takeover,
 };
 use state::tallies::Tallies;
 pub use view::ProcessView;
+
+pub use crate::compat::root_names::*;
 
 /// What does not change during a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -118,16 +121,17 @@ pub struct Scheduler {
 impl Scheduler {
     /// The scheduler of a new run, or of one that an earlier coordinator has left behind.
     #[must_use]
-    pub fn new(shape: RunShape, recovered: Option<Recovered>) -> Self {
+    pub fn new(shape: RunShape, recovered: Option<RecoveredRun>) -> Self {
         Self { run: state::run::Run::new(shape, recovered.unwrap_or_default()) }
     }
 
     /// Gives a target's parallel groups their turns: a group does not begin while one with a lower number waits
     /// and could begin instead. Groups that are not listed have 0. This has no effect after
     /// [`Input::TargetPrepared`].
-    pub fn set_turns(&mut self, target: TargetId, turns: BTreeMap<GroupId, u32>) {
-        if let Some(target) = self.run.unprepared(target) {
-            target.pool.turns = turns;
+    #[doc(hidden)]
+    pub fn set_priorities(&mut self, target: TargetId, priorities: BTreeMap<GroupId, u32>) {
+        if let Some(target) = self.run.unprepared_target_mut(target) {
+            target.pool.priorities = priorities;
         }
     }
 
@@ -135,44 +139,50 @@ impl Scheduler {
     /// equal guesses (`state::pool`). This has no effect after [`Input::TargetPrepared`].
     #[doc(hidden)]
     pub fn set_containers(&mut self, target: TargetId, containers: BTreeMap<GroupId, u32>) {
-        if let Some(target) = self.run.unprepared(target) {
+        if let Some(target) = self.run.unprepared_target_mut(target) {
             target.pool.set_containers(containers);
         }
     }
 
     /// Reads from the record of a recovered run where suites have not come to their end.
     #[doc(hidden)]
-    pub fn recall_unfinished(&mut self, record: &RunRecord) {
+    pub fn restore_unfinished_suites(&mut self, record: &RunRecord) {
         for (id, target) in &mut self.run.targets {
-            target.unfinished = state::unfinished::Unfinished::from_record(record, *id);
+            target.unfinished_suites =
+                state::unfinished::UnfinishedSuites::from_record(record, *id);
         }
     }
 
     /// Offers skipped groups to the other clusters of a target and watches their health, if it has several. Call it before
-    /// [`Input::TargetPrepared`]. Then call [`Scheduler::note_skip`] and [`Scheduler::note_record`], and take the notices.
+    /// [`Input::TargetPrepared`]. Then call [`Scheduler::note_skip`] and [`Scheduler::note_attempt_record`], and take the notices.
     #[doc(hidden)]
-    pub fn watch(
+    pub fn track_clusters(
         &mut self,
         id: TargetId,
         known_failures: BTreeSet<SpecIndex>,
-        past: Option<&RunRecord>,
+        record: Option<&RunRecord>,
     ) {
-        if let Some(target) = self.run.unprepared(id).filter(|target| target.clusters.len() > 1) {
-            target.tallies = Some(Tallies::new(id, known_failures, past));
-            target.table = Table::new(&target.clusters);
+        if let Some(target) =
+            self.run.unprepared_target_mut(id).filter(|target| target.clusters.len() > 1)
+        {
+            target.tallies = Some(Tallies::new(id, known_failures, record));
+            target.availability = AvailabilityTable::new(&target.clusters);
         }
     }
 
     /// Says that a spec has skipped itself. Returns whether another cluster may still run it.
     #[doc(hidden)]
     pub fn note_skip(&mut self, attempt: AttemptId, spec: SpecIndex) -> bool {
-        self.run.tallies(attempt.target).map(|tallies| tallies.note_skip(attempt, spec)).is_some()
+        self.run
+            .tallies_mut(attempt.target)
+            .map(|tallies| tallies.note_skip(attempt, spec))
+            .is_some()
     }
 
     /// Gives the reports of an attempt, before its [`Input::LossVoided`].
     #[doc(hidden)]
-    pub fn note_record(&mut self, attempt: AttemptId, record: &AttemptRecord) {
-        if let Some(tallies) = self.run.tallies(attempt.target) {
+    pub fn note_attempt_record(&mut self, attempt: AttemptId, record: &AttemptRecord) {
+        if let Some(tallies) = self.run.tallies_mut(attempt.target) {
             tallies.note_record(attempt, record);
         }
     }
@@ -187,23 +197,25 @@ impl Scheduler {
     /// Whether the group of an attempt has a result with skips.
     #[doc(hidden)]
     #[must_use]
-    pub fn is_offer(&self, attempt: AttemptId) -> bool {
+    pub fn is_skip_retry(&self, attempt: AttemptId) -> bool {
         self.run.group(attempt.target, attempt.group).is_some_and(|group| group.offer.is_some())
     }
 
     /// Whether the failed suite nodes of a process do not count, because we interrupted it or started it once more.
     #[doc(hidden)]
     #[must_use]
-    pub fn excuses(&self, process: ProcessId) -> bool {
-        self.run.excuses(process)
+    pub fn ignores_node_failures(&self, process: ProcessId) -> bool {
+        self.run.ignores_node_failures(process)
     }
 
     /// What was found out since the last call.
     #[doc(hidden)]
-    pub fn take_notices(&mut self) -> Vec<Notice> {
+    pub fn take_notices(&mut self) -> Vec<SchedulerNotice> {
         for (&target, state) in &mut self.run.targets {
             let ended = state.ended_offers.drain(..);
-            self.run.notices.extend(ended.map(|group| Notice::OfferEnded { target, group }));
+            self.run
+                .notices
+                .extend(ended.map(|group| SchedulerNotice::SkipRetriesEnded { target, group }));
         }
         std::mem::take(&mut self.run.notices)
     }
@@ -211,21 +223,21 @@ impl Scheduler {
     /// Whether a worker shuts down. It then obeys only orders about its teardown.
     #[doc(hidden)]
     #[must_use]
-    pub fn is_leaving(&self, worker: &WorkerId) -> bool {
-        self.run.workers.get(worker).is_some_and(|worker| worker.is_leaving)
+    pub fn is_worker_shutting_down(&self, worker: &WorkerId) -> bool {
+        self.run.workers.get(worker).is_some_and(|worker| worker.is_shutting_down)
     }
 
     /// Says that a worker cannot prepare a target, so that skipped groups do not wait for that.
     #[doc(hidden)]
-    pub fn note_refusal(&mut self, target: TargetId, worker: &WorkerId) {
+    pub fn note_worker_refusal(&mut self, target: TargetId, worker: &WorkerId) {
         if let Some(worker) = self.run.workers.get_mut(worker) {
-            worker.refused.insert(target);
+            worker.refused_targets.insert(target);
         }
     }
 
     /// Takes what a worker of a target has found out about its cluster. The next input acts on it.
     #[doc(hidden)]
-    pub fn note_finding(&mut self, target: TargetId, cluster: ClusterId, finding: Finding) {
+    pub fn note_finding(&mut self, target: TargetId, cluster: ClusterId, finding: ClusterFinding) {
         self.run.note_finding(target, cluster, finding);
     }
 
@@ -240,13 +252,13 @@ impl Scheduler {
     #[must_use]
     pub fn is_cleaning(&self, cluster: ClusterId) -> bool {
         let mut jobs =
-            self.run.clusters.get(&cluster).into_iter().flat_map(|c| c.cleaning.values());
-        !self.run.over && jobs.any(|job| job.by.is_some())
+            self.run.clusters.get(&cluster).into_iter().flat_map(|c| c.cleanups.values());
+        !self.run.is_over && jobs.any(|job| job.assignee.is_some())
     }
 
     /// Says more about the groups of a target. This has no effect after [`Input::TargetPrepared`].
     pub fn set_hints(&mut self, target: TargetId, hints: Hints) {
-        if let Some(target) = self.run.unprepared(target) {
+        if let Some(target) = self.run.unprepared_target_mut(target) {
             target.hints = hints;
         }
     }
@@ -254,7 +266,7 @@ impl Scheduler {
     /// Takes a reading of a worker with `processes: auto`, and appends what is to be done. It replaces the worker's
     /// slots, and from now on its cluster gets as many groups as it can handle.
     pub fn observe(&mut self, now: Moment, worker: WorkerId, load: Load, out: &mut Vec<Output>) {
-        self.run.observe(now, worker, load, out);
+        self.run.handle_load_sample(now, worker, load, out);
     }
 
     /// Says how many slots a cluster has once all its workers have joined. Suites are told of this many
@@ -279,7 +291,7 @@ impl Scheduler {
     /// Whether [`Output::RunEnded`] was given.
     #[must_use]
     pub fn is_over(&self) -> bool {
-        self.run.over
+        self.run.is_over
     }
 
     /// Whether a disruptive group runs on a cluster, so that its API server may be away.
@@ -296,8 +308,8 @@ impl Scheduler {
 
     /// Defers full passes until after this much routine news of processes, or this much time, or more if there are
     /// many processes. For simulations.
-    pub fn defer_full_passes(&mut self, news: usize, delay: Duration) {
-        self.run.passes.least = (news, delay);
+    pub fn defer_full_passes(&mut self, events: usize, delay: Duration) {
+        self.run.passes.min_deferral = (events, delay);
     }
 
     /// Whether a full pass is deferred until [`Scheduler::next_deadline`] or later news.

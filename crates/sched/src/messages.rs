@@ -1,9 +1,9 @@
 //! What goes into the scheduler and what comes out of it.
 
 use multibeam_model::command::{Decision, Refusal};
-use multibeam_model::event::What;
+use multibeam_model::event::EventKind;
 use multibeam_model::inventory::ListedProcess;
-use multibeam_model::link::{ProcessNews, ProcessOrder, SessionFact};
+use multibeam_model::link::{ProcessEvent, ProcessOrder, SessionFact};
 use multibeam_model::outcome::Verdict;
 use multibeam_model::plan::TargetPlan;
 use multibeam_model::{
@@ -82,7 +82,7 @@ pub enum Input {
         /// The process.
         process: ProcessId,
         /// What happened.
-        news: ProcessNews,
+        news: ProcessEvent,
     },
     /// The ledger refused hand-outs of one [`Output::Commit`]: all of them at once. Nothing of its `then`
     /// was sent; its other decisions took effect. (A refused `Lose` or `Return` is not reported: its attempt
@@ -150,7 +150,7 @@ pub enum Output {
     },
     /// Something to show: `SessionOpened`, `PhaseBegan`, `SessionClosed`, `ProcessEnded`, `ClusterGivenUp`,
     /// `Cancelling`, or `Warning`. The shell makes all other events.
-    Event(What),
+    Event(EventKind),
     /// An attempt was lost. The shell makes the event, because it knows the spec's name.
     AttemptLost {
         /// The attempt.
@@ -191,13 +191,13 @@ pub struct Order {
 /// What the scheduler has found out about the health of clusters. [`Output`] cannot get another variant.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Notice {
+pub enum SchedulerNotice {
     /// A group with skips gets no further attempt.
-    OfferEnded { target: TargetId, group: GroupId },
+    SkipRetriesEnded { target: TargetId, group: GroupId },
     /// The ledger is too old to take another result of a group with skips.
-    OfferRefused,
+    SkipRetryRefused,
     /// A cluster gets only the work that no other can do. The reason is for people.
     SetAside { target: TargetId, cluster: ClusterId, reason: String },
     /// A cluster is no longer set aside.
-    Restored { target: TargetId, cluster: ClusterId },
+    QuarantineLifted { target: TargetId, cluster: ClusterId },
 }

@@ -19,9 +19,9 @@ mod ends;
 mod health;
 mod inputs;
 mod loads;
-mod news;
 mod openings;
 pub(crate) mod passes;
+mod process_events;
 mod sessions;
 mod stops;
 mod suite_nodes;
@@ -31,7 +31,7 @@ mod teardown;
 mod timers;
 
 use multibeam_model::SessionId;
-use multibeam_model::link::StopHow;
+use multibeam_model::link::StopMode;
 use multibeam_model::outcome::Verdict;
 
 use crate::messages::Output;
@@ -40,32 +40,32 @@ use crate::state::run::Run;
 
 impl Run {
     /// A full pass.
-    fn settle(&mut self) {
+    fn full_pass(&mut self) {
         loop {
-            let before = self.out.len();
+            let output_count = self.out.len();
             self.passes.changed = false;
-            self.begin_serial_attempts();
-            self.expire();
-            self.order_clean_ups();
-            self.judge_health();
+            self.start_serial_attempts();
+            self.expire_timers();
+            self.assign_cleanups();
+            self.update_health();
             self.give_up_targets();
-            self.stop_what_is_over();
+            self.stop_obsolete_processes();
             for id in self.session_ids() {
                 self.advance_teardown(id);
-                self.advance(id);
+                self.advance_session(id);
             }
             self.return_to_pool();
             self.open_sessions();
             self.add_processes();
-            self.recall();
+            self.recall_serial_groups();
             self.assign_groups();
             self.end_targets();
-            if self.out.len() == before && !self.passes.changed {
+            if self.out.len() == output_count && !self.passes.changed {
                 break;
             }
         }
-        if !self.over && self.targets.values().all(|target| target.ended.is_some()) {
-            self.over = true;
+        if !self.is_over && self.targets.values().all(|target| target.ended.is_some()) {
+            self.is_over = true;
             let verdicts = self.targets.values().filter_map(|target| target.ended);
             let verdict = verdicts.max().unwrap_or(Verdict::Passed);
             self.out.push(Output::RunEnded { verdict });
@@ -78,19 +78,19 @@ impl Run {
 
     /// Has sessions that left a pool work on it again where they have to.
     fn return_to_pool(&mut self) {
-        for id in self.back_to_pool() {
+        for id in self.sessions_to_return_to_pool() {
             self.passes.changed = true;
             if let Some(session) = self.sessions.get_mut(&id) {
-                session.left_pool = false;
+                session.has_left_pool = false;
             }
         }
     }
 
     /// Recalls serial groups that free clusters should take over.
-    fn recall(&mut self) {
+    fn recall_serial_groups(&mut self) {
         for target in self.targets.keys().copied().collect::<Vec<_>>() {
-            if let Some(process) = self.to_recall(target) {
-                self.stop(process, StopHow::Recall, StopReason::Recalled);
+            if let Some(process) = self.process_to_recall(target) {
+                self.stop_process(process, StopMode::Recall, StopReason::Recalled);
             }
         }
     }

@@ -7,9 +7,9 @@ use multibeam_model::plan::BuiltInLimit;
 use multibeam_model::{AttemptId, ClusterId, Moment, ProcessId, TargetId, WorkerId};
 
 use crate::Scheduler;
-use crate::policy::limit::processors;
+use crate::policy::limit::usable_cpus;
 use crate::state::pace::Paces;
-use crate::state::process::{Process, Running};
+use crate::state::process::{Process, RunningAttempt};
 use crate::state::session::{BeforeSuite, Session};
 
 /// A process that has been started and has not ended.
@@ -50,12 +50,13 @@ impl Scheduler {
     /// have sent their inventories.
     #[must_use]
     pub fn processes(&self, now: Moment) -> Option<Vec<ProcessView>> {
-        let all = || self.run.processes();
-        if self.run.lacks_plans() || all().any(|(_, process)| process.awaits_inventory()) {
+        let all_processes = || self.run.processes();
+        if self.run.lacks_plans() || all_processes().any(|(_, process)| process.awaits_inventory())
+        {
             return None;
         }
         let mut paces = BTreeMap::new();
-        let views = all().map(|(session, process)| {
+        let views = all_processes().map(|(session, process)| {
             let paces =
                 paces.entry(session.target).or_insert_with(|| self.paces(session.target, now));
             Self::view(session, process, paces, now)
@@ -65,13 +66,13 @@ impl Scheduler {
 
     fn view(session: &Session, process: &Process, paces: &Paces, now: Moment) -> ProcessView {
         // Most late specs are only slowed down by others, so their rest is at most a quarter of their
-        // time so far. `Run::remaining` has no such bound, because scheduling must allow for a hang.
-        let left = |run: &Running| {
+        // time so far. `Run::attempt_time_left` has no such bound, because scheduling must allow for a hang.
+        let time_left = |run: &RunningAttempt| {
             let elapsed = now.since(run.since);
-            let expected = paces.of_running(run.expected);
+            let expected = paces.scale_running(run.expected);
             let until_hung = run.limit.map_or(Duration::MAX, |limit| limit.saturating_sub(elapsed));
-            let late = elapsed.saturating_sub(expected).min(elapsed / 4);
-            (expected.saturating_sub(elapsed) + late).min(until_hung)
+            let overrun = elapsed.saturating_sub(expected).min(elapsed / 4);
+            (expected.saturating_sub(elapsed) + overrun).min(until_hung)
         };
         ProcessView {
             process: process.id,
@@ -80,13 +81,13 @@ impl Scheduler {
             cluster: session.cluster,
             since: process.since,
             before_suite_done: session.before_suite == BeforeSuite::Done,
-            asked: process.has_asked(),
+            asked: process.has_requested_group(),
             wants: process.wants_group(),
             queued: process.queued(),
-            running: process.running().first().map(|run| (run.attempt, left(run))),
-            serial: process.is_told_alone().then(|| process.waiting_serial().collect()),
+            running: process.running().first().map(|run| (run.attempt, time_left(run))),
+            serial: process.knows_others_ended().then(|| process.waiting_serial().collect()),
             released: process.is_released(),
-            stopping: process.stopping().is_some(),
+            stopping: process.stop_order().is_some(),
         }
     }
 
@@ -107,13 +108,13 @@ impl Scheduler {
         let Some(state) = self.run.target(target) else { return Paces::default() };
         // Those that end early are the first to end, so those that run count as well: as on time. Of one that is late,
         // it is not known yet whether it hangs.
-        let mut lengths = state.lengths.clone();
+        let mut histograms = state.histograms_by_duration.clone();
         for running in self.run.processes_of(target).flat_map(|(_, process)| process.running()) {
             if now.since(running.since) <= running.expected {
-                lengths.add_group(running.expected, running.expected);
+                histograms.add_group(running.expected, running.expected);
             }
         }
-        lengths.paces()
+        histograms.paces()
     }
 
     /// The expected time and the weight of each parallel group of a target that waits for a process.
@@ -127,12 +128,12 @@ impl Scheduler {
     /// The most expected time that is left of any parallel group of a target, running or waiting.
     #[doc(hidden)]
     #[must_use]
-    pub fn longest_left(&self, target: TargetId, now: Moment) -> Duration {
+    pub fn longest_remaining_group_time(&self, target: TargetId, now: Moment) -> Duration {
         let processes =
-            self.run.processes_of(target).filter(|(_, process)| !process.is_told_alone());
+            self.run.processes_of(target).filter(|(_, process)| !process.knows_others_ended());
         let running = processes.flat_map(|(_, process)| process.running());
         let left = running.map(|group| group.expected.saturating_sub(now.since(group.since)));
-        left.chain(self.run.target(target).map(|state| state.pool.longest()))
+        left.chain(self.run.target(target).map(|state| state.pool.longest_duration()))
             .max()
             .unwrap_or_default()
     }
@@ -143,37 +144,40 @@ impl Scheduler {
     pub fn is_saturated(&self, target: TargetId) -> bool {
         self.run
             .sessions_of(target)
-            .filter(|session| session.serving() > 0)
-            .map(|session| self.run.usage(session))
-            .any(|usage| usage.weight() > 0.0 && !usage.is_light())
+            .filter(|session| session.active_process_count() > 0)
+            .map(|session| self.run.cluster_usage(session))
+            .any(|usage| usage.weight() > 0.0 && !usage.is_lightly_loaded())
     }
 
     /// Whether a cluster, or another one on its host, is overloaded.
     #[doc(hidden)]
     #[must_use]
     pub fn is_overloaded(&self, id: ClusterId) -> bool {
-        let others = self.run.neighbors(id).map(|(_, cluster)| cluster);
-        others.chain(self.run.clusters.get(&id)).any(|of| of.limit.overloaded_since.is_some())
+        let others = self.run.host_neighbors(id).map(|(_, cluster)| cluster);
+        others.chain(self.run.clusters.get(&id)).any(|state| state.limit.overloaded_since.is_some())
     }
 
     /// How many groups of unknown load run on a cluster for each of its processors, and at least 1.
     /// While such groups run, each process that is starting counts as one more.
     #[doc(hidden)]
     #[must_use]
-    pub fn crowding(&self, id: ClusterId) -> f64 {
+    pub fn cpu_contention(&self, id: ClusterId) -> f64 {
         let run = &self.run;
-        let Some(room) = run.clusters.get(&id).and_then(|cluster| cluster.room) else { return 1.0 };
+        let Some(capacity) = run.clusters.get(&id).and_then(|cluster| cluster.capacity) else {
+            return 1.0;
+        };
         let unknown = run
             .processes_on(id)
             .flat_map(Process::running)
             .filter_map(|running| run.group(running.attempt.target, running.attempt.group))
-            .filter(|group| group.plan.has(BuiltInLimit::UnknownLoad))
+            .filter(|group| group.plan.has_limit(BuiltInLimit::UnknownLoad))
             .count();
         if unknown == 0 {
             return 1.0;
         }
-        let starting = run.processes_on(id).filter(|process| !process.has_asked()).count();
-        ((unknown + starting) as f64 / processors(room)).max(1.0)
+        let starting =
+            run.processes_on(id).filter(|process| !process.has_requested_group()).count();
+        ((unknown + starting) as f64 / usable_cpus(capacity)).max(1.0)
     }
 
     /// The targets whose plan has not come.
@@ -189,7 +193,7 @@ impl Scheduler {
 
     /// Assumes that the ledger confirms everything that it has not answered yet, and that all further specs pass.
     pub fn assume_confirmed(&mut self) {
-        self.run.unconfirmed.confirm_all();
+        self.run.unconfirmed_attempts.confirm_all();
         let tallies = self.run.targets.values_mut().flat_map(|target| &mut target.tallies);
         tallies.for_each(|tallies| tallies.assumes_passes = true);
     }

@@ -10,10 +10,10 @@ use multibeam_aggregator::peers::{PeerConfig, Peers};
 use multibeam_aggregator::services::{
     Forward, group_server, ledger_server, reports_server, results_server,
 };
-use multibeam_aggregator::store::{Acquaintances, Identity};
+use multibeam_aggregator::store::{Identity, PeerIdentities};
 use multibeam_aggregator::{
-    Aggregator, Handle, LedgerError, Limits, Looks, Member, Membership, NodeId, Setup, Store,
-    retention,
+    Aggregator, Handle, LedgerError, Limits, Member, Membership, NodeId, Setup, Store,
+    WatchdogSchedule, retention,
 };
 use multibeam_rt::admin::{Latch, Readiness};
 use multibeam_rt::metrics::Metrics;
@@ -21,16 +21,19 @@ use multibeam_rt::metrics::calls::CallMetrics;
 use multibeam_rt::tasks::TaskGroup;
 use multibeam_rt::tls::Security;
 use multibeam_rt::trace::ExtractLayer;
-use multibeam_runner::error::{Error, ErrorKind, OrFailWithSource as _, both};
+use multibeam_runner::error::{Error, ErrorKind, OrFailWithSource as _, combine_results};
 use multibeam_runner::services::server::{host_name, listen, spawn_server};
 use multibeam_runner::services::{connect, roles};
 use multibeam_runner::{Notices, Tls};
 use tokio::sync::mpsc;
 
-use crate::lifecycle::{Addresses, Cause, DAY, admin, announce, end, keep_fresh, or_ipv4, signals};
+use crate::lifecycle::{
+    Addresses, DAY, ShutdownReason, shut_down, signals, start_admin_server, watch_certificates,
+    with_ipv4_fallback, write_address_file,
+};
 
 /// How many events of other members may wait for the thread that owns the ledger.
-const EVENTS: usize = 1024;
+const PEER_EVENT_CAPACITY: usize = 1024;
 
 /// How often `/ready` is brought up to date with whether the group has a leader.
 const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -65,20 +68,21 @@ pub struct Settings {
 /// When it cannot start or has failed.
 pub async fn serve(settings: Settings, notices: &Notices, abort: fn() -> !) -> Result<(), Error> {
     let readiness = Readiness::new();
-    let (serving, led) = (readiness.latch("serving"), readiness.latch("leader"));
+    let (serving, has_leader) = (readiness.latch("serving"), readiness.latch("leader"));
     let metrics = Metrics::new("aggregator", env!("CARGO_PKG_VERSION"));
-    let admin = admin(settings.addresses.admin, &readiness, &metrics)?;
+    let admin = start_admin_server(settings.addresses.admin, &readiness, &metrics)?;
     let security = connect::security(&settings.tls)?;
-    let (mut incoming, bound) = listen(or_ipv4(settings.addresses.listen), &security).await?;
-    let node = node(&settings)?;
-    let (membership, address) = membership(&settings, node, bound, &security)?;
+    let (mut incoming, bound_address) =
+        listen(with_ipv4_fallback(settings.addresses.listen), &security).await?;
+    let node = resolve_node_id(&settings)?;
+    let (membership, address) = membership(&settings, node, bound_address, &security)?;
     let disk = Store::open(&settings.data).or_fail(ErrorKind::Environment)?;
     let tasks = TaskGroup::new();
     let spawner = tasks.spawner();
-    let (events_tx, events) = mpsc::channel(EVENTS);
-    let acquaintances = Acquaintances::open(&settings.data).or_fail(ErrorKind::Environment)?;
-    let config = PeerConfig::new(node, settings.group.clone(), address, acquaintances);
-    let acquaintances = Arc::clone(&config.acquaintances);
+    let (events_tx, events) = mpsc::channel(PEER_EVENT_CAPACITY);
+    let peer_identities = PeerIdentities::open(&settings.data).or_fail(ErrorKind::Environment)?;
+    let config = PeerConfig::new(node, settings.group.clone(), address, peer_identities);
+    let peer_identities = Arc::clone(&config.acquaintances);
     let peers = Peers::new(config, Arc::new(security.clone()), events_tx, spawner.clone());
     let setup = Setup {
         disk,
@@ -87,47 +91,47 @@ pub async fn serve(settings: Settings, notices: &Notices, abort: fn() -> !) -> R
         peers: Some((peers.clone(), events)),
         config: Aggregator::config(node),
         limits: Limits::default(),
-        looks: Looks::default(),
+        looks: WatchdogSchedule::default(),
     };
     let ledger = Aggregator::start(setup).or_fail(ErrorKind::Environment)?;
-    let dial = security.clone();
+    let client_security = security.clone();
     let forward = Forward::new(Arc::new(move |address: &str| {
-        dial.channel(address).map_err(|error| tonic::Status::internal(error.to_string()))
+        client_security.channel(address).map_err(|error| tonic::Status::internal(error.to_string()))
     }));
     metrics.register(|registry| ledger.register(registry));
-    spawner.spawn("leader watch", watch_leader(ledger.clone(), led));
+    spawner.spawn("leader watch", watch_leader(ledger.clone(), has_leader));
     if settings.keep_days > 0 {
         let retention = retention::run(ledger.clone(), DAY * settings.keep_days);
         spawner.spawn_until_drain("retention", retention);
     }
     let plaintext = matches!(security, Security::Plaintext);
-    let calls = metrics.register(CallMetrics::register);
+    let call_metrics = metrics.register(CallMetrics::register);
     let router = security
         .server()
-        .layer(calls)
+        .layer(call_metrics)
         .layer(roles::deadlines())
         .layer(roles::aggregator().accept_plaintext(plaintext))
         .layer(ExtractLayer)
         .add_service(ledger_server(ledger.clone(), Some(forward.clone())))
-        .add_service(group_server(ledger.clone(), Some(forward), acquaintances))
+        .add_service(group_server(ledger.clone(), Some(forward), peer_identities))
         .add_service(results_server(ledger.clone()))
         .add_service(reports_server(ledger.clone()))
         .add_service(peers.server());
-    keep_fresh(&security, &spawner, &metrics, &readiness);
-    let cutter = incoming.cutter();
-    let served = router.serve_with_incoming_shutdown(incoming, spawner.drain().requested());
-    spawn_server(&spawner, "aggregator", cutter, served);
+    watch_certificates(&security, &spawner, &metrics, &readiness);
+    let connection_closer = incoming.cutter();
+    let server = router.serve_with_incoming_shutdown(incoming, spawner.drain().requested());
+    spawn_server(&spawner, "aggregator", connection_closer, server);
     // Not earlier: if the start hangs, the first signal must end the program.
     let mut signals = signals()?;
-    announce(bound, settings.addresses.file.as_deref())?;
-    tracing::info!(address = %bound, %node, data = %settings.data.display(), "aggregator ready");
+    write_address_file(bound_address, settings.addresses.file.as_deref())?;
+    tracing::info!(address = %bound_address, %node, data = %settings.data.display(), "aggregator ready");
     serving.ready();
     let cause = tokio::select! {
-        asked = signals.asked() => Cause::Asked(asked),
+        signal = signals.recv() => ShutdownReason::Signal(signal),
         stopped = ledger.stopped() => match stopped {
-            Ok(()) => Cause::Over(Ok(())),
+            Ok(()) => ShutdownReason::Finished(Ok(())),
             Err(error) => {
-                let cause = Cause::failed(&*error, notices);
+                let cause = ShutdownReason::failed(&*error, notices);
                 if matches!(*error, LedgerError::Standstill { .. }) {
                     // Do not drain: other threads may be blocked by the one that hangs.
                     abort();
@@ -135,34 +139,38 @@ pub async fn serve(settings: Settings, notices: &Notices, abort: fn() -> !) -> R
                 cause
             }
         },
-        panicked = tasks.panicked() => Cause::failed(&panicked, notices),
+        panicked = tasks.panicked() => ShutdownReason::failed(&panicked, notices),
     };
     // Shut down the ledger first: waiting calls are answered, and another member becomes leader before this
     // one is gone.
-    let finished = match &cause {
-        Cause::Asked(_) => {
-            let finished = ledger.shutdown().await;
-            finished.map_err(|error| Error::of(ErrorKind::Environment, &*error))
+    let ledger_result = match &cause {
+        ShutdownReason::Signal(_) => {
+            let ledger_result = ledger.shutdown().await;
+            ledger_result.map_err(|error| Error::of(ErrorKind::Environment, &*error))
         }
-        Cause::Over(_) => Ok(()),
+        ShutdownReason::Finished(_) => Ok(()),
     };
-    let ended = both(finished, end(cause, signals, &serving, tasks).await);
+    let result = combine_results(ledger_result, shut_down(cause, signals, &serving, tasks).await);
     if let Some(admin) = admin {
         admin.shutdown();
     }
-    ended
+    result
 }
 
 /// Keeps the readiness up to date: without a leader, no call is answered here.
-async fn watch_leader(ledger: Handle, led: Latch) {
+async fn watch_leader(ledger: Handle, has_leader: Latch) {
     loop {
         let status = ledger.status();
         match status.leader {
-            Some(_) if ledger.is_short() => led.unready("its disk is nearly full"),
-            Some(_) => led.ready(),
+            Some(_) if ledger.is_disk_nearly_full() => {
+                has_leader.unready("its disk is nearly full")
+            }
+            Some(_) => has_leader.ready(),
             // It has stored nothing yet, so replacing other members cannot lose anything.
-            None if status.last < status.first && status.term <= 1 => led.waiting("no leader"),
-            None => led.unready("no leader"),
+            None if status.last < status.first && status.term <= 1 => {
+                has_leader.set_waiting("no leader")
+            }
+            None => has_leader.unready("no leader"),
         }
         tokio::select! {
             () = tokio::time::sleep(LEADER_POLL_INTERVAL) => {}
@@ -172,17 +180,17 @@ async fn watch_leader(ledger: Handle, led: Latch) {
 }
 
 /// The number of this member.
-fn node(settings: &Settings) -> Result<NodeId, Error> {
+fn resolve_node_id(settings: &Settings) -> Result<NodeId, Error> {
     if let Some(node) = settings.node {
         return Ok(NodeId(node));
     }
     let host = host_name();
-    let digits = host.trim_end_matches(|c: char| c.is_ascii_digit()).len();
-    match host[digits..].parse::<u64>() {
-        Ok(ordinal) if digits > 0 => Ok(NodeId(ordinal + 1)),
+    let prefix_len = host.trim_end_matches(|c: char| c.is_ascii_digit()).len();
+    match host[prefix_len..].parse::<u64>() {
+        Ok(ordinal) if prefix_len > 0 => Ok(NodeId(ordinal + 1)),
         _ => {
-            let what = format!("expected a host name that ends with a number, got {host:?}");
-            Err(Error::input(what).hint("set the number with --node"))
+            let message = format!("expected a host name that ends with a number, got {host:?}");
+            Err(Error::input(message).hint("set the number with --node"))
         }
     }
 }
@@ -209,15 +217,17 @@ fn membership(
         members.insert(node, Member { address });
     }
     match members.get(&node) {
-        Some(own) => {
-            let address = own.address.clone();
+        Some(this_member) => {
+            let address = this_member.address.clone();
             Ok((Membership::Founding(members), address))
         }
         None => {
-            let known: Vec<String> = members.keys().map(ToString::to_string).collect();
-            let what =
-                format!("member {node} is not one of the founding members ({})", known.join(", "));
-            Err(Error::input(what)
+            let founders: Vec<String> = members.keys().map(ToString::to_string).collect();
+            let message = format!(
+                "member {node} is not one of the founding members ({})",
+                founders.join(", ")
+            );
+            Err(Error::input(message)
                 .hint("to add a member to an existing group, start it with --join"))
         }
     }

@@ -12,12 +12,15 @@ use multibeam_rt::metrics::Metrics;
 use multibeam_rt::metrics::calls::CallMetrics;
 use multibeam_rt::tasks::{Spawner, TaskGroup};
 use multibeam_rt::tls::Security;
-use multibeam_runner::services::served::Served;
+use multibeam_runner::services::served::RunClient;
 use multibeam_runner::services::server::{host_name, listen, spawn_server, url};
 use multibeam_runner::services::{connect, roles};
-use multibeam_runner::{Error, Notices, confirm_ended_runs};
+use multibeam_runner::{Error, Notices, retry_failures_of_ended_runs};
 
-use crate::lifecycle::{Addresses, Cause, admin, announce, end, keep_fresh, or_ipv4, signals};
+use crate::lifecycle::{
+    Addresses, ShutdownReason, shut_down, signals, start_admin_server, watch_certificates,
+    with_ipv4_fallback, write_address_file,
+};
 
 /// How a coordinator runs.
 #[derive(Clone, Debug)]
@@ -33,7 +36,7 @@ pub struct Settings {
 }
 
 /// Runs a coordinator until it is asked to stop. While another coordinator is active, this one is a standby.
-/// `beside` starts what runs in the same process and acts as a user. It gets clients of the coordinator, and the URL
+/// `start_clients` starts what runs in the same process and acts as a user. It gets clients of the coordinator, and the URL
 /// that other users need.
 ///
 /// # Errors
@@ -42,39 +45,42 @@ pub async fn serve(
     settings: Settings,
     security: Security,
     notices: &Notices,
-    beside: impl FnOnce(Served, String, &Spawner),
+    start_clients: impl FnOnce(RunClient, String, &Spawner),
 ) -> Result<(), Error> {
     let readiness = Readiness::new();
     let (serving, active) = (readiness.latch("serving"), readiness.latch("office"));
     let metrics = Metrics::new("coordinator", env!("CARGO_PKG_VERSION"));
-    let admin = admin(settings.addresses.admin, &readiness, &metrics)?;
-    let (mut incoming, address) = listen(or_ipv4(settings.addresses.listen), &security).await?;
+    let admin = start_admin_server(settings.addresses.admin, &readiness, &metrics)?;
+    let (mut incoming, address) =
+        listen(with_ipv4_fallback(settings.addresses.listen), &security).await?;
     let aggregator = connect::endpoints_by(&settings.aggregator, &security)?;
     let tasks = TaskGroup::new();
-    keep_fresh(&security, &tasks.spawner(), &metrics, &readiness);
+    watch_certificates(&security, &tasks.spawner(), &metrics, &readiness);
     let host = host_name();
     let name = settings.name.unwrap_or_else(|| format!("{address} on {host}"));
     let spawner = tasks.spawner();
     let hub = Hub::stand_by(aggregator.clone(), name, host.clone(), settings.take_over, &spawner);
     metrics.register(|registry| hub.register(registry));
-    let (answers, asked) = (readiness.latch("ledger"), hub.clone());
-    answers.ready();
+    let (ledger_ready, asked) = (readiness.latch("ledger"), hub.clone());
+    ledger_ready.ready();
     spawner.spawn_until_drain("ledger watch", async move {
-        let mut known: Option<String> = None;
+        let mut last_problem: Option<String> = None;
         loop {
-            known = asked.ledger_trouble(known.as_deref()).await;
-            match &known {
-                Some(trouble) => answers.unready(trouble.clone()),
-                None => answers.ready(),
+            last_problem = asked.ledger_trouble(last_problem.as_deref()).await;
+            match &last_problem {
+                Some(problem) => ledger_ready.unready(problem.clone()),
+                None => ledger_ready.ready(),
             }
         }
     });
-    let mut watched = hub.clone();
+    let mut election_hub = hub.clone();
     spawner.spawn_until_drain("election watch", async move {
         loop {
-            match watched.role_changed().await {
+            match election_hub.role_changed().await {
                 None => active.ready(),
-                Some(who) => active.waiting(format!("standby; active coordinator: {who}")),
+                Some(leader) => {
+                    active.set_waiting(format!("standby; active coordinator: {leader}"))
+                }
             }
         }
     });
@@ -86,49 +92,50 @@ pub async fn serve(
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
     let results = ResultsServer::new(ResultsProxy::new(aggregator, tasks.spawner()))
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
-    let (connector, within) = memory::duplex();
+    let (connector, local_incoming) = memory::duplex();
     let router = memory::server()
         .layer(roles::deadlines())
         .layer(roles::coordinator())
         .add_service(service.clone())
         .add_service(files.clone())
         .add_service(results.clone());
-    let served = router.serve_with_incoming_shutdown(within, spawner.drain().requested());
-    spawn_server(&spawner, "coordinator", (), served);
-    let clients = Served::over(connector.channel().into(), String::new());
-    let own = clients.clone();
+    let server = router.serve_with_incoming_shutdown(local_incoming, spawner.drain().requested());
+    spawn_server(&spawner, "coordinator", (), server);
+    let local_client = RunClient::over(connector.channel().into(), String::new());
+    let retry_client = local_client.clone();
     spawner.spawn_until_drain("tries", async move {
         loop {
-            confirm_ended_runs(own.clone(), hub.ends().await).await;
+            retry_failures_of_ended_runs(retry_client.clone(), hub.subscribe_to_run_ends().await)
+                .await;
         }
     });
-    beside(clients, url(address, &security), &spawner);
+    start_clients(local_client, url(address, &security), &spawner);
     let plaintext = matches!(security, Security::Plaintext);
-    let calls = metrics.register(CallMetrics::register);
+    let call_metrics = metrics.register(CallMetrics::register);
     let router = security
         .server()
-        .layer(calls)
+        .layer(call_metrics)
         .layer(roles::deadlines())
         .layer(roles::coordinator().accept_plaintext(plaintext))
         .add_service(service)
         .add_service(files)
         .add_service(progress)
         .add_service(results);
-    let cutter = incoming.cutter();
-    let served = router.serve_with_incoming_shutdown(incoming, spawner.drain().requested());
-    spawn_server(&spawner, "coordinator", cutter, served);
+    let connection_closer = incoming.cutter();
+    let server = router.serve_with_incoming_shutdown(incoming, spawner.drain().requested());
+    spawn_server(&spawner, "coordinator", connection_closer, server);
     // Not earlier: if the start hangs, the first signal must end the program.
     let mut signals = signals()?;
-    announce(address, settings.addresses.file.as_deref())?;
+    write_address_file(address, settings.addresses.file.as_deref())?;
     tracing::info!(%address, "coordinator ready");
     serving.ready();
     let cause = tokio::select! {
-        asked = signals.asked() => Cause::Asked(asked),
-        panicked = tasks.panicked() => Cause::failed(&panicked, notices),
+        asked = signals.recv() => ShutdownReason::Signal(asked),
+        panicked = tasks.panicked() => ShutdownReason::failed(&panicked, notices),
     };
-    let ended = end(cause, signals, &serving, tasks).await;
+    let result = shut_down(cause, signals, &serving, tasks).await;
     if let Some(admin) = admin {
         admin.shutdown();
     }
-    ended
+    result
 }

@@ -22,7 +22,7 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// After this many checks without a sign of the new member, the user is told what may be wrong.
-const UNHEARD: u32 = 20;
+const POLLS_BEFORE_HINT: u32 = 20;
 
 /// A group of aggregators.
 #[derive(Debug)]
@@ -44,7 +44,7 @@ impl Group {
     /// # Errors
     /// When the group refuses.
     pub async fn members(&self) -> Result<Option<ListMembersResponse>, Error> {
-        within(STATUS_TIMEOUT, || self.ask(false)).await
+        retry_with_timeout(STATUS_TIMEOUT, || self.list_members(false)).await
     }
 
     /// The members, as any member knows them. This may be outdated.
@@ -52,8 +52,8 @@ impl Group {
     /// # Errors
     /// When no member answers.
     pub async fn known_members(&self) -> Result<ListMembersResponse, Error> {
-        let found = within(STATUS_TIMEOUT, || self.ask(true)).await?;
-        found.ok_or_else(|| unanswered("aggregator", STATUS_TIMEOUT))
+        let response = retry_with_timeout(STATUS_TIMEOUT, || self.list_members(true)).await?;
+        response.ok_or_else(|| timeout_error("aggregator", STATUS_TIMEOUT))
     }
 
     /// Adds a member. It follows first, and votes later.
@@ -87,25 +87,25 @@ impl Group {
     /// # Errors
     /// When it is removed in the meantime, or the group has no leader.
     pub async fn until_it_votes(&self, node: u64, notices: &Notices) -> Result<(), Error> {
-        let (mut seen, mut unheard) = (None, 0);
+        let (mut last_matched, mut unanswered_polls) = (None, 0);
         loop {
-            let list = call_leader(|| self.ask(false)).await?;
+            let list = call_leader(|| self.list_members(false)).await?;
             let Some(member) = list.members.iter().find(|member| member.node == node) else {
-                let what = format!("member {node} was removed meanwhile");
-                return Err(Error::environment(what));
+                let message = format!("member {node} was removed meanwhile");
+                return Err(Error::environment(message));
             };
             if member.votes {
                 return Ok(());
             }
             let matched = member.matched();
-            if seen != Some(matched) {
+            if last_matched != Some(matched) {
                 notices
                     .info(format_args!("member {node} has {matched} of {} entries", list.commit));
             }
             // While a member receives a large state, it has no entries, but it is alive.
-            unheard = if member.alive() { 0 } else { unheard + 1 };
-            if unheard == UNHEARD {
-                let waited = (POLL_INTERVAL * UNHEARD).as_secs();
+            unanswered_polls = if member.alive() { 0 } else { unanswered_polls + 1 };
+            if unanswered_polls == POLLS_BEFORE_HINT {
+                let waited = (POLL_INTERVAL * POLLS_BEFORE_HINT).as_secs();
                 notices.info(format_args!(
                     "no answer from member {node} for {waited} s; still waiting"
                 ));
@@ -115,12 +115,12 @@ impl Group {
                     member.address
                 ));
             }
-            seen = Some(matched);
+            last_matched = Some(matched);
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
-    fn ask(
+    fn list_members(
         &self,
         stale: bool,
     ) -> impl Future<Output = Result<Response<ListMembersResponse>, Status>> + use<> {
@@ -132,12 +132,12 @@ impl Group {
 /// The error when a group has no leader.
 #[must_use]
 pub fn no_leader() -> Error {
-    unanswered("leader", STATUS_TIMEOUT)
+    timeout_error("leader", STATUS_TIMEOUT)
 }
 
-fn unanswered(who: &str, timeout: Duration) -> Error {
-    let what = format!("no {who} answered in {} s", timeout.as_secs());
-    Error::environment(what).hint(
+fn timeout_error(role: &str, timeout: Duration) -> Error {
+    let message = format!("no {role} answered in {} s", timeout.as_secs());
+    Error::environment(message).hint(
         "a majority of the aggregators must be running and reach each other; name all of them with \
          --aggregator",
     )
@@ -148,16 +148,21 @@ async fn call_leader<T, F>(call: impl FnMut() -> F) -> Result<T, Error>
 where
     F: Future<Output = Result<Response<T>, Status>>,
 {
-    within(CHANGE_TIMEOUT, call).await?.ok_or_else(|| unanswered("leader", CHANGE_TIMEOUT))
+    retry_with_timeout(CHANGE_TIMEOUT, call)
+        .await?
+        .ok_or_else(|| timeout_error("leader", CHANGE_TIMEOUT))
 }
 
 /// Calls one member after the other; `None` if none answers in time.
-async fn within<T, F>(timeout: Duration, call: impl FnMut() -> F) -> Result<Option<T>, Error>
+async fn retry_with_timeout<T, F>(
+    timeout: Duration,
+    call: impl FnMut() -> F,
+) -> Result<Option<T>, Error>
 where
     F: Future<Output = Result<Response<T>, Status>>,
 {
     match tokio::time::timeout(timeout, retry(Backoff::SERVICE, random, call)).await {
-        Ok(answer) => Ok(Some(answer?.into_inner())),
+        Ok(response) => Ok(Some(response?.into_inner())),
         Err(_) => Ok(None),
     }
 }

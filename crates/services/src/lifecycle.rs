@@ -6,13 +6,13 @@ use std::time::{Duration, SystemTime};
 
 use multibeam_files::AtomicFile;
 use multibeam_rt::admin::{Admin, Latch, Readiness};
-use multibeam_rt::drain::{Asked, Signals, drain};
+use multibeam_rt::drain::{ShutdownSignal, Signals, drain};
 use multibeam_rt::limits;
 use multibeam_rt::metrics::Metrics;
 use multibeam_rt::tasks::{Spawner, TaskGroup};
 use multibeam_rt::tls::Security;
 use multibeam_runner::Notices;
-use multibeam_runner::files::unwritten;
+use multibeam_runner::files::write_error;
 
 use multibeam_runner::error::{Error, ErrorKind, OrFailWithSource as _};
 
@@ -31,22 +31,22 @@ pub struct Addresses {
 }
 
 /// `[::]` accepts both address families. On a kernel without IPv6, `0.0.0.0` takes its place.
-pub(crate) fn or_ipv4(address: SocketAddr) -> SocketAddr {
-    let is_missing =
+pub(crate) fn with_ipv4_fallback(address: SocketAddr) -> SocketAddr {
+    let lacks_ipv6 =
         address.ip() == Ipv6Addr::UNSPECIFIED && UdpSocket::bind((address.ip(), 0)).is_err();
-    if is_missing { (Ipv4Addr::UNSPECIFIED, address.port()).into() } else { address }
+    if lacks_ipv6 { (Ipv4Addr::UNSPECIFIED, address.port()).into() } else { address }
 }
 
 /// Writes the address of a service to a file. The file appears complete, for scripts that wait for it.
-pub(crate) fn announce(address: SocketAddr, file: Option<&Path>) -> Result<(), Error> {
+pub(crate) fn write_address_file(address: SocketAddr, file: Option<&Path>) -> Result<(), Error> {
     let Some(file) = file else { return Ok(()) };
-    let written = AtomicFile::unique(file).write(format!("{address}\n"));
-    written.map_err(|error| unwritten(file, error))
+    let write_result = AtomicFile::unique(file).write(format!("{address}\n"));
+    write_result.map_err(|error| write_error(file, error))
 }
 
 /// Reloads certificates when they change, and at once on SIGHUP. (Without a handler, SIGHUP would end the
 /// program.) With an expired certificate a service is not ready, even if its open connections still work.
-pub(crate) fn keep_fresh(
+pub(crate) fn watch_certificates(
     security: &Security,
     spawner: &Spawner,
     metrics: &Metrics,
@@ -63,12 +63,13 @@ pub(crate) fn keep_fresh(
 ///
 /// # Errors
 /// When the address cannot be used.
-pub(crate) fn admin(
+pub(crate) fn start_admin_server(
     address: Option<SocketAddr>,
     readiness: &Readiness,
     metrics: &Metrics,
 ) -> Result<Option<Admin>, Error> {
-    let start = |address| Admin::start(or_ipv4(address), readiness.clone(), metrics.clone());
+    let start =
+        |address| Admin::start(with_ipv4_fallback(address), readiness.clone(), metrics.clone());
     address.map(start).transpose().or_fail(ErrorKind::Environment)
 }
 
@@ -82,19 +83,19 @@ pub fn signals() -> Result<Signals, Error> {
 
 /// Why a service ends.
 #[derive(Debug)]
-pub(crate) enum Cause {
+pub(crate) enum ShutdownReason {
     /// A signal has asked the service to stop.
-    Asked(Asked),
+    Signal(ShutdownSignal),
     /// The service has failed, or its work is done.
-    Over(Result<(), Error>),
+    Finished(Result<(), Error>),
 }
 
-// === impl Cause ===
+// === impl ShutdownReason ===
 
-impl Cause {
+impl ShutdownReason {
     /// The service has failed. The error is announced now, before the log lines of the shutdown.
     pub(crate) fn failed(error: &dyn std::error::Error, notices: &Notices) -> Self {
-        Self::Over(Err(notices.announce(Error::of(ErrorKind::Environment, error))))
+        Self::Finished(Err(notices.announce(Error::of(ErrorKind::Environment, error))))
     }
 }
 
@@ -102,18 +103,18 @@ impl Cause {
 ///
 /// # Errors
 /// When the service has failed, or fails during the shutdown.
-pub(crate) async fn end(
-    cause: Cause,
+pub(crate) async fn shut_down(
+    cause: ShutdownReason,
     mut signals: Signals,
     serving: &Latch,
     tasks: TaskGroup,
 ) -> Result<(), Error> {
     match cause {
-        Cause::Asked(asked) => {
-            let ended = drain(asked, &mut signals, serving, tasks, limits::DRAIN_GRACE).await;
-            ended.map(drop).or_fail(ErrorKind::Environment)
+        ShutdownReason::Signal(signal) => {
+            let drained = drain(signal, &mut signals, serving, tasks, limits::DRAIN_GRACE).await;
+            drained.map(drop).or_fail(ErrorKind::Environment)
         }
-        Cause::Over(result) => {
+        ShutdownReason::Finished(result) => {
             let _ = tasks.shutdown(limits::DRAIN_GRACE).await;
             result
         }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use multibeam_kubernetes::pods::write_kubeconfig;
 use multibeam_model::WorkerId;
 use multibeam_rt::admin::Readiness;
-use multibeam_rt::drain::{Debounce, Signals};
+use multibeam_rt::drain::{SignalDebouncer, Signals};
 use multibeam_rt::limits;
 use multibeam_rt::metrics::Metrics;
 use multibeam_rt::tasks::{Spawner, TaskGroup};
@@ -20,15 +20,15 @@ use multibeam_runner::services::server::host_name;
 use multibeam_runner::suites::cache;
 use multibeam_runner::{Notices, Tls, WorkerSetup};
 use multibeam_worker::agent::{
-    AgentConfig, HostLimits, Probing, Setup, check_binary, serve_with_setup,
+    AgentConfig, HostLimits, ReadinessCheckConfig, TargetSetup, check_binary, serve_with_setup,
 };
-use multibeam_worker::metrics::{Coordinator, WorkerMetrics};
-use multibeam_worker::retention::Keep;
+use multibeam_worker::metrics::{CoordinatorConnection, WorkerMetrics};
+use multibeam_worker::retention::OutputRetention;
 use multibeam_worker::suite::process::GuardProgram;
 use tokio::sync::watch;
 
-use crate::accepting::{abandoned, listen, own_pod};
-use crate::lifecycle::{DAY, admin, keep_fresh, signals};
+use crate::lifecycle::{DAY, signals, start_admin_server, watch_certificates};
+use crate::pod_worker::{listen, own_pod, wait_until_abandoned};
 
 /// How often a worker checks that its suite is there.
 const SUITE_POLL_INTERVAL: Duration = Duration::from_secs(10);
@@ -91,22 +91,22 @@ pub async fn serve_with_registry(
 ) -> Result<(), Error> {
     let setup = WorkerSetup::new(settings.suite.is_some(), registry, notices.clone())?;
     // A run that connects to its workers has done this for them.
-    let setup = settings.accept.is_none().then(|| Arc::new(setup) as Arc<dyn Setup>);
+    let setup = settings.accept.is_none().then(|| Arc::new(setup) as Arc<dyn TargetSetup>);
     let readiness = Readiness::new();
     let serving = readiness.latch("serving");
     let metrics = Metrics::new("worker", env!("CARGO_PKG_VERSION"));
-    let admin = admin(settings.admin, &readiness, &metrics)?;
+    let admin = start_admin_server(settings.admin, &readiness, &metrics)?;
     let tasks = TaskGroup::new();
-    let accepted = match settings.accept {
+    let listener = match settings.accept {
         Some(port) => Some(listen(port, &tasks.spawner()).await?),
         None => None,
     };
-    let (coordinator, aggregator) = match &accepted {
+    let (coordinator, aggregator) = match &listener {
         // They are one program, but each gets a connection of its own: heartbeats do not wait for reports.
-        Some(accepted) => (accepted.endpoints(), accepted.endpoints()),
+        Some(listener) => (listener.endpoints(), listener.endpoints()),
         None => {
             let security = connect::security(&settings.tls)?;
-            keep_fresh(&security, &tasks.spawner(), &metrics, &readiness);
+            watch_certificates(&security, &tasks.spawner(), &metrics, &readiness);
             let servers = |urls: &[String]| connect::endpoints_by(urls, &security);
             (servers(&settings.coordinator)?, servers(&settings.aggregator)?)
         }
@@ -114,84 +114,92 @@ pub async fn serve_with_registry(
     let guard = GuardProgram::this_program().or_fail(ErrorKind::Environment)?;
     let limits = HostLimits::of_this_host();
     let host = host_name();
-    let data = settings.data.clone();
-    let data = data.unwrap_or_else(|| format!("worker-{}", settings.cluster).into());
-    let _own = own_directory(&data)?;
+    let data_dir = settings.data.clone();
+    let data_dir = data_dir.unwrap_or_else(|| format!("worker-{}", settings.cluster).into());
+    let _lock = lock_data_dir(&data_dir)?;
     let kubeconfig = match &settings.service_account {
         Some(files) => {
             let variable = |name: &str| std::env::var(name).ok();
-            Some(write_kubeconfig(files, &data, variable).or_fail(ErrorKind::Input)?)
+            Some(write_kubeconfig(files, &data_dir, variable).or_fail(ErrorKind::Input)?)
         }
         None => settings.kubeconfig.clone(),
     };
-    let counted = WorkerMetrics::default();
-    metrics.register(|registry| counted.register(registry, data.clone()));
-    let (count, asked) = watch::channel(0);
-    count_signals(signals()?, count.clone(), &tasks.spawner());
-    if let Some(accepted) = accepted {
+    let worker_metrics = WorkerMetrics::default();
+    metrics.register(|registry| worker_metrics.register(registry, data_dir.clone()));
+    let (stop_count, stop_requests) = watch::channel(0);
+    count_signals(signals()?, stop_count.clone(), &tasks.spawner());
+    if let Some(listener) = listener {
         let pod =
             own_pod(settings.pod.as_deref(), &settings.cluster, kubeconfig.as_deref()).await?;
-        let abandoned = abandoned(accepted, settings.patience, pod);
+        let abandoned = wait_until_abandoned(listener, settings.patience, pod);
         tasks.spawner().spawn_until_drain("abandonment", async move {
             abandoned.await;
-            count.send_modify(|count| *count += 1);
+            stop_count.send_modify(|stop_count| *stop_count += 1);
         });
     }
-    let keep = Keep {
+    let retention = OutputRetention {
         time: (settings.keep_days > 0).then(|| DAY * settings.keep_days),
         bytes: (settings.keep_gib > 0).then(|| u64::from(settings.keep_gib) << 30),
     };
-    tell_readiness(&readiness, &counted, settings.suite.clone(), &tasks.spawner());
+    watch_readiness(&readiness, &worker_metrics, settings.suite.clone(), &tasks.spawner());
     serving.ready();
-    let config = |start| AgentConfig {
-        worker: WorkerId(format!("{}-{host}-{}-{start}", settings.cluster, std::process::id())),
+    let config = |start_number| AgentConfig {
+        worker: WorkerId(format!(
+            "{}-{host}-{}-{start_number}",
+            settings.cluster,
+            std::process::id()
+        )),
         cluster: settings.cluster.clone(),
         kubeconfig: kubeconfig.clone(),
         context: settings.context.clone(),
         slots: settings.processes,
         suite: settings.suite.clone(),
-        data: std::path::absolute(&data).unwrap_or_else(|_| data.clone()),
-        keep,
+        data: std::path::absolute(&data_dir).unwrap_or_else(|_| data_dir.clone()),
+        keep: retention,
         cache: cache::directory(notices),
         guard: guard.clone(),
         limits: limits.clone(),
         host: host.clone(),
-        probing: Probing::from_environment(),
+        probing: ReadinessCheckConfig::from_environment(),
         alive: None,
-        metrics: counted.clone(),
+        metrics: worker_metrics.clone(),
     };
-    let (shutdown, hurry) = (|| times(asked.clone(), 1), || times(asked.clone(), 2));
-    let served = serve_with_setup(config, setup, coordinator, aggregator, shutdown, hurry).await;
-    served.or_fail(ErrorKind::Input)?;
+    let (shutdown, force_shutdown) = (
+        || wait_for_stop_requests(stop_requests.clone(), 1),
+        || wait_for_stop_requests(stop_requests.clone(), 2),
+    );
+    let result =
+        serve_with_setup(config, setup, coordinator, aggregator, shutdown, force_shutdown).await;
+    result.or_fail(ErrorKind::Input)?;
     serving.unready("shutting down");
-    let ended = tasks.shutdown(limits::DRAIN_GRACE).await;
+    let shutdown_result = tasks.shutdown(limits::DRAIN_GRACE).await;
     if let Some(admin) = admin {
         admin.shutdown();
     }
-    ended.map(drop).or_fail(ErrorKind::Environment)
+    shutdown_result.map(drop).or_fail(ErrorKind::Environment)
 }
 
 /// Locks the directory for as long as the file is open. Two workers in one directory would mix up their
 /// kubeconfigs and processes.
-fn own_directory(data: &Path) -> Result<File, Error> {
-    let failed = |error: io::Error| {
+fn lock_data_dir(data: &Path) -> Result<File, Error> {
+    let io_error = |error: io::Error| {
         Error::environment(format!("cannot use {}", data.display())).caused_by(error)
     };
-    multibeam_files::create_private_dir(data).map_err(failed)?;
+    multibeam_files::create_private_dir(data).map_err(io_error)?;
     let path = data.join("lock");
-    let file = File::options().create(true).append(true).open(path).map_err(failed)?;
+    let file = File::options().create(true).append(true).open(path).map_err(io_error)?;
     match file.try_lock() {
         Ok(()) => Ok(file),
         Err(TryLockError::WouldBlock) => {
-            let what = format!("another worker uses the directory {}", data.display());
-            Err(Error::input(what).hint("give every worker its own directory with --data"))
+            let message = format!("another worker uses the directory {}", data.display());
+            Err(Error::input(message).hint("give every worker its own directory with --data"))
         }
-        Err(TryLockError::Error(error)) => Err(failed(error)),
+        Err(TryLockError::Error(error)) => Err(io_error(error)),
     }
 }
 
 /// Keeps the readiness up to date: a worker is ready while a coordinator knows it and its suite is there.
-fn tell_readiness(
+fn watch_readiness(
     readiness: &Readiness,
     metrics: &WorkerMetrics,
     suite: Option<PathBuf>,
@@ -201,9 +209,11 @@ fn tell_readiness(
     spawner.spawn_until_drain("coordinator watch", async move {
         loop {
             match &*coordinator.borrow_and_update() {
-                Coordinator::Unknown => latch.unready("no coordinator has answered yet"),
-                Coordinator::Known => latch.ready(),
-                Coordinator::Away(reason) => latch.unready(format!("no coordinator: {reason}")),
+                CoordinatorConnection::Unknown => latch.unready("no coordinator has answered yet"),
+                CoordinatorConnection::Known => latch.ready(),
+                CoordinatorConnection::Away(reason) => {
+                    latch.unready(format!("no coordinator: {reason}"))
+                }
             }
             if coordinator.changed().await.is_err() {
                 return;
@@ -226,17 +236,17 @@ fn tell_readiness(
 /// Counts the signals that ask the program to stop.
 fn count_signals(mut signals: Signals, count: watch::Sender<u32>, spawner: &Spawner) {
     spawner.spawn_until_drain("signals", async move {
-        let mut debounce = Debounce::default();
+        let mut debounce = SignalDebouncer::default();
         loop {
-            let by = signals.asked().await;
+            let by = signals.recv().await;
             tracing::info!(%by, "shutting down");
-            count.send_modify(|count| *count += u32::from(debounce.counts()));
+            count.send_modify(|count| *count += u32::from(debounce.is_new_signal()));
         }
     });
 }
 
 /// Waits until the program was asked this many times.
-async fn times(mut asked: watch::Receiver<u32>, times: u32) {
+async fn wait_for_stop_requests(mut stop_requests: watch::Receiver<u32>, min_count: u32) {
     // An error means that the counting task is gone, so everything is ending.
-    let _ = asked.wait_for(|count| *count >= times).await;
+    let _ = stop_requests.wait_for(|count| *count >= min_count).await;
 }

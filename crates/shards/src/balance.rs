@@ -34,42 +34,49 @@ struct Load {
 
 /// The index of a shard for each piece of work.
 #[must_use]
-pub fn balance(work: &[Work], shards: usize) -> Vec<usize> {
-    let shards = shards.max(1);
+pub fn balance(work: &[Work], shard_count: usize) -> Vec<usize> {
+    let shard_count = shard_count.max(1);
     let mut order: Vec<usize> = (0..work.len()).collect();
-    order.sort_by_key(|&at| Reverse(work[at].sum()));
+    order.sort_by_key(|&index| Reverse(work[index].sum()));
     let parallel: u64 = work.iter().map(|group| group.parallel).sum();
     let serial: u64 = work.iter().map(|group| group.serial).sum();
     let longest = work.iter().map(|group| group.sum()).max().unwrap_or_default();
-    let limit = longest.max((parallel / PROCESSES as u64 + serial) / shards as u64);
-    let mut end = limit + limit / 50;
+    let lower_bound = longest.max((parallel / PROCESSES as u64 + serial) / shard_count as u64);
+    let mut deadline = lower_bound + lower_bound / 50;
     loop {
-        let found = WEIGHTS.into_iter().find_map(|weight| fill(work, &order, shards, end, weight));
-        if let Some(found) = found {
-            return found;
+        let assignment = WEIGHTS
+            .into_iter()
+            .find_map(|weight| assign(work, &order, shard_count, deadline, weight));
+        if let Some(assignment) = assignment {
+            return assignment;
         }
-        end += end / 50 + 1;
+        deadline += deadline / 50 + 1;
     }
 }
 
-/// Places the work in this order; `None` if a shard would not be done by `end`.
-fn fill(
+/// Places the work in this order; `None` if a shard would not be done by `deadline`.
+fn assign(
     work: &[Work],
     order: &[usize],
-    shards: usize,
-    end: u64,
+    shard_count: usize,
+    deadline: u64,
     weight: u64,
 ) -> Option<Vec<usize>> {
-    let mut loads = vec![Load::default(); shards];
-    let mut places = vec![0; work.len()];
-    for &at in order {
-        let next = work[at];
+    let mut loads = vec![Load::default(); shard_count];
+    let mut assignment = vec![0; work.len()];
+    for &index in order {
+        let next = work[index];
         let costs = loads.iter().enumerate().filter_map(|(shard, load)| {
-            let before = load.processes[PROCESSES - 1];
-            let after = before.max(load.processes[0] + next.parallel);
+            let parallel_time_before = load.processes[PROCESSES - 1];
+            let parallel_time_after = parallel_time_before.max(load.processes[0] + next.parallel);
             // Serial specs wait for the whole parallel phase, and parallel ones may make it longer.
-            let delay = if next.serial > 0 { after } else { after - before };
-            (after + load.serial + next.serial <= end).then_some((load.sum + weight * delay, shard))
+            let delay = if next.serial > 0 {
+                parallel_time_after
+            } else {
+                parallel_time_after - parallel_time_before
+            };
+            (parallel_time_after + load.serial + next.serial <= deadline)
+                .then_some((load.sum + weight * delay, shard))
         });
         let (_, shard) = costs.min()?;
         let load = &mut loads[shard];
@@ -77,9 +84,9 @@ fn fill(
         load.processes.sort_unstable();
         load.serial += next.serial;
         load.sum += next.sum();
-        places[at] = shard;
+        assignment[index] = shard;
     }
-    Some(places)
+    Some(assignment)
 }
 
 impl Work {

@@ -33,10 +33,10 @@ pub struct CommandRecord {
 
 /// A record that `merge` has found.
 #[derive(Clone, Debug)]
-pub struct FoundCommand {
+pub struct LocatedCommandRecord {
     record: CommandRecord,
     /// Its file, for the user.
-    place: String,
+    path: String,
     /// Whether it is the copy in one of its runs. The user may have chosen only that run.
     is_copy: bool,
 }
@@ -44,11 +44,11 @@ pub struct FoundCommand {
 /// What the records of commands mean for a merged run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Judged {
+pub struct CommandAssessment {
     /// Why it is incomplete.
     pub problems: Vec<String>,
     /// A sentence for each failure that a later try replaces.
-    pub repeats: Vec<String>,
+    pub superseded_failures: Vec<String>,
 }
 
 impl CommandRecord {
@@ -68,11 +68,11 @@ impl CommandRecord {
     }
 }
 
-impl FoundCommand {
-    /// The record in the file `place`.
+impl LocatedCommandRecord {
+    /// The record in the file `path`.
     #[must_use]
-    pub fn new(record: CommandRecord, place: String, is_copy: bool) -> Self {
-        Self { record, place, is_copy }
+    pub fn new(record: CommandRecord, path: String, is_copy: bool) -> Self {
+        Self { record, path, is_copy }
     }
 
     /// All that is wrong with it, if these runs are there.
@@ -86,16 +86,19 @@ impl FoundCommand {
             }
         }
         let job = shard.map_or_else(|| "a job".to_owned(), |shard| format!("shard {shard}"));
-        problems.iter().map(|problem| format!("{job} ({}): {problem}", self.place)).collect()
+        problems.iter().map(|problem| format!("{job} ({}): {problem}", self.path)).collect()
     }
 }
 
 /// Lets the try of each command count that started last. `runs` has the ids of all runs that were found.
 #[must_use]
-pub fn judge(mut found: Vec<FoundCommand>, runs: &[String]) -> Judged {
+pub fn assess_commands(
+    mut commands: Vec<LocatedCommandRecord>,
+    runs: &[String],
+) -> CommandAssessment {
     // A try may be there several times: in its runs, and from before and after its end.
-    found.sort_by_cached_key(|FoundCommand { record, place, is_copy }| {
-        let progress = (record.ended.is_some(), record.runs.len(), !is_copy, place.clone());
+    commands.sort_by_cached_key(|LocatedCommandRecord { record, path, is_copy }| {
+        let progress = (record.ended.is_some(), record.runs.len(), !is_copy, path.clone());
         (
             record.key.clone(),
             record.started.to_unix(),
@@ -103,11 +106,11 @@ pub fn judge(mut found: Vec<FoundCommand>, runs: &[String]) -> Judged {
             std::cmp::Reverse(progress),
         )
     });
-    found.dedup_by(|a, b| a.record.id == b.record.id && a.record.started == b.record.started);
-    let mut judged = Judged::default();
-    for tries in found.chunk_by(|a, b| a.record.key == b.record.key) {
-        let Some((last, earlier)) = tries.split_last() else { continue };
-        judged.problems.extend(last.problems(runs));
+    commands.dedup_by(|a, b| a.record.id == b.record.id && a.record.started == b.record.started);
+    let mut assessment = CommandAssessment::default();
+    for attempts in commands.chunk_by(|a, b| a.record.key == b.record.key) {
+        let Some((last, earlier)) = attempts.split_last() else { continue };
+        assessment.problems.extend(last.problems(runs));
         for replaced in earlier {
             let problems = replaced.problems(runs).into_iter();
             // Two that ran at the same time are two cells of a matrix.
@@ -116,12 +119,14 @@ pub fn judge(mut found: Vec<FoundCommand>, runs: &[String]) -> Judged {
                 .ended
                 .is_some_and(|end| end.cmp_instant(&last.record.started).is_gt())
             {
-                judged.problems.extend(problems);
+                assessment.problems.extend(problems);
             } else {
                 let remark = "it was repeated, so this does not count";
-                judged.repeats.extend(problems.map(|problem| format!("{problem}; {remark}")));
+                assessment
+                    .superseded_failures
+                    .extend(problems.map(|problem| format!("{problem}; {remark}")));
             }
         }
     }
-    judged
+    assessment
 }

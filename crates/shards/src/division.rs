@@ -23,15 +23,15 @@ use crate::shard::Shard;
 pub struct Division(Vec<Vec<String>>);
 
 impl Division {
-    /// Divides the selected specs among `count` shards. `expect` gives the duration of a spec by its full text. The
+    /// Divides the selected specs among `count` shards. `expected_duration` gives the duration of a spec by its full text. The
     /// order of the catalog makes no difference.
     #[must_use]
-    pub fn of(catalog: &Catalog, count: u32, expect: impl Fn(&str) -> Duration) -> Self {
-        let units = units(catalog);
+    pub fn of(catalog: &Catalog, count: u32, expected_duration: impl Fn(&str) -> Duration) -> Self {
+        let units = indivisible_units(catalog);
         let work = units.iter().map(|specs| {
             let mut work = Work::default();
             for &spec in specs {
-                let millis = u32::try_from(expect(&catalog.full_text(spec)).as_millis());
+                let millis = u32::try_from(expected_duration(&catalog.full_text(spec)).as_millis());
                 let millis = u64::from(millis.unwrap_or(u32::MAX).max(1));
                 if catalog.takes_cluster(spec) {
                     work.serial += millis;
@@ -49,29 +49,33 @@ impl Division {
         Self(parts)
     }
 
-    /// Like [`Self::of`], for a suite whose specs at `places` have names that change.
+    /// Like [`Self::of`], for a suite whose specs at `locations` have names that change.
     #[doc(hidden)]
     #[must_use]
     pub fn with_changing_names(
         catalog: &Catalog,
-        places: &BTreeSet<String>,
+        locations: &BTreeSet<String>,
         count: u32,
-        expect: impl Fn(&str) -> Duration,
+        expected_duration: impl Fn(&str) -> Duration,
     ) -> Self {
         let mut catalog = catalog.clone();
         for spec in &mut catalog.specs {
-            let place = place(&spec.location.file, spec.location.line.into());
-            if places.contains(&place) {
-                (spec.containers, spec.leaf) = (Vec::new(), place);
+            let location = location_name(&spec.location.file, spec.location.line.into());
+            if locations.contains(&location) {
+                (spec.containers, spec.leaf) = (Vec::new(), location);
             }
         }
-        Self::of(&catalog, count, expect)
+        Self::of(&catalog, count, expected_duration)
     }
 
     /// The name by which it knows a spec with this text at this line of the source.
-    pub(crate) fn name(&self, text: String, file: &str, line: i64) -> String {
-        let place = place(file, line);
-        if self.0.iter().any(|part| part.binary_search(&place).is_ok()) { place } else { text }
+    pub(crate) fn spec_name(&self, text: String, file: &str, line: i64) -> String {
+        let location = location_name(file, line);
+        if self.0.iter().any(|part| part.binary_search(&location).is_ok()) {
+            location
+        } else {
+            text
+        }
     }
 
     /// The texts of the specs of a shard.
@@ -81,14 +85,14 @@ impl Division {
     }
 
     /// The texts of all selected specs, sorted.
-    pub(crate) fn selected(&self) -> Vec<&str> {
-        let mut all: Vec<&str> = self.0.iter().flatten().map(String::as_str).collect();
-        all.sort_unstable();
-        all
+    pub(crate) fn selected_texts(&self) -> Vec<&str> {
+        let mut texts: Vec<&str> = self.0.iter().flatten().map(String::as_str).collect();
+        texts.sort_unstable();
+        texts
     }
 
     /// For each text, the number of its shard, and how many selected specs have it.
-    pub(crate) fn owners(&self) -> BTreeMap<&str, (u32, usize)> {
+    pub(crate) fn shard_by_text(&self) -> BTreeMap<&str, (u32, usize)> {
         let mut owners = BTreeMap::new();
         for (number, part) in (1..).zip(&self.0) {
             for text in part {
@@ -100,12 +104,13 @@ impl Division {
 
     /// The catalog in which only the specs of one shard are selected.
     #[must_use]
-    pub fn catalog(&self, whole: &Catalog, shard: Shard) -> Catalog {
-        let own: BTreeSet<&String> = self.part(shard).iter().collect();
-        let mut catalog = whole.clone();
+    pub fn catalog(&self, full_catalog: &Catalog, shard: Shard) -> Catalog {
+        let shard_specs: BTreeSet<&String> = self.part(shard).iter().collect();
+        let mut catalog = full_catalog.clone();
         for spec in catalog.specs.iter_mut().filter(|spec| spec.is_selected()) {
-            let name = self.name(spec.match_text(), &spec.location.file, spec.location.line.into());
-            if !own.contains(&name) {
+            let name =
+                self.spec_name(spec.match_text(), &spec.location.file, spec.location.line.into());
+            if !shard_specs.contains(&name) {
                 spec.selection = Selection::Skipped;
             }
         }
@@ -118,19 +123,22 @@ impl Division {
     ///
     /// # Errors
     /// If the report of the dry run is not as Ginkgo writes it.
-    pub fn admission(&self, whole: &Admission, shard: Shard) -> serde_json::Result<Vec<u8>> {
-        let catalog = self.catalog(&whole.catalog, shard);
+    pub fn admission(&self, unsharded: &Admission, shard: Shard) -> serde_json::Result<Vec<u8>> {
+        let catalog = self.catalog(&unsharded.catalog, shard);
         let mut reports = Vec::new();
-        for (planned, spec) in whole.dry_run.specs.iter().zip(&catalog.specs) {
+        for (planned, spec) in unsharded.dry_run.specs.iter().zip(&catalog.specs) {
             let report = if planned.selection() == spec.selection {
                 planned.raw.to_vec()
             } else {
-                skipped(String::new()).report(&planned.raw).map_err(serde_json::Error::custom)?
+                skipped_substitute(String::new())
+                    .report(&planned.raw)
+                    .map_err(serde_json::Error::custom)?
             };
             reports.push(serde_json::from_slice::<Box<RawValue>>(&report)?);
         }
         let (reports, stats) = (to_raw_value(&reports)?, to_raw_value(&catalog.pre_run_stats)?);
-        let [mut suite]: [BTreeMap<String, &RawValue>; 1] = serde_json::from_slice(&whole.report)?;
+        let [mut suite]: [BTreeMap<String, &RawValue>; 1] =
+            serde_json::from_slice(&unsharded.report)?;
         suite.insert("SpecReports".to_owned(), &reports);
         suite.insert("PreRunStats".to_owned(), &stats);
         Ok(Admission::encode(&catalog, &serde_json::to_vec(&[suite])?))
@@ -140,19 +148,19 @@ impl Division {
 /// The lines of the source with specs that have other names in a second discovery of the same suite.
 #[doc(hidden)]
 #[must_use]
-pub fn changing_places(first: &Catalog, second: &Catalog) -> BTreeSet<String> {
-    let known: BTreeSet<SpecKey> = first.specs.iter().map(Spec::key).collect();
-    let renamed = second.specs.iter().filter(|spec| !known.contains(&spec.key()));
-    renamed.map(|spec| place(&spec.location.file, spec.location.line.into())).collect()
+pub fn changing_name_locations(first: &Catalog, second: &Catalog) -> BTreeSet<String> {
+    let first_keys: BTreeSet<SpecKey> = first.specs.iter().map(Spec::key).collect();
+    let renamed = second.specs.iter().filter(|spec| !first_keys.contains(&spec.key()));
+    renamed.map(|spec| location_name(&spec.location.file, spec.location.line.into())).collect()
 }
 
 /// A line of the source in the place of a name. The directory is left out, because jobs may build in different ones.
-fn place(file: &str, line: i64) -> String {
+fn location_name(file: &str, line: i64) -> String {
     format!("[changing name] {}:{line}", file.rsplit('/').next().unwrap_or(file))
 }
 
 /// What makes the report of a spec that never began. Without a message, it looks as if a filter had left it out.
-pub(crate) fn skipped(message: String) -> Substitute {
+pub(crate) fn skipped_substitute(message: String) -> Substitute {
     let (start_time, end_time) = (GoTime::zero(), GoTime::zero());
     Substitute {
         state: SpecState::Skipped,
@@ -165,7 +173,7 @@ pub(crate) fn skipped(message: String) -> Substitute {
 }
 
 /// The sets of selected specs that have to stay together, in the order of their first texts.
-fn units(catalog: &Catalog) -> Vec<Vec<SpecIndex>> {
+fn indivisible_units(catalog: &Catalog) -> Vec<Vec<SpecIndex>> {
     let mut by_text: BTreeMap<String, Vec<SpecIndex>> = BTreeMap::new();
     for (index, spec) in (0..).map(SpecIndex).zip(&catalog.specs) {
         if spec.is_selected() {
@@ -179,9 +187,11 @@ fn units(catalog: &Catalog) -> Vec<Vec<SpecIndex>> {
     while let Some((_, mut unit)) = by_text.pop_first() {
         let mut next = 0;
         while let Some(spec) = unit.get(next) {
-            let mates = groups.remove(&catalog.spec(*spec).placement).into_iter().flatten();
-            for mate in mates.map(|mate| catalog.spec(*mate)).filter(|mate| mate.is_selected()) {
-                unit.extend(by_text.remove(&mate.match_text()).unwrap_or_default());
+            let members = groups.remove(&catalog.spec(*spec).placement).into_iter().flatten();
+            for member in
+                members.map(|member| catalog.spec(*member)).filter(|member| member.is_selected())
+            {
+                unit.extend(by_text.remove(&member.match_text()).unwrap_or_default());
             }
             next += 1;
         }

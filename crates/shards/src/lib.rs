@@ -11,6 +11,7 @@
 pub mod balance;
 #[doc(hidden)]
 pub mod command;
+mod compat;
 mod division;
 pub mod merge;
 mod record;
@@ -21,9 +22,11 @@ mod tests;
 
 pub use division::Division;
 #[doc(hidden)]
-pub use division::changing_places;
+pub use division::changing_name_locations;
 pub use record::{
-    Divided, FORMAT, MERGED_JSON, Merged, Record, RecordError, SHARD_JSON, TargetRecord,
+    DivisionRecord, FORMAT, MERGED_JSON, MergeRecord, Record, RecordError, SHARD_JSON, TargetRecord,
 };
 #[allow(deprecated, reason = "a released name")]
 pub use shard::{LABEL, MAX_SHARDS, MOST_SHARDS, Shard, ShardError};
+
+pub use crate::compat::root_names::*;

@@ -12,18 +12,20 @@ mod compat;
 mod invocation;
 mod job;
 mod join;
-mod proof;
 mod sort;
 mod summary;
+mod validate;
 
 pub use compat::sort;
 pub use job::{Job, Part};
-pub use join::{Entry, Joined, join};
-pub use proof::Report;
+pub use join::{Entry, JoinedReport, join};
 pub use sort::Target;
 pub use summary::Summary;
+pub use validate::Report;
 #[doc(hidden)]
 pub use {
-    invocation::{Invocation, PER_TRY_FLAGS},
-    sort::{drop_leftovers, into_targets},
+    invocation::{Invocation, PER_ATTEMPT_FLAGS},
+    sort::{drop_earlier_pipelines, group_into_targets},
 };
+
+pub use crate::compat::merge_names::*;

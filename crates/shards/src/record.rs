@@ -12,7 +12,7 @@ use crate::shard::Shard;
 /// The name of the file with a [`Record`].
 pub const SHARD_JSON: &str = "shard.json";
 
-/// The name of the file with [`Merged`].
+/// The name of the file with [`MergeRecord`].
 pub const MERGED_JSON: &str = "merged.json";
 
 /// The version of both files.
@@ -48,13 +48,13 @@ pub struct TargetRecord {
     /// Its labels, without that of the shard.
     pub labels: BTreeMap<String, String>,
     /// Absent until its specs are known.
-    pub divided: Option<Divided>,
+    pub divided: Option<DivisionRecord>,
 }
 
 /// How a shard has divided the specs of a target.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Divided {
+pub struct DivisionRecord {
     /// The SHA-256 of the suite's binary.
     pub suite: String,
     /// The version of its clusters; `None` if the suite needs none.
@@ -65,7 +65,7 @@ pub struct Divided {
 
 /// A run that `merge` has made.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Merged {
+pub struct MergeRecord {
     /// [`FORMAT`].
     pub format: u32,
     /// The ids of the runs that it was made of.
@@ -93,7 +93,7 @@ impl Record {
     }
 }
 
-impl Merged {
+impl MergeRecord {
     /// Reads the file.
     ///
     /// # Errors
@@ -105,11 +105,11 @@ impl Merged {
 
 fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, RecordError> {
     #[derive(Deserialize)]
-    struct Head {
+    struct FormatHeader {
         format: u32,
     }
     match serde_json::from_slice(bytes)? {
-        Head { format: FORMAT } => Ok(serde_json::from_slice(bytes)?),
-        Head { format } => Err(RecordError::Format(format)),
+        FormatHeader { format: FORMAT } => Ok(serde_json::from_slice(bytes)?),
+        FormatHeader { format } => Err(RecordError::Format(format)),
     }
 }

@@ -101,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_part_of_the_whole_is_a_shard() {
+    fn a_shard_number_must_be_between_one_and_the_count() {
         for good in ["1/1", "4/4", "256/256"] {
             assert_eq!(good.parse::<Shard>().unwrap().to_string(), good);
         }

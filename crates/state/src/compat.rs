@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use crate::phase::{Activity, Phase, Step};
-use crate::store::{is_locked, open, read, read_file};
+use crate::store::{is_locked, open_regular_file, read_file, read_stored_phase};
 
 /// The largest `run.json` that is read.
 const MAX_SUMMARY_BYTES: u64 = 64 << 20;
@@ -30,14 +30,14 @@ pub fn plugins_socket(directory: &RunDirectory) -> PathBuf {
 /// Whether a run has a `phase.json`.
 #[must_use]
 pub fn has_stored_phase(directory: &RunDirectory) -> bool {
-    !matches!(read(directory), Ok(None))
+    !matches!(read_stored_phase(directory), Ok(None))
 }
 
 /// What the process of an earlier release does, if there is one.
-pub(crate) fn activity(directory: &RunDirectory) -> Option<Activity> {
+pub(crate) fn infer_activity(directory: &RunDirectory) -> Option<Activity> {
     let Ok(lock) = directory.owner().metadata() else {
         // The first releases have only the lock of their suite processes.
-        let locked = open(&directory.alive())?.try_lock();
+        let locked = open_regular_file(&directory.alive())?.try_lock();
         return matches!(locked, Err(TryLockError::WouldBlock)).then_some(Activity::Running);
     };
     is_locked(&directory.owner()).then(|| {
@@ -54,7 +54,7 @@ pub(crate) fn activity(directory: &RunDirectory) -> Option<Activity> {
 }
 
 /// The phase of a run on which no process works.
-pub(crate) fn phase(directory: &RunDirectory) -> Phase {
+pub(crate) fn infer_phase(directory: &RunDirectory) -> Phase {
     let is_missing = |path: &Path| matches!(path.try_exists(), Ok(false));
     let json = read_file(&directory.summary(), MAX_SUMMARY_BYTES);
     let has_summary = json.is_some();

@@ -15,7 +15,7 @@ pub(crate) struct Host {
 }
 
 impl Host {
-    pub(crate) fn this() -> Self {
+    pub(crate) fn current() -> Self {
         let name = hostname::get().unwrap_or_default().to_string_lossy().into_owned();
         let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
         Self { name, boot: boot.trim().to_owned() }
@@ -24,15 +24,16 @@ impl Host {
     /// Whether this process would surely see a lock of that host on a file. Containers have names of their own, but
     /// share the locks of their kernel.
     pub(crate) fn shares_locks(&self, file: &Path) -> bool {
-        let this = Self::this();
-        self.name == this.name || !this.boot.is_empty() && self.boot == this.boot && has_locks(file)
+        let current = Self::current();
+        self.name == current.name
+            || !current.boot.is_empty() && self.boot == current.boot && enforces_locks(file)
     }
 }
 
 /// Whether a lock on a file excludes another one. Some file systems grant every lock.
-fn has_locks(path: &Path) -> bool {
+fn enforces_locks(path: &Path) -> bool {
     // Results can come from anywhere, so no link or pipe is opened for writing.
-    if !path.symlink_metadata().is_ok_and(|found| found.is_file()) {
+    if !path.symlink_metadata().is_ok_and(|metadata| metadata.is_file()) {
         return false;
     }
     let (Ok(reader), Ok(writer)) = (File::open(path), File::options().append(true).open(path))

@@ -1,6 +1,6 @@
 //! What a run on this machine is doing, and who may change its directory.
 //!
-//! A run has one stored [`Phase`], which [`observe`] reads. Whoever writes the run's files or opens its ledger needs
+//! A run has one stored [`Phase`], which [`observe_phase`] reads. Whoever writes the run's files or opens its ledger needs
 //! its [`Owner`], which holds the lock. docs/architecture.md has the state diagram.
 
 #[doc(hidden)]
@@ -17,4 +17,6 @@ pub use owner::{Owner, has_run_here};
 #[doc(hidden)]
 pub use phase::{Activity, Phase, Step};
 #[doc(hidden)]
-pub use store::{OtherHost, is_observable, observe, other_host, writing_host};
+pub use store::{
+    OtherHost, is_liveness_observable, observe_phase, other_active_host, other_writing_host,
+};

@@ -45,7 +45,7 @@ impl Owner {
         let lock = File::create_new(directory.owner())?;
         lock.lock()?;
         let phase = Phase::Active(Activity::Starting);
-        store::write(directory, &phase)?;
+        store::write_phase(directory, &phase)?;
         Ok(Self::new(directory, phase, true, Some(lock)))
     }
 
@@ -55,7 +55,7 @@ impl Owner {
     /// # Errors
     /// When its phase has an unknown format, or its run may be in progress on another host.
     pub fn try_claim(directory: &RunDirectory) -> io::Result<Option<Self>> {
-        match store::writing_host(directory) {
+        match store::other_writing_host(directory) {
             Some(host) => {
                 Err(io::Error::other(format!("its run may be in progress on the host {host}")))
             }
@@ -69,10 +69,10 @@ impl Owner {
     /// # Errors
     /// When its phase has an unknown format.
     pub fn try_claim_to_read(directory: &RunDirectory) -> io::Result<Option<Self>> {
-        let phase = match store::other_host(directory) {
+        let phase = match store::other_active_host(directory) {
             None => return Self::try_take_over(directory),
             Some(host) if host.has_same_files => Phase::Active(Activity::Running),
-            Some(_) => store::observe(directory),
+            Some(_) => store::observe_phase(directory),
         };
         Ok(Some(Self::new(directory, phase, false, None)))
     }
@@ -82,14 +82,14 @@ impl Owner {
     /// # Errors
     /// When its phase has an unknown format.
     pub fn try_take_over(directory: &RunDirectory) -> io::Result<Option<Self>> {
-        if store::observe(directory).is_active() {
+        if store::observe_phase(directory).is_active() {
             return Ok(None);
         }
         let stores_phase = has_run_here(directory);
         let path = directory.owner();
         // Results can come from anywhere, so no link or pipe is opened for writing.
-        let is_plain = path.symlink_metadata().map_or(true, |found| found.is_file());
-        let lock = if stores_phase && is_plain {
+        let is_regular_file = path.symlink_metadata().map_or(true, |metadata| metadata.is_file());
+        let lock = if stores_phase && is_regular_file {
             File::options().create(true).append(true).open(path).ok()
         } else {
             File::open(directory.path().join(".")).ok()
@@ -99,11 +99,12 @@ impl Owner {
             Some(Ok(())) => lock,
             Some(Err(TryLockError::Error(_))) | None => None,
         };
-        let stored = store::read(directory)?;
-        let phase = stored.clone().map_or_else(|| compat::phase(directory), Phase::abandoned);
+        let stored = store::read_stored_phase(directory)?;
+        let phase =
+            stored.clone().map_or_else(|| compat::infer_phase(directory), Phase::after_owner_exit);
         if stores_phase && lock.is_some() && stored.as_ref() != Some(&phase) {
             // Otherwise this lock makes the run look active. On a full disk, its results must still be readable.
-            let _ = store::write(directory, &phase);
+            let _ = store::write_phase(directory, &phase);
         }
         Ok(Some(Self::new(directory, phase, stores_phase, lock)))
     }
@@ -160,9 +161,9 @@ impl Owner {
     ///
     /// # Errors
     /// When that cannot be stored. Other processes then still see the last phase.
-    pub fn enter(&self, phase: Phase) -> io::Result<()> {
+    pub fn enter_phase(&self, phase: Phase) -> io::Result<()> {
         let mut current = self.0.phase.lock().unwrap_or_else(PoisonError::into_inner);
         *current = phase;
-        if self.0.stores_phase { store::write(&self.0.directory, &current) } else { Ok(()) }
+        if self.0.stores_phase { store::write_phase(&self.0.directory, &current) } else { Ok(()) }
     }
 }

@@ -74,7 +74,7 @@ impl Phase {
     }
 
     /// What a stored phase means once its owner is gone.
-    pub(crate) fn abandoned(self) -> Self {
+    pub(crate) fn after_owner_exit(self) -> Self {
         if let Self::Active(activity) = self { Self::Died(activity) } else { self }
     }
 }

@@ -22,7 +22,7 @@ const FORMAT: u32 = 1;
 const MAX_BYTES: u64 = 64 << 10;
 
 #[derive(Serialize, Deserialize)]
-struct Stored<P> {
+struct PhaseFile<P> {
     format: u32,
     phase: P,
     /// The inode of the lock that an active process has taken. A copy of the directory has another.
@@ -45,32 +45,31 @@ pub struct OtherHost {
 
 /// The other host of a run that has not ended, unless its lock shows that it is alive.
 #[must_use]
-pub fn other_host(directory: &RunDirectory) -> Option<OtherHost> {
+pub fn other_active_host(directory: &RunDirectory) -> Option<OtherHost> {
     let json = read_file(&path(directory), MAX_BYTES)?;
-    let Stored::<IgnoredAny> { lock, host, .. } = serde_json::from_slice(&json).ok()?;
+    let PhaseFile::<IgnoredAny> { lock, host, .. } = serde_json::from_slice(&json).ok()?;
     let owner = directory.owner();
     let host = host.filter(|host| !host.shares_locks(&owner) && !is_locked(&owner))?;
-    Some(OtherHost { name: host.name, has_same_files: lock == inode(directory) })
+    Some(OtherHost { name: host.name, has_same_files: lock == lock_inode(directory) })
 }
 
 /// The name of another host that may still be writing to this very directory.
 #[must_use]
-pub fn writing_host(directory: &RunDirectory) -> Option<String> {
-    other_host(directory).filter(|host| host.has_same_files).map(|host| host.name)
+pub fn other_writing_host(directory: &RunDirectory) -> Option<String> {
+    other_active_host(directory).filter(|host| host.has_same_files).map(|host| host.name)
 }
 
 /// The phase of the run in a directory. Without a stored one that can be read, it follows from the other files.
 #[must_use]
-pub fn observe(directory: &RunDirectory) -> Phase {
-    let stored = || read(directory).ok().flatten();
+pub fn observe_phase(directory: &RunDirectory) -> Phase {
+    let stored = || read_stored_phase(directory).ok().flatten();
     loop {
         let before = stored();
         let phase = match before.clone() {
             Some(phase) if !phase.is_active() || is_locked(&directory.owner()) => return phase,
-            Some(phase) => phase.abandoned(),
-            None => {
-                compat::activity(directory).map_or_else(|| compat::phase(directory), Phase::Active)
-            }
+            Some(phase) => phase.after_owner_exit(),
+            None => compat::infer_activity(directory)
+                .map_or_else(|| compat::infer_phase(directory), Phase::Active),
         };
         // Otherwise an owner has come or gone between the two looks.
         if stored() == before {
@@ -80,63 +79,64 @@ pub fn observe(directory: &RunDirectory) -> Phase {
 }
 
 /// The stored phase; `None` if it is missing or damaged. Only another format is an error.
-pub(crate) fn read(directory: &RunDirectory) -> io::Result<Option<Phase>> {
+pub(crate) fn read_stored_phase(directory: &RunDirectory) -> io::Result<Option<Phase>> {
     let json = read_file(&path(directory), MAX_BYTES).unwrap_or_default();
-    match serde_json::from_slice::<Stored<IgnoredAny>>(&json) {
-        Ok(Stored { format, .. }) if format != FORMAT => Err(io::Error::other(format!(
+    match serde_json::from_slice::<PhaseFile<IgnoredAny>>(&json) {
+        Ok(PhaseFile { format, .. }) if format != FORMAT => Err(io::Error::other(format!(
             "expected format {FORMAT} in phase.json, found {format} (hint: is it from a newer version of multibeam?)"
         ))),
-        _ => Ok(serde_json::from_slice(&json).ok().map(|Stored { phase, .. }| phase)),
+        _ => Ok(serde_json::from_slice(&json).ok().map(|PhaseFile { phase, .. }| phase)),
     }
 }
 
-pub(crate) fn write(directory: &RunDirectory, phase: &Phase) -> io::Result<()> {
+pub(crate) fn write_phase(directory: &RunDirectory, phase: &Phase) -> io::Result<()> {
     let lock = match phase {
-        Phase::Active(_) => inode(directory),
+        Phase::Active(_) => lock_inode(directory),
         Phase::Died(_) => foreign_lock(directory),
         Phase::Prepared | Phase::Stopped | Phase::Cancelled { .. } | Phase::Ended => None,
     };
-    AtomicFile::unique(&path(directory)).write(serde_json::to_vec(&Stored {
+    AtomicFile::unique(&path(directory)).write(serde_json::to_vec(&PhaseFile {
         format: FORMAT,
         phase,
         lock,
-        host: phase.is_active().then(Host::this),
+        host: phase.is_active().then(Host::current),
     })?)
 }
 
 /// Whether the phase shows if the run is alive. It does not on another host, or in a copy that was made before the
 /// run's end.
 #[must_use]
-pub fn is_observable(directory: &RunDirectory) -> bool {
+pub fn is_liveness_observable(directory: &RunDirectory) -> bool {
     // Some network drives show each client other inodes.
     has_run_here(directory)
-        && other_host(directory).is_none()
-        && (foreign_lock(directory).is_none() || observe(directory).is_active())
+        && other_active_host(directory).is_none()
+        && (foreign_lock(directory).is_none() || observe_phase(directory).is_active())
 }
 
 /// The lock in the stored phase, unless it is that of this directory.
 fn foreign_lock(directory: &RunDirectory) -> Option<u64> {
     let json = read_file(&path(directory), MAX_BYTES)?;
-    let lock = serde_json::from_slice::<Stored<IgnoredAny>>(&json).ok()?.lock;
-    lock.filter(|_| lock != inode(directory))
+    let lock = serde_json::from_slice::<PhaseFile<IgnoredAny>>(&json).ok()?.lock;
+    lock.filter(|_| lock != lock_inode(directory))
 }
 
-fn inode(directory: &RunDirectory) -> Option<u64> {
+fn lock_inode(directory: &RunDirectory) -> Option<u64> {
     directory.owner().metadata().ok().map(|lock| lock.ino())
 }
 
 /// The content of a regular file of at most `max` bytes.
 pub(crate) fn read_file(path: &Path, max: u64) -> Option<Vec<u8>> {
-    read_at_most(open(path)?, max).ok()?
+    read_at_most(open_regular_file(path)?, max).ok()?
 }
 
 /// Opens a file, unless it is a pipe or a device, which may block.
-pub(crate) fn open(path: &Path) -> Option<File> {
+pub(crate) fn open_regular_file(path: &Path) -> Option<File> {
     path.is_file().then(|| File::open(path).ok())?
 }
 
 pub(crate) fn is_locked(path: &Path) -> bool {
-    open(path).is_some_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
+    open_regular_file(path)
+        .is_some_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
 }
 
 fn path(directory: &RunDirectory) -> PathBuf {

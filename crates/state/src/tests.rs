@@ -6,7 +6,7 @@ use multibeam_results::layout::RunDirectory;
 use tempfile::TempDir;
 
 use crate::Activity::{Finishing, Running, Starting};
-use crate::{Owner, Phase, Step, observe};
+use crate::{Owner, Phase, Step, observe_phase};
 
 /// A run with this `run.json`, unless that is empty, and with these hidden files.
 fn run_with(summary: &str, hidden: &[&str]) -> (TempDir, RunDirectory) {
@@ -27,15 +27,15 @@ fn an_active_phase_without_its_owner_means_that_the_run_died() {
     let results = tempfile::tempdir().unwrap();
     let run = RunDirectory::new(results.path(), "r");
     let owner = Owner::create(&run).unwrap();
-    assert_eq!(observe(&run), Phase::Active(Starting));
-    owner.enter(Step::Plugins.into()).unwrap();
+    assert_eq!(observe_phase(&run), Phase::Active(Starting));
+    owner.enter_phase(Step::Plugins.into()).unwrap();
     assert!(Owner::try_claim(&run).unwrap().is_none());
     drop(owner);
     let died = Phase::Died(Finishing(Step::Plugins));
-    assert_eq!(observe(&run), died);
+    assert_eq!(observe_phase(&run), died);
     let command = Owner::try_claim(&run).unwrap().unwrap();
     assert_eq!(
-        [observe(&run), command.phase()],
+        [observe_phase(&run), command.phase()],
         [died.clone(), died],
         "a command does not revive it"
     );
@@ -57,9 +57,9 @@ fn directories_of_earlier_releases_keep_their_phase_when_they_are_claimed() {
         (&format!("\u{feff}{ended}"), &[], Phase::Ended),
     ] {
         let (_results, run) = run_with(summary, hidden);
-        assert_eq!(observe(&run), phase, "{hidden:?}");
+        assert_eq!(observe_phase(&run), phase, "{hidden:?}");
         let _owner = Owner::try_claim(&run).unwrap().unwrap();
-        assert_eq!(observe(&run), phase, "{hidden:?}");
+        assert_eq!(observe_phase(&run), phase, "{hidden:?}");
         assert!(Owner::try_claim(&run).unwrap().is_none());
     }
 }
@@ -75,7 +75,7 @@ fn the_process_of_an_earlier_release_keeps_its_run() {
         let (_results, run) = run_with("", hidden);
         let lock = File::open(run.hidden().join(hidden[0])).unwrap();
         lock.lock().unwrap();
-        assert_eq!(observe(&run), Phase::Active(activity));
+        assert_eq!(observe_phase(&run), Phase::Active(activity));
         assert!(Owner::try_claim(&run).unwrap().is_none());
     }
 }

@@ -5,15 +5,15 @@ use std::io::Write;
 use multibeam_runner::files::read_text;
 use multibeam_runner::{Error, Notices};
 
-use crate::perform::{failed_specs, forget_ended_run, perform_all};
+use crate::perform::{failed_specs, forget_ended_run, perform_translation};
 use crate::request::Tool;
-use crate::translate::{place_of_run, translate_hydrophone, translate_sonobuoy};
+use crate::translate::{scope_of_run, translate_hydrophone, translate_sonobuoy};
 
 /// Translates a command line and carries it out, as [`perform`](crate::perform) does.
 ///
 /// # Errors
 /// When it is refused or cannot be carried out, unless a command that it has called has said why.
-pub async fn carry_out(
+pub async fn run_command_line(
     tool: Tool,
     args: &[String],
     version: &str,
@@ -22,11 +22,11 @@ pub async fn carry_out(
 ) -> Result<bool, Error> {
     let translated = match tool {
         Tool::Sonobuoy => {
-            let here = std::env::current_dir().unwrap_or_default();
-            translate_sonobuoy(args, &here, failed_specs, read_text).inspect_err(|_| {
+            let working_dir = std::env::current_dir().unwrap_or_default();
+            translate_sonobuoy(args, &working_dir, failed_specs, read_text).inspect_err(|_| {
                 // The script may go on, and must not take the results of the last run for those of this one.
-                if let Some(place) = place_of_run(args) {
-                    forget_ended_run(&place, notices);
+                if let Some(scope) = scope_of_run(args) {
+                    forget_ended_run(&scope, notices);
                 }
             })
         }
@@ -34,5 +34,5 @@ pub async fn carry_out(
             translate_hydrophone(args, &std::env::var("HOME").unwrap_or_default(), read_text)
         }
     };
-    perform_all(translated?, version, out, notices).await
+    perform_translation(translated?, version, out, notices).await
 }

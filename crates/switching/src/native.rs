@@ -4,14 +4,14 @@ use std::fmt;
 
 use multibeam_model::secrets::{REDACTED, is_secret, redact_arguments};
 use multibeam_runner::DRY_RUN_FLAGS;
-use multibeam_text::shell::word;
+use multibeam_text::shell::quote_word;
 
 /// The variable that names the registry of the suite.
-pub(crate) const REGISTRY: &str = "MULTIBEAM_REGISTRY";
+pub(crate) const REGISTRY_ENV: &str = "MULTIBEAM_REGISTRY";
 
 /// A call of the `multibeam` program.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Native {
+pub struct NativeCommand {
     /// What is added to its environment.
     pub env: Vec<(&'static str, String)>,
     /// The command and its flags.
@@ -20,13 +20,17 @@ pub struct Native {
     pub suite_args: Vec<String>,
 }
 
-impl Native {
+impl NativeCommand {
     pub(crate) fn new(words: &[&str]) -> Self {
         Self { words: words.iter().map(|word| (*word).to_owned()).collect(), ..Self::default() }
     }
 
     /// Adds a flag once for each value.
-    pub(crate) fn flag(&mut self, name: &str, values: impl IntoIterator<Item = impl AsRef<str>>) {
+    pub(crate) fn add_flag(
+        &mut self,
+        name: &str,
+        values: impl IntoIterator<Item = impl AsRef<str>>,
+    ) {
         for value in values {
             match value.as_ref() {
                 value if value.starts_with('-') => self.words.push(format!("--{name}={value}")),
@@ -35,11 +39,11 @@ impl Native {
         }
     }
 
-    /// The value of a flag, as [`Self::flag`] has added it.
+    /// The value of a flag, as [`Self::add_flag`] has added it.
     pub(crate) fn value_of(&self, name: &str) -> Option<&str> {
-        self.words.iter().enumerate().find_map(|(at, word)| {
+        self.words.iter().enumerate().find_map(|(index, word)| {
             match word.strip_prefix("--")?.strip_prefix(name)? {
-                "" => self.words.get(at + 1).map(String::as_str),
+                "" => self.words.get(index + 1).map(String::as_str),
                 rest => rest.strip_prefix('='),
             }
         })
@@ -58,10 +62,10 @@ impl Native {
 }
 
 /// The line for a shell, without secrets.
-impl fmt::Display for Native {
+impl fmt::Display for NativeCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut shown = Self { suite_args: redact_arguments(&self.suite_args), ..self.clone() };
-        for (flag, setting) in self.words.iter().zip(shown.words.iter_mut().skip(1)) {
+        let mut redacted = Self { suite_args: redact_arguments(&self.suite_args), ..self.clone() };
+        for (flag, setting) in self.words.iter().zip(redacted.words.iter_mut().skip(1)) {
             if flag.ends_with("-env")
                 && let Some((name, value)) = setting.split_once('=')
                 && is_secret(name.rsplit('.').next().unwrap_or(name), value)
@@ -69,14 +73,14 @@ impl fmt::Display for Native {
                 *setting = format!("{name}={REDACTED}");
             }
         }
-        self.env.iter().try_for_each(|(name, value)| write!(f, "{name}={} ", word(value)))?;
+        self.env.iter().try_for_each(|(name, value)| write!(f, "{name}={} ", quote_word(value)))?;
         f.write_str("multibeam")?;
-        shown.args().iter().try_for_each(|arg| write!(f, " {}", word(arg)))
+        redacted.args().iter().try_for_each(|arg| write!(f, " {}", quote_word(arg)))
     }
 }
 
 /// A URL for a message: without its login and its query, which may have a token.
-pub(crate) fn without_login(url: &str) -> String {
+pub(crate) fn without_credentials(url: &str) -> String {
     let Some((scheme, rest)) = url.split_once("://") else { return url.to_owned() };
     let rest = rest.split(['?', '#']).next().unwrap_or_default();
     let (server, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));

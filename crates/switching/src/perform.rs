@@ -16,9 +16,9 @@ pub use archive::failed_specs;
 use multibeam_results::export::sonobuoy::LAYOUT;
 use multibeam_runner::{Error, Notices};
 
-use crate::request::{Action, Request, Tool, Translated};
-use call::{call, say, say_exactly};
-use current::Current;
+use crate::request::{Action, Request, Tool, Translation};
+use call::{echo_and_run, print_escaped, print_verbatim};
+use current::CurrentRunLink;
 pub(crate) use current::forget_ended_run;
 
 /// Carries out a request, and gives whether it has succeeded. `version` is that of this program. Commands that it has
@@ -32,23 +32,24 @@ pub async fn perform(
     out: &mut dyn Write,
     notices: &Notices,
 ) -> Result<bool, Error> {
-    perform_all(Translated { request, deletion_wait: None }, version, out, notices).await
+    perform_translation(Translation { request, deletion_wait: None }, version, out, notices).await
 }
 
-pub(crate) async fn perform_all(
-    translated: Translated,
+pub(crate) async fn perform_translation(
+    translated: Translation,
     version: &str,
     out: &mut dyn Write,
     notices: &Notices,
 ) -> Result<bool, Error> {
-    let Translated { request: Request { action, place, notes }, deletion_wait } = translated;
+    let Translation { request: Request { action, place: scope, notes }, deletion_wait } =
+        translated;
     notes.iter().for_each(|note| notices.note(note));
-    let current = || Current::for_cluster(&place, notices);
+    let current_run = || CurrentRunLink::for_cluster(&scope, notices);
     match action {
-        Action::Print(text) => say_exactly(out, &text),
+        Action::Print(text) => print_verbatim(out, &text),
         Action::Version { short } => {
             // Scripts compare this with the version that they need.
-            let mut text = match (place.tool, short) {
+            let mut text = match (scope.tool, short) {
                 (Tool::Sonobuoy, true) => format!("{LAYOUT}+multibeam\n"),
                 (Tool::Sonobuoy, false) => {
                     format!("Sonobuoy Version: {LAYOUT}+multibeam\nMultibeam Version: {version}\n")
@@ -56,30 +57,32 @@ pub(crate) async fn perform_all(
                 (Tool::Hydrophone, _) => format!("hydrophone\nmultibeam {version}\n"),
             };
             if !short
-                && place.kubeconfig.is_some()
-                && let Ok(version) = images::version_of(&place).await
+                && scope.kubeconfig.is_some()
+                && let Ok(version) = images::cluster_version(&scope).await
             {
                 text += &format!("API Version:  {version}\n");
             }
-            say(out, &text)
+            print_escaped(out, &text)
         }
-        Action::Call(native) => call(&native, notices).await,
-        Action::Run { native, wait } => runs::start(&place, native, wait, out, notices).await,
-        Action::Wait(wait) => runs::wait(&current().await?, &wait, notices).await,
+        Action::Call(command) => echo_and_run(&command, notices).await,
+        Action::Run { native: command, wait } => {
+            runs::start(&scope, command, wait, out, notices).await
+        }
+        Action::Wait(wait) => runs::wait(&current_run().await?, &wait, notices).await,
         Action::Status { json, show_all } => {
-            status::show(&current().await?, json, show_all, out).await
+            status::show(&current_run().await?, json, show_all, out).await
         }
-        Action::Logs { follow } => runs::logs(&current().await?, follow, out).await,
+        Action::Logs { follow } => runs::logs(&current_run().await?, follow, out).await,
         Action::Retrieve { directory, filename, extract } => {
-            runs::retrieve(&current().await?, &directory, filename, extract, out).await
+            runs::retrieve(&current_run().await?, &directory, filename, extract, out).await
         }
         Action::Results(query) => results::show(&query, out),
-        Action::Delete { all, dry_run: true } => delete::preview(&place, all, notices).await,
+        Action::Delete { all, dry_run: true } => delete::preview(&scope, all, notices).await,
         Action::Delete { all, dry_run: false } => {
-            delete::delete(&place, all, deletion_wait, out, notices).await
+            delete::delete(&scope, all, deletion_wait, out, notices).await
         }
         Action::Images { task, release, dry_run } => {
-            images::work(task, release, dry_run, &place, out, notices).await
+            images::run_task(task, release, dry_run, &scope, out, notices).await
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::native::Native;
+use crate::native::NativeCommand;
 
 /// A tool whose command line is understood.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,14 +20,14 @@ pub struct Request {
     /// What to do.
     pub action: Action,
     /// The cluster and the namespace that the action is for.
-    pub place: Place,
+    pub place: CurrentRunScope,
     /// What the user should know, such as which flags have no effect.
     pub notes: Vec<String>,
 }
 
 /// A request, with settings that the public [`Request`] has no fields for.
 #[derive(Debug)]
-pub(crate) struct Translated {
+pub(crate) struct Translation {
     pub(crate) request: Request,
     /// How [`Action::Delete`] waits until namespaces are gone.
     pub(crate) deletion_wait: Option<Wait>,
@@ -35,7 +35,7 @@ pub(crate) struct Translated {
 
 /// A cluster and a namespace. There is one current run for each, although nothing of it is in that namespace.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Place {
+pub struct CurrentRunScope {
     /// Whose run it is.
     pub tool: Tool,
     /// The kubeconfig, if it is not the usual one.
@@ -55,9 +55,9 @@ pub enum Action {
     /// Print the version of this program, and with a kubeconfig that of the cluster.
     Version { short: bool },
     /// Call a command that starts no run.
-    Call(Native),
+    Call(NativeCommand),
     /// Start a run in the background, and make it the current one.
-    Run { native: Native, wait: Option<Wait> },
+    Run { native: NativeCommand, wait: Option<Wait> },
     /// Wait for the end of the current run.
     Wait(Wait),
     /// Show the progress of the current run.
@@ -130,10 +130,10 @@ pub enum ResultsMode {
     Readable,
 }
 
-impl Place {
+impl CurrentRunScope {
     /// Adds the flags for the cluster.
-    pub(crate) fn name_in(&self, native: &mut Native) {
-        native.flag("kubeconfig", &self.kubeconfig);
-        native.flag("context", &self.context);
+    pub(crate) fn add_cluster_flags(&self, native: &mut NativeCommand) {
+        native.add_flag("kubeconfig", &self.kubeconfig);
+        native.add_flag("context", &self.context);
     }
 }

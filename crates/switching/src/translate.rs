@@ -12,4 +12,4 @@ mod sonobuoy_run;
 pub use hydrophone::hydrophone;
 pub(crate) use hydrophone::translate_hydrophone;
 pub use sonobuoy::sonobuoy;
-pub(crate) use sonobuoy::{place_of_run, translate_sonobuoy};
+pub(crate) use sonobuoy::{scope_of_run, translate_sonobuoy};

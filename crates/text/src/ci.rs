@@ -13,149 +13,162 @@
 use std::borrow::Cow;
 use std::io::{self, Write};
 
+pub use crate::compat::ci_names::*;
 use crate::mask::Mask;
-use crate::width::columns;
+use crate::width::char_width;
 
-const SECTIONS: [&str; 4] = ["section_start", "section_end", "travis_fold", "travis_time"];
-const GROUPS: [&str; 4] = ["---", "+++", "~~~", "^^^"];
-const SEQUENCES: [&str; 3] = ["]", "_", "[8mha:"];
+const SECTION_COMMANDS: [&str; 4] = ["section_start", "section_end", "travis_fold", "travis_time"];
+const GROUP_PREFIXES: [&str; 4] = ["---", "+++", "~~~", "^^^"];
+const ESCAPE_SEQUENCES: [&str; 3] = ["]", "_", "[8mha:"];
 
 /// The text with nothing that a runner would obey, except for requests to hide a value. As text, these would show it.
 #[must_use]
-pub fn as_text(text: &str) -> Cow<'_, str> {
+pub fn escape_ci_commands(text: &str) -> Cow<'_, str> {
     let lines = || text.split_inclusive(['\n', '\r']);
     if lines().all(|line| Mask::in_line(line).is_none()) {
-        return disarm(text);
+        return escape_commands(text);
     }
     let keep_mask = |line| match Mask::in_line(line).filter(|mask| !mask.is_in_json()) {
         // The dot stands for the command: the value does not begin a line.
         Some(Mask { before, command, value }) => {
-            [&disarm(before), command, &disarm(&format!(".{value}"))[1..]].concat().into()
+            [&escape_commands(before), command, &escape_commands(&format!(".{value}"))[1..]]
+                .concat()
+                .into()
         }
-        None => disarm(line),
+        None => escape_commands(line),
     };
     lines().map(keep_mask).collect::<String>().into()
 }
 
-fn disarm(text: &str) -> Cow<'_, str> {
-    rewrite(
-        text,
-        |c, begins_line| {
-            if begins_line { format!("\\{c}") } else { format!("\\u{:04x}", u32::from(c)) }
-        },
-    )
+fn escape_commands(text: &str) -> Cow<'_, str> {
+    escape_commands_with(text, |c, at_line_start| {
+        if at_line_start { format!("\\{c}") } else { format!("\\u{:04x}", u32::from(c)) }
+    })
 }
 
-/// Replaces one character of each CI command. `instead` also learns whether the command has to begin its line.
-pub(crate) fn rewrite(text: &str, instead: impl Fn(char, bool) -> String) -> Cow<'_, str> {
-    let (mut out, mut done) = (String::new(), 0);
-    for (at, begins_line) in commands(text) {
-        out.extend([&text[done..at], &instead(char::from(text.as_bytes()[at]), begins_line)]);
-        done = at + 1;
+/// Replaces one character of each CI command. `escape` also learns whether the command has to begin its line.
+pub(crate) fn escape_commands_with(
+    text: &str,
+    escape: impl Fn(char, bool) -> String,
+) -> Cow<'_, str> {
+    let (mut out, mut copied) = (String::new(), 0);
+    for (index, at_line_start) in escape_positions(text) {
+        out.extend([
+            &text[copied..index],
+            &escape(char::from(text.as_bytes()[index]), at_line_start),
+        ]);
+        copied = index + 1;
     }
-    if done == 0 { Cow::Borrowed(text) } else { Cow::Owned(out + &text[done..]) }
+    if copied == 0 { Cow::Borrowed(text) } else { Cow::Owned(out + &text[copied..]) }
 }
 
 /// For each CI command, in order: the position of an ASCII character that it needs, and whether that begins the line.
-pub(crate) fn commands(text: &str) -> Vec<(usize, bool)> {
-    let (mut found, mut start) = (Vec::new(), 0);
+pub(crate) fn escape_positions(text: &str) -> Vec<(usize, bool)> {
+    let (mut positions, mut start) = (Vec::new(), 0);
     // Runners also end a line at a carriage return.
     for line in text.split_inclusive(['\n', '\r']) {
-        found.extend(at_start(line).map(|at| (start + at, true)));
-        for (at, byte) in line.bytes().enumerate() {
-            let needed = match byte {
-                b'#' => second_hash(&line[at + 1..]).map(|next| at + 1 + next),
-                b':' if SECTIONS.iter().any(|word| line[..at].ends_with(word)) => Some(at),
-                0x1b if SEQUENCES.iter().any(|sequence| line[at + 1..].starts_with(sequence)) => {
-                    Some(at)
+        positions.extend(line_start_command(line).map(|index| (start + index, true)));
+        for (index, byte) in line.bytes().enumerate() {
+            let to_escape = match byte {
+                b'#' => second_hash(&line[index + 1..]).map(|next| index + 1 + next),
+                b':' if SECTION_COMMANDS.iter().any(|word| line[..index].ends_with(word)) => {
+                    Some(index)
+                }
+                0x1b if ESCAPE_SEQUENCES
+                    .iter()
+                    .any(|sequence| line[index + 1..].starts_with(sequence)) =>
+                {
+                    Some(index)
                 }
                 _ => None,
             };
-            found.extend(needed.map(|at| (start + at, false)));
+            positions.extend(to_escape.map(|index| (start + index, false)));
         }
         start += line.len();
     }
-    found.sort_unstable();
-    found
+    positions.sort_unstable();
+    positions
 }
 
 /// The characters that take room, with their places. Some runners ignore colours, and some invisible characters.
-fn shown(line: &str) -> impl Iterator<Item = (usize, char)> + Clone {
+fn visible_chars(line: &str) -> impl Iterator<Item = (usize, char)> + Clone {
     let mut chars = line.char_indices().peekable();
     std::iter::from_fn(move || {
         loop {
-            let (at, c) = chars.next()?;
+            let (index, c) = chars.next()?;
             if c == '\x1b' && chars.next_if(|(_, c)| *c == '[').is_some() {
                 while chars.next_if(|(_, c)| matches!(c, '0'..='9' | ';' | '?')).is_some() {}
                 chars.next_if(|(_, c)| c.is_ascii_alphabetic());
-            } else if c.is_ascii_graphic() || c.is_whitespace() || columns(c) > 0 {
-                return Some((at, c));
+            } else if c.is_ascii_graphic() || c.is_whitespace() || char_width(c) > 0 {
+                return Some((index, c));
             }
         }
     })
 }
 
-fn at_start(line: &str) -> Option<usize> {
-    let mut chars = shown(line).skip_while(|(_, c)| c.is_whitespace());
-    let (at, first) = chars.next().filter(|(_, c)| ":-+~^".contains(*c))?;
+fn line_start_command(line: &str) -> Option<usize> {
+    let mut chars = visible_chars(line).skip_while(|(_, c)| c.is_whitespace());
+    let (index, first) = chars.next().filter(|(_, c)| ":-+~^".contains(*c))?;
     let start: String = [first].into_iter().chain(chars.map(|(_, c)| c).take(3)).collect();
-    let followed = |word, by: fn(char) -> bool| {
-        start.strip_prefix(word).is_some_and(|rest| rest.starts_with(by))
+    let is_followed_by = |word, predicate: fn(char) -> bool| {
+        start.strip_prefix(word).is_some_and(|rest| rest.starts_with(predicate))
     };
-    let is_indented = shown(line).next() != Some((at, first));
-    let is_group =
-        !is_indented && GROUPS.iter().any(|word| followed(*word, |c| c == ' ' || c == '\t'));
-    (is_group || followed("::", |c| c.is_ascii_alphabetic())).then_some(at)
+    let is_indented = visible_chars(line).next() != Some((index, first));
+    let is_group = !is_indented
+        && GROUP_PREFIXES.iter().any(|word| is_followed_by(*word, |c| c == ' ' || c == '\t'));
+    (is_group || is_followed_by("::", |c| c.is_ascii_alphabetic())).then_some(index)
 }
 
 /// Where the `#` is, if the text begins with one, a name, and `[`.
 fn second_hash(text: &str) -> Option<usize> {
-    let mut chars = shown(text);
-    let (at, _) = chars.next().filter(|(_, c)| *c == '#')?;
-    chars.find(|(_, c)| !c.is_ascii_alphabetic()).filter(|(_, c)| *c == '[').map(|_| at)
+    let mut chars = visible_chars(text);
+    let (index, _) = chars.next().filter(|(_, c)| *c == '#')?;
+    chars.find(|(_, c)| !c.is_ascii_alphabetic()).filter(|(_, c)| *c == '[').map(|_| index)
 }
 
 /// Passes on what is written [as text](as_text). The start of a line waits for its end, or for a flush.
 #[derive(Debug)]
-pub struct AsText<W: Write> {
+pub struct CiEscapingWriter<W: Write> {
     out: W,
-    begun: Vec<u8>,
+    buffer: Vec<u8>,
 }
 
-impl<W: Write> AsText<W> {
+impl<W: Write> CiEscapingWriter<W> {
     /// A writer to `out`.
     pub fn new(out: W) -> Self {
-        Self { out, begun: Vec::new() }
+        Self { out, buffer: Vec::new() }
     }
 
-    fn pass_on(&mut self) -> io::Result<()> {
-        let written = self.out.write_all(as_text(&String::from_utf8_lossy(&self.begun)).as_bytes());
-        self.begun.clear();
-        written
+    fn write_buffer(&mut self) -> io::Result<()> {
+        let result = self
+            .out
+            .write_all(escape_ci_commands(&String::from_utf8_lossy(&self.buffer)).as_bytes());
+        self.buffer.clear();
+        result
     }
 }
 
-impl<W: Write> Write for AsText<W> {
+impl<W: Write> Write for CiEscapingWriter<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let whole = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |last| last + 1);
-        if whole > 0 {
-            self.begun.extend_from_slice(&bytes[..whole]);
-            self.pass_on()?;
+        let complete_len = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |last| last + 1);
+        if complete_len > 0 {
+            self.buffer.extend_from_slice(&bytes[..complete_len]);
+            self.write_buffer()?;
         }
-        self.begun.extend_from_slice(&bytes[whole..]);
+        self.buffer.extend_from_slice(&bytes[complete_len..]);
         Ok(bytes.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.pass_on()?;
+        self.write_buffer()?;
         self.out.flush()
     }
 }
 
-impl<W: Write> Drop for AsText<W> {
+impl<W: Write> Drop for CiEscapingWriter<W> {
     fn drop(&mut self) {
         // Whoever wants to know of an error has flushed.
-        let _ = self.pass_on();
+        let _ = self.write_buffer();
     }
 }
 
@@ -183,7 +196,7 @@ mod tests {
             ("--- a\n+++ b\n~~~ c\n^^^ +++", "\\--- a\n\\+++ b\n\\~~~ c\n\\^^^ +++"),
             ("\x1b]1338;url=x\x07 \x1b[8mha:AA", "\\u001b]1338;url=x\x07 \\u001b[8mha:AA"),
         ] {
-            assert_eq!(as_text(command), text);
+            assert_eq!(escape_ci_commands(command), text);
         }
     }
 
@@ -195,7 +208,7 @@ mod tests {
             ("• ##vso[task.setvariable variable=v;issecret=true]a", "• ##vso[task.setsecret]a"),
             (r#"{"a":"b ##[add-mask]c"}"#, r#"{"a":"b #\u0023[add-mask]c"}"#),
         ] {
-            assert_eq!(as_text(printed), text);
+            assert_eq!(escape_ci_commands(printed), text);
         }
     }
 
@@ -203,7 +216,7 @@ mod tests {
     fn other_text_is_unchanged() {
         for text in ["a ::error::x", "::1 localhost", "## [a]", "#[a]", "  --- FAIL", "---\n", "-1"]
         {
-            assert!(matches!(as_text(text), Cow::Borrowed(_)), "{text}");
+            assert!(matches!(escape_ci_commands(text), Cow::Borrowed(_)), "{text}");
         }
     }
 
@@ -215,11 +228,11 @@ mod tests {
         #[test]
         fn nothing_is_left_however_it_is_written(text in hostile(), step in 1usize..9) {
             let mut out = Vec::new();
-            let mut writer = AsText::new(&mut out);
+            let mut writer = CiEscapingWriter::new(&mut out);
             text.as_bytes().chunks(step).for_each(|piece| writer.write_all(piece).unwrap());
             drop(writer);
             let out = String::from_utf8(out).unwrap();
-            prop_assert_eq!(&out, &as_text(&text));
+            prop_assert_eq!(&out, &escape_ci_commands(&text));
             for command in ["##[", "##vso[", "section_end:", "\n--- ", "\x1b]"] {
                 prop_assert!(!out.contains(command), "{out:?}");
             }
@@ -230,7 +243,7 @@ mod tests {
         fn json_keeps_its_values(text in hostile()) {
             let value = serde_json::json!({ &text: [&text, -1] });
             for json in [format!("{value}"), format!("{value:#}")] {
-                prop_assert_eq!(&serde_json::from_str::<serde_json::Value>(&as_text(&json)).unwrap(), &value);
+                prop_assert_eq!(&serde_json::from_str::<serde_json::Value>(&escape_ci_commands(&json)).unwrap(), &value);
             }
         }
     }

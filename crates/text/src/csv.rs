@@ -4,24 +4,25 @@
 pub const TEXT_MARK: char = '\'';
 
 /// What a formula begins with, also in the wide forms that spreadsheets for East Asia accept.
-const SIGNS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
+const FORMULA_PREFIXES: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
 
 /// Whether [`line()`] puts the [`TEXT_MARK`] before a cell. Numbers stay numbers.
 #[must_use]
 pub fn needs_mark(cell: &str) -> bool {
     let is_number = || cell.ends_with(|c: char| c.is_ascii_digit()) && cell.parse::<f64>().is_ok();
-    cell.starts_with(['\t', '\r']) || cell.trim_start().starts_with(SIGNS) && !is_number()
+    cell.starts_with(['\t', '\r'])
+        || cell.trim_start().starts_with(FORMULA_PREFIXES) && !is_number()
 }
 
 /// A line of a CSV file, with its end.
 pub fn line(cells: impl IntoIterator<Item = impl AsRef<str>>) -> String {
     let mut out = String::new();
-    for (at, cell) in cells.into_iter().enumerate() {
+    for (index, cell) in cells.into_iter().enumerate() {
         let cell = cell.as_ref();
         // In many countries, spreadsheets split lines at semicolons.
         let quoted = cell.contains(['"', ',', '\n', '\r'])
             || cell.split([';', '\t']).skip(1).any(needs_mark);
-        out.extend((at > 0).then_some(','));
+        out.extend((index > 0).then_some(','));
         out.extend(quoted.then_some('"'));
         out.extend(needs_mark(cell).then_some(TEXT_MARK));
         out.push_str(&cell.replace('"', "\"\""));

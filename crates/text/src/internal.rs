@@ -14,14 +14,14 @@ pub fn percent_encode(text: &str, kept: &[u8]) -> String {
 }
 
 /// A text with its first letter in upper case.
-pub fn capital(text: &str) -> String {
+pub fn capitalize_first(text: &str) -> String {
     let mut letters = text.chars();
     letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
 }
 
 /// A text with its first letter in upper case, and a full stop.
-pub fn sentence(text: &str) -> String {
-    capital(text) + "."
+pub fn to_sentence(text: &str) -> String {
+    capitalize_first(text) + "."
 }
 
 /// The message of an error's innermost cause.

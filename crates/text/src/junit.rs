@@ -57,59 +57,62 @@ type Xml = Writer<Vec<u8>>;
 #[must_use]
 pub fn write(suites: &[Suite]) -> String {
     let mut xml = Writer::new_with_indent(Vec::new(), b' ', 2);
-    file(&mut xml, suites).expect("writing to memory does not fail");
+    write_document(&mut xml, suites).expect("writing to memory does not fail");
     // The file may be printed in a CI job. References keep its values.
     let text = String::from_utf8_lossy(xml.get_ref());
-    ci::rewrite(&text, |c, _| format!("&#{};", u32::from(c))).into_owned() + "\n"
+    ci::escape_commands_with(&text, |c, _| format!("&#{};", u32::from(c))).into_owned() + "\n"
 }
 
-fn file(xml: &mut Xml, suites: &[Suite]) -> io::Result<()> {
+fn write_document(xml: &mut Xml, suites: &[Suite]) -> io::Result<()> {
     xml.write_event(Event::Decl(BytesDecl::new("1.0", Some("UTF-8"), None)))?;
     let counts = counts(suites.iter().flat_map(|suite| &suite.cases));
-    element(xml, "testsuites", &counts, |xml| suites.iter().try_for_each(|child| suite(xml, child)))
-}
-
-fn counts<'a>(cases: impl Iterator<Item = &'a Case> + Clone) -> Vec<(&'static str, String)> {
-    let of = |outcome| cases.clone().filter(|case| case.outcome == outcome).count().to_string();
-    vec![
-        ("tests", cases.clone().count().to_string()),
-        ("failures", of(Outcome::Failed)),
-        ("skipped", of(Outcome::Skipped)),
-        ("errors", of(Outcome::Error)),
-    ]
-}
-
-fn suite(xml: &mut Xml, suite: &Suite) -> io::Result<()> {
-    let attributes = [vec![("name", suite.name.clone())], counts(suite.cases.iter())].concat();
-    element(xml, "testsuite", &attributes, |xml| {
-        if !suite.properties.is_empty() {
-            element(xml, "properties", &[], |xml| {
-                suite.properties.iter().try_for_each(|(name, value)| {
-                    leaf(xml, "property", &[("name", name), ("value", value)], "")
-                })
-            })?;
-        }
-        suite.cases.iter().try_for_each(|child| case(xml, child))
+    write_element(xml, "testsuites", &counts, |xml| {
+        suites.iter().try_for_each(|child| write_suite(xml, child))
     })
 }
 
-fn case(xml: &mut Xml, case: &Case) -> io::Result<()> {
+fn counts<'a>(cases: impl Iterator<Item = &'a Case> + Clone) -> Vec<(&'static str, String)> {
+    let count_of =
+        |outcome| cases.clone().filter(|case| case.outcome == outcome).count().to_string();
+    vec![
+        ("tests", cases.clone().count().to_string()),
+        ("failures", count_of(Outcome::Failed)),
+        ("skipped", count_of(Outcome::Skipped)),
+        ("errors", count_of(Outcome::Error)),
+    ]
+}
+
+fn write_suite(xml: &mut Xml, suite: &Suite) -> io::Result<()> {
+    let attributes = [vec![("name", suite.name.clone())], counts(suite.cases.iter())].concat();
+    write_element(xml, "testsuite", &attributes, |xml| {
+        if !suite.properties.is_empty() {
+            write_element(xml, "properties", &[], |xml| {
+                suite.properties.iter().try_for_each(|(name, value)| {
+                    write_leaf(xml, "property", &[("name", name), ("value", value)], "")
+                })
+            })?;
+        }
+        suite.cases.iter().try_for_each(|child| write_case(xml, child))
+    })
+}
+
+fn write_case(xml: &mut Xml, case: &Case) -> io::Result<()> {
     let mut attributes = vec![("name", case.name.clone()), ("classname", case.classname.clone())];
     attributes.extend(case.seconds.map(|seconds| ("time", seconds.to_string())));
     let message = [("message", case.message.as_str())];
     let message = if case.message.is_empty() { &[][..] } else { &message };
-    element(xml, "testcase", &attributes, |xml| {
+    write_element(xml, "testcase", &attributes, |xml| {
         match case.outcome {
-            Outcome::Failed => return leaf(xml, "failure", message, &case.text),
-            Outcome::Error => return leaf(xml, "error", message, &case.text),
-            Outcome::Skipped => leaf(xml, "skipped", message, "")?,
+            Outcome::Failed => return write_leaf(xml, "failure", message, &case.text),
+            Outcome::Error => return write_leaf(xml, "error", message, &case.text),
+            Outcome::Skipped => write_leaf(xml, "skipped", message, "")?,
             Outcome::Passed => {}
         }
-        if case.text.is_empty() { Ok(()) } else { leaf(xml, "system-out", &[], &case.text) }
+        if case.text.is_empty() { Ok(()) } else { write_leaf(xml, "system-out", &[], &case.text) }
     })
 }
 
-fn element(
+fn write_element(
     xml: &mut Xml,
     name: &str,
     attributes: &[(&str, String)],
@@ -119,7 +122,12 @@ fn element(
     xml.create_element(name).with_attributes(attributes).write_inner_content(content).map(drop)
 }
 
-fn leaf(xml: &mut Xml, name: &str, attributes: &[(&str, &str)], text: &str) -> io::Result<()> {
+fn write_leaf(
+    xml: &mut Xml,
+    name: &str,
+    attributes: &[(&str, &str)],
+    text: &str,
+) -> io::Result<()> {
     let attributes = attributes.iter().map(|(key, value)| (*key, visible(value)));
     let element = xml.create_element(name).with_attributes(attributes);
     match text {
@@ -134,7 +142,7 @@ mod tests {
 
     use super::*;
 
-    fn with(outcome: Outcome, message: &str, text: &str) -> Case {
+    fn test_case(outcome: Outcome, message: &str, text: &str) -> Case {
         let (message, text) = (message.to_owned(), text.to_owned());
         Case { classname: "c".into(), name: "n".into(), seconds: None, outcome, message, text }
     }
@@ -142,10 +150,10 @@ mod tests {
     #[test]
     fn each_outcome_has_its_element() {
         let cases = vec![
-            Case { seconds: Some(1.5), ..with(Outcome::Passed, "", "said") },
-            with(Outcome::Skipped, "later", ""),
-            with(Outcome::Failed, "", "a < b"),
-            with(Outcome::Error, "lost", ""),
+            Case { seconds: Some(1.5), ..test_case(Outcome::Passed, "", "said") },
+            test_case(Outcome::Skipped, "later", ""),
+            test_case(Outcome::Failed, "", "a < b"),
+            test_case(Outcome::Error, "lost", ""),
         ];
         let suite = Suite { name: "s".into(), properties: vec![("a".into(), "b".into())], cases };
         let expected = r#"<?xml version="1.0" encoding="UTF-8"?>
@@ -177,9 +185,9 @@ mod tests {
             fn another_reader_finds_the_text_and_a_runner_no_command(
                 text in "(\\PC|\n|\t|\r|\0|\u{fffe}|<|&|\"|\\]\\]>|::a|##\\[|--- |section_end:){1,12}",
             ) {
-                let cases = vec![with(Outcome::Failed, &text, &text)];
+                let cases = vec![test_case(Outcome::Failed, &text, &text)];
                 let file = write(&[Suite { cases, ..Suite::default() }]);
-                prop_assert_eq!(&ci::as_text(&file), &file);
+                prop_assert_eq!(&ci::escape_ci_commands(&file), &file);
                 let read = roxmltree::Document::parse(&file).unwrap();
                 let failure = read.descendants().find(|node| node.has_tag_name("failure")).unwrap();
     let shown = visible(&text);

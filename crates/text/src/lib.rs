@@ -2,7 +2,7 @@
 //!
 //! | part | for |
 //! |---|---|
-//! | [`clean`], [`visible`], [`escaped`], [`without_colours`] | others' text in a terminal or on a page |
+//! | [`sanitize_line`], [`visible`], [`escaped`], [`without_colours`] | others' text in a terminal or on a page |
 //! | [`width`], [`fit`], [`pad`], [`shorten`], [`cut`] | measuring and shortening |
 //! | [`count`], [`plural`], [`list`], [`size`] | numbers and lists in sentences |
 //! | [`with_causes`] | an error in one line |
@@ -17,6 +17,7 @@
 
 mod causes;
 pub mod ci;
+mod compat;
 pub mod csv;
 #[doc(hidden)]
 pub mod internal;
@@ -32,7 +33,9 @@ mod width;
 mod words;
 
 pub use causes::with_causes;
-pub use safe::{clean, clean_lines, escaped, is_unsafe, visible, without_colours};
+pub use safe::{escaped, is_unsafe, sanitize_line, sanitize_lines, visible, without_colours};
 pub use table::{Column, Table};
 pub use width::{cut, fit, fit_middle, pad, shorten, width};
 pub use words::{count, list, plural, size};
+
+pub use crate::compat::root_names::*;

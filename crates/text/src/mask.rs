@@ -1,15 +1,15 @@
 //! The lines with which a program asks a CI runner to hide a value in its log.
 
-const AZURE: &str = "##vso[task.setsecret]";
+const AZURE_SET_SECRET: &str = "##vso[task.setsecret]";
 
 /// Sets a variable, and also hides its value if it has the property `issecret`.
 const AZURE_VARIABLE: &str = "##vso[task.setvariable ";
 
 /// The most bytes of the properties of that command.
-const MAX_PROPERTIES: usize = 1024;
+const MAX_PROPERTY_BYTES: usize = 1024;
 
 /// The commands that only hide what follows them. GitHub has two forms.
-const COMMANDS: [&str; 3] = ["::add-mask::", "##[add-mask]", AZURE];
+const MASK_COMMANDS: [&str; 3] = ["::add-mask::", "##[add-mask]", AZURE_SET_SECRET];
 
 /// A request to hide the rest of its line.
 pub(crate) struct Mask<'a> {
@@ -22,10 +22,13 @@ pub(crate) struct Mask<'a> {
 impl<'a> Mask<'a> {
     pub(crate) fn in_line(line: &'a str) -> Option<Self> {
         let mut starts = line.bytes().enumerate().filter(|(_, byte)| matches!(byte, b':' | b'#'));
-        starts.find_map(|(at, _)| {
-            let (before, rest) = line.split_at(at);
-            let plain = COMMANDS.iter().find_map(|command| Some((*command, after(rest, command)?)));
-            let (command, value) = plain.or_else(|| Some((AZURE, secret_variable(rest)?)))?;
+        starts.find_map(|(index, _)| {
+            let (before, rest) = line.split_at(index);
+            let plain = MASK_COMMANDS
+                .iter()
+                .find_map(|command| Some((*command, strip_command(rest, command)?)));
+            let (command, value) =
+                plain.or_else(|| Some((AZURE_SET_SECRET, secret_variable(rest)?)))?;
             Some(Self { before, command, value })
         })
     }
@@ -38,14 +41,14 @@ impl<'a> Mask<'a> {
 }
 
 /// Runners ignore the case of commands.
-fn after<'a>(text: &'a str, command: &str) -> Option<&'a str> {
+fn strip_command<'a>(text: &'a str, command: &str) -> Option<&'a str> {
     let (start, rest) = text.split_at_checked(command.len())?;
     start.eq_ignore_ascii_case(command).then_some(rest)
 }
 
 fn secret_variable(text: &str) -> Option<&str> {
-    let rest = after(text, AZURE_VARIABLE)?;
-    let end = rest.bytes().take(MAX_PROPERTIES).position(|byte| byte == b']')?;
+    let rest = strip_command(text, AZURE_VARIABLE)?;
+    let end = rest.bytes().take(MAX_PROPERTY_BYTES).position(|byte| byte == b']')?;
     let is_secret = |property: &str| property.trim().eq_ignore_ascii_case("issecret=true");
     rest[..end].split(';').any(is_secret).then(|| &rest[end + 1..])
 }

@@ -26,18 +26,18 @@ impl Minor {
     pub fn parse(text: &str) -> Option<Self> {
         let text = text.strip_prefix('v').unwrap_or(text);
         let mut parts = text.splitn(3, '.');
-        let major = number(parts.next()?)?;
+        let major = parse_digits(parts.next()?)?;
         let minor = parts.next()?;
         // Some clusters call their minor release `1.36+`; `1.36-rc.1` has no patch number.
         let minor = minor.split(['-', '+']).next()?;
-        Some(Self { major, minor: number(minor)? })
+        Some(Self { major, minor: parse_digits(minor)? })
     }
 
     /// Reads the name of a submission's directory: `v1.` and two digits, as the CNCF's bot expects.
     #[must_use]
     pub fn of_directory(name: &str) -> Option<Self> {
         let digits = name.strip_prefix("v1.")?;
-        (digits.len() == 2).then(|| number(digits))?.map(|minor| Self::new(1, minor))
+        (digits.len() == 2).then(|| parse_digits(digits))?.map(|minor| Self::new(1, minor))
     }
 
     /// Reads the release and the product from a path in the repository, as the bot does. The release is
@@ -46,8 +46,8 @@ impl Minor {
     #[must_use]
     pub fn of_path(path: &str) -> Option<(Self, &str)> {
         let (directories, _) = path.rsplit_once('/')?;
-        directories.match_indices('/').find_map(|(at, _)| {
-            let (before, product) = (&directories[..at], &directories[at + 1..]);
+        directories.match_indices('/').find_map(|(index, _)| {
+            let (before, product) = (&directories[..index], &directories[index + 1..]);
             let name = before.get(before.len().checked_sub("v1.00".len())?..)?;
             Some((Self::of_directory(name)?, product)).filter(|(_, product)| !product.is_empty())
         })
@@ -67,7 +67,7 @@ impl Minor {
 }
 
 /// A number that has only digits, without a sign or spaces.
-fn number<T: FromStr>(text: &str) -> Option<T> {
+fn parse_digits<T: FromStr>(text: &str) -> Option<T> {
     text.bytes().all(|byte| byte.is_ascii_digit()).then(|| text.parse().ok())?
 }
 
@@ -154,7 +154,7 @@ impl Tag {
     /// Reads exactly a tag, without anything behind it.
     #[must_use]
     pub fn exact(text: &str) -> Option<Self> {
-        Self::within(text).filter(|tag| tag.to_string() == text)
+        Self::parse_prefix(text).filter(|tag| tag.to_string() == text)
     }
 
     /// Whether the tag is no alpha, beta, or release candidate.
@@ -163,20 +163,20 @@ impl Tag {
         self.stage == Stage::Final
     }
 
-    fn within(version: &str) -> Option<Self> {
+    fn parse_prefix(version: &str) -> Option<Self> {
         let (numbers, suffix) = version.split_at(version.find(['-', '+']).unwrap_or(version.len()));
         let release = Release::parse(numbers)
             .filter(|release| release.patch.is_some() && release.to_string() == numbers)?;
         Some(Self {
             release,
-            stage: suffix.strip_prefix('-').and_then(stage).unwrap_or(Stage::Final),
+            stage: suffix.strip_prefix('-').and_then(parse_stage).unwrap_or(Stage::Final),
         })
     }
 }
 
-fn stage(suffix: &str) -> Option<Stage> {
+fn parse_stage(suffix: &str) -> Option<Stage> {
     let mut parts = suffix.split(['.', '-', '+']);
-    let (name, number) = (parts.next()?, parts.next().and_then(number)?);
+    let (name, number) = (parts.next()?, parts.next().and_then(parse_digits)?);
     match name {
         "alpha" => Some(Stage::Alpha(number)),
         "beta" => Some(Stage::Beta(number)),
@@ -202,7 +202,7 @@ impl fmt::Display for Tag {
 /// v1.37.0-rc.1, are releases.
 #[must_use]
 pub fn release_of(git_version: &str) -> Option<String> {
-    Tag::within(git_version.trim()).map(|release| release.to_string())
+    Tag::parse_prefix(git_version.trim()).map(|release| release.to_string())
 }
 
 #[cfg(test)]

@@ -13,14 +13,14 @@ pub fn is_unsafe(c: char) -> bool {
             | '\u{fff9}'..='\u{fffb}' | '\u{fffe}'..='\u{ffff}' | '\u{e0000}'..='\u{e0fff}')
 }
 
-/// Writes each unsafe character as `instead` says, or else as its code.
-fn replace(text: &str, instead: impl Fn(char) -> Option<&'static str>) -> String {
+/// Writes each unsafe character as `substitute` says, or else as its code.
+fn replace(text: &str, substitute: impl Fn(char) -> Option<&'static str>) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {
         if !is_unsafe(c) {
             out.push(c);
-        } else if let Some(other) = instead(c) {
-            out.push_str(other);
+        } else if let Some(replacement) = substitute(c) {
+            out.push_str(replacement);
         } else {
             out.extend(c.escape_unicode());
         }
@@ -31,7 +31,7 @@ fn replace(text: &str, instead: impl Fn(char) -> Option<&'static str>) -> String
 /// The text on one line, for a terminal. Tabs become spaces, and line breaks become `⏎`. Other unsafe characters are
 /// written as their code, such as `\u{1b}`.
 #[must_use]
-pub fn clean(text: &str) -> String {
+pub fn sanitize_line(text: &str) -> String {
     replace(text, |c| match c {
         '\t' => Some("  "),
         '\n' => Some("⏎"),
@@ -40,10 +40,10 @@ pub fn clean(text: &str) -> String {
     })
 }
 
-/// Like [`clean`], but line breaks are kept.
+/// Like [`sanitize_line`], but line breaks are kept.
 #[must_use]
-pub fn clean_lines(text: &str) -> String {
-    text.split('\n').map(clean).collect::<Vec<_>>().join("\n")
+pub fn sanitize_lines(text: &str) -> String {
+    text.split('\n').map(sanitize_line).collect::<Vec<_>>().join("\n")
 }
 
 /// The text on one line, with nothing lost: `\n`, `\r`, `\t`, `\0`, and codes for the other unsafe characters.
@@ -96,12 +96,12 @@ mod tests {
 
     #[test]
     fn escape_sequences_are_written_out() {
-        assert_eq!(clean("a\x1b[2J\x07b"), "a\\u{1b}[2J\\u{7}b");
-        assert_eq!(clean("a\u{9b}2Jb"), "a\\u{9b}2Jb");
-        assert_eq!(clean("a\tb\r\nc"), "a  b⏎c");
-        assert_eq!(clean_lines("a\tb\r\nc"), "a  b\nc");
-        assert_eq!(clean("a\u{202e}b\u{2066}c"), "a\\u{202e}b\\u{2066}c");
-        assert_eq!(clean("größer 日本 👩‍🔬"), "größer 日本 👩‍🔬");
+        assert_eq!(sanitize_line("a\x1b[2J\x07b"), "a\\u{1b}[2J\\u{7}b");
+        assert_eq!(sanitize_line("a\u{9b}2Jb"), "a\\u{9b}2Jb");
+        assert_eq!(sanitize_line("a\tb\r\nc"), "a  b⏎c");
+        assert_eq!(sanitize_lines("a\tb\r\nc"), "a  b\nc");
+        assert_eq!(sanitize_line("a\u{202e}b\u{2066}c"), "a\\u{202e}b\\u{2066}c");
+        assert_eq!(sanitize_line("größer 日本 👩‍🔬"), "größer 日本 👩‍🔬");
         assert_eq!(escaped("a\x1b[31mb\n\u{202e}c"), "a\\u{1b}[31mb\\n\\u{202e}c");
     }
 
@@ -120,7 +120,7 @@ mod tests {
     proptest! {
         #[test]
         fn no_unsafe_character_is_left(text in any::<String>()) {
-            prop_assert!(!(clean(&text) + &escaped(&text)).chars().any(is_unsafe));
+            prop_assert!(!(sanitize_line(&text) + &escaped(&text)).chars().any(is_unsafe));
         }
     }
 }

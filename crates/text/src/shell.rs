@@ -1,32 +1,35 @@
 //! Commands that users can paste into a shell.
 
 use crate::ci;
+pub use crate::compat::shell_names::*;
 
 /// A word as a shell reads it. What a CI runner would take for a command is split by quotes, so that the word can be
 /// [printed](ci::as_text) unchanged.
 #[must_use]
-pub fn word(text: &str) -> String {
+pub fn quote_word(text: &str) -> String {
     // Only zero bytes cannot be quoted, and no argument can contain them.
     let quote = |piece| shlex::Quoter::new().allow_nul(true).quote(piece).unwrap_or_default();
-    let (mut out, mut done) = (String::new(), 0);
-    for (at, _) in ci::commands(text).into_iter().filter(|(_, begins_line)| !begins_line) {
-        out.extend([&quote(&text[done..at]), "''"]);
-        done = at;
+    let (mut out, mut copied) = (String::new(), 0);
+    for (index, _) in
+        ci::escape_positions(text).into_iter().filter(|(_, at_line_start)| !at_line_start)
+    {
+        out.extend([&quote(&text[copied..index]), "''"]);
+        copied = index;
     }
-    out + &quote(&text[done..])
+    out + &quote(&text[copied..])
 }
 
 /// A flag, or a command that ends with one, and its value. A value that begins with a dash follows after `=`: as a
 /// word of its own it would be taken for a flag.
 #[must_use]
 pub fn with_value(flag: &str, value: &str) -> String {
-    format!("{flag}{}{}", if value.starts_with('-') { '=' } else { ' ' }, word(value))
+    format!("{flag}{}{}", if value.starts_with('-') { '=' } else { ' ' }, quote_word(value))
 }
 
 /// An argument without a flag, for the end of a command. One that begins with a dash follows after `--`.
 #[must_use]
 pub fn operand(text: &str) -> String {
-    format!("{}{}", if text.starts_with('-') { "-- " } else { "" }, word(text))
+    format!("{}{}", if text.starts_with('-') { "-- " } else { "" }, quote_word(text))
 }
 
 #[cfg(test)]
@@ -46,7 +49,7 @@ mod tests {
         ] {
             let command = with_value("--spec", name);
             assert_eq!(
-                shlex::split(&ci::as_text(&command)).unwrap(),
+                shlex::split(&ci::escape_ci_commands(&command)).unwrap(),
                 ["--spec", name],
                 "{command}"
             );

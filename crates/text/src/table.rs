@@ -1,14 +1,14 @@
 //! Tables with aligned columns.
 
-use crate::safe::clean;
+use crate::safe::sanitize_line;
 use crate::width;
 
 /// The head of a column. One that is made from a text is flushed right if all of its values are numbers.
 #[derive(Clone, Debug)]
 pub struct Column {
     title: String,
-    right: Option<bool>,
-    least: usize,
+    align_right: Option<bool>,
+    min_width: usize,
 }
 
 /// A table. Titles and cells are [cleaned](clean), and columns are two spaces apart.
@@ -24,25 +24,25 @@ impl Column {
     /// A column that is flushed left.
     #[must_use]
     pub fn left(title: &str) -> Self {
-        Self { right: Some(false), ..title.into() }
+        Self { align_right: Some(false), ..title.into() }
     }
 
     /// A column that is flushed right.
     #[must_use]
     pub fn right(title: &str) -> Self {
-        Self { right: Some(true), ..title.into() }
+        Self { align_right: Some(true), ..title.into() }
     }
 
     /// Makes the column at least this wide.
     #[must_use]
-    pub fn at_least(self, least: usize) -> Self {
-        Self { least, ..self }
+    pub fn at_least(self, min_width: usize) -> Self {
+        Self { min_width, ..self }
     }
 }
 
 impl<T: AsRef<str>> From<T> for Column {
     fn from(title: T) -> Self {
-        Self { title: clean(title.as_ref()), right: None, least: 0 }
+        Self { title: sanitize_line(title.as_ref()), align_right: None, min_width: 0 }
     }
 }
 
@@ -50,13 +50,14 @@ impl<T: AsRef<str>> From<T> for Column {
 
 impl Table {
     /// A table without rows.
-    pub fn new(head: impl IntoIterator<Item = impl Into<Column>>) -> Self {
-        Self { columns: head.into_iter().map(Into::into).collect(), rows: Vec::new() }
+    pub fn new(header: impl IntoIterator<Item = impl Into<Column>>) -> Self {
+        Self { columns: header.into_iter().map(Into::into).collect(), rows: Vec::new() }
     }
 
     /// Adds a row. Cells that are missing are empty.
     pub fn row(&mut self, cells: impl IntoIterator<Item = impl AsRef<str>>) {
-        let mut row: Vec<String> = cells.into_iter().map(|cell| clean(cell.as_ref())).collect();
+        let mut row: Vec<String> =
+            cells.into_iter().map(|cell| sanitize_line(cell.as_ref())).collect();
         row.resize(self.columns.len(), String::new());
         self.rows.push(row);
     }
@@ -66,15 +67,16 @@ impl Table {
     #[must_use]
     pub fn cells(&self) -> Vec<Vec<String>> {
         let mut out = vec![Vec::new(); self.rows.len() + 1];
-        for (at, column) in self.columns.iter().enumerate() {
-            let values = || self.rows.iter().map(|row| row[at].as_str());
-            let all = || [column.title.as_str()].into_iter().chain(values());
-            let room = all().map(width).fold(column.least, usize::max);
-            let right =
-                column.right.unwrap_or_else(|| !self.rows.is_empty() && values().all(is_number));
-            let gap = if at == 0 { "" } else { "  " };
-            for (line, cell) in out.iter_mut().zip(all()) {
-                let fill = " ".repeat(room - width(cell));
+        for (index, column) in self.columns.iter().enumerate() {
+            let values = || self.rows.iter().map(|row| row[index].as_str());
+            let all_cells = || [column.title.as_str()].into_iter().chain(values());
+            let column_width = all_cells().map(width).fold(column.min_width, usize::max);
+            let right = column
+                .align_right
+                .unwrap_or_else(|| !self.rows.is_empty() && values().all(is_number));
+            let gap = if index == 0 { "" } else { "  " };
+            for (line, cell) in out.iter_mut().zip(all_cells()) {
+                let fill = " ".repeat(column_width - width(cell));
                 line.push(if right { [gap, &fill, cell] } else { [gap, cell, &fill] }.concat());
             }
         }
@@ -99,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_are_flushed_right() {
+    fn numbers_are_right_aligned() {
         let mut table = Table::new(["name", "count", "what"]);
         table.row(["日本", "1", "x"]);
         table.row(["long\x1bname", "12345678"]);

@@ -5,7 +5,7 @@ use std::fmt;
 use crate::release::{Minor, Release, Tag, release_of};
 
 /// What separates the emulated release in the text of a version.
-const EMULATED: &str = "+emulating.";
+const EMULATION_SEPARATOR: &str = "+emulating.";
 
 /// What an API server says about itself: its release and patch, its vendor's build, and the release that it emulates.
 ///
@@ -20,16 +20,16 @@ impl ClusterVersion {
     /// The version of a server. One that emulates nothing may name its own release as the emulated one.
     #[must_use]
     pub fn new(git_version: &str, emulated: Option<Minor>) -> Self {
-        let emulated =
-            emulated.filter(|minor| Minor::parse(git_version).is_some_and(|own| *minor < own));
+        let emulated = emulated
+            .filter(|minor| Minor::parse(git_version).is_some_and(|actual| *minor < actual));
         Self { git_version: git_version.to_owned(), emulated }
     }
 
     /// Reads the text of a version.
     #[must_use]
     pub fn parse(text: &str) -> Self {
-        match text.rsplit_once(EMULATED) {
-            Some((own, emulated)) => Self::new(own, Minor::parse(emulated)),
+        match text.rsplit_once(EMULATION_SEPARATOR) {
+            Some((actual, emulated)) => Self::new(actual, Minor::parse(emulated)),
             None => Self::new(text, None),
         }
     }
@@ -48,7 +48,7 @@ impl ClusterVersion {
 
     /// The release whose APIs the server has, if its version names one.
     #[must_use]
-    pub fn served(&self) -> Option<Minor> {
+    pub fn served_release(&self) -> Option<Minor> {
         self.emulated.or_else(|| Minor::parse(&self.git_version))
     }
 
@@ -76,7 +76,7 @@ impl ClusterVersion {
 impl fmt::Display for ClusterVersion {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.git_version)?;
-        self.emulated.map_or(Ok(()), |minor| write!(f, "{EMULATED}{minor}"))
+        self.emulated.map_or(Ok(()), |minor| write!(f, "{EMULATION_SEPARATOR}{minor}"))
     }
 }
 
@@ -94,7 +94,7 @@ mod tests {
         ] {
             let version = ClusterVersion::parse(text);
             assert_eq!(version.to_string(), text);
-            assert_eq!(version.served(), Minor::parse(served));
+            assert_eq!(version.served_release(), Minor::parse(served));
             assert_eq!(version.suite_release().as_deref(), Some(suite));
             assert_eq!(version.tag().is_some(), has_tag);
         }
@@ -104,8 +104,8 @@ mod tests {
 
     #[test]
     fn builds_have_the_same_patch_and_emulation() {
-        let own = ClusterVersion::parse("v1.38.0-gke.1200000");
-        let is_build = |text| own.is_other_build_of(&ClusterVersion::parse(text));
+        let actual = ClusterVersion::parse("v1.38.0-gke.1200000");
+        let is_build = |text| actual.is_other_build_of(&ClusterVersion::parse(text));
         assert!(is_build("v1.38.0-gke.1340000") && is_build("v1.38.0"));
         for other in
             ["v1.38.0-gke.1200000", "v1.38.1-gke.1200000", "v1.38.0-gke.1+emulating.v1.37", "devel"]

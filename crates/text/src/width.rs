@@ -6,7 +6,7 @@ use unicode_width::UnicodeWidthChar as _;
 
 /// The width of a character, at least as wide as any terminal shows it. (Terminals disagree about characters
 /// that are joined to one picture, so all parts are counted.)
-pub(crate) fn columns(c: char) -> usize {
+pub(crate) fn char_width(c: char) -> usize {
     match c {
         // It makes the character before it wide.
         '\u{fe0f}' => 1,
@@ -17,29 +17,29 @@ pub(crate) fn columns(c: char) -> usize {
 /// The width of cleaned text.
 #[must_use]
 pub fn width(text: &str) -> usize {
-    text.chars().map(columns).sum()
+    text.chars().map(char_width).sum()
 }
 
-/// Cleaned text cut to at most `room` columns; `…` replaces the rest.
+/// Cleaned text cut to at most `max_width` columns; `…` replaces the rest.
 #[must_use]
-pub fn fit(text: &str, room: usize) -> String {
+pub fn fit(text: &str, max_width: usize) -> String {
     // Also limit marks without a width: a letter may have thousands of them.
-    let most = room.saturating_mul(8);
-    if text.len() <= room && text.is_ascii()
-        || text.chars().nth(most).is_none() && width(text) <= room
+    let max_chars = max_width.saturating_mul(8);
+    if text.len() <= max_width && text.is_ascii()
+        || text.chars().nth(max_chars).is_none() && width(text) <= max_width
     {
         return text.to_owned();
     }
     let mut out = String::new();
     let mut used = 1;
-    for c in text.chars().take(most) {
-        used += columns(c);
-        if used > room {
+    for c in text.chars().take(max_chars) {
+        used += char_width(c);
+        if used > max_width {
             break;
         }
         out.push(c);
     }
-    if room > 0 {
+    if max_width > 0 {
         out.push('…');
     }
     out
@@ -47,39 +47,39 @@ pub fn fit(text: &str, room: usize) -> String {
 
 /// Like [`fit`], but cuts the middle: the ends of a spec's name say most.
 #[must_use]
-pub fn fit_middle(text: &str, room: usize) -> String {
-    const LEAST: usize = 16;
-    if room < LEAST || width(text) <= room {
-        return fit(text, room);
+pub fn fit_middle(text: &str, max_width: usize) -> String {
+    const MIN_WIDTH: usize = 16;
+    if max_width < MIN_WIDTH || width(text) <= max_width {
+        return fit(text, max_width);
     }
-    let head = room * 2 / 5;
-    let mut left = room - head;
+    let head = max_width * 2 / 5;
+    let mut remaining = max_width - head;
     let mut start = text.len();
-    for (at, c) in text.char_indices().rev().take(room.saturating_mul(8)) {
-        let columns = columns(c);
-        if columns > left {
+    for (index, c) in text.char_indices().rev().take(max_width.saturating_mul(8)) {
+        let columns = char_width(c);
+        if columns > remaining {
             break;
         }
-        left -= columns;
-        start = at;
+        remaining -= columns;
+        start = index;
     }
     // A mark without its letter would join the character before it.
-    let tail = text[start..].trim_start_matches(|c| columns(c) == 0);
+    let tail = text[start..].trim_start_matches(|c| char_width(c) == 0);
     format!("{}{tail}", fit(text, head))
 }
 
-/// Cleaned text in exactly `room` columns, cut or filled up with spaces.
+/// Cleaned text in exactly `target_width` columns, cut or filled up with spaces.
 #[must_use]
-pub fn pad(text: &str, room: usize) -> String {
-    let mut out = fit(text, room);
-    out.extend(std::iter::repeat_n(' ', room.saturating_sub(width(&out))));
+pub fn pad(text: &str, target_width: usize) -> String {
+    let mut out = fit(text, target_width);
+    out.extend(std::iter::repeat_n(' ', target_width.saturating_sub(width(&out))));
     out
 }
 
-/// The first `most` characters of a text, and `…` if it has more.
+/// The first `max_chars` characters of a text, and `…` if it has more.
 #[must_use]
-pub fn shorten(text: &str, most: usize) -> Cow<'_, str> {
-    match text.char_indices().nth(most) {
+pub fn shorten(text: &str, max_chars: usize) -> Cow<'_, str> {
+    match text.char_indices().nth(max_chars) {
         None => Cow::Borrowed(text),
         Some((end, _)) => Cow::Owned(format!("{}…", &text[..end])),
     }
@@ -96,7 +96,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::safe::clean;
+    use crate::safe::sanitize_line;
 
     #[test]
     fn text_is_cut_at_columns_not_at_characters() {
@@ -125,7 +125,7 @@ mod tests {
     proptest! {
         #[test]
         fn padded_text_has_the_width_asked_for(text in any::<String>(), room in 0usize..60) {
-            let text = clean(&text);
+            let text = sanitize_line(&text);
             prop_assert_eq!(width(&pad(&text, room)), room);
             prop_assert!(width(&fit_middle(&text, room)) <= room);
         }

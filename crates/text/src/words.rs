@@ -4,15 +4,15 @@ use std::fmt::Display;
 
 /// `1 spec`, `2 specs`, `2 processes`.
 #[must_use]
-pub fn count(number: usize, one: &str) -> String {
-    let ending = if one.ends_with("ss") { "es" } else { "s" };
-    format!("{number} {one}{}", plural(number, "", ending))
+pub fn count(number: usize, noun: &str) -> String {
+    let suffix = if noun.ends_with("ss") { "es" } else { "s" };
+    format!("{number} {noun}{}", plural(number, "", suffix))
 }
 
 /// The word that fits a number, as in `plural(tests, "fails", "fail")`.
 #[must_use]
-pub fn plural<'a>(number: usize, one: &'a str, several: &'a str) -> &'a str {
-    if number == 1 { one } else { several }
+pub fn plural<'a>(number: usize, singular: &'a str, plural_form: &'a str) -> &'a str {
+    if number == 1 { singular } else { plural_form }
 }
 
 /// `a`, `a and b`, `a, b, and c`.

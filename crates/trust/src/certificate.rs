@@ -35,8 +35,8 @@ pub fn not_after(pem: &[u8]) -> Option<Timestamp> {
 
 /// The validity of a certificate (DER); `None` if it is malformed.
 pub(crate) fn validity(der: &[u8]) -> Option<Validity> {
-    let (certificate, _) = value(der, SEQUENCE)?;
-    let (mut tbs, _) = value(certificate, SEQUENCE)?;
+    let (certificate, _) = read_element(der, SEQUENCE)?;
+    let (mut tbs, _) = read_element(certificate, SEQUENCE)?;
     if tbs.first() == Some(&EXPLICIT_VERSION) {
         tbs = skip(tbs)?;
     }
@@ -44,18 +44,18 @@ pub(crate) fn validity(der: &[u8]) -> Option<Validity> {
     for _ in 0..3 {
         tbs = skip(tbs)?;
     }
-    let (validity, _) = value(tbs, SEQUENCE)?;
-    Some(Validity { from: time(validity)?, until: time(skip(validity)?)? })
+    let (validity, _) = read_element(tbs, SEQUENCE)?;
+    Some(Validity { from: read_time(validity)?, until: read_time(skip(validity)?)? })
 }
 
 /// The time at the start of `data`.
-fn time(data: &[u8]) -> Option<Timestamp> {
+fn read_time(data: &[u8]) -> Option<Timestamp> {
     let tag = *data.first()?;
-    let (text, _) = value(data, tag)?;
-    time_of(tag, std::str::from_utf8(text).ok()?)
+    let (text, _) = read_element(data, tag)?;
+    parse_time(tag, std::str::from_utf8(text).ok()?)
 }
 
-fn time_of(tag: u8, text: &str) -> Option<Timestamp> {
+fn parse_time(tag: u8, text: &str) -> Option<Timestamp> {
     let digits = text.strip_suffix('Z')?;
     let (year, rest) = match tag {
         UTC_TIME if digits.len() == 12 && digits.is_ascii() => {
@@ -74,7 +74,7 @@ fn time_of(tag: u8, text: &str) -> Option<Timestamp> {
 }
 
 /// The content of the element at the start of `data`, if it has this tag, and what follows it.
-fn value(data: &[u8], tag: u8) -> Option<(&[u8], &[u8])> {
+fn read_element(data: &[u8], tag: u8) -> Option<(&[u8], &[u8])> {
     if *data.first()? != tag {
         return None;
     }
@@ -95,7 +95,7 @@ fn value(data: &[u8], tag: u8) -> Option<(&[u8], &[u8])> {
 }
 
 fn skip(data: &[u8]) -> Option<&[u8]> {
-    value(data, *data.first()?).map(|(_, rest)| rest)
+    read_element(data, *data.first()?).map(|(_, rest)| rest)
 }
 
 #[cfg(test)]
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn rubbish_gives_nothing_and_never_panics() {
+    fn malformed_input_returns_none_and_never_panics() {
         assert_eq!(not_after(b""), None);
         assert_eq!(
             not_after(b"-----BEGIN CERTIFICATE-----\nMAA=\n-----END CERTIFICATE-----"),

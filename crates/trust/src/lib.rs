@@ -2,7 +2,10 @@
 //! with those has to work here: above all a self-signed certificate that may also sign others.
 
 mod certificate;
-mod listed;
+mod compat;
+mod verifier;
 
 pub use certificate::not_after;
-pub use listed::Listed;
+pub use verifier::TrustListVerifier;
+
+pub use crate::compat::root_names::*;

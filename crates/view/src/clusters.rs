@@ -1,28 +1,28 @@
 //! The clusters in the summary of a run.
 
-use multibeam_runner::page::ByCluster;
-use multibeam_text::{Column, Table, clean, fit};
+use multibeam_runner::page::ClusterBreakdown;
+use multibeam_text::{Column, Table, fit, sanitize_line};
 
 use crate::style::{Line, Role};
 
 /// Most columns of a name, and of a state.
-const MAX_NAME: usize = 40;
-const MAX_STATE: usize = 100;
+const MAX_NAME_WIDTH: usize = 40;
+const MAX_STATE_WIDTH: usize = 100;
 
 /// The clusters on which failures concentrate.
-pub(crate) fn findings(targets: &[ByCluster]) -> Vec<Line> {
+pub(crate) fn finding_lines(targets: &[ClusterBreakdown]) -> Vec<Line> {
     let mut lines = Vec::new();
     for target in targets {
         let name = format!("{}: ", target.target);
         let line = |text: &String| Line::of(Role::Bad, &name).with(Role::Bold, text);
-        lines.extend(target.findings().iter().map(line));
+        lines.extend(target.describe_concentrated_failures().iter().map(line));
     }
     lines.extend((!lines.is_empty()).then(Line::new));
     lines
 }
 
 /// A row for each cluster of each target that has several.
-pub(crate) fn table(targets: &[ByCluster]) -> Vec<Line> {
+pub(crate) fn table(targets: &[ClusterBreakdown]) -> Vec<Line> {
     if targets.is_empty() {
         return Vec::new();
     }
@@ -31,10 +31,10 @@ pub(crate) fn table(targets: &[ByCluster]) -> Vec<Line> {
     let mut table = Table::new(names.chain(numbers).chain([Column::left("state")]));
     for target in targets {
         for row in &target.clusters {
-            let names =
-                [&row.name, &target.target].map(|name| fit(&clean(name), MAX_NAME).to_string());
+            let names = [&row.name, &target.target]
+                .map(|name| fit(&sanitize_line(name), MAX_NAME_WIDTH).to_string());
             let numbers = [row.passed, row.failed, row.skipped, row.lost].map(|n| n.to_string());
-            let state = fit(&clean(&row.state), MAX_STATE).to_string();
+            let state = fit(&sanitize_line(&row.state), MAX_STATE_WIDTH).to_string();
             table.row(names.into_iter().chain(numbers).chain([state]));
         }
     }

@@ -1,5 +1,7 @@
 //! The functions of earlier releases, which take a status instead of a [`Summary`].
 
+mod methods;
+
 use std::borrow::Cow;
 
 use multibeam_model::outcome::SpecState;
@@ -8,43 +10,43 @@ use multibeam_model::time::Timestamp;
 use multibeam_results::Conclusion;
 use multibeam_results::summary::Summary;
 use multibeam_results::triage::Triage;
-use multibeam_runner::page::Written;
+use multibeam_runner::page::HtmlReport;
 
-use crate::failed::Reported;
-use crate::job::{JobView, annotations, markdown};
-use crate::layout::{draw, snapshot, target};
+use crate::failed::RunFailureDetails;
+use crate::job::{JobView, job_annotations, job_summary_markdown};
+use crate::layout::{render_full_status, render_live_view, target};
 use crate::style::{Line, Role, Style};
-use crate::summary::{cause_lines, text, warning_lines};
+use crate::summary::{cause_lines, render_summary, warning_lines};
 
-fn live(status: &RunStatus) -> Summary<'_> {
+fn live_summary(status: &RunStatus) -> Summary<'_> {
     Summary::live(Cow::Borrowed(status))
 }
 
 /// A table of the targets, the failures by spec, the warnings, and where the results are.
 #[must_use]
 pub fn summary(status: &RunStatus, results: Option<&str>, style: Style) -> String {
-    full_summary(status, &Reported::default(), results, style)
+    full_summary(status, &RunFailureDetails::default(), results, style)
 }
 
 /// The [`summary`], with what the run's reports say about its failures.
 #[must_use]
 pub fn full_summary(
     status: &RunStatus,
-    reported: &Reported,
+    details: &RunFailureDetails,
     results: Option<&str>,
     style: Style,
 ) -> String {
-    text(&live(status), reported, &Written::default(), results, style)
+    render_summary(&live_summary(status), details, &HtmlReport::default(), results, style)
 }
 
 /// Why specs were not run.
 pub fn causes(status: &RunStatus, lines: &mut Vec<Line>) {
-    lines.extend(cause_lines(&live(status)));
+    lines.extend(cause_lines(&live_summary(status)));
 }
 
 /// The warnings of the run, and workers that were refused.
 pub fn warnings(status: &RunStatus, lines: &mut Vec<Line>) {
-    lines.extend(warning_lines(&live(status)));
+    lines.extend(warning_lines(&live_summary(status)));
 }
 
 /// Whether the spec was interrupted by a cancel. This is not a failure of the suite.
@@ -60,36 +62,47 @@ pub fn render(
     height: usize,
     style: Style,
 ) -> Vec<String> {
-    draw(&live(status), now, width, height, style)
+    render_live_view(&live_summary(status), now, width, height, style)
 }
 
 /// The state of the run for `multibeam status`, with any number of lines.
 pub fn status_text(status: &RunStatus, now: Timestamp, width: usize, style: Style) -> String {
-    snapshot(&live(status), now, width, style)
+    render_full_status(&live_summary(status), now, width, style)
 }
 
 /// The state of a target, from the phases of its clusters.
 pub fn state(status: &RunStatus, index: usize) -> (Role, String) {
-    target::state_of(&live(status), index)
+    target::state_label(&live_summary(status), index)
 }
 
 /// How long a target took, or still takes.
-pub fn time(status: &RunStatus, index: usize, now: Timestamp, words: bool) -> String {
-    target::time_of(&live(status), index, now, words)
+pub fn time(status: &RunStatus, index: usize, now: Timestamp, with_words: bool) -> String {
+    target::time_text(&live_summary(status), index, now, with_words)
 }
 
 impl JobView<'_> {
     /// The summary, in Markdown.
     pub fn summary(&self) -> String {
-        markdown(self.run, &self.concluded(), self.reported)
+        job_summary_markdown(self.run, &self.summary_with_conclusion(), self.reported)
     }
 
     /// Commands that make GitHub show errors beside the run of the workflow.
     pub fn annotations(&self) -> String {
-        annotations(self.run, &self.concluded(), self.reported)
+        job_annotations(self.run, &self.summary_with_conclusion(), self.reported)
     }
 
-    fn concluded(&self) -> Summary<'_> {
-        live(self.status).concluded(Some(Conclusion::new(self.run, Triage::default())))
+    fn summary_with_conclusion(&self) -> Summary<'_> {
+        live_summary(self.status)
+            .with_conclusion(Some(Conclusion::new(self.run, Triage::default())))
     }
+}
+
+// Released names of renamed items, grouped by the module that exports them.
+
+pub(crate) mod failed_names {
+    pub use crate::failed::RunFailureDetails as Reported;
+}
+
+pub(crate) mod layout_running_names {
+    pub use crate::layout::running::RunningSpecOnCluster as Running;
 }

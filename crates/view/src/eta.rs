@@ -1,7 +1,7 @@
 //! How long a target still takes.
 //!
 //! The coordinator makes new forecasts during a run
-//! ([`What::Outlook`](multibeam_model::event::What::Outlook)). Between two of them, the time is counted down.
+//! ([`EventKind::Outlook`](multibeam_model::event::What::Outlook)). Between two of them, the time is counted down.
 //! Before the first one, the plan is used. Where most durations are guesses, any spec may be the
 //! long one. Then only a lower bound is shown, from the specs that have ended.
 
@@ -10,77 +10,84 @@ use std::time::Duration;
 use multibeam_model::event::Phase;
 use multibeam_model::status::{RunStatus, SessionStatus, TargetStatus};
 use multibeam_model::time::Timestamp;
-use multibeam_pages::short;
+use multibeam_pages::short_duration;
 
 use crate::time::between;
 
 /// The time of parallel specs is shown as a range from the first to the second of these factors, while it is uncertain.
-const RANGE: [f64; 2] = [0.68, 1.3];
+const RANGE_FACTORS: [f64; 2] = [0.68, 1.3];
 
 /// A parallel spec may end earlier or later than expected by this part of the time that it has run.
-const SLACK: f64 = 0.25;
+const ELAPSED_TIME_ERROR: f64 = 0.25;
 
 /// A narrower range is shown as one time.
 const MIN_RANGE: Duration = Duration::from_secs(10);
 
 /// Specs are on time if their durations add up to this part of what was expected.
-const ON_TIME: std::ops::Range<f64> = 0.9..1.1;
+const ON_TIME_RATIO: std::ops::Range<f64> = 0.9..1.1;
 
 /// The time that some targets still take, such as `about 4m10s`, `3m00s to 5m45s`, `up to 50s`,
 /// `at least 2m00s`, or `unknown time`. `None` before they begin, and when their last spec has ended.
 #[doc(hidden)]
 #[must_use]
-pub fn text(status: &RunStatus, targets: std::ops::Range<usize>, now: Timestamp) -> Option<String> {
-    let [mut low, mut left, mut high] = [Duration::ZERO; 3];
-    let is_open = |index: &usize| status.targets.get(*index).is_none_or(|own| !is_over(own));
-    let open: Vec<usize> = targets.filter(is_open).collect();
+pub fn time_left_text(
+    status: &RunStatus,
+    targets: std::ops::Range<usize>,
+    now: Timestamp,
+) -> Option<String> {
+    let [mut low, mut estimate, mut high] = [Duration::ZERO; 3];
+    let is_unfinished = |index: &usize| {
+        status.targets.get(*index).is_none_or(|target_remaining| !is_finished(target_remaining))
+    };
+    let unfinished: Vec<usize> = targets.filter(is_unfinished).collect();
     let mut has_guess = false;
-    for target in Some(open).filter(|open| !open.is_empty())? {
-        if is_guess(status.targets.get(target)?) {
+    for target in Some(unfinished).filter(|unfinished| !unfinished.is_empty())? {
+        if has_guessed_durations(status.targets.get(target)?) {
             has_guess = true;
             low = low.max(lower_bound(status, target, now).unwrap_or_default());
             continue;
         }
-        let own = remaining(status, target, now)?;
-        let unsure = uncertain_part(status, target, own);
-        let [least, most] = RANGE.map(|factor| own - unsure + unsure.mul_f64(factor));
-        let slack = longest_running(status, target, now).mul_f64(SLACK);
-        low = low.max(least.saturating_sub(slack));
-        left = left.max(own);
-        high = high.max(most + slack);
+        let target_remaining = remaining(status, target, now)?;
+        let uncertain = uncertain_part(status, target, target_remaining);
+        let [shortest, longest] =
+            RANGE_FACTORS.map(|factor| target_remaining - uncertain + uncertain.mul_f64(factor));
+        let slack = longest_running(status, target, now).mul_f64(ELAPSED_TIME_ERROR);
+        low = low.max(shortest.saturating_sub(slack));
+        estimate = estimate.max(target_remaining);
+        high = high.max(longest + slack);
     }
     Some(if has_guess && low < MIN_RANGE {
         "unknown time".to_owned()
     } else if has_guess {
-        format!("at least {}", short(low))
+        format!("at least {}", short_duration(low))
     } else if high - low < MIN_RANGE {
-        format!("about {}", short(left))
+        format!("about {}", short_duration(estimate))
     } else if low < Duration::from_secs(1) {
-        format!("up to {}", short(high))
+        format!("up to {}", short_duration(high))
     } else {
-        format!("{} to {}", short(low), short(high))
+        format!("{} to {}", short_duration(low), short_duration(high))
     })
 }
 
 /// How long the oldest parallel spec of a target has run. The load of a cluster changes the whole
 /// length of a spec, so that its end stays uncertain when little is left.
 fn longest_running(status: &RunStatus, index: usize, now: Timestamp) -> Duration {
-    let parallel = sessions(status, index).filter(|own| own.phase != Phase::Serial);
-    let running = parallel.flat_map(|own| &own.running);
+    let parallel = sessions(status, index).filter(|session| session.phase != Phase::Serial);
+    let running = parallel.flat_map(|session| &session.running);
     running.map(|spec| between(spec.since, now)).max().unwrap_or_default()
 }
 
 fn sessions(status: &RunStatus, target: usize) -> impl Iterator<Item = &SessionStatus> {
-    status.sessions.values().filter(move |own| own.target.0 as usize == target)
+    status.sessions.values().filter(move |session| session.target.0 as usize == target)
 }
 
 /// Whether no spec of a target is left.
-fn is_over(target: &TargetStatus) -> bool {
+fn is_finished(target: &TargetStatus) -> bool {
     target.verdict.is_some() || target.prepared && target.done >= target.selected
 }
 
 /// Whether most durations of a target are guesses.
-fn is_guess(target: &TargetStatus) -> bool {
+fn has_guessed_durations(target: &TargetStatus) -> bool {
     target.prepared && target.planned.map_or(target.expected.is_zero(), |plan| plan.is_guess())
 }
 
@@ -89,32 +96,32 @@ fn lower_bound(status: &RunStatus, index: usize, now: Timestamp) -> Option<Durat
     let target = &status.targets[index];
     let running: usize = sessions(status, index).map(|session| session.running.len()).sum();
     let has_waiting = running + (target.done as usize) < target.selected as usize;
-    let outlook = target.outlook.filter(|_| has_waiting && target.has_sample())?;
-    Some(outlook.left.mul_f64(RANGE[0]).saturating_sub(between(outlook.at, now)))
+    let outlook = target.outlook.filter(|_| has_waiting && target.has_enough_samples())?;
+    Some(outlook.left.mul_f64(RANGE_FACTORS[0]).saturating_sub(between(outlook.at, now)))
 }
 
 /// The part of the time left that depends on how busy the clusters are: that of the parallel specs, unless half of the
 /// specs have ended on time. While serial specs run beside parallel ones, either may be last, and they may share a host.
-fn uncertain_part(status: &RunStatus, index: usize, left: Duration) -> Duration {
-    let has = |phase: Phase| sessions(status, index).any(|own| own.phase == phase);
-    if has(Phase::Serial) && has(Phase::Parallel) {
-        return left;
+fn uncertain_part(status: &RunStatus, index: usize, time_left: Duration) -> Duration {
+    let has_phase = |phase: Phase| sessions(status, index).any(|session| session.phase == phase);
+    if has_phase(Phase::Serial) && has_phase(Phase::Parallel) {
+        return time_left;
     }
     let target = &status.targets[index];
-    let is_on_time = ON_TIME.contains(&target.ran.div_duration_f64(target.ran_expected));
+    let is_on_time = ON_TIME_RATIO.contains(&target.ran.div_duration_f64(target.ran_expected));
     if target.left.parallel.is_zero() || is_on_time && target.done >= target.selected / 2 {
         return Duration::ZERO;
     }
-    left.saturating_sub(target.left.serial.div_f64(target.clusters.len().max(1) as f64))
+    time_left.saturating_sub(target.left.serial.div_f64(target.clusters.len().max(1) as f64))
 }
 
 /// How long the target still takes; `None` when nothing is known.
 pub fn remaining(status: &RunStatus, target: usize, now: Timestamp) -> Option<Duration> {
     let target = status.targets.get(target)?;
-    if is_over(target) {
+    if is_finished(target) {
         return Some(Duration::ZERO);
     }
-    if is_guess(target) {
+    if has_guessed_durations(target) {
         return None;
     }
     if let Some(outlook) = target.outlook {
@@ -129,16 +136,16 @@ pub fn remaining(status: &RunStatus, target: usize, now: Timestamp) -> Option<Du
 /// How long the run still takes: as long as its slowest target.
 pub fn of_run(status: &RunStatus, now: Timestamp) -> Option<Duration> {
     let targets = 0..status.targets.len();
-    let each = targets.map(|target| remaining(status, target, now));
-    each.collect::<Option<Vec<_>>>()?.into_iter().max()
+    let per_target = targets.map(|target| remaining(status, target, now));
+    per_target.collect::<Option<Vec<_>>>()?.into_iter().max()
 }
 
 #[cfg(test)]
 mod tests {
-    use multibeam_model::event::What;
+    use multibeam_model::event::EventKind;
     use multibeam_model::ids::TargetId;
     use multibeam_model::outcome::Verdict;
-    use multibeam_model::plan::Planned;
+    use multibeam_model::plan::InitialForecast;
 
     use super::super::fixture::{Story, at};
     use super::*;
@@ -163,18 +170,18 @@ mod tests {
     }
 
     #[test]
-    fn the_plan_counts_first_and_says_nothing_when_it_is_overdue() {
+    fn the_initial_plan_is_used_until_it_is_overdue() {
         let mut story = story();
         assert_eq!(secs(&story, 100.0), Some(400));
         let expected = Duration::from_secs(600);
-        let planned = Planned { expected, low: expected, high: expected };
-        story.tell(What::TargetPlanned { target: TARGET, planned });
+        let planned = InitialForecast { expected, low: expected, high: expected };
+        story.tell(EventKind::TargetPlanned { target: TARGET, planned });
         assert_eq!(secs(&story, 100.0), Some(500));
         assert_eq!(secs(&story, 601.0), None);
     }
 
     #[test]
-    fn the_last_outlook_counts_and_time_passes_until_the_next() {
+    fn the_latest_forecast_is_counted_down() {
         let mut story = story();
         story.at(100.0).outlook(0, 900);
         assert_eq!(secs(&story, 110.0), Some(890));
@@ -186,7 +193,7 @@ mod tests {
     #[test]
     fn the_time_of_parallel_specs_is_a_range_until_they_prove_to_be_on_time() {
         let mut status = story().at(100.0).outlook(0, 700).status();
-        let shown = |status: &RunStatus| text(status, 0..1, at(100.0)).unwrap();
+        let shown = |status: &RunStatus| time_left_text(status, 0..1, at(100.0)).unwrap();
         status.targets[0].left.serial = Duration::from_secs(600);
         assert_eq!(shown(&status), "about 11m40s");
         let target = &mut status.targets[0];
@@ -205,7 +212,7 @@ mod tests {
             story.at(150.0).start(1, 2, "short").at(160.0).outlook(0, left);
             let mut status = story.status();
             status.targets[0].left.parallel = Duration::ZERO;
-            text(&status, 0..1, at(160.0)).unwrap()
+            time_left_text(&status, 0..1, at(160.0)).unwrap()
         };
         assert_eq!(shown(Phase::Parallel, 100), "1m00s to 2m20s");
         assert_eq!(shown(Phase::Draining, 15), "up to 55s");
@@ -219,19 +226,23 @@ mod tests {
         story.session(2, 0, 1, 1).phase(2, Phase::Serial).at(100.0).outlook(0, 100);
         let mut status = story.status();
         status.targets[0].left.serial = Duration::from_secs(200);
-        assert_eq!(text(&status, 0..1, at(100.0)).unwrap(), "1m08s to 2m10s");
+        assert_eq!(time_left_text(&status, 0..1, at(100.0)).unwrap(), "1m08s to 2m10s");
     }
 
     #[test]
     fn guessed_durations_give_only_a_lower_bound_and_only_while_specs_wait() {
         let mut story = story();
-        let planned = Planned { expected: Duration::from_secs(600), ..Planned::default() };
-        story.tell(What::TargetPlanned { target: TARGET, planned: planned.guessed(true) });
+        let planned =
+            InitialForecast { expected: Duration::from_secs(600), ..InitialForecast::default() };
+        story.tell(EventKind::TargetPlanned {
+            target: TARGET,
+            planned: planned.with_guess_flag(true),
+        });
         let mut status = story.at(100.0).outlook(0, 100).status();
         assert_eq!(remaining(&status, 0, at(100.0)), None);
         let mut after = |done| {
             status.targets[0].done = done;
-            text(&status, 0..1, at(100.0))
+            time_left_text(&status, 0..1, at(100.0))
         };
         assert_eq!(after(19).as_deref(), Some("unknown time"));
         assert_eq!(after(20).as_deref(), Some("at least 1m08s"));
@@ -242,17 +253,17 @@ mod tests {
     fn nothing_is_left_after_the_last_spec() {
         let mut status = story().at(100.0).outlook(0, 242).status();
         status.targets[0].done = 100;
-        assert_eq!(text(&status, 0..1, at(100.0)), None);
+        assert_eq!(time_left_text(&status, 0..1, at(100.0)), None);
         assert_eq!(remaining(&status, 0, at(100.0)), Some(Duration::ZERO));
     }
 
     #[test]
-    fn an_end_is_an_end_and_the_slowest_target_counts() {
+    fn a_finished_target_has_no_time_left_and_the_slowest_target_decides() {
         let mut story = Story::new(&[("a", &["x"]), ("b", &["y"])]);
         story.prepared(0, 100, 0, 600).prepared(1, 100, 0, 900);
         assert_eq!(of_run(&story.status(), at(0.0)).unwrap().as_secs(), 900);
         let verdict = Verdict::Passed;
-        story.tell(What::TargetEnded { target: TargetId(1), verdict, cause: None });
+        story.tell(EventKind::TargetEnded { target: TargetId(1), verdict, cause: None });
         assert_eq!(remaining(&story.status(), 1, at(5.0)), Some(Duration::ZERO));
         assert_eq!(of_run(&story.status(), at(0.0)).unwrap().as_secs(), 600);
     }

@@ -7,10 +7,11 @@ use multibeam_model::spec_text::squeeze;
 use multibeam_reader::plugins::is_plugin_test;
 use multibeam_results::status::SUITE_NODE;
 use multibeam_results::summary::Summary;
-use multibeam_runner::page::{ByCluster, KnownCause};
+use multibeam_runner::page::{ClusterBreakdown, KnownCause};
 use multibeam_text::{count, list, without_colours};
 
-use super::failures::{Failing, by_spec};
+use super::failures::{FailingSpec, failures_by_spec};
+pub use crate::compat::failed_names::*;
 use crate::style::{Line, Role};
 
 /// More failures than this are left to the reports.
@@ -20,23 +21,23 @@ pub(super) const MAX_FAILURES: usize = 40;
 pub(super) const MAX_CAUSES: usize = 10;
 
 /// How many failures are shown in full. Of the others there is only the beginning.
-const IN_FULL: usize = 10;
+const MAX_FULL_FAILURES: usize = 10;
 
 /// With more failures than this, only the command that runs all of them again is shown.
-const EACH_AGAIN: usize = 5;
+const MAX_RERUN_COMMANDS: usize = 5;
 
 /// Lines of a failure's message. This is enough for an expectation with a few words before it.
 pub(super) const MESSAGE_LINES: usize = 14;
 
 /// Lines of the message of a failure that is not shown in full.
-const MORE_LINES: usize = 3;
+const SHORT_MESSAGE_LINES: usize = 3;
 
 /// Most columns of a line of a message. What it was expected to be may follow a long value.
 const MAX_COLUMNS: usize = 400;
 
 /// What is known of a run's failures besides its status.
 #[derive(Clone, Debug, Default)]
-pub struct Reported {
+pub struct RunFailureDetails {
     /// The causes that are known.
     pub causes: Vec<KnownCause>,
     /// Why each spec failed, by the index of the target and the text of the spec.
@@ -60,31 +61,31 @@ pub struct Reason {
     pub again: String,
 }
 
-// === impl Reported ===
+// === impl RunFailureDetails ===
 
-impl Reported {
+impl RunFailureDetails {
     /// Why a spec has failed in the first of its targets.
-    pub(super) fn reason(&self, failing: &Failing<'_>) -> Option<&Reason> {
+    pub(super) fn reason(&self, failing: &FailingSpec<'_>) -> Option<&Reason> {
         self.reasons.get(&(*failing.targets.first()?, failing.spec.to_owned()))
     }
 }
 
 /// The title of a cause with its nodes and its number of specs, and the lines below that.
-pub(super) fn describe(cause: &KnownCause) -> (String, Vec<String>) {
+pub(super) fn describe_cause(cause: &KnownCause) -> (String, Vec<String>) {
     let nodes =
         Vec::from_iter(cause.nodes.iter().filter(|node| !cause.title.contains(*node)).take(5));
-    let on = if nodes.is_empty() { String::new() } else { format!("on {}; ", list(&nodes)) };
-    let title = format!("{} ({on}{})", cause.title, count(cause.specs.len(), "spec"));
+    let node_note = if nodes.is_empty() { String::new() } else { format!("on {}; ", list(&nodes)) };
+    let title = format!("{} ({node_note}{})", cause.title, count(cause.specs.len(), "spec"));
     (title, cause.proof.iter().take(1).chain([&cause.advice]).cloned().collect())
 }
 
 /// The known causes, each with its proof and what to do.
-pub(super) fn known_causes(reported: &Reported) -> Vec<Line> {
+pub(super) fn known_cause_lines(details: &RunFailureDetails) -> Vec<Line> {
     let mut lines = Vec::new();
-    for (title, more) in reported.causes.iter().take(MAX_CAUSES).map(describe) {
+    for (title, body) in details.causes.iter().take(MAX_CAUSES).map(describe_cause) {
         lines.push(Line::of(Role::Bad, "cause: ").with(Role::Bold, &title));
         lines.extend(
-            more.iter().map(|text| Line::of(Role::Plain, &format!("  {text}")).fit(MAX_COLUMNS)),
+            body.iter().map(|text| Line::of(Role::Plain, &format!("  {text}")).fit(MAX_COLUMNS)),
         );
         lines.push(Line::new());
     }
@@ -92,82 +93,86 @@ pub(super) fn known_causes(reported: &Reported) -> Vec<Line> {
 }
 
 /// How many specs a cancel has interrupted, in one line.
-fn cancelled(summary: &Summary<'_>, lines: &mut Vec<Line>) {
+fn push_cancelled_count(summary: &Summary<'_>, lines: &mut Vec<Line>) {
     let number = summary.counts().interrupted as usize;
     if number > 0 && summary.status.cancelling {
-        let text = format!("{} interrupted by {}", count(number, "spec"), summary.interrupter());
+        let text =
+            format!("{} interrupted by {}", count(number, "spec"), summary.interruption_cause());
         lines.extend([Line::new(), Line::of(Role::Warn, &text)]);
     }
 }
 
 /// The failures by spec, with their reasons.
-pub(super) fn failures(
+pub(super) fn push_failures(
     summary: &Summary<'_>,
-    reported: &Reported,
-    by_cluster: &[ByCluster],
+    details: &RunFailureDetails,
+    by_cluster: &[ClusterBreakdown],
     lines: &mut Vec<Line>,
 ) {
-    cancelled(summary, lines);
-    let failing = by_spec(summary);
+    push_cancelled_count(summary, lines);
+    let failing = failures_by_spec(summary);
     if failing.is_empty() {
         return;
     }
     lines.push(Line::new());
-    lines.push(Line::of(Role::Bold, &title(summary, &failing)));
-    for (index, one) in failing.iter().enumerate().take(MAX_FAILURES) {
-        lines.push(Line::of(Role::Bad, &format!("  {} ", one.state)).with(Role::Plain, one.spec));
-        where_it_fails(summary, one, lines);
-        let clusters =
-            Vec::from_iter(by_cluster.iter().flat_map(|target| target.failing(one.spec)));
+    lines.push(Line::of(Role::Bold, &failures_title(summary, &failing)));
+    for (index, entry) in failing.iter().enumerate().take(MAX_FAILURES) {
+        lines.push(
+            Line::of(Role::Bad, &format!("  {} ", entry.state)).with(Role::Plain, entry.spec),
+        );
+        push_failing_targets(summary, entry, lines);
+        let clusters = Vec::from_iter(
+            by_cluster.iter().flat_map(|target| target.failing_clusters(entry.spec)),
+        );
         if !clusters.is_empty() {
             lines.push(Line::of(Role::Accent, &format!("    on cluster {}", clusters.join(", "))));
         }
-        let causes = reported
+        let causes = details
             .causes
             .iter()
-            .filter(|cause| cause.specs.iter().any(|spec| squeeze(spec) == squeeze(one.spec)));
+            .filter(|cause| cause.specs.iter().any(|spec| squeeze(spec) == squeeze(entry.spec)));
         lines.extend(
             causes.map(|cause| Line::of(Role::Accent, &format!("    cause: {}", cause.title))),
         );
-        reason(one, reported, index < IN_FULL, lines);
-        let again = reported.reason(one).map_or("", |reason| &reason.again);
+        push_reason(entry, details, index < MAX_FULL_FAILURES, lines);
+        let rerun_command = details.reason(entry).map_or("", |reason| &reason.again);
         // For a single failure, the command at the end does the same.
-        if (2..=EACH_AGAIN).contains(&failing.len()) && !again.is_empty() {
-            lines.push(labelled("    rerun: ", again));
+        if (2..=MAX_RERUN_COMMANDS).contains(&failing.len()) && !rerun_command.is_empty() {
+            lines.push(labelled("    rerun: ", rerun_command));
         }
     }
     if failing.len() > MAX_FAILURES {
-        let rest = failing.len() - MAX_FAILURES;
-        let place = if failing.iter().any(|one| is_plugin_test(one.spec)) {
+        let omitted_count = failing.len() - MAX_FAILURES;
+        let location = if failing.iter().any(|entry| is_plugin_test(entry.spec)) {
             "in the HTML report"
         } else {
             "in the targets' e2e.log and junit_01.xml"
         };
-        let text = format!("  … and {rest} more, all {place}");
+        let text = format!("  … and {omitted_count} more, all {location}");
         lines.push(Line::of(Role::Plain, &text));
     }
-    if !reported.again.is_empty() {
+    if !details.again.is_empty() {
         lines.push(Line::new());
-        lines.push(labelled("logs:   ", &reported.logs));
-        lines.push(labelled("rerun:  ", &reported.again));
+        lines.push(labelled("logs:   ", &details.logs));
+        lines.push(labelled("rerun:  ", &details.again));
     }
 }
 
 /// A command, and what it is for.
-fn labelled(what: &str, command: &str) -> Line {
-    Line::of(Role::Dim, what).with(Role::Plain, command)
+fn labelled(label: &str, command: &str) -> Line {
+    Line::of(Role::Dim, label).with(Role::Plain, command)
 }
 
-fn where_it_fails(summary: &Summary<'_>, one: &Failing<'_>, lines: &mut Vec<Line>) {
+fn push_failing_targets(summary: &Summary<'_>, entry: &FailingSpec<'_>, lines: &mut Vec<Line>) {
     let (status, targets) = (&summary.status, summary.targets.len());
     if targets < 2 {
         return;
     }
     let all_ran = summary.counts().finished() == summary.counts().selected();
-    let names = one.targets.iter().map(|index| status.targets[*index].name.as_str());
+    let names = entry.targets.iter().map(|index| status.targets[*index].name.as_str());
     let names: Vec<&str> = names.collect();
     let text = match names.len() {
-        _ if one.is_interrupted => format!("    in {}", names.join(", ")),
+        _ if entry.is_interrupted => format!("    in {}", names.join(", ")),
         n if n == targets => format!("    fails in all {targets} targets"),
         1 if all_ran => format!("    fails only in {}", names[0]),
         1 => format!("    fails in {}", names[0]),
@@ -177,11 +182,18 @@ fn where_it_fails(summary: &Summary<'_>, one: &Failing<'_>, lines: &mut Vec<Line
 }
 
 /// The message, and the place in the source.
-fn reason(one: &Failing<'_>, reported: &Reported, in_full: bool, lines: &mut Vec<Line>) {
-    let reason = reported.reason(one);
-    let message = reason.map_or(one.message, |reason| &reason.message);
-    for text in excerpt(message, if in_full { MESSAGE_LINES } else { MORE_LINES }) {
-        let text = if is_plugin_test(one.spec) { text.replace(", see e2e.log", "") } else { text };
+fn push_reason(
+    entry: &FailingSpec<'_>,
+    details: &RunFailureDetails,
+    in_full: bool,
+    lines: &mut Vec<Line>,
+) {
+    let reason = details.reason(entry);
+    let message = reason.map_or(entry.message, |reason| &reason.message);
+    for text in message_excerpt(message, if in_full { MESSAGE_LINES } else { SHORT_MESSAGE_LINES })
+    {
+        let text =
+            if is_plugin_test(entry.spec) { text.replace(", see e2e.log", "") } else { text };
         lines.push(Line::of(Role::Dim, &format!("    {text}")).fit(MAX_COLUMNS));
     }
     if let Some(reason) = reason.filter(|reason| !reason.place.is_empty()) {
@@ -189,33 +201,34 @@ fn reason(one: &Failing<'_>, reported: &Reported, in_full: bool, lines: &mut Vec
     }
 }
 
-/// The lines of a message that are not empty. If there are more than `most`, the middle is left out: an
+/// The lines of a message that are not empty. If there are more than `max_lines`, the middle is left out: an
 /// expectation begins with what was found, which may be long, and ends with what was expected.
-pub(super) fn excerpt(message: &str, most: usize) -> Vec<String> {
+pub(super) fn message_excerpt(message: &str, max_lines: usize) -> Vec<String> {
     let message = without_colours(message);
     let lines = message.lines().map(str::trim_end).filter(|line| !line.is_empty());
     let mut lines: Vec<String> = lines.map(str::to_owned).collect();
-    if lines.len() > most {
-        let (head, tail) = (most / 2, most - most / 2 - 1);
+    if lines.len() > max_lines {
+        let (head, tail) = (max_lines / 2, max_lines - max_lines / 2 - 1);
         let hidden = lines.len() - head - tail;
-        let between = format!("… {}, see e2e.log", count(hidden, "more line"));
-        lines.splice(head..head + hidden, [between]);
+        let ellipsis = format!("… {}, see e2e.log", count(hidden, "more line"));
+        lines.splice(head..head + hidden, [ellipsis]);
     }
     lines
 }
 
 /// How many specs, suite nodes, and suite processes failed, and how many were interrupted.
-pub(super) fn title(summary: &Summary<'_>, failing: &[Failing<'_>]) -> String {
-    let all = summary.status.targets.iter().flat_map(|target| &target.failures);
-    let processes = all.filter(|failure| failure.spec == FailedProcess::NAME).count();
+pub(super) fn failures_title(summary: &Summary<'_>, failing: &[FailingSpec<'_>]) -> String {
+    let all_failures = summary.status.targets.iter().flat_map(|target| &target.failures);
+    let processes = all_failures.filter(|failure| failure.spec == FailedProcess::NAME).count();
     let part = |is_interrupted: bool, processes: usize, outcome: &str| {
-        let own = failing.iter().filter(|one| one.is_interrupted == is_interrupted);
-        let own = own.filter(|one| one.spec != FailedProcess::NAME);
-        let (nodes, specs): (Vec<_>, Vec<_>) = own.partition(|one| is_suite_node(one.spec));
+        let matching = failing.iter().filter(|entry| entry.is_interrupted == is_interrupted);
+        let matching = matching.filter(|entry| entry.spec != FailedProcess::NAME);
+        let (nodes, specs): (Vec<_>, Vec<_>) =
+            matching.partition(|entry| is_suite_node(entry.spec));
         let numbers =
             [(specs.len(), "spec"), (nodes.len(), "suite node"), (processes, "suite process")];
         let numbers = numbers.into_iter().filter(|(number, _)| *number > 0);
-        let numbers = Vec::from_iter(numbers.map(|(number, word)| count(number, word)));
+        let numbers = Vec::from_iter(numbers.map(|(number, noun)| count(number, noun)));
         (!numbers.is_empty()).then(|| format!("{} {outcome}", numbers.join(", ")))
     };
     let parts = part(false, processes, "failed").into_iter().chain(part(true, 0, "interrupted"));
@@ -238,12 +251,12 @@ mod tests {
         let pod = (0..90).map(|n| format!("        Field{n}: x\n")).collect::<String>();
         let message =
             format!("the pod:\nExpected\n    {{\n{pod}    }}\nto have phase\n    Running\n");
-        let shown = excerpt(&message, 14);
+        let shown = message_excerpt(&message, 14);
         assert_eq!(shown.len(), 14);
         assert_eq!(shown[..2], ["the pod:", "Expected"]);
         assert_eq!(shown[7], "… 83 more lines, see e2e.log");
         assert_eq!(shown[12..], ["to have phase", "    Running"]);
-        assert_eq!(excerpt("a\n\nb\n", 2), ["a", "b"]);
-        assert_eq!(excerpt("a\nb\nc\nd", 3), ["a", "… 2 more lines, see e2e.log", "d"]);
+        assert_eq!(message_excerpt("a\n\nb\n", 2), ["a", "b"]);
+        assert_eq!(message_excerpt("a\nb\nc\nd", 3), ["a", "… 2 more lines, see e2e.log", "d"]);
     }
 }

@@ -8,7 +8,7 @@ pub use crate::compat::cut_short;
 
 /// A spec that failed somewhere.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Failing<'a> {
+pub(crate) struct FailingSpec<'a> {
     pub(crate) spec: &'a str,
     /// Its state in the first of these targets.
     pub(crate) state: SpecState,
@@ -22,10 +22,10 @@ pub(crate) struct Failing<'a> {
 
 /// All failures by spec, without specs that a cancel has interrupted. Those in most targets come first, and
 /// those that a stop has interrupted last.
-pub(crate) fn by_spec<'a>(summary: &'a Summary<'_>) -> Vec<Failing<'a>> {
+pub(crate) fn failures_by_spec<'a>(summary: &'a Summary<'_>) -> Vec<FailingSpec<'a>> {
     let status = &*summary.status;
-    let mut all: Vec<Failing<'_>> = Vec::new();
-    let mut known = std::collections::BTreeMap::new();
+    let mut specs: Vec<FailingSpec<'_>> = Vec::new();
+    let mut positions = std::collections::BTreeMap::new();
     for (index, target) in status.targets.iter().enumerate() {
         for failure in &target.failures {
             let is_interrupted = summary.is_interrupted(index, failure);
@@ -35,17 +35,23 @@ pub(crate) fn by_spec<'a>(summary: &'a Summary<'_>) -> Vec<Failing<'a>> {
             let spec = failure.spec.as_str();
             let (state, message) = (failure.state, failure.message.as_str());
             let key = (spec, FailedProcess::how(spec, message), is_interrupted);
-            let place = *known.entry(key).or_insert_with(|| {
-                all.push(Failing { spec, state, is_interrupted, message, targets: Vec::new() });
-                all.len() - 1
+            let position = *positions.entry(key).or_insert_with(|| {
+                specs.push(FailingSpec {
+                    spec,
+                    state,
+                    is_interrupted,
+                    message,
+                    targets: Vec::new(),
+                });
+                specs.len() - 1
             });
             // A target may have several failures of one name: copies of a spec, or a suite node on several
             // clusters.
-            if !all[place].targets.contains(&index) {
-                all[place].targets.push(index);
+            if !specs[position].targets.contains(&index) {
+                specs[position].targets.push(index);
             }
         }
     }
-    all.sort_by_key(|failing| (failing.is_interrupted, std::cmp::Reverse(failing.targets.len())));
-    all
+    specs.sort_by_key(|failing| (failing.is_interrupted, std::cmp::Reverse(failing.targets.len())));
+    specs
 }

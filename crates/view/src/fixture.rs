@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use multibeam_model::event::{Event, Phase, What, Work};
+use multibeam_model::event::{Event, EventKind, Phase, Work};
 use multibeam_model::ids::{
     AttemptId, ClusterId, GroupId, ProcessId, ProcessNumber, RunId, SessionId, TargetId,
 };
@@ -11,11 +11,11 @@ use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
 
 /// The beginning of every story. It is not a round number, to find errors in rounding.
-const BEGIN: i64 = 1_767_225_600_123_456_789;
+const START_NANOS: i64 = 1_767_225_600_123_456_789;
 
 /// A moment of a story, in seconds since its beginning.
 pub fn at(secs: f64) -> Timestamp {
-    Timestamp(BEGIN + (secs * 1e9) as i64)
+    Timestamp(START_NANOS + (secs * 1e9) as i64)
 }
 
 /// Events in their order.
@@ -24,34 +24,34 @@ pub struct Story {
     /// What has happened.
     pub events: Vec<Event>,
     now: f64,
-    group: u32,
+    latest_group_id: u32,
 }
 
 impl Story {
     /// A run of targets with their clusters.
     pub fn new(targets: &[(&str, &[&str])]) -> Self {
         let mut clusters: Vec<String> = Vec::new();
-        let mut serves = Vec::new();
+        let mut clusters_by_target = Vec::new();
         for (_, names) in targets {
-            let mut own = Vec::new();
+            let mut cluster_ids = Vec::new();
             for name in *names {
-                let known = clusters.iter().position(|known| known == name);
-                let index = known.unwrap_or_else(|| {
+                let existing = clusters.iter().position(|existing| existing == name);
+                let index = existing.unwrap_or_else(|| {
                     clusters.push((*name).to_owned());
                     clusters.len() - 1
                 });
-                own.push(ClusterId(index as u32));
+                cluster_ids.push(ClusterId(index as u32));
             }
-            serves.push(own);
+            clusters_by_target.push(cluster_ids);
         }
-        let mut story = Self { events: Vec::new(), now: 0.0, group: 0 };
-        story.tell(What::RunStarted {
+        let mut story = Self { events: Vec::new(), now: 0.0, latest_group_id: 0 };
+        story.tell(EventKind::RunStarted {
             run: RunId::from("20260101-000000-ab12"),
             name: "nightly".to_owned(),
             certified: false,
             targets: targets.iter().map(|(name, _)| (*name).to_owned()).collect(),
             clusters,
-            serves,
+            serves: clusters_by_target,
             since: at(0.0),
             resumed: false,
         });
@@ -65,14 +65,14 @@ impl Story {
     }
 
     /// Adds an event.
-    pub fn tell(&mut self, what: What) -> &mut Self {
-        self.events.push(Event { at: at(self.now), what });
+    pub fn tell(&mut self, kind: EventKind) -> &mut Self {
+        self.events.push(Event { at: at(self.now), what: kind });
         self
     }
 
     /// The specs of a target are known.
     pub fn prepared(&mut self, target: u32, selected: u32, serial: u32, secs: u64) -> &mut Self {
-        self.tell(What::TargetPrepared {
+        self.tell(EventKind::TargetPrepared {
             target: TargetId(target),
             selected,
             total: selected * 2,
@@ -87,13 +87,13 @@ impl Story {
     /// A new forecast for a target.
     pub fn outlook(&mut self, target: u32, secs: u64) -> &mut Self {
         let left = Duration::from_secs(secs);
-        self.tell(What::Outlook { target: TargetId(target), left })
+        self.tell(EventKind::Outlook { target: TargetId(target), left })
     }
 
     /// A worker joins.
     pub fn joined(&mut self, cluster: u32, slots: u32) -> &mut Self {
         let worker = format!("w{cluster}");
-        self.tell(What::WorkerJoined { worker, cluster: ClusterId(cluster), slots })
+        self.tell(EventKind::WorkerJoined { worker, cluster: ClusterId(cluster), slots })
     }
 
     /// A session that works on its parallel part.
@@ -104,7 +104,7 @@ impl Story {
         cluster: u32,
         processes: u32,
     ) -> &mut Self {
-        self.tell(What::SessionOpened {
+        self.tell(EventKind::SessionOpened {
             session: SessionId(session),
             target: TargetId(target),
             cluster: ClusterId(cluster),
@@ -115,21 +115,21 @@ impl Story {
 
     /// A session enters a phase.
     pub fn phase(&mut self, session: u32, phase: Phase) -> &mut Self {
-        self.tell(What::PhaseBegan { session: SessionId(session), phase })
+        self.tell(EventKind::PhaseBegan { session: SessionId(session), phase })
     }
 
     /// A spec begins on a process; the next `done` of that process ends it.
     pub fn start(&mut self, session: u32, process: u32, spec: &str) -> &mut Self {
-        self.group += 1;
+        self.latest_group_id += 1;
         let (attempt, process) = (self.attempt(session), process_id(session, process));
         let cluster = self.cluster(session);
-        self.tell(What::SpecStarted { attempt, process, cluster, spec: spec.to_owned() })
+        self.tell(EventKind::SpecStarted { attempt, process, cluster, spec: spec.to_owned() })
     }
 
     /// A spec ends.
     pub fn done(&mut self, session: u32, spec: &str, state: SpecState, message: &str) -> &mut Self {
         let (attempt, cluster) = (self.attempt(session), self.cluster(session));
-        self.tell(What::SpecDone {
+        self.tell(EventKind::SpecDone {
             attempt,
             process: process_id(session, 1),
             cluster,
@@ -145,7 +145,7 @@ impl Story {
     /// Specs that pass one after the other.
     pub fn pass(&mut self, session: u32, number: usize) -> &mut Self {
         for _ in 0..number {
-            self.group += 1;
+            self.latest_group_id += 1;
             self.done(session, "a spec that passes", SpecState::Passed, "");
         }
         self
@@ -153,8 +153,8 @@ impl Story {
 
     /// The latest attempt, in this session.
     pub fn attempt(&self, session: u32) -> AttemptId {
-        let (target, _) = self.place(session);
-        AttemptId { target, group: GroupId(self.group), number: 1 }
+        let (target, _) = self.target_and_cluster(session);
+        AttemptId { target, group: GroupId(self.latest_group_id), number: 1 }
     }
 
     /// The status after all events.
@@ -167,17 +167,19 @@ impl Story {
     }
 
     fn cluster(&self, session: u32) -> ClusterId {
-        self.place(session).1
+        self.target_and_cluster(session).1
     }
 
-    fn place(&self, wanted: u32) -> (TargetId, ClusterId) {
-        let found = self.events.iter().find_map(|event| match event.what {
-            What::SessionOpened { session, target, cluster, .. } if session.0 == wanted => {
+    fn target_and_cluster(&self, session_id: u32) -> (TargetId, ClusterId) {
+        let ids = self.events.iter().find_map(|event| match event.what {
+            EventKind::SessionOpened { session, target, cluster, .. }
+                if session.0 == session_id =>
+            {
                 Some((target, cluster))
             }
             _ => None,
         });
-        found.expect("a story opens its sessions")
+        ids.expect("a story opens its sessions")
     }
 }
 

@@ -1,31 +1,31 @@
 //! The live view as a pure function: from the status, the time, and the size of the terminal to lines.
 
+mod phrases;
 pub mod running;
 pub mod target;
-mod words;
 
 use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
-use multibeam_pages::short;
+use multibeam_pages::short_duration;
 use multibeam_results::summary::{RunState, Summary};
 
+use self::phrases::unresponsive_workers;
 use self::target::Table;
-use self::words::silent;
 use super::narrator::{queued, since_resumed, verdict_role};
-use super::summary::{cause_lines, findings, warning_lines};
+use super::summary::{cause_lines, conclusion_lines, warning_lines};
 pub use crate::compat::{render, status_text};
 use crate::style::{Line, Role, Style};
 use crate::time::between;
 
 /// Lines that are kept for running specs before clusters are shown. This does not depend on the number of
 /// running specs, so that the layout does not change all the time.
-const RUNNING: usize = 6;
+const RESERVED_SPEC_ROWS: usize = 6;
 
 /// The state of the run in at most `height` lines of at most `width` columns. Without enough room, the least
 /// important parts are left out first: running specs, clusters, targets that have ended.
 #[doc(hidden)]
 #[must_use]
-pub fn draw(
+pub fn render_live_view(
     summary: &Summary<'_>,
     now: Timestamp,
     width: usize,
@@ -41,9 +41,14 @@ pub fn draw(
 /// live view prints as they happen, and the conclusion.
 #[doc(hidden)]
 #[must_use]
-pub fn snapshot(summary: &Summary<'_>, now: Timestamp, width: usize, style: Style) -> String {
-    let notes = [cause_lines(summary), warning_lines(summary), findings(summary)].concat();
-    let mut lines = draw(summary, now, width, usize::MAX, style);
+pub fn render_full_status(
+    summary: &Summary<'_>,
+    now: Timestamp,
+    width: usize,
+    style: Style,
+) -> String {
+    let notes = [cause_lines(summary), warning_lines(summary), conclusion_lines(summary)].concat();
+    let mut lines = render_live_view(summary, now, width, usize::MAX, style);
     lines.extend(notes.into_iter().map(|line| line.paint(style)));
     lines.into_iter().map(|line| line + "\n").collect()
 }
@@ -51,30 +56,31 @@ pub fn snapshot(summary: &Summary<'_>, now: Timestamp, width: usize, style: Styl
 fn arrange(summary: &Summary<'_>, now: Timestamp, width: usize, height: usize) -> Vec<Line> {
     let status = &*summary.status;
     let mut lines = vec![header(summary, now, width)];
-    let mut trouble = trouble(status, now);
+    let mut problems = trouble(status, now);
     // Without a terminal there is room for everything.
-    trouble.truncate(match height {
+    problems.truncate(match height {
         0..12 => 1,
         usize::MAX => usize::MAX,
         _ => 4,
     });
 
     let table = Table::new(summary, now, width);
-    let room = height.saturating_sub(lines.len() + trouble.len());
+    let free_rows = height.saturating_sub(lines.len() + problems.len());
     let specs = running::all(status);
     // A third of the terminal is left for earlier output.
-    let most = (height / 3).saturating_mul(2);
-    let detailed = table.detailed_rows().saturating_add(lines.len() + trouble.len() + RUNNING);
-    if detailed <= most {
+    let max_rows = (height / 3).saturating_mul(2);
+    let detailed_height =
+        table.detailed_height().saturating_add(lines.len() + problems.len() + RESERVED_SPEC_ROWS);
+    if detailed_height <= max_rows {
         lines.extend(table.detailed());
     } else {
-        lines.extend(table.short(room));
+        lines.extend(table.compact(free_rows));
     }
-    let room = most.saturating_sub(lines.len() + trouble.len());
+    let free_rows = max_rows.saturating_sub(lines.len() + problems.len());
     if summary.state.is_under_way() {
-        lines.extend(running::list(status, &specs, now, width, room));
+        lines.extend(running::list(status, &specs, now, width, free_rows));
     }
-    lines.append(&mut trouble);
+    lines.append(&mut problems);
     lines
 }
 
@@ -89,26 +95,37 @@ fn header(summary: &Summary<'_>, now: Timestamp, width: usize) -> Line {
     if summary.state == RunState::Cancelling {
         flags.push(Role::Warn, &format!("  {}", summary.state));
     }
-    let (elapsed, resumed) = (short(between(status.started, now)), since_resumed(status));
-    let (time, brief) = match summary.state {
+    let (elapsed, resumed) = (short_duration(between(status.started, now)), since_resumed(status));
+    let (full_time, brief_time) = match summary.state {
         RunState::Queued => {
-            let time = format!("{} for {elapsed}", summary.state);
-            (Line::of(Role::Plain, &time), Line::of(Role::Plain, &elapsed))
+            let full_time = format!("{} for {elapsed}", summary.state);
+            (Line::of(Role::Plain, &full_time), Line::of(Role::Plain, &elapsed))
         }
         RunState::Running | RunState::Cancelling => {
             let left = target::time_left(status, 0..status.targets.len(), now);
-            let brief = Line::of(Role::Plain, &elapsed);
-            (brief.clone().with(Role::Dim, &format!(" elapsed{resumed}, {left} left")), brief)
+            let brief_time = Line::of(Role::Plain, &elapsed);
+            (
+                brief_time.clone().with(Role::Dim, &format!(" elapsed{resumed}, {left} left")),
+                brief_time,
+            )
         }
         _ => {
-            let brief =
-                Line::of(summary.verdict.map_or(Role::Warn, verdict_role), &summary.outcome());
-            let took = summary.verdict.and(summary.took());
-            let took = took.map(|took| format!(" in {}{resumed}", short(took))).unwrap_or_default();
-            (brief.clone().with(Role::Plain, &took).with(Role::Warn, summary.caveat()), brief)
+            let brief_time =
+                Line::of(summary.verdict.map_or(Role::Warn, verdict_role), &summary.outcome_text());
+            let took = summary.verdict.and(summary.elapsed());
+            let took = took
+                .map(|took| format!(" in {}{resumed}", short_duration(took)))
+                .unwrap_or_default();
+            (
+                brief_time
+                    .clone()
+                    .with(Role::Plain, &took)
+                    .with(Role::Warn, summary.verdict_caveat()),
+                brief_time,
+            )
         }
     };
-    let with = |parts: &[&Line]| {
+    let concat = |parts: &[&Line]| {
         let mut line = Line::new();
         for part in parts {
             line.append((*part).clone());
@@ -117,14 +134,14 @@ fn header(summary: &Summary<'_>, now: Timestamp, width: usize) -> Line {
     };
     let id = Line::of(Role::Dim, &format!("  {}", status.run));
     let choices = [
-        (with(&[&name, &id, &flags]), &time),
-        (with(&[&name, &flags]), &time),
-        (with(&[&name, &flags]), &brief),
-        (name, &brief),
+        (concat(&[&name, &id, &flags]), &full_time),
+        (concat(&[&name, &flags]), &full_time),
+        (concat(&[&name, &flags]), &brief_time),
+        (name, &brief_time),
     ];
     let fits = |(left, right): &&(Line, &Line)| left.width() + 2 + right.width() <= width;
     let (left, right) = choices.iter().find(fits).unwrap_or(&choices[3]);
-    left.clone().flush((*right).clone(), width)
+    left.clone().append_right_aligned((*right).clone(), width)
 }
 
 /// What the run waits for, and clusters that cannot be used at the moment.
@@ -138,10 +155,12 @@ pub fn trouble(status: &RunStatus, now: Timestamp) -> Vec<Line> {
             (Some(reason), _) => format!("given up: {reason}"),
             (None, true) if cluster.detail.is_empty() => "is unavailable".to_owned(),
             (None, true) => format!("is unavailable: {}", cluster.detail),
-            (None, false) => match silent(cluster, now).filter(|_| status.verdict.is_none()) {
-                Some((_, text)) => text,
-                None => continue,
-            },
+            (None, false) => {
+                match unresponsive_workers(cluster, now).filter(|_| status.verdict.is_none()) {
+                    Some((_, text)) => text,
+                    None => continue,
+                }
+            }
         };
         lines.push(Line::of(Role::Warn, &format!("! {} ", cluster.name)).with(Role::Plain, &text));
     }

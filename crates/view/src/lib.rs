@@ -12,7 +12,6 @@
 
 #![warn(clippy::print_stderr, clippy::print_stdout)]
 
-mod apart;
 mod clusters;
 mod compat;
 pub mod eta;
@@ -24,11 +23,12 @@ pub mod job;
 pub mod layout;
 pub mod narrator;
 mod omissions;
+mod shorten;
 mod style;
 pub mod summary;
 mod time;
 mod triage;
 
-pub use apart::fit_apart;
+pub use shorten::fit_apart;
 pub use style::{Line, Role, Style, paint_table};
 pub use time::{between, offset};

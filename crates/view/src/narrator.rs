@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_model::cleanup;
-use multibeam_model::event::{Event, Phase, What};
+use multibeam_model::event::{Event, EventKind, Phase};
 use multibeam_model::ids::{ClusterId, GroupId, SessionId, TargetId};
 use multibeam_model::outcome::{ProcessEnd, SpecState, Verdict};
 use multibeam_model::status::{Queue, RunStatus, Silence, TargetStatus};
 use multibeam_model::time::Timestamp;
-use multibeam_pages::{exact, short};
-use multibeam_results::summary::Counts;
+use multibeam_pages::{precise_duration, short_duration};
+use multibeam_results::summary::SpecResultCounts;
 use multibeam_text::{count, without_colours};
 
 use crate::style::Role;
@@ -47,26 +47,27 @@ pub struct Narrator {
 
 impl Narrator {
     /// The notes about an event. `status` is the status after it.
-    pub fn tell(&mut self, status: &RunStatus, event: &Event) -> Vec<Note> {
+    #[doc(hidden)]
+    pub fn notes_for(&mut self, status: &RunStatus, event: &Event) -> Vec<Note> {
         for (id, session) in &status.sessions {
             self.sessions.entry(*id).or_insert((session.target, session.cluster));
         }
-        if let What::AttemptLost { attempt, .. } = &event.what {
+        if let EventKind::AttemptLost { attempt, .. } = &event.what {
             *self.losses.entry((attempt.target, attempt.group)).or_default() += 1;
         }
         match &event.what {
-            What::WorkerLeft { .. }
-            | What::AttemptLost { .. }
-            | What::ProcessEnded { .. }
-            | What::SessionClosed { .. }
+            EventKind::WorkerLeft { .. }
+            | EventKind::AttemptLost { .. }
+            | EventKind::ProcessEnded { .. }
+            | EventKind::SessionClosed { .. }
                 if self.stopping =>
             {
                 return Vec::new();
             }
-            What::WorkerJoined { worker, .. } if !self.joined.insert(worker.clone()) => {
+            EventKind::WorkerJoined { worker, .. } if !self.joined.insert(worker.clone()) => {
                 return Vec::new();
             }
-            What::WorkerLeft { worker, .. } => {
+            EventKind::WorkerLeft { worker, .. } => {
                 self.joined.remove(worker);
             }
             _ => {}
@@ -79,56 +80,67 @@ impl Narrator {
     #[must_use]
     pub fn catch_up(&self, status: &RunStatus) -> Vec<Note> {
         let clusters = (0..).map(ClusterId).zip(&status.clusters);
-        let troubles = clusters.flat_map(|(cluster, now)| {
-            let detail = now.detail.clone();
-            let away = now.unready.then_some(What::ClusterReady { cluster, ready: false, detail });
-            let reason = now.given_up.clone();
-            away.into_iter().chain(reason.map(|reason| What::ClusterGivenUp { cluster, reason }))
+        let events = clusters.flat_map(|(cluster, current)| {
+            let detail = current.detail.clone();
+            let unavailable = current.unready.then_some(EventKind::ClusterReady {
+                cluster,
+                ready: false,
+                detail,
+            });
+            let reason = current.given_up.clone();
+            unavailable
+                .into_iter()
+                .chain(reason.map(|reason| EventKind::ClusterGivenUp { cluster, reason }))
         });
-        troubles.filter_map(|what| self.note(status, &what)).collect()
+        events.filter_map(|kind| self.note(status, &kind)).collect()
     }
 
-    fn note(&self, status: &RunStatus, what: &What) -> Option<Note> {
-        let of_session = |session: &SessionId| {
+    fn note(&self, status: &RunStatus, kind: &EventKind) -> Option<Note> {
+        let session_names = |session: &SessionId| {
             let (target, cluster) = self.sessions.get(session)?;
             Some((status.target_name(*target), cluster_name(status, *cluster)))
         };
         let unknown = || (String::new(), "?".to_owned());
-        Some(match what {
-            What::RunStarted { .. } => passing("", run_started(status)),
-            What::Queued { .. } => lasting(Role::Warn, "", queued(status)?),
-            What::Dequeued => passing("", "no longer queued: its clusters are free".to_owned()),
-            What::WorkerSilent { worker, cluster, since, until } => {
-                let silence = silence(&Silence { since: *since, until: *until }, status.updated);
+        Some(match kind {
+            EventKind::RunStarted { .. } => routine_note("", run_started(status)),
+            EventKind::Queued { .. } => important_note(Role::Warn, "", queued(status)?),
+            EventKind::Dequeued => {
+                routine_note("", "no longer queued: its clusters are free".to_owned())
+            }
+            EventKind::WorkerSilent { worker, cluster, since, until } => {
+                let silence = describe_unresponsiveness(
+                    &Silence { since: *since, until: *until },
+                    status.updated,
+                );
                 let text = format!("worker {worker} {silence}");
-                lasting(Role::Warn, &cluster_name(status, *cluster), text)
+                important_note(Role::Warn, &cluster_name(status, *cluster), text)
             }
-            What::WorkerHeard { worker, cluster } => {
+            EventKind::WorkerHeard { worker, cluster } => {
                 let text = format!("worker {worker} is responding again");
-                lasting(Role::Good, &cluster_name(status, *cluster), text)
+                important_note(Role::Good, &cluster_name(status, *cluster), text)
             }
-            What::WorkerAccepted { worker, target } => {
+            EventKind::WorkerAccepted { worker, target } => {
                 let text = format!("worker {worker} is no longer refused");
-                lasting(Role::Good, &status.target_name(*target), text)
+                important_note(Role::Good, &status.target_name(*target), text)
             }
-            What::WorkerJoined { worker, cluster, slots } => {
+            EventKind::WorkerJoined { worker, cluster, slots } => {
                 let text = format!(
                     "worker {worker} joined, for up to {}",
                     count(*slots as usize, "process")
                 );
-                passing(&cluster_name(status, *cluster), text)
+                routine_note(&cluster_name(status, *cluster), text)
             }
-            What::WorkerLeft { worker, cluster, reason } => {
+            EventKind::WorkerLeft { worker, cluster, reason } => {
                 let subject = cluster_name(status, *cluster);
                 let text = format!("worker {worker} left: {reason}");
                 // At the end of a run, all workers leave.
                 if status.targets.iter().all(|target| target.verdict.is_some()) {
-                    passing(&subject, text)
+                    routine_note(&subject, text)
                 } else {
-                    lasting(Role::Warn, &subject, text)
+                    important_note(Role::Warn, &subject, text)
                 }
             }
-            What::TargetPrepared { target, selected, total, serial, done, .. } => {
+            EventKind::TargetPrepared { target, selected, total, serial, done, .. } => {
                 let mut text = format!("{selected} of {} selected", count(*total as usize, "spec"));
                 if *serial > 0 {
                     text += &format!(", {serial} serial");
@@ -136,41 +148,44 @@ impl Narrator {
                 if *done > 0 {
                     text += &format!(", {done} done before");
                 }
-                passing(&status.target_name(*target), text)
+                routine_note(&status.target_name(*target), text)
             }
-            What::TargetPlanned { target, planned } if planned.is_guess() => {
+            EventKind::TargetPlanned { target, planned } if planned.is_guess() => {
                 let text = "no time estimate: most specs have no timing history yet";
-                passing(&status.target_name(*target), text.to_owned())
+                routine_note(&status.target_name(*target), text.to_owned())
             }
-            What::TargetPlanned { target, planned } => {
-                let expected = short(planned.expected);
+            EventKind::TargetPlanned { target, planned } => {
+                let expected = short_duration(planned.expected);
                 let text = format!("estimated time: {expected}, longer on a busy host");
-                passing(&status.target_name(*target), text)
+                routine_note(&status.target_name(*target), text)
             }
-            What::SessionOpened { target, cluster, processes, .. } => {
+            EventKind::SessionOpened { target, cluster, processes, .. } => {
                 let cluster = cluster_name(status, *cluster);
                 let processes = count(*processes as usize, "process");
-                passing(&status.target_name(*target), format!("starting {processes} on {cluster}"))
+                routine_note(
+                    &status.target_name(*target),
+                    format!("starting {processes} on {cluster}"),
+                )
             }
-            What::PhaseBegan { session, phase } => {
-                let (target, cluster) = of_session(session).unwrap_or_else(unknown);
-                passing(&target, format!("{} on {cluster}", phase_text(*phase)?))
+            EventKind::PhaseBegan { session, phase } => {
+                let (target, cluster) = session_names(session).unwrap_or_else(unknown);
+                routine_note(&target, format!("{} on {cluster}", phase_text(*phase)?))
             }
-            What::SessionClosed { session, lost: true } => {
-                let (target, cluster) = of_session(session).unwrap_or_else(unknown);
+            EventKind::SessionClosed { session, lost: true } => {
+                let (target, cluster) = session_names(session).unwrap_or_else(unknown);
                 let text = format!("the session on {cluster} was lost");
-                lasting(Role::Warn, &target, text)
+                important_note(Role::Warn, &target, text)
             }
-            What::ProcessEnded { process, end, complete: false } => {
-                let (target, cluster) = of_session(&process.session).unwrap_or_else(unknown);
+            EventKind::ProcessEnded { process, end, complete: false } => {
+                let (target, cluster) = session_names(&process.session).unwrap_or_else(unknown);
                 let number = process.number;
                 let how = match *end {
                     ProcessEnd::INTERRUPTED => "was interrupted".to_owned(),
                     end => format!("ended early: {end}"),
                 };
-                passing(&target, format!("process {number} on {cluster} {how}"))
+                routine_note(&target, format!("process {number} on {cluster} {how}"))
             }
-            What::SpecDone {
+            EventKind::SpecDone {
                 attempt,
                 cluster,
                 spec,
@@ -181,34 +196,36 @@ impl Narrator {
                 ..
             } if state.is_failure() => {
                 let cluster = cluster_name(status, *cluster);
-                let text = format!("{state}: {spec} ({cluster}, {})", exact(*run_time));
+                let text = format!("{state}: {spec} ({cluster}, {})", precise_duration(*run_time));
                 let subject = status.target_name(attempt.target);
                 // Interrupted specs are expected after a cancel.
                 if status.cancelling && *state == SpecState::Interrupted {
-                    passing(&subject, text)
+                    routine_note(&subject, text)
                 } else {
-                    lasting(Role::Bad, &subject, text).with(message)
+                    important_note(Role::Bad, &subject, text).with_details(message)
                 }
             }
-            What::SpecWaiting(wait) if wait.note.is_empty() => return None,
-            What::SpecWaiting(wait) => {
+            EventKind::SpecWaiting(wait) if wait.note.is_empty() => return None,
+            EventKind::SpecWaiting(wait) => {
                 let text = format!("waiting: {}", status.running(wait.process, wait.attempt)?.spec);
-                passing(&status.target_name(wait.attempt.target), text).with(&wait.note)
+                routine_note(&status.target_name(wait.attempt.target), text)
+                    .with_details(&wait.note)
             }
-            What::SuiteNodeDone { session, node, state, message } if state.is_failure() => {
-                let (target, cluster) = of_session(session).unwrap_or_else(unknown);
-                lasting(Role::Bad, &target, format!("{state}: {node} ({cluster})")).with(message)
+            EventKind::SuiteNodeDone { session, node, state, message } if state.is_failure() => {
+                let (target, cluster) = session_names(session).unwrap_or_else(unknown);
+                important_note(Role::Bad, &target, format!("{state}: {node} ({cluster})"))
+                    .with_details(message)
             }
-            What::AttemptLost { attempt, spec, cause, given_up } => {
+            EventKind::AttemptLost { attempt, spec, cause, given_up } => {
                 let subject = status.target_name(attempt.target);
-                let again = if status.cancelling { "" } else { ", will be run again" };
+                let rerun_note = if status.cancelling { "" } else { ", will be run again" };
                 let (role, next) =
-                    if *given_up { (Role::Bad, ", given up") } else { (Role::Warn, again) };
+                    if *given_up { (Role::Bad, ", given up") } else { (Role::Warn, rerun_note) };
                 let number = self.losses.get(&(attempt.target, attempt.group)).unwrap_or(&1);
                 let text = format!("lost: {spec} (attempt {number}{next})");
-                lasting(role, &subject, text).with(&cause.to_string())
+                important_note(role, &subject, text).with_details(&cause.to_string())
             }
-            What::ClusterReady { cluster, ready, detail } => {
+            EventKind::ClusterReady { cluster, ready, detail } => {
                 let subject = cluster_name(status, *cluster);
                 let (role, text) = if *ready {
                     (Role::Good, "is available again")
@@ -219,103 +236,103 @@ impl Narrator {
                     "" => text.to_owned(),
                     detail => format!("{text}: {detail}"),
                 };
-                lasting(role, &subject, text)
+                important_note(role, &subject, text)
             }
-            What::ClusterGivenUp { cluster, reason } => {
+            EventKind::ClusterGivenUp { cluster, reason } => {
                 let subject = cluster_name(status, *cluster);
-                lasting(Role::Bad, &subject, format!("given up: {reason}"))
+                important_note(Role::Bad, &subject, format!("given up: {reason}"))
             }
-            What::CleanedUp { cluster, removed } => {
-                cleaned_up(&cluster_name(status, *cluster), removed)
+            EventKind::CleanedUp { cluster, removed } => {
+                cleanup_note(&cluster_name(status, *cluster), removed)
             }
-            What::Cancelling { force: false } => {
+            EventKind::Cancelling { force: false } => {
                 let text =
                     "the run is being cancelled: running specs are interrupted and can clean up";
-                lasting(Role::Warn, "", text.to_owned())
+                important_note(Role::Warn, "", text.to_owned())
             }
-            What::Cancelling { force: true } => lasting(
+            EventKind::Cancelling { force: true } => important_note(
                 Role::Warn,
                 "",
                 "the run is being stopped by force: running specs are killed".to_owned(),
             ),
-            What::Warning { message } => {
-                lasting(Role::Warn, "", "warning".to_owned()).joined(message)
+            EventKind::Warning { message } => {
+                important_note(Role::Warn, "", "warning".to_owned()).with_message(message)
             }
-            What::TargetEnded { target, verdict, cause } => {
+            EventKind::TargetEnded { target, verdict, cause } => {
                 let subject = status.target_name(*target);
                 let mut text = verdict.to_string();
                 if let Some(target) = status.targets.get(target.0 as usize) {
                     text += &format!(": {}", tally(target));
                 }
-                let note = lasting(verdict_role(*verdict), &subject, text);
+                let note = important_note(verdict_role(*verdict), &subject, text);
                 // After the last target, the summary follows at once.
-                let goes_on = status.targets.iter().any(|target| target.verdict.is_none());
-                note.with(
+                let run_continues = status.targets.iter().any(|target| target.verdict.is_none());
+                note.with_details(
                     &cause
                         .as_ref()
-                        .filter(|_| goes_on)
+                        .filter(|_| run_continues)
                         .map(ToString::to_string)
                         .unwrap_or_default(),
                 )
             }
-            What::RunEnded { verdict } => passing("", format!("run ended: {verdict}")),
+            EventKind::RunEnded { verdict } => routine_note("", format!("run ended: {verdict}")),
             // There is also a warning with the same text.
-            What::WorkerRefused { .. } => return None,
-            What::SpecStarted { .. }
-            | What::TargetCounted { .. }
-            | What::SpecDone { .. }
-            | What::SuiteNodeDone { .. }
-            | What::AttemptSealed { .. }
-            | What::ProcessEnded { .. }
-            | What::SerialShare { .. }
-            | What::Outlook { .. }
-            | What::SessionClosed { .. } => return None,
+            EventKind::WorkerRefused { .. } => return None,
+            EventKind::SpecStarted { .. }
+            | EventKind::TargetCounted { .. }
+            | EventKind::SpecDone { .. }
+            | EventKind::SuiteNodeDone { .. }
+            | EventKind::AttemptSealed { .. }
+            | EventKind::ProcessEnded { .. }
+            | EventKind::SerialShare { .. }
+            | EventKind::Outlook { .. }
+            | EventKind::SessionClosed { .. } => return None,
         })
     }
 }
 
 impl Note {
-    fn with(mut self, text: &str) -> Self {
+    fn with_details(mut self, text: &str) -> Self {
         let text = without_colours(text);
         let lines: Vec<&str> = text.trim_end().lines().collect();
         let shown = lines.iter().take(MESSAGE_LINES).map(|line| (*line).to_owned());
         self.more.extend(shown);
         if lines.len() > MESSAGE_LINES {
-            let rest = lines.len() - MESSAGE_LINES;
-            self.more.push(format!("… and {}", count(rest, "more line")));
+            let omitted_count = lines.len() - MESSAGE_LINES;
+            self.more.push(format!("… and {}", count(omitted_count, "more line")));
         }
         self
     }
 
     /// The first line of `text` behind the note's own, the others below.
-    fn joined(mut self, text: &str) -> Self {
+    fn with_message(mut self, text: &str) -> Self {
         let (first, rest) = text.split_once('\n').unwrap_or((text, ""));
         self.text = format!("{}: {first}", self.text);
-        self.with(rest)
+        self.with_details(rest)
     }
 }
 
 /// What a clean-up did: a line for each object, also for those that it could not remove.
-fn cleaned_up(subject: &str, lines: &[String]) -> Note {
+fn cleanup_note(subject: &str, lines: &[String]) -> Note {
     let (failed, removed): (Vec<&str>, Vec<&str>) =
         lines.iter().map(String::as_str).partition(|line| cleanup::is_failure(line));
     if failed.is_empty() {
         let objects = count(removed.len(), "object");
         let text = format!("removed {objects} that lost specs left behind");
-        return passing(subject, text).with(&removed.join("\n"));
+        return routine_note(subject, text).with_details(&removed.join("\n"));
     }
     let mut text = "could not remove everything that lost specs left behind".to_owned();
     if !removed.is_empty() {
         text += &format!(" ({} removed, {} not)", removed.len(), failed.len());
     }
-    lasting(Role::Warn, subject, text).with(&[failed, removed].concat().join("\n"))
+    important_note(Role::Warn, subject, text).with_details(&[failed, removed].concat().join("\n"))
 }
 
-fn passing(subject: &str, text: String) -> Note {
-    Note { lasting: false, ..lasting(Role::Plain, subject, text) }
+fn routine_note(subject: &str, text: String) -> Note {
+    Note { lasting: false, ..important_note(Role::Plain, subject, text) }
 }
 
-fn lasting(role: Role, subject: &str, text: String) -> Note {
+fn important_note(role: Role, subject: &str, text: String) -> Note {
     Note { lasting: true, role, subject: subject.to_owned(), text, more: Vec::new() }
 }
 
@@ -333,9 +350,9 @@ pub fn queued(status: &RunStatus) -> Option<String> {
 }
 
 /// How long a worker has been silent, and when it is given up.
-pub(crate) fn silence(silence: &Silence, now: Timestamp) -> String {
+pub(crate) fn describe_unresponsiveness(silence: &Silence, now: Timestamp) -> String {
     let (since, until) = (between(silence.since, now), between(now, silence.until));
-    format!("unresponsive for {}, times out in {}", short(since), short(until))
+    format!("unresponsive for {}, times out in {}", short_duration(since), short_duration(until))
 }
 
 fn run_started(status: &RunStatus) -> String {
@@ -352,7 +369,7 @@ fn run_started(status: &RunStatus) -> String {
 
 /// `402 of 402 specs, 399 passed, 2 failed`.
 pub fn tally(target: &TargetStatus) -> String {
-    Counts::live(target).to_string()
+    SpecResultCounts::live(target).to_string()
 }
 
 /// The colour of a verdict.

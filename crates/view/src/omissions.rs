@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use multibeam_model::status::RunStatus;
 use multibeam_reader::roster::Omissions;
-use multibeam_text::{clean, count, fit, list};
+use multibeam_text::{count, fit, list, sanitize_line};
 
 use crate::style::{Line, Role};
 
@@ -18,16 +18,20 @@ const MAX_COLUMNS: usize = 160;
 pub(super) fn lines(status: &RunStatus, omissions: &[Omissions]) -> Vec<Line> {
     let mut lines = Vec::new();
     let mut unmatched: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for (target, Omissions { skipped, unmatched: own }) in status.targets.iter().zip(omissions) {
-        own.iter().for_each(|sentence| unmatched.entry(sentence).or_default().push(&target.name));
+    for (target, Omissions { skipped, unmatched: target_unmatched }) in
+        status.targets.iter().zip(omissions)
+    {
+        target_unmatched
+            .iter()
+            .for_each(|sentence| unmatched.entry(sentence).or_default().push(&target.name));
         if skipped.is_empty() {
             continue;
         }
-        let place =
+        let scope =
             if status.targets.len() > 1 { format!(" in {}", target.name) } else { String::new() };
-        lines.extend([Line::new(), Line::of(Role::Bold, &format!("skipped themselves{place}:"))]);
+        lines.extend([Line::new(), Line::of(Role::Bold, &format!("skipped themselves{scope}:"))]);
         for group in skipped.iter().take(MAX_REASONS) {
-            let reason = fit(&clean(&group.reason), MAX_COLUMNS);
+            let reason = fit(&sanitize_line(&group.reason), MAX_COLUMNS);
             lines.push(Line::of(
                 Role::Plain,
                 &format!("  {}: {reason}", count(group.specs.len(), "spec")),
@@ -40,12 +44,12 @@ pub(super) fn lines(status: &RunStatus, omissions: &[Omissions]) -> Vec<Line> {
     }
     lines.extend((!unmatched.is_empty()).then(Line::new));
     for (sentence, targets) in unmatched {
-        let place = if targets.len() < status.targets.len() {
+        let scope = if targets.len() < status.targets.len() {
             format!(" in {}", list(&targets))
         } else {
             String::new()
         };
-        lines.push(Line::of(Role::Warn, "note: ").with(Role::Plain, &format!("{sentence}{place}")));
+        lines.push(Line::of(Role::Warn, "note: ").with(Role::Plain, &format!("{sentence}{scope}")));
     }
     lines
 }

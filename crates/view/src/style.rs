@@ -21,7 +21,7 @@ impl Style {
     pub fn new(choice: impl Into<Option<bool>>, is_terminal: bool) -> Self {
         let no_color = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
         let dumb = std::env::var_os("TERM").is_some_and(|value| value == "dumb");
-        Self { color: colored(choice.into(), is_terminal, no_color || dumb) }
+        Self { color: use_color(choice.into(), is_terminal, no_color || dumb) }
     }
 }
 
@@ -31,9 +31,9 @@ pub fn paint_table(table: &text::Table, style: Style) -> String {
     roles.zip(table.lines()).map(|(role, line)| Line::of(role, &line).paint(style) + "\n").collect()
 }
 
-/// Whether to use colours; `refused` is true when the environment asks for none.
-fn colored(choice: Option<bool>, is_terminal: bool, refused: bool) -> bool {
-    choice.unwrap_or(is_terminal && !refused)
+/// Whether to use colours; `disabled_by_env` is true when the environment asks for none.
+fn use_color(choice: Option<bool>, is_terminal: bool, disabled_by_env: bool) -> bool {
+    choice.unwrap_or(is_terminal && !disabled_by_env)
 }
 
 /// What a piece of text is.
@@ -95,7 +95,7 @@ impl Line {
 
     /// Adds a piece.
     pub fn push(&mut self, role: Role, text: &str) {
-        self.0.push((role, text::clean(text)));
+        self.0.push((role, text::sanitize_line(text)));
     }
 
     /// Adds the pieces of another line.
@@ -108,22 +108,22 @@ impl Line {
         self.0.iter().map(|(_, text)| text::width(text)).sum()
     }
 
-    /// The line in at most `room` columns.
-    pub fn fit(self, room: usize) -> Self {
-        if self.width() <= room {
+    /// The line in at most `max_width` columns.
+    pub fn fit(self, max_width: usize) -> Self {
+        if self.width() <= max_width {
             return self;
         }
-        let mut left = room;
+        let mut remaining = max_width;
         let mut out = Vec::new();
-        for (role, piece) in self.0 {
-            let width = text::width(&piece);
-            if width < left {
-                left -= width;
-                out.push((role, piece));
+        for (role, span) in self.0 {
+            let width = text::width(&span);
+            if width < remaining {
+                remaining -= width;
+                out.push((role, span));
             } else {
                 // The two spaces stand for the following pieces, so that even a piece that just fits ends in
                 // `…`.
-                let cut = text::fit(&format!("{piece}  "), left);
+                let cut = text::fit(&format!("{span}  "), remaining);
                 out.push((role, cut));
                 break;
             }
@@ -131,27 +131,28 @@ impl Line {
         Self(out)
     }
 
-    /// `self` and `right` at the two ends of a line of `room` columns. If they do not both fit, `right` is
+    /// `self` and `right` at the two ends of a line of `max_width` columns. If they do not both fit, `right` is
     /// left out.
-    pub fn flush(mut self, right: Self, room: usize) -> Self {
+    #[doc(hidden)]
+    pub fn append_right_aligned(mut self, right: Self, max_width: usize) -> Self {
         let (left_width, right_width) = (self.width(), right.width());
-        if left_width + 2 + right_width <= room {
-            self.push(Role::Plain, &" ".repeat(room - left_width - right_width));
+        if left_width + 2 + right_width <= max_width {
+            self.push(Role::Plain, &" ".repeat(max_width - left_width - right_width));
             self.append(right);
             return self;
         }
-        self.fit(room)
+        self.fit(max_width)
     }
 
     /// The line as text.
     pub fn paint(&self, style: Style) -> String {
         let mut out = String::new();
-        for (role, piece) in &self.0 {
-            match role.code().filter(|_| style.color && !piece.is_empty()) {
+        for (role, span) in &self.0 {
+            match role.code().filter(|_| style.color && !span.is_empty()) {
                 Some(code) => {
-                    let _ = write!(out, "\x1b[{code}m{piece}\x1b[0m");
+                    let _ = write!(out, "\x1b[{code}m{span}\x1b[0m");
                 }
-                None => out.push_str(piece),
+                None => out.push_str(span),
             }
         }
         if style.color { out } else { out.trim_end().to_owned() }
@@ -164,11 +165,11 @@ mod tests {
 
     #[test]
     fn the_choice_wins_over_the_environment() {
-        assert!(colored(Some(true), false, true));
-        assert!(!colored(Some(false), true, false));
-        assert!(colored(None, true, false));
-        assert!(!colored(None, true, true));
-        assert!(!colored(None, false, false));
+        assert!(use_color(Some(true), false, true));
+        assert!(!use_color(Some(false), true, false));
+        assert!(use_color(None, true, false));
+        assert!(!use_color(None, true, true));
+        assert!(!use_color(None, false, false));
     }
 
     #[test]

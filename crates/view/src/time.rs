@@ -6,7 +6,7 @@ use multibeam_model::time::Timestamp;
 
 /// The time from `from` to `to`; zero if `to` is earlier, because the clock was set back.
 pub fn between(from: Timestamp, to: Timestamp) -> Duration {
-    multibeam_results::summary::between(from, to)
+    multibeam_results::summary::duration_between(from, to)
 }
 
 /// The time since the start, at the beginning of a line: `12.3s`, `4m12.3s`, `1h04m12s`.
@@ -22,14 +22,14 @@ pub fn offset(time: Duration) -> String {
 
 #[cfg(test)]
 mod tests {
-    use multibeam_pages::exact;
+    use multibeam_pages::precise_duration;
 
     use super::*;
 
     #[test]
     fn tenths_are_shown_where_they_matter() {
-        assert_eq!(exact(Duration::from_millis(59_949)), "59.9s");
-        assert_eq!(exact(Duration::from_millis(59_960)), "59s");
+        assert_eq!(precise_duration(Duration::from_millis(59_949)), "59.9s");
+        assert_eq!(precise_duration(Duration::from_millis(59_960)), "59s");
         assert_eq!(offset(Duration::from_millis(12_345)), "12.3s");
         assert_eq!(offset(Duration::from_millis(252_300)), "4m12.3s");
         assert_eq!(offset(Duration::from_secs(3_852)), "1h04m12s");

@@ -10,7 +10,7 @@ use multibeam_runner::error::Error;
 use sha2::{Digest as _, Sha256};
 
 /// Sets the token, so that addresses stay the same after a restart.
-const VARIABLE: &str = "MULTIBEAM_WEB_TOKEN";
+const TOKEN_ENV: &str = "MULTIBEAM_WEB_TOKEN";
 
 /// The random bytes of a token, and the least length of one that the user sets.
 const TOKEN_BYTES: usize = 16;
@@ -29,7 +29,7 @@ pub(super) struct Visitor(pub(super) String);
 impl Access {
     /// Access with the token of the environment, or a new one.
     pub(super) fn by_token() -> Result<Self, Error> {
-        if let Some(token) = std::env::var_os(VARIABLE).filter(|token| !token.is_empty()) {
+        if let Some(token) = std::env::var_os(TOKEN_ENV).filter(|token| !token.is_empty()) {
             return Self::with_token(&token.to_string_lossy());
         }
         let mut bytes = [0; TOKEN_BYTES];
@@ -39,17 +39,17 @@ impl Access {
     }
 
     fn with_token(token: &str) -> Result<Self, Error> {
-        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
-        if token.len() < TOKEN_BYTES || !token.bytes().all(is_plain) {
-            let what =
-                format!("expected at least {TOKEN_BYTES} letters, digits, - or _ in {VARIABLE}");
-            return Err(Error::input(what).hint("`openssl rand -hex 16` generates a token"));
+        let is_url_safe = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
+        if token.len() < TOKEN_BYTES || !token.bytes().all(is_url_safe) {
+            let message =
+                format!("expected at least {TOKEN_BYTES} letters, digits, - or _ in {TOKEN_ENV}");
+            return Err(Error::input(message).hint("`openssl rand -hex 16` generates a token"));
         }
         Ok(Self::Token(token.to_owned()))
     }
 
     /// What all addresses begin with.
-    pub(super) fn base(&self) -> String {
+    pub(super) fn path_prefix(&self) -> String {
         match self {
             Self::Token(token) => format!("/{token}"),
             Self::Certificate => String::new(),
@@ -57,8 +57,8 @@ impl Access {
     }
 
     /// Who has sent a request, or why it is refused.
-    pub(super) fn check<B>(&self, request: &Request<B>) -> Result<Visitor, &'static str> {
-        if !matches!(*request.method(), Method::GET | Method::HEAD) && is_from_elsewhere(request) {
+    pub(super) fn authenticate<B>(&self, request: &Request<B>) -> Result<Visitor, &'static str> {
+        if !matches!(*request.method(), Method::GET | Method::HEAD) && is_cross_site(request) {
             return Err("Another web site has sent this request.");
         }
         match self {
@@ -69,9 +69,9 @@ impl Access {
                     .then(|| Visitor("somebody in a browser".to_owned()))
                     .ok_or("The token is missing or wrong. Use the whole address that Multibeam printed when it started.")
             }
-            Self::Certificate => holder(request)
-                .filter(|holder| holder.role == Role::User)
-                .map(|holder| Visitor(holder.name))
+            Self::Certificate => client_identity(request)
+                .filter(|identity| identity.role == Role::User)
+                .map(|identity| Visitor(identity.name))
                 .ok_or(
                     "This is not a user certificate. Create one with `multibeam pki issue user`.",
                 ),
@@ -79,14 +79,14 @@ impl Access {
     }
 }
 
-fn holder<B>(request: &Request<B>) -> Option<Identity> {
+fn client_identity<B>(request: &Request<B>) -> Option<Identity> {
     let certificates = request.extensions().get::<ConnectInfo>()?.certificates.as_ref()?;
     Identity::from_certificate(certificates.first()?).ok()
 }
 
 /// Whether a page of another site has made a browser send this request; the browser shows its certificate even then. Other
 /// programs send neither of these headers.
-fn is_from_elsewhere<B>(request: &Request<B>) -> bool {
+fn is_cross_site<B>(request: &Request<B>) -> bool {
     match request.headers().get("sec-fetch-site") {
         Some(site) => site != "same-origin",
         None => request.headers().contains_key(http::header::ORIGIN),
@@ -102,23 +102,27 @@ mod tests {
     #[test]
     fn only_the_whole_token_at_the_beginning_counts() {
         let access = Access::with_token(TOKEN).unwrap();
-        let may = |path: &str| access.check(&Request::get(path).body(()).unwrap()).is_ok();
-        assert!(may("/0123456789abcdef") && may("/0123456789abcdef/runs/a?b"));
+        let is_allowed =
+            |path: &str| access.authenticate(&Request::get(path).body(()).unwrap()).is_ok();
+        assert!(is_allowed("/0123456789abcdef") && is_allowed("/0123456789abcdef/runs/a?b"));
         for path in ["/", "/0123456789abcde/", "/0123456789abcdef0/", "/x/0123456789abcdef/"] {
-            assert!(!may(path), "{path}");
+            assert!(!is_allowed(path), "{path}");
         }
-        assert!(Access::Certificate.check(&Request::new(())).is_err());
+        assert!(Access::Certificate.authenticate(&Request::new(())).is_err());
     }
 
     #[test]
     fn other_sites_cannot_change_anything() {
-        let may = |name: &str, value: &str| {
+        let is_allowed = |name: &str, value: &str| {
             let request = Request::post(format!("/{TOKEN}/")).header(name, value).body(());
-            Access::with_token(TOKEN).unwrap().check(&request.unwrap()).is_ok()
+            Access::with_token(TOKEN).unwrap().authenticate(&request.unwrap()).is_ok()
         };
-        assert!(may("sec-fetch-site", "same-origin") && may("user-agent", "curl"));
-        assert!(!may("sec-fetch-site", "same-site") && !may("sec-fetch-site", "cross-site"));
-        assert!(!may("origin", "null"));
+        assert!(is_allowed("sec-fetch-site", "same-origin") && is_allowed("user-agent", "curl"));
+        assert!(
+            !is_allowed("sec-fetch-site", "same-site")
+                && !is_allowed("sec-fetch-site", "cross-site")
+        );
+        assert!(!is_allowed("origin", "null"));
     }
 
     #[test]

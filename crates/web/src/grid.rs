@@ -7,84 +7,95 @@ use axum::extract::State;
 use axum::response::IntoResponse as _;
 use http::Uri;
 use http::header::CONTENT_TYPE;
-use multibeam_grid::{Column, Grid, News, Rules, Wanted, show};
+use multibeam_grid::{Column, GateReport, Grid, GridQuery, Rules, show};
 use multibeam_runner::clock::now;
 use multibeam_runner::error::Error;
 use multibeam_runner::runs::past;
 use multibeam_runner::suites::cache;
 
-use super::answer::{self, Answer, value, values};
-use super::site::Site;
+use super::response::{self, HandlerResult, query_value, query_values};
+use super::site::Website;
 use crate::pages::with_menu;
 
-pub(super) async fn page(State(site): State<Arc<Site>>, uri: Uri) -> Answer {
-    let runs = site.source.list().await?.into_iter().map(|row| row.summary.status.run.clone());
+pub(super) async fn page(State(website): State<Arc<Website>>, uri: Uri) -> HandlerResult {
+    let runs =
+        website.source.list_runs().await?.into_iter().map(|row| row.summary.status.run.clone());
     let runs = std::collections::BTreeSet::from_iter(runs);
-    let text = made(&site, &uri, move |site, grid, news| {
+    let text = render_grid(&website, &uri, move |website, grid, gate_report| {
         // Results of other tools have no pages here.
         let link = |column: &Column, test: Option<&str>| {
-            let page = site.addresses.report(runs.get(&column.run)?);
+            let page = website.addresses.report(runs.get(&column.run)?);
             Some(past::link(&page, test))
         };
-        with_menu(&news.page(grid, &link), &site.addresses, None)
+        with_menu(&gate_report.render_html(grid, &link), &website.addresses, None)
     });
-    Ok(answer::page(text.await?))
+    Ok(response::html_response(text.await?))
 }
 
-pub(super) async fn badge(State(site): State<Arc<Site>>, uri: Uri) -> Answer {
-    let picture = made(&site, &uri, |_, grid, news| show::badge::write(grid, &news.digest)).await?;
-    Ok(([(CONTENT_TYPE, "image/svg+xml")], picture).into_response())
-}
-
-async fn made(
-    site: &Arc<Site>,
-    uri: &Uri,
-    write: impl FnOnce(&Site, &Grid<'_>, &News) -> String + Send + 'static,
-) -> Result<String, Error> {
-    let (wanted, rules) = (wanted(uri)?, rules(uri)?);
-    site.in_turn(|site| async move {
-        let (directory, cache) =
-            ([site.source.location.results().to_owned()], cache::directory(&site.source.notices));
-        let results = match &site.source.coordinator {
-            Some(served) => past::read_served(served, &cache, &site.source.notices).await?,
-            None => tokio::task::block_in_place(|| {
-                past::read(&directory, &cache, &site.source.notices)
-            })?,
-        };
-        tokio::task::block_in_place(|| {
-            let notes = match site.notes.as_deref() {
-                None => results.recorded_notes(),
-                path => past::notes(path)?,
-            };
-            let grid = Grid::new(&results, &wanted, &notes, rules, now().0);
-            past::check(&grid, &results, &wanted)?;
-            Ok(write(&site, &grid, &News::new(&grid, &results, &wanted, &notes)))
-        })
+pub(super) async fn badge(State(website): State<Arc<Website>>, uri: Uri) -> HandlerResult {
+    let svg = render_grid(&website, &uri, |_, grid, gate_report| {
+        show::badge::write(grid, &gate_report.digest)
     })
-    .await
+    .await?;
+    Ok(([(CONTENT_TYPE, "image/svg+xml")], svg).into_response())
 }
 
-fn wanted(uri: &Uri) -> Result<Wanted, Error> {
+async fn render_grid(
+    website: &Arc<Website>,
+    uri: &Uri,
+    render: impl FnOnce(&Website, &Grid<'_>, &GateReport) -> String + Send + 'static,
+) -> Result<String, Error> {
+    let (filter, rules) = (parse_filter(uri)?, parse_rules(uri)?);
+    website
+        .run_exclusive(|website| async move {
+            let (directory, cache) = (
+                [website.source.location.results().to_owned()],
+                cache::directory(&website.source.notices),
+            );
+            let results = match &website.source.coordinator {
+                Some(client) => past::read_served(client, &cache, &website.source.notices).await?,
+                None => tokio::task::block_in_place(|| {
+                    past::read(&directory, &cache, &website.source.notices)
+                })?,
+            };
+            tokio::task::block_in_place(|| {
+                let known_failures = match website.known_failures_file.as_deref() {
+                    None => results.recorded_notes(),
+                    path => past::notes(path)?,
+                };
+                let grid = Grid::new(&results, &filter, &known_failures, rules, now().0);
+                past::check(&grid, &results, &filter)?;
+                Ok(render(
+                    &website,
+                    &grid,
+                    &GateReport::new(&grid, &results, &filter, &known_failures),
+                ))
+            })
+        })
+        .await
+}
+
+fn parse_filter(uri: &Uri) -> Result<GridQuery, Error> {
     let label = |text: String| match text.split_once('=') {
         Some((key, value)) => Ok((key.to_owned(), value.to_owned())),
         None => {
             Err(Error::input(format!("`label` in the address is {text:?}, expected KEY=VALUE")))
         }
     };
-    Ok(Wanted {
-        targets: values(uri, "target"),
-        labels: values(uri, "label").into_iter().map(label).collect::<Result<_, _>>()?,
-        text: value(uri, "spec")?,
-        by: value(uri, "by")?,
+    Ok(GridQuery {
+        targets: query_values(uri, "target"),
+        labels: query_values(uri, "label").into_iter().map(label).collect::<Result<_, _>>()?,
+        text: query_value(uri, "spec")?,
+        by: query_value(uri, "by")?,
     })
 }
 
-fn rules(uri: &Uri) -> Result<Rules, Error> {
-    let usual = Rules::default();
+fn parse_rules(uri: &Uri) -> Result<Rules, Error> {
+    let defaults = Rules::default();
     Ok(Rules {
-        failures: value(uri, "failures")?.map_or(usual.failures, NonZero::get),
-        passes: value(uri, "passes")?.map_or(usual.passes, NonZero::get),
-        recent: value(uri, "recent")?.map_or(usual.recent, NonZero::get),
-        stale_hours: value(uri, "stale-after")?.map_or(usual.stale_hours, NonZero::get),
+        failures: query_value(uri, "failures")?.map_or(defaults.failures, NonZero::get),
+        passes: query_value(uri, "passes")?.map_or(defaults.passes, NonZero::get),
+        recent: query_value(uri, "recent")?.map_or(defaults.recent, NonZero::get),
+        stale_hours: query_value(uri, "stale-after")?.map_or(defaults.stale_hours, NonZero::get),
     })
 }

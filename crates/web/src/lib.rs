@@ -6,10 +6,11 @@
 #![warn(clippy::print_stderr, clippy::print_stdout)]
 
 mod access;
-mod answer;
+mod compat;
 mod grid;
 mod log;
 pub mod pages;
+mod response;
 mod routes;
 mod server;
 mod site;
@@ -17,6 +18,6 @@ mod source;
 mod updates;
 
 #[doc(hidden)]
-pub use answer::error_page;
+pub use response::error_page;
 pub use server::{Server, serve_during};
 pub use source::Source;

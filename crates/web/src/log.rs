@@ -9,60 +9,66 @@ use multibeam_runner::runs::access::RunAccess;
 use tokio::time::{Instant, timeout};
 use tonic::Streaming;
 
-use super::site::Site;
+use super::site::Website;
 use super::source::open_log;
-use crate::pages::log::{Tail, Wanted};
+use crate::pages::log::{LogPageFilter, Tail};
 
-/// The page is updated when no lines have come for `QUIET`, or when they have kept coming for `BUSY`.
-const QUIET: Duration = Duration::from_millis(200);
-const BUSY: Duration = Duration::from_secs(5);
+/// The page is updated when no lines have come for `IDLE_TIMEOUT`, or when they have kept coming for `MAX_READ_TIME`.
+const IDLE_TIMEOUT: Duration = Duration::from_millis(200);
+const MAX_READ_TIME: Duration = Duration::from_secs(5);
 
 /// The log up to now.
-pub(super) async fn whole_log(site: &Arc<Site>, run: &str, wanted: &Wanted) -> Result<Tail, Error> {
-    let (run, wanted) = (run.to_owned(), wanted.clone());
-    site.in_turn(|site| async move { site.source.log(&run, wanted).await }).await
+pub(super) async fn read_current_log(
+    website: &Arc<Website>,
+    run: &str,
+    filter: &LogPageFilter,
+) -> Result<Tail, Error> {
+    let (run, filter) = (run.to_owned(), filter.clone());
+    website.run_exclusive(|website| async move { website.source.log(&run, filter).await }).await
 }
 
 /// A log that may grow.
-pub(super) struct Followed {
+pub(super) struct LogFollower {
     /// What is known without the stream. It is shown until the stream, which starts at the beginning, has more.
-    known: Tail,
+    snapshot: Tail,
     stream: Option<(Tail, Streaming<FollowResponse>)>,
 }
 
-impl Followed {
-    pub(super) fn new(known: Tail) -> Self {
-        Self { known, stream: None }
+impl LogFollower {
+    pub(super) fn new(snapshot: Tail) -> Self {
+        Self { snapshot, stream: None }
     }
 
     /// Reads what is new. It opens no ledger, so a run that was stopped can be resumed at once.
     pub(super) async fn advance(
         &mut self,
-        site: &Site,
+        website: &Website,
         run: &str,
-        wanted: &Wanted,
+        filter: &LogPageFilter,
     ) -> Result<&Tail, Error> {
         if self.stream.is_none()
-            && let RunAccess::Service(served) | RunAccess::Running(_, served) =
-                site.source.find(run).await?
+            && let RunAccess::Service(client) | RunAccess::Running(_, client) =
+                website.source.find_run(run).await?
         {
             self.stream =
-                Some(open_log(&served.results, &served.run, wanted.clone(), false).await?);
+                Some(open_log(&client.results, &client.run, filter.clone(), false).await?);
         }
-        let began = Instant::now();
-        while let Some((tail, lines)) = self.stream.as_mut().filter(|_| began.elapsed() < BUSY) {
-            match timeout(QUIET, lines.message()).await {
-                Ok(Ok(Some(part))) => tail.add(part.lines),
+        let started_at = Instant::now();
+        while let Some((tail, lines)) =
+            self.stream.as_mut().filter(|_| started_at.elapsed() < MAX_READ_TIME)
+        {
+            match timeout(IDLE_TIMEOUT, lines.message()).await {
+                Ok(Ok(Some(response))) => tail.add(response.lines),
                 Ok(Ok(None)) | Err(_) => break,
                 Ok(Err(_)) => {
-                    if tail.specs() > self.known.specs() {
-                        std::mem::swap(tail, &mut self.known);
+                    if tail.specs() > self.snapshot.specs() {
+                        std::mem::swap(tail, &mut self.snapshot);
                     }
                     self.stream = None;
                 }
             }
         }
         let newer = self.stream.as_ref().map(|(tail, _)| tail);
-        Ok(newer.filter(|tail| tail.specs() > self.known.specs()).unwrap_or(&self.known))
+        Ok(newer.filter(|tail| tail.specs() > self.snapshot.specs()).unwrap_or(&self.snapshot))
     }
 }

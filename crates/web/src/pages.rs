@@ -12,4 +12,4 @@ mod tests;
 
 pub use addresses::Addresses;
 pub use document::Document;
-pub(crate) use document::{problem, with_menu};
+pub(crate) use document::{error_html, with_menu};

@@ -14,25 +14,27 @@ use multibeam_runner::runs::access::RunAccess;
 use multibeam_runner::runs::stop;
 
 use super::access::{Access, Visitor};
-use super::answer::{Answer, Problem, page, refused, value, with_headers};
 use super::grid;
-use super::site::Site;
-use super::updates::{self, Subject};
-use crate::pages::log::Wanted;
+use super::response::{
+    HandlerError, HandlerResult, forbidden, html_response, query_value, with_security_headers,
+};
+use super::site::Website;
+use super::updates::{self, LivePage};
+use crate::pages::log::LogPageFilter;
 use crate::pages::{cancel as question, with_menu};
 
-type Shared = State<Arc<Site>>;
+type WebsiteState = State<Arc<Website>>;
 
-pub(super) fn router(site: Arc<Site>, access: Access) -> Router {
+pub(super) fn router(website: Arc<Website>, access: Access) -> Router {
     // The router would compare a token letter by letter. The guard does it in constant time.
-    let base = if access.base().is_empty() { "" } else { "/{token}" };
+    let base = if access.path_prefix().is_empty() { "" } else { "/{token}" };
     let routes = [
         ("", get(runs)),
         ("/", get(runs)),
         ("/runs/{run}", get(run)),
         ("/runs/{run}/log", get(log)),
         ("/runs/{run}/report", get(report)),
-        ("/runs/{run}/cancel", get(ask).post(cancel)),
+        ("/runs/{run}/cancel", get(confirm_cancel).post(cancel)),
         ("/runs/{run}/files/{target}/{name}", get(file)),
         // The report of a run links to these as they lie in its directory.
         ("/runs/{run}/{target}/{*path}", get(evidence)),
@@ -43,18 +45,18 @@ pub(super) fn router(site: Arc<Site>, access: Access) -> Router {
     routes
         .filter(|(path, _)| !path.is_empty())
         .fold(Router::new(), |router, (path, route)| router.route(&path, route))
-        .fallback(async || Problem::from(Error::input("there is no page at this address")))
-        .layer(from_fn_with_state(access, guard))
-        .with_state(site)
+        .fallback(async || HandlerError::from(Error::input("there is no page at this address")))
+        .layer(from_fn_with_state(access, authorize))
+        .with_state(website)
 }
 
-async fn guard(State(access): State<Access>, mut request: Request, next: Next) -> Response {
-    with_headers(match access.check(&request) {
+async fn authorize(State(access): State<Access>, mut request: Request, next: Next) -> Response {
+    with_security_headers(match access.authenticate(&request) {
         Ok(visitor) => {
             request.extensions_mut().insert(visitor);
             next.run(request).await
         }
-        Err(why) => refused(why),
+        Err(reason) => forbidden(reason),
     })
 }
 
@@ -77,62 +79,71 @@ struct EvidencePath {
     path: String,
 }
 
-async fn runs(State(site): Shared, headers: HeaderMap) -> Answer {
-    updates::answer(site, &headers, Subject::Runs).await
+async fn runs(State(website): WebsiteState, headers: HeaderMap) -> HandlerResult {
+    updates::respond(website, &headers, LivePage::Runs).await
 }
 
-async fn run(State(site): Shared, Path(url): Path<RunPath>, headers: HeaderMap) -> Answer {
-    updates::answer(site, &headers, Subject::Run(url.run)).await
+async fn run(
+    State(website): WebsiteState,
+    Path(url): Path<RunPath>,
+    headers: HeaderMap,
+) -> HandlerResult {
+    updates::respond(website, &headers, LivePage::Run(url.run)).await
 }
 
 async fn log(
-    State(site): Shared,
+    State(website): WebsiteState,
     Path(url): Path<RunPath>,
     uri: Uri,
     headers: HeaderMap,
-) -> Answer {
-    let wanted = Wanted { target: value(&uri, "target")?, spec: value(&uri, "spec")? };
-    updates::answer(site, &headers, Subject::Log(url.run, wanted)).await
+) -> HandlerResult {
+    let filter =
+        LogPageFilter { target: query_value(&uri, "target")?, spec: query_value(&uri, "spec")? };
+    updates::respond(website, &headers, LivePage::Log(url.run, filter)).await
 }
 
-async fn report(State(site): Shared, Path(url): Path<RunPath>) -> Answer {
-    let made = site.in_turn(|site| async move {
-        let text = site.source.report(&url.run).await?;
-        Ok(page(with_menu(&text, &site.addresses, Some(&url.run))))
+async fn report(State(website): WebsiteState, Path(url): Path<RunPath>) -> HandlerResult {
+    let response = website.run_exclusive(|website| async move {
+        let text = website.source.report(&url.run).await?;
+        Ok(html_response(with_menu(&text, &website.addresses, Some(&url.run))))
     });
-    Ok(made.await?)
+    Ok(response.await?)
 }
 
 /// Serves a file of a target. It is always sent as text, so that a browser never obeys what a suite has printed.
-async fn file(State(site): Shared, Path(url): Path<FilePath>) -> Answer {
-    let body = site.source.file(&url.run, url.target, &url.name).await?;
+async fn file(State(website): WebsiteState, Path(url): Path<FilePath>) -> HandlerResult {
+    let body = website.source.file(&url.run, url.target, &url.name).await?;
     Ok(([(CONTENT_TYPE, "text/plain; charset=utf-8")], body).into_response())
 }
 
-async fn evidence(State(site): Shared, Path(url): Path<EvidencePath>) -> Answer {
-    let body = site.source.evidence(&url.run, &url.target, &url.path).await?;
+async fn evidence(State(website): WebsiteState, Path(url): Path<EvidencePath>) -> HandlerResult {
+    let body = website.source.evidence(&url.run, &url.target, &url.path).await?;
     Ok(([(CONTENT_TYPE, "text/plain; charset=utf-8")], body).into_response())
 }
 
-async fn ask(State(site): Shared, Path(url): Path<RunPath>) -> Answer {
-    let summary = site.source.summary(&url.run).await?;
+async fn confirm_cancel(State(website): WebsiteState, Path(url): Path<RunPath>) -> HandlerResult {
+    let summary = website.source.summary(&url.run).await?;
     let status = &summary.status;
     if summary.state.is_under_way() && status.verdict.is_none() {
-        return Ok(page(question::page(&status.run, status.cancelling, &site.addresses)));
+        return Ok(html_response(question::page(
+            &status.run,
+            status.cancelling,
+            &website.addresses,
+        )));
     }
-    Ok(Redirect::to(&site.addresses.run(&url.run)).into_response())
+    Ok(Redirect::to(&website.addresses.run(&url.run)).into_response())
 }
 
 async fn cancel(
-    State(site): Shared,
+    State(website): WebsiteState,
     Path(url): Path<RunPath>,
-    Extension(Visitor(by)): Extension<Visitor>,
+    Extension(Visitor(user)): Extension<Visitor>,
     uri: Uri,
-) -> Answer {
-    let access = site.source.find(&url.run).await?;
+) -> HandlerResult {
+    let access = website.source.find_run(&url.run).await?;
     if !matches!(access, RunAccess::Idle(_)) {
-        site.expect_visit().await;
-        stop::cancel(access, &by, uri.query() == Some("force"), &site.source.notices).await?;
+        website.stay_open_for_redirect().await;
+        stop::cancel(access, &user, uri.query() == Some("force"), &website.source.notices).await?;
     }
-    Ok(Redirect::to(&site.addresses.run(&url.run)).into_response())
+    Ok(Redirect::to(&website.addresses.run(&url.run)).into_response())
 }

@@ -12,11 +12,11 @@ use multibeam_runner::services::server::{listen, spawn_server, url};
 
 use super::access::Access;
 use super::routes::router;
-use super::site::Site;
+use super::site::Website;
 use super::source::Source;
 
 /// How long open pages may take to get their last update.
-const GRACE: Duration = Duration::from_secs(20);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A server that has its port, but does not answer yet.
 pub struct Server {
@@ -57,8 +57,8 @@ impl Server {
         if address.ip().to_canonical().is_loopback() {
             return Ok(());
         }
-        let what = format!("{address} is not a loopback address, so the web UI would need TLS");
-        Err(Error::input(what).hint(
+        let message = format!("{address} is not a loopback address, so the web UI would need TLS");
+        Err(Error::input(message).hint(
             "use 127.0.0.1 and forward the port with `ssh -L`, or use `multibeam coordinator --web` with certificates",
         ))
     }
@@ -66,15 +66,20 @@ impl Server {
     /// Tells the address of the pages, and serves them until the tasks of `spawner` end.
     pub fn serve(self, source: Source, spawner: &Spawner) {
         let Self { mut incoming, address, security, access, notes } = self;
-        source.notices.info(format_args!("web UI: {}{}/", url(address, &security), access.base()));
-        let site = Site::new(source, access.base(), notes, spawner.drain());
-        let router = router(site.clone(), access);
+        source.notices.info(format_args!(
+            "web UI: {}{}/",
+            url(address, &security),
+            access.path_prefix()
+        ));
+        let website = Website::new(source, access.path_prefix(), notes, spawner.drain());
+        let router = router(website.clone(), access);
         spawn_server(spawner, "web site", incoming.cutter(), async move {
             let server = security.server().accept_http1(true);
-            let served =
-                server.serve_with_incoming_shutdown(router, incoming, site.closing()).await;
-            site.idle().await;
-            served
+            let result = server
+                .serve_with_incoming_shutdown(router, incoming, website.wait_for_shutdown())
+                .await;
+            website.wait_until_idle().await;
+            result
         });
     }
 }
@@ -91,9 +96,9 @@ pub async fn serve_during<T, E: From<Error>>(
 ) -> Result<T, E> {
     let tasks = TaskGroup::new();
     Server::open(address, &Security::Plaintext, notes).await?.serve(source, &tasks.spawner());
-    let done = work.await;
-    if let Err(error) = tasks.shutdown(GRACE).await {
+    let result = work.await;
+    if let Err(error) = tasks.shutdown(SHUTDOWN_TIMEOUT).await {
         tracing::warn!(%error, "the web server failed");
     }
-    done
+    result
 }

@@ -13,35 +13,35 @@ use super::source::Source;
 use crate::pages::Addresses;
 
 /// How long a browser may take to follow a redirection.
-const REDIRECTION: Duration = Duration::from_secs(2);
+const REDIRECT_GRACE_PERIOD: Duration = Duration::from_secs(2);
 
 /// The pages of one server.
-pub(super) struct Site {
+pub(super) struct Website {
     pub(super) source: Source,
     pub(super) addresses: Addresses,
     /// The file with notes about known failures.
-    pub(super) notes: Option<PathBuf>,
+    pub(super) known_failures_file: Option<PathBuf>,
     pub(super) drain: Drain,
     /// The tasks that make pages. Unlike the server's own, they can begin during its shutdown, and their panic ends no run.
-    work: TaskGroup,
-    turn: Arc<Semaphore>,
+    render_tasks: TaskGroup,
+    render_lock: Arc<Semaphore>,
     open_until: Mutex<Instant>,
 }
 
-impl Site {
+impl Website {
     pub(super) fn new(
         source: Source,
-        base: String,
-        notes: Option<PathBuf>,
+        path_prefix: String,
+        known_failures_file: Option<PathBuf>,
         drain: Drain,
     ) -> Arc<Self> {
         Arc::new(Self {
             source,
-            addresses: Addresses { base },
-            notes,
+            addresses: Addresses { base: path_prefix },
+            known_failures_file,
             drain,
-            work: TaskGroup::new(),
-            turn: Arc::new(Semaphore::new(1)),
+            render_tasks: TaskGroup::new(),
+            render_lock: Arc::new(Semaphore::new(1)),
             open_until: Mutex::new(Instant::now()),
         })
     }
@@ -49,7 +49,7 @@ impl Site {
     /// Does work that reads whole runs. Only one visitor's is done at a time, so that visitors cannot take the
     /// memory and the processors from a run. It is finished even if the visitor leaves, because an open ledger has
     /// to be closed.
-    pub(super) async fn in_turn<T, F>(
+    pub(super) async fn run_exclusive<T, F>(
         self: &Arc<Self>,
         work: impl FnOnce(Arc<Self>) -> F,
     ) -> Result<T, Error>
@@ -57,28 +57,29 @@ impl Site {
         T: Send + 'static,
         F: Future<Output = Result<T, Error>> + Send + 'static,
     {
-        let turn = Arc::clone(&self.turn).acquire_owned().await.or_fail(ErrorKind::Environment)?;
+        let permit =
+            Arc::clone(&self.render_lock).acquire_owned().await.or_fail(ErrorKind::Environment)?;
         let work = work(Arc::clone(self));
-        let (done, result) = oneshot::channel();
-        self.work.spawner().spawn("web page", async move {
-            let _ = done.send(work.await);
-            drop(turn);
+        let (sender, result) = oneshot::channel();
+        self.render_tasks.spawner().spawn("web page", async move {
+            let _ = sender.send(work.await);
+            drop(permit);
         });
         result.await.map_err(|_| Error::environment("the page could not be rendered"))?
     }
 
-    /// Waits until the work of [`Self::in_turn`] is done.
-    pub(super) async fn idle(&self) {
-        let _ = self.turn.acquire().await;
+    /// Waits until the work of [`Self::run_exclusive`] is done.
+    pub(super) async fn wait_until_idle(&self) {
+        let _ = self.render_lock.acquire().await;
     }
 
     /// Keeps the server open for a browser that is redirected, even if its run ends now.
-    pub(super) async fn expect_visit(&self) {
-        *self.open_until.lock().await = Instant::now() + REDIRECTION;
+    pub(super) async fn stay_open_for_redirect(&self) {
+        *self.open_until.lock().await = Instant::now() + REDIRECT_GRACE_PERIOD;
     }
 
     /// Waits until no new connections are to be accepted.
-    pub(super) async fn closing(&self) {
+    pub(super) async fn wait_for_shutdown(&self) {
         self.drain.clone().requested().await;
         let until = *self.open_until.lock().await;
         tokio::time::sleep_until(until).await;

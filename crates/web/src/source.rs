@@ -12,32 +12,32 @@ use multibeam_results::layout::{PAGE, RunDirectory, TARGET_FILES, is_plain_name}
 use multibeam_results::summary::Summary;
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_runner::error::Error;
-use multibeam_runner::files::{private_scratch, read};
+use multibeam_runner::files::{private_temp_dir, read};
 use multibeam_runner::location::Location;
 use multibeam_runner::notice::Notices;
 use multibeam_runner::page;
-use multibeam_runner::runs::access::{RunAccess, still_starting};
-use multibeam_runner::runs::conclusion::add_findings;
-use multibeam_runner::runs::fetch::{fetch_all, summary};
-use multibeam_runner::runs::list::{Listed, served_summaries, summaries};
-use multibeam_runner::runs::log::{Filter, from_files};
+use multibeam_runner::runs::access::{RunAccess, still_starting_error};
+use multibeam_runner::runs::conclusion::add_triage;
+use multibeam_runner::runs::fetch::{fetch_all, fetch_summary};
+use multibeam_runner::runs::list::{RunListEntry, list_remote_run_summaries, list_run_summaries};
+use multibeam_runner::runs::log::{SpecLogFilter, rebuild_from_files};
 use multibeam_runner::runs::paste::RunAt;
 use multibeam_runner::runs::read::RunResults;
-use multibeam_runner::runs::status::current;
-use multibeam_runner::runs::stored::Stored;
-use multibeam_runner::runs::summarize::of_directory;
+use multibeam_runner::runs::status::fetch_current_status;
+use multibeam_runner::runs::stored::OfflineLedger;
+use multibeam_runner::runs::summarize::summarize_directory;
 use multibeam_runner::runs::{files as sent, timeline};
 use multibeam_runner::services::connect;
-use multibeam_runner::services::served::Served;
+use multibeam_runner::services::served::RunClient;
 use multibeam_runner::suites::cache;
 use multibeam_state::Owner;
 use tokio_util::io::ReaderStream;
 use tonic::Streaming;
 
-use crate::pages::log::{Tail, Wanted};
+use crate::pages::log::{LogPageFilter, Tail};
 
 /// The largest page of a run that is read. A larger one is made anew.
-const MAX_PAGE_BYTES: usize = 256 << 20;
+const MAX_REPORT_BYTES: usize = 256 << 20;
 
 /// The runs that the pages show.
 #[derive(Clone, Debug)]
@@ -45,7 +45,7 @@ pub struct Source {
     /// Where commands find the runs.
     pub location: Location,
     /// The coordinator of the runs, unless they are in a directory.
-    pub coordinator: Option<Served>,
+    pub coordinator: Option<RunClient>,
     /// Takes the address of the pages, and warnings about results.
     pub notices: Notices,
 }
@@ -60,29 +60,30 @@ impl Source {
             Some(urls) => Some(connect::coordinators(urls, &location.tls, &notices).await?),
             None => None,
         };
-        let coordinator = coordinator.map(|endpoints| Served::over(endpoints, String::new()));
+        let coordinator = coordinator.map(|endpoints| RunClient::over(endpoints, String::new()));
         Ok(Self { location, coordinator, notices })
     }
 
-    pub(super) fn place(&self) -> RunAt<'_> {
+    pub(super) fn run_location(&self) -> RunAt<'_> {
         match self.coordinator {
             Some(_) => RunAt::There(&self.location),
             None => RunAt::Here(self.location.results()),
         }
     }
 
-    pub(super) async fn list(&self) -> Result<Vec<Listed>, Error> {
+    pub(super) async fn list_runs(&self) -> Result<Vec<RunListEntry>, Error> {
         match &self.coordinator {
-            Some(served) => served_summaries(served.endpoints.clone()).await,
-            None => summaries(&self.location, &self.notices).await,
+            Some(client) => list_remote_run_summaries(client.endpoints.clone()).await,
+            None => list_run_summaries(&self.location, &self.notices).await,
         }
     }
 
-    pub(super) async fn find(&self, run: &str) -> Result<RunAccess, Error> {
+    pub(super) async fn find_run(&self, run: &str) -> Result<RunAccess, Error> {
         match &self.coordinator {
-            Some(served) => {
-                Ok(RunAccess::Service(Box::new(Served { run: run.to_owned(), ..served.clone() })))
-            }
+            Some(client) => Ok(RunAccess::Service(Box::new(RunClient {
+                run: run.to_owned(),
+                ..client.clone()
+            }))),
             None if is_plain_name(run) => {
                 RunAccess::find(&self.location, Some(run), &self.notices).await
             }
@@ -95,39 +96,40 @@ impl Source {
     pub(super) async fn summary(&self, run: &str) -> Result<Summary<'static>, Error> {
         let read = |access| async move {
             match access {
-                RunAccess::Service(served) | RunAccess::Running(_, served) => {
-                    Ok(Summary::live(Cow::Owned(current(&served).await?)))
+                RunAccess::Service(client) | RunAccess::Running(_, client) => {
+                    Ok(Summary::live(Cow::Owned(fetch_current_status(&client).await?)))
                 }
-                RunAccess::Starting(directory) => Err(still_starting(&directory)),
+                RunAccess::Starting(directory) => Err(still_starting_error(&directory)),
                 RunAccess::Finishing(directory, _) | RunAccess::Idle(directory) => {
-                    Ok(of_directory(&directory))
+                    Ok(summarize_directory(&directory))
                 }
             }
         };
-        self.find(run).await?.visit(&self.notices, read).await
+        self.find_run(run).await?.with_retry(&self.notices, read).await
     }
 
     /// Adds the messages of failures to the summary of a run whose process has exited. They are in its reports.
-    pub(super) async fn with_messages(
+    pub(super) async fn with_failure_messages(
         &self,
         run: &str,
         mut summary: Summary<'static>,
     ) -> Result<Summary<'static>, Error> {
         let (RunAccess::Finishing(directory, _) | RunAccess::Idle(directory)) =
-            self.find(run).await?
+            self.find_run(run).await?
         else {
             return Ok(summary);
         };
-        let Some(found) = RunResults::of(directory.path()).map(RunResults::with_plugins) else {
+        let Some(run_results) = RunResults::of(directory.path()).map(RunResults::with_plugins)
+        else {
             return Ok(summary);
         };
-        let written = tokio::task::block_in_place(|| page::written(&found));
-        let targets = summary.status.to_mut().targets.iter_mut().zip(&found.summary.targets);
-        for (index, (target, files)) in targets.enumerate() {
-            let reported = BTreeMap::from_iter(written.failures(index, files));
+        let report = tokio::task::block_in_place(|| page::read_report(&run_results));
+        let targets = summary.status.to_mut().targets.iter_mut().zip(&run_results.summary.targets);
+        for (index, (target, target_json)) in targets.enumerate() {
+            let details = BTreeMap::from_iter(report.failures(index, target_json));
             for failure in &mut target.failures {
-                if let Some(reported) = reported.get(failure.spec.as_str()) {
-                    failure.message.clone_from(&reported.message);
+                if let Some(details) = details.get(failure.spec.as_str()) {
+                    failure.message.clone_from(&details.message);
                 }
             }
         }
@@ -135,19 +137,19 @@ impl Source {
     }
 
     /// The log of a run up to now.
-    pub(super) async fn log(&self, run: &str, wanted: Wanted) -> Result<Tail, Error> {
-        match self.find(run).await? {
-            RunAccess::Service(served) | RunAccess::Running(_, served) => {
-                read_log(&served.results, &served.run, wanted).await
+    pub(super) async fn log(&self, run: &str, log_filter: LogPageFilter) -> Result<Tail, Error> {
+        match self.find_run(run).await? {
+            RunAccess::Service(client) | RunAccess::Running(_, client) => {
+                read_log(&client.results, &client.run, log_filter).await
             }
-            RunAccess::Starting(directory) => Err(still_starting(&directory)),
+            RunAccess::Starting(directory) => Err(still_starting_error(&directory)),
             RunAccess::Finishing(directory, _) => {
-                tokio::task::block_in_place(|| log_from_files(&directory, &wanted))
+                tokio::task::block_in_place(|| log_from_files(&directory, &log_filter))
             }
             RunAccess::Idle(directory) => {
-                let stored = Stored::wait_and_open(&directory, &self.notices).await?;
-                let tail = read_log(&stored.results, &stored.record.run.0, wanted).await;
-                stored.close().await;
+                let ledger = OfflineLedger::wait_and_open(&directory, &self.notices).await?;
+                let tail = read_log(&ledger.results, &ledger.record.run.0, log_filter).await;
+                ledger.close().await;
                 tail
             }
         }
@@ -155,32 +157,38 @@ impl Source {
 
     /// The page that a run writes at its end, with the results up to now.
     pub(super) async fn report(&self, run: &str) -> Result<String, Error> {
-        let made = |directory: &Path, is_running| {
-            let make =
-                || page::text_of(directory, self.location.results(), self.place(), is_running);
-            tokio::task::block_in_place(make)
+        let render_report = |directory: &Path, is_running| {
+            let render = || {
+                page::render_html(
+                    directory,
+                    self.location.results(),
+                    self.run_location(),
+                    is_running,
+                )
+            };
+            tokio::task::block_in_place(render)
         };
-        match self.find(run).await? {
-            RunAccess::Service(served) | RunAccess::Running(_, served) => {
+        match self.find_run(run).await? {
+            RunAccess::Service(client) | RunAccess::Running(_, client) => {
                 // The files can be too large for a /tmp that is in memory.
-                let files = private_scratch(&cache::directory(&self.notices))?;
-                timeline::fetch(&served, files.path()).await;
-                let summary = fetch_all(&served.results, &served.run, files.path()).await?;
-                let service = self.coordinator.is_some().then_some(&*served);
-                if let Some(served) = service {
-                    sent::fetch(served, &summary, files.path(), &Notices::default()).await;
+                let temp_dir = private_temp_dir(&cache::directory(&self.notices))?;
+                timeline::fetch(&client, temp_dir.path()).await;
+                let summary = fetch_all(&client.results, &client.run, temp_dir.path()).await?;
+                let service = self.coordinator.is_some().then_some(&*client);
+                if let Some(client) = service {
+                    sent::fetch(client, &summary, temp_dir.path(), &Notices::default()).await;
                 }
-                let found = RunResults { summary, directory: files.path().to_owned() };
-                add_findings(&Owner::unlocked(files.path()), &found, service).await?;
-                made(files.path(), true)
+                let run_results = RunResults { summary, directory: temp_dir.path().to_owned() };
+                add_triage(&Owner::unlocked(temp_dir.path()), &run_results, service).await?;
+                render_report(temp_dir.path(), true)
             }
             RunAccess::Starting(directory)
             | RunAccess::Finishing(directory, _)
             | RunAccess::Idle(directory) => {
                 let path = directory.path().join(PAGE);
-                match tokio::task::spawn_blocking(move || read(&path, MAX_PAGE_BYTES)).await {
+                match tokio::task::spawn_blocking(move || read(&path, MAX_REPORT_BYTES)).await {
                     Ok(Ok(text)) => Ok(String::from_utf8_lossy(&text).into_owned()),
-                    _ => made(directory.path(), false),
+                    _ => render_report(directory.path(), false),
                 }
             }
         }
@@ -196,9 +204,9 @@ impl Source {
         let parts = || [run, target].into_iter().chain(path.split('/'));
         let is_evidence =
             path.split('/').take(2).any(|part| part == "evidence") && !target.starts_with('.');
-        if let Some(served) = self.coordinator.as_ref().filter(|_| is_evidence) {
-            let served = Served { run: run.to_owned(), ..served.clone() };
-            if let Some(file) = sent::fetch_one(&served, target, path).await {
+        if let Some(client) = self.coordinator.as_ref().filter(|_| is_evidence) {
+            let client = RunClient { run: run.to_owned(), ..client.clone() };
+            if let Some(file) = sent::fetch_worker_file(&client, target, path).await {
                 return Ok(file.data.into());
             }
         }
@@ -206,9 +214,9 @@ impl Source {
             let results = self.location.results().canonicalize().ok()?;
             let file = parts().fold(results, |path, part| path.join(part));
             // No link may lead out of the results.
-            let is_plain =
+            let is_safe =
                 parts().all(is_plain_name) && file.canonicalize().ok()? == file && file.is_file();
-            tokio::fs::File::open((is_evidence && is_plain).then_some(file)?).await.ok()
+            tokio::fs::File::open((is_evidence && is_safe).then_some(file)?).await.ok()
         };
         let file = open.await.ok_or_else(|| Error::input("there is no page at this address"))?;
         Ok(Body::from_stream(ReaderStream::new(file)))
@@ -216,15 +224,15 @@ impl Source {
 
     /// A file of a target.
     pub(super) async fn file(&self, run: &str, target: u32, name: &str) -> Result<Body, Error> {
-        let unknown = || Error::input(format!("run {run} has no such file"));
+        let not_found = || Error::input(format!("run {run} has no such file"));
         if !TARGET_FILES.contains(&name) {
-            return Err(unknown());
+            return Err(not_found());
         }
-        match self.find(run).await? {
-            RunAccess::Service(mut served) | RunAccess::Running(_, mut served) => {
+        match self.find_run(run).await? {
+            RunAccess::Service(mut client) | RunAccess::Running(_, mut client) => {
                 let request =
-                    FetchRequest { run: served.run, target: Some(target), file: name.to_owned() };
-                let mut chunks = served.results.fetch(request).await?.into_inner();
+                    FetchRequest { run: client.run, target: Some(target), file: name.to_owned() };
+                let mut chunks = client.results.fetch(request).await?.into_inner();
                 // An error can only become a page before the answer has begun.
                 let first = futures::stream::iter(chunks.message().await?.map(Ok));
                 Ok(Body::from_stream(first.chain(chunks).map_ok(|chunk| chunk.data)))
@@ -232,27 +240,32 @@ impl Source {
             RunAccess::Starting(directory)
             | RunAccess::Finishing(directory, _)
             | RunAccess::Idle(directory) => {
-                let found = written(&directory)?;
-                let target = found.summary.targets.get(target as usize).ok_or_else(unknown)?;
-                let (file, _) = found.file(target, name)?;
+                let run_results = read_results(&directory)?;
+                let target =
+                    run_results.summary.targets.get(target as usize).ok_or_else(not_found)?;
+                let (file, _) = run_results.file(target, name)?;
                 Ok(Body::from_stream(ReaderStream::new(tokio::fs::File::from_std(file))))
             }
         }
     }
 }
 
-fn written(directory: &RunDirectory) -> Result<RunResults, Error> {
+fn read_results(directory: &RunDirectory) -> Result<RunResults, Error> {
     Ok(RunResults::in_directory(directory.path().to_owned())?)
 }
 
-fn log_from_files(directory: &RunDirectory, wanted: &Wanted) -> Result<Tail, Error> {
-    let targets =
-        Vec::from_iter(written(directory)?.summary.targets.into_iter().map(|target| target.name));
-    let target = wanted.target.and_then(|index| targets.get(index as usize));
-    let filter = Filter { target: target.map(String::as_str), spec: wanted.spec.as_deref() };
+fn log_from_files(directory: &RunDirectory, log_filter: &LogPageFilter) -> Result<Tail, Error> {
+    let targets = Vec::from_iter(
+        read_results(directory)?.summary.targets.into_iter().map(|target| target.name),
+    );
+    let target = log_filter.target.and_then(|index| targets.get(index as usize));
+    let filter =
+        SpecLogFilter { target: target.map(String::as_str), spec: log_filter.spec.as_deref() };
     let (run, notices) = (directory.name(), Notices::default());
-    let mut tail = Tail::new(&run, targets.clone(), wanted.clone());
-    from_files(directory.results(), Some(&run), filter, &notices, &mut |_, lines| tail.add(lines))?;
+    let mut tail = Tail::new(&run, targets.clone(), log_filter.clone());
+    rebuild_from_files(directory.results(), Some(&run), filter, &notices, &mut |_, lines| {
+        tail.add(lines)
+    })?;
     Ok(tail)
 }
 
@@ -260,22 +273,22 @@ fn log_from_files(directory: &RunDirectory, wanted: &Wanted) -> Result<Tail, Err
 pub(super) async fn open_log(
     results: &ResultsClient<Endpoints>,
     run: &str,
-    wanted: Wanted,
+    log_filter: LogPageFilter,
     until_now: bool,
 ) -> Result<(Tail, Streaming<FollowResponse>), Error> {
-    let targets = summary(results, run).await?.targets.into_iter().map(|target| target.name);
-    let Wanted { target, spec } = wanted.clone();
+    let targets = fetch_summary(results, run).await?.targets.into_iter().map(|target| target.name);
+    let LogPageFilter { target, spec } = log_filter.clone();
     let request = FollowRequest { run: run.to_owned(), target, spec, until_now };
     let lines = results.clone().follow(request).await?.into_inner();
-    Ok((Tail::new(run, targets.collect(), wanted), lines))
+    Ok((Tail::new(run, targets.collect(), log_filter), lines))
 }
 
 async fn read_log(
     results: &ResultsClient<Endpoints>,
     run: &str,
-    wanted: Wanted,
+    log_filter: LogPageFilter,
 ) -> Result<Tail, Error> {
-    let (mut tail, mut lines) = open_log(results, run, wanted, true).await?;
+    let (mut tail, mut lines) = open_log(results, run, log_filter, true).await?;
     while let Some(part) = lines.message().await? {
         tail.add(part.lines);
     }

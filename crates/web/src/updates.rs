@@ -15,82 +15,89 @@ use multibeam_results::layout::PAGE;
 use multibeam_results::summary::{RunState, Summary};
 use multibeam_runner::clock::now;
 use multibeam_runner::error::Error;
-use multibeam_runner::runs::list::Listed;
-use multibeam_runner::runs::paste::command;
+use multibeam_runner::runs::list::RunListEntry;
+use multibeam_runner::runs::paste::format_command;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
 
-use super::answer::{Answer, page};
-use super::log::{Followed, whole_log};
-use super::site::Site;
-use crate::pages::log::Wanted;
+use super::log::{LogFollower, read_current_log};
+use super::response::{HandlerResult, html_response};
+use super::site::Website;
+use crate::pages::log::LogPageFilter;
 use crate::pages::{Document, run, runs};
 
 /// The time between two updates of a page. The long one is for a run that has ended.
-const PAUSE: Duration = Duration::from_secs(1);
-const LONG_PAUSE: Duration = Duration::from_secs(5);
+const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
+const LONG_UPDATE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// What a page is about.
 #[derive(Clone)]
-pub(super) enum Subject {
+pub(super) enum LivePage {
     Runs,
     Run(String),
-    Log(String, Wanted),
+    Log(String, LogPageFilter),
 }
 
 /// The page as it is now or, if the browser asks for events, its updates.
-pub(super) async fn answer(site: Arc<Site>, headers: &HeaderMap, subject: Subject) -> Answer {
+pub(super) async fn respond(
+    website: Arc<Website>,
+    headers: &HeaderMap,
+    live_page: LivePage,
+) -> HandlerResult {
     if headers.get(http::header::ACCEPT).is_none_or(|kind| kind != "text/event-stream") {
-        return Ok(page(document(&site, &subject).await?.page(&site.addresses)));
+        return Ok(html_response(document(&website, &live_page).await?.page(&website.addresses)));
     }
-    let again = command(&["web"], site.source.place());
-    let last = format!(
-        "The server has stopped. Open {PAGE} in the results of a run, or start it again: {again}"
+    let restart_command = format_command(&["web"], website.source.run_location());
+    let stop_message = format!(
+        "The server has stopped. Open {PAGE} in the results of a run, or start it again: {restart_command}"
     );
     let watcher = Watcher {
-        site,
-        subject,
+        website,
+        live_page,
         log: None,
-        ended: None,
+        cached_final_page: None,
         sent: BTreeMap::new(),
-        pause: Duration::ZERO,
+        interval: Duration::ZERO,
     };
     let events = stream::unfold(Some(watcher), |watcher| async {
         let mut watcher = watcher?;
         // One more update follows the shutdown, so that the page shows how a run has ended.
-        let goes_on = timeout(watcher.pause, watcher.site.drain.clone().requested()).await.is_err();
-        Some((watcher.next().await, goes_on.then_some(watcher)))
+        let keep_running =
+            timeout(watcher.interval, watcher.website.drain.clone().requested()).await.is_err();
+        Some((watcher.next().await, keep_running.then_some(watcher)))
     });
-    let events = events.chain(stream::iter([event("stopped", &json!(last))]));
+    let events = events.chain(stream::iter([event("stopped", &json!(stop_message))]));
     Ok(Sse::new(events.map(Ok::<_, Infallible>)).into_response())
 }
 
-async fn document(site: &Arc<Site>, subject: &Subject) -> Result<Document, Error> {
-    match subject {
-        Subject::Runs => {
+async fn document(website: &Arc<Website>, live_page: &LivePage) -> Result<Document, Error> {
+    match live_page {
+        LivePage::Runs => {
             let mut runs = Vec::new();
-            for Listed { summary, .. } in site.source.list().await? {
+            for RunListEntry { summary, .. } in website.source.list_runs().await? {
                 // The list is there without the progress, too.
                 let is_running = matches!(summary.state, RunState::Running | RunState::Cancelling);
-                let live =
-                    is_running.then(|| timeout(PAUSE, site.source.summary(&summary.status.run)));
+                let live = is_running
+                    .then(|| timeout(UPDATE_INTERVAL, website.source.summary(&summary.status.run)));
                 let live = OptionFuture::from(live).await.and_then(|live| live.ok()?.ok());
                 runs.push(live.unwrap_or(summary));
             }
-            Ok(runs::document(&runs, now(), &site.addresses))
+            Ok(runs::document(&runs, now(), &website.addresses))
         }
-        Subject::Run(id) => {
-            let mut summary = site.source.summary(id).await?;
+        LivePage::Run(id) => {
+            let mut summary = website.source.summary(id).await?;
             if summary.status.verdict.is_some() || !summary.state.is_under_way() {
                 let id = id.clone();
-                summary = site
-                    .in_turn(|site| async move { site.source.with_messages(&id, summary).await })
+                summary = website
+                    .run_exclusive(|website| async move {
+                        website.source.with_failure_messages(&id, summary).await
+                    })
                     .await?;
             }
-            Ok(run::document(&summary, now(), &site.addresses))
+            Ok(run::document(&summary, now(), &website.addresses))
         }
-        Subject::Log(id, wanted) => {
-            Ok(whole_log(site, id, wanted).await?.document(&site.addresses))
+        LivePage::Log(id, filter) => {
+            Ok(read_current_log(website, id, filter).await?.document(&website.addresses))
         }
     }
 }
@@ -101,24 +108,27 @@ fn event(name: &str, data: &Value) -> Event {
 
 /// One open page.
 struct Watcher {
-    site: Arc<Site>,
-    subject: Subject,
-    log: Option<Followed>,
+    website: Arc<Website>,
+    live_page: LivePage,
+    log: Option<LogFollower>,
     /// The summary and the page of a run that is not running, so that its reports are read only once.
-    ended: Option<(Summary<'static>, Document)>,
+    cached_final_page: Option<(Summary<'static>, Document)>,
     /// What the browser has.
     sent: BTreeMap<&'static str, String>,
-    pause: Duration,
+    interval: Duration,
 }
 
 impl Watcher {
     async fn next(&mut self) -> Event {
-        let began = Instant::now();
+        let started_at = Instant::now();
         let document = self.document().await;
         let is_settled = document.as_ref().is_ok_and(|document| document.is_settled);
         // What takes long to find out is asked less often.
-        self.pause =
-            if is_settled { LONG_PAUSE } else { (began.elapsed() * 4).clamp(PAUSE, LONG_PAUSE) };
+        self.interval = if is_settled {
+            LONG_UPDATE_INTERVAL
+        } else {
+            (started_at.elapsed() * 4).clamp(UPDATE_INTERVAL, LONG_UPDATE_INTERVAL)
+        };
         match document {
             Ok(document) => {
                 let mut parts = document.parts();
@@ -132,31 +142,33 @@ impl Watcher {
     }
 
     async fn document(&mut self) -> Result<Document, Error> {
-        match self.subject.clone() {
-            Subject::Runs => document(&self.site, &self.subject).await,
-            Subject::Run(run) => self.run(&run).await,
-            Subject::Log(run, wanted) => self.log(&run, &wanted).await,
+        match self.live_page.clone() {
+            LivePage::Runs => document(&self.website, &self.live_page).await,
+            LivePage::Run(run) => self.run_document(&run).await,
+            LivePage::Log(run, filter) => self.log_document(&run, &filter).await,
         }
     }
 
-    async fn run(&mut self, run: &str) -> Result<Document, Error> {
-        let summary = self.site.source.summary(run).await?;
-        let page = match self.ended.take() {
+    async fn run_document(&mut self, run: &str) -> Result<Document, Error> {
+        let summary = self.website.source.summary(run).await?;
+        let page = match self.cached_final_page.take() {
             _ if summary.state.is_under_way() && summary.status.verdict.is_none() => {
-                return Ok(run::document(&summary, now(), &self.site.addresses));
+                return Ok(run::document(&summary, now(), &self.website.addresses));
             }
-            Some((known, page)) if known == summary => page,
-            _ => document(&self.site, &self.subject).await?,
+            Some((cached, page)) if cached == summary => page,
+            _ => document(&self.website, &self.live_page).await?,
         };
-        self.ended = Some((summary, page.clone()));
+        self.cached_final_page = Some((summary, page.clone()));
         Ok(page)
     }
 
-    async fn log(&mut self, run: &str, wanted: &Wanted) -> Result<Document, Error> {
+    async fn log_document(&mut self, run: &str, filter: &LogPageFilter) -> Result<Document, Error> {
         let log = match &mut self.log {
             Some(log) => log,
-            None => self.log.insert(Followed::new(whole_log(&self.site, run, wanted).await?)),
+            None => self
+                .log
+                .insert(LogFollower::new(read_current_log(&self.website, run, filter).await?)),
         };
-        Ok(log.advance(&self.site, run, wanted).await?.document(&self.site.addresses))
+        Ok(log.advance(&self.website, run, filter).await?.document(&self.website.addresses))
     }
 }

@@ -13,7 +13,7 @@ use hyper::body::Incoming as Body;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
-use multibeam_coverage::events::reduce;
+use multibeam_coverage::events::redact_to_log_lines;
 use multibeam_rt::tls::{Incoming, Security};
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, mpsc, oneshot};
@@ -24,7 +24,7 @@ use tokio_stream::StreamExt as _;
 const MAX_BODY_BYTES: usize = 32 << 20;
 
 /// How many lists are in memory at once.
-const AT_ONCE: usize = 3;
+const MAX_CONCURRENT_REQUESTS: usize = 3;
 
 /// How long a list may take to arrive. API servers give up after the same time.
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
@@ -67,11 +67,11 @@ pub struct Delivery {
     pub path: String,
     /// The events as lines of a log, without anything that may be a secret.
     pub lines: String,
-    answer: oneshot::Sender<Result<(), Refusal>>,
+    reply: oneshot::Sender<Result<(), Refusal>>,
 }
 
 /// What all connections share.
-struct Shared {
+struct RequestHandler {
     deliveries: mpsc::Sender<Delivery>,
     permits: Semaphore,
     /// Only the first refusal is passed to `warn`, because API servers send a list every second.
@@ -96,14 +96,14 @@ impl Webhook {
         let scheme = if security.credentials().is_some() { "https" } else { "http" };
         let url = format!("{scheme}://{}", listener.local_addr().unwrap_or(address));
         let (sender, deliveries) = mpsc::channel(1);
-        let shared = Shared {
+        let handler = RequestHandler {
             deliveries: sender,
-            permits: Semaphore::new(AT_ONCE),
+            permits: Semaphore::new(MAX_CONCURRENT_REQUESTS),
             warning: Once::new(),
             warn: Box::new(warn),
         };
         let mut server = JoinSet::new();
-        server.spawn(serve(security.incoming(listener), Arc::new(shared)));
+        server.spawn(serve(security.incoming(listener), Arc::new(handler)));
         Ok(Self { url, deliveries, _server: server })
     }
 
@@ -115,8 +115,8 @@ impl Webhook {
 
 impl Delivery {
     /// Tells the sender whether the events were taken.
-    pub fn answer(self, taken: Result<(), Refusal>) {
-        let _ = self.answer.send(taken);
+    pub fn answer(self, result: Result<(), Refusal>) {
+        let _ = self.reply.send(result);
     }
 }
 
@@ -128,12 +128,12 @@ pub async fn bind(address: SocketAddr) -> Result<TcpListener, WebhookError> {
     TcpListener::bind(address).await.map_err(|source| WebhookError::Bind { address, source })
 }
 
-async fn serve(mut incoming: Incoming, shared: Arc<Shared>) {
+async fn serve(mut incoming: Incoming, handler: Arc<RequestHandler>) {
     let mut connections = JoinSet::new();
     while let Some(connection) = incoming.next().await {
         while connections.try_join_next().is_some() {}
         let Ok(connection) = connection else { continue };
-        let shared = Arc::clone(&shared);
+        let handler = Arc::clone(&handler);
         connections.spawn(async move {
             let mut server = auto::Builder::new(TokioExecutor::new());
             server.http1().timer(TokioTimer::new()).header_read_timeout(4 * BODY_TIMEOUT);
@@ -143,33 +143,34 @@ async fn serve(mut incoming: Incoming, shared: Arc<Shared>) {
                 .max_concurrent_streams(16)
                 .initial_stream_window_size(64 << 10)
                 .initial_connection_window_size(2 << 20);
-            let answer = service_fn(move |request| Arc::clone(&shared).answer(request));
-            if let Err(error) = server.serve_connection(TokioIo::new(connection), answer).await {
+            let service = service_fn(move |request| Arc::clone(&handler).respond(request));
+            if let Err(error) = server.serve_connection(TokioIo::new(connection), service).await {
                 tracing::debug!(%error, "a connection to the audit webhook broke");
             }
         });
     }
 }
 
-// === impl Shared ===
+// === impl RequestHandler ===
 
-impl Shared {
-    async fn answer(
+impl RequestHandler {
+    async fn respond(
         self: Arc<Self>,
         request: Request<Body>,
     ) -> Result<Response<String>, Infallible> {
         let mut response = Response::default();
-        if let Err((status, why)) = self.take(request).await {
-            self.warning
-                .call_once(|| (self.warn)(&format!("the audit webhook refuses a request: {why}")));
+        if let Err((status, reason)) = self.receive_events(request).await {
+            self.warning.call_once(|| {
+                (self.warn)(&format!("the audit webhook refuses a request: {reason}"))
+            });
             *response.status_mut() = status;
-            *response.body_mut() = why + "\n";
+            *response.body_mut() = reason + "\n";
         }
         Ok(response)
     }
 
-    async fn take(&self, request: Request<Body>) -> Result<(), Refusal> {
-        let refuse = |status, why: &str| (status, why.to_owned());
+    async fn receive_events(&self, request: Request<Body>) -> Result<(), Refusal> {
+        let refuse = |status, reason: &str| (status, reason.to_owned());
         if request.method() != Method::POST {
             return Err(refuse(
                 StatusCode::METHOD_NOT_ALLOWED,
@@ -186,20 +187,20 @@ impl Shared {
         let body = match tokio::time::timeout(BODY_TIMEOUT, body).await {
             Ok(Ok(body)) => body.to_bytes(),
             Ok(Err(error)) if error.is::<LengthLimitError>() => {
-                let why = "the list is too large (hint: the level Metadata is enough)";
-                return Err(refuse(StatusCode::PAYLOAD_TOO_LARGE, why));
+                let reason = "the list is too large (hint: the level Metadata is enough)";
+                return Err(refuse(StatusCode::PAYLOAD_TOO_LARGE, reason));
             }
             _ => return Err(refuse(StatusCode::BAD_REQUEST, "the list did not arrive whole")),
         };
-        let lines =
-            reduce(&body).map_err(|problem| (StatusCode::BAD_REQUEST, problem.to_string()))?;
+        let lines = redact_to_log_lines(&body)
+            .map_err(|problem| (StatusCode::BAD_REQUEST, problem.to_string()))?;
         if lines.is_empty() {
             return Ok(());
         }
-        let (answer, answered) = oneshot::channel();
-        let _ = self.deliveries.send(Delivery { path, lines, answer }).await;
+        let (reply, reply_receiver) = oneshot::channel();
+        let _ = self.deliveries.send(Delivery { path, lines, reply }).await;
         // After this status, an API server sends the list again.
-        answered.await.unwrap_or_else(|_| {
+        reply_receiver.await.unwrap_or_else(|_| {
             Err(refuse(StatusCode::INTERNAL_SERVER_ERROR, "the webhook is ending"))
         })
     }

@@ -5,41 +5,41 @@
 //! waits. If there is no coordinator for longer than the lease, the guards kill the processes. A coordinator
 //! that takes over gets the inventory, and adopts the processes.
 
-mod ahead;
+mod attempt_spans;
 mod blocking;
+mod cache_warmer;
+mod catalog_uploads;
 mod cluster;
+mod cluster_holds;
 mod cover;
 mod credentials;
 mod end_reports;
-mod ended;
 mod evidence;
-mod executions;
 mod files;
 mod gauge;
-mod holds;
 pub mod host;
 mod lease;
-mod leave;
+mod ledger_upload;
 mod link;
 mod login;
 mod nodes;
-mod originals;
-mod own_pods;
+mod notify;
 mod prepare;
 mod probe;
+mod probe_pods;
 mod process;
+mod process_exit;
 mod progress;
+mod raw_output;
 mod rejoin;
 mod runs;
 mod setup;
 mod shared;
-mod ship;
+mod shutdown;
 mod start;
 mod start_queue;
 mod target;
 mod teardown;
-mod tell;
-mod uploads;
 
 use std::fs::File;
 use std::path::PathBuf;
@@ -56,41 +56,42 @@ use multibeam_rt::tasks::TaskGroup;
 use multibeam_rt::trace::Inject;
 use tokio::sync::{mpsc, watch};
 
-pub use cluster::{AccessMistake, Probing, check_kubeconfig};
-use link::{Link, Received};
+pub use cluster::{AccessMistake, ReadinessCheckConfig, check_kubeconfig};
+use link::{CoordinatorLink, LinkEvent};
 pub use multibeam_kubernetes::Server;
 #[doc(hidden)]
-pub use nodes::own_flags;
+pub use nodes::user_node_flags;
 pub use prepare::{UnusableSuite, check_binary, discover_suite, has_no_specs, try_discover_suite};
 pub use rejoin::serve_and_rejoin;
 #[doc(hidden)]
 pub use rejoin::serve_with_setup;
-use runs::Runs;
+use runs::ActiveRuns;
 #[doc(hidden)]
-pub use setup::Setup;
-use start_queue::Starts;
+pub use setup::TargetSetup;
+use start_queue::StartQueue;
 
-use crate::host_load::{Host, USUAL_PROCESSES};
+pub use crate::compat::agent_names::*;
+use crate::host_load::{DEFAULT_PROCESSES, HostLoad};
 use crate::memory::MemoryWatch;
 use crate::metrics::WorkerMetrics;
-use crate::retention::Keep;
+use crate::retention::OutputRetention;
 use crate::suite::process::GuardProgram;
 
 /// How much news may wait for the agent. If the queue is full, processes wait between two specs.
-const NEWS_QUEUE: usize = 256;
+const EVENT_QUEUE_CAPACITY: usize = 256;
 
 /// How often a worker looks for output that is not to be kept, besides after each run.
-const TIDYING: Duration = Duration::from_secs(60 * 60);
+const PRUNE_INTERVAL: Duration = Duration::from_secs(60 * 60);
 
 /// Limits that all workers of this program share.
 #[derive(Clone, Debug)]
 pub struct HostLimits {
-    starts: Starts,
+    start_queue: StartQueue,
     /// The queue for process 1 of each session.
-    first_starts: Starts,
+    first_process_queue: StartQueue,
     memory: MemoryWatch,
-    ahead: ahead::Turn,
-    host: Arc<Host>,
+    cache_warming_lock: cache_warmer::CacheWarmingLock,
+    host_load: Arc<HostLoad>,
     watchers: evidence::Watchers,
 }
 
@@ -113,7 +114,7 @@ pub struct AgentConfig {
     /// restart, it shows which processes and locks belonged to this worker.
     pub data: PathBuf,
     /// How much of the output is kept after a run is over.
-    pub keep: Keep,
+    pub keep: OutputRetention,
     /// Discovery's cache.
     pub cache: PathBuf,
     /// How guards are started.
@@ -123,7 +124,7 @@ pub struct AgentConfig {
     /// The host's name, for messages.
     pub host: String,
     /// How the cluster's readiness is checked.
-    pub probing: Probing,
+    pub probing: ReadinessCheckConfig,
     /// A locked file that the guards keep open as long as any suite process is alive.
     pub alive: Option<Arc<File>>,
     /// The metrics that the worker updates.
@@ -145,22 +146,22 @@ pub enum AgentError {
 #[derive(Debug)]
 pub struct Agent {
     config: AgentConfig,
-    runs: Runs,
+    runs: ActiveRuns,
     coordinators: Endpoints,
-    news: mpsc::Receiver<WorkerMessage>,
+    events: mpsc::Receiver<WorkerMessage>,
 }
 
 impl HostLimits {
     /// The limits for this host.
     #[must_use]
     pub fn of_this_host() -> Self {
-        let memory = MemoryWatch::of_this_program();
+        let memory = MemoryWatch::for_current_process();
         Self {
-            starts: Starts::of_this_host(),
-            first_starts: Starts::of_this_host(),
-            host: Arc::new(Host::new(memory.clone())),
+            start_queue: StartQueue::for_this_host(),
+            first_process_queue: StartQueue::for_this_host(),
+            host_load: Arc::new(HostLoad::new(memory.clone())),
             memory,
-            ahead: ahead::Turn::default(),
+            cache_warming_lock: cache_warmer::CacheWarmingLock::default(),
             watchers: evidence::Watchers::default(),
         }
     }
@@ -175,7 +176,7 @@ impl Agent {
 
     fn with_setup(
         config: AgentConfig,
-        setup: Option<Arc<dyn Setup>>,
+        setup: Option<Arc<dyn TargetSetup>>,
         coordinator: Endpoints,
         aggregator: Endpoints,
     ) -> Self {
@@ -188,11 +189,18 @@ impl Agent {
         let ledger = LedgerClient::new(Inject::new(aggregator))
             .max_decoding_message_size(limit)
             .max_encoding_message_size(limit);
-        let (news_tx, news) = mpsc::channel(NEWS_QUEUE);
+        let (events_tx, events) = mpsc::channel(EVENT_QUEUE_CAPACITY);
         let endpoints = coordinators.clone();
-        let runs =
-            Runs::new(config.clone(), setup, coordinator, ledger, reports, endpoints, news_tx);
-        Self { config, runs, coordinators, news }
+        let runs = ActiveRuns::new(
+            config.clone(),
+            setup,
+            coordinator,
+            ledger,
+            reports,
+            endpoints,
+            events_tx,
+        );
+        Self { config, runs, coordinators, events }
     }
 
     /// Works until `shutdown` is ready, then ends every suite process.
@@ -204,99 +212,106 @@ impl Agent {
     }
 
     /// Works until `shutdown` is ready, then shuts down cleanly: its specs are interrupted and get their
-    /// grace period, and the coordinator is told. Once `hurry` is ready, the remaining processes are killed.
+    /// grace period, and the coordinator is told. Once `force` is ready, the remaining processes are killed.
     ///
     /// # Errors
     /// [`AgentError`] if the coordinator refuses the worker permanently.
     pub async fn serve(
         mut self,
         shutdown: impl Future<Output = ()>,
-        hurry: impl Future<Output = ()>,
+        force: impl Future<Output = ()>,
     ) -> Result<(), AgentError> {
         let (hello_tx, hello) = watch::channel(self.hello());
-        let (outgoing, outgoing_rx) = mpsc::channel(NEWS_QUEUE);
-        let (received_tx, mut received) = mpsc::channel(NEWS_QUEUE);
-        let (silence_tx, silence) = watch::channel(self.runs.silence());
+        let (outgoing, outgoing_rx) = mpsc::channel(EVENT_QUEUE_CAPACITY);
+        let (received_tx, mut received) = mpsc::channel(EVENT_QUEUE_CAPACITY);
+        let (idle_timeout_tx, idle_timeout) = watch::channel(self.runs.idle_timeout());
         let metrics = self.config.metrics.clone();
-        let link =
-            Link::new(self.coordinators.clone(), hello, silence, outgoing_rx, received_tx, metrics)
-                .with_readings(self.runs.readings());
+        let link = CoordinatorLink::new(
+            self.coordinators.clone(),
+            hello,
+            idle_timeout,
+            outgoing_rx,
+            received_tx,
+            metrics,
+        )
+        .with_load_readings(self.runs.load_readings());
         let tasks = TaskGroup::new();
         let link = tasks.spawner().spawn("link", link.run());
         let memory = self.config.limits.memory.clone();
         tasks.spawner().spawn("memory", async move { memory.run().await });
-        let mut last_beat: Option<tokio::time::Instant> = None;
-        let mut known_epoch = self.runs.epoch();
+        let mut last_heartbeat: Option<tokio::time::Instant> = None;
+        let mut inventory_epoch = self.runs.epoch();
         // Output gets too old even if no run ends.
-        let mut tidying = tokio::time::interval(TIDYING);
-        tidying.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut prune_timer = tokio::time::interval(PRUNE_INTERVAL);
+        prune_timer.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         // A coordinator names the runs that are in progress before it answers the first heartbeat.
-        let mut knows_its_runs = false;
+        let mut knows_active_runs = false;
         tokio::pin!(shutdown);
-        let end = loop {
+        let result = loop {
             // A new run may need more frequent heartbeats than the earlier ones.
             let now = tokio::time::Instant::now();
-            let next_beat = last_beat.map_or(now, |last| last + self.runs.heartbeat());
-            self.config.metrics.stands(self.runs.live(), self.news.len());
+            let next_heartbeat =
+                last_heartbeat.map_or(now, |last| last + self.runs.heartbeat_interval());
+            self.config.metrics.set_counts(self.runs.process_count(), self.events.len());
             tokio::select! {
                 () = &mut shutdown => break Ok(()),
                 message = received.recv() => match message {
-                    Some(Received::Message { message, contexts }) => {
-                        let changes = matches!(
+                    Some(LinkEvent::Message { message, contexts }) => {
+                        let changes_hello = matches!(
                             message,
                             CoordinatorMessage::Welcome { .. } | CoordinatorMessage::Process { .. }
                         );
-                        knows_its_runs |= matches!(message, CoordinatorMessage::HeartbeatAck { .. });
+                        knows_active_runs |= matches!(message, CoordinatorMessage::HeartbeatAck { .. });
                         self.runs.handle(message, contexts).await;
-                        if changes {
+                        if changes_hello {
                             hello_tx.send_replace(self.hello());
                         }
-                        silence_tx.send_replace(self.runs.silence());
+                        idle_timeout_tx.send_replace(self.runs.idle_timeout());
                     }
-                    Some(Received::Refused(error)) => break Err(error),
+                    Some(LinkEvent::Refused(error)) => break Err(error),
                     None => break Err(AgentError::Refused("the connection is closed".to_owned())),
                 },
                 // News is only taken when there is room for it. Otherwise orders and the shutdown would have
                 // to wait for a busy link. A new coordinator gets the inventory after all the news that it
                 // includes, and before any later news.
-                Some((permit, news)) = async {
+                Some((permit, event)) = async {
                     let permit = outgoing.reserve().await.ok()?;
-                    if known_epoch != self.runs.epoch() {
+                    if inventory_epoch != self.runs.epoch() {
                         return Some((permit, None));
                     }
-                    Some((permit, Some(self.news.recv().await?)))
-                } => match news {
-                    Some(news) => {
-                        self.runs.note(&news);
-                        permit.send(news);
+                    Some((permit, Some(self.events.recv().await?)))
+                } => match event {
+                    Some(event) => {
+                        self.runs.on_event(&event);
+                        permit.send(event);
                     }
                     None => {
-                        known_epoch = self.runs.epoch();
+                        inventory_epoch = self.runs.epoch();
                         permit.send(self.runs.inventory());
                     }
                 },
-                _ = tidying.tick(), if knows_its_runs => self.runs.tidy(),
-                () = tokio::time::sleep_until(next_beat) => {
-                    last_beat = Some(tokio::time::Instant::now());
-                    let beat = WorkerMessage::Heartbeat { sent_at: lease::now(), leaves: false };
-                    let _ = outgoing.try_send(beat);
+                _ = prune_timer.tick(), if knows_active_runs => self.runs.prune_output(),
+                () = tokio::time::sleep_until(next_heartbeat) => {
+                    last_heartbeat = Some(tokio::time::Instant::now());
+                    let heartbeat = WorkerMessage::Heartbeat { sent_at: lease::now(), leaves: false };
+                    let _ = outgoing.try_send(heartbeat);
                 }
             }
         };
-        if end.is_ok() {
+        if result.is_ok() {
             tokio::select! {
                 biased;
-                () = hurry => {}
-                () = self.leave(&outgoing, &mut received) => {}
+                () = force => {}
+                () = self.shut_down_gracefully(&outgoing, &mut received) => {}
             }
         }
         // Processes must end first, because they wait until their last news is taken.
-        self.news.close();
-        self.runs.end_all().await;
+        self.events.close();
+        self.runs.shut_down().await;
         drop((outgoing, received));
         link.abort();
         link.ended().await;
-        end
+        result
     }
 
     fn hello(&self) -> Hello {
@@ -304,7 +319,7 @@ impl Agent {
             worker: self.config.worker.clone(),
             cluster: self.config.cluster.clone(),
             // A coordinator that knows `auto` takes the number from the readings.
-            slots: if self.config.slots == AUTO { USUAL_PROCESSES } else { self.config.slots },
+            slots: if self.config.slots == AUTO { DEFAULT_PROCESSES } else { self.config.slots },
             epoch: self.runs.epoch().unwrap_or(Epoch(0)),
             host: self.config.host.clone(),
             processes: self.runs.processes(),

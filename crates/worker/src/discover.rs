@@ -2,18 +2,18 @@
 //! allows that, no node of the suite runs. A suite can build its specs from any variable or file, so every discovery
 //! starts it. Only the long list of Kubernetes' suite is remembered, and checked by a short start (see `remembered`).
 
-mod aloud;
 mod binary;
 mod cache;
-mod conversation;
 mod error;
+mod fallback;
+mod file_memo;
+mod probe_session;
 mod protocol;
 mod quiet;
-mod remembered;
 mod required;
+mod reuse;
 mod shared;
 mod steps;
-mod unchanged;
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -24,7 +24,7 @@ use futures::future::OptionFuture;
 use multibeam_ginkgo::argv::SuiteOptions;
 #[doc(hidden)]
 pub use multibeam_ginkgo::catalog::KUBERNETES_SUITE;
-use multibeam_ginkgo::catalog::{Catalog, Discovered};
+use multibeam_ginkgo::catalog::{Catalog, CatalogInputs};
 use multibeam_ginkgo::dryrun::DryRun;
 use multibeam_ginkgo::own_settings::own_settings;
 use multibeam_ginkgo::probe::ProbeOutcome;
@@ -32,14 +32,15 @@ use multibeam_ginkgo::serial::Neighbours;
 use multibeam_ginkgo::version::Version;
 use multibeam_model::secrets::redact_arguments;
 
-pub(crate) use self::binary::Traits;
-pub use self::binary::{Binary, inspect, inspect_blocking, look_at};
+pub(crate) use self::binary::BinaryTraits;
+pub use self::binary::{Binary, check_executable, inspect, inspect_blocking};
 #[doc(hidden)]
-pub use self::binary::{contains, may_be_asked, may_fail_in_main};
+pub use self::binary::{file_contains_strings, may_fail_in_main, tolerates_unknown_flags};
 pub use self::error::DiscoverError;
-pub(crate) use self::remembered::{forget, is_worth_remembering};
+pub(crate) use self::reuse::{invalidate_cache, is_catalog_reusable};
 pub(crate) use self::shared::share_with_workers;
-use self::steps::Steps;
+use self::steps::Discoverer;
+pub use crate::compat::discover_names::*;
 use crate::suite::process::GuardProgram;
 
 /// The dry run of a suite takes seconds. If it takes longer than this, the suite hangs.
@@ -88,11 +89,11 @@ pub async fn discover(
     guard: &GuardProgram,
     options: &DiscoverOptions,
 ) -> Result<Discovery, DiscoverError> {
-    find(guard, options, false).await
+    discover_or_reuse(guard, options, false).await
 }
 
 /// [`discover`]. A worker takes what others in this program have just found.
-pub(crate) async fn find(
+pub(crate) async fn discover_or_reuse(
     guard: &GuardProgram,
     options: &DiscoverOptions,
     is_worker: bool,
@@ -100,17 +101,15 @@ pub(crate) async fn find(
     options.options.check()?;
     let binary = inspect(&options.suite).await?;
     let cache = cache::Cache::open(&options.cache)?;
-    let key = cache::Key::new(&binary, options);
-    let mut has_just_been_made = shared::turn(&key).lock_owned().await;
+    let key = cache::CacheKey::new(&binary, options);
+    let mut is_fresh = shared::lock_for(&key).lock_owned().await;
     let (catalog, dry_run, cached) = match cache.load(&key) {
-        Some((catalog, dry_run))
-            if is_worker && (*has_just_been_made || shared::is_shared(&catalog)) =>
-        {
+        Some((catalog, dry_run)) if is_worker && (*is_fresh || shared::is_shared(&catalog)) => {
             (catalog, dry_run, true)
         }
-        known => remembered::discover(guard, options, &binary, &cache, known).await?,
+        cache_entry => reuse::discover(guard, options, &binary, &cache, cache_entry).await?,
     };
-    *has_just_been_made = true;
+    *is_fresh = true;
     if catalog.programmatic_focus && !options.allow_programmatic_focus {
         return Err(DiscoverError::ProgrammaticFocus { suite: binary.path });
     }
@@ -128,74 +127,77 @@ pub async fn look_ahead(
     binary: &Binary,
 ) -> Result<(), DiscoverError> {
     let cache = cache::Cache::open(&options.cache)?;
-    remembered::look_ahead(guard, options, binary, &cache).await
+    reuse::warm_cache(guard, options, binary, &cache).await
 }
 
 /// What the starts of a suite have shown.
-struct Found {
+struct SpecListing {
     /// The report of a dry run, or an equal one that was made without a dry run.
     report: Bytes,
     dry_run: DryRun,
     probe: ProbeOutcome,
-    lasting: Neighbours,
+    always_adjacent: Neighbours,
     /// Ginkgo's version, if the suite printed it.
     version: Option<Version>,
 }
 
 /// Starts the suite. Returns the catalog, the dry run's report, and whether no node of the suite ran.
-async fn compute(
+async fn build_catalog(
     guard: &GuardProgram,
     options: &DiscoverOptions,
     binary: &Binary,
     cache: &cache::Cache,
 ) -> Result<(Catalog, Bytes, bool), DiscoverError> {
-    let scratch = cache.scratch()?;
-    let steps = Steps::new(guard, options, binary, scratch.path()).await;
-    let ask = || async {
-        let version = steps.suite_version().await;
-        let required = if version.is_some() { steps.required_tests().await } else { Vec::new() };
+    let scratch = cache.create_scratch_dir()?;
+    let discoverer = Discoverer::new(guard, options, binary, scratch.path()).await;
+    let query_metadata = || async {
+        let version = discoverer.suite_version().await;
+        let required =
+            if version.is_some() { discoverer.required_tests().await } else { Vec::new() };
         (version, required)
     };
     // No two starts of another suite overlap, because it may set up something with a fixed name.
-    let (looked, answers) =
-        tokio::join!(steps.look(), OptionFuture::from(steps.traits.is_kubernetes.then(ask)));
-    let (found, quiet) = match looked {
-        Ok(found) => found,
-        Err(error) => return Err(steps.explain(error, None).await),
+    let (listing_result, metadata) = tokio::join!(
+        discoverer.list_specs(),
+        OptionFuture::from(discoverer.traits.is_kubernetes.then(query_metadata))
+    );
+    let (listing, ran_no_nodes) = match listing_result {
+        Ok(listing) => listing,
+        Err(error) => return Err(discoverer.explain_protocol_error(error, None).await),
     };
-    let (suite_version, required_tests) = match answers {
+    let (suite_version, required_tests) = match metadata {
         Some((Some(version), required)) if !required.is_empty() => (Some(version), required),
         // On a busy host, the time may have run out beside the listing.
-        _ => ask().await,
+        _ => query_metadata().await,
     };
-    let catalog = Catalog::join(Discovered {
+    let catalog = Catalog::join(CatalogInputs {
         suite_digest: binary.digest.clone(),
         arguments: redact_arguments(&options.options.effective(options.seed)),
         seed: options.seed,
-        ginkgo: found.dry_run.suite.ginkgo.with_exact(found.version),
+        ginkgo: listing.dry_run.suite.ginkgo.with_exact(listing.version),
         suite_version,
         required_tests,
-        own_settings: own_settings(&found.dry_run, &options.options),
-        dry_run: &found.dry_run,
-        probe: &found.probe,
-        lasting: &found.lasting,
+        own_settings: own_settings(&listing.dry_run, &options.options),
+        dry_run: &listing.dry_run,
+        probe: &listing.probe,
+        lasting: &listing.always_adjacent,
     });
     match catalog {
-        Ok(catalog) => Ok((catalog, found.report, quiet)),
-        Err(error) => Err(steps.explain(error.into(), found.version).await),
+        Ok(catalog) => Ok((catalog, listing.report, ran_no_nodes)),
+        Err(error) => Err(discoverer.explain_protocol_error(error.into(), listing.version).await),
     }
 }
 
-impl Steps<'_> {
+impl Discoverer<'_> {
     /// Lists the specs of the suite, without running any node of it if Ginkgo allows that. Returns whether it did.
-    async fn look(&self) -> Result<(Found, bool), DiscoverError> {
-        if let Some(found) = self.quietly().await? {
-            return Ok((found, true));
+    async fn list_specs(&self) -> Result<(SpecListing, bool), DiscoverError> {
+        if let Some(listing) = self.list_without_running_nodes().await? {
+            return Ok((listing, true));
         }
         tracing::warn!(
-            suite = %self.suite().display(),
+            suite = %self.suite_path().display(),
             "its reporting nodes cannot be prevented from running during discovery"
         );
-        self.aloud().await.map(|found| (found, false))
+        self.list_with_dry_runs().await.map(|listing| (listing, false))
     }
 }

@@ -13,16 +13,15 @@
 //! - `/counter` never returns an index that was not assigned. If a process repeats that request it gets the same
 //!   index. If it has run the group meanwhile, the specs without a report count as failed (see [`missing`]).
 //! - A report that does not belong to the assigned group never counts, and stops the target.
-//! - If a process crashes by itself, its spec fails and does not run again (see [`ended`]).
+//! - If a process crashes by itself, its spec fails and does not run again (see [`exit`]).
 
-mod agreement;
+mod consistency;
 mod convert;
 mod deadline;
 mod descriptions;
-mod ended;
+mod exit;
 mod failure;
 mod journal;
-mod leaving;
 mod message;
 mod missing;
 mod parallel;
@@ -30,6 +29,7 @@ mod recall;
 mod reports;
 mod retirement;
 mod serial;
+mod shutdown;
 mod suite_map;
 #[cfg(test)]
 mod tests;
@@ -40,36 +40,38 @@ use bytes::Bytes;
 use multibeam_ginkgo::protocol::{Answer, BeforeSuite, Request};
 use multibeam_ginkgo::report::ProgressReport;
 use multibeam_model::command::Report;
-use multibeam_model::link::{ProcessNews, ProcessOrder, SessionFact, StopHow};
+use multibeam_model::link::{ProcessEvent, ProcessOrder, SessionFact, StopMode};
 use multibeam_model::{AttemptId, GroupId, ProcessId, SpecState};
 
-pub(crate) use convert::is_own_failure;
-use convert::{state_for, state_of};
-use deadline::Deadline;
-use descriptions::Descriptions;
+pub(crate) use convert::is_non_interrupt_failure;
+use convert::{from_ginkgo_state, to_ginkgo_state};
+use deadline::SuiteDeadline;
+use descriptions::SpecDescriptions;
 use failure::SuiteEnd;
-use journal::Journal;
-pub(crate) use leaving::Teardown;
-pub use message::{Ended, Input, Output, Shipment, Ticket};
-use parallel::{Counter, Parallel};
+use journal::OutputQueue;
+pub use message::{Input, Output, ProcessExitEvent, Shipment, Ticket};
+use parallel::{CounterReply, ParallelGroups};
 use recall::Recall;
 use retirement::Retirement;
-use serial::Serial;
-pub use suite_map::{Expected, SuiteMap};
+use serial::SerialGroups;
+pub(crate) use shutdown::Teardown;
+pub use suite_map::{ExpectedSpec, SuiteMap};
+
+pub use crate::compat::driver_names::*;
 
 /// A request whose answer depends on something in progress.
 #[derive(Debug)]
-enum Waiting {
+enum PendingRequest {
     /// A report on its way to the ledger. `goes_on` says that the process does not wait for it.
-    Report { attempt: AttemptId, failed: bool, done: ProcessNews, goes_on: bool },
+    Report { attempt: AttemptId, failed: bool, done: ProcessEvent, answer_early: bool },
     /// A suite node on its way to the ledger.
-    SuiteNode { done: ProcessNews },
+    SuiteNode { done: ProcessEvent },
     /// A provisional report on its way to the ledger.
     Provisional,
     /// A fact on its way to the ledger.
     Fact { fact: SessionFact },
     /// A failed spec whose cluster is being checked before it is shipped.
-    Check { report: Report, done: ProcessNews },
+    Check { report: Report, done: ProcessEvent },
     /// A cluster that does not answer. The next spec would fail there as well.
     Cluster,
     /// The process must not continue before it is stopped.
@@ -82,55 +84,55 @@ pub struct Driver {
     process: ProcessId,
     /// Whether failures are checked against the cluster's readiness.
     has_cluster: bool,
-    cluster: String,
-    map: Arc<SuiteMap>,
-    parallel: Parallel,
-    serial: Serial,
-    journal: Journal,
+    cluster_name: String,
+    suite_map: Arc<SuiteMap>,
+    parallel: ParallelGroups,
+    serial: SerialGroups,
+    output_queue: OutputQueue,
     report_before_suite: Option<SpecState>,
     before_suite: Option<Bytes>,
     /// Whether process 1 has announced its before-suite as skipped.
     is_skip_announced: bool,
     /// How many suite nodes were reported so far.
-    suite_nodes: u32,
-    waiting: Vec<(Ticket, Waiting)>,
+    suite_node_count: u32,
+    pending_requests: Vec<(Ticket, PendingRequest)>,
     /// A request that waits until the substitute for a missing report is durable.
-    postponed: Option<(Ticket, Request)>,
+    postponed_request: Option<(Ticket, Request)>,
     recall: Recall,
-    stop: Option<StopHow>,
+    stop_mode: Option<StopMode>,
     /// Whether the worker shuts down. Specs that it interrupts run again elsewhere.
-    leaving: bool,
+    is_shutting_down: bool,
     teardown: Teardown,
     /// What Ginkgo has said about the node that an interrupt has hit.
     pub(crate) progress_at_interrupt: Option<ProgressReport>,
     /// Whether the ledger may be of an earlier release, which knows no provisional reports.
     pub(crate) may_have_old_ledger: bool,
     /// Whether a spec or suite node has failed, counted or not.
-    failed: bool,
+    has_failure: bool,
     /// What the process has posted to `/suite-did-end`.
-    suite: Option<SuiteEnd>,
+    suite_end: Option<SuiteEnd>,
     /// Whether a mismatch was reported. After that, nothing counts.
-    refused: bool,
-    descriptions: Descriptions,
+    has_mismatch: bool,
+    descriptions: SpecDescriptions,
     /// For process 1: how many selected specs its filters name, because they run elsewhere.
-    excluded: Option<usize>,
+    excluded_specs: Option<usize>,
     /// How many specs the process selects beyond the others. Only excluded ones whose names have changed may explain
     /// that.
-    surplus: usize,
+    surplus_specs: usize,
     /// Whether the process has passed over a selected spec for no known reason.
-    has_skipped_oddly: bool,
+    has_unexplained_skip: bool,
     retirement: Retirement,
-    deadline: Option<Deadline>,
+    deadline: Option<SuiteDeadline>,
     /// Whether the process has ended.
-    is_gone: bool,
+    has_exited: bool,
     /// Whether the suite was built with Go's race detector.
     pub(crate) detects_races: bool,
     /// Whether specs with the tag `[Disruptive]` have the cluster to themselves.
-    pub(crate) knows_disruptive: bool,
+    pub(crate) isolates_disruptive: bool,
     /// The report of such a spec that has failed, while its API server may be away.
     failed_disruptive: Option<Ticket>,
     /// Whether a failure of the process itself was shipped. The ledger takes only one.
-    has_failed_itself: bool,
+    shipped_process_failure: bool,
 }
 
 impl Driver {
@@ -141,242 +143,250 @@ impl Driver {
         Self {
             process,
             has_cluster: cluster.is_some(),
-            cluster: cluster.unwrap_or_default(),
-            parallel: Parallel::new(Arc::clone(&map)),
-            serial: Serial::new(Arc::clone(&map)),
-            map,
-            journal: Journal::default(),
+            cluster_name: cluster.unwrap_or_default(),
+            parallel: ParallelGroups::new(Arc::clone(&map)),
+            serial: SerialGroups::new(Arc::clone(&map)),
+            suite_map: map,
+            output_queue: OutputQueue::default(),
             report_before_suite: None,
             before_suite: None,
             is_skip_announced: false,
-            suite_nodes: 0,
-            waiting: Vec::new(),
-            postponed: None,
-            recall: Recall::No,
-            stop: None,
-            leaving: false,
+            suite_node_count: 0,
+            pending_requests: Vec::new(),
+            postponed_request: None,
+            recall: Recall::NotOrdered,
+            stop_mode: None,
+            is_shutting_down: false,
             teardown: Teardown::Denied,
             progress_at_interrupt: None,
             may_have_old_ledger: false,
-            failed: false,
-            suite: None,
-            refused: false,
-            descriptions: Descriptions::default(),
-            excluded: None,
-            surplus: 0,
-            has_skipped_oddly: false,
-            retirement: Retirement::No,
+            has_failure: false,
+            suite_end: None,
+            has_mismatch: false,
+            descriptions: SpecDescriptions::default(),
+            excluded_specs: None,
+            surplus_specs: 0,
+            has_unexplained_skip: false,
+            retirement: Retirement::NotRetiring,
             deadline: None,
-            is_gone: false,
+            has_exited: false,
             detects_races: false,
-            knows_disruptive: false,
+            isolates_disruptive: false,
             failed_disruptive: None,
-            has_failed_itself: false,
+            shipped_process_failure: false,
         }
     }
 
     /// Adds the serial groups that the process was started with, and the compressed admission of its target.
-    pub(crate) fn started_with(self, share: &[GroupId], admission: Bytes) -> Self {
-        let excluded = self.process.number.is_first().then(|| self.map.excluded_by(share));
-        Self { excluded, descriptions: Descriptions::new(admission), ..self }
+    pub(crate) fn started_with(self, share: &[GroupId], compressed_catalog: Bytes) -> Self {
+        let excluded =
+            self.process.number.is_first().then(|| self.suite_map.count_excluded_specs(share));
+        Self {
+            excluded_specs: excluded,
+            descriptions: SpecDescriptions::new(compressed_catalog),
+            ..self
+        }
     }
 
     /// Lets the process go through groups that are not its own: `unselected` ones and `markers` for its reporting
-    /// nodes, and a serial `stand_in` that its filters select.
-    pub(crate) fn add_extra(
+    /// nodes, and a serial `filler_group` that its filters select.
+    pub(crate) fn add_extra_groups(
         &mut self,
         unselected: impl Iterator<Item = GroupId>,
         markers: Vec<GroupId>,
-        stand_in: Option<GroupId>,
+        filler_group: Option<GroupId>,
     ) {
         self.parallel.unselected.extend(unselected.chain(markers.iter().copied()));
         self.parallel.markers = markers;
-        self.serial.stand_in = stand_in.and_then(|group| self.map.serial_place(group));
+        self.serial.filler_group =
+            filler_group.and_then(|group| self.suite_map.serial_place(group));
     }
 
     /// Takes one input and appends what follows to `out`.
     pub fn handle(&mut self, input: Input, out: &mut Vec<Output>) {
         match input {
             Input::Request { ticket, request } => self.receive(ticket, request, out),
-            Input::Order(order) => self.order(order, out),
-            Input::Fact(fact) => self.fact(fact),
+            Input::Order(order) => self.handle_order(order, out),
+            Input::Fact(fact) => self.record_fact(fact),
             Input::Leave => {
-                self.leaving = true;
+                self.is_shutting_down = true;
                 self.parallel.drop_queue();
-                self.stop = self.stop.or(Some(StopHow::Interrupt));
-                self.end_by_answers(out);
+                self.stop_mode = self.stop_mode.or(Some(StopMode::Interrupt));
+                self.wind_down(out);
             }
-            Input::Shipped { ticket, reply } => self.shipped(ticket, &reply, out),
+            Input::Shipped { ticket, reply } => self.on_shipped(ticket, &reply, out),
             Input::ClusterChecked { ticket, unreachable } => {
-                self.cluster_checked(ticket, unreachable, out);
+                self.on_cluster_checked(ticket, unreachable, out);
             }
             Input::ClusterBack { ticket } => {
-                if let Some(Waiting::Cluster) = self.take_waiting(ticket)
-                    && !self.recall.holds(ticket)
+                if let Some(PendingRequest::Cluster) = self.take_pending_request(ticket)
+                    && !self.recall.hold_if_ordered(ticket)
                 {
-                    self.go_on(ticket, out);
+                    self.continue_process(ticket, out);
                 }
             }
             Input::AbortSeen { ticket } => {
-                if let Recall::Answered(held) = self.recall
+                if let Recall::AbortSent(held) = self.recall
                     && held == ticket
                 {
-                    self.let_go_recalled(out);
+                    self.release_recalled(out);
                 }
             }
-            Input::Ended(ended) => self.ended(ended, out),
-            Input::Closed => self.journal.close(out),
+            Input::Ended(ended) => self.on_exit(ended, out),
+            Input::Closed => self.output_queue.close(out),
         }
         self.resume_postponed(out);
     }
 
-    fn request(&mut self, ticket: Ticket, request: Request, out: &mut Vec<Output>) {
+    fn handle_request(&mut self, ticket: Ticket, request: Request, out: &mut Vec<Output>) {
         if matches!(request, Request::ShouldAbort) {
-            self.parallel.note_activity();
+            self.parallel.note_spec_started();
         }
         let answer = match request {
             Request::Up => {
-                self.journal.tell(ProcessNews::Up, out);
+                self.output_queue.emit(ProcessEvent::Up, out);
                 Answer::Ok
             }
-            Request::SuiteWillBegin(suite) => return self.suite_will_begin(ticket, &suite, out),
+            Request::SuiteWillBegin(suite) => return self.on_suite_will_begin(ticket, &suite, out),
             Request::EmitOutput(_) | Request::ProgressReport(_) => Answer::Ok,
             Request::SuiteDidEnd(report) => {
-                self.suite_did_end(report, out);
+                self.on_suite_did_end(report, out);
                 Answer::Ok
             }
             Request::ReportBeforeSuiteCompleted(_) | Request::BeforeSuiteCompleted(_)
-                if self.leaving =>
+                if self.is_shutting_down =>
             {
                 Answer::Ok
             }
             Request::ReportBeforeSuiteCompleted(state) => {
-                let state = state_of(state);
+                let state = from_ginkgo_state(state);
                 return self.ship_fact(ticket, SessionFact::ReportBeforeSuite { state }, out);
             }
             Request::BeforeSuiteCompleted(BeforeSuite { state, raw }) => {
                 let data = Some(raw.to_vec());
-                let fact = SessionFact::BeforeSuite { state: state_of(state), data };
+                let fact = SessionFact::BeforeSuite { state: from_ginkgo_state(state), data };
                 return self.ship_fact(ticket, fact, out);
             }
             // A process that is killed stays held. If it were told that process 1 is gone, it would report a failed
             // before-suite of its own.
             Request::ReportBeforeSuiteState | Request::BeforeSuiteState
-                if self.stop == Some(StopHow::Kill) =>
+                if self.stop_mode == Some(StopMode::Kill) =>
             {
                 Answer::TooEarly
             }
             Request::ReportBeforeSuiteState => match self.report_before_suite {
-                _ if self.stop.is_some() => Answer::Gone,
-                Some(state) => Answer::state(state_for(state)),
+                _ if self.stop_mode.is_some() => Answer::Gone,
+                Some(state) => Answer::state(to_ginkgo_state(state)),
                 None => Answer::TooEarly,
             },
             Request::BeforeSuiteState => match &self.before_suite {
-                _ if self.stop.is_some() => Answer::Gone,
+                _ if self.stop_mode.is_some() => Answer::Gone,
                 Some(raw) => Answer::Json(raw.clone()),
                 None => Answer::TooEarly,
             },
-            Request::Counter if self.refused || self.leaving => self.parallel.past_the_end(),
-            Request::Counter => match self.parallel.counter(ticket) {
-                Counter::Answer(answer, started) => {
-                    self.tell_started(started, out);
+            Request::Counter if self.has_mismatch || self.is_shutting_down => {
+                self.parallel.no_more_groups_answer()
+            }
+            Request::Counter => match self.parallel.on_counter_request(ticket) {
+                CounterReply::Answer(answer, started) => {
+                    self.emit_started(started, out);
                     answer
                 }
-                Counter::Held { wants } => {
-                    if wants {
-                        self.journal.tell(ProcessNews::WantsGroup, out);
+                CounterReply::Held { wants_group } => {
+                    if wants_group {
+                        self.output_queue.emit(ProcessEvent::WantsGroup, out);
                     }
                     return;
                 }
             },
-            Request::DidRun(report) => return self.did_run(ticket, report, out),
+            Request::DidRun(report) => return self.on_did_run(ticket, report, out),
             // Process 1 ends without the others, and does not run the nodes that concern all of them.
             Request::HaveNonprimaryProcsFinished | Request::AggregatedNonprimaryProcsReport
-                if self.leaving
+                if self.is_shutting_down
                     && self.teardown == Teardown::Denied
-                    && !self.serial.may_begin() =>
+                    && !self.serial.may_start() =>
             {
                 Answer::Gone
             }
             Request::HaveNonprimaryProcsFinished => {
-                let answer = self.serial.others_finished();
-                self.tell_next_serial(out);
+                let answer = self.serial.answer_others_finished();
+                self.emit_next_serial_start(out);
                 answer
             }
             // Ginkgo's own server answers 410 if another process has died, and the node fails. Here a new process may
             // have taken over from that one.
-            Request::AggregatedNonprimaryProcsReport if self.serial.may_begin() => {
+            Request::AggregatedNonprimaryProcsReport if self.serial.may_start() => {
                 return out.push(Output::GatherReports(ticket));
             }
             Request::AggregatedNonprimaryProcsReport => Answer::TooEarly,
             // A process is interrupted by a signal. A 410 as well would turn an interrupted spec into an aborted one.
             // Between two specs there is none to abort.
-            Request::ShouldAbort => match self.recall.asked() {
+            Request::ShouldAbort => match self.recall.on_abort_poll() {
                 Some(held) => {
                     out.push(Output::Answer(ticket, Answer::Gone));
                     return out.push(Output::AwaitAbort(held));
                 }
-                None if self.recall.is_answered() || self.aborts_to_retire() => Answer::Gone,
+                None if self.recall.is_abort_sent() || self.aborts_to_retire() => Answer::Gone,
                 None => Answer::Ok,
             },
             Request::Abort => {
-                self.journal.tell(ProcessNews::Aborted, out);
+                self.output_queue.emit(ProcessEvent::Aborted, out);
                 Answer::Ok
             }
         };
         out.push(Output::Answer(ticket, answer));
     }
 
-    fn order(&mut self, order: ProcessOrder, out: &mut Vec<Output>) {
-        if self.leaving {
+    fn handle_order(&mut self, order: ProcessOrder, out: &mut Vec<Output>) {
+        if self.is_shutting_down {
             return;
         }
         match order {
             // The shell starts the process before it makes the driver.
             ProcessOrder::Start(_) => {}
             ProcessOrder::HandOut { attempt } => {
-                if self.stop.is_some() || self.retirement != Retirement::No {
-                    self.journal.tell(ProcessNews::NotRun { attempt }, out);
+                if self.stop_mode.is_some() || self.retirement != Retirement::NotRetiring {
+                    self.output_queue.emit(ProcessEvent::NotRun { attempt }, out);
                 } else if let Some((ticket, answer, started)) = self.parallel.hand_out(attempt) {
-                    self.tell_started(Some(started), out);
+                    self.emit_started(Some(started), out);
                     out.push(Output::Answer(ticket, answer));
                 }
             }
             ProcessOrder::TakeBack { attempt } => {
                 if self.parallel.take_back(attempt) {
-                    self.journal.tell(ProcessNews::GivenBack { attempt }, out);
+                    self.output_queue.emit(ProcessEvent::GivenBack { attempt }, out);
                 }
             }
-            ProcessOrder::NoMoreGroups => out.extend(self.parallel.no_more()),
-            ProcessOrder::SerialPhase { attempts } => self.serial.begin(attempts),
-            ProcessOrder::Stop(StopHow::Recall) => {
-                if self.stop.is_none() {
+            ProcessOrder::NoMoreGroups => out.extend(self.parallel.close_queue()),
+            ProcessOrder::SerialPhase { attempts } => self.serial.assign(attempts),
+            ProcessOrder::Stop(StopMode::Recall) => {
+                if self.stop_mode.is_none() {
                     self.recall.order();
                 }
             }
-            ProcessOrder::Stop(how) => {
-                if self.stop.replace(how.max(self.stop.unwrap_or(how))).is_some() {
+            ProcessOrder::Stop(mode) => {
+                if self.stop_mode.replace(mode.max(self.stop_mode.unwrap_or(mode))).is_some() {
                     return;
                 }
                 for attempt in self.parallel.drop_queue() {
-                    self.journal.tell(ProcessNews::NotRun { attempt }, out);
+                    self.output_queue.emit(ProcessEvent::NotRun { attempt }, out);
                 }
                 // A process that is killed stays held. Otherwise it would begin its next spec before it dies.
-                if how == StopHow::Kill {
+                if mode == StopMode::Kill {
                     return;
                 }
-                self.end_by_answers(out);
+                self.wind_down(out);
             }
         }
     }
 
     /// Answers an interrupted process so that it comes to its end.
-    fn end_by_answers(&mut self, out: &mut Vec<Output>) {
-        self.let_go(out);
-        out.extend(self.parallel.no_more());
+    fn wind_down(&mut self, out: &mut Vec<Output>) {
+        self.release_held(out);
+        out.extend(self.parallel.close_queue());
     }
 
-    fn fact(&mut self, fact: SessionFact) {
+    fn record_fact(&mut self, fact: SessionFact) {
         match fact {
             SessionFact::ReportBeforeSuite { state } => self.report_before_suite = Some(state),
             SessionFact::BeforeSuite { data, state } => {
@@ -387,31 +397,32 @@ impl Driver {
     }
 
     /// The suite did not run what it was assigned: nothing that it reports counts any more.
-    fn refuse(&mut self, message: String, out: &mut Vec<Output>) {
-        self.refused = true;
-        self.journal.tell(ProcessNews::Mismatch { message }, out);
+    fn report_mismatch(&mut self, message: String, out: &mut Vec<Output>) {
+        self.has_mismatch = true;
+        self.output_queue.emit(ProcessEvent::Mismatch { message }, out);
     }
 
-    fn let_go_recalled(&mut self, out: &mut Vec<Output>) {
-        let held = self.recall.let_go();
+    fn release_recalled(&mut self, out: &mut Vec<Output>) {
+        let held = self.recall.release();
         out.extend(held.map(|ticket| Output::Answer(ticket, Answer::Ok)));
     }
 
     /// Answers held requests, because the process has to end.
-    fn let_go(&mut self, out: &mut Vec<Output>) {
-        self.let_go_recalled(out);
-        let (held, waiting) = std::mem::take(&mut self.waiting)
-            .into_iter()
-            .partition(|(_, waiting)| matches!(waiting, Waiting::Cluster | Waiting::Stop));
-        self.waiting = waiting;
+    fn release_held(&mut self, out: &mut Vec<Output>) {
+        self.release_recalled(out);
+        let (held, pending) =
+            std::mem::take(&mut self.pending_requests).into_iter().partition(|(_, pending)| {
+                matches!(pending, PendingRequest::Cluster | PendingRequest::Stop)
+            });
+        self.pending_requests = pending;
         out.extend(held.into_iter().map(|(ticket, _)| Output::Answer(ticket, Answer::Ok)));
     }
 
-    fn tell_started(&mut self, started: Option<AttemptId>, out: &mut Vec<Output>) {
+    fn emit_started(&mut self, started: Option<AttemptId>, out: &mut Vec<Output>) {
         let Some(attempt) = started else { return };
-        self.journal.tell(ProcessNews::Started { attempt }, out);
-        if self.parallel.has_room() && self.stop.is_none() {
-            self.journal.tell(ProcessNews::WantsGroup, out);
+        self.output_queue.emit(ProcessEvent::Started { attempt }, out);
+        if self.parallel.can_queue() && self.stop_mode.is_none() {
+            self.output_queue.emit(ProcessEvent::WantsGroup, out);
         }
     }
 }

@@ -14,21 +14,21 @@ use crate::memory::MemoryWatch;
 const PROCESS_MEMORY: u64 = 224 << 20;
 
 /// The number of processes where it is not known what there is room for.
-pub(crate) const USUAL_PROCESSES: u32 = 4;
+pub(crate) const DEFAULT_PROCESSES: u32 = 4;
 
 /// How much processor time one measurement takes: several of the kernel's time slices.
-const WORK: Duration = Duration::from_millis(20);
+const SAMPLE_CPU_TIME: Duration = Duration::from_millis(20);
 
 /// A measurement of one worker serves the others for this long.
-const FRESH: Duration = Duration::from_secs(1);
+const SAMPLE_TTL: Duration = Duration::from_secs(1);
 
 /// A slowdown below this is far from overload, and is measured less often.
-const CALM_PERCENT: u32 = 800;
-const FRESH_IF_CALM: Duration = Duration::from_secs(10);
+const LOW_LOAD_PERCENT: u32 = 800;
+const LOW_LOAD_SAMPLE_TTL: Duration = Duration::from_secs(10);
 
 /// The host of all workers of a program.
 #[derive(Debug)]
-pub(crate) struct Host {
+pub(crate) struct HostLoad {
     memory: MemoryWatch,
     /// How many workers with `processes: auto` share the host.
     pub(crate) workers: AtomicU32,
@@ -38,19 +38,21 @@ pub(crate) struct Host {
 /// How many suite processes each of so many workers could start on this host now.
 #[must_use]
 pub fn processes_on_this_host(workers: u32) -> u32 {
-    Host { workers: workers.into(), ..Host::new(MemoryWatch::of_this_program()) }.processes()
+    HostLoad { workers: workers.into(), ..HostLoad::new(MemoryWatch::for_current_process()) }
+        .max_processes()
 }
 
-impl Host {
+impl HostLoad {
     pub(crate) fn new(memory: MemoryWatch) -> Self {
         Self { memory, workers: 0.into(), slowdown: Mutex::default() }
     }
 
     /// How many suite processes each worker has memory for, including those that run.
-    pub(crate) fn processes(&self) -> u32 {
+    pub(crate) fn max_processes(&self) -> u32 {
         let (used, available) = self.memory.used_and_available();
         let workers = self.workers.load(Ordering::Relaxed);
-        available.map_or(USUAL_PROCESSES, |available| fitting(&used, available, workers))
+        available
+            .map_or(DEFAULT_PROCESSES, |available| processes_that_fit(&used, available, workers))
     }
 
     /// How long work takes, in percent of its processor time. This is measured by doing some, because no figure of the
@@ -58,10 +60,11 @@ impl Host {
     pub(crate) fn slowdown(&self) -> u32 {
         let mut last = self.slowdown.lock().unwrap_or_else(PoisonError::into_inner);
         last.take_if(|(at, percent)| {
-            at.elapsed() > if *percent < CALM_PERCENT { FRESH_IF_CALM } else { FRESH }
+            at.elapsed()
+                > if *percent < LOW_LOAD_PERCENT { LOW_LOAD_SAMPLE_TTL } else { SAMPLE_TTL }
         });
         last.get_or_insert_with(|| {
-            let percent = work().unwrap_or(0);
+            let percent = measure_slowdown().unwrap_or(0);
             (Instant::now(), percent)
         })
         .1
@@ -70,18 +73,19 @@ impl Host {
 
 /// How many processes fit into the memory. A quarter of the memory is left for peaks, for the pages of programs, and
 /// for others.
-fn fitting(used: &[u64], available: u64, workers: u32) -> u32 {
-    let own: u64 = used.iter().sum();
-    let each = own.checked_div(used.len() as u64).unwrap_or(0).max(PROCESS_MEMORY);
-    let processes = available.saturating_add(own) / 4 * 3 / each / u64::from(workers.max(1));
+fn processes_that_fit(used: &[u64], available: u64, workers: u32) -> u32 {
+    let total_used: u64 = used.iter().sum();
+    let per_process = total_used.checked_div(used.len() as u64).unwrap_or(0).max(PROCESS_MEMORY);
+    let processes =
+        available.saturating_add(total_used) / 4 * 3 / per_process / u64::from(workers.max(1));
     processes.clamp(1, MAX_PROCESSES.into()) as u32
 }
 
-fn work() -> Option<u32> {
-    let spent = || clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID).ok().map(Duration::from);
-    let (begun, until) = (Instant::now(), spent()? + WORK);
-    while spent()? < until {}
-    Some((begun.elapsed().div_duration_f64(WORK) * 100.0) as u32)
+fn measure_slowdown() -> Option<u32> {
+    let cpu_time = || clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID).ok().map(Duration::from);
+    let (started_at, until) = (Instant::now(), cpu_time()? + SAMPLE_CPU_TIME);
+    while cpu_time()? < until {}
+    Some((started_at.elapsed().div_duration_f64(SAMPLE_CPU_TIME) * 100.0) as u32)
 }
 
 #[cfg(test)]
@@ -91,11 +95,15 @@ mod tests {
     #[test]
     fn the_memory_is_shared_by_workers_and_follows_what_processes_use() {
         const MIB: u64 = 1 << 20;
-        assert_eq!(fitting(&[], 4000 * MIB, 1), 13);
-        assert_eq!(fitting(&[], 4000 * MIB, 2), 6);
-        assert_eq!(fitting(&[100 * MIB; 10], 3000 * MIB, 1), 13, "its own do not count twice");
-        assert_eq!(fitting(&[300 * MIB; 10], 1000 * MIB, 1), 10, "they need more");
-        assert_eq!(fitting(&[], 0, 1), 1);
-        assert_eq!(fitting(&[], u64::MAX, 1), MAX_PROCESSES);
+        assert_eq!(processes_that_fit(&[], 4000 * MIB, 1), 13);
+        assert_eq!(processes_that_fit(&[], 4000 * MIB, 2), 6);
+        assert_eq!(
+            processes_that_fit(&[100 * MIB; 10], 3000 * MIB, 1),
+            13,
+            "its own do not count twice"
+        );
+        assert_eq!(processes_that_fit(&[300 * MIB; 10], 1000 * MIB, 1), 10, "they need more");
+        assert_eq!(processes_that_fit(&[], 0, 1), 1);
+        assert_eq!(processes_that_fit(&[], u64::MAX, 1), MAX_PROCESSES);
     }
 }

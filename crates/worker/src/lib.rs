@@ -6,6 +6,7 @@
 //! durable state.
 
 pub mod agent;
+mod compat;
 pub mod discover;
 pub mod driver;
 pub mod guard;
@@ -20,8 +21,8 @@ pub mod suite;
 /// What `multibeam ginkgo` needs to run suites without a worker. It may change in any release.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::guard::tree::parents;
-    pub use crate::suite::last_words::{ErrorPipe, shorten, split_at_crash};
+    pub use crate::guard::tree::parent_pids;
+    pub use crate::suite::crash_output::{ErrorPipe, shorten_crash_output, split_at_crash};
     pub use crate::suite::progress::progress_reports;
     pub use crate::suite::rpc::Connection;
 }

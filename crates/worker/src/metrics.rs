@@ -15,29 +15,30 @@ use prometheus_client::registry::{Registry, Unit};
 
 use tokio::sync::watch;
 
+pub use crate::compat::metrics_names::*;
 use crate::guard::clock::BootMillis;
 
 /// The file with the output of a suite process, in the directory of that process.
-pub(crate) const SPOOL: &str = "output";
+pub(crate) const SPOOL_FILE: &str = "output";
 
 /// The metrics of a worker. They are cheap to clone, and keep counting when the worker connects again under a
 /// new id.
 #[derive(Clone, Debug, Default)]
 pub struct WorkerMetrics {
     processes: Gauge,
-    news_waiting: Gauge,
+    events_waiting: Gauge,
     reports_waiting: Gauge,
     reports: Counter,
-    hand_outs: Counter,
+    assigned_groups: Counter,
     processes_lost: Counter,
     /// When the lease ends, in milliseconds of the clock that it counts in.
     lease: Arc<AtomicU64>,
-    coordinator: Arc<watch::Sender<Coordinator>>,
+    coordinator: Arc<watch::Sender<CoordinatorConnection>>,
 }
 
 /// Whether the worker is connected to a coordinator.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Coordinator {
+pub enum CoordinatorConnection {
     /// No coordinator has answered yet.
     #[default]
     Unknown,
@@ -50,20 +51,21 @@ pub enum Coordinator {
 impl WorkerMetrics {
     /// Follows whether a coordinator is connected.
     #[must_use]
-    pub fn coordinator(&self) -> watch::Receiver<Coordinator> {
+    pub fn coordinator(&self) -> watch::Receiver<CoordinatorConnection> {
         self.coordinator.subscribe()
     }
 
-    pub(crate) fn has_coordinator(&self) {
-        self.set_coordinator(Coordinator::Known);
+    pub(crate) fn set_connected(&self) {
+        self.set_coordinator(CoordinatorConnection::Known);
     }
 
-    pub(crate) fn without_coordinator(&self, reason: String) {
-        self.set_coordinator(Coordinator::Away(reason));
+    pub(crate) fn set_disconnected(&self, reason: String) {
+        self.set_coordinator(CoordinatorConnection::Away(reason));
     }
 
-    fn set_coordinator(&self, now: Coordinator) {
-        self.coordinator.send_if_modified(|known| std::mem::replace(known, now.clone()) != now);
+    fn set_coordinator(&self, state: CoordinatorConnection) {
+        self.coordinator
+            .send_if_modified(|current| std::mem::replace(current, state.clone()) != state);
     }
 
     /// Registers `worker_*`: suite processes, what waits for the coordinator and the ledger, the lease, and
@@ -72,62 +74,63 @@ impl WorkerMetrics {
         let registry = registry.sub_registry_with_prefix("worker");
         for (name, help, gauge) in [
             ("processes", "Running suite processes", &self.processes),
-            ("news_waiting", "Updates that wait for the coordinator", &self.news_waiting),
+            ("news_waiting", "Updates that wait for the coordinator", &self.events_waiting),
             ("reports_waiting", "Reports on their way to the ledger", &self.reports_waiting),
         ] {
             registry.register(name, help, gauge.clone());
         }
         for (name, help, counter) in [
             ("reports", "Reports stored in the ledger", &self.reports),
-            ("hand_outs", "Groups assigned to this worker", &self.hand_outs),
+            ("hand_outs", "Groups assigned to this worker", &self.assigned_groups),
             ("processes_lost", "Suite processes that ended too early", &self.processes_lost),
         ] {
             registry.register(name, help, counter.clone());
         }
-        registry.register_collector(Box::new(Looked { lease: Arc::clone(&self.lease), data }));
+        registry
+            .register_collector(Box::new(ScrapeCollector { lease: Arc::clone(&self.lease), data }));
     }
 
-    pub(crate) fn stands(&self, processes: usize, news: usize) {
+    pub(crate) fn set_counts(&self, processes: usize, queued_events: usize) {
         self.processes.set(i64::try_from(processes).unwrap_or(i64::MAX));
-        self.news_waiting.set(i64::try_from(news).unwrap_or(i64::MAX));
+        self.events_waiting.set(i64::try_from(queued_events).unwrap_or(i64::MAX));
     }
 
-    pub(crate) fn lease_until(&self, deadline: BootMillis) {
+    pub(crate) fn set_lease_deadline(&self, deadline: BootMillis) {
         self.lease.store(deadline.0, Ordering::Relaxed);
     }
 
-    pub(crate) fn handed_out(&self, groups: usize) {
-        self.hand_outs.inc_by(groups as u64);
+    pub(crate) fn count_assigned_groups(&self, groups: usize) {
+        self.assigned_groups.inc_by(groups as u64);
     }
 
-    pub(crate) fn process_lost(&self) {
+    pub(crate) fn count_lost_process(&self) {
         self.processes_lost.inc();
     }
 
     /// Whether a report is on its way to the ledger.
-    pub(crate) fn is_shipping(&self) -> bool {
+    pub(crate) fn has_reports_in_flight(&self) -> bool {
         self.reports_waiting.get() > 0
     }
 
     /// Counts a report as on its way until the result is dropped.
-    pub(crate) fn shipping(&self) -> Shipping {
+    pub(crate) fn track_report(&self) -> InFlightReport {
         self.reports_waiting.inc();
-        Shipping(self.clone())
+        InFlightReport(self.clone())
     }
 }
 
 /// A report on its way to the ledger.
 #[derive(Debug)]
-pub(crate) struct Shipping(WorkerMetrics);
+pub(crate) struct InFlightReport(WorkerMetrics);
 
-impl Shipping {
+impl InFlightReport {
     /// Notes that the report is in the ledger.
-    pub(crate) fn arrived(&self) {
+    pub(crate) fn mark_stored(&self) {
         self.0.reports.inc();
     }
 }
 
-impl Drop for Shipping {
+impl Drop for InFlightReport {
     fn drop(&mut self) {
         self.0.reports_waiting.dec();
     }
@@ -135,35 +138,35 @@ impl Drop for Shipping {
 
 /// Metrics that are computed for each scrape.
 #[derive(Debug)]
-struct Looked {
+struct ScrapeCollector {
     lease: Arc<AtomicU64>,
     data: PathBuf,
 }
 
-impl Looked {
+impl ScrapeCollector {
     /// The output of the suite processes of all runs, which guards write.
-    fn spooled(&self) -> u64 {
-        let within = |path: PathBuf| fs::read_dir(path).into_iter().flatten().flatten();
-        let processes = within(self.data.clone()).flat_map(|run| within(run.path()));
-        let spools = processes.map(|process| process.path().join(SPOOL));
+    fn spooled_bytes(&self) -> u64 {
+        let entries = |path: PathBuf| fs::read_dir(path).into_iter().flatten().flatten();
+        let processes = entries(self.data.clone()).flat_map(|run| entries(run.path()));
+        let spools = processes.map(|process| process.path().join(SPOOL_FILE));
         spools.filter_map(|spool| Some(fs::metadata(spool).ok()?.len())).sum()
     }
 }
 
-impl Collector for Looked {
+impl Collector for ScrapeCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let until = self.lease.load(Ordering::Relaxed);
-        let left = until.saturating_sub(BootMillis::now().0) as f64 / 1000.0;
+        let seconds_left = until.saturating_sub(BootMillis::now().0) as f64 / 1000.0;
         let (name, help) = (
             "lease_left",
             "Time until the guards kill the suite processes, unless the lease is renewed",
         );
         let unit = Some(&Unit::Seconds);
         let lease = encoder.encode_descriptor(name, help, unit, MetricType::Gauge)?;
-        ConstGauge::new(left).encode(lease)?;
+        ConstGauge::new(seconds_left).encode(lease)?;
         let (name, help) = ("spool", "Output of suite processes on disk");
         let spool = encoder.encode_descriptor(name, help, Some(&Unit::Bytes), MetricType::Gauge)?;
-        ConstGauge::new(i64::try_from(self.spooled()).unwrap_or(i64::MAX)).encode(spool)
+        ConstGauge::new(i64::try_from(self.spooled_bytes()).unwrap_or(i64::MAX)).encode(spool)
     }
 }
 
@@ -186,7 +189,7 @@ mod tests {
         for (process, bytes) in [("run-1/0", 10), ("run-1/1", 20), ("run-2/0", 5)] {
             let directory = data.path().join(process);
             fs::create_dir_all(&directory).unwrap();
-            fs::write(directory.join(SPOOL), vec![b'x'; bytes]).unwrap();
+            fs::write(directory.join(SPOOL_FILE), vec![b'x'; bytes]).unwrap();
         }
         fs::write(data.path().join("lock"), "").unwrap();
         let (metrics, worker) = (Metrics::new("worker", "1"), WorkerMetrics::default());
@@ -194,12 +197,12 @@ mod tests {
         assert!(value(&metrics, "multibeam_worker_spool_bytes") == 35.0);
         assert!(value(&metrics, "multibeam_worker_lease_left_seconds") == 0.0);
 
-        worker.stands(3, 2);
-        worker.handed_out(4);
-        worker.process_lost();
-        worker.lease_until(BootMillis(BootMillis::now().0 + 1_000_000));
-        let (first, second) = (worker.shipping(), worker.shipping());
-        first.arrived();
+        worker.set_counts(3, 2);
+        worker.count_assigned_groups(4);
+        worker.count_lost_process();
+        worker.set_lease_deadline(BootMillis(BootMillis::now().0 + 1_000_000));
+        let (first, second) = (worker.track_report(), worker.track_report());
+        first.mark_stored();
         drop(first);
         for (name, expected) in [
             ("multibeam_worker_processes", 3.0),

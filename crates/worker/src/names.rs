@@ -2,22 +2,23 @@
 //! word in it. Ginkgo knows specs by their position, so such names are no error.
 
 /// In how many words two names agree, counted from the front and from the end.
-pub(crate) fn likeness(one: &str, other: &str) -> usize {
-    let from_front = one.split(' ').zip(other.split(' '));
-    let from_end = one.rsplit(' ').zip(other.rsplit(' '));
+pub(crate) fn name_similarity(name: &str, other: &str) -> usize {
+    let from_front = name.split(' ').zip(other.split(' '));
+    let from_end = name.rsplit(' ').zip(other.rsplit(' '));
     from_front.chain(from_end).filter(|(word, other_word)| word == other_word).count()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::likeness;
+    use super::name_similarity;
 
     #[test]
     fn words_that_change_do_not_count() {
         let reported = "in ns-qwert case 2";
         assert!(
-            likeness("in ns-asdfg case 2", reported) > likeness("in ns-qwerz case 1", reported)
+            name_similarity("in ns-asdfg case 2", reported)
+                > name_similarity("in ns-qwerz case 1", reported)
         );
-        assert!(likeness("Dec  9 b", "Dec 10 b") > likeness("Dec  9 a", "Dec 10 b"));
+        assert!(name_similarity("Dec  9 b", "Dec 10 b") > name_similarity("Dec  9 a", "Dec 10 b"));
     }
 }

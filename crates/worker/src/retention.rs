@@ -8,13 +8,15 @@ use std::time::{Duration, SystemTime};
 
 use multibeam_model::RunId;
 
+pub use crate::compat::retention_names::*;
+
 /// Output that was written within this time is kept, because a worker that has just started may not know yet
 /// that its run is in progress.
-const LATELY: Duration = Duration::from_secs(60 * 60);
+const MIN_AGE: Duration = Duration::from_secs(60 * 60);
 
 /// How much output is kept.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Keep {
+pub struct OutputRetention {
     /// How long output is kept; `None` for no limit.
     pub time: Option<Duration>,
     /// The most bytes for all runs together; `None` for no limit.
@@ -23,7 +25,7 @@ pub struct Keep {
 
 /// The output of one run.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Kept {
+struct RunOutput {
     run: RunId,
     /// The directories of the run's processes. They are emptied but not removed, because a resume has to know which
     /// processes there were.
@@ -31,27 +33,30 @@ struct Kept {
     bytes: u64,
     /// How long ago something was last written there.
     age: Duration,
-    under_way: bool,
+    is_active: bool,
 }
 
 /// Removes output that is too old or exceeds the limit. `processes` finds the directories of a run's suite
 /// processes in the directory of the run.
-pub(crate) fn tidy(
+pub(crate) fn prune(
     data: &Path,
-    keep: Keep,
-    under_way: &BTreeSet<RunId>,
+    retention: OutputRetention,
+    active_runs: &BTreeSet<RunId>,
     processes: impl Fn(&Path) -> Vec<PathBuf>,
 ) {
     let now = SystemTime::now();
     let runs = entries(data).map(|path| {
         let run = RunId(path.file_name().unwrap_or_default().to_string_lossy().into_owned());
         let processes = processes(&path);
-        let files = processes.iter().flat_map(|path| entries(path)).map(|path| measure(&path));
-        let (bytes, written) = files.fold((0, SystemTime::UNIX_EPOCH), both);
-        let age = now.duration_since(written).unwrap_or_default();
-        Kept { under_way: under_way.contains(&run), run, processes, bytes, age }
+        let files = processes
+            .iter()
+            .flat_map(|path| entries(path))
+            .map(|path| size_and_modified_time(&path));
+        let (bytes, modified_at) = files.fold((0, SystemTime::UNIX_EPOCH), merge_measurements);
+        let age = now.duration_since(modified_at).unwrap_or_default();
+        RunOutput { is_active: active_runs.contains(&run), run, processes, bytes, age }
     });
-    for Kept { run, processes, bytes, .. } in surplus(runs.collect(), keep) {
+    for RunOutput { run, processes, bytes, .. } in select_for_removal(runs.collect(), retention) {
         let mut files = processes.iter().flat_map(|path| entries(path));
         let removed = files.try_for_each(|path| {
             if path.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) }
@@ -64,33 +69,34 @@ pub(crate) fn tidy(
 }
 
 /// The runs whose output is removed, the oldest first.
-fn surplus(mut runs: Vec<Kept>, keep: Keep) -> Vec<Kept> {
+fn select_for_removal(mut runs: Vec<RunOutput>, retention: OutputRetention) -> Vec<RunOutput> {
     runs.retain(|run| run.bytes > 0);
     runs.sort_by_key(|run| std::cmp::Reverse(run.age));
     let mut bytes: u64 = runs.iter().map(|run| run.bytes).sum();
     runs.retain(|run| {
-        let old = keep.time.is_some_and(|time| run.age > time);
-        let much = keep.bytes.is_some_and(|most| bytes > most);
-        let goes = (old || much) && !run.under_way && run.age > LATELY;
-        if goes {
+        let is_too_old = retention.time.is_some_and(|time| run.age > time);
+        let is_over_limit = retention.bytes.is_some_and(|limit| bytes > limit);
+        let should_remove = (is_too_old || is_over_limit) && !run.is_active && run.age > MIN_AGE;
+        if should_remove {
             bytes -= run.bytes;
         }
-        goes
+        should_remove
     });
     runs
 }
 
 /// The size of all files under a path, and when the newest one was written.
-fn measure(path: &Path) -> (u64, SystemTime) {
+fn size_and_modified_time(path: &Path) -> (u64, SystemTime) {
     let Ok(metadata) = fs::symlink_metadata(path) else { return (0, SystemTime::UNIX_EPOCH) };
-    let own = if metadata.is_dir() { 0 } else { metadata.len() };
-    let written = metadata.modified().unwrap_or(SystemTime::UNIX_EPOCH);
-    let within = entries(path).filter(|_| metadata.is_dir()).map(|path| measure(&path));
-    within.fold((own, written), both)
+    let size = if metadata.is_dir() { 0 } else { metadata.len() };
+    let modified_at = metadata.modified().unwrap_or(SystemTime::UNIX_EPOCH);
+    let children =
+        entries(path).filter(|_| metadata.is_dir()).map(|path| size_and_modified_time(&path));
+    children.fold((size, modified_at), merge_measurements)
 }
 
-fn both(one: (u64, SystemTime), other: (u64, SystemTime)) -> (u64, SystemTime) {
-    (one.0 + other.0, one.1.max(other.1))
+fn merge_measurements(first: (u64, SystemTime), second: (u64, SystemTime)) -> (u64, SystemTime) {
+    (first.0 + second.0, first.1.max(second.1))
 }
 
 fn entries(path: &Path) -> impl Iterator<Item = PathBuf> {
@@ -103,13 +109,13 @@ mod tests {
 
     const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-    fn run(name: &str, bytes: u64, days: u32) -> Kept {
+    fn run(name: &str, bytes: u64, days: u32) -> RunOutput {
         let (run, processes) = (RunId(name.into()), Vec::new());
-        Kept { run, processes, bytes, age: DAY * days, under_way: false }
+        RunOutput { run, processes, bytes, age: DAY * days, is_active: false }
     }
 
-    fn names(keep: Keep, runs: &[Kept]) -> Vec<String> {
-        let surplus = surplus(runs.to_vec(), keep);
+    fn names(retention: OutputRetention, runs: &[RunOutput]) -> Vec<String> {
+        let surplus = select_for_removal(runs.to_vec(), retention);
         surplus.into_iter().map(|run| run.run.0).collect()
     }
 
@@ -117,14 +123,17 @@ mod tests {
     fn old_output_is_removed_and_then_the_oldest_until_the_rest_fits() {
         let mut runs = [run("new", 50, 1), run("old", 10, 40), run("middle", 30, 5)];
         let days = |days| Some(DAY * days);
-        assert_eq!(names(Keep::default(), &runs), [""; 0], "for ever");
-        assert_eq!(names(Keep { time: days(30), bytes: None }, &runs), ["old"]);
-        assert_eq!(names(Keep { time: None, bytes: Some(85) }, &runs), ["old"]);
-        assert_eq!(names(Keep { time: days(30), bytes: Some(60) }, &runs), ["old", "middle"]);
-        runs[1].under_way = true;
-        assert_eq!(names(Keep { time: days(30), bytes: Some(60) }, &runs), ["middle"]);
-        runs[2].age = LATELY;
-        assert_eq!(names(Keep { time: days(30), bytes: Some(40) }, &runs), ["new"]);
+        assert_eq!(names(OutputRetention::default(), &runs), [""; 0], "for ever");
+        assert_eq!(names(OutputRetention { time: days(30), bytes: None }, &runs), ["old"]);
+        assert_eq!(names(OutputRetention { time: None, bytes: Some(85) }, &runs), ["old"]);
+        assert_eq!(
+            names(OutputRetention { time: days(30), bytes: Some(60) }, &runs),
+            ["old", "middle"]
+        );
+        runs[1].is_active = true;
+        assert_eq!(names(OutputRetention { time: days(30), bytes: Some(60) }, &runs), ["middle"]);
+        runs[2].age = MIN_AGE;
+        assert_eq!(names(OutputRetention { time: days(30), bytes: Some(40) }, &runs), ["new"]);
     }
 
     #[test]
@@ -138,13 +147,13 @@ mod tests {
             fs::write(path, "x").unwrap();
             fs::File::open(path).unwrap().set_modified(old).unwrap();
         }
-        let keep = Keep { time: Some(DAY), bytes: None };
+        let retention = OutputRetention { time: Some(DAY), bytes: None };
         let busy = BTreeSet::from([RunId("r2".into())]);
         let processes = |run: &Path| {
             let process = run.join("s1p1");
             process.exists().then_some(process).into_iter().collect::<Vec<_>>()
         };
-        tidy(data.path(), keep, &busy, processes);
+        prune(data.path(), retention, &busy, processes);
         assert_eq!(files.map(|path| path.exists()), [false, true, true, true]);
         assert!(data.path().join("r1/s1p1").exists());
     }

@@ -31,7 +31,7 @@ pub struct Loss {
 pub struct Spool<W> {
     sink: W,
     /// How many bytes may still be written to the file.
-    room: u64,
+    remaining: u64,
     tail: VecDeque<u8>,
     dropped: u64,
     error: Option<io::Error>,
@@ -54,27 +54,27 @@ impl Spool<File> {
 impl<W: Sink> Spool<W> {
     /// Keeps the first `limit` bytes and the last [`TAIL`].
     pub fn new(sink: W, limit: u64) -> Self {
-        Self { sink, room: limit, tail: VecDeque::new(), dropped: 0, error: None }
+        Self { sink, remaining: limit, tail: VecDeque::new(), dropped: 0, error: None }
     }
 
     /// Adds output. This never fails, and only ever waits for the disk.
     pub fn push(&mut self, bytes: &[u8]) {
-        let head = usize::try_from(self.room).unwrap_or(usize::MAX).min(bytes.len());
+        let head = usize::try_from(self.remaining).unwrap_or(usize::MAX).min(bytes.len());
         let (head, rest) = bytes.split_at(head);
         if self.error.is_none() && !head.is_empty() {
             match self.sink.write_all(head) {
-                Ok(()) => self.room -= head.len() as u64,
+                Ok(()) => self.remaining -= head.len() as u64,
                 Err(error) => {
                     self.error = Some(error);
-                    self.room = 0;
-                    self.keep(head);
+                    self.remaining = 0;
+                    self.push_tail(head);
                 }
             }
         }
-        self.keep(rest);
+        self.push_tail(rest);
     }
 
-    fn keep(&mut self, bytes: &[u8]) {
+    fn push_tail(&mut self, bytes: &[u8]) {
         let skip = bytes.len().saturating_sub(TAIL);
         self.tail.extend(&bytes[skip..]);
         let excess = self.tail.len().saturating_sub(TAIL);
@@ -88,21 +88,21 @@ impl<W: Sink> Spool<W> {
         (self.dropped > 0 || error.is_some()).then_some(Loss { bytes: self.dropped, error })
     }
 
-    /// Reads `source` to its end. A read error counts as the end. Calls `first_loss` when output is lost for
+    /// Reads `source` to its end. A read error counts as the end. Calls `on_first_loss` when output is lost for
     /// the first time.
-    pub fn drain(&mut self, mut source: impl Read, first_loss: impl FnOnce(Loss)) {
+    pub fn drain(&mut self, mut source: impl Read, on_first_loss: impl FnOnce(Loss)) {
         let mut buffer = vec![0; 64 * 1024];
-        let mut first_loss = Some(first_loss);
+        let mut on_first_loss = Some(on_first_loss);
         loop {
             match source.read(&mut buffer) {
                 Ok(0) => return,
                 Ok(length) => {
                     self.push(&buffer[..length]);
-                    if first_loss.is_some()
+                    if on_first_loss.is_some()
                         && let Some(loss) = self.loss()
-                        && let Some(tell) = first_loss.take()
+                        && let Some(callback) = on_first_loss.take()
                     {
-                        tell(loss);
+                        callback(loss);
                     }
                 }
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
@@ -179,18 +179,18 @@ mod tests {
     }
 
     /// Refuses everything after the first bytes, like a full disk.
-    struct Full {
-        room: usize,
+    struct FullDisk {
+        remaining: usize,
         kept: Vec<u8>,
     }
 
-    impl Write for Full {
+    impl Write for FullDisk {
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-            let length = bytes.len().min(self.room);
+            let length = bytes.len().min(self.remaining);
             if length == 0 {
                 return Err(io::ErrorKind::StorageFull.into());
             }
-            self.room -= length;
+            self.remaining -= length;
             self.kept.extend(&bytes[..length]);
             Ok(length)
         }
@@ -202,15 +202,15 @@ mod tests {
 
     #[test]
     fn a_full_disk_stops_writing_and_nothing_else() {
-        let mut spool = Spool::new(Full { room: 5, kept: Vec::new() }, 1 << 20);
+        let mut spool = Spool::new(FullDisk { remaining: 5, kept: Vec::new() }, 1 << 20);
         spool.push(b"abc");
         spool.push(b"defgh");
-        let mut told = Vec::new();
-        spool.drain(&vec![b'x'; 1 << 20][..], |loss| told.push(loss));
+        let mut losses = Vec::new();
+        spool.drain(&vec![b'x'; 1 << 20][..], |loss| losses.push(loss));
         assert_eq!(spool.sink.kept, b"abcde");
         let error = Some(io::Error::from(io::ErrorKind::StorageFull).to_string());
-        assert!(told.len() == 1 && told[0].error == error, "{told:?}");
-        spool.sink.room = 200;
+        assert!(losses.len() == 1 && losses[0].error == error, "{losses:?}");
+        spool.sink.remaining = 200;
         let (sink, loss) = spool.finish();
         assert!(sink.kept.starts_with(b"abcde\n[multibeam: output lost: "));
         // Everything that came after the disk was full is lost, including the end.
@@ -220,12 +220,12 @@ mod tests {
     #[test]
     fn lost_output_is_reported_at_once() {
         let mut spool = Spool::new(Vec::new(), 10);
-        let mut told = Vec::new();
-        spool.drain(&vec![b'x'; 3 * TAIL][..], |loss| told.push(loss));
-        assert_eq!(told.len(), 1, "{told:?}");
+        let mut losses = Vec::new();
+        spool.drain(&vec![b'x'; 3 * TAIL][..], |loss| losses.push(loss));
+        assert_eq!(losses.len(), 1, "{losses:?}");
         let (_, loss) = spool.finish();
         assert_eq!(loss, Some(Loss { bytes: 2 * TAIL as u64 - 10, error: None }));
-        assert!(told[0].bytes < 2 * TAIL as u64 - 10);
+        assert!(losses[0].bytes < 2 * TAIL as u64 - 10);
     }
 
     #[test]

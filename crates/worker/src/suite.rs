@@ -1,6 +1,6 @@
 //! Suite processes, and the server that they talk to.
 
-pub(crate) mod last_words;
+pub(crate) mod crash_output;
 pub mod process;
 pub(crate) mod progress;
 pub(crate) mod rpc;

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use multibeam_model::link::{
-    CoordinatorMessage, Prepare, ProcessOrder, SessionFact, StartProcess, StopHow,
+    CoordinatorMessage, Prepare, ProcessOrder, SessionFact, StartProcess, StopMode,
 };
 use multibeam_model::run::{Concurrency, ImageSource, Limits, SpecTimeout, SuiteSpec};
 use multibeam_model::{AttemptId, Epoch, GroupId, Moment, RunId, SessionId, TargetId};
 
 use super::shared::nanos;
-use super::{At, FromWire, WireError, list, shared};
+use super::{FieldPath, FromWire, WireError, list_from_wire, shared};
 use crate::coordinator::v1 as wire;
 
 impl From<CoordinatorMessage> for wire::CoordinatorMessage {
@@ -51,37 +51,37 @@ impl TryFrom<wire::CoordinatorMessage> for CoordinatorMessage {
 
     fn try_from(wire: wire::CoordinatorMessage) -> Result<Self, WireError> {
         use wire::coordinator_message::Kind;
-        let at = At::root("coordinator_message");
-        Ok(match at.required(wire.kind)? {
+        let path = FieldPath::root("coordinator_message");
+        Ok(match path.required(wire.kind)? {
             Kind::Welcome(welcome) => Self::Welcome { epoch: Epoch(welcome.epoch) },
             Kind::HeartbeatAck(beat) => Self::HeartbeatAck { sent_at: Moment(beat.sent_at_us) },
             Kind::Prepare(prepare) => {
-                let prepare = Prepare::from_wire(*prepare, at.field("prepare"))?;
+                let prepare = Prepare::from_wire(*prepare, path.field("prepare"))?;
                 Self::Prepare(Box::new(prepare))
             }
-            Kind::SendCatalog(which) => {
-                Self::SendCatalog { run: RunId(which.run), target: TargetId(which.target) }
+            Kind::SendCatalog(ids) => {
+                Self::SendCatalog { run: RunId(ids.run), target: TargetId(ids.target) }
             }
             Kind::Process(command) => {
-                let at = at.field("process");
-                let order = at.field("order");
+                let path = path.field("process");
+                let order = path.field("order");
                 Self::Process {
                     run: RunId(command.run),
-                    process: shared::process(command.process, &at)?,
+                    process: shared::required_process_id(command.process, &path)?,
                     order: ProcessOrder::from_wire(order.required(command.order)?, order)?,
                 }
             }
-            Kind::Fact(news) => {
-                let at = at.field("fact");
-                let fact = at.field("fact");
+            Kind::Fact(update) => {
+                let path = path.field("fact");
+                let fact = path.field("fact");
                 Self::Fact {
-                    run: RunId(news.run),
-                    session: SessionId(news.session),
-                    fact: SessionFact::from_wire(fact.required(news.fact)?, fact)?,
+                    run: RunId(update.run),
+                    session: SessionId(update.session),
+                    fact: SessionFact::from_wire(fact.required(update.fact)?, fact)?,
                 }
             }
-            Kind::CleanUp(which) => {
-                let (run, process) = FromWire::from_wire(which, at.field("clean_up"))?;
+            Kind::CleanUp(ids) => {
+                let (run, process) = FromWire::from_wire(ids, path.field("clean_up"))?;
                 Self::CleanUp { run, process }
             }
             Kind::Forget(run) => Self::Forget { run: RunId(run) },
@@ -105,15 +105,15 @@ impl From<Prepare> for wire::Prepare {
 }
 
 impl FromWire<wire::Prepare> for Prepare {
-    fn from_wire(wire: wire::Prepare, at: At<'_>) -> Result<Self, WireError> {
+    fn from_wire(wire: wire::Prepare, path: FieldPath<'_>) -> Result<Self, WireError> {
         Ok(Self {
             run: RunId(wire.run),
             target: TargetId(wire.target),
             target_name: wire.target_name,
-            suite: at.field("suite").required(wire.suite)?.into(),
+            suite: path.field("suite").required(wire.suite)?.into(),
             seed: wire.seed,
             certified: wire.certified,
-            limits: at.field("limits").required(wire.limits)?.into(),
+            limits: path.field("limits").required(wire.limits)?.into(),
             holder: wire.holder,
         })
     }
@@ -225,26 +225,26 @@ impl From<ProcessOrder> for wire::ProcessOrder {
 }
 
 impl FromWire<wire::ProcessOrder> for ProcessOrder {
-    fn from_wire(wire: wire::ProcessOrder, at: At<'_>) -> Result<Self, WireError> {
+    fn from_wire(wire: wire::ProcessOrder, path: FieldPath<'_>) -> Result<Self, WireError> {
         use wire::process_order::Kind;
-        Ok(match at.required(wire.kind)? {
+        Ok(match path.required(wire.kind)? {
             Kind::Start(start) => Self::Start(StartProcess {
                 target: TargetId(start.target),
                 total: start.total,
                 serial_share: start.serial_share.into_iter().map(GroupId).collect(),
-                facts: list(start.facts, &at.field("start"), "facts")?,
+                facts: list_from_wire(start.facts, &path.field("start"), "facts")?,
             }),
             Kind::HandOut(attempt) => {
-                Self::HandOut { attempt: AttemptId::from_wire(attempt, at.field("hand_out"))? }
+                Self::HandOut { attempt: AttemptId::from_wire(attempt, path.field("hand_out"))? }
             }
             Kind::TakeBack(attempt) => {
-                Self::TakeBack { attempt: AttemptId::from_wire(attempt, at.field("take_back"))? }
+                Self::TakeBack { attempt: AttemptId::from_wire(attempt, path.field("take_back"))? }
             }
             Kind::NoMoreGroups(wire::Empty {}) => Self::NoMoreGroups,
             Kind::SerialPhase(phase) => Self::SerialPhase {
-                attempts: list(phase.attempts, &at.field("serial_phase"), "attempts")?,
+                attempts: list_from_wire(phase.attempts, &path.field("serial_phase"), "attempts")?,
             },
-            Kind::Stop(how) => Self::Stop(StopHow::from_wire(how, at.field("stop"))?),
+            Kind::Stop(how) => Self::Stop(StopMode::from_wire(how, path.field("stop"))?),
         })
     }
 }

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use multibeam_model::inventory::{ListedAttempt, ListedProcess};
-use multibeam_model::link::StopHow;
+use multibeam_model::link::StopMode;
 use multibeam_model::{AttemptId, RunId};
 
-use super::{At, FromWire, WireError, list, shared};
+use super::{FieldPath, FromWire, WireError, list_from_wire, shared};
 use crate::coordinator::v1 as wire;
 
 impl From<(RunId, ListedProcess)> for wire::StandingProcess {
@@ -29,21 +29,23 @@ impl From<(RunId, ListedProcess)> for wire::StandingProcess {
 }
 
 impl FromWire<wire::StandingProcess> for (RunId, ListedProcess) {
-    fn from_wire(wire: wire::StandingProcess, at: At<'_>) -> Result<Self, WireError> {
-        let queued = wire.queued.map(|queued| AttemptId::from_wire(queued, at.field("queued")));
+    fn from_wire(wire: wire::StandingProcess, path: FieldPath<'_>) -> Result<Self, WireError> {
+        let queued = wire.queued.map(|queued| AttemptId::from_wire(queued, path.field("queued")));
         let stopped = wire.stop != i32::from(wire::StopHow::Unspecified);
         let process = ListedProcess {
-            process: shared::process(wire.process, &at)?,
+            process: shared::required_process_id(wire.process, &path)?,
             asked: wire.asked,
             wants: wire.wants,
             queued: queued.transpose()?,
-            running: list(wire.running, &at, "running")?,
-            serial: list(wire.serial, &at, "serial")?,
+            running: list_from_wire(wire.running, &path, "running")?,
+            serial: list_from_wire(wire.serial, &path, "serial")?,
             released: wire.released,
             others_ended: wire.alone_told,
-            stop: stopped.then(|| StopHow::from_wire(wire.stop, at.field("stop"))).transpose()?,
+            stop: stopped
+                .then(|| StopMode::from_wire(wire.stop, path.field("stop")))
+                .transpose()?,
             skips: wire.spoiled,
-            news: list(wire.told, &at, "told")?,
+            news: list_from_wire(wire.told, &path, "told")?,
         };
         Ok((RunId(wire.run), process))
     }
@@ -60,9 +62,9 @@ impl From<ListedAttempt> for wire::RunningAttempt {
 }
 
 impl FromWire<wire::RunningAttempt> for ListedAttempt {
-    fn from_wire(wire: wire::RunningAttempt, at: At<'_>) -> Result<Self, WireError> {
+    fn from_wire(wire: wire::RunningAttempt, path: FieldPath<'_>) -> Result<Self, WireError> {
         Ok(Self {
-            attempt: shared::attempt(wire.attempt, &at)?,
+            attempt: shared::required_attempt_id(wire.attempt, &path)?,
             elapsed: Duration::from_nanos(wire.elapsed_ns),
             quiet: Duration::from_nanos(wire.quiet_ns),
         })

@@ -9,7 +9,7 @@ use crate::coordinator::v1 as wire;
 impl From<Load> for wire::Load {
     fn from(load: Load) -> Self {
         let millis = |time: Duration| u32::try_from(time.as_millis()).unwrap_or(u32::MAX);
-        let room = |Capacity { nodes, millicores, memory, pods }| wire::Room {
+        let convert_capacity = |Capacity { nodes, millicores, memory, pods }| wire::Room {
             nodes,
             millicores,
             memory,
@@ -17,7 +17,7 @@ impl From<Load> for wire::Load {
         };
         Self {
             processes: load.processes,
-            room: load.room.map(room),
+            room: load.room.map(convert_capacity),
             api_delay_ms: millis(load.api_delay),
             pod_wait_ms: millis(load.pod_wait),
             host_slowdown: load.host_slowdown,
@@ -27,7 +27,7 @@ impl From<Load> for wire::Load {
 
 impl From<wire::Load> for Load {
     fn from(load: wire::Load) -> Self {
-        let room = |wire::Room { nodes, millicores, memory, pods }| Capacity {
+        let convert_capacity = |wire::Room { nodes, millicores, memory, pods }| Capacity {
             nodes,
             millicores,
             memory,
@@ -35,7 +35,7 @@ impl From<wire::Load> for Load {
         };
         Self {
             processes: load.processes.clamp(1, MAX_PROCESSES),
-            room: load.room.map(room),
+            room: load.room.map(convert_capacity),
             api_delay: Duration::from_millis(load.api_delay_ms.into()),
             pod_wait: Duration::from_millis(load.pod_wait_ms.into()),
             host_slowdown: load.host_slowdown,

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use multibeam_model::link::{SessionFact, StopHow};
+use multibeam_model::link::{SessionFact, StopMode};
 use multibeam_model::outcome::{LossCause, ProcessEnd, SpecState, Verdict};
 use multibeam_model::{AttemptId, GroupId, ProcessId, ProcessNumber, RunId, SessionId, TargetId};
 
-use super::{At, FromWire, WireError};
+use super::{FieldPath, FromWire, WireError};
 use crate::aggregator::v1 as ledger;
 use crate::coordinator::v1 as wire;
 
@@ -22,7 +22,7 @@ impl From<ProcessId> for wire::ProcessId {
 }
 
 impl FromWire<wire::ProcessId> for ProcessId {
-    fn from_wire(wire: wire::ProcessId, _: At<'_>) -> Result<Self, WireError> {
+    fn from_wire(wire: wire::ProcessId, _: FieldPath<'_>) -> Result<Self, WireError> {
         Ok(Self {
             session: SessionId(wire.session),
             number: ProcessNumber(wire.number),
@@ -38,7 +38,7 @@ impl From<AttemptId> for wire::AttemptId {
 }
 
 impl FromWire<wire::AttemptId> for AttemptId {
-    fn from_wire(wire: wire::AttemptId, _: At<'_>) -> Result<Self, WireError> {
+    fn from_wire(wire: wire::AttemptId, _: FieldPath<'_>) -> Result<Self, WireError> {
         Ok(Self { target: TargetId(wire.target), group: GroupId(wire.group), number: wire.number })
     }
 }
@@ -50,26 +50,32 @@ impl From<(RunId, ProcessId)> for wire::RunProcess {
 }
 
 impl FromWire<wire::RunProcess> for (RunId, ProcessId) {
-    fn from_wire(wire: wire::RunProcess, at: At<'_>) -> Result<Self, WireError> {
-        Ok((RunId(wire.run), process(wire.process, &at)?))
+    fn from_wire(wire: wire::RunProcess, path: FieldPath<'_>) -> Result<Self, WireError> {
+        Ok((RunId(wire.run), required_process_id(wire.process, &path)?))
     }
 }
 
 /// The required field `process`.
-pub(super) fn process(wire: Option<wire::ProcessId>, at: &At<'_>) -> Result<ProcessId, WireError> {
-    let at = at.field("process");
-    ProcessId::from_wire(at.required(wire)?, at)
+pub(super) fn required_process_id(
+    wire: Option<wire::ProcessId>,
+    path: &FieldPath<'_>,
+) -> Result<ProcessId, WireError> {
+    let path = path.field("process");
+    ProcessId::from_wire(path.required(wire)?, path)
 }
 
 /// The required field `attempt`.
-pub(super) fn attempt(wire: Option<wire::AttemptId>, at: &At<'_>) -> Result<AttemptId, WireError> {
-    let at = at.field("attempt");
-    AttemptId::from_wire(at.required(wire)?, at)
+pub(super) fn required_attempt_id(
+    wire: Option<wire::AttemptId>,
+    path: &FieldPath<'_>,
+) -> Result<AttemptId, WireError> {
+    let path = path.field("attempt");
+    AttemptId::from_wire(path.required(wire)?, path)
 }
 
 /// The required enum field `state`.
-pub(super) fn state(wire: i32, at: &At<'_>) -> Result<SpecState, WireError> {
-    SpecState::from_wire(wire, at.field("state"))
+pub(super) fn required_spec_state(wire: i32, path: &FieldPath<'_>) -> Result<SpecState, WireError> {
+    SpecState::from_wire(wire, path.field("state"))
 }
 
 impl From<SpecState> for wire::SpecState {
@@ -88,9 +94,9 @@ impl From<SpecState> for wire::SpecState {
 }
 
 impl FromWire<i32> for SpecState {
-    fn from_wire(wire: i32, at: At<'_>) -> Result<Self, WireError> {
+    fn from_wire(wire: i32, path: FieldPath<'_>) -> Result<Self, WireError> {
         match wire::SpecState::try_from(wire) {
-            Ok(wire::SpecState::Unspecified) => Err(at.missing()),
+            Ok(wire::SpecState::Unspecified) => Err(path.missing_error()),
             Ok(wire::SpecState::Passed) => Ok(Self::Passed),
             Ok(wire::SpecState::Skipped) => Ok(Self::Skipped),
             Ok(wire::SpecState::Pending) => Ok(Self::Pending),
@@ -99,31 +105,31 @@ impl FromWire<i32> for SpecState {
             Ok(wire::SpecState::Interrupted) => Ok(Self::Interrupted),
             Ok(wire::SpecState::Aborted) => Ok(Self::Aborted),
             Ok(wire::SpecState::TimedOut) => Ok(Self::TimedOut),
-            Err(_) => Err(at.unknown(wire)),
+            Err(_) => Err(path.unknown_value_error(wire)),
         }
     }
 }
 
-impl From<StopHow> for wire::StopHow {
-    fn from(how: StopHow) -> Self {
+impl From<StopMode> for wire::StopHow {
+    fn from(how: StopMode) -> Self {
         match how {
-            StopHow::Recall => Self::Recall,
-            StopHow::Interrupt => Self::Interrupt,
-            StopHow::Hung => Self::Hung,
-            StopHow::Kill => Self::Kill,
+            StopMode::Recall => Self::Recall,
+            StopMode::Interrupt => Self::Interrupt,
+            StopMode::Hung => Self::Hung,
+            StopMode::Kill => Self::Kill,
         }
     }
 }
 
-impl FromWire<i32> for StopHow {
-    fn from_wire(wire: i32, at: At<'_>) -> Result<Self, WireError> {
+impl FromWire<i32> for StopMode {
+    fn from_wire(wire: i32, path: FieldPath<'_>) -> Result<Self, WireError> {
         match wire::StopHow::try_from(wire) {
-            Ok(wire::StopHow::Unspecified) => Err(at.missing()),
+            Ok(wire::StopHow::Unspecified) => Err(path.missing_error()),
             Ok(wire::StopHow::Recall) => Ok(Self::Recall),
             Ok(wire::StopHow::Interrupt) => Ok(Self::Interrupt),
             Ok(wire::StopHow::Hung) => Ok(Self::Hung),
             Ok(wire::StopHow::Kill) => Ok(Self::Kill),
-            Err(_) => Err(at.unknown(wire)),
+            Err(_) => Err(path.unknown_value_error(wire)),
         }
     }
 }
@@ -144,7 +150,7 @@ impl TryFrom<ledger::Verdict> for Verdict {
 
     fn try_from(wire: ledger::Verdict) -> Result<Self, WireError> {
         match wire {
-            ledger::Verdict::Unspecified => Err(At::root("verdict").missing()),
+            ledger::Verdict::Unspecified => Err(FieldPath::root("verdict").missing_error()),
             ledger::Verdict::Passed => Ok(Self::Passed),
             ledger::Verdict::Failed => Ok(Self::Failed),
             ledger::Verdict::Incomplete => Ok(Self::Incomplete),
@@ -167,9 +173,9 @@ impl From<ProcessEnd> for wire::ProcessEnd {
 }
 
 impl FromWire<wire::ProcessEnd> for ProcessEnd {
-    fn from_wire(wire: wire::ProcessEnd, at: At<'_>) -> Result<Self, WireError> {
+    fn from_wire(wire: wire::ProcessEnd, path: FieldPath<'_>) -> Result<Self, WireError> {
         use wire::process_end::Kind;
-        Ok(match at.required(wire.kind)? {
+        Ok(match path.required(wire.kind)? {
             Kind::Exit(status) => Self::Exit(status),
             Kind::Signal(signal) => Self::Signal(signal),
             Kind::LeaseExpired(wire::Empty {}) => Self::LeaseExpired,
@@ -195,12 +201,12 @@ impl From<LossCause> for wire::LossCause {
 }
 
 impl FromWire<wire::LossCause> for LossCause {
-    fn from_wire(wire: wire::LossCause, at: At<'_>) -> Result<Self, WireError> {
+    fn from_wire(wire: wire::LossCause, path: FieldPath<'_>) -> Result<Self, WireError> {
         use wire::loss_cause::Kind;
-        Ok(match at.required(wire.kind)? {
+        Ok(match path.required(wire.kind)? {
             Kind::ProcessDied(died) => {
-                let at = at.field("process_died");
-                let end = at.field("end");
+                let path = path.field("process_died");
+                let end = path.field("end");
                 Self::ProcessDied {
                     end: ProcessEnd::from_wire(end.required(died.end)?, end)?,
                     last_output: died.last_output,
@@ -231,14 +237,14 @@ impl From<SessionFact> for wire::SessionFact {
 }
 
 impl FromWire<wire::SessionFact> for SessionFact {
-    fn from_wire(wire: wire::SessionFact, at: At<'_>) -> Result<Self, WireError> {
+    fn from_wire(wire: wire::SessionFact, path: FieldPath<'_>) -> Result<Self, WireError> {
         use wire::session_fact::Kind;
-        Ok(match at.required(wire.kind)? {
+        Ok(match path.required(wire.kind)? {
             Kind::ReportBeforeSuite(state) => Self::ReportBeforeSuite {
-                state: SpecState::from_wire(state, at.field("report_before_suite"))?,
+                state: SpecState::from_wire(state, path.field("report_before_suite"))?,
             },
             Kind::BeforeSuite(before) => Self::BeforeSuite {
-                state: state(before.state, &at.field("before_suite"))?,
+                state: required_spec_state(before.state, &path.field("before_suite"))?,
                 data: before.data.map(Into::into),
             },
         })

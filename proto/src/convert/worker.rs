@@ -2,12 +2,13 @@
 
 use multibeam_model::incident::OutputCut;
 use multibeam_model::link::{
-    ClusterIdentity, Hello, PrepareError, Prepared, ProcessNews, SessionFact, WorkerMessage,
+    ClusterIdentity, DiscoverySummary, Hello, PrepareError, ProcessEvent, SessionFact,
+    WorkerMessage,
 };
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::{AttemptId, Epoch, LossCause, Moment, RunId, SpecIndex, TargetId, WorkerId};
 
-use super::{At, FromWire, WireError, list, shared};
+use super::{FieldPath, FromWire, WireError, list_from_wire, shared};
 use crate::coordinator::v1 as wire;
 
 impl From<WorkerMessage> for wire::WorkerMessage {
@@ -28,11 +29,13 @@ impl From<WorkerMessage> for wire::WorkerMessage {
                     }),
                 })
             }
-            WorkerMessage::Process { run, process, news } => Kind::Process(wire::ProcessReport {
-                run: run.0,
-                process: Some(process.into()),
-                news: Some(news.into()),
-            }),
+            WorkerMessage::Process { run, process, news: update } => {
+                Kind::Process(wire::ProcessReport {
+                    run: run.0,
+                    process: Some(process.into()),
+                    news: Some(update.into()),
+                })
+            }
             WorkerMessage::ClusterReady { ready, detail } => {
                 Kind::ClusterReady(wire::ClusterReady { ready, detail })
             }
@@ -58,30 +61,30 @@ impl TryFrom<wire::WorkerMessage> for WorkerMessage {
 
     fn try_from(wire: wire::WorkerMessage) -> Result<Self, WireError> {
         use wire::worker_message::Kind;
-        let at = At::root("worker_message");
-        Ok(match at.required(wire.kind)? {
-            Kind::Hello(hello) => Self::Hello(Hello::from_wire(hello, at.field("hello"))?),
+        let path = FieldPath::root("worker_message");
+        Ok(match path.required(wire.kind)? {
+            Kind::Hello(hello) => Self::Hello(Hello::from_wire(hello, path.field("hello"))?),
             Kind::Heartbeat(wire::Heartbeat { sent_at_us, leaves }) => {
                 Self::Heartbeat { sent_at: Moment(sent_at_us), leaves }
             }
             Kind::Prepared(prepared) => {
-                let at = at.field("prepared");
+                let path = path.field("prepared");
                 Self::Prepared {
                     run: RunId(prepared.run),
                     target: TargetId(prepared.target),
-                    result: match at.field("result").required(prepared.result)? {
+                    result: match path.field("result").required(prepared.result)? {
                         wire::prepared_target::Result::Ok(ok) => Ok(ok.into()),
                         wire::prepared_target::Result::Error(error) => Err(error.into()),
                     },
                 }
             }
             Kind::Process(report) => {
-                let at = at.field("process");
-                let news = at.field("news");
+                let path = path.field("process");
+                let update_path = path.field("news");
                 Self::Process {
                     run: RunId(report.run),
-                    process: shared::process(report.process, &at)?,
-                    news: ProcessNews::from_wire(news.required(report.news)?, news)?,
+                    process: shared::required_process_id(report.process, &path)?,
+                    news: ProcessEvent::from_wire(update_path.required(report.news)?, update_path)?,
                 }
             }
             Kind::ClusterReady(wire::ClusterReady { ready, detail }) => {
@@ -89,11 +92,11 @@ impl TryFrom<wire::WorkerMessage> for WorkerMessage {
             }
             Kind::CleanedUp(cleaned) => Self::CleanedUp {
                 run: RunId(cleaned.run),
-                process: shared::process(cleaned.process, &at.field("cleaned_up"))?,
+                process: shared::required_process_id(cleaned.process, &path.field("cleaned_up"))?,
                 removed: cleaned.removed,
             },
             Kind::Standing(wire::Standing { epoch, processes }) => {
-                let processes = list(processes, &at.field("standing"), "processes")?;
+                let processes = list_from_wire(processes, &path.field("standing"), "processes")?;
                 Self::Inventory { epoch: Epoch(epoch), processes }
             }
         })
@@ -115,7 +118,7 @@ impl From<Hello> for wire::Hello {
 }
 
 impl FromWire<wire::Hello> for Hello {
-    fn from_wire(wire: wire::Hello, at: At<'_>) -> Result<Self, WireError> {
+    fn from_wire(wire: wire::Hello, path: FieldPath<'_>) -> Result<Self, WireError> {
         Ok(Self {
             worker: WorkerId(wire.worker),
             cluster: wire.cluster,
@@ -123,13 +126,13 @@ impl FromWire<wire::Hello> for Hello {
             epoch: Epoch(wire.epoch),
             host: wire.host,
             format: wire.format,
-            processes: list(wire.processes, &at, "processes")?,
+            processes: list_from_wire(wire.processes, &path, "processes")?,
         })
     }
 }
 
-impl From<Prepared> for wire::Prepared {
-    fn from(prepared: Prepared) -> Self {
+impl From<DiscoverySummary> for wire::Prepared {
+    fn from(prepared: DiscoverySummary) -> Self {
         Self {
             suite_digest: prepared.suite_digest,
             catalog_digest: prepared.catalog_digest,
@@ -141,7 +144,7 @@ impl From<Prepared> for wire::Prepared {
     }
 }
 
-impl From<wire::Prepared> for Prepared {
+impl From<wire::Prepared> for DiscoverySummary {
     fn from(wire: wire::Prepared) -> Self {
         Self {
             suite_digest: wire.suite_digest,
@@ -166,15 +169,15 @@ impl From<wire::PrepareError> for PrepareError {
     }
 }
 
-impl From<ProcessNews> for wire::ProcessNews {
-    fn from(news: ProcessNews) -> Self {
+impl From<ProcessEvent> for wire::ProcessNews {
+    fn from(update: ProcessEvent) -> Self {
         use wire::process_news::Kind;
-        let kind = match news {
-            ProcessNews::Up => Kind::Up(wire::Empty {}),
-            ProcessNews::Fact(fact) => Kind::Fact(fact.into()),
-            ProcessNews::WantsGroup => Kind::WantsGroup(wire::Empty {}),
-            ProcessNews::Started { attempt } => Kind::Started(attempt.into()),
-            ProcessNews::SpecDone { attempt, spec, state, run_time_us, message } => {
+        let kind = match update {
+            ProcessEvent::Up => Kind::Up(wire::Empty {}),
+            ProcessEvent::Fact(fact) => Kind::Fact(fact.into()),
+            ProcessEvent::WantsGroup => Kind::WantsGroup(wire::Empty {}),
+            ProcessEvent::Started { attempt } => Kind::Started(attempt.into()),
+            ProcessEvent::SpecDone { attempt, spec, state, run_time_us, message } => {
                 Kind::SpecDone(wire::SpecDone {
                     attempt: Some(attempt.into()),
                     spec: spec.0,
@@ -183,27 +186,27 @@ impl From<ProcessNews> for wire::ProcessNews {
                     message,
                 })
             }
-            ProcessNews::SuiteNodeDone { node, state, message } => {
+            ProcessEvent::SuiteNodeDone { node, state, message } => {
                 Kind::SuiteNodeDone(wire::SuiteNodeDone {
                     node,
                     state: wire::SpecState::from(state).into(),
                     message,
                 })
             }
-            ProcessNews::Sealed { attempt, failed } => {
+            ProcessEvent::Sealed { attempt, failed } => {
                 Kind::Sealed(wire::Sealed { attempt: Some(attempt.into()), failed })
             }
-            ProcessNews::Lost { attempt, cause } => {
+            ProcessEvent::Lost { attempt, cause } => {
                 Kind::Lost(wire::Lost { attempt: Some(attempt.into()), cause: Some(cause.into()) })
             }
-            ProcessNews::NotRun { attempt } => Kind::NotRun(attempt.into()),
-            ProcessNews::GivenBack { attempt } => Kind::GivenBack(attempt.into()),
-            ProcessNews::Mismatch { message } => Kind::Mismatch(message),
-            ProcessNews::Aborted => Kind::Aborted(wire::Empty {}),
-            ProcessNews::OutputCut(OutputCut { bytes, error }) => {
+            ProcessEvent::NotRun { attempt } => Kind::NotRun(attempt.into()),
+            ProcessEvent::GivenBack { attempt } => Kind::GivenBack(attempt.into()),
+            ProcessEvent::Mismatch { message } => Kind::Mismatch(message),
+            ProcessEvent::Aborted => Kind::Aborted(wire::Empty {}),
+            ProcessEvent::OutputCut(OutputCut { bytes, error }) => {
                 Kind::OutputCut(wire::OutputCut { bytes, error })
             }
-            ProcessNews::Ended { end, complete, last_output } => {
+            ProcessEvent::Ended { end, complete, last_output } => {
                 Kind::Ended(wire::Ended { end: Some(end.into()), complete, last_output })
             }
         };
@@ -211,57 +214,57 @@ impl From<ProcessNews> for wire::ProcessNews {
     }
 }
 
-impl FromWire<wire::ProcessNews> for ProcessNews {
-    fn from_wire(wire: wire::ProcessNews, at: At<'_>) -> Result<Self, WireError> {
+impl FromWire<wire::ProcessNews> for ProcessEvent {
+    fn from_wire(wire: wire::ProcessNews, path: FieldPath<'_>) -> Result<Self, WireError> {
         use wire::process_news::Kind;
-        Ok(match at.required(wire.kind)? {
+        Ok(match path.required(wire.kind)? {
             Kind::Up(wire::Empty {}) => Self::Up,
-            Kind::Fact(fact) => Self::Fact(SessionFact::from_wire(fact, at.field("fact"))?),
+            Kind::Fact(fact) => Self::Fact(SessionFact::from_wire(fact, path.field("fact"))?),
             Kind::WantsGroup(wire::Empty {}) => Self::WantsGroup,
             Kind::Started(attempt) => {
-                Self::Started { attempt: AttemptId::from_wire(attempt, at.field("started"))? }
+                Self::Started { attempt: AttemptId::from_wire(attempt, path.field("started"))? }
             }
             Kind::SpecDone(done) => {
-                let at = at.field("spec_done");
+                let path = path.field("spec_done");
                 Self::SpecDone {
-                    attempt: shared::attempt(done.attempt, &at)?,
+                    attempt: shared::required_attempt_id(done.attempt, &path)?,
                     spec: SpecIndex(done.spec),
-                    state: shared::state(done.state, &at)?,
+                    state: shared::required_spec_state(done.state, &path)?,
                     run_time_us: done.run_time_us,
                     message: done.message,
                 }
             }
             Kind::SuiteNodeDone(done) => Self::SuiteNodeDone {
                 node: done.node,
-                state: shared::state(done.state, &at.field("suite_node_done"))?,
+                state: shared::required_spec_state(done.state, &path.field("suite_node_done"))?,
                 message: done.message,
             },
             Kind::Sealed(sealed) => Self::Sealed {
-                attempt: shared::attempt(sealed.attempt, &at.field("sealed"))?,
+                attempt: shared::required_attempt_id(sealed.attempt, &path.field("sealed"))?,
                 failed: sealed.failed,
             },
             Kind::Lost(lost) => {
-                let at = at.field("lost");
-                let cause = at.field("cause");
+                let path = path.field("lost");
+                let cause = path.field("cause");
                 Self::Lost {
-                    attempt: shared::attempt(lost.attempt, &at)?,
+                    attempt: shared::required_attempt_id(lost.attempt, &path)?,
                     cause: LossCause::from_wire(cause.required(lost.cause)?, cause)?,
                 }
             }
             Kind::NotRun(attempt) => {
-                Self::NotRun { attempt: AttemptId::from_wire(attempt, at.field("not_run"))? }
+                Self::NotRun { attempt: AttemptId::from_wire(attempt, path.field("not_run"))? }
             }
-            Kind::GivenBack(attempt) => {
-                Self::GivenBack { attempt: AttemptId::from_wire(attempt, at.field("given_back"))? }
-            }
+            Kind::GivenBack(attempt) => Self::GivenBack {
+                attempt: AttemptId::from_wire(attempt, path.field("given_back"))?,
+            },
             Kind::Mismatch(message) => Self::Mismatch { message },
             Kind::Aborted(wire::Empty {}) => Self::Aborted,
             Kind::OutputCut(wire::OutputCut { bytes, error }) => {
                 Self::OutputCut(OutputCut { bytes, error })
             }
             Kind::Ended(ended) => {
-                let at = at.field("ended");
-                let end = at.field("end");
+                let path = path.field("ended");
+                let end = path.field("end");
                 Self::Ended {
                     end: ProcessEnd::from_wire(end.required(ended.end)?, end)?,
                     complete: ended.complete,

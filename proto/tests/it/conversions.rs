@@ -95,7 +95,7 @@ fn news(kind: wire::process_news::Kind) -> Option<wire::worker_message::Kind> {
 }
 
 #[test]
-fn what_is_missing_is_named_with_its_path() {
+fn a_missing_field_is_reported_with_its_path() {
     assert_eq!(from_worker(None), "worker_message");
     assert_eq!(
         from_worker(news(wire::process_news::Kind::Sealed(wire::Sealed::default()))),

@@ -5,8 +5,8 @@ use std::time::Duration;
 use multibeam_model::incident::OutputCut;
 use multibeam_model::inventory::{ListedAttempt, ListedProcess};
 use multibeam_model::link::{
-    ClusterIdentity, CoordinatorMessage, Hello, Prepare, PrepareError, Prepared, ProcessNews,
-    ProcessOrder, SessionFact, StartProcess, StopHow, WorkerMessage,
+    ClusterIdentity, CoordinatorMessage, DiscoverySummary, Hello, Prepare, PrepareError,
+    ProcessEvent, ProcessOrder, SessionFact, StartProcess, StopMode, WorkerMessage,
 };
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::run::{ImageSource, Limits, SpecTimeout, SuiteSpec};
@@ -110,12 +110,12 @@ fn hello() -> impl Strategy<Value = Hello> {
     )
 }
 
-fn prepared() -> impl Strategy<Value = Result<Prepared, PrepareError>> {
+fn prepared() -> impl Strategy<Value = Result<DiscoverySummary, PrepareError>> {
     let identity =
         (text(), text()).prop_map(|(uid, git_version)| ClusterIdentity { uid, git_version });
     prop_oneof![
         (text(), text(), option::of(identity)).prop_map(
-            |(suite_digest, catalog_digest, cluster)| Ok(Prepared {
+            |(suite_digest, catalog_digest, cluster)| Ok(DiscoverySummary {
                 suite_digest,
                 catalog_digest,
                 cluster,
@@ -125,14 +125,14 @@ fn prepared() -> impl Strategy<Value = Result<Prepared, PrepareError>> {
     ]
 }
 
-fn news() -> impl Strategy<Value = ProcessNews> {
+fn news() -> impl Strategy<Value = ProcessEvent> {
     prop_oneof![
-        Just(ProcessNews::Up),
-        fact().prop_map(ProcessNews::Fact),
-        Just(ProcessNews::WantsGroup),
-        attempt().prop_map(|attempt| ProcessNews::Started { attempt }),
+        Just(ProcessEvent::Up),
+        fact().prop_map(ProcessEvent::Fact),
+        Just(ProcessEvent::WantsGroup),
+        attempt().prop_map(|attempt| ProcessEvent::Started { attempt }),
         (attempt(), any::<u32>(), state(), any::<u64>(), text()).prop_map(
-            |(attempt, spec, state, run_time_us, message)| ProcessNews::SpecDone {
+            |(attempt, spec, state, run_time_us, message)| ProcessEvent::SpecDone {
                 attempt,
                 spec: SpecIndex(spec),
                 state,
@@ -140,32 +140,32 @@ fn news() -> impl Strategy<Value = ProcessNews> {
                 message,
             }
         ),
-        (text(), state(), text()).prop_map(|(node, state, message)| ProcessNews::SuiteNodeDone {
+        (text(), state(), text()).prop_map(|(node, state, message)| ProcessEvent::SuiteNodeDone {
             node,
             state,
             message,
         }),
         (attempt(), any::<bool>())
-            .prop_map(|(attempt, failed)| ProcessNews::Sealed { attempt, failed }),
-        (attempt(), loss()).prop_map(|(attempt, cause)| ProcessNews::Lost { attempt, cause }),
-        attempt().prop_map(|attempt| ProcessNews::NotRun { attempt }),
-        attempt().prop_map(|attempt| ProcessNews::GivenBack { attempt }),
-        text().prop_map(|message| ProcessNews::Mismatch { message }),
-        Just(ProcessNews::Aborted),
+            .prop_map(|(attempt, failed)| ProcessEvent::Sealed { attempt, failed }),
+        (attempt(), loss()).prop_map(|(attempt, cause)| ProcessEvent::Lost { attempt, cause }),
+        attempt().prop_map(|attempt| ProcessEvent::NotRun { attempt }),
+        attempt().prop_map(|attempt| ProcessEvent::GivenBack { attempt }),
+        text().prop_map(|message| ProcessEvent::Mismatch { message }),
+        Just(ProcessEvent::Aborted),
         (any::<u64>(), text())
-            .prop_map(|(bytes, error)| ProcessNews::OutputCut(OutputCut { bytes, error })),
+            .prop_map(|(bytes, error)| ProcessEvent::OutputCut(OutputCut { bytes, error })),
         (end(), any::<bool>(), text()).prop_map(|(end, complete, last_output)| {
-            ProcessNews::Ended { end, complete, last_output }
+            ProcessEvent::Ended { end, complete, last_output }
         }),
     ]
 }
 
-fn stop() -> impl Strategy<Value = StopHow> {
+fn stop() -> impl Strategy<Value = StopMode> {
     prop_oneof![
-        Just(StopHow::Recall),
-        Just(StopHow::Interrupt),
-        Just(StopHow::Hung),
-        Just(StopHow::Kill)
+        Just(StopMode::Recall),
+        Just(StopMode::Interrupt),
+        Just(StopMode::Hung),
+        Just(StopMode::Kill)
     ]
 }
 

@@ -62,9 +62,9 @@ impl Junit {
     /// The case whose name contains this text. Panics unless there is exactly one.
     #[must_use]
     pub fn case(&self, text: &str) -> &Case {
-        let found: Vec<_> = self.cases.iter().filter(|case| case.name.contains(text)).collect();
-        assert_eq!(found.len(), 1, "cases with {text:?}: {:?}", found);
-        found[0]
+        let matching: Vec<_> = self.cases.iter().filter(|case| case.name.contains(text)).collect();
+        assert_eq!(matching.len(), 1, "cases with {text:?}: {:?}", matching);
+        matching[0]
     }
 }
 

@@ -77,13 +77,13 @@ pub fn assert_same<T: Ord + Debug>(what: &str, want: Vec<T>, got: Vec<T>) {
 }
 
 #[derive(Deserialize)]
-struct Expected {
+struct ExpectedOutcome {
     #[serde(flatten)]
     outcome: Outcome,
     text_before_2_25_1: Option<String>,
 }
 
-fn expected() -> Vec<Expected> {
+fn expected() -> Vec<ExpectedOutcome> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../suites/zoo/expected.json");
     serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap()
 }

@@ -46,7 +46,7 @@ pub struct Program {
 
 /// A program that has ended.
 #[derive(Debug)]
-pub struct Ended {
+pub struct ProgramOutput {
     what: String,
     /// How it ended.
     pub status: ExitStatus,
@@ -152,7 +152,7 @@ impl Program {
 
     /// Waits for its end.
     #[must_use]
-    pub fn wait(mut self) -> Ended {
+    pub fn wait(mut self) -> ProgramOutput {
         let begun = Instant::now();
         let status = loop {
             if let Some(status) = self.child.try_wait().unwrap() {
@@ -164,7 +164,7 @@ impl Program {
             }
             std::thread::sleep(std::time::Duration::from_millis(10));
         };
-        Ended {
+        ProgramOutput {
             what: self.what.clone(),
             status,
             stdout: self.stdout.all(),
@@ -191,7 +191,7 @@ fn tail(text: &str) -> String {
     rest.iter().map(|line| format!("  {line}\n")).collect()
 }
 
-impl Ended {
+impl ProgramOutput {
     /// Its exit status, or 128 plus the signal's number if a signal ended it.
     #[must_use]
     pub fn code(&self) -> i32 {

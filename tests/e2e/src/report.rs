@@ -86,9 +86,9 @@ impl Report {
     /// The spec whose full text contains this text. Panics unless there is exactly one.
     #[must_use]
     pub fn spec(&self, text: &str) -> &SpecLine {
-        let found: Vec<_> = self.specs().filter(|spec| spec.text().contains(text)).collect();
-        assert_eq!(found.len(), 1, "specs with {text:?}: {:?}", found);
-        found[0]
+        let matching: Vec<_> = self.specs().filter(|spec| spec.text().contains(text)).collect();
+        assert_eq!(matching.len(), 1, "specs with {text:?}: {:?}", matching);
+        matching[0]
     }
 }
 

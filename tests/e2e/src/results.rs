@@ -52,8 +52,8 @@ impl Results {
     pub fn target(&self, name: &str) -> Value {
         let summary = self.summary();
         let targets = summary["targets"].as_array().unwrap();
-        let found = targets.iter().find(|target| target["name"] == name);
-        found.unwrap_or_else(|| panic!("no target {name} in {summary:#}")).clone()
+        let matching = targets.iter().find(|target| target["name"] == name);
+        matching.unwrap_or_else(|| panic!("no target {name} in {summary:#}")).clone()
     }
 
     /// The directory of a target's files.

@@ -7,7 +7,7 @@ use std::sync::Mutex;
 
 use tempfile::TempDir;
 
-use crate::program::{Ended, Program};
+use crate::program::{Program, ProgramOutput};
 use crate::results::Results;
 use crate::runfile::RunFile;
 use crate::trace::{self, Line};
@@ -92,7 +92,7 @@ impl Scratch {
     }
 
     /// Runs the program to its end.
-    pub fn run<A: AsRef<OsStr>>(&self, args: impl IntoIterator<Item = A>) -> Ended {
+    pub fn run<A: AsRef<OsStr>>(&self, args: impl IntoIterator<Item = A>) -> ProgramOutput {
         self.start(args).wait()
     }
 
@@ -112,7 +112,7 @@ impl Scratch {
     }
 
     /// Runs a run file to its end, and returns the results.
-    pub fn run_to_end(&self, file: RunFile) -> (Ended, Results) {
+    pub fn run_to_end(&self, file: RunFile) -> (ProgramOutput, Results) {
         let path = self.run_file("run.yaml", file);
         let ended = self.run([OsStr::new("run"), "--plain".as_ref(), "-f".as_ref(), path.as_ref()]);
         let results = self.results();

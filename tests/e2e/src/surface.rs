@@ -199,8 +199,8 @@ fn change(name: &str, was: &Fact, is: &Fact) -> String {
 
 fn fact(line: &str) -> (String, Fact) {
     let padded = format!("{line} ");
-    let found = RULES.iter().filter_map(|(rule, sign)| Some((padded.find(sign)?, *rule, sign)));
-    let (at, rule, sign) = found.min_by_key(|(at, ..)| *at).unwrap_or_else(|| panic!("{line}"));
+    let matching = RULES.iter().filter_map(|(rule, sign)| Some((padded.find(sign)?, *rule, sign)));
+    let (at, rule, sign) = matching.min_by_key(|(at, ..)| *at).unwrap_or_else(|| panic!("{line}"));
     let values = padded[at + sign.len()..].trim_end();
     let values = values.split(" | ").filter(|value| !value.is_empty()).map(str::to_owned).collect();
     (line[..at].to_owned(), Fact { rule, values })

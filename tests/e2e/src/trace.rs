@@ -61,20 +61,20 @@ pub fn read(path: &Path) -> Vec<Line> {
 #[must_use]
 pub fn executions(lines: &[Line]) -> Vec<Execution> {
     let mut open: BTreeMap<i32, usize> = BTreeMap::new();
-    let mut found: Vec<Execution> = Vec::new();
+    let mut executions: Vec<Execution> = Vec::new();
     for line in lines {
         match line.event.as_str() {
             "start" => {
-                let before = open.insert(line.pid, found.len());
+                let before = open.insert(line.pid, executions.len());
                 assert_eq!(
                     before, None,
                     "process {} starts {:?} during another spec",
                     line.pid, line.text
                 );
-                found.push(Execution { start: line.clone(), end: None });
+                executions.push(Execution { start: line.clone(), end: None });
             }
             "end" => {
-                let begun = open.remove(&line.pid).map(|index| &mut found[index]);
+                let begun = open.remove(&line.pid).map(|index| &mut executions[index]);
                 let begun = begun.unwrap_or_else(|| panic!("{:?} ends without a start", line.text));
                 assert_eq!(begun.start.text, line.text);
                 begun.end = Some(line.clone());
@@ -82,7 +82,7 @@ pub fn executions(lines: &[Line]) -> Vec<Execution> {
             _ => {}
         }
     }
-    found
+    executions
 }
 
 /// The executions of the zoo on the clusters of one target, with only one of each that ran on all of them because of

@@ -6,19 +6,19 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use multibeam_ledger::node::disk::{LogEntry, NodeId};
-use multibeam_ledger::node::envelope::Received;
-use multibeam_ledger::node::io::{Answer, Input, Outgoing, SnapshotOrder, Ticket, Work};
+use multibeam_ledger::node::envelope::ReceivedMessage;
+use multibeam_ledger::node::io::{Answer, Input, OutgoingMessage, SnapshotOrder, Ticket, Work};
 use multibeam_ledger::node::{Compaction, Node, NodeConfig};
 use multibeam_model::Moment;
 use multibeam_model::command::{Change, Command};
-use multibeam_model::record::OFFER_FORMAT;
+use multibeam_model::record::SKIP_RETRY_FORMAT;
 use multibeam_model::reopen::REOPEN_FORMAT;
 
 use crate::disk::{Defects, Disk, Op, Reader};
 use crate::fault::Fault;
-use crate::message::{Ask, Packet, Told};
+use crate::message::{LedgerRequest, LedgerResponse, Packet};
 use crate::scale;
-use crate::trouble::Trouble;
+use crate::trouble::FaultEvent;
 use crate::world::{Event, Host, Timer, World, note};
 
 /// One node.
@@ -26,11 +26,11 @@ pub(crate) struct Aggregator {
     pub(crate) disk: Disk,
     pub(crate) node: Option<Node<Reader>>,
     boots: u64,
-    pub(crate) inbox: VecDeque<Inbound>,
+    pub(crate) inbox: VecDeque<CoreInput>,
     /// What the disk is writing, and whether that has to be synced.
     busy: Option<(Vec<Op>, bool)>,
-    making: Option<Making>,
-    tickets: BTreeMap<Ticket, Asker>,
+    making: Option<PendingCompaction>,
+    tickets: BTreeMap<Ticket, WaitingClient>,
     next_ticket: u64,
     /// How far the rules have checked its log.
     pub(crate) observed: u64,
@@ -43,7 +43,7 @@ pub(crate) struct Aggregator {
 const MAKING: u32 = 3;
 
 /// A newer state for the disk, being made.
-struct Making {
+struct PendingCompaction {
     compaction: Compaction,
     /// Steps since it was begun.
     turns: u32,
@@ -52,7 +52,7 @@ struct Making {
 }
 
 /// An input for the core.
-pub(crate) enum Inbound {
+pub(crate) enum CoreInput {
     Plain(Input),
     Propose {
         ticket: Ticket,
@@ -60,7 +60,7 @@ pub(crate) enum Inbound {
     },
     /// A snapshot with its payloads.
     Snapshot {
-        message: Received,
+        message: ReceivedMessage,
         state: Vec<u8>,
         staged: Vec<LogEntry>,
     },
@@ -68,7 +68,7 @@ pub(crate) enum Inbound {
 
 /// A client that waits for an answer.
 #[derive(Clone, Copy, Debug)]
-struct Asker {
+struct WaitingClient {
     host: Host,
     call: u64,
     attempt: u32,
@@ -173,7 +173,11 @@ impl World {
 
     pub(crate) fn tick(&mut self, n: usize) {
         self.wake(n, scale::TICK, Timer::Tick);
-        if self.nodes[n].node.as_ref().is_some_and(|node| node.ledger().format() < OFFER_FORMAT) {
+        if self.nodes[n]
+            .node
+            .as_ref()
+            .is_some_and(|node| node.ledger().format() < SKIP_RETRY_FORMAT)
+        {
             self.tell_formats(n);
         }
         self.tell_node(n, Input::Tick);
@@ -181,45 +185,54 @@ impl World {
 
     /// Tells a node which formats the others read, as their connections would.
     fn tell_formats(&mut self, n: usize) {
-        let format = if self.setting.has_old_ledger { REOPEN_FORMAT } else { OFFER_FORMAT };
+        let format = if self.setting.has_old_ledger { REOPEN_FORMAT } else { SKIP_RETRY_FORMAT };
         for node in (1..=self.nodes.len() as u64).map(NodeId) {
-            self.nodes[n].inbox.push_back(Inbound::Plain(Input::Reads { node, format }));
+            self.nodes[n].inbox.push_back(CoreInput::Plain(Input::Reads { node, format }));
         }
     }
 
     pub(crate) fn raft_arrives(&mut self, n: usize, bytes: &Bytes) {
-        match Received::decode(bytes) {
+        match ReceivedMessage::decode(bytes) {
             Ok(received) => self.tell_node(n, Input::Message(received)),
             Err(error) => self.rules.breaks(format!("a raft message cannot be read: {error}")),
         }
     }
 
     pub(crate) fn tell_node(&mut self, n: usize, input: Input) {
-        self.nodes[n].inbox.push_back(Inbound::Plain(input));
+        self.nodes[n].inbox.push_back(CoreInput::Plain(input));
         self.drive(n);
     }
 
     /// Handles a call of a client.
-    pub(crate) fn asked(&mut self, n: usize, host: Host, call: u64, attempt: u32, ask: &Ask) {
+    pub(crate) fn asked(
+        &mut self,
+        n: usize,
+        host: Host,
+        call: u64,
+        attempt: u32,
+        ask: &LedgerRequest,
+    ) {
         let floor = self.rules.known();
         let aggregator = &mut self.nodes[n];
         aggregator.next_ticket += 1;
         let ticket = Ticket(aggregator.next_ticket);
-        let reads = matches!(ask, Ask::Read);
-        let asker = Asker { host, call, attempt, floor, reads };
+        let reads = matches!(ask, LedgerRequest::Read);
+        let asker = WaitingClient { host, call, attempt, floor, reads };
         let stale = self.fault == Some(Fault::ReadWithoutIndex);
         aggregator.tickets.insert(ticket, asker);
         match ask {
-            Ask::ReadStale => {
-                aggregator.tickets.insert(ticket, Asker { floor: 0, ..asker });
+            LedgerRequest::ReadStale => {
+                aggregator.tickets.insert(ticket, WaitingClient { floor: 0, ..asker });
                 self.answer(n, ticket, Answer::Readable);
             }
-            Ask::Read if stale => self.answer(n, ticket, Answer::Readable),
-            Ask::Read => self.tell_node(n, Input::Read { ticket }),
-            Ask::Attend(epoch) => self.tell_node(n, Input::Attend { ticket, epoch: *epoch }),
-            Ask::Propose(commands) => {
+            LedgerRequest::Read if stale => self.answer(n, ticket, Answer::Readable),
+            LedgerRequest::Read => self.tell_node(n, Input::Read { ticket }),
+            LedgerRequest::Attend(epoch) => {
+                self.tell_node(n, Input::Attend { ticket, epoch: *epoch })
+            }
+            LedgerRequest::Propose(commands) => {
                 let commands = commands.clone();
-                aggregator.inbox.push_back(Inbound::Propose { ticket, commands });
+                aggregator.inbox.push_back(CoreInput::Propose { ticket, commands });
                 self.drive(n);
             }
         }
@@ -247,7 +260,7 @@ impl World {
     fn feed(&mut self, n: usize) {
         let now = self.local(n);
         while let Some(inbound) = self.nodes[n].inbox.pop_front() {
-            let snapshot = matches!(inbound, Inbound::Snapshot { .. });
+            let snapshot = matches!(inbound, CoreInput::Snapshot { .. });
             let (now, input) = self.input(n, now, inbound);
             let Some(node) = &mut self.nodes[n].node else { return };
             if let Err(error) = node.handle(now, input) {
@@ -260,10 +273,10 @@ impl World {
         }
     }
 
-    fn input(&mut self, n: usize, now: Moment, inbound: Inbound) -> (Moment, Input) {
+    fn input(&mut self, n: usize, now: Moment, inbound: CoreInput) -> (Moment, Input) {
         match inbound {
-            Inbound::Plain(input) => (now, input),
-            Inbound::Propose { ticket, mut commands } => {
+            CoreInput::Plain(input) => (now, input),
+            CoreInput::Propose { ticket, mut commands } => {
                 let mut now = now;
                 if self.fault == Some(Fault::OfficeByClaimersClock)
                     && let Some(Command::Claim { at, .. }) = commands.first()
@@ -286,7 +299,7 @@ impl World {
                 });
                 (now, Input::Propose { ticket, commands: encoded.collect() })
             }
-            Inbound::Snapshot { message, state, staged } => {
+            CoreInput::Snapshot { message, state, staged } => {
                 self.nodes[n].disk.stage(staged);
                 (now, Input::Snapshot { message, state })
             }
@@ -354,9 +367,9 @@ impl World {
     fn crash_soon(&mut self, n: usize) {
         if !self.healed && self.rng.chance(35) {
             let after = self.some_ms(0, 100);
-            self.at(after, Event::Trouble(Trouble::CrashNode(n)));
+            self.at(after, Event::Trouble(FaultEvent::CrashNode(n)));
             let back = after + self.some_ms(200, 3_000);
-            self.at(back, Event::Trouble(Trouble::StartNode(n)));
+            self.at(back, Event::Trouble(FaultEvent::StartNode(n)));
         }
     }
 
@@ -396,7 +409,7 @@ impl World {
         self.go_on_compacting(n, done.forget);
         if let Some(compaction) = done.compact {
             self.nodes[n].making =
-                Some(Making { compaction, turns: 0, forgotten: BTreeSet::new() });
+                Some(PendingCompaction { compaction, turns: 0, forgotten: BTreeSet::new() });
         }
     }
 
@@ -409,7 +422,9 @@ impl World {
         if making.turns < MAKING {
             return;
         }
-        let Some(Making { compaction, forgotten, .. }) = aggregator.making.take() else { return };
+        let Some(PendingCompaction { compaction, forgotten, .. }) = aggregator.making.take() else {
+            return;
+        };
         let mut compact = compaction.make();
         compact.forget(&forgotten);
         let bytes = compact.state.len() as u64;
@@ -420,8 +435,8 @@ impl World {
         self.seen.count("log compacted");
     }
 
-    fn route(&mut self, n: usize, messages: Vec<Outgoing>, snapshots: Vec<SnapshotOrder>) {
-        for Outgoing { to, message } in messages {
+    fn route(&mut self, n: usize, messages: Vec<OutgoingMessage>, snapshots: Vec<SnapshotOrder>) {
+        for OutgoingMessage { to, message } in messages {
             let to = usize::try_from(to.0).unwrap_or(1) - 1;
             self.send(n, to, Packet::Raft(message));
         }
@@ -433,21 +448,21 @@ impl World {
     fn answer(&mut self, n: usize, ticket: Ticket, answer: Answer) {
         let Some(asker) = self.nodes[n].tickets.remove(&ticket) else { return };
         let told = match answer {
-            Answer::Replies(replies) => Told::Replies(replies),
+            Answer::Replies(replies) => LedgerResponse::Replies(replies),
             Answer::Readable => {
                 let Some(node) = &self.nodes[n].node else { return };
                 self.seen.count("read answered");
                 self.rules.check_read(asker.floor, node.ledger().applied());
-                Told::Record(node.ledger().run(&crate::rules::run_id()).cloned())
+                LedgerResponse::Record(node.ledger().run(&crate::rules::run_id()).cloned())
             }
-            Answer::InOffice(answer) => Told::StillActive(answer),
+            Answer::InOffice(answer) => LedgerResponse::StillActive(answer),
             Answer::NotLeader(hint) => {
                 // Any node can answer a read, but only after it has asked the leader.
                 let what = if asker.reads { "read refused" } else { "not the leader" };
                 self.seen.count(what);
-                Told::NotLeader(hint.and_then(|id| usize::try_from(id.0 - 1).ok()))
+                LedgerResponse::NotLeader(hint.and_then(|id| usize::try_from(id.0 - 1).ok()))
             }
-            Answer::Busy => Told::Busy,
+            Answer::Busy => LedgerResponse::Busy,
             Answer::Members(_) | Answer::Format { .. } => return,
         };
         let (call, attempt) = (asker.call, asker.attempt);

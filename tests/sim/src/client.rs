@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use crate::message::{Ask, Packet, Told};
+use crate::message::{LedgerRequest, LedgerResponse, Packet};
 use crate::scale;
 use crate::world::{Host, Timer, World};
 
@@ -12,7 +12,7 @@ pub(crate) struct Call {
     pub(crate) host: Host,
     life: u32,
     pub(crate) purpose: Purpose,
-    ask: Rc<Ask>,
+    ask: Rc<LedgerRequest>,
     node: usize,
     attempt: u32,
 }
@@ -44,7 +44,7 @@ pub(crate) enum Purpose {
 }
 
 impl World {
-    pub(crate) fn call(&mut self, host: Host, purpose: Purpose, ask: Ask) {
+    pub(crate) fn call(&mut self, host: Host, purpose: Purpose, ask: LedgerRequest) {
         let id = self.number();
         let node = self.rng.below(self.setting.nodes);
         let life = self.machines[host].life;
@@ -76,7 +76,7 @@ impl World {
         self.ask_again(id);
     }
 
-    pub(crate) fn answered(&mut self, id: u64, attempt: u32, told: Told) {
+    pub(crate) fn answered(&mut self, id: u64, attempt: u32, told: LedgerResponse) {
         let nodes = self.setting.nodes;
         // Answers to earlier attempts are ignored.
         let Some(call) = self.calls.get_mut(&id).filter(|call| call.attempt == attempt) else {
@@ -84,14 +84,14 @@ impl World {
         };
         let host = call.host;
         match told {
-            Told::NotLeader(hint) => {
+            LedgerResponse::NotLeader(hint) => {
                 call.node = hint.unwrap_or((call.node + 1) % nodes);
                 // A late timer of this attempt must be ignored.
                 call.attempt += 1;
                 let pause = self.some_ms(if hint.is_some() { 1 } else { 100 }, 300);
                 self.wake(host, pause, Timer::Retry { call: id });
             }
-            Told::Busy => {
+            LedgerResponse::Busy => {
                 call.attempt += 1;
                 let pause = self.some_ms(50, 300);
                 self.wake(host, pause, Timer::Retry { call: id });
@@ -105,19 +105,33 @@ impl World {
         }
     }
 
-    fn finished(&mut self, host: Host, purpose: Purpose, ask: &Ask, told: Told) {
+    fn finished(
+        &mut self,
+        host: Host,
+        purpose: Purpose,
+        ask: &LedgerRequest,
+        told: LedgerResponse,
+    ) {
         let coordinator = host.wrapping_sub(self.setting.nodes);
         match (purpose, told) {
-            (Purpose::Claim, Told::Replies(replies)) => self.claimed(coordinator, ask, &replies),
-            (Purpose::Attend { sent }, Told::StillActive(answer)) => {
+            (Purpose::Claim, LedgerResponse::Replies(replies)) => {
+                self.claimed(coordinator, ask, &replies)
+            }
+            (Purpose::Attend { sent }, LedgerResponse::StillActive(answer)) => {
                 self.attended(coordinator, sent, answer);
             }
-            (Purpose::Create, Told::Replies(_)) => self.created(coordinator),
-            (Purpose::Read, Told::Record(record)) => self.was_read(coordinator, record),
-            (Purpose::TakeOver, Told::Replies(replies)) => self.taken_over(coordinator, &replies),
-            (Purpose::Commit, Told::Replies(replies)) => self.committed(coordinator, replies),
-            (Purpose::Cancel { force }, Told::Replies(_)) => self.cancelled(coordinator, force),
-            (Purpose::Ship { process, number }, Told::Replies(replies)) => {
+            (Purpose::Create, LedgerResponse::Replies(_)) => self.created(coordinator),
+            (Purpose::Read, LedgerResponse::Record(record)) => self.was_read(coordinator, record),
+            (Purpose::TakeOver, LedgerResponse::Replies(replies)) => {
+                self.taken_over(coordinator, &replies)
+            }
+            (Purpose::Commit, LedgerResponse::Replies(replies)) => {
+                self.committed(coordinator, replies)
+            }
+            (Purpose::Cancel { force }, LedgerResponse::Replies(_)) => {
+                self.cancelled(coordinator, force)
+            }
+            (Purpose::Ship { process, number }, LedgerResponse::Replies(replies)) => {
                 self.shipped(host, process, number, &replies);
             }
             _ => {}

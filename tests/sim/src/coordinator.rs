@@ -11,11 +11,11 @@ use multibeam_model::{Epoch, Moment, Timestamp};
 
 use crate::client::Purpose;
 use crate::fault::Fault;
-use crate::message::Ask;
+use crate::message::LedgerRequest;
 use crate::scale;
 use crate::world::{Host, Timer, World, note};
 use hub::ActiveRun;
-use shown::Shown;
+use shown::PublishedStatus;
 use takeover::Takeover;
 use workers::Workers;
 
@@ -40,7 +40,7 @@ pub(crate) struct ActiveState {
     attended: Moment,
     workers: Workers,
     stage: Stage,
-    pub(crate) shown: Shown,
+    pub(crate) shown: PublishedStatus,
 }
 
 /// How far it has come with the run.
@@ -104,14 +104,14 @@ impl World {
             at: Timestamp(i64::try_from(at.0 * 1000).unwrap_or(0)),
             take_over,
         };
-        self.call(host, Purpose::Claim, Ask::Propose(vec![claim]));
+        self.call(host, Purpose::Claim, LedgerRequest::Propose(vec![claim]));
     }
 
-    pub(crate) fn claimed(&mut self, n: usize, ask: &Ask, replies: &[Reply]) {
+    pub(crate) fn claimed(&mut self, n: usize, ask: &LedgerRequest, replies: &[Reply]) {
         let host = self.coordinator_host(n);
         let Some(asked) = self.coordinators[n].claiming.take() else { return };
         let forced = match ask {
-            Ask::Propose(commands) => {
+            LedgerRequest::Propose(commands) => {
                 matches!(commands.first(), Some(Command::Claim { take_over: true, .. }))
             }
             _ => false,
@@ -145,7 +145,7 @@ impl World {
             attended: asked,
             workers: Workers::default(),
             stage: Stage::Asking,
-            shown: Shown::default(),
+            shown: PublishedStatus::default(),
         };
         self.coordinators[n].active_state = Some(Box::new(active_state));
         self.check_only_one_active(n);
@@ -207,7 +207,7 @@ impl World {
         self.wake(host, scale::ATTEND, Timer::Attend);
         // There is one call at a time, because only the newest one matters.
         self.drop_calls(host, |purpose| matches!(purpose, Purpose::Attend { .. }));
-        self.call(host, Purpose::Attend { sent }, Ask::Attend(epoch));
+        self.call(host, Purpose::Attend { sent }, LedgerRequest::Attend(epoch));
     }
 
     pub(crate) fn attended(&mut self, n: usize, sent: Moment, answer: Result<(), Epoch>) {

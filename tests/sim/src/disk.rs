@@ -7,14 +7,14 @@ use std::rc::Rc;
 
 use multibeam_fixtures::Rng;
 use multibeam_ledger::node::disk::{
-    Base, Compact, HardState, Install, LogEntry, ReadLog, Recovered, Start, Write,
+    Base, CompactedSnapshot, DiskContents, HardState, Install, LogEntry, ReadLog, Start, Write,
 };
 
 /// A write to the disk.
 #[derive(Clone, Debug)]
 pub(crate) enum Op {
     Write(Write),
-    Compact(Compact),
+    Compact(CompactedSnapshot),
     Forget(Vec<u64>),
     /// A state from another node, with the payloads that were staged for it.
     Install(Box<Install>, Vec<LogEntry>),
@@ -61,7 +61,7 @@ impl ReadLog for Reader {
 // === impl Disk ===
 
 impl Disk {
-    pub(crate) fn founded(recovered: &Recovered, defects: Defects) -> Self {
+    pub(crate) fn founded(recovered: &DiskContents, defects: Defects) -> Self {
         let content = Content {
             base: recovered.base.clone(),
             state: Rc::new(recovered.state.clone()),
@@ -83,7 +83,7 @@ impl Disk {
     }
 
     /// The data that a node finds when it starts.
-    pub(crate) fn recovered(&self) -> Recovered {
+    pub(crate) fn recovered(&self) -> DiskContents {
         let content = self.live.borrow();
         let mut terms: Vec<(u64, u64)> = Vec::new();
         for entry in content.log.values() {
@@ -91,7 +91,7 @@ impl Disk {
                 terms.push((entry.index, entry.term));
             }
         }
-        Recovered {
+        DiskContents {
             base: content.base.clone(),
             state: content.state.to_vec(),
             hard: content.hard,

@@ -25,5 +25,5 @@ mod worker;
 mod world;
 
 pub use fault::{FAULTS, Fault};
-pub use seen::Seen;
+pub use seen::EventCounts;
 pub use verdict::{Outcome, run, run_all, trace};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use multibeam_model::command::{Command, Reply};
 use multibeam_model::inventory::ListedProcess;
-use multibeam_model::link::{ProcessNews, ProcessOrder, SessionFact};
+use multibeam_model::link::{ProcessEvent, ProcessOrder, SessionFact};
 use multibeam_model::record::RunRecord;
 use multibeam_model::{Epoch, Moment, ProcessId, SessionId, TargetId, WorkerId};
 
@@ -16,9 +16,9 @@ pub(crate) enum Packet {
     /// From node to node.
     Raft(Bytes),
     /// A call to the ledger. The number of the attempt identifies late answers.
-    Ask { call: u64, attempt: u32, ask: Rc<Ask> },
+    Ask { call: u64, attempt: u32, ask: Rc<LedgerRequest> },
     /// Its answer.
-    Answer { call: u64, attempt: u32, told: Told },
+    Answer { call: u64, attempt: u32, told: LedgerResponse },
     /// A worker opens a stream to a coordinator.
     Connect { stream: u64, hello: Hello },
     /// A message in a stream.
@@ -29,7 +29,7 @@ pub(crate) enum Packet {
 
 /// A call to the ledger.
 #[derive(Clone, Debug)]
-pub(crate) enum Ask {
+pub(crate) enum LedgerRequest {
     /// Apply these commands, in order.
     Propose(Vec<Command>),
     /// Read the run with everything that is committed.
@@ -42,7 +42,7 @@ pub(crate) enum Ask {
 
 /// The answer of a node.
 #[derive(Clone, Debug)]
-pub(crate) enum Told {
+pub(crate) enum LedgerResponse {
     Replies(Vec<Reply>),
     Record(Option<Arc<RunRecord>>),
     StillActive(Result<(), Epoch>),
@@ -71,13 +71,13 @@ pub(crate) struct Frame {
 /// The content of a message, for both directions.
 #[derive(Clone, Debug)]
 pub(crate) enum Body {
-    News(News),
+    News(WorkerUpdate),
     Order(Order),
 }
 
 /// A message from a worker.
 #[derive(Clone, Debug)]
-pub(crate) enum News {
+pub(crate) enum WorkerUpdate {
     Heartbeat {
         sent_at: Moment,
         /// Whether the worker shuts down, and none of its processes is alive.
@@ -88,7 +88,7 @@ pub(crate) enum News {
     },
     Process {
         process: ProcessId,
-        news: ProcessNews,
+        news: ProcessEvent,
     },
     ClusterReady {
         ready: bool,

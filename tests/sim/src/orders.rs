@@ -1,6 +1,6 @@
 //! Orders for suite processes.
 
-use multibeam_model::link::{ProcessNews, ProcessOrder, StopHow};
+use multibeam_model::link::{ProcessEvent, ProcessOrder, StopMode};
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::{GroupId, ProcessId};
 
@@ -25,7 +25,7 @@ impl World {
         match &order {
             ProcessOrder::Stop(how) => return self.stop_suite(host, process, *how),
             ProcessOrder::HandOut { attempt } if suite.orders.is_interrupted() => {
-                return self.tell(host, process, ProcessNews::NotRun { attempt: *attempt });
+                return self.tell(host, process, ProcessEvent::NotRun { attempt: *attempt });
             }
             ProcessOrder::SerialPhase { attempts } if suite.orders.stop.is_none() => {
                 let given: Vec<GroupId> = attempts.iter().map(|attempt| attempt.group).collect();
@@ -45,18 +45,18 @@ impl World {
         }
     }
 
-    fn stop_suite(&mut self, host: Host, process: ProcessId, how: StopHow) {
+    fn stop_suite(&mut self, host: Host, process: ProcessId, how: StopMode) {
         let Some(suite) = self.suite_mut(host, process) else { return };
         suite.orders.take(ProcessOrder::Stop(how));
         let stage = suite.stage;
         match how {
             // It is held at the end of its group, and then skips the rest.
-            StopHow::Recall => return self.seen.count("process 1 recalled"),
-            StopHow::Kill => return self.kill(host, process, ProcessEnd::Signal(9), 60),
-            StopHow::Interrupt | StopHow::Hung => {}
+            StopMode::Recall => return self.seen.count("process 1 recalled"),
+            StopMode::Kill => return self.kill(host, process, ProcessEnd::Signal(9), 60),
+            StopMode::Interrupt | StopMode::Hung => {}
         }
         if let Some(attempt) = suite.orders.queued.take() {
-            self.tell(host, process, ProcessNews::NotRun { attempt });
+            self.tell(host, process, ProcessEvent::NotRun { attempt });
         }
         match stage {
             Stage::Running { attempt, ordinal } => {

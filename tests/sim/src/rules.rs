@@ -38,7 +38,7 @@ pub(crate) struct Rules {
     leaders: BTreeMap<u64, usize>,
     /// The content of each report, by attempt and ordinal.
     shipped: BTreeMap<(AttemptId, u32), Vec<u8>>,
-    running: BTreeMap<(Host, ProcessId), Running>,
+    running: BTreeMap<(Host, ProcessId), ProcessActivity>,
     begun: BTreeSet<AttemptId>,
     pub(crate) takeovers: u32,
     attempts: u32,
@@ -46,9 +46,9 @@ pub(crate) struct Rules {
 
 /// What a suite process is doing at the moment.
 #[derive(Clone, Copy, Debug)]
-struct Running {
+struct ProcessActivity {
     cluster: ClusterId,
-    what: Activity,
+    activity: Activity,
 }
 
 /// Something that a process does in a cluster.

@@ -13,7 +13,7 @@ use crate::scale;
 
 /// How a group behaves when it runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Nature {
+pub(crate) enum GroupBehavior {
     Pass,
     Fail,
     /// It kills its process every time.
@@ -22,7 +22,7 @@ pub(crate) enum Nature {
 
 /// What cluster 0 does with every spec.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Sickness {
+pub(crate) enum ClusterDefect {
     Skips,
     Fails,
     Kills,
@@ -32,14 +32,14 @@ pub(crate) enum Sickness {
 #[derive(Clone, Debug)]
 pub(crate) struct SimGroup {
     pub(crate) plan: GroupPlan,
-    pub(crate) nature: Nature,
+    pub(crate) nature: GroupBehavior,
     /// How long each of its specs runs.
     pub(crate) spec: Duration,
 }
 
 /// A place for a worker.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Seat {
+pub(crate) struct WorkerPlacement {
     pub(crate) cluster: u32,
     pub(crate) slots: u32,
 }
@@ -55,13 +55,13 @@ pub(crate) struct Setting {
     /// Whether a new coordinator adopts what runs, as in production. Otherwise it waits until nothing can be
     /// alive, and resumes the run.
     pub(crate) adopts: bool,
-    pub(crate) seats: Vec<Seat>,
+    pub(crate) seats: Vec<WorkerPlacement>,
     pub(crate) shape: RunShape,
     /// After how much routine news the schedulers do a full pass; `None` to let the size of the run decide.
     pub(crate) seldom: Option<usize>,
     pub(crate) groups: BTreeMap<TargetId, BTreeMap<GroupId, SimGroup>>,
     /// In a world with a sick cluster, some specs also skip themselves on the others.
-    pub(crate) sickness: Option<Sickness>,
+    pub(crate) sickness: Option<ClusterDefect>,
     /// Whether the aggregators are too old for offers.
     pub(crate) has_old_ledger: bool,
     /// How much clocks gain or lose at most, in microseconds per second.
@@ -107,7 +107,7 @@ impl Setting {
         for cluster in 0..clusters {
             for _ in 0..rng.range(1, 2) {
                 let slots = u32::try_from(rng.range(1, 3)).unwrap_or(1);
-                seats.push(Seat { cluster, slots });
+                seats.push(WorkerPlacement { cluster, slots });
             }
         }
         let rough = rng.chance(40);
@@ -123,10 +123,10 @@ impl Setting {
             seldom: (seed % 2 == 1).then_some(seed as usize / 2 % 12),
             sickness: [
                 None,
-                Some(Sickness::Skips),
+                Some(ClusterDefect::Skips),
                 None,
-                Some(Sickness::Fails),
-                Some(Sickness::Kills),
+                Some(ClusterDefect::Fails),
+                Some(ClusterDefect::Kills),
             ][seed as usize / 4 % 5]
                 .filter(|_| clusters > 1),
             has_old_ledger: seed % 13 == 12,
@@ -155,13 +155,13 @@ impl Setting {
     }
 
     /// What is wrong with a cluster.
-    pub(crate) fn sickness_of(&self, cluster: ClusterId) -> Option<Sickness> {
+    pub(crate) fn sickness_of(&self, cluster: ClusterId) -> Option<ClusterDefect> {
         self.sickness.filter(|_| cluster == ClusterId(0))
     }
 
     /// Whether a spec skips itself on a cluster: some do everywhere, and some on one.
     pub(crate) fn skips(&self, spec: SpecIndex, cluster: ClusterId) -> bool {
-        self.sickness_of(cluster) == Some(Sickness::Skips)
+        self.sickness_of(cluster) == Some(ClusterDefect::Skips)
             || self.sickness.is_some() && [3, cluster.0].contains(&(spec.0 % 7))
     }
 
@@ -197,9 +197,9 @@ fn random_groups(rng: &mut Rng) -> BTreeMap<GroupId, SimGroup> {
     let longest = [1_500, 5_000, 12_000, 24_000][rng.below(4)];
     for n in 0..parallel + serial {
         let nature = match rng.range(0, 99) {
-            0..2 => Nature::Poison,
-            2..10 => Nature::Fail,
-            _ => Nature::Pass,
+            0..2 => GroupBehavior::Poison,
+            2..10 => GroupBehavior::Fail,
+            _ => GroupBehavior::Pass,
         };
         let reports = u32::try_from(rng.range(1, 3)).unwrap_or(1);
         let spec = Duration::from_millis(rng.range(50, longest));

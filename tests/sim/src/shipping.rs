@@ -2,35 +2,35 @@
 //! but only up to its next report, and its news waits until the first report is durable.
 
 use multibeam_model::command::{Change, Command, Refusal, Reply, Report, SuiteNode};
-use multibeam_model::link::ProcessNews;
+use multibeam_model::link::ProcessEvent;
 use multibeam_model::{AttemptId, ProcessId, SpecState};
 
 use crate::client::Purpose;
 use crate::fault::Fault;
-use crate::message::Ask;
+use crate::message::LedgerRequest;
 use crate::rules::run_id;
 use crate::setting::spec_of;
 use crate::suite::Stage;
-use crate::trouble::Trouble;
+use crate::trouble::FaultEvent;
 use crate::world::{Host, World, note};
 
 /// Something that is on its way to the ledger.
 #[derive(Clone, Debug)]
-pub(crate) struct Shipping {
+pub(crate) struct InFlightShipment {
     number: u64,
-    what: Shipment,
+    shipment: Shipment,
 }
 
 #[derive(Clone, Debug)]
 enum Shipment {
     Node,
     Fact,
-    Report(Sent),
+    Report(InFlightReport),
 }
 
 /// A report that is on its way.
 #[derive(Clone, Copy, Debug)]
-struct Sent {
+struct InFlightReport {
     attempt: AttemptId,
     ordinal: u32,
     state: SpecState,
@@ -45,9 +45,9 @@ impl World {
     fn ship(&mut self, host: Host, process: ProcessId, what: Shipment, change: Change) {
         let number = self.number();
         let Some(suite) = self.suite_mut(host, process) else { return };
-        suite.shipping = Some(Shipping { number, what });
+        suite.shipping = Some(InFlightShipment { number, shipment: what });
         let command = Command::Run { run: run_id(), change };
-        self.call(host, Purpose::Ship { process, number }, Ask::Propose(vec![command]));
+        self.call(host, Purpose::Ship { process, number }, LedgerRequest::Propose(vec![command]));
     }
 
     pub(crate) fn drop_shipping(&mut self, host: Host, process: ProcessId) {
@@ -74,7 +74,7 @@ impl World {
         let unawaited = self.fault == Some(Fault::ReportNotAwaited);
         let Some(suite) = self.suite_mut(host, process) else { return };
         if let Some(shipping) = &suite.shipping {
-            let before = shipping.what.clone();
+            let before = shipping.shipment.clone();
             if !unawaited {
                 suite.next_report = Some((attempt, ordinal));
                 return self.seen.count("report waited for an earlier one");
@@ -90,7 +90,7 @@ impl World {
         if stopped && self.rng.chance(30) {
             // The suite has skipped it.
             self.rules.ends(host, process);
-            self.tell(host, process, ProcessNews::NotRun { attempt });
+            self.tell(host, process, ProcessEvent::NotRun { attempt });
             return self.go_on(host, process);
         }
         let lost = self.unready[cluster.0 as usize] && !stopped;
@@ -111,7 +111,7 @@ impl World {
         let Some(suite) = self.suite_mut(host, process) else { return };
         suite.failed |= failed;
         let went_on = !failed;
-        let sent = Sent { attempt, ordinal, state, lost, failed: suite.failed, went_on };
+        let sent = InFlightReport { attempt, ordinal, state, lost, failed: suite.failed, went_on };
         self.ship(host, process, Shipment::Report(sent), Change::Report(report));
         if went_on {
             self.after_report(host, process, attempt, ordinal);
@@ -130,19 +130,19 @@ impl World {
             return;
         };
         let reply = replies.first();
-        match shipping.what {
+        match shipping.shipment {
             Shipment::Node => {
                 let fact = Self::passed_fact();
                 let session = process.session;
                 let node = "SynchronizedBeforeSuite".to_owned();
                 let (state, message) = (SpecState::Passed, String::new());
-                self.tell(host, process, ProcessNews::SuiteNodeDone { node, state, message });
+                self.tell(host, process, ProcessEvent::SuiteNodeDone { node, state, message });
                 self.ship(host, process, Shipment::Fact, Change::Fact { session, fact });
                 return;
             }
             Shipment::Fact => {
                 let fact = Self::passed_fact();
-                self.tell(host, process, ProcessNews::Fact(fact.clone()));
+                self.tell(host, process, ProcessEvent::Fact(fact.clone()));
                 self.tell_unheard(host, process);
                 self.learn_fact(host, process.session, &fact);
                 self.go_on(host, process);
@@ -181,27 +181,27 @@ impl World {
         &mut self,
         host: Host,
         process: ProcessId,
-        sent: Sent,
+        sent: InFlightReport,
         reply: Option<&Reply>,
     ) {
-        let Sent { attempt, ordinal, state, lost, failed, went_on } = sent;
+        let InFlightReport { attempt, ordinal, state, lost, failed, went_on } = sent;
         self.rules.durable(attempt, ordinal);
         note!(self, "{process} on {}: report {ordinal} of {attempt}: {reply:?}", self.name(host));
         let Some(suite) = self.suite_mut(host, process) else { return };
         let cluster = suite.cluster;
         let news = if lost {
             let cause = self.cluster_lost(cluster);
-            ProcessNews::Lost { attempt, cause }
+            ProcessEvent::Lost { attempt, cause }
         } else {
             let spec = spec_of(attempt.group, ordinal);
             let message = String::new();
-            ProcessNews::SpecDone { attempt, spec, state, run_time_us: 1, message }
+            ProcessEvent::SpecDone { attempt, spec, state, run_time_us: 1, message }
         };
         self.tell(host, process, news);
         match reply {
             Some(Reply::Sealed) => {
                 self.rules.acknowledged(attempt);
-                self.tell(host, process, ProcessNews::Sealed { attempt, failed });
+                self.tell(host, process, ProcessEvent::Sealed { attempt, failed });
                 if failed {
                     self.die_with_news(host);
                 }
@@ -233,9 +233,9 @@ impl World {
         if !self.healed && self.rng.chance(8) {
             let n = host - self.worker_host(0);
             let trouble = |trouble| crate::world::Event::Trouble(trouble);
-            self.at(std::time::Duration::ZERO, trouble(Trouble::KillWorker(n)));
+            self.at(std::time::Duration::ZERO, trouble(FaultEvent::KillWorker(n)));
             let back = self.some_ms(500, 20_000);
-            self.at(back, trouble(Trouble::StartWorker(n)));
+            self.at(back, trouble(FaultEvent::StartWorker(n)));
         }
     }
 
@@ -246,7 +246,7 @@ impl World {
         }
         if self.suites.get(&(host, process)).is_some_and(|suite| suite.orders.is_interrupted()) {
             self.rules.ends(host, process);
-            self.tell(host, process, ProcessNews::NotRun { attempt });
+            self.tell(host, process, ProcessEvent::NotRun { attempt });
             return self.go_on(host, process);
         }
         self.begin_spec(host, process, attempt, ordinal + 1);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use multibeam_forecast::{Next, Orders};
-use multibeam_model::link::{ProcessNews, SessionFact, StartProcess};
+use multibeam_model::link::{ProcessEvent, SessionFact, StartProcess};
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::{
     AttemptId, ClusterId, GroupId, LossCause, ProcessId, SessionId, SpecState, TargetId,
@@ -11,7 +11,7 @@ use multibeam_model::{
 
 use crate::fault::Fault;
 use crate::rules::Activity;
-use crate::setting::{Nature, Sickness, spec_of};
+use crate::setting::{ClusterDefect, GroupBehavior, spec_of};
 use crate::world::{Event, Host, Timer, World, note};
 
 /// The stage of a process.
@@ -47,11 +47,11 @@ pub(crate) struct Suite {
     /// Whether a spec of the running group has failed.
     pub(crate) failed: bool,
     /// What is being sent to the ledger.
-    pub(crate) shipping: Option<crate::shipping::Shipping>,
+    pub(crate) shipping: Option<crate::shipping::InFlightShipment>,
     /// A report that waits until that is done.
     pub(crate) next_report: Option<(AttemptId, u32)>,
     /// Updates that wait until that is in the ledger.
-    pub(crate) unheard: Vec<ProcessNews>,
+    pub(crate) unheard: Vec<ProcessEvent>,
     /// Whether it is gone and its worker does not know yet.
     pub(crate) dead: bool,
     /// Set if it is gone, but its last report is still on its way.
@@ -60,7 +60,7 @@ pub(crate) struct Suite {
 
 /// What a process tells its worker.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Heard {
+pub(crate) enum ProcessMessage {
     Up,
     BeforeSuite,
     Spec { attempt: AttemptId, ordinal: u32 },
@@ -166,12 +166,12 @@ impl World {
         match stage {
             Stage::Booting => {
                 self.rest(host, process, Stage::Waiting);
-                self.reaches_worker(host, process, Heard::Up);
+                self.reaches_worker(host, process, ProcessMessage::Up);
             }
             Stage::BeforeSuite => {
                 self.rules.ends(host, process);
                 self.rest(host, process, Stage::Waiting);
-                self.reaches_worker(host, process, Heard::BeforeSuite);
+                self.reaches_worker(host, process, ProcessMessage::BeforeSuite);
             }
             Stage::Running { attempt, ordinal } => self.spec_ends(host, process, attempt, ordinal),
             Stage::AfterSuite => self.dies(host, process, ProcessEnd::Exit(0), true),
@@ -181,7 +181,7 @@ impl World {
     }
 
     /// Passes something to the worker. If the worker is paused, it waits.
-    fn reaches_worker(&mut self, host: Host, process: ProcessId, heard: Heard) {
+    fn reaches_worker(&mut self, host: Host, process: ProcessId, heard: ProcessMessage) {
         self.wake(host, Duration::from_micros(200), Timer::Heard { process, heard });
     }
 
@@ -194,7 +194,7 @@ impl World {
             suite.dead = true;
         }
         if self.machines[host].up && self.agent(host).knows(process) {
-            self.reaches_worker(host, process, Heard::Ended { end, complete });
+            self.reaches_worker(host, process, ProcessMessage::Ended { end, complete });
         } else {
             self.suites.remove(&(host, process));
         }
@@ -205,8 +205,8 @@ impl World {
         let stopped = self.suites[&(host, process)].orders.is_interrupted();
         let sickness = self.setting.sickness_of(self.suites[&(host, process)].cluster);
         let dies = !stopped
-            && (nature == Nature::Poison
-                || sickness == Some(Sickness::Kills)
+            && (nature == GroupBehavior::Poison
+                || sickness == Some(ClusterDefect::Kills)
                 || self.rng.permille(self.setting.spec_death));
         if dies {
             self.seen.count("spec killed its process");
@@ -217,7 +217,7 @@ impl World {
             self.rules.ends(host, process);
         }
         self.rest(host, process, Stage::Waiting);
-        self.reaches_worker(host, process, Heard::Spec { attempt, ordinal });
+        self.reaches_worker(host, process, ProcessMessage::Spec { attempt, ordinal });
     }
 
     pub(crate) fn reports(&self, attempt: AttemptId) -> u32 {
@@ -226,10 +226,10 @@ impl World {
 
     // === its worker ===
 
-    pub(crate) fn heard(&mut self, host: Host, process: ProcessId, heard: Heard) {
+    pub(crate) fn heard(&mut self, host: Host, process: ProcessId, heard: ProcessMessage) {
         let Some(suite) = self.suite_mut(host, process) else { return };
         match heard {
-            Heard::Ended { end, complete } => {
+            ProcessMessage::Ended { end, complete } => {
                 let keeps = suite.shipping.is_some();
                 if keeps && self.agent(host).processes.contains(&process) {
                     if let Some(suite) = self.suite_mut(host, process) {
@@ -241,8 +241,8 @@ impl World {
                 }
             }
             _ if matches!(suite.stage, Stage::Dying(_)) => {}
-            Heard::Up => {
-                self.tell(host, process, ProcessNews::Up);
+            ProcessMessage::Up => {
+                self.tell(host, process, ProcessEvent::Up);
                 if process.number.is_first() {
                     let cluster = self.suites[&(host, process)].cluster;
                     self.rules.begins(host, process, cluster, Activity::SuiteNode);
@@ -253,8 +253,10 @@ impl World {
                     self.go_on_after_fact(host, process.session);
                 }
             }
-            Heard::BeforeSuite => self.ship_before_suite(host, process),
-            Heard::Spec { attempt, ordinal } => self.spec_done(host, process, attempt, ordinal),
+            ProcessMessage::BeforeSuite => self.ship_before_suite(host, process),
+            ProcessMessage::Spec { attempt, ordinal } => {
+                self.spec_done(host, process, attempt, ordinal)
+            }
         }
     }
 
@@ -270,7 +272,7 @@ impl World {
             self.tell(host, process, news);
         }
         let last_output = String::new();
-        self.tell(host, process, ProcessNews::Ended { end, complete, last_output });
+        self.tell(host, process, ProcessEvent::Ended { end, complete, last_output });
         self.gone(host, process);
     }
 
@@ -298,10 +300,10 @@ impl World {
         match next {
             Next::Begin { attempt, asks } => self.begin_group(host, process, attempt, asks),
             Next::Skip { attempt, .. } => {
-                self.tell(host, process, ProcessNews::NotRun { attempt });
+                self.tell(host, process, ProcessEvent::NotRun { attempt });
                 self.go_on(host, process);
             }
-            Next::Ask => self.tell(host, process, ProcessNews::WantsGroup),
+            Next::Ask => self.tell(host, process, ProcessEvent::WantsGroup),
             Next::Wait => {}
             Next::Finish => self.after_suite(host, process),
         }
@@ -310,9 +312,9 @@ impl World {
     fn begin_group(&mut self, host: Host, process: ProcessId, attempt: AttemptId, asks: bool) {
         let Some(suite) = self.suite_mut(host, process) else { return };
         suite.failed = false;
-        self.tell(host, process, ProcessNews::Started { attempt });
+        self.tell(host, process, ProcessEvent::Started { attempt });
         if asks {
-            self.tell(host, process, ProcessNews::WantsGroup);
+            self.tell(host, process, ProcessEvent::WantsGroup);
         }
         let group = self.setting.groups[&attempt.target][&attempt.group].clone();
         let cluster = self.suites[&(host, process)].cluster;
@@ -344,13 +346,13 @@ impl World {
     pub(crate) fn state_of(&self, suite: &Suite, attempt: AttemptId, ordinal: u32) -> SpecState {
         match self.setting.groups[&attempt.target][&attempt.group].nature {
             _ if suite.orders.is_interrupted() => SpecState::Interrupted,
-            _ if self.setting.sickness_of(suite.cluster) == Some(Sickness::Fails) => {
+            _ if self.setting.sickness_of(suite.cluster) == Some(ClusterDefect::Fails) => {
                 SpecState::Failed
             }
             _ if self.setting.skips(spec_of(attempt.group, ordinal), suite.cluster) => {
                 SpecState::Skipped
             }
-            Nature::Fail => SpecState::Failed,
+            GroupBehavior::Fail => SpecState::Failed,
             _ => SpecState::Passed,
         }
     }

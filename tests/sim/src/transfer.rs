@@ -2,10 +2,10 @@
 
 use bytes::Bytes;
 use multibeam_ledger::node::disk::{LogEntry, NodeId};
-use multibeam_ledger::node::envelope::Received;
+use multibeam_ledger::node::envelope::ReceivedMessage;
 use multibeam_ledger::node::io::{Input, OutgoingState, SnapshotOrder};
 
-use crate::aggregator::Inbound;
+use crate::aggregator::CoreInput;
 use crate::fault::Fault;
 use crate::world::{Event, Host, World};
 
@@ -73,11 +73,11 @@ impl World {
             return self.at(delay, Event::Transfer(id));
         }
         let Some(transfer) = self.transfers.remove(&id) else { return };
-        match Received::decode(&transfer.message) {
+        match ReceivedMessage::decode(&transfer.message) {
             Ok(message) => {
                 let Transfer { state, staged, .. } = transfer;
                 let state = state.to_vec();
-                self.nodes[to].inbox.push_back(Inbound::Snapshot { message, state, staged });
+                self.nodes[to].inbox.push_back(CoreInput::Snapshot { message, state, staged });
                 self.drive(to);
             }
             Err(error) => self.rules.breaks(format!("a raft message cannot be read: {error}")),

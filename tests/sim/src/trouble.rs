@@ -11,7 +11,7 @@ use crate::world::{Event, Host, World, note};
 
 /// A fault, or its end.
 #[derive(Clone, Debug)]
-pub(crate) enum Trouble {
+pub(crate) enum FaultEvent {
     CrashNode(usize),
     CrashLeader(Duration),
     StartNode(usize),
@@ -58,39 +58,41 @@ pub(crate) enum Trouble {
 }
 
 impl World {
-    pub(crate) fn trouble(&mut self, trouble: Trouble) {
-        if self.healed && !matches!(trouble, Trouble::StartWorker(_) | Trouble::Unready(_, false)) {
+    pub(crate) fn trouble(&mut self, trouble: FaultEvent) {
+        if self.healed
+            && !matches!(trouble, FaultEvent::StartWorker(_) | FaultEvent::Unready(_, false))
+        {
             return;
         }
         note!(self, "! {trouble:?}");
         match trouble {
-            Trouble::CrashNode(n) => self.crash_node(n),
-            Trouble::CrashLeader(time) => {
+            FaultEvent::CrashNode(n) => self.crash_node(n),
+            FaultEvent::CrashLeader(time) => {
                 if let Some(n) = (0..self.nodes.len()).find(|n| self.nodes[*n].led) {
                     self.seen.count("leader crashed");
                     self.crash_node(n);
-                    self.at(time, Event::Trouble(Trouble::StartNode(n)));
+                    self.at(time, Event::Trouble(FaultEvent::StartNode(n)));
                 }
             }
-            Trouble::StartNode(n) => self.start_node(n),
-            Trouble::Pause(host, time) => {
+            FaultEvent::StartNode(n) => self.start_node(n),
+            FaultEvent::Pause(host, time) => {
                 self.seen.count(match self.name(host).as_bytes()[0] {
                     b'n' => "node paused",
                     b'c' => "coordinator paused",
                     _ => "worker paused",
                 });
                 self.pause(host);
-                self.at(time, Event::Trouble(Trouble::Resume(host)));
+                self.at(time, Event::Trouble(FaultEvent::Resume(host)));
             }
-            Trouble::PauseActive(time) => {
+            FaultEvent::PauseActive(time) => {
                 if let Some(n) = self.acting() {
                     self.seen.count("active coordinator paused");
                     let host = self.coordinator_host(n);
                     self.pause(host);
-                    self.at(time, Event::Trouble(Trouble::Resume(host)));
+                    self.at(time, Event::Trouble(FaultEvent::Resume(host)));
                 }
             }
-            Trouble::PauseBoth(time) => {
+            FaultEvent::PauseBoth(time) => {
                 let leader = (0..self.nodes.len()).find(|n| self.nodes[*n].led);
                 let active = self.acting().map(|n| self.coordinator_host(n));
                 if let (Some(leader), Some(active)) = (leader, active) {
@@ -98,16 +100,16 @@ impl World {
                     for host in [leader, active] {
                         self.pause(host);
                         self.machines[host].asleep = true;
-                        self.at(time, Event::Trouble(Trouble::Resume(host)));
+                        self.at(time, Event::Trouble(FaultEvent::Resume(host)));
                     }
                 }
             }
-            Trouble::Resume(host) => self.resume(host),
-            Trouble::SlowDisk(n, slow) => {
+            FaultEvent::Resume(host) => self.resume(host),
+            FaultEvent::SlowDisk(n, slow) => {
                 self.seen.count("slow disk");
                 self.nodes[n].slow = slow;
             }
-            Trouble::FullDisk(n, full) => {
+            FaultEvent::FullDisk(n, full) => {
                 self.nodes[n].full = full;
                 if full && self.rng.chance(50) && self.machines[n].up {
                     // The node notices that its disk is nearly full, and gives up its leadership.
@@ -117,51 +119,51 @@ impl World {
                     self.start_node(n);
                 }
             }
-            Trouble::Cut(links, time) => {
+            FaultEvent::Cut(links, time) => {
                 self.seen.count("partition");
                 let id = self.net.cut(links);
-                self.at(time, Event::Trouble(Trouble::Mend(id)));
+                self.at(time, Event::Trouble(FaultEvent::Mend(id)));
             }
-            Trouble::Mend(id) => self.net.mend(id),
-            Trouble::CutActive { from_nodes, time } => self.cut_active(from_nodes, time),
-            Trouble::CutLeader(time) => {
+            FaultEvent::Mend(id) => self.net.mend(id),
+            FaultEvent::CutActive { from_nodes, time } => self.cut_active(from_nodes, time),
+            FaultEvent::CutLeader(time) => {
                 if let Some(n) = (0..self.nodes.len()).find(|n| self.nodes[*n].led) {
                     self.seen.count("leader cut off");
                     let id = self.net.cut(self.alone(n, self.setting.nodes));
-                    self.at(time, Event::Trouble(Trouble::Mend(id)));
+                    self.at(time, Event::Trouble(FaultEvent::Mend(id)));
                 }
             }
-            Trouble::Nap { worker, asleep, apart } => {
+            FaultEvent::Nap { worker, asleep, apart } => {
                 self.workers[worker].nap = Some((asleep, apart));
             }
-            Trouble::CutFromCoordinators(n, time) => {
+            FaultEvent::CutFromCoordinators(n, time) => {
                 self.seen.count("worker cut off from coordinators");
                 let host = self.worker_host(n);
                 let others = (0..self.setting.coordinators).map(|c| self.coordinator_host(c));
                 let links = others.flat_map(|other| [(host, other), (other, host)]).collect();
                 let id = self.net.cut(links);
-                self.at(time, Event::Trouble(Trouble::Mend(id)));
+                self.at(time, Event::Trouble(FaultEvent::Mend(id)));
             }
-            Trouble::SlowNet(slow) => {
+            FaultEvent::SlowNet(slow) => {
                 self.seen.count("slow network");
                 self.net.slowest = if slow { 3_000_000 } else { self.setting.slowest };
             }
-            Trouble::ResetStreams => {
+            FaultEvent::ResetStreams => {
                 self.seen.count("streams reset");
                 self.reset_streams();
             }
-            Trouble::CrashCoordinator(n) => self.crash_coordinator(n),
-            Trouble::CrashActive(time) => {
+            FaultEvent::CrashCoordinator(n) => self.crash_coordinator(n),
+            FaultEvent::CrashActive(time) => {
                 if let Some(n) = self.acting() {
                     self.crash_coordinator(n);
-                    self.at(time, Event::Trouble(Trouble::StartCoordinator(n)));
+                    self.at(time, Event::Trouble(FaultEvent::StartCoordinator(n)));
                 }
             }
-            Trouble::StartCoordinator(n) => self.start_coordinator(n),
-            Trouble::KillWorker(n) => self.kill_worker(n),
-            Trouble::StopWorker(n) => self.stop_worker(n),
-            Trouble::StartWorker(n) => self.start_worker(n),
-            Trouble::KillSuite(n) => {
+            FaultEvent::StartCoordinator(n) => self.start_coordinator(n),
+            FaultEvent::KillWorker(n) => self.kill_worker(n),
+            FaultEvent::StopWorker(n) => self.stop_worker(n),
+            FaultEvent::StartWorker(n) => self.start_worker(n),
+            FaultEvent::KillSuite(n) => {
                 let host = self.worker_host(n);
                 let processes = self.suites_of(host);
                 if !processes.is_empty() {
@@ -170,19 +172,19 @@ impl World {
                     self.kill(host, process, ProcessEnd::Signal(9), 5);
                 }
             }
-            Trouble::Unready(cluster, unready) => self.set_unready(cluster, unready),
-            Trouble::TakeOver(n) => {
+            FaultEvent::Unready(cluster, unready) => self.set_unready(cluster, unready),
+            FaultEvent::TakeOver(n) => {
                 if self.machines[self.coordinator_host(n)].up {
                     self.seen.count("takeover by an operator");
                     self.claim(n, true);
                 }
             }
-            Trouble::Cancel(force) => {
+            FaultEvent::Cancel(force) => {
                 if let Some(n) = self.acting() {
                     self.cancel(n, force);
                 }
             }
-            Trouble::Heal => self.heal(),
+            FaultEvent::Heal => self.heal(),
         }
     }
 
@@ -208,16 +210,16 @@ impl World {
             links.extend(self.alone(ally, nodes));
         }
         let id = self.net.cut(links);
-        self.at(time, Event::Trouble(Trouble::Mend(id)));
+        self.at(time, Event::Trouble(FaultEvent::Mend(id)));
     }
 
     /// Suspends a worker that has just sent a heartbeat.
     pub(crate) fn nap(&mut self, host: Host, asleep: Duration, apart: Duration) {
         self.seen.count("worker asleep during an acknowledgement");
         self.pause(host);
-        self.at(asleep, Event::Trouble(Trouble::Resume(host)));
+        self.at(asleep, Event::Trouble(FaultEvent::Resume(host)));
         let alone = self.alone(host, self.setting.nodes + self.setting.coordinators);
-        self.at(Duration::from_millis(900), Event::Trouble(Trouble::Cut(alone, apart)));
+        self.at(Duration::from_millis(900), Event::Trouble(FaultEvent::Cut(alone, apart)));
     }
 
     fn set_unready(&mut self, cluster: u32, unready: bool) {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::fault::Fault;
 use crate::rules::run_id;
-use crate::seen::Seen;
+use crate::seen::EventCounts;
 use crate::world::World;
 
 /// The result of a seed.
@@ -14,7 +14,7 @@ pub struct Outcome {
     /// Which rule was broken, if one was.
     pub broken: Option<String>,
     /// Which faults and rare paths occurred.
-    pub seen: Seen,
+    pub seen: EventCounts,
     /// The virtual time it took.
     pub took: Duration,
 }
@@ -78,13 +78,13 @@ impl World {
 /// That function gets the number of seeds done and what was seen so far.
 pub fn run_all(
     seeds: std::ops::Range<u64>,
-    goes_on: impl Fn(u64, &Seen) -> bool + Sync,
-) -> (Seen, Option<(u64, String)>) {
+    goes_on: impl Fn(u64, &EventCounts) -> bool + Sync,
+) -> (EventCounts, Option<(u64, String)>) {
     use std::sync::atomic::{AtomicU64, Ordering};
     use std::sync::{Mutex, PoisonError};
 
     let next = AtomicU64::new(seeds.start);
-    let all = Mutex::new((0, Seen::default(), None::<(u64, String)>));
+    let all = Mutex::new((0, EventCounts::default(), None::<(u64, String)>));
     std::thread::scope(|scope| {
         for _ in 0..2 {
             scope.spawn(|| {

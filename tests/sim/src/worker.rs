@@ -6,16 +6,16 @@ mod handover;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use multibeam_model::link::{ProcessNews, ProcessOrder, SessionFact};
+use multibeam_model::link::{ProcessEvent, ProcessOrder, SessionFact};
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::relay::{Inbox, Outbox};
 use multibeam_model::{Epoch, Moment, ProcessId, SessionId, TargetId, WorkerId};
 
 use crate::fault::Fault;
-use crate::message::{Body, Frame, News, Order};
+use crate::message::{Body, Frame, Order, WorkerUpdate};
 use crate::rules::run_id;
 use crate::scale;
-use crate::setting::Seat;
+use crate::setting::WorkerPlacement;
 use crate::world::{Event, Host, Timer, World, note};
 use connection::Connection;
 use handover::Handover;
@@ -23,7 +23,7 @@ use handover::Handover;
 /// A place for a worker, and the program that runs there.
 #[derive(Debug)]
 pub(crate) struct Worker {
-    pub(crate) seat: Seat,
+    pub(crate) seat: WorkerPlacement,
     pub(crate) id: WorkerId,
     pub(crate) agent: Agent,
     /// Set if it will be suspended after its next heartbeat, and then be cut off for a while.
@@ -34,7 +34,7 @@ pub(crate) struct Worker {
 #[derive(Debug, Default)]
 pub(crate) struct Agent {
     epoch: Option<Epoch>,
-    outbox: Outbox<News>,
+    outbox: Outbox<WorkerUpdate>,
     inbox: Inbox,
     stream: Option<u64>,
     welcomed: bool,
@@ -56,7 +56,7 @@ pub(crate) struct Agent {
 }
 
 impl Worker {
-    pub(crate) fn new(seat: Seat) -> Self {
+    pub(crate) fn new(seat: WorkerPlacement) -> Self {
         Self { seat, id: WorkerId(String::new()), agent: Agent::default(), nap: None }
     }
 }
@@ -131,7 +131,7 @@ impl World {
         self.halt(host);
         self.workers[n].agent = Agent::default();
         let after = self.some_ms(200, 4_000);
-        self.at(after, Event::Trouble(crate::trouble::Trouble::StartWorker(n)));
+        self.at(after, Event::Trouble(crate::trouble::FaultEvent::StartWorker(n)));
     }
 
     // === the stream ===
@@ -150,7 +150,7 @@ impl World {
         }
         self.workers[n].agent = Agent::default();
         let after = self.some_ms(200, 2_000);
-        self.at(after, Event::Trouble(crate::trouble::Trouble::StartWorker(n)));
+        self.at(after, Event::Trouble(crate::trouble::FaultEvent::StartWorker(n)));
     }
 
     pub(crate) fn order_arrives(&mut self, host: Host, stream: u64, frame: Frame) {
@@ -179,7 +179,7 @@ impl World {
                 let why = format!("a worker obeys epoch {epoch} after it has obeyed a newer one");
                 return self.rules.breaks(why);
             }
-            let again: Vec<(u64, News)> = agent
+            let again: Vec<(u64, WorkerUpdate)> = agent
                 .outbox
                 .unacknowledged()
                 .map(|(number, news)| (number, news.clone()))
@@ -248,11 +248,11 @@ impl World {
 
     // === what it says ===
 
-    pub(crate) fn say(&mut self, host: Host, news: News) {
+    pub(crate) fn say(&mut self, host: Host, news: WorkerUpdate) {
         self.note_news(host, &news);
         let agent = self.agent(host);
         let number = match news {
-            News::Heartbeat { .. } => 0,
+            WorkerUpdate::Heartbeat { .. } => 0,
             _ => agent.outbox.push(news.clone()),
         };
         let acknowledged = agent.inbox.last();
@@ -263,30 +263,30 @@ impl World {
     }
 
     /// Sends news of a process. It stays in order, and waits for a report that is on its way to the ledger.
-    pub(crate) fn tell(&mut self, host: Host, process: ProcessId, news: ProcessNews) {
-        if self.agent(host).leaving && matches!(news, ProcessNews::Ended { .. }) {
+    pub(crate) fn tell(&mut self, host: Host, process: ProcessId, news: ProcessEvent) {
+        if self.agent(host).leaving && matches!(news, ProcessEvent::Ended { .. }) {
             return;
         }
         if let Some(suite) = self.suite_mut(host, process).filter(|suite| suite.shipping.is_some())
         {
             return suite.unheard.push(news);
         }
-        self.say(host, News::Process { process, news });
+        self.say(host, WorkerUpdate::Process { process, news });
     }
 
     pub(crate) fn discovered(&mut self, host: Host, target: TargetId) {
-        self.say(host, News::Prepared { target });
+        self.say(host, WorkerUpdate::Prepared { target });
     }
 
     pub(crate) fn cleaned(&mut self, host: Host, process: ProcessId) {
-        self.say(host, News::CleanedUp { process });
+        self.say(host, WorkerUpdate::CleanedUp { process });
     }
 
     /// The worker's cluster begins or stops answering.
     pub(crate) fn ready(&mut self, host: Host, ready: bool) {
         if self.machines[host].up {
             self.agent(host).ready = ready;
-            self.say(host, News::ClusterReady { ready });
+            self.say(host, WorkerUpdate::ClusterReady { ready });
         }
     }
 
@@ -307,7 +307,7 @@ impl World {
                 let agent = self.agent(host);
                 let leaves = agent.leaving && (agent.handover.alive.is_empty() || early);
                 agent.farewell = leaves.then_some(now);
-                self.say(host, News::Heartbeat { sent_at: now, leaves });
+                self.say(host, WorkerUpdate::Heartbeat { sent_at: now, leaves });
                 if let Some((asleep, apart)) = self.worker(host).nap.take().filter(|_| !self.healed)
                 {
                     self.nap(host, asleep, apart);

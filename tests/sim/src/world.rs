@@ -14,12 +14,12 @@ use crate::fault::Fault;
 use crate::message::{Frame, Packet};
 use crate::net::{FASTEST, Net};
 use crate::rules::Rules;
-use crate::seen::Seen;
+use crate::seen::EventCounts;
 use crate::setting::Setting;
 use crate::stream::Stream;
 use crate::suite::Suite;
 use crate::transfer::Transfer;
-use crate::trouble::Trouble;
+use crate::trouble::FaultEvent;
 use crate::worker::Worker;
 
 /// The number of a machine: nodes come first, then coordinators, then workers.
@@ -41,7 +41,7 @@ pub(crate) enum Event {
     /// The transfer of a state between two nodes continues.
     Transfer(u64),
     /// Something goes wrong, or is repaired.
-    Trouble(Trouble),
+    Trouble(FaultEvent),
 }
 
 /// The timers of programs.
@@ -85,7 +85,7 @@ pub(crate) enum Timer {
     /// A worker gets something from one of its suite processes.
     Heard {
         process: ProcessId,
-        heard: crate::suite::Heard,
+        heard: crate::suite::ProcessMessage,
     },
 }
 
@@ -119,7 +119,7 @@ pub(crate) struct World {
     pub(crate) transfers: BTreeMap<u64, Transfer>,
     pub(crate) unready: Vec<bool>,
     pub(crate) rules: Rules,
-    pub(crate) seen: Seen,
+    pub(crate) seen: EventCounts,
     pub(crate) trace: Option<Vec<String>>,
     pub(crate) healed: bool,
     pub(crate) cancelled: bool,
@@ -177,7 +177,7 @@ impl World {
             streams: BTreeMap::new(),
             calls: BTreeMap::new(),
             transfers: BTreeMap::new(),
-            seen: Seen::default(),
+            seen: EventCounts::default(),
             trace: traced.then(Vec::new),
             healed: false,
             cancelled: false,

@@ -2,44 +2,46 @@
 
 use multibeam_ledger::node::io::Input;
 
-use super::{Message, Owner, Question};
+use super::{NodeRequest, OwnerRequest, OwnerThread};
 use crate::error::LedgerError;
 use crate::peers::PeerEvent;
 use crate::store::Disk;
 
-impl<D: Disk> Owner<D> {
+impl<D: Disk> OwnerThread<D> {
     /// The input that follows from a message; `None` if there is none.
-    pub(super) fn input(&mut self, message: Message) -> Option<Input> {
+    pub(super) fn input_for(&mut self, message: OwnerRequest) -> Option<Input> {
         Some(match message {
-            Message::Propose { commands, answer, budget } => {
-                let ticket = self.ticket(answer, Some(budget));
+            OwnerRequest::Propose { commands, answer, budget } => {
+                let ticket = self.register_caller(answer, Some(budget));
                 Input::Propose { ticket, commands }
             }
-            Message::Entries { entries, answer, budget } => {
-                let ticket = self.ticket(answer, Some(budget));
+            OwnerRequest::Entries { entries, answer, budget } => {
+                let ticket = self.register_caller(answer, Some(budget));
                 self.shared.write_node().propose_entries(ticket, entries);
                 return None;
             }
-            Message::Ask { question, answer } => {
-                let ticket = self.ticket(answer, None);
+            OwnerRequest::Ask { question, answer } => {
+                let ticket = self.register_caller(answer, None);
                 match question {
-                    Question::Read => Input::Read { ticket },
-                    Question::Attend(epoch) => Input::Attend { ticket, epoch },
-                    Question::Leave(epoch) => Input::Leave { ticket, epoch },
-                    Question::Members { change, force } => Input::Members { ticket, change, force },
+                    NodeRequest::Read => Input::Read { ticket },
+                    NodeRequest::Heartbeat(epoch) => Input::Attend { ticket, epoch },
+                    NodeRequest::Resign(epoch) => Input::Leave { ticket, epoch },
+                    NodeRequest::Members { change, force } => {
+                        Input::Members { ticket, change, force }
+                    }
                 }
             }
-            Message::Close => return None,
+            OwnerRequest::Close => return None,
         })
     }
 
-    pub(super) fn event(&mut self, event: PeerEvent) -> Result<(), LedgerError> {
+    pub(super) fn handle_peer_event(&mut self, event: PeerEvent) -> Result<(), LedgerError> {
         match event {
-            PeerEvent::Message(received) => self.handle(Input::Message(received)),
-            PeerEvent::Unreachable(node) => self.handle(Input::Unreachable(node)),
+            PeerEvent::Message(received) => self.feed_node(Input::Message(received)),
+            PeerEvent::Unreachable(node) => self.feed_node(Input::Unreachable(node)),
             PeerEvent::Disowned { by } => Err(LedgerError::Disowned { by }),
-            PeerEvent::Reads { node, format } => self.handle(Input::Reads { node, format }),
-            PeerEvent::SnapshotSent { to, ok } => self.handle(Input::SnapshotSent { to, ok }),
+            PeerEvent::Reads { node, format } => self.feed_node(Input::Reads { node, format }),
+            PeerEvent::SnapshotSent { to, ok } => self.feed_node(Input::SnapshotSent { to, ok }),
             // The transport sends to this address by itself.
             PeerEvent::Learned { node, address } => {
                 tracing::debug!(%node, address, "heard from a node that is not a member yet");
@@ -57,8 +59,8 @@ impl<D: Disk> Owner<D> {
             }
             PeerEvent::StageAborted => Ok(self.disk.unstage()?),
             PeerEvent::Install { message, state, reply } => {
-                self.handle(Input::Snapshot { message, state })?;
-                self.perform()?;
+                self.feed_node(Input::Snapshot { message, state })?;
+                self.perform_pending_io()?;
                 let _ = reply.send(Ok(()));
                 Ok(())
             }

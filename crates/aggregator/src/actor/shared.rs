@@ -16,7 +16,7 @@ use tokio::sync::Semaphore;
 
 use super::Limits;
 use crate::error::LedgerError;
-use crate::metrics::Writes;
+use crate::metrics::WriteMetrics;
 use crate::store::SharedReader;
 
 /// The node of this member.
@@ -44,19 +44,19 @@ impl ReadLog for LogReader {
 }
 
 /// What the owner thread and the handles share.
-pub(crate) struct Shared {
+pub(crate) struct SharedLedgerState {
     node: RwLock<LocalNode>,
     pub(crate) reader: LogReader,
-    pub(crate) budget: Arc<Semaphore>,
+    pub(crate) queue_byte_budget: Arc<Semaphore>,
     pub(crate) limits: Limits,
-    pub(crate) writes: Writes,
+    pub(crate) write_metrics: WriteMetrics,
     /// Whether the disk is nearly full.
-    pub(crate) short: AtomicBool,
+    pub(crate) is_disk_nearly_full: AtomicBool,
     /// The progress of the owner, until that is gone.
     pub(crate) progress: Weak<AtomicU64>,
 }
 
-impl Shared {
+impl SharedLedgerState {
     pub(crate) fn new(
         node: LocalNode,
         reader: LogReader,
@@ -67,10 +67,10 @@ impl Shared {
         Self {
             node: RwLock::new(node),
             reader,
-            budget,
+            queue_byte_budget: budget,
             limits,
-            writes: Writes::default(),
-            short: AtomicBool::new(false),
+            write_metrics: WriteMetrics::default(),
+            is_disk_nearly_full: AtomicBool::new(false),
             progress,
         }
     }

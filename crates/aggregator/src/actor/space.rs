@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use multibeam_ledger::node::io::Input;
 use multibeam_model::command::{Change, Command, Decision};
 
-use super::Owner;
+use super::OwnerThread;
 use crate::error::LedgerError;
 use crate::store::{Disk, DiskSpace};
 
@@ -17,60 +17,63 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How many checks there are before a member hands over the lead again because of its disk. If all disks are
 /// nearly full, each member leads for a while.
-const LEADS: u32 = 120;
+const CHECKS_BETWEEN_TRANSFERS: u32 = 120;
 
 /// When to check, and what to do then.
 #[derive(Debug)]
-pub(super) struct Space {
+pub(super) struct DiskSpaceMonitor {
     /// Whether to check at all.
-    reserve: bool,
+    enabled: bool,
     /// When the next check is due.
-    next: Instant,
+    next_check: Instant,
     /// How many checks remain until this member may hand over its leadership again.
-    leads: u32,
+    checks_until_transfer: u32,
 }
 
-impl Space {
-    pub(super) fn new(reserve: bool) -> Self {
-        Self { reserve, next: Instant::now(), leads: 0 }
+impl DiskSpaceMonitor {
+    pub(super) fn new(enabled: bool) -> Self {
+        Self { enabled, next_check: Instant::now(), checks_until_transfer: 0 }
     }
 
     fn is_due(&mut self) -> bool {
-        let due = self.reserve && self.next <= Instant::now();
+        let due = self.enabled && self.next_check <= Instant::now();
         if due {
-            self.next = Instant::now() + CHECK_INTERVAL;
+            self.next_check = Instant::now() + CHECK_INTERVAL;
         }
         due
     }
 }
 
-impl<D: Disk> Owner<D> {
+impl<D: Disk> OwnerThread<D> {
     /// Checks from time to time how much space the disk has.
-    pub(super) fn look_at_room(&mut self) -> Result<(), LedgerError> {
-        let Some(room) = self.space.is_due().then(|| self.disk.room()).flatten() else {
+    pub(super) fn check_disk_space(&mut self) -> Result<(), LedgerError> {
+        let Some(space) = self.space.is_due().then(|| self.disk.room()).flatten() else {
             return Ok(());
         };
-        let was_short = self.shared.short.load(Ordering::Relaxed);
-        if !was_short && room.is_short() {
-            self.shared.short.store(true, Ordering::Relaxed);
-            let DiskSpace { free, total } = room;
+        let was_nearly_full = self.shared.is_disk_nearly_full.load(Ordering::Relaxed);
+        if !was_nearly_full && space.is_short() {
+            self.shared.is_disk_nearly_full.store(true, Ordering::Relaxed);
+            let DiskSpace { free, total } = space;
             tracing::warn!(
                 free,
                 total,
-                reserve = room.reserve(),
+                reserve = space.reserve(),
                 "the disk is nearly full: no reports are accepted until there is space again (hint: free some \
                  space or enlarge the disk)"
             );
         }
-        self.space.leads = self.space.leads.saturating_sub(1);
-        if room.is_short() && self.space.leads == 0 && self.shared.read_node().leads() {
-            self.space.leads = LEADS;
+        self.space.checks_until_transfer = self.space.checks_until_transfer.saturating_sub(1);
+        if space.is_short()
+            && self.space.checks_until_transfer == 0
+            && self.shared.read_node().leads()
+        {
+            self.space.checks_until_transfer = CHECKS_BETWEEN_TRANSFERS;
             // Another member may have more space.
-            return self.handle(Input::Abdicate);
+            return self.feed_node(Input::Abdicate);
         }
-        if was_short && room.is_ample() {
-            self.shared.short.store(false, Ordering::Relaxed);
-            tracing::info!(free = room.free, "there is space on the disk again");
+        if was_nearly_full && space.is_ample() {
+            self.shared.is_disk_nearly_full.store(false, Ordering::Relaxed);
+            tracing::info!(free = space.free, "there is space on the disk again");
         }
         Ok(())
     }
@@ -78,7 +81,7 @@ impl<D: Disk> Owner<D> {
 
 /// Whether a command needs much space on the disk. Everything else is still accepted: coordinators take over,
 /// runs are cancelled, and old ones expire.
-pub(crate) fn is_large(command: &Command) -> bool {
+pub(crate) fn is_large_command(command: &Command) -> bool {
     match command {
         Command::CreateRun { .. } => true,
         Command::Run { change, .. } => match change {

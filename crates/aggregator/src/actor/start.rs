@@ -13,12 +13,12 @@ use tokio::sync::{Semaphore, mpsc, watch};
 
 use super::shared::LocalNode;
 use super::shared::LogReader;
-use super::shared::Shared;
-use super::space::Space;
-use super::watchdog::{self, Looks, STANDSTILL};
-use super::{Compacting, Limits, Owner};
+use super::shared::SharedLedgerState;
+use super::space::DiskSpaceMonitor;
+use super::watchdog::{self, STANDSTILL, WatchdogSchedule};
+use super::{CompactionPhase, Limits, OwnerThread};
 use crate::error::LedgerError;
-use crate::handle::{End, Handle};
+use crate::handle::{ExitResult, Handle};
 use crate::peers::{PeerEvent, Peers};
 use crate::store::{Disk, Identity};
 
@@ -46,7 +46,7 @@ pub struct Setup<D> {
     /// Limits of this member's queue.
     pub limits: Limits,
     /// When this member's watchdog checks. A member without `peers` has none.
-    pub looks: Looks,
+    pub looks: WatchdogSchedule,
 }
 
 /// The owner of the ledger.
@@ -85,7 +85,7 @@ impl Aggregator {
             peers: None,
             config: Self::config(node),
             limits,
-            looks: Looks::default(),
+            looks: WatchdogSchedule::default(),
         })
     }
 
@@ -94,7 +94,7 @@ impl Aggregator {
     pub fn config(node: NodeId) -> NodeConfig {
         // No two starts are at the same nanosecond of the wall clock.
         let boot = multibeam_rt::clock::wall_ns().unsigned_abs();
-        NodeConfig { log, ..NodeConfig::new(node, boot) }
+        NodeConfig { log: log_raft_line, ..NodeConfig::new(node, boot) }
     }
 
     /// Starts a member. For a group of one, its state is complete when this returns; others catch
@@ -103,7 +103,8 @@ impl Aggregator {
     /// # Errors
     /// If the disk cannot be read, or belongs to another member.
     pub fn start<D: Disk>(setup: Setup<D>) -> Result<Handle, LedgerError> {
-        let Setup { mut disk, identity, membership, peers, config, limits, looks } = setup;
+        let Setup { mut disk, identity, membership, peers, config, limits, looks: schedule } =
+            setup;
         let (peers, events) = match peers {
             Some((peers, events)) => (Some(peers), events),
             None => (None, mpsc::channel(1).1),
@@ -112,38 +113,45 @@ impl Aggregator {
         let open = AssertUnwindSafe(|| open(&mut disk, &identity, membership, config));
         let opened = catch_unwind(open);
         let (node, reader) = opened.unwrap_or(Err(LedgerError::Stopped))?;
-        let (queue, waiting) = mpsc::channel(limits.queue);
+        let (queue, requests) = mpsc::channel(limits.queue);
         let (applied_tx, applied) = watch::channel(node.ledger().applied());
         let (stopped_tx, stopped) = watch::channel(None);
         let budget = Arc::new(Semaphore::new(limits.queue_bytes as usize));
         let (progress, is_replica) = (disk.progress(), peers.is_some());
-        let shared = Arc::new(Shared::new(node, reader, budget, limits, Arc::downgrade(&progress)));
-        let mut owner = Owner {
+        let shared = Arc::new(SharedLedgerState::new(
+            node,
+            reader,
+            budget,
+            limits,
+            Arc::downgrade(&progress),
+        ));
+        let mut owner = OwnerThread {
             disk,
             shared: Arc::clone(&shared),
             peers,
-            known: Vec::new(),
-            waiting: HashMap::new(),
-            tickets: 0,
+            peer_addresses: Vec::new(),
+            pending_callers: HashMap::new(),
+            last_ticket: 0,
             applied: applied_tx,
-            compacting: Compacting::default(),
-            housekeeping: true,
-            space: Space::new(limits.reserve),
+            compaction: CompactionPhase::default(),
+            needs_housekeeping: true,
+            space: DiskSpaceMonitor::new(limits.reserve),
             progress,
         };
-        catch_unwind(AssertUnwindSafe(|| owner.begin())).unwrap_or(Err(LedgerError::Stopped))?;
+        catch_unwind(AssertUnwindSafe(|| owner.initialize()))
+            .unwrap_or(Err(LedgerError::Stopped))?;
         let progress = shared.progress.clone();
-        let (runtime, end) = (Runtime::current(), stopped_tx.clone());
+        let (runtime, exit_tx) = (Runtime::current(), stopped_tx.clone());
         spawn("ledger", move || {
             // A panic of the storage engine must stop the ledger as clearly as an error does.
-            let run = AssertUnwindSafe(move || runtime.block_on(owner.run(waiting, events)));
-            tell(&end, catch_unwind(run).unwrap_or(Err(LedgerError::Stopped)));
+            let run = AssertUnwindSafe(move || runtime.block_on(owner.run(requests, events)));
+            report_exit(&exit_tx, catch_unwind(run).unwrap_or(Err(LedgerError::Stopped)));
         })?;
         // Nobody could take over from a ledger without a network, so it waits for its disk.
         if is_replica {
             spawn("ledger watchdog", move || {
-                if watchdog::watch(&progress, &looks) {
-                    tell(&stopped_tx, Err(LedgerError::Standstill { limit: STANDSTILL }));
+                if watchdog::wait_for_stall(&progress, &schedule) {
+                    report_exit(&stopped_tx, Err(LedgerError::Standstill { limit: STANDSTILL }));
                 }
             })?;
         }
@@ -157,16 +165,16 @@ fn spawn(name: &str, run: impl FnOnce() + Send + 'static) -> Result<(), LedgerEr
 }
 
 /// Reports how the ledger ended. The first report counts: a thread that was stuck may come back.
-fn tell(stopped: &watch::Sender<End>, end: Result<(), LedgerError>) {
-    if let Err(error) = &end {
+fn report_exit(stopped: &watch::Sender<ExitResult>, result: Result<(), LedgerError>) {
+    if let Err(error) = &result {
         tracing::error!(%error, cause = ?std::error::Error::source(error), "the ledger stopped");
     }
     stopped.send_if_modified(|stored| {
-        let first = stored.is_none();
-        if first {
-            *stored = Some(end.map_err(Arc::new));
+        let is_first = stored.is_none();
+        if is_first {
+            *stored = Some(result.map_err(Arc::new));
         }
-        first
+        is_first
     });
 }
 
@@ -178,10 +186,10 @@ fn open<D: Disk>(
     config: NodeConfig,
 ) -> Result<(LocalNode, LogReader), LedgerError> {
     match disk.identity() {
-        Some(found) if found == *identity => {}
-        Some(found) => {
+        Some(stored) if stored == *identity => {}
+        Some(stored) => {
             return Err(LedgerError::OtherMember {
-                found: (found.node, found.group),
+                found: (stored.node, stored.group),
                 expected: (identity.node, identity.group.clone()),
             });
         }
@@ -200,17 +208,17 @@ fn open<D: Disk>(
     Ok((node, reader))
 }
 
-impl<D: Disk> Owner<D> {
+impl<D: Disk> OwnerThread<D> {
     /// Does what is due before the first request: a group of one applies its whole log.
-    fn begin(&mut self) -> Result<(), LedgerError> {
-        self.perform()?;
-        self.tell_applied();
-        self.meet_members();
-        self.look_at_room()
+    fn initialize(&mut self) -> Result<(), LedgerError> {
+        self.perform_pending_io()?;
+        self.publish_applied_index();
+        self.update_peers();
+        self.check_disk_space()
     }
 }
 
-fn log(level: Level, line: &std::fmt::Arguments<'_>) {
+fn log_raft_line(level: Level, line: &std::fmt::Arguments<'_>) {
     match level {
         Level::Error => tracing::error!(target: "multibeam::raft", "{line}"),
         Level::Warning => tracing::warn!(target: "multibeam::raft", "{line}"),

@@ -15,15 +15,15 @@ use std::time::Duration;
 pub const STANDSTILL: Duration = Duration::from_secs(30);
 
 /// How often the watchdog checks.
-const LOOK: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How many checks without progress show that the ledger's thread is stuck. Checks are counted, not time: there are
 /// none while the process is stopped or the machine sleeps.
-const LOOKS: u64 = STANDSTILL.as_secs() / LOOK.as_secs();
+const MAX_STALLED_CHECKS: u64 = STANDSTILL.as_secs() / CHECK_INTERVAL.as_secs();
 
 /// When the watchdog checks.
 #[derive(Debug, Default)]
-pub enum Looks {
+pub enum WatchdogSchedule {
     /// Every second.
     #[default]
     EverySecond,
@@ -31,42 +31,43 @@ pub enum Looks {
     Told(Receiver<()>),
 }
 
-impl Looks {
+impl WatchdogSchedule {
     /// Waits for the next check; false if there is none.
     fn wait(&self) -> bool {
         match self {
             Self::EverySecond => {
-                std::thread::sleep(LOOK);
+                std::thread::sleep(CHECK_INTERVAL);
                 true
             }
-            Self::Told(by) => by.recv().is_ok(),
+            Self::Told(trigger) => trigger.recv().is_ok(),
         }
     }
 }
 
 /// What was seen so far.
 #[derive(Debug, Default)]
-struct Watch {
+struct StallDetector {
     progress: Option<u64>,
     /// Checks since then that saw the same number.
-    in_vain: u64,
+    stalled_checks: u64,
 }
 
-impl Watch {
+impl StallDetector {
     /// Checks the number; true if it has been the same for too long.
-    fn look(&mut self, progress: u64) -> bool {
-        self.in_vain = if self.progress == Some(progress) { self.in_vain + 1 } else { 0 };
+    fn check(&mut self, progress: u64) -> bool {
+        self.stalled_checks =
+            if self.progress == Some(progress) { self.stalled_checks + 1 } else { 0 };
         self.progress = Some(progress);
-        self.in_vain >= LOOKS
+        self.stalled_checks >= MAX_STALLED_CHECKS
     }
 }
 
 /// Watches until the owner is stuck (true) or gone (false).
-pub(super) fn watch(progress: &Weak<AtomicU64>, looks: &Looks) -> bool {
-    let mut watch = Watch::default();
-    while looks.wait() {
+pub(super) fn wait_for_stall(progress: &Weak<AtomicU64>, schedule: &WatchdogSchedule) -> bool {
+    let mut detector = StallDetector::default();
+    while schedule.wait() {
         let Some(progress) = progress.upgrade() else { return false };
-        if watch.look(progress.load(Ordering::Relaxed)) {
+        if detector.check(progress.load(Ordering::Relaxed)) {
             return true;
         }
     }
@@ -78,12 +79,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn many_checks_without_progress_are_a_standstill() {
-        let mut watch = Watch::default();
-        assert!((0..1000).all(|progress| !watch.look(progress)), "it moves");
-        assert!((0..LOOKS - 1).all(|_| !watch.look(999)), "a slow turn");
-        assert!(!watch.look(1000), "it came back");
-        assert!((0..LOOKS - 1).all(|_| !watch.look(1000)));
-        assert!(watch.look(1000));
+    fn many_checks_without_progress_are_a_stall() {
+        let mut watch = StallDetector::default();
+        assert!((0..1000).all(|progress| !watch.check(progress)), "it moves");
+        assert!((0..MAX_STALLED_CHECKS - 1).all(|_| !watch.check(999)), "a slow turn");
+        assert!(!watch.check(1000), "it came back");
+        assert!((0..MAX_STALLED_CHECKS - 1).all(|_| !watch.check(1000)));
+        assert!(watch.check(1000));
     }
 }

@@ -3,27 +3,30 @@
 
 use bytes::{Bytes, BytesMut};
 use multibeam_ledger::node::disk::{EntryKind, LogEntry, NodeId};
-use multibeam_ledger::node::envelope::Received;
+use multibeam_ledger::node::envelope::ReceivedMessage;
 use multibeam_proto::aggregator::v1 as wire;
 use multibeam_proto::aggregator::v1::install_request::Part;
 use sha2::{Digest, Sha256};
 
-use super::check::{self, Refusal, at_most};
-use super::config::{ENTRIES_BYTES, ENTRY_BYTES, ENTRY_OVERHEAD, PeerConfig, STAGE_BYTES};
+use super::check::{self, Refusal, ensure_within_limit};
+use super::config::{
+    ENTRY_OVERHEAD, MAX_ENTRY_BYTES, MAX_PART_BYTES, PeerConfig, STAGING_BATCH_BYTES,
+};
 use super::sum::Sum;
+pub use crate::compat::peers_assemble_names::*;
 
 /// The parts of a state that have arrived. After an error it must not be used any more.
 #[derive(Debug)]
 pub struct Assembler {
     from: NodeId,
-    message: Received,
+    message: ReceivedMessage,
     state: Vec<u8>,
     state_length: u64,
     state_sha256: Bytes,
     state_limit: u64,
-    entries: Entries,
+    entries: EntryAssembler,
     sum: Sum,
-    begun: Phase,
+    phase: Phase,
 }
 
 /// What follows from a part.
@@ -34,16 +37,16 @@ pub enum Step {
     /// These entries are complete, and must be stored before more is read.
     Stage(Vec<LogEntry>),
     /// The whole state has arrived.
-    All(Box<Whole>),
+    All(Box<AssembledSnapshot>),
 }
 
 /// A state that has arrived as it was sent.
 #[derive(Debug)]
-pub struct Whole {
+pub struct AssembledSnapshot {
     /// Entries that [`Step::Stage`] has not returned yet.
     pub rest: Vec<LogEntry>,
     /// The message that announced the state.
-    pub message: Received,
+    pub message: ReceivedMessage,
     /// The state.
     pub state: Vec<u8>,
 }
@@ -52,19 +55,19 @@ pub struct Whole {
 enum Phase {
     State,
     Entries,
-    Over,
+    Finished,
 }
 
 /// The entries among the parts.
 #[derive(Debug)]
-struct Entries {
+struct EntryAssembler {
     /// The next entry comes after this index, and at most at `last`.
-    behind: u64,
+    previous_index: u64,
     last: u64,
     announced: u64,
     count: u64,
-    whole: Vec<LogEntry>,
-    whole_bytes: usize,
+    complete: Vec<LogEntry>,
+    complete_bytes: usize,
     /// An entry whose data is incomplete: the entry without data, the full length, and the data so far.
     partial: Option<(LogEntry, usize, BytesMut)>,
 }
@@ -82,25 +85,25 @@ impl Assembler {
         let Part::Header(header) = &part else {
             return Err(Refusal::State { what: "no header" });
         };
-        let from = check::address(config, &header.group, header.from, header.to)?;
+        let from = check::validate_addressing(config, &header.group, header.from, header.to)?;
         if sum.add(&part)[..] != first.sum[..] {
             return Err(Refusal::Damaged { what: "the header" });
         }
-        let message = check::message(&header.message, from, config.node)?;
+        let message = check::decode_raft_message(&header.message, from, config.node)?;
         if !message.is_snapshot() || message.snapshot_index() == 0 {
             return Err(Refusal::Kind);
         }
         if header.state_length > config.limits.state_bytes {
-            let (found, most) = (header.state_length, config.limits.state_bytes);
-            return Err(Refusal::TooMuch { what: "bytes of a state", found, most });
+            let (actual, limit) = (header.state_length, config.limits.state_bytes);
+            return Err(Refusal::TooMuch { what: "bytes of a state", found: actual, most: limit });
         }
-        let entries = Entries {
-            behind: 0,
+        let entries = EntryAssembler {
+            previous_index: 0,
             last: message.snapshot_index(),
             announced: header.entries,
             count: 0,
-            whole: Vec::new(),
-            whole_bytes: 0,
+            complete: Vec::new(),
+            complete_bytes: 0,
             partial: None,
         };
         Ok(Self {
@@ -112,7 +115,7 @@ impl Assembler {
             state_limit: config.limits.state_bytes,
             entries,
             sum,
-            begun: Phase::State,
+            phase: Phase::State,
         })
     }
 
@@ -124,7 +127,7 @@ impl Assembler {
 
     /// The receiver has said that it has the entries up to this index, so none of them may come.
     pub fn set_has(&mut self, index: u64) {
-        self.entries.behind = index;
+        self.entries.previous_index = index;
     }
 
     /// Adds the next part.
@@ -137,13 +140,13 @@ impl Assembler {
             return Err(Refusal::Damaged { what: "a part of the state" });
         }
         match part {
-            Part::State(bytes) => self.take_state(&bytes).map(|()| Step::More),
+            Part::State(bytes) => self.add_state_bytes(&bytes).map(|()| Step::More),
             Part::Entries(entries) => {
                 self.enter(Phase::Entries)?;
-                self.entries.take(entries)?;
-                Ok(match self.entries.whole_bytes {
-                    bytes if bytes < STAGE_BYTES => Step::More,
-                    _ => Step::Stage(self.entries.give()),
+                self.entries.add_parts(entries)?;
+                Ok(match self.entries.complete_bytes {
+                    bytes if bytes < STAGING_BATCH_BYTES => Step::More,
+                    _ => Step::Stage(self.entries.take_complete()),
                 })
             }
             Part::Trailer(trailer) => self.finish(trailer),
@@ -151,9 +154,9 @@ impl Assembler {
         }
     }
 
-    fn take_state(&mut self, bytes: &[u8]) -> Result<(), Refusal> {
+    fn add_state_bytes(&mut self, bytes: &[u8]) -> Result<(), Refusal> {
         self.enter(Phase::State)?;
-        at_most("bytes of a part of a state", bytes.len(), ENTRIES_BYTES)?;
+        ensure_within_limit("bytes of a part of a state", bytes.len(), MAX_PART_BYTES)?;
         let length = self.state.len() as u64 + bytes.len() as u64;
         if length > self.state_length.min(self.state_limit) {
             return Err(Refusal::State { what: "it is longer than announced" });
@@ -163,10 +166,10 @@ impl Assembler {
     }
 
     fn enter(&mut self, phase: Phase) -> Result<(), Refusal> {
-        if self.begun > phase {
+        if self.phase > phase {
             return Err(Refusal::State { what: "parts in the wrong order" });
         }
-        if self.begun == Phase::State && phase != Phase::State {
+        if self.phase == Phase::State && phase != Phase::State {
             if self.state.len() as u64 != self.state_length {
                 return Err(Refusal::State { what: "it is shorter than announced" });
             }
@@ -174,33 +177,37 @@ impl Assembler {
                 return Err(Refusal::Damaged { what: "the state" });
             }
         }
-        self.begun = phase;
+        self.phase = phase;
         Ok(())
     }
 
     fn finish(&mut self, trailer: wire::InstallTrailer) -> Result<Step, Refusal> {
-        self.enter(Phase::Over)?;
+        self.enter(Phase::Finished)?;
         if self.entries.partial.is_some() || trailer.entries != self.entries.count {
             return Err(Refusal::State { what: "entries are missing at the end" });
         }
-        let rest = self.entries.give();
+        let rest = self.entries.take_complete();
         let (message, state) = (self.message.clone(), std::mem::take(&mut self.state));
         // Anything after this is refused.
         self.state_length = 0;
-        Ok(Step::All(Box::new(Whole { rest, message, state })))
+        Ok(Step::All(Box::new(AssembledSnapshot { rest, message, state })))
     }
 }
 
-// === impl Entries ===
+// === impl EntryAssembler ===
 
-impl Entries {
-    fn take(&mut self, entries: wire::InstallEntries) -> Result<(), Refusal> {
+impl EntryAssembler {
+    fn add_parts(&mut self, entries: wire::InstallEntries) -> Result<(), Refusal> {
         let size = |part: &wire::EntryPart| part.data.len() + ENTRY_OVERHEAD;
-        at_most("bytes of entries", entries.parts.iter().map(size).sum(), ENTRIES_BYTES)?;
-        entries.parts.into_iter().try_for_each(|part| self.take_part(part))
+        ensure_within_limit(
+            "bytes of entries",
+            entries.parts.iter().map(size).sum(),
+            MAX_PART_BYTES,
+        )?;
+        entries.parts.into_iter().try_for_each(|part| self.add_part(part))
     }
 
-    fn take_part(&mut self, part: wire::EntryPart) -> Result<(), Refusal> {
+    fn add_part(&mut self, part: wire::EntryPart) -> Result<(), Refusal> {
         let kind = match part.kind() {
             wire::EntryKind::Command => EntryKind::Command,
             wire::EntryKind::Members => EntryKind::Members,
@@ -209,18 +216,18 @@ impl Entries {
             }
         };
         let length = usize::try_from(part.length).unwrap_or(usize::MAX);
-        at_most("bytes of an entry", length, ENTRY_BYTES)?;
+        ensure_within_limit("bytes of an entry", length, MAX_ENTRY_BYTES)?;
         let entry = LogEntry { index: part.index, term: part.term, kind, data: Bytes::new() };
-        if let Some((begun, whole, mut data)) = self.partial.take() {
-            if begun != entry || whole != length || part.data.is_empty() {
+        if let Some((partial_entry, full_length, mut data)) = self.partial.take() {
+            if partial_entry != entry || full_length != length || part.data.is_empty() {
                 return Err(Refusal::State { what: "pieces of different entries" });
             }
             data.extend_from_slice(&part.data);
             return match data.len() {
-                found if found > length => {
+                received if received > length => {
                     Err(Refusal::State { what: "an entry that is longer than announced" })
                 }
-                found if found < length => {
+                received if received < length => {
                     self.partial = Some((entry, length, data));
                     Ok(())
                 }
@@ -230,19 +237,19 @@ impl Entries {
                 }
             };
         }
-        if entry.index <= self.behind || entry.index > self.last {
+        if entry.index <= self.previous_index || entry.index > self.last {
             return Err(Refusal::State { what: "entries out of order" });
         }
         if self.count == self.announced {
             return Err(Refusal::State { what: "more entries than announced" });
         }
-        (self.behind, self.count) = (entry.index, self.count + 1);
+        (self.previous_index, self.count) = (entry.index, self.count + 1);
         match part.data.len() {
-            found if found > length => {
+            received if received > length => {
                 Err(Refusal::State { what: "an entry that is longer than announced" })
             }
             0 if length > 0 => Err(Refusal::State { what: "an empty piece of an entry" }),
-            found if found < length => {
+            received if received < length => {
                 self.partial = Some((entry, length, BytesMut::from(&part.data[..])));
                 Ok(())
             }
@@ -254,12 +261,12 @@ impl Entries {
     }
 
     fn add(&mut self, entry: LogEntry) {
-        self.whole_bytes += entry.data.len() + ENTRY_OVERHEAD;
-        self.whole.push(entry);
+        self.complete_bytes += entry.data.len() + ENTRY_OVERHEAD;
+        self.complete.push(entry);
     }
 
-    fn give(&mut self) -> Vec<LogEntry> {
-        self.whole_bytes = 0;
-        std::mem::take(&mut self.whole)
+    fn take_complete(&mut self) -> Vec<LogEntry> {
+        self.complete_bytes = 0;
+        std::mem::take(&mut self.complete)
     }
 }

@@ -2,12 +2,12 @@
 
 use bytes::Bytes;
 use multibeam_ledger::node::disk::NodeId;
-use multibeam_ledger::node::envelope::{EnvelopeError, Received};
+use multibeam_ledger::node::envelope::{EnvelopeError, ReceivedMessage};
 use multibeam_rt::access::Peer;
 use multibeam_rt::identity::Role;
 use tonic::{Code, Status};
 
-use super::config::{MESSAGE_BYTES, NAME_BYTES, PeerConfig};
+use super::config::{MAX_NAME_BYTES, MAX_RAFT_MESSAGE_BYTES, PeerConfig};
 
 /// Why incoming data is refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -139,37 +139,37 @@ impl From<Refusal> for Status {
     fn from(refusal: Refusal) -> Self {
         let mut status = Self::new(refusal.code(), refusal.to_string());
         if let Refusal::Directory { .. } = refusal {
-            let yes = tonic::metadata::MetadataValue::from_static("1");
-            status.metadata_mut().insert(multibeam_proto::DISOWNED, yes);
+            let flag = tonic::metadata::MetadataValue::from_static("1");
+            status.metadata_mut().insert(multibeam_proto::DISOWNED, flag);
         }
         status
     }
 }
 
 /// Checks the part that envelopes and states have in common.
-pub(super) fn address(
+pub(super) fn validate_addressing(
     config: &PeerConfig,
     group: &str,
     from: u64,
     to: u64,
 ) -> Result<NodeId, Refusal> {
-    at_most("bytes of a group's name", group.len(), NAME_BYTES)?;
+    ensure_within_limit("bytes of a group's name", group.len(), MAX_NAME_BYTES)?;
     if group != config.group {
         return Err(Refusal::Group { own: config.group.clone(), theirs: group.to_owned() });
     }
-    let (own, from, to) = (config.node, NodeId(from), NodeId(to));
-    if to != own {
-        return Err(Refusal::Receiver { own, meant: to });
+    let (local_node, from, to) = (config.node, NodeId(from), NodeId(to));
+    if to != local_node {
+        return Err(Refusal::Receiver { own: local_node, meant: to });
     }
-    if from == own || from.0 == 0 {
-        return Err(Refusal::Sender { from, own });
+    if from == local_node || from.0 == 0 {
+        return Err(Refusal::Sender { from, own: local_node });
     }
     Ok(from)
 }
 
 /// Checks that the caller may speak for member `from`. A certificate restricts this only if its name is a
 /// number: then that is the number of a member.
-pub(super) fn caller(peer: Option<&Peer>, from: NodeId) -> Result<(), Refusal> {
+pub(super) fn authorize_caller(peer: Option<&Peer>, from: NodeId) -> Result<(), Refusal> {
     let peer = peer.filter(|peer| peer.may_be(Role::Aggregator)).ok_or(Refusal::Role)?;
     let Peer::Certified(identity) = peer else { return Ok(()) };
     match identity.name.parse() {
@@ -181,23 +181,31 @@ pub(super) fn caller(peer: Option<&Peer>, from: NodeId) -> Result<(), Refusal> {
 }
 
 /// Reads a raft message that came from `from`.
-pub(super) fn message(bytes: &Bytes, from: NodeId, own: NodeId) -> Result<Received, Refusal> {
-    at_most("bytes of a message", bytes.len(), MESSAGE_BYTES)?;
-    let received = Received::decode(bytes)?;
-    if (received.from(), received.to()) != (from, own) {
+pub(super) fn decode_raft_message(
+    bytes: &Bytes,
+    from: NodeId,
+    local_node: NodeId,
+) -> Result<ReceivedMessage, Refusal> {
+    ensure_within_limit("bytes of a message", bytes.len(), MAX_RAFT_MESSAGE_BYTES)?;
+    let received = ReceivedMessage::decode(bytes)?;
+    if (received.from(), received.to()) != (from, local_node) {
         return Err(Refusal::Addressed {
             from: received.from(),
             to: received.to(),
             envelope_from: from,
-            envelope_to: own,
+            envelope_to: local_node,
         });
     }
     Ok(received)
 }
 
-pub(super) fn at_most(what: &'static str, found: usize, most: usize) -> Result<(), Refusal> {
-    if found > most {
-        return Err(Refusal::TooMuch { what, found: found as u64, most: most as u64 });
+pub(super) fn ensure_within_limit(
+    quantity: &'static str,
+    actual: usize,
+    limit: usize,
+) -> Result<(), Refusal> {
+    if actual > limit {
+        return Err(Refusal::TooMuch { what: quantity, found: actual as u64, most: limit as u64 });
     }
     Ok(())
 }
@@ -207,13 +215,13 @@ mod tests {
     use multibeam_rt::identity::Identity;
 
     use super::*;
-    use crate::store::Acquaintances;
+    use crate::store::PeerIdentities;
 
     #[test]
     fn a_numbered_certificate_speaks_for_its_member_only() {
         let certified = |role, name: &str| {
             let peer = Peer::Certified(Identity { role, name: name.to_owned() });
-            caller(Some(&peer), NodeId(2))
+            authorize_caller(Some(&peer), NodeId(2))
         };
         assert_eq!(certified(Role::Aggregator, "2"), Ok(()));
         assert_eq!(certified(Role::Aggregator, "east"), Ok(()));
@@ -224,21 +232,24 @@ mod tests {
         for role in [Role::Worker, Role::Coordinator, Role::User] {
             assert_eq!(certified(role, "2"), Err(Refusal::Role));
         }
-        assert_eq!(caller(Some(&Peer::Local), NodeId(2)), Err(Refusal::Role));
-        assert_eq!(caller(None, NodeId(2)), Err(Refusal::Role));
-        assert_eq!(caller(Some(&Peer::Embedded), NodeId(2)), Ok(()));
+        assert_eq!(authorize_caller(Some(&Peer::Local), NodeId(2)), Err(Refusal::Role));
+        assert_eq!(authorize_caller(None, NodeId(2)), Err(Refusal::Role));
+        assert_eq!(authorize_caller(Some(&Peer::Embedded), NodeId(2)), Ok(()));
     }
 
     #[test]
-    fn both_groups_are_named() {
-        let config = PeerConfig::new(NodeId(1), "east", "a", Acquaintances::unwritten(1));
-        let refusal = address(&config, "west", 2, 1).unwrap_err();
+    fn a_group_mismatch_names_both_groups() {
+        let config = PeerConfig::new(NodeId(1), "east", "a", PeerIdentities::unwritten(1));
+        let refusal = validate_addressing(&config, "west", 2, 1).unwrap_err();
         assert_eq!(refusal.code(), Code::FailedPrecondition);
         let text = refusal.to_string();
         assert!(text.contains("`east`") && text.contains("`west`") && text.contains("hint"));
-        assert!(matches!(address(&config, "east", 2, 3), Err(Refusal::Receiver { .. })));
-        assert!(matches!(address(&config, "east", 1, 1), Err(Refusal::Sender { .. })));
-        assert!(matches!(address(&config, "east", 0, 1), Err(Refusal::Sender { .. })));
-        assert_eq!(address(&config, "east", 2, 1), Ok(NodeId(2)));
+        assert!(matches!(
+            validate_addressing(&config, "east", 2, 3),
+            Err(Refusal::Receiver { .. })
+        ));
+        assert!(matches!(validate_addressing(&config, "east", 1, 1), Err(Refusal::Sender { .. })));
+        assert!(matches!(validate_addressing(&config, "east", 0, 1), Err(Refusal::Sender { .. })));
+        assert_eq!(validate_addressing(&config, "east", 2, 1), Ok(NodeId(2)));
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use multibeam_ledger::node::disk::NodeId;
 use multibeam_rt::backoff::Backoff;
 
-use crate::store::Acquaintances;
+use crate::store::PeerIdentities;
 
 /// How a member presents itself to the others.
 #[derive(Clone, Debug)]
@@ -20,7 +20,7 @@ pub struct PeerConfig {
     /// The newest format of commands that the member reads.
     pub reads: u8,
     /// The members' directories, as far as they are known.
-    pub acquaintances: Arc<Acquaintances>,
+    pub acquaintances: Arc<PeerIdentities>,
     /// Limits for waiting messages.
     pub limits: PeerLimits,
     /// Times.
@@ -63,14 +63,14 @@ impl PeerConfig {
         node: NodeId,
         group: impl Into<String>,
         address: impl Into<String>,
-        acquaintances: Acquaintances,
+        identities: PeerIdentities,
     ) -> Self {
         Self {
             node,
             group: group.into(),
             address: address.into(),
-            reads: multibeam_model::record::OFFER_FORMAT,
-            acquaintances: Arc::new(acquaintances),
+            reads: multibeam_model::record::SKIP_RETRY_FORMAT,
+            acquaintances: Arc::new(identities),
             limits: PeerLimits::default(),
             timing: PeerTiming::default(),
         }
@@ -79,7 +79,11 @@ impl PeerConfig {
 
 impl Default for PeerLimits {
     fn default() -> Self {
-        Self { messages: WAITING, bytes: WAITING_BYTES, state_bytes: STATE_BYTES }
+        Self {
+            messages: MAX_QUEUED_MESSAGES,
+            bytes: MAX_QUEUED_BYTES,
+            state_bytes: MAX_STATE_BYTES,
+        }
     }
 }
 
@@ -89,38 +93,38 @@ impl Default for PeerTiming {
         Self {
             backoff: backoff.unwrap_or(Backoff::SERVICE),
             state_backoff: Backoff::SERVICE,
-            connect: CONNECT,
-            settled: SETTLED,
-            stalled: STALLED,
+            connect: CONNECT_TIMEOUT,
+            settled: BACKOFF_RESET_TIME,
+            stalled: STALL_TIMEOUT,
             farewell: SHUTDOWN_TIMEOUT,
         }
     }
 }
 
 // The values of the defaults above; the fields explain them.
-const WAITING: usize = 4096;
-const WAITING_BYTES: usize = 64 << 20;
-const STATE_BYTES: u64 = 1 << 30;
-const CONNECT: Duration = Duration::from_secs(2);
-const SETTLED: Duration = Duration::from_secs(2);
-const STALLED: Duration = Duration::from_secs(30);
+const MAX_QUEUED_MESSAGES: usize = 4096;
+const MAX_QUEUED_BYTES: usize = 64 << 20;
+const MAX_STATE_BYTES: u64 = 1 << 30;
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+const BACKOFF_RESET_TIME: Duration = Duration::from_secs(2);
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The most bytes of one raft message: the largest entry, and what surrounds it.
-pub(crate) const MESSAGE_BYTES: usize = multibeam_proto::MAX_MESSAGE_BYTES + (1 << 16);
+pub(crate) const MAX_RAFT_MESSAGE_BYTES: usize = multibeam_proto::MAX_MESSAGE_BYTES + (1 << 16);
 /// The most bytes of one message of gRPC between members.
-pub(crate) const WIRE_BYTES: usize = MESSAGE_BYTES + (1 << 16);
+pub(crate) const MAX_WIRE_BYTES: usize = MAX_RAFT_MESSAGE_BYTES + (1 << 16);
 /// The most bytes of waiting messages that are sent together.
-pub(crate) const ENVELOPE_BYTES: usize = 1 << 20;
+pub(crate) const MAX_ENVELOPE_BYTES: usize = 1 << 20;
 /// The most waiting messages that are sent together.
-pub(crate) const ENVELOPE_MESSAGES: usize = 1024;
+pub(crate) const MAX_ENVELOPE_MESSAGES: usize = 1024;
 /// The most bytes of an address, or of a group's name.
-pub(crate) const NAME_BYTES: usize = 512;
+pub(crate) const MAX_NAME_BYTES: usize = 512;
 /// The most bytes of a message that carries log entries.
-pub(crate) const ENTRIES_BYTES: usize = 512 << 10;
+pub(crate) const MAX_PART_BYTES: usize = 512 << 10;
 /// The bytes that each part of an entry adds to a message, besides its data.
 pub(crate) const ENTRY_OVERHEAD: usize = 32;
 /// The most bytes of the data of one entry.
-pub(crate) const ENTRY_BYTES: usize = multibeam_proto::MAX_MESSAGE_BYTES;
+pub(crate) const MAX_ENTRY_BYTES: usize = multibeam_proto::MAX_MESSAGE_BYTES;
 /// Bytes of entries that are staged together: few enough for the memory, and enough to be worth a write.
-pub(crate) const STAGE_BYTES: usize = 4 << 20;
+pub(crate) const STAGING_BATCH_BYTES: usize = 4 << 20;

@@ -33,7 +33,7 @@ impl Connect for Security {
 
 /// Members in one process, with any addresses.
 #[derive(Debug, Default)]
-pub struct InMemory {
+pub struct InMemoryNetwork {
     members: Mutex<BTreeMap<String, memory::Connector>>,
 }
 
@@ -42,9 +42,9 @@ pub struct InMemory {
 #[error("nothing is listening at {0}")]
 struct NoListener(String);
 
-// === impl InMemory ===
+// === impl InMemoryNetwork ===
 
-impl InMemory {
+impl InMemoryNetwork {
     /// Makes `address` lead to `connector`.
     pub fn add(&self, address: impl Into<String>, connector: memory::Connector) {
         self.lock().insert(address.into(), connector);
@@ -60,7 +60,7 @@ impl InMemory {
     }
 }
 
-impl Connect for InMemory {
+impl Connect for InMemoryNetwork {
     fn connect(&self, address: &str) -> BoxFuture<'static, Result<Channel, ConnectError>> {
         let connector = self.lock().get(address).cloned();
         let address = address.to_owned();

@@ -12,52 +12,56 @@ use multibeam_rt::access::Peer;
 use tokio::time::timeout;
 use tonic::{Status, Streaming};
 
-use super::check::{self, Refusal, at_most};
-use super::config::{ENVELOPE_MESSAGES, NAME_BYTES};
+use super::check::{self, Refusal, ensure_within_limit};
+use super::config::{MAX_ENVELOPE_MESSAGES, MAX_NAME_BYTES};
 use super::event::PeerEvent;
-use super::shared::Shared;
+use super::shared::TransportState;
 
 /// Reads one stream to its end.
-pub(super) async fn deliver(
-    shared: &Arc<Shared>,
+pub(super) async fn receive_message_stream(
+    shared: &Arc<TransportState>,
     peer: Option<&Peer>,
     mut stream: Streaming<wire::Envelope>,
 ) -> Result<wire::DeliverResponse, Status> {
     let first = timeout(shared.config.timing.stalled, stream.message()).await;
     let first = first.map_err(|_| Status::deadline_exceeded("no envelope arrived"))??;
     let first = first.ok_or_else(|| Status::invalid_argument("no envelope"))?;
-    let mut reader = Reader { shared, peer, sender: None };
-    let refused = |refusal: Refusal| refuse(shared, NodeId(first.from), refusal);
+    let mut reader = EnvelopeReader { shared, peer, sender: None };
+    let refused = |refusal: Refusal| log_and_convert_refusal(shared, NodeId(first.from), refusal);
     let from = reader.check(&first).map_err(refused)?;
     let own_directory_id = shared.config.acquaintances.own();
     if ![0, own_directory_id].contains(&first.receiver_directory) {
         // This member has lost the data that the sender's messages rely on, so it has to stop.
         let _ = shared.events.send(PeerEvent::Disowned { by: from }).await;
-        return Err(stopping());
+        return Err(shutdown_error());
     }
     let checked = check_directory_id(shared, from, first.directory).await;
-    checked.map_err(|refusal| refuse(shared, from, refusal))?;
-    let mut newest = shared.begin(from).ok_or_else(|| {
+    checked.map_err(|refusal| log_and_convert_refusal(shared, from, refusal))?;
+    let mut registration = shared.register_stream(from).ok_or_else(|| {
         Status::resource_exhausted(
             "too many members are sending (hint: check the number of members)",
         )
     })?;
     let draining = pin!(shared.spawner.drain().requested());
     tokio::select! {
-        end = reader.read(first, stream) => end,
-        _ = &mut newest.superseded => Err(Status::aborted("a newer stream of the same sender")),
-        () = draining => Err(stopping()),
+        result = reader.read(first, stream) => result,
+        _ = &mut registration.superseded => Err(Status::aborted("a newer stream of the same sender")),
+        () = draining => Err(shutdown_error()),
     }
 }
 
 /// Refuses a member whose directory has another id than before. Its first id is recorded before
 /// anything else from it is accepted. Versions without such ids send 0.
-async fn check_directory_id(shared: &Arc<Shared>, from: NodeId, id: u64) -> Result<(), Refusal> {
+async fn check_directory_id(
+    shared: &Arc<TransportState>,
+    from: NodeId,
+    id: u64,
+) -> Result<(), Refusal> {
     if id == 0 {
         return Ok(());
     }
     let known_ids = Arc::clone(&shared.config.acquaintances);
-    let is_same = tokio::task::spawn_blocking(move || known_ids.meet(from, id)).await;
+    let is_same = tokio::task::spawn_blocking(move || known_ids.check_directory_id(from, id)).await;
     match is_same {
         Ok(Ok(true)) => Ok(()),
         Ok(Ok(false)) => Err(Refusal::Directory { from }),
@@ -66,12 +70,16 @@ async fn check_directory_id(shared: &Arc<Shared>, from: NodeId, id: u64) -> Resu
     }
 }
 
-pub(super) fn stopping() -> Status {
+pub(super) fn shutdown_error() -> Status {
     Status::unavailable("this member is shutting down")
 }
 
 /// Sends a refusal to the sender. A new kind of refusal is also logged as a warning.
-pub(super) fn refuse(shared: &Shared, from: NodeId, refusal: Refusal) -> Status {
+pub(super) fn log_and_convert_refusal(
+    shared: &TransportState,
+    from: NodeId,
+    refusal: Refusal,
+) -> Status {
     if shared.record_refusal(from, refusal.code()) {
         tracing::warn!(peer = %from, %refusal, "refused what another aggregator sent");
     } else {
@@ -80,16 +88,16 @@ pub(super) fn refuse(shared: &Shared, from: NodeId, refusal: Refusal) -> Status 
     refusal.into()
 }
 
-struct Reader<'a> {
-    shared: &'a Shared,
+struct EnvelopeReader<'a> {
+    shared: &'a TransportState,
     peer: Option<&'a Peer>,
     /// The sender, the format that it reads, and the id of its directory.
     sender: Option<(NodeId, u8, u64)>,
 }
 
-// === impl Reader ===
+// === impl EnvelopeReader ===
 
-impl Reader<'_> {
+impl EnvelopeReader<'_> {
     async fn read(
         &mut self,
         first: wire::Envelope,
@@ -98,10 +106,10 @@ impl Reader<'_> {
         let mut next = Some(first);
         while let Some(envelope) = next {
             let from = NodeId(envelope.from);
-            let refused = |refusal| refuse(self.shared, from, refusal);
+            let refused = |refusal| log_and_convert_refusal(self.shared, from, refusal);
             let events = self.events(envelope).map_err(refused)?;
             for event in events {
-                self.shared.events.send(event).await.map_err(|_| stopping())?;
+                self.shared.events.send(event).await.map_err(|_| shutdown_error())?;
             }
             next = stream.message().await?;
         }
@@ -111,44 +119,48 @@ impl Reader<'_> {
     /// Checks everything in an envelope except for its messages.
     fn check(&self, envelope: &wire::Envelope) -> Result<NodeId, Refusal> {
         let config = &self.shared.config;
-        let from = check::address(config, &envelope.group, envelope.from, envelope.to)?;
-        check::caller(self.peer, from)?;
-        at_most("bytes of an address", envelope.from_address.len(), NAME_BYTES)?;
-        at_most("messages in an envelope", envelope.messages.len(), ENVELOPE_MESSAGES)?;
-        format(envelope)?;
+        let from = check::validate_addressing(config, &envelope.group, envelope.from, envelope.to)?;
+        check::authorize_caller(self.peer, from)?;
+        ensure_within_limit("bytes of an address", envelope.from_address.len(), MAX_NAME_BYTES)?;
+        ensure_within_limit(
+            "messages in an envelope",
+            envelope.messages.len(),
+            MAX_ENVELOPE_MESSAGES,
+        )?;
+        sender_format(envelope)?;
         Ok(from)
     }
 
     /// The events that follow from an envelope: all of them or none.
     fn events(&mut self, envelope: wire::Envelope) -> Result<Vec<PeerEvent>, Refusal> {
         let from = self.check(&envelope)?;
-        let reads = format(&envelope)?;
+        let format = sender_format(&envelope)?;
         let mut events = Vec::with_capacity(envelope.messages.len() + 2);
         match self.sender {
-            Some(sender) if sender != (from, reads, envelope.directory) => {
+            Some(sender) if sender != (from, format, envelope.directory) => {
                 return Err(Refusal::Mixed);
             }
             Some(_) => {}
-            None => events.push(PeerEvent::Reads { node: from, format: reads }),
+            None => events.push(PeerEvent::Reads { node: from, format }),
         }
         for bytes in &envelope.messages {
-            let message = check::message(bytes, from, self.shared.config.node)?;
+            let message = check::decode_raft_message(bytes, from, self.shared.config.node)?;
             if message.is_snapshot() {
                 return Err(Refusal::Kind);
             }
             events.push(PeerEvent::Message(message));
         }
-        if self.sender.is_none() && self.shared.learn(from, &envelope.from_address) {
+        if self.sender.is_none() && self.shared.learn_address(from, &envelope.from_address) {
             let address = envelope.from_address;
             // Before the message that may have to be answered there.
             events.insert(0, PeerEvent::Learned { node: from, address });
         }
-        self.sender = Some((from, reads, envelope.directory));
+        self.sender = Some((from, format, envelope.directory));
         Ok(events)
     }
 }
 
-fn format(envelope: &wire::Envelope) -> Result<u8, Refusal> {
+fn sender_format(envelope: &wire::Envelope) -> Result<u8, Refusal> {
     let format = u8::try_from(envelope.reads).ok().filter(|format| *format > 0);
     format.ok_or(Refusal::Format { found: envelope.reads })
 }

@@ -3,7 +3,7 @@
 use std::error::Error;
 
 use multibeam_ledger::node::disk::{LogEntry, NodeId};
-use multibeam_ledger::node::envelope::Received;
+use multibeam_ledger::node::envelope::ReceivedMessage;
 use tokio::sync::oneshot;
 
 /// The owner's answer to a step of an incoming state. An error ends the transfer and is logged here; the
@@ -19,7 +19,7 @@ pub type Reply = oneshot::Sender<Result<(), Box<dyn Error + Send + Sync>>>;
 #[derive(Debug)]
 pub enum PeerEvent {
     /// For [`multibeam_ledger::node::io::Input::Message`].
-    Message(Received),
+    Message(ReceivedMessage),
     /// For [`multibeam_ledger::node::io::Input::Unreachable`]: what was sent to this member is lost. This
     /// comes once for each failed attempt to reach it, and once when too much is waiting for it.
     Unreachable(NodeId),
@@ -68,7 +68,7 @@ pub enum PeerEvent {
     /// [`multibeam_ledger::node::io::Input::Snapshot`]; the owner is now responsible for the staged payloads.
     Install {
         /// The message that announced the state.
-        message: Received,
+        message: ReceivedMessage,
         /// The state.
         state: Vec<u8>,
         /// Answered when the node has got it, whether or not it has accepted it.

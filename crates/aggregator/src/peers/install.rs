@@ -12,23 +12,23 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 use tonic::{Status, Streaming};
 
-use super::assemble::{Assembler, Step, Whole};
+use super::assemble::{AssembledSnapshot, Assembler, Step};
 use super::check;
-use super::deliver::{refuse, stopping};
+use super::deliver::{log_and_convert_refusal, shutdown_error};
 use super::event::{PeerEvent, Reply};
-use super::shared::Shared;
+use super::shared::TransportState;
 
-pub(super) type Answers = mpsc::Sender<Result<wire::InstallResponse, Status>>;
+pub(super) type ResponseSender = mpsc::Sender<Result<wire::InstallResponse, Status>>;
 
 /// Receives one state. This runs as a task of its own: when the connection breaks, the call's future is
 /// dropped, but the owner still has to be informed.
-pub(super) async fn install(
-    shared: Arc<Shared>,
+pub(super) async fn receive_snapshot(
+    shared: Arc<TransportState>,
     peer: Option<Peer>,
     stream: Streaming<wire::InstallRequest>,
-    answers: Answers,
+    answers: ResponseSender,
 ) {
-    let receiver = Receiver { shared: &shared, peer, stream, answers: &answers };
+    let receiver = SnapshotReceiver { shared: &shared, peer, stream, answers: &answers };
     if let Err(status) = receiver.receive().await {
         tracing::info!(%status, "receiving a snapshot failed");
         // Nobody listens if it was the connection that broke.
@@ -36,91 +36,96 @@ pub(super) async fn install(
     }
 }
 
-struct Receiver<'a> {
-    shared: &'a Shared,
+struct SnapshotReceiver<'a> {
+    shared: &'a TransportState,
     peer: Option<Peer>,
     stream: Streaming<wire::InstallRequest>,
-    answers: &'a Answers,
+    answers: &'a ResponseSender,
 }
 
-// === impl Receiver ===
+// === impl SnapshotReceiver ===
 
-impl Receiver<'_> {
+impl SnapshotReceiver<'_> {
     async fn receive(mut self) -> Result<(), Status> {
-        let first = self.next().await?;
+        let first = self.next_part().await?;
         let from = match &first.part {
             Some(Part::Header(header)) => NodeId(header.from),
             _ => NodeId::default(),
         };
-        let begun = Assembler::begin(&self.shared.config, first);
-        let begun = begun.and_then(|assembler| {
-            check::caller(self.peer.as_ref(), assembler.from()).map(|()| assembler)
+        let started = Assembler::begin(&self.shared.config, first);
+        let started = started.and_then(|assembler| {
+            check::authorize_caller(self.peer.as_ref(), assembler.from()).map(|()| assembler)
         });
-        let assembler = begun.map_err(|refusal| refuse(self.shared, from, refusal))?;
-        let permit = self.shared.receiving.try_acquire();
+        let assembler =
+            started.map_err(|refusal| log_and_convert_refusal(self.shared, from, refusal))?;
+        let permit = self.shared.snapshot_receive_slot.try_acquire();
         let _permit = permit.map_err(|_| Status::aborted("another state is being received"))?;
         tracing::info!(%from, "receiving a state");
         let draining = pin!(self.shared.spawner.drain().requested());
-        let taken = tokio::select! {
-            taken = self.take(assembler) => taken,
-            () = draining => Err(stopping()),
+        let received = tokio::select! {
+            received = self.receive_parts(assembler) => received,
+            () = draining => Err(shutdown_error()),
         };
-        let whole = match taken {
-            Ok(whole) => whole,
+        let snapshot = match received {
+            Ok(snapshot) => snapshot,
             Err(status) => {
                 // This fails if the owner has stopped. Then it cleans up at its next start.
                 let _ = self.shared.events.send(PeerEvent::StageAborted).await;
                 return Err(status);
             }
         };
-        let (message, state) = (whole.message, whole.state);
-        self.ask(|reply| PeerEvent::Install { message, state, reply }).await?;
+        let (message, state) = (snapshot.message, snapshot.state);
+        self.ask_owner(|reply| PeerEvent::Install { message, state, reply }).await?;
         self.answer(Answer::Done(wire::InstallDone {})).await;
         Ok(())
     }
 
     /// Receives everything and stages all payloads.
-    async fn take(&mut self, mut assembler: Assembler) -> Result<Whole, Status> {
-        let (reply, has) = oneshot::channel();
-        self.tell(PeerEvent::SnapshotHas { reply }).await?;
-        let has = has.await.map_err(|_| stopping())?;
-        assembler.set_has(has);
-        self.answer(Answer::Has(has)).await;
+    async fn receive_parts(
+        &mut self,
+        mut assembler: Assembler,
+    ) -> Result<AssembledSnapshot, Status> {
+        let (reply, commit_index) = oneshot::channel();
+        self.notify_owner(PeerEvent::SnapshotHas { reply }).await?;
+        let commit_index = commit_index.await.map_err(|_| shutdown_error())?;
+        assembler.set_has(commit_index);
+        self.answer(Answer::Has(commit_index)).await;
         loop {
-            let part = self.next().await?;
+            let part = self.next_part().await?;
             let from = assembler.from();
-            let step = assembler.take(part).map_err(|r| refuse(self.shared, from, r))?;
+            let step =
+                assembler.take(part).map_err(|r| log_and_convert_refusal(self.shared, from, r))?;
             match step {
                 Step::More => {}
                 Step::Stage(entries) => {
-                    self.ask(|reply| PeerEvent::Stage { entries, reply }).await?;
+                    self.ask_owner(|reply| PeerEvent::Stage { entries, reply }).await?;
                 }
-                Step::All(mut whole) => {
-                    let entries = std::mem::take(&mut whole.rest);
+                Step::All(mut snapshot) => {
+                    let entries = std::mem::take(&mut snapshot.rest);
                     if !entries.is_empty() {
-                        self.ask(|reply| PeerEvent::Stage { entries, reply }).await?;
+                        self.ask_owner(|reply| PeerEvent::Stage { entries, reply }).await?;
                     }
-                    return Ok(*whole);
+                    return Ok(*snapshot);
                 }
             }
         }
     }
 
-    async fn next(&mut self) -> Result<wire::InstallRequest, Status> {
+    async fn next_part(&mut self) -> Result<wire::InstallRequest, Status> {
         let next = timeout(self.shared.config.timing.stalled, self.stream.message()).await;
         let next =
             next.map_err(|_| Status::deadline_exceeded("no part of the state arrived"))??;
         next.ok_or_else(|| Status::invalid_argument("the state is cut short"))
     }
 
-    async fn tell(&self, event: PeerEvent) -> Result<(), Status> {
-        self.shared.events.send(event).await.map_err(|_| stopping())
+    async fn notify_owner(&self, event: PeerEvent) -> Result<(), Status> {
+        self.shared.events.send(event).await.map_err(|_| shutdown_error())
     }
 
-    async fn ask(&self, event: impl FnOnce(Reply) -> PeerEvent) -> Result<(), Status> {
+    async fn ask_owner(&self, event: impl FnOnce(Reply) -> PeerEvent) -> Result<(), Status> {
         let (reply, answer) = oneshot::channel();
-        self.tell(event(reply)).await?;
-        answer.await.map_err(|_| stopping())?.map_err(|error| {
+        self.notify_owner(event(reply)).await?;
+        answer.await.map_err(|_| shutdown_error())?.map_err(|error| {
             tracing::error!(%error, "a state cannot be stored");
             Status::internal("the state cannot be stored")
         })

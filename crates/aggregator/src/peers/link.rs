@@ -7,9 +7,9 @@ use multibeam_ledger::node::disk::NodeId;
 use multibeam_rt::tasks::Task;
 use tokio::sync::mpsc;
 
-use super::config::MESSAGE_BYTES;
+use super::config::MAX_RAFT_MESSAGE_BYTES;
 use super::event::PeerEvent;
-use super::queue::{Pushed, Queue};
+use super::queue::{PushOutcome, Queue};
 
 /// The messages that wait for a member, and the task that sends them.
 pub(super) struct Link {
@@ -21,13 +21,13 @@ pub(super) struct Link {
 
 impl Link {
     pub(super) fn send(&self, events: &mpsc::Sender<PeerEvent>, message: Bytes) {
-        if message.len() > MESSAGE_BYTES {
+        if message.len() > MAX_RAFT_MESSAGE_BYTES {
             // It would break the connection again and again. No entry is that large.
-            let (bytes, most) = (message.len(), MESSAGE_BYTES);
-            tracing::error!(peer = %self.to, bytes, most, "a message is too large to be sent");
+            let (bytes, limit) = (message.len(), MAX_RAFT_MESSAGE_BYTES);
+            tracing::error!(peer = %self.to, bytes, most = limit, "a message is too large to be sent");
             return;
         }
-        if self.queue.push(message) == Pushed::FirstDropped {
+        if self.queue.push(message) == PushOutcome::FirstDropped {
             tracing::debug!(peer = %self.to, "too much is waiting for a member: dropped a message");
             // The sender may be the one that reads the events, so it must not wait. Without the event, raft
             // asks the member again by itself.

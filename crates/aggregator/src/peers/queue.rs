@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use bytes::Bytes;
 use tokio::sync::{Notify, watch};
 
-use super::config::{ENVELOPE_BYTES, ENVELOPE_MESSAGES, PeerLimits};
+use super::config::{MAX_ENVELOPE_BYTES, MAX_ENVELOPE_MESSAGES, PeerLimits};
 
 /// A bounded queue that never makes its writer wait: what does not fit is dropped. Raft sends missing
 /// messages again, and newer messages help a member that cannot keep up more.
@@ -23,13 +23,13 @@ struct State {
     messages: VecDeque<Bytes>,
     bytes: usize,
     /// Whether something was dropped since messages were last taken.
-    full: bool,
+    has_dropped: bool,
 }
 
 /// What happened to a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Pushed {
-    Waits,
+pub(super) enum PushOutcome {
+    Queued,
     /// The message was dropped, as the first one since messages were last taken.
     FirstDropped,
     Dropped,
@@ -47,26 +47,26 @@ impl Queue {
         }
     }
 
-    pub(super) fn push(&self, message: Bytes) -> Pushed {
+    pub(super) fn push(&self, message: Bytes) -> PushOutcome {
         let mut state = self.lock();
         let fits = state.messages.len() < self.limits.messages
             && state.bytes.saturating_add(message.len()) <= self.limits.bytes;
         if self.is_closed() || !(fits || state.messages.is_empty()) {
-            let first = !std::mem::replace(&mut state.full, true);
-            return if first { Pushed::FirstDropped } else { Pushed::Dropped };
+            let first = !std::mem::replace(&mut state.has_dropped, true);
+            return if first { PushOutcome::FirstDropped } else { PushOutcome::Dropped };
         }
         state.bytes += message.len();
         state.messages.push_back(message);
         drop(state);
         self.changed.notify_one();
-        Pushed::Waits
+        PushOutcome::Queued
     }
 
     /// Waits for messages, and takes as many as fit into one envelope; `None` if the queue is closed and
     /// empty. For a single reader. Nothing is lost when it stops waiting.
-    pub(super) async fn take(&self) -> Option<Vec<Bytes>> {
+    pub(super) async fn next_batch(&self) -> Option<Vec<Bytes>> {
         loop {
-            let taken = self.take_now();
+            let taken = self.pop_batch();
             if !taken.is_empty() {
                 return Some(taken);
             }
@@ -77,11 +77,11 @@ impl Queue {
         }
     }
 
-    fn take_now(&self) -> Vec<Bytes> {
+    fn pop_batch(&self) -> Vec<Bytes> {
         let mut state = self.lock();
         let (mut taken, mut bytes) = (Vec::new(), 0);
         while let Some(next) = state.messages.front().map(Bytes::len) {
-            let fits = bytes + next <= ENVELOPE_BYTES && taken.len() < ENVELOPE_MESSAGES;
+            let fits = bytes + next <= MAX_ENVELOPE_BYTES && taken.len() < MAX_ENVELOPE_MESSAGES;
             if !fits && !taken.is_empty() {
                 break;
             }
@@ -89,7 +89,7 @@ impl Queue {
             taken.extend(state.messages.pop_front());
         }
         state.bytes -= bytes;
-        state.full &= taken.is_empty();
+        state.has_dropped &= taken.is_empty();
         taken
     }
 
@@ -98,7 +98,7 @@ impl Queue {
         let mut state = self.lock();
         state.messages = VecDeque::new();
         state.bytes = 0;
-        state.full = false;
+        state.has_dropped = false;
     }
 
     /// Accepts nothing more. What is waiting can still be taken.
@@ -131,24 +131,24 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_does_not_fit_is_dropped_and_reported_once() {
+    async fn overflowing_messages_are_dropped_and_reported_once() {
         let queue = queue(3, 100);
         let message = |len| Bytes::from(vec![0; len]);
-        assert_eq!(queue.push(message(300)), Pushed::Waits, "it is alone");
-        assert_eq!(queue.push(message(1)), Pushed::FirstDropped);
-        assert_eq!(queue.push(message(1)), Pushed::Dropped);
-        assert_eq!(queue.take().await.unwrap().len(), 1);
+        assert_eq!(queue.push(message(300)), PushOutcome::Queued, "it is alone");
+        assert_eq!(queue.push(message(1)), PushOutcome::FirstDropped);
+        assert_eq!(queue.push(message(1)), PushOutcome::Dropped);
+        assert_eq!(queue.next_batch().await.unwrap().len(), 1);
         for _ in 0..3 {
-            assert_eq!(queue.push(message(1)), Pushed::Waits);
+            assert_eq!(queue.push(message(1)), PushOutcome::Queued);
         }
-        assert_eq!(queue.push(message(1)), Pushed::FirstDropped, "too many");
+        assert_eq!(queue.push(message(1)), PushOutcome::FirstDropped, "too many");
         queue.clear();
-        assert_eq!(queue.push(message(90)), Pushed::Waits);
-        assert_eq!(queue.push(message(11)), Pushed::FirstDropped, "too long together");
+        assert_eq!(queue.push(message(90)), PushOutcome::Queued);
+        assert_eq!(queue.push(message(11)), PushOutcome::FirstDropped, "too long together");
         queue.close();
-        assert_eq!(queue.push(message(1)), Pushed::Dropped);
-        assert_eq!(queue.take().await.unwrap().len(), 1);
-        assert_eq!(queue.take().await, None);
+        assert_eq!(queue.push(message(1)), PushOutcome::Dropped);
+        assert_eq!(queue.next_batch().await.unwrap().len(), 1);
+        assert_eq!(queue.next_batch().await, None);
     }
 
     #[tokio::test]
@@ -157,13 +157,13 @@ mod tests {
         for number in 0..3000_u32 {
             queue.push(number.to_le_bytes().to_vec().into());
         }
-        let large = Bytes::from(vec![1; ENVELOPE_BYTES + 1]);
+        let large = Bytes::from(vec![1; MAX_ENVELOPE_BYTES + 1]);
         queue.push(large.clone());
         queue.push(large);
         let mut sizes = Vec::new();
         let mut next = 0_u32;
         for _ in 0..5 {
-            let taken = queue.take().await.unwrap();
+            let taken = queue.next_batch().await.unwrap();
             sizes.push(taken.len());
             for message in taken.iter().filter(|message| message.len() == 4) {
                 assert_eq!(message[..], next.to_le_bytes());

@@ -15,53 +15,53 @@ use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 
-use super::config::WIRE_BYTES;
+use super::config::MAX_WIRE_BYTES;
 use super::connect::ConnectError;
 use super::event::PeerEvent;
 use super::link::Link;
 use super::queue::Queue;
-use super::shared::Shared;
+use super::shared::TransportState;
 
 /// Why an attempt to reach a member has ended.
-enum End {
+enum ConnectionEnd {
     /// There is nothing more to send.
     Closed,
     Failed(ConnectError),
 }
 
 /// Begins to send to a member.
-pub(super) fn start(shared: &Arc<Shared>, to: NodeId, address: String) -> Link {
+pub(super) fn start_link(shared: &Arc<TransportState>, to: NodeId, address: String) -> Link {
     let queue = Arc::new(Queue::new(shared.config.limits));
-    let running = Running {
+    let sender = PeerSender {
         shared: Arc::clone(shared),
         to,
         address: address.clone(),
         queue: Arc::clone(&queue),
     };
-    let task = shared.spawn(format!("peer {to}"), running.run());
+    let task = shared.spawn(format!("peer {to}"), sender.run());
     Link { address, to, queue, task }
 }
 
-struct Running {
-    shared: Arc<Shared>,
+struct PeerSender {
+    shared: Arc<TransportState>,
     to: NodeId,
     address: String,
     queue: Arc<Queue>,
 }
 
-// === impl Running ===
+// === impl PeerSender ===
 
-impl Running {
+impl PeerSender {
     async fn run(self) {
         tokio::select! {
             () = self.keep_sending() => {}
-            () = self.parting() => {}
+            () = self.close_after_grace_period() => {}
         }
     }
 
     /// Ends a while after the queue was closed. The last messages may matter: that another member should
     /// lead, or that this one was removed.
-    async fn parting(&self) {
+    async fn close_after_grace_period(&self) {
         tokio::select! {
             () = self.queue.closed() => {}
             () = self.shared.spawner.drain().requested() => self.queue.close(),
@@ -72,14 +72,14 @@ impl Running {
     async fn keep_sending(&self) {
         let timing = self.shared.config.timing;
         let mut failures = 0;
-        let mut logged = String::new();
+        let mut last_logged_error = String::new();
         loop {
-            let begun = Instant::now();
-            let error = match self.attempt().await {
-                End::Closed => return,
-                End::Failed(error) => error,
+            let started = Instant::now();
+            let error = match self.connect_and_send().await {
+                ConnectionEnd::Closed => return,
+                ConnectionEnd::Failed(error) => error,
             };
-            if is_disowned(&*error) {
+            if is_directory_mismatch(&*error) {
                 let by = self.to;
                 if self.shared.events.send(PeerEvent::Disowned { by }).await.is_err() {
                     return;
@@ -90,11 +90,11 @@ impl Running {
             if self.shared.events.send(PeerEvent::Unreachable(self.to)).await.is_err() {
                 return;
             }
-            if begun.elapsed() >= timing.settled {
+            if started.elapsed() >= timing.settled {
                 failures = 0;
-                logged.clear();
+                last_logged_error.clear();
             }
-            self.log(&*error, &mut logged);
+            self.log(&*error, &mut last_logged_error);
             let delay = timing.backoff.delay(failures, backoff::random());
             failures = failures.saturating_add(1);
             tokio::select! {
@@ -105,45 +105,45 @@ impl Running {
     }
 
     /// Logs the same failure only once as a warning, however often it occurs.
-    fn log(&self, error: &(dyn Error + Send + Sync), logged: &mut String) {
+    fn log(&self, error: &(dyn Error + Send + Sync), last_logged_error: &mut String) {
         let text = with_causes(error);
         let (peer, address) = (self.to, &self.address);
-        if *logged == text {
+        if *last_logged_error == text {
             tracing::debug!(%peer, address, error = %text, "still cannot reach a member");
         } else {
             tracing::warn!(%peer, address, error = %text, "cannot reach a member");
-            *logged = text;
+            *last_logged_error = text;
         }
     }
 
     /// Connects, and sends until the connection ends.
-    async fn attempt(&self) -> End {
+    async fn connect_and_send(&self) -> ConnectionEnd {
         let channel = match self.shared.connect(&self.address).await {
             Ok(channel) => channel,
-            Err(error) => return End::Failed(error),
+            Err(error) => return ConnectionEnd::Failed(error),
         };
         let mut client: RaftClient<Channel> =
-            RaftClient::new(channel).max_encoding_message_size(WIRE_BYTES);
+            RaftClient::new(channel).max_encoding_message_size(MAX_WIRE_BYTES);
         let (envelopes, outgoing) = mpsc::channel(1);
         let mut call = pin!(client.deliver(ReceiverStream::new(outgoing)));
         // The first envelope identifies this member, even if there is nothing else to send.
         let mut next = Some(Vec::new());
         while let Some(messages) = next {
             tokio::select! {
-                end = &mut call => return ended(end),
+                result = &mut call => return stream_failure(result),
                 sent = envelopes.send(self.envelope(messages)) => if sent.is_err() {
-                    return ended(call.await);
+                    return stream_failure(call.await);
                 }
             }
             next = tokio::select! {
-                end = &mut call => return ended(end),
-                messages = self.queue.take() => messages,
+                result = &mut call => return stream_failure(result),
+                messages = self.queue.next_batch() => messages,
             };
         }
         drop(envelopes);
         // Whether it arrives does not matter any more.
         let _ = call.await;
-        End::Closed
+        ConnectionEnd::Closed
     }
 
     fn envelope(&self, messages: Vec<Bytes>) -> wire::Envelope {
@@ -161,15 +161,17 @@ impl Running {
     }
 }
 
-fn ended(end: Result<tonic::Response<wire::DeliverResponse>, tonic::Status>) -> End {
-    End::Failed(match end {
+fn stream_failure(
+    result: Result<tonic::Response<wire::DeliverResponse>, tonic::Status>,
+) -> ConnectionEnd {
+    ConnectionEnd::Failed(match result {
         Ok(_) => "the member ended the stream".into(),
         Err(status) => status.into(),
     })
 }
 
 /// Whether a member says that it knows this one with another directory.
-fn is_disowned(error: &(dyn Error + Send + Sync + 'static)) -> bool {
+fn is_directory_mismatch(error: &(dyn Error + Send + Sync + 'static)) -> bool {
     let status = error.downcast_ref::<tonic::Status>();
     status.is_some_and(|status| status.metadata().contains_key(multibeam_proto::DISOWNED))
 }

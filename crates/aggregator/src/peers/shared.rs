@@ -18,54 +18,54 @@ use super::link::Link;
 
 /// How many senders that are not members can have their address remembered, and how many senders can have a
 /// stream: more than any group needs, and few enough that nobody can fill up the memory.
-const STRANGERS: usize = 64;
+const MAX_TRACKED_SENDERS: usize = 64;
 
-pub(super) struct Shared {
+pub(super) struct TransportState {
     pub(super) config: PeerConfig,
     pub(super) events: mpsc::Sender<PeerEvent>,
     pub(super) spawner: Spawner,
     /// Held while a state is being received, so that there is only one.
-    pub(super) receiving: Arc<Semaphore>,
+    pub(super) snapshot_receive_slot: Arc<Semaphore>,
     /// Held while a state is being encoded: that thread continues even if nobody needs the state any more.
-    pub(super) making: Arc<Semaphore>,
+    pub(super) snapshot_encode_slot: Arc<Semaphore>,
     connect: Arc<dyn Connect>,
     runtime: Handle,
-    table: Mutex<Table>,
-    incoming: Mutex<Incoming>,
+    table: Mutex<PeerTable>,
+    incoming: Mutex<IncomingStreams>,
 }
 
 /// The nodes that this member sends to.
 #[derive(Default)]
-pub(super) struct Table {
+pub(super) struct PeerTable {
     pub(super) members: BTreeMap<NodeId, String>,
-    pub(super) learned: BTreeMap<NodeId, String>,
+    pub(super) non_member_addresses: BTreeMap<NodeId, String>,
     pub(super) links: BTreeMap<NodeId, Link>,
-    pub(super) states: BTreeMap<NodeId, Task>,
+    pub(super) snapshot_tasks: BTreeMap<NodeId, Task>,
     /// How many transfers of a state to a member have failed in a row.
-    pub(super) failed_states: BTreeMap<NodeId, u32>,
+    pub(super) snapshot_failures: BTreeMap<NodeId, u32>,
 }
 
 /// The nodes that send to this member.
 #[derive(Default)]
-struct Incoming {
+struct IncomingStreams {
     /// Ends the stream when it is dropped.
     streams: BTreeMap<NodeId, (u64, oneshot::Sender<()>)>,
-    next: u64,
+    next_number: u64,
     /// The refusals that were already logged as a warning.
     refused: BTreeSet<(NodeId, i32)>,
 }
 
 /// The newest stream of a sender. It removes itself from the list when it is dropped.
-pub(super) struct Stream {
-    shared: Arc<Shared>,
+pub(super) struct StreamRegistration {
+    shared: Arc<TransportState>,
     from: NodeId,
     number: u64,
     pub(super) superseded: oneshot::Receiver<()>,
 }
 
-// === impl Shared ===
+// === impl TransportState ===
 
-impl Shared {
+impl TransportState {
     pub(super) fn new(
         config: PeerConfig,
         connect: Arc<dyn Connect>,
@@ -76,8 +76,8 @@ impl Shared {
             config,
             events,
             spawner,
-            receiving: Arc::new(Semaphore::new(1)),
-            making: Arc::new(Semaphore::new(1)),
+            snapshot_receive_slot: Arc::new(Semaphore::new(1)),
+            snapshot_encode_slot: Arc::new(Semaphore::new(1)),
             connect,
             runtime: Handle::current(),
             table: Mutex::default(),
@@ -85,11 +85,11 @@ impl Shared {
         }
     }
 
-    pub(super) fn table(&self) -> MutexGuard<'_, Table> {
+    pub(super) fn lock_peer_table(&self) -> MutexGuard<'_, PeerTable> {
         self.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn incoming(&self) -> MutexGuard<'_, Incoming> {
+    fn incoming(&self) -> MutexGuard<'_, IncomingStreams> {
         self.incoming.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -109,45 +109,46 @@ impl Shared {
     }
 
     /// Remembers the address of a sender; true if it is new.
-    pub(super) fn learn(&self, node: NodeId, address: &str) -> bool {
-        let mut table = self.table();
-        let full = table.learned.len() >= STRANGERS && !table.learned.contains_key(&node);
+    pub(super) fn learn_address(&self, node: NodeId, address: &str) -> bool {
+        let mut table = self.lock_peer_table();
+        let full = table.non_member_addresses.len() >= MAX_TRACKED_SENDERS
+            && !table.non_member_addresses.contains_key(&node);
         if address.is_empty() || full || table.members.contains_key(&node) {
             return false;
         }
-        let known = table.learned.insert(node, address.to_owned());
-        known.as_deref() != Some(address)
+        let previous = table.non_member_addresses.insert(node, address.to_owned());
+        previous.as_deref() != Some(address)
     }
 
     /// Registers a stream of `from` and ends its older one; `None` when there are too many.
-    pub(super) fn begin(self: &Arc<Self>, from: NodeId) -> Option<Stream> {
+    pub(super) fn register_stream(self: &Arc<Self>, from: NodeId) -> Option<StreamRegistration> {
         let mut incoming = self.incoming();
-        if incoming.streams.len() >= STRANGERS && !incoming.streams.contains_key(&from) {
+        if incoming.streams.len() >= MAX_TRACKED_SENDERS && !incoming.streams.contains_key(&from) {
             return None;
         }
         let (end, superseded) = oneshot::channel();
-        let number = incoming.next;
-        incoming.next += 1;
+        let number = incoming.next_number;
+        incoming.next_number += 1;
         incoming.streams.insert(from, (number, end));
-        Some(Stream { shared: Arc::clone(self), from, number, superseded })
+        Some(StreamRegistration { shared: Arc::clone(self), from, number, superseded })
     }
 
     /// Records a refusal, and returns whether its kind is new for this sender.
     pub(super) fn record_refusal(&self, from: NodeId, code: tonic::Code) -> bool {
         let refused = &mut self.incoming().refused;
-        refused.len() < STRANGERS && refused.insert((from, code.into()))
+        refused.len() < MAX_TRACKED_SENDERS && refused.insert((from, code.into()))
     }
 }
 
-// === impl Table ===
+// === impl PeerTable ===
 
-impl Table {
+impl PeerTable {
     pub(super) fn address(&self, node: NodeId) -> Option<&String> {
-        self.members.get(&node).or_else(|| self.learned.get(&node))
+        self.members.get(&node).or_else(|| self.non_member_addresses.get(&node))
     }
 }
 
-impl Drop for Stream {
+impl Drop for StreamRegistration {
     fn drop(&mut self) {
         let streams = &mut self.shared.incoming().streams;
         if streams.get(&self.from).is_some_and(|(number, _)| *number == self.number) {

@@ -14,43 +14,43 @@ impl Sum {
     pub fn add(&mut self, part: &Part) -> [u8; 32] {
         match part {
             Part::Header(header) => {
-                self.number(1);
-                self.bytes(header.group.as_bytes());
-                self.number(header.from);
-                self.number(header.to);
-                self.bytes(&header.message);
-                self.number(header.state_length);
-                self.bytes(&header.state_sha256);
-                self.number(header.entries);
+                self.hash_number(1);
+                self.hash_bytes(header.group.as_bytes());
+                self.hash_number(header.from);
+                self.hash_number(header.to);
+                self.hash_bytes(&header.message);
+                self.hash_number(header.state_length);
+                self.hash_bytes(&header.state_sha256);
+                self.hash_number(header.entries);
             }
             Part::State(bytes) => {
-                self.number(2);
-                self.bytes(bytes);
+                self.hash_number(2);
+                self.hash_bytes(bytes);
             }
             Part::Entries(entries) => {
-                self.number(3);
+                self.hash_number(3);
                 for part in &entries.parts {
-                    self.number(part.index);
-                    self.number(part.term);
-                    self.number(i64::from(part.kind).cast_unsigned());
-                    self.number(part.length);
-                    self.bytes(&part.data);
+                    self.hash_number(part.index);
+                    self.hash_number(part.term);
+                    self.hash_number(i64::from(part.kind).cast_unsigned());
+                    self.hash_number(part.length);
+                    self.hash_bytes(&part.data);
                 }
             }
             Part::Trailer(trailer) => {
-                self.number(4);
-                self.number(trailer.entries);
+                self.hash_number(4);
+                self.hash_number(trailer.entries);
             }
         }
         self.0.clone().finalize().into()
     }
 
-    fn number(&mut self, number: u64) {
+    fn hash_number(&mut self, number: u64) {
         self.0.update(number.to_le_bytes());
     }
 
-    fn bytes(&mut self, bytes: &[u8]) {
-        self.number(bytes.len() as u64);
+    fn hash_bytes(&mut self, bytes: &[u8]) {
+        self.hash_number(bytes.len() as u64);
         self.0.update(bytes);
     }
 }

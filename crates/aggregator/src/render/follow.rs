@@ -11,7 +11,7 @@ use multibeam_model::spec_id::SpecId;
 use multibeam_model::{ClusterId, RunId, TargetId};
 
 use super::incidents::cluster_name;
-use super::{FileError, PayloadError, catalog, payload, run_spec};
+use super::{FileError, PayloadError, parse_run_spec, read_payload, read_stored_catalog};
 use crate::handle::Handle;
 
 /// The position of a reader of the log.
@@ -20,10 +20,10 @@ pub struct Follower {
     ledger: Handle,
     run: RunId,
     targets: Vec<TargetId>,
-    spec: Option<String>,
+    spec_name_filter: Option<String>,
     sent: BTreeSet<PayloadRef>,
     /// The specs of each target that `spec` means.
-    named: BTreeMap<TargetId, BTreeSet<SpecId>>,
+    matching_specs: BTreeMap<TargetId, BTreeSet<SpecId>>,
     catalogs: BTreeMap<TargetId, Catalog>,
 }
 
@@ -41,69 +41,72 @@ impl Follower {
         spec: Option<String>,
     ) -> Result<Self, FileError> {
         let record = ledger.record(run).ok_or_else(|| FileError::NoRun { run: run.clone() })?;
-        let all = (0..).zip(&run_spec(&record)?.targets).map(|(n, _)| TargetId(n)).collect();
+        let all_targets =
+            (0..).zip(&parse_run_spec(&record)?.targets).map(|(n, _)| TargetId(n)).collect();
         let targets: Vec<TargetId> = match target {
-            None => all,
-            Some(target) if all.contains(&target) => vec![target],
+            None => all_targets,
+            Some(target) if all_targets.contains(&target) => vec![target],
             Some(target) => return Err(FileError::NoTarget { run: run.clone(), target }),
         };
         Ok(Self {
             ledger: ledger.clone(),
             run: run.clone(),
             targets,
-            spec,
+            spec_name_filter: spec,
             sent: BTreeSet::new(),
-            named: BTreeMap::new(),
+            matching_specs: BTreeMap::new(),
             catalogs: BTreeMap::new(),
         })
     }
 
-    /// Passes the next lines to `tell`, one spec at a time, until it returns `false`. Returns whether the log
+    /// Passes the next lines to `emit`, one spec at a time, until it returns `false`. Returns whether the log
     /// has ended.
     ///
     /// # Errors
     /// If something stored cannot be read.
     pub fn advance(
         &mut self,
-        mut tell: impl FnMut(Vec<String>) -> bool,
+        mut emit: impl FnMut(Vec<String>) -> bool,
     ) -> Result<bool, FileError> {
         let ledger = self.ledger.clone();
         let Some(record) = ledger.record(&self.run) else {
             return Ok(true);
         };
-        let spec = run_spec(&record)?;
-        for (at, (target, failed_on)) in self.news(&record, &spec) {
-            self.sent.insert(at);
-            let mut lines = self.lines(&record, &spec, at, target)?;
+        let spec = parse_run_spec(&record)?;
+        for (reference, (target, failed_on)) in self.new_reports(&record, &spec) {
+            self.sent.insert(reference);
+            let mut lines = self.lines(&record, &spec, reference, target)?;
             if let Some(cluster) = failed_on.filter(|_| !lines.is_empty()) {
                 lines.insert(1, format!("  on cluster {}", cluster_name(&spec, cluster)));
             }
-            if !lines.is_empty() && !tell(lines) {
+            if !lines.is_empty() && !emit(lines) {
                 return Ok(true);
             }
         }
-        let over = |target: &TargetId| {
+        let has_ended = |target: &TargetId| {
             record.targets.get(target).is_some_and(|target| target.end.is_some())
         };
-        Ok(record.ended.is_some() || self.targets.iter().all(over))
+        Ok(record.ended.is_some() || self.targets.iter().all(has_ended))
     }
 
     /// Reports that count and were not shown yet, in the order in which they came. In a target with several clusters,
     /// a failure comes with its cluster.
-    fn news(
+    fn new_reports(
         &self,
         record: &RunRecord,
         spec: &RunSpec,
     ) -> BTreeMap<PayloadRef, (TargetId, Option<ClusterId>)> {
-        let mut news = BTreeMap::new();
+        let mut unsent = BTreeMap::new();
         for target in &self.targets {
-            let Some(known) = record.targets.get(target) else { continue };
-            let is_shared =
-                spec.targets.get(target.0 as usize).is_some_and(|of| of.clusters.len() > 1);
-            for group in known.groups.values() {
+            let Some(target_record) = record.targets.get(target) else { continue };
+            let is_multi_cluster =
+                spec.targets.get(target.0 as usize).is_some_and(|entry| entry.clusters.len() > 1);
+            for group in target_record.groups.values() {
                 let mut reports = group.best_reports();
                 // Until the end, another cluster may run what one has skipped.
-                reports.retain(|_, (_, of)| !is_shared || known.end.is_some() || !of.is_own_skip());
+                reports.retain(|_, (_, entry)| {
+                    !is_multi_cluster || target_record.end.is_some() || !entry.is_self_skip()
+                });
                 let given_up = || group.last_begun().filter(|_| group.given_up.is_some());
                 let unfinished = group.provisional().or_else(given_up);
                 for attempt in unfinished.into_iter().filter(|_| group.sealed().is_none()) {
@@ -112,32 +115,36 @@ impl Follower {
                     }
                 }
                 for (attempt, report) in reports.into_values() {
-                    let is_named = is_shared && report.state.is_failure();
-                    let failed_on = record.cluster_of(attempt).filter(|_| is_named);
-                    news.insert(report.payload, (*target, failed_on));
+                    let shows_cluster = is_multi_cluster && report.state.is_failure();
+                    let failed_on = record.cluster_of(attempt).filter(|_| shows_cluster);
+                    unsent.insert(report.payload, (*target, failed_on));
                 }
             }
         }
-        news.retain(|at, _| !self.sent.contains(at));
-        news
+        unsent.retain(|reference, _| !self.sent.contains(reference));
+        unsent
     }
 
     fn lines(
         &mut self,
         record: &RunRecord,
         spec: &RunSpec,
-        at: PayloadRef,
+        reference: PayloadRef,
         target: TargetId,
     ) -> Result<Vec<String>, FileError> {
         if !self.catalogs.contains_key(&target)
-            && let Some(found) = catalog(&self.ledger, record, target)?
+            && let Some(target_catalog) = read_stored_catalog(&self.ledger, record, target)?
         {
-            self.named.extend(self.spec.as_ref().map(|name| (target, found.list().named(name))));
-            self.catalogs.insert(target, found);
+            self.matching_specs.extend(
+                self.spec_name_filter
+                    .as_ref()
+                    .map(|name| (target, target_catalog.spec_list().find_by_name(name))),
+            );
+            self.catalogs.insert(target, target_catalog);
         }
-        let bytes = payload(&self.ledger, at)?;
+        let bytes = read_payload(&self.ledger, reference)?;
         let report = SpecReport::parse(&bytes)
-            .map_err(|source| PayloadError::Report { index: at.index, source })?;
+            .map_err(|source| PayloadError::Report { index: reference.index, source })?;
         let version = self.catalogs.get(&target).map(|catalog| catalog.ginkgo.effective());
         let texts = report.container_hierarchy_texts.iter().map(String::as_str);
         let text = match version {
@@ -148,8 +155,8 @@ impl Follower {
             ),
             None => texts.chain([report.leaf_node_text.as_str()]).collect::<Vec<_>>().join(" "),
         };
-        if let Some(named) = self.named.get(&target)
-            && !SpecSummary::parse(&bytes).is_ok_and(|spec| named.contains(&spec.id()))
+        if let Some(matching) = self.matching_specs.get(&target)
+            && !SpecSummary::parse(&bytes).is_ok_and(|spec| matching.contains(&spec.id()))
         {
             return Ok(Vec::new());
         }
@@ -160,9 +167,9 @@ impl Follower {
 
 /// The lines of the spec with this text in the target with this name.
 #[must_use]
-pub fn log_lines(name: &str, text: &str, report: &SpecReport) -> Vec<String> {
+pub fn log_lines(target_name: &str, text: &str, report: &SpecReport) -> Vec<String> {
     let seconds = report.run_time as f64 / 1e9;
-    let mut lines = vec![format!("[{name}] {} {text} [{seconds:.3} seconds]", report.state)];
+    let mut lines = vec![format!("[{target_name}] {} {text} [{seconds:.3} seconds]", report.state)];
     let mut indent = |text: &str| {
         lines.extend(text.lines().map(|line| format!("  {line}")));
     };

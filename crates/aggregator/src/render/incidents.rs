@@ -25,7 +25,7 @@ pub(super) fn refused_workers(
 }
 
 /// The output of a target's processes that was not kept.
-pub(super) fn cut_output(
+pub(super) fn truncated_outputs(
     incidents: &[Incident],
     record: &RunRecord,
     spec: &RunSpec,
@@ -51,14 +51,14 @@ pub(super) fn cut_output(
 }
 
 /// Why a spec failed, if it was interrupted because of its limit.
-pub(super) fn over_limit(
+pub(super) fn timeout_cause(
     incidents: &[Incident],
     attempt: AttemptId,
     spec: SpecIndex,
 ) -> Option<String> {
     incidents.iter().find_map(|incident| match incident {
-        Incident::OverLimit { attempt: of, spec: which, limit_ms }
-            if (*of, *which) == (attempt, spec) =>
+        Incident::OverLimit { attempt: incident_attempt, spec: incident_spec, limit_ms }
+            if (*incident_attempt, *incident_spec) == (attempt, spec) =>
         {
             Some(format!("interrupted after its limit of {} s (specTimeout)", limit_ms / 1000))
         }
@@ -103,13 +103,13 @@ mod tests {
     }
 
     #[test]
-    fn only_the_spec_of_that_attempt_has_the_cause() {
+    fn only_the_timed_out_spec_and_attempt_get_the_timeout_cause() {
         let attempt = |number| AttemptId { target: TargetId(0), group: GroupId(3), number };
         let incidents =
             [Incident::OverLimit { attempt: attempt(2), spec: SpecIndex(7), limit_ms: 3_500 }];
-        let cause = over_limit(&incidents, attempt(2), SpecIndex(7));
+        let cause = timeout_cause(&incidents, attempt(2), SpecIndex(7));
         assert_eq!(cause.as_deref(), Some("interrupted after its limit of 3 s (specTimeout)"));
-        assert_eq!(over_limit(&incidents, attempt(1), SpecIndex(7)), None);
-        assert_eq!(over_limit(&incidents, attempt(2), SpecIndex(8)), None);
+        assert_eq!(timeout_cause(&incidents, attempt(1), SpecIndex(7)), None);
+        assert_eq!(timeout_cause(&incidents, attempt(2), SpecIndex(8)), None);
     }
 }

@@ -8,7 +8,7 @@ use multibeam_model::run::RunSpec;
 use multibeam_results::run_json::FailedProcessJson;
 
 use super::incidents::cluster_name;
-use super::{PayloadError, payload};
+use super::{PayloadError, read_payload};
 use crate::handle::Handle;
 
 /// The failed processes of a target, by session and number.
@@ -21,14 +21,14 @@ pub(super) fn failed_processes(
     let sessions = record.sessions.iter().filter(|(_, session)| session.target == target);
     let nodes = sessions.flat_map(|(id, session)| {
         record
-            .counting_nodes(*id)
+            .counted_nodes(*id)
             .map(move |(process, ordinal, node)| (session, process, ordinal, node))
     });
     nodes
         .filter(|(_, _, ordinal, _)| *ordinal == SuiteNode::END)
         .map(|(session, process, _, node)| {
             let index = node.payload.index;
-            let report = SpecReport::parse(&payload(ledger, node.payload)?)
+            let report = SpecReport::parse(&read_payload(ledger, node.payload)?)
                 .map_err(|source| PayloadError::Report { index, source })?;
             let FailedProcess { reason, output, .. } = FailedProcess::from(report);
             let cluster = cluster_name(spec, session.cluster);

@@ -7,31 +7,31 @@ use multibeam_ginkgo::catalog::{Catalog, SpecIndex as CatalogIndex};
 use multibeam_ledger::merge::{Item, Merge, merge_for_files};
 use multibeam_model::incident::Incident;
 use multibeam_model::outcome::Verdict;
-use multibeam_model::plan::Planned;
+use multibeam_model::plan::InitialForecast;
 use multibeam_model::record::{AttemptState, RunRecord};
 use multibeam_model::run::{RunMode, RunSpec, TargetSpec};
 use multibeam_model::secrets::redact_arguments;
 use multibeam_model::{
     ClusterId, ProcessId, SessionId, SpecIndex, SpecState, TargetId, Timestamp, idle_waits,
 };
-use multibeam_results::compat::UNCERTIFIED;
+use multibeam_results::compat::UNCERTIFIED_REASON;
 use multibeam_results::run_json::{
     CleanedJson, LostAttemptJson, PlannedJson, RunJson, SessionJson, SpecStateJson, SpecsJson,
     SuiteJson, TargetJson,
 };
 use multibeam_shards::Shard;
 
-use super::incidents::{cluster_name, cut_output, over_limit, refused_workers};
+use super::incidents::{cluster_name, refused_workers, timeout_cause, truncated_outputs};
 use super::processes::failed_processes;
 use super::suite::go_time;
-use super::{FileError, catalog};
+use super::{FileError, read_stored_catalog};
 use crate::handle::Handle;
 
 /// Sums a run up. Reads its catalogs, and no report but those of failed processes.
 ///
 /// # Errors
 /// When one of these cannot be read.
-pub(super) fn summary(
+pub(super) fn summarize_run(
     ledger: &Handle,
     record: &RunRecord,
     spec: &RunSpec,
@@ -41,7 +41,7 @@ pub(super) fn summary(
     if let Some(warning) = spec.mode.as_ref().and_then(RunMode::warning) {
         not_certifiable.push(warning);
     } else if !spec.certified {
-        not_certifiable.push(UNCERTIFIED.to_owned());
+        not_certifiable.push(UNCERTIFIED_REASON.to_owned());
     }
     if let Some(other) = &spec.rerun_of {
         not_certifiable.push(format!("it repeats the failures of run {other}"));
@@ -50,7 +50,7 @@ pub(super) fn summary(
     let mut targets = Vec::new();
     for (number, target) in (0..).zip(&spec.targets) {
         let id = TargetId(number);
-        let catalog = catalog(ledger, record, id)?;
+        let catalog = read_stored_catalog(ledger, record, id)?;
         if catalog.as_ref().is_some_and(|catalog| catalog.programmatic_focus) {
             not_certifiable.push(format!("{}: its suite focuses specs itself", target.name));
         }
@@ -66,15 +66,15 @@ pub(super) fn summary(
                 target.name
             ));
         }
-        let own = catalog.iter().flat_map(|catalog| &catalog.own_settings);
-        notes.extend(own.map(|setting| format!("{}: its suite {setting}", target.name)));
+        let hardcoded = catalog.iter().flat_map(|catalog| &catalog.own_settings);
+        notes.extend(hardcoded.map(|setting| format!("{}: its suite {setting}", target.name)));
         let planned = ledger.read(|ledger| ledger.planned(&record.run, id).copied());
         targets.push(TargetJson {
             planned: planned.map(|planned| planned_json(planned, record, id)),
-            cut_output: cut_output(&incidents, record, spec, id),
+            cut_output: truncated_outputs(&incidents, record, spec, id),
             refused_workers: refused_workers(&incidents, spec, id),
             failed_processes: failed_processes(ledger, record, spec, id)?,
-            ..summarise(record, spec, id, target, catalog.as_ref(), &incidents)
+            ..summarize_target(record, spec, id, target, catalog.as_ref(), &incidents)
         });
     }
     for target in targets.iter().filter(|target| target.verdict != Some(Verdict::Passed)) {
@@ -108,25 +108,25 @@ pub(super) fn summary(
 }
 
 /// What was expected of a target, and what came of it.
-fn planned_json(planned: Planned, record: &RunRecord, id: TargetId) -> PlannedJson {
+fn planned_json(planned: InitialForecast, record: &RunRecord, id: TargetId) -> PlannedJson {
     let target = record.targets.get(&id);
-    let begun = target.and_then(|target| target.catalog.as_ref()).map(|catalog| catalog.at);
+    let started = target.and_then(|target| target.catalog.as_ref()).map(|catalog| catalog.at);
     let ended = target.and_then(|target| target.end.as_ref()).map(|end| end.at);
-    let paused = |(from, to): &(Timestamp, Timestamp)| {
+    let was_resumed = |(from, to): &(Timestamp, Timestamp)| {
         record.resumed.iter().any(|resumed| from < resumed && resumed < to)
     };
-    let took = begun.zip(ended).filter(|times| !paused(times));
-    let took = took.map(|(from, to)| to.0.saturating_sub(from.0));
-    let took = took.and_then(|nanos| u64::try_from(nanos).ok()).map(Duration::from_nanos);
+    let actual = started.zip(ended).filter(|times| !was_resumed(times));
+    let actual = actual.map(|(from, to)| to.0.saturating_sub(from.0));
+    let actual = actual.and_then(|nanos| u64::try_from(nanos).ok()).map(Duration::from_nanos);
     PlannedJson {
         expected_seconds: planned.expected.as_secs_f64(),
         low_seconds: planned.low.as_secs_f64(),
         high_seconds: planned.high.as_secs_f64(),
-        actual_seconds: took.map(|took| took.as_secs_f64()),
+        actual_seconds: actual.map(|actual| actual.as_secs_f64()),
     }
 }
 
-fn summarise(
+fn summarize_target(
     record: &RunRecord,
     spec: &RunSpec,
     id: TargetId,
@@ -134,20 +134,21 @@ fn summarise(
     catalog: Option<&Catalog>,
     incidents: &[Incident],
 ) -> TargetJson {
-    let known = record.targets.get(&id);
-    let end = known.and_then(|target| target.end.as_ref());
-    let admitted = known.and_then(|target| target.catalog.as_ref());
+    let target_record = record.targets.get(&id);
+    let end = target_record.and_then(|target| target.end.as_ref());
+    let stored_catalog = target_record.and_then(|target| target.catalog.as_ref());
     let sessions = record.sessions.iter().filter(|(_, session)| session.target == id);
     let merged = catalog.map(|catalog| merge_for_files(record, id, &catalog.planned()));
-    let from = |session: SessionId| {
+    let reports_from = |session: SessionId| {
         let items = merged.iter().flat_map(|merged| &merged.items);
         items
             .filter(|item| reporter(item).is_some_and(|process| process.session == session))
             .count()
     };
     let counted = catalog.zip(merged.as_ref());
-    let (specs, failures) =
-        counted.map(|(catalog, merged)| counts(merged, catalog, incidents)).unzip();
+    let (specs, failures) = counted
+        .map(|(catalog, merged)| spec_counts_and_failures(merged, catalog, incidents))
+        .unzip();
     TargetJson {
         name: target.name.clone(),
         dir: target.dir_name.clone(),
@@ -155,12 +156,12 @@ fn summarise(
         clusters: target.clusters.iter().map(|&id| cluster_name(spec, ClusterId(id))).collect(),
         verdict: end.map(|end| end.verdict),
         cause: end.and_then(|end| end.cause.as_ref()).map(ToString::to_string),
-        started: admitted.map(|catalog| go_time(catalog.at)),
+        started: stored_catalog.map(|catalog| go_time(catalog.at)),
         ended: end.map(|end| go_time(end.at)),
         planned: None,
-        suite: catalog.zip(admitted).map(|(catalog, admitted)| SuiteJson {
+        suite: catalog.zip(stored_catalog).map(|(catalog, stored_catalog)| SuiteJson {
             digest: catalog.suite_digest.clone(),
-            catalog_digest: admitted.digest.clone(),
+            catalog_digest: stored_catalog.digest.clone(),
             version: catalog.suite_version.clone(),
             ginkgo: catalog.ginkgo.to_string(),
             // Workers of earlier versions do not redact them.
@@ -174,7 +175,7 @@ fn summarise(
                 session: id.0,
                 cluster: cluster_name(spec, session.cluster),
                 lost: session.closed,
-                reports: catalog.map(|_| from(*id)),
+                reports: catalog.map(|_| reports_from(*id)),
             })
             .collect(),
         lost_attempts: lost_attempts(record, spec, id, catalog),
@@ -194,7 +195,7 @@ fn reporter(item: &Item) -> Option<ProcessId> {
     }
 }
 
-fn counts(
+fn spec_counts_and_failures(
     merged: &Merge,
     catalog: &Catalog,
     incidents: &[Incident],
@@ -209,12 +210,12 @@ fn counts(
     };
     let failed = |item: &Item| match item {
         Item::Spec { spec, attempt, state, .. } if state.is_failure() => Some(SpecStateJson {
-            spec: text(catalog, *spec),
+            spec: spec_text(catalog, *spec),
             state: *state,
-            cause: over_limit(incidents, *attempt, *spec),
+            cause: timeout_cause(incidents, *attempt, *spec),
         }),
         Item::Interrupted { spec, cause, .. } => Some(SpecStateJson {
-            spec: text(catalog, *spec),
+            spec: spec_text(catalog, *spec),
             state: SpecState::Interrupted,
             cause: Some(cause.summary()),
         }),
@@ -231,34 +232,36 @@ fn lost_attempts(
 ) -> Vec<LostAttemptJson> {
     let plan = catalog.map(Catalog::planned).unwrap_or_default();
     let texts = |specs: &[SpecIndex]| match catalog {
-        Some(catalog) => specs.iter().map(|spec| text(catalog, *spec)).collect(),
+        Some(catalog) => specs.iter().map(|spec| spec_text(catalog, *spec)).collect(),
         None => Vec::new(),
     };
     let attempts = record.attempts().filter(|(attempt, _)| attempt.target == id);
     attempts
-        .filter_map(|(attempt, found)| {
-            let AttemptState::Lost(cause) = &found.state else { return None };
+        .filter_map(|(attempt, attempt_record)| {
+            let AttemptState::Lost(cause) = &attempt_record.state else { return None };
             let group = record.group(id, attempt.group)?;
             let planned = plan.iter().find(|planned| planned.id == attempt.group);
-            let session = record.sessions.get(&found.process.session);
-            let has_skips_left = !group.open_skips().is_empty();
+            let session = record.sessions.get(&attempt_record.process.session);
+            let has_skips_left = !group.unresolved_skips().is_empty();
             let last = match group.sealed() {
                 None => group.last_begun(),
                 Some(_) => {
-                    record.unanswered_loss(group).filter(|_| has_skips_left).map(|(of, _)| of)
+                    record.unresolved_loss(group).filter(|_| has_skips_left).map(|(lost, _)| lost)
                 }
             };
             Some(LostAttemptJson {
                 attempt: attempt.to_string(),
                 specs: planned.map(|planned| texts(&planned.selected)).unwrap_or_default(),
-                process: found.process.to_string(),
-                worker: found.worker.to_string(),
+                process: attempt_record.process.to_string(),
+                worker: attempt_record.worker.to_string(),
                 cluster: session.map(|session| cluster_name(spec, session.cluster)),
                 cause: cause.to_string(),
-                reported: found
+                reported: attempt_record
                     .received
                     .values()
-                    .zip(texts(&found.received.values().map(|r| r.spec).collect::<Vec<_>>()))
+                    .zip(texts(
+                        &attempt_record.received.values().map(|r| r.spec).collect::<Vec<_>>(),
+                    ))
                     .map(|(report, spec)| SpecStateJson { spec, state: report.state, cause: None })
                     .collect(),
                 last: last.is_some_and(|last| last.number == attempt.number),
@@ -267,7 +270,7 @@ fn lost_attempts(
         .collect()
 }
 
-fn text(catalog: &Catalog, spec: SpecIndex) -> String {
-    let known = catalog.specs.get(spec.0 as usize);
-    known.map(|_| catalog.full_text(CatalogIndex(spec.0))).unwrap_or_default()
+fn spec_text(catalog: &Catalog, spec: SpecIndex) -> String {
+    let entry = catalog.specs.get(spec.0 as usize);
+    entry.map(|_| catalog.full_text(CatalogIndex(spec.0))).unwrap_or_default()
 }

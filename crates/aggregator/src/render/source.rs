@@ -15,14 +15,16 @@ use multibeam_model::run::RunSpec;
 use multibeam_model::{LossCause, TargetId};
 
 use super::suite::go_time;
-use super::{FileError, PayloadError, admission, dialect, payload, suite};
+use super::{
+    FileError, PayloadError, ginkgo_report_dialect, read_discovery_result, read_payload, suite,
+};
 use crate::handle::Handle;
 
 /// One target's merged report.
 #[derive(Debug)]
 pub struct TargetReport {
     ledger: Handle,
-    admission: Admission,
+    discovery: Admission,
     suite: SuiteHeader,
     entries: Vec<(SpecSummary, Origin)>,
 }
@@ -35,7 +37,7 @@ enum Origin {
     /// The spec was not selected; the dry run describes it.
     Unselected(CatalogIndex),
     /// The spec was selected, but left no report.
-    Made(CatalogIndex, Substitute),
+    Synthesized(CatalogIndex, Substitute),
 }
 
 // === impl TargetReport ===
@@ -54,28 +56,29 @@ impl TargetReport {
         if spec.targets.get(target.0 as usize).is_none() {
             return Err(FileError::NoTarget { run: record.run.clone(), target });
         }
-        let admission =
-            admission(ledger, record, target)?.ok_or(FileError::NotDiscovered { target })?;
+        let admission = read_discovery_result(ledger, record, target)?
+            .ok_or(FileError::NotDiscovered { target })?;
         let merged = merge_for_files(record, target, &admission.catalog.planned());
         let ended = record.targets.get(&target).and_then(|t| t.end.as_ref()).map(|end| end.at);
         let mut report = Self {
             ledger: ledger.clone(),
             suite: SuiteHeader::default(),
             entries: Vec::new(),
-            admission,
+            discovery: admission,
         };
         report.add_received(&merged)?;
         let end = ended.map_or_else(|| report.last_end(), go_time);
         report.add_missing(&merged, end)?;
         report.add_unselected()?;
-        report.suite = suite::header(record, spec, target, &report.admission, &merged, end)?;
+        report.suite =
+            suite::build_suite_header(record, spec, target, &report.discovery, &merged, end)?;
         Ok(report)
     }
 
     /// How the suite's Ginkgo version writes reports.
     #[must_use]
     pub fn dialect(&self) -> Dialect {
-        dialect(&self.admission.catalog)
+        ginkgo_report_dialect(&self.discovery.catalog)
     }
 
     fn add_received(&mut self, merged: &Merge) -> Result<(), FileError> {
@@ -95,22 +98,23 @@ impl TargetReport {
         for item in &merged.items {
             let (spec, substitute) = match item {
                 Item::Interrupted { spec, process, cause, .. } => {
-                    (*spec, interrupted(cause, process.number.0, end))
+                    (*spec, interrupted_substitute(cause, process.number.0, end))
                 }
-                Item::NotRun { spec, cause } => {
-                    (*spec, not_run(compat::not_run(&not_run_text(cause.as_ref()))))
-                }
-                Item::Skipped { spec } => (*spec, not_run(String::new())),
+                Item::NotRun { spec, cause } => (
+                    *spec,
+                    not_run_substitute(compat::not_run_message(&not_run_text(cause.as_ref()))),
+                ),
+                Item::Skipped { spec } => (*spec, not_run_substitute(String::new())),
                 Item::SuiteNode { .. } | Item::FailedProcess { .. } | Item::Spec { .. } => continue,
             };
-            self.push(Origin::Made(CatalogIndex(spec.0), substitute))?;
+            self.push(Origin::Synthesized(CatalogIndex(spec.0), substitute))?;
         }
         Ok(())
     }
 
     fn add_unselected(&mut self) -> Result<(), FileError> {
-        for (number, place) in (0..).zip(0..self.admission.catalog.specs.len()) {
-            if !self.admission.catalog.specs[place].is_selected() {
+        for (number, index) in (0..).zip(0..self.discovery.catalog.specs.len()) {
+            if !self.discovery.catalog.specs[index].is_selected() {
                 self.push(Origin::Unselected(CatalogIndex(number)))?;
             }
         }
@@ -119,29 +123,29 @@ impl TargetReport {
 
     fn push(&mut self, origin: Origin) -> Result<(), FileError> {
         let index = match &origin {
-            Origin::Received(at) => at.index,
-            Origin::Unselected(_) | Origin::Made(..) => 0,
+            Origin::Received(reference) => reference.index,
+            Origin::Unselected(_) | Origin::Synthesized(..) => 0,
         };
-        let bytes = self.bytes(&origin)?;
+        let bytes = self.load_report_json(&origin)?;
         let summary =
             SpecSummary::parse(&bytes).map_err(|source| PayloadError::Report { index, source })?;
         self.entries.push((summary, origin));
         Ok(())
     }
 
-    fn bytes(&self, origin: &Origin) -> Result<Vec<u8>, PayloadError> {
+    fn load_report_json(&self, origin: &Origin) -> Result<Vec<u8>, PayloadError> {
         match origin {
-            Origin::Received(at) => payload(&self.ledger, *at),
-            Origin::Unselected(spec) => Ok(self.planned(*spec).to_vec()),
-            Origin::Made(spec, substitute) => substitute
-                .report(self.planned(*spec))
+            Origin::Received(reference) => read_payload(&self.ledger, *reference),
+            Origin::Unselected(spec) => Ok(self.dry_run_report(*spec).to_vec()),
+            Origin::Synthesized(spec, substitute) => substitute
+                .report(self.dry_run_report(*spec))
                 .map_err(|source| PayloadError::Report { index: 0, source }),
         }
     }
 
     /// The dry run's report of a spec.
-    fn planned(&self, spec: CatalogIndex) -> &[u8] {
-        &self.admission.dry_run.specs[spec.0 as usize].raw
+    fn dry_run_report(&self, spec: CatalogIndex) -> &[u8] {
+        &self.discovery.dry_run.specs[spec.0 as usize].raw
     }
 
     /// When the last report ended; the zero time when there is none.
@@ -167,11 +171,11 @@ impl ReportSource for TargetReport {
     }
 
     fn load(&self, index: usize) -> Result<Vec<u8>, PayloadError> {
-        self.bytes(&self.entries[index].1)
+        self.load_report_json(&self.entries[index].1)
     }
 }
 
-fn interrupted(cause: &LossCause, process: u32, end: GoTime) -> Substitute {
+fn interrupted_substitute(cause: &LossCause, process: u32, end: GoTime) -> Substitute {
     let output = match cause {
         LossCause::ProcessDied { last_output, .. } => last_output.clone(),
         _ => String::new(),
@@ -187,7 +191,7 @@ fn interrupted(cause: &LossCause, process: u32, end: GoTime) -> Substitute {
     }
 }
 
-fn not_run(message: String) -> Substitute {
+fn not_run_substitute(message: String) -> Substitute {
     Substitute {
         state: SpecState::Skipped,
         message,

@@ -14,7 +14,7 @@ use serde_json::Value;
 use super::FileError;
 
 /// What the dry run says about the suite, with what only the run knows.
-pub(super) fn header(
+pub(super) fn build_suite_header(
     record: &RunRecord,
     spec: &RunSpec,
     target: TargetId,
@@ -31,15 +31,15 @@ pub(super) fn header(
     {
         dry_run.suite_labels.push(idle_waits::LABEL.to_owned());
     }
-    let began = record.targets.get(&target).and_then(|target| target.catalog.as_ref());
-    let start = began.map_or_else(GoTime::zero, |catalog| go_time(catalog.at));
-    let ran = !start.is_zero() && !end.is_zero();
+    let stored_catalog = record.targets.get(&target).and_then(|target| target.catalog.as_ref());
+    let start = stored_catalog.map_or_else(GoTime::zero, |catalog| go_time(catalog.at));
+    let has_times = !start.is_zero() && !end.is_zero();
     Ok(SuiteHeader {
         suite_succeeded: merged.succeeded(),
         special_suite_failure_reasons: merged.reasons.clone(),
         start_time: start,
         end_time: end,
-        run_time: if ran { end.since(&start).max(0) } else { 0 },
+        run_time: if has_times { end.since(&start).max(0) } else { 0 },
         suite_config: config(record, spec, target, dry_run.suite_config),
         ..dry_run
     })
@@ -79,8 +79,8 @@ fn parallel_total(record: &RunRecord, target: TargetId) -> i64 {
     }
     let mut clusters: BTreeMap<ClusterId, usize> = BTreeMap::new();
     for ((cluster, _), numbers) in sessions {
-        let most = clusters.entry(cluster).or_default();
-        *most = (*most).max(numbers.len());
+        let peak = clusters.entry(cluster).or_default();
+        *peak = (*peak).max(numbers.len());
     }
     let total: usize = clusters.values().sum();
     i64::try_from(total.max(1)).unwrap_or(i64::MAX)

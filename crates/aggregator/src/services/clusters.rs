@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use multibeam_model::command::{Change, PartOf};
+use multibeam_model::command::{Change, ReportId};
 use multibeam_model::record::RunRecord;
 use multibeam_model::run::RunSpec;
 use multibeam_model::{ClusterId, RunId};
@@ -16,8 +16,8 @@ pub(super) fn cluster_of(record: &RunRecord, change: &Change) -> Option<ClusterI
         Change::SuiteNode(node) => node.process.session,
         Change::Fact { session, .. } => *session,
         Change::Part(part) => match part.of {
-            PartOf::Report { attempt, .. } => record.attempt(attempt)?.process.session,
-            PartOf::SuiteNode { process, .. } => process.session,
+            ReportId::Report { attempt, .. } => record.attempt(attempt)?.process.session,
+            ReportId::SuiteNode { process, .. } => process.session,
         },
         Change::Decide { .. } | Change::Cancel { .. } => return None,
     };
@@ -26,18 +26,18 @@ pub(super) fn cluster_of(record: &RunRecord, change: &Change) -> Option<ClusterI
 
 /// The names of the clusters of each run. They are read only once, because every report needs one.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Clusters {
-    known: Arc<Mutex<BTreeMap<RunId, Vec<String>>>>,
+pub(super) struct ClusterNameCache {
+    by_run: Arc<Mutex<BTreeMap<RunId, Vec<String>>>>,
 }
 
-impl Clusters {
-    fn known(&self) -> MutexGuard<'_, BTreeMap<RunId, Vec<String>>> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+impl ClusterNameCache {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<RunId, Vec<String>>> {
+        self.by_run.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Whether a run's names are known.
-    pub(super) fn knows(&self, run: &RunId) -> bool {
-        self.known().contains_key(run)
+    pub(super) fn contains(&self, run: &RunId) -> bool {
+        self.lock().contains_key(run)
     }
 
     /// The name of a run's cluster. `spec` is the run's spec, which is needed if its names are not known. If
@@ -48,15 +48,15 @@ impl Clusters {
         cluster: ClusterId,
         spec: Option<&[u8]>,
     ) -> Option<String> {
-        let read = spec.map(|spec| {
+        let names = spec.map(|spec| {
             let spec = serde_json::from_slice::<RunSpec>(spec);
             let clusters = spec.map(|spec| spec.clusters).unwrap_or_default();
             clusters.into_iter().map(|cluster| cluster.name).collect::<Vec<_>>()
         });
-        let mut known = self.known();
-        if let Some(read) = read {
-            known.insert(run.clone(), read);
+        let mut cache = self.lock();
+        if let Some(names) = names {
+            cache.insert(run.clone(), names);
         }
-        known.get(run)?.get(cluster.0 as usize).cloned()
+        cache.get(run)?.get(cluster.0 as usize).cloned()
     }
 }

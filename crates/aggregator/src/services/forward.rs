@@ -16,7 +16,7 @@ use tonic::metadata::{Ascii, MetadataMap, MetadataValue};
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
-use super::ledger_status;
+use super::ledger_error_to_status;
 use crate::error::{Leader, LedgerError};
 use crate::handle::Handle;
 
@@ -30,7 +30,7 @@ pub const LEADER: &str = "multibeam-leader";
 pub type Connect = Arc<dyn Fn(&str) -> Result<Channel, Status> + Send + Sync>;
 
 /// How often to check whether the member that has to answer a call is still the leader.
-const LEADER_LOOK: Duration = Duration::from_millis(250);
+const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Passes calls on.
 #[derive(Clone)]
@@ -58,13 +58,13 @@ impl Forward {
         Ok(channel)
     }
 
-    pub(super) fn ledger(&self, leader: &Leader) -> Result<LedgerClient<Channel>, Status> {
+    pub(super) fn ledger_client(&self, leader: &Leader) -> Result<LedgerClient<Channel>, Status> {
         Ok(LedgerClient::new(self.channel(&leader.address)?)
             .max_decoding_message_size(multibeam_proto::MAX_MESSAGE_BYTES)
             .max_encoding_message_size(multibeam_proto::MAX_MESSAGE_BYTES))
     }
 
-    pub(super) fn group(&self, leader: &Leader) -> Result<GroupClient<Channel>, Status> {
+    pub(super) fn group_client(&self, leader: &Leader) -> Result<GroupClient<Channel>, Status> {
         Ok(GroupClient::new(self.channel(&leader.address)?))
     }
 }
@@ -79,14 +79,14 @@ impl fmt::Debug for Forward {
 /// another member is not passed on again: two members that think that the other one leads would send it back
 /// and forth. There is no waiting for a leader that was replaced: if it was cut off, it never answers, and
 /// the connection to it breaks only later. It is safe to ask again.
-pub(super) async fn at_the_leader<T: Clone, R>(
+pub(super) async fn handle_or_forward<T: Clone, R>(
     (ledger, forward): (&Handle, Option<&Forward>),
     request: Request<T>,
-    here: impl AsyncFnOnce(T) -> Result<R, LedgerError>,
-    there: impl AsyncFnOnce(&Forward, &Leader, Request<T>) -> Result<Response<R>, Status>,
+    handle_locally: impl AsyncFnOnce(T) -> Result<R, LedgerError>,
+    call_leader: impl AsyncFnOnce(&Forward, &Leader, Request<T>) -> Result<Response<R>, Status>,
 ) -> Result<Response<R>, Status> {
     let (metadata, _, message) = request.into_parts();
-    let error = match here(message.clone()).await {
+    let error = match handle_locally(message.clone()).await {
         Ok(answer) => return Ok(Response::new(answer)),
         Err(error) => error,
     };
@@ -94,24 +94,24 @@ pub(super) async fn at_the_leader<T: Clone, R>(
         (LedgerError::NotLeader { leader: Some(leader) }, Some(forward))
             if !metadata.contains_key(FORWARDED) =>
         {
-            let answer = there(forward, leader, onward(&metadata, message));
+            let answer = call_leader(forward, leader, forwarded_request(&metadata, message));
             let mut answer = tokio::select! {
-                answer = answer => answer.map_err(passed_on)?,
-                () = end_of(|| ledger.is_led_by(leader.id)) => {
-                    return Err(ledger_status(&ledger.not_leader()));
+                answer = answer => answer.map_err(forwarding_error)?,
+                () = leadership_lost(|| ledger.is_led_by(leader.id)) => {
+                    return Err(ledger_error_to_status(&ledger.not_leader_error()));
                 }
             };
-            hint(answer.metadata_mut(), leader);
+            add_leader_address(answer.metadata_mut(), leader);
             Ok(answer)
         }
-        _ => Err(ledger_status(&error)),
+        _ => Err(ledger_error_to_status(&error)),
     }
 }
 
 /// Turns a failure on the way to the leader into one that the caller can use. Errors of the transport have a
 /// cause, which shows a client that a retry may help. Causes are not sent to the client, so the code has to
 /// say it.
-fn passed_on(status: Status) -> Status {
+fn forwarding_error(status: Status) -> Status {
     match (status.source(), status.recovery()) {
         (Some(_), Recovery::Retry) => Status::unavailable(format!(
             "the connection to the leader failed: {}",
@@ -122,14 +122,14 @@ fn passed_on(status: Status) -> Status {
 }
 
 /// Returns when a member is no longer considered the leader.
-async fn end_of(leads: impl Fn() -> bool) {
-    while leads() {
-        tokio::time::sleep(LEADER_LOOK).await;
+async fn leadership_lost(is_leader: impl Fn() -> bool) {
+    while is_leader() {
+        tokio::time::sleep(LEADER_CHECK_INTERVAL).await;
     }
 }
 
 /// The call as it is passed on: with its trace context, and marked.
-fn onward<T>(metadata: &MetadataMap, message: T) -> Request<T> {
+fn forwarded_request<T>(metadata: &MetadataMap, message: T) -> Request<T> {
     let mut request = Request::new(message);
     for key in ["traceparent", "tracestate"] {
         if let Some(value) = metadata.get(key) {
@@ -141,7 +141,7 @@ fn onward<T>(metadata: &MetadataMap, message: T) -> Request<T> {
 }
 
 /// Adds the address of the leader to a response.
-pub(super) fn hint(metadata: &mut MetadataMap, leader: &Leader) {
+pub(super) fn add_leader_address(metadata: &mut MetadataMap, leader: &Leader) {
     if let Ok(address) = leader.address.parse::<MetadataValue<Ascii>>() {
         metadata.insert(LEADER, address);
     }
@@ -165,7 +165,7 @@ mod tests {
         let before = Leader { id: NodeId(7), address: "https://seven".to_owned() };
         let here = async move |()| Err::<(), _>(LedgerError::NotLeader { leader: Some(before) });
         let silent = async |_: &Forward, _: &Leader, _| pending().await;
-        let asked = at_the_leader((&ledger, Some(&forward)), Request::new(()), here, silent);
+        let asked = handle_or_forward((&ledger, Some(&forward)), Request::new(()), here, silent);
         assert_eq!(asked.await.unwrap_err().code(), Code::Unavailable);
     }
 
@@ -173,11 +173,11 @@ mod tests {
     fn if_the_leader_dies_meanwhile_a_retry_may_help() {
         let broken = Status::from_error(Box::new(std::io::Error::other("reset by peer")));
         assert_eq!(broken.code(), Code::Unknown);
-        let told = passed_on(broken);
+        let told = forwarding_error(broken);
         assert_eq!((told.code(), told.recovery()), (Code::Unavailable, Recovery::Retry));
         // What the leader itself says is not changed.
         for said in [Status::unknown("a bug"), Status::invalid_argument("no")] {
-            assert_eq!(passed_on(said.clone()).code(), said.code());
+            assert_eq!(forwarding_error(said.clone()).code(), said.code());
         }
     }
 }

@@ -9,17 +9,17 @@ use multibeam_proto::aggregator::v1 as wire;
 use multibeam_proto::aggregator::v1::group_server::Group;
 use tonic::{Request, Response, Status};
 
-use super::forward::{Forward, at_the_leader};
+use super::forward::{Forward, handle_or_forward};
 use crate::error::LedgerError;
 use crate::handle::Handle;
-use crate::store::Acquaintances;
+use crate::store::PeerIdentities;
 
 /// Serves the group.
 #[derive(Clone, Debug)]
 pub struct GroupService {
     ledger: Handle,
     forward: Option<Forward>,
-    acquaintances: Arc<Acquaintances>,
+    identities: Arc<PeerIdentities>,
 }
 
 // === impl GroupService ===
@@ -27,23 +27,19 @@ pub struct GroupService {
 impl GroupService {
     /// Serves the group of this member, which knows the directories of the others.
     #[must_use]
-    pub fn new(
-        ledger: Handle,
-        forward: Option<Forward>,
-        acquaintances: Arc<Acquaintances>,
-    ) -> Self {
-        Self { ledger, forward, acquaintances }
+    pub fn new(ledger: Handle, forward: Option<Forward>, identities: Arc<PeerIdentities>) -> Self {
+        Self { ledger, forward, identities }
     }
 
     /// Whether a number belonged to a member that was removed, as far as this leader has met it.
-    fn is_used_up(&self, id: NodeId) -> bool {
+    fn is_retired_id(&self, id: NodeId) -> bool {
         let status = self.ledger.status();
         status.leader == Some(status.id)
             && !status.members.iter().any(|member| member.id == id)
-            && self.acquaintances.of(id).is_some()
+            && self.identities.of(id).is_some()
     }
 
-    fn way(&self) -> (&Handle, Option<&Forward>) {
+    fn routing(&self) -> (&Handle, Option<&Forward>) {
         (&self.ledger, self.forward.as_ref())
     }
 }
@@ -54,22 +50,27 @@ impl Group for GroupService {
         &self,
         request: Request<wire::ListMembersRequest>,
     ) -> Result<Response<wire::ListMembersResponse>, Status> {
-        let here = async |_| {
+        let handle_locally = async |_| {
             // Only the leader knows the state of the others, and only if it is still the leader.
-            self.ledger.current().await?;
+            self.ledger.wait_until_current().await?;
             let status = self.ledger.status();
             if status.leader == Some(status.id) {
-                Ok(list(status, false))
+                Ok(members_response(status, false))
             } else {
-                Err(self.ledger.not_leader())
+                Err(self.ledger.not_leader_error())
             }
         };
         if request.get_ref().stale {
-            return Ok(Response::new(list(self.ledger.status(), true)));
+            return Ok(Response::new(members_response(self.ledger.status(), true)));
         }
-        at_the_leader(self.way(), request, here, async |forward, leader, request| {
-            forward.group(leader)?.list_members(request).await
-        })
+        handle_or_forward(
+            self.routing(),
+            request,
+            handle_locally,
+            async |forward, leader, request| {
+                forward.group_client(leader)?.list_members(request).await
+            },
+        )
         .await
     }
 
@@ -77,10 +78,10 @@ impl Group for GroupService {
         &self,
         request: Request<wire::AddMemberRequest>,
     ) -> Result<Response<wire::AddMemberResponse>, Status> {
-        let here = async |message: wire::AddMemberRequest| {
+        let handle_locally = async |message: wire::AddMemberRequest| {
             let wire::AddMemberRequest { node, address } = message;
             let id = NodeId(node);
-            if self.is_used_up(id) {
+            if self.is_retired_id(id) {
                 return Err(LedgerError::Members(MemberRefusal::Used(id)));
             }
             let change = MemberChange::Add { id, address };
@@ -90,9 +91,14 @@ impl Group for GroupService {
         if request.get_ref().node == 0 {
             return Err(Status::invalid_argument("members are numbered from 1"));
         }
-        at_the_leader(self.way(), request, here, async |forward, leader, request| {
-            forward.group(leader)?.add_member(request).await
-        })
+        handle_or_forward(
+            self.routing(),
+            request,
+            handle_locally,
+            async |forward, leader, request| {
+                forward.group_client(leader)?.add_member(request).await
+            },
+        )
         .await
     }
 
@@ -100,19 +106,24 @@ impl Group for GroupService {
         &self,
         request: Request<wire::RemoveMemberRequest>,
     ) -> Result<Response<wire::RemoveMemberResponse>, Status> {
-        let here = async |message: wire::RemoveMemberRequest| {
+        let handle_locally = async |message: wire::RemoveMemberRequest| {
             let change = MemberChange::Remove { id: NodeId(message.node) };
             self.ledger.change_members(change, message.force).await?;
             Ok(wire::RemoveMemberResponse {})
         };
-        at_the_leader(self.way(), request, here, async |forward, leader, request| {
-            forward.group(leader)?.remove_member(request).await
-        })
+        handle_or_forward(
+            self.routing(),
+            request,
+            handle_locally,
+            async |forward, leader, request| {
+                forward.group_client(leader)?.remove_member(request).await
+            },
+        )
         .await
     }
 }
 
-fn list(status: NodeStatus, stale: bool) -> wire::ListMembersResponse {
+fn members_response(status: NodeStatus, stale: bool) -> wire::ListMembersResponse {
     let members = status.members.into_iter().map(|member| wire::Member {
         node: member.id.0,
         address: member.address,

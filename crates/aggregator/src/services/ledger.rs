@@ -7,7 +7,7 @@ use multibeam_model::attachment::Attachment;
 use multibeam_model::command::{Change, Command, Reply};
 use multibeam_model::link::SessionFact;
 use multibeam_model::record::RunRecord;
-use multibeam_model::reopen::Reopen;
+use multibeam_model::reopen::ReopenEntry;
 use multibeam_model::run::RunSpec;
 use multibeam_model::{Epoch, RunId, TargetId};
 use multibeam_proto::aggregator::v1 as wire;
@@ -17,9 +17,9 @@ use multibeam_rt::identity::{Identity, Role};
 use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Request, Response, Status};
 
-use super::clusters::{Clusters, cluster_of};
-use super::forward::{Forward, at_the_leader};
-use super::{chunk, ledger_status};
+use super::clusters::{ClusterNameCache, cluster_of};
+use super::forward::{Forward, handle_or_forward};
+use super::{chunk, ledger_error_to_status};
 use crate::error::LedgerError;
 use crate::handle::Handle;
 
@@ -28,7 +28,7 @@ use crate::handle::Handle;
 pub struct LedgerService {
     ledger: Handle,
     forward: Option<Forward>,
-    clusters: Clusters,
+    clusters: ClusterNameCache,
     /// Whether the ledger stores what `SynchronizedBeforeSuite` returns, which often has credentials. Only a takeover
     /// reads that from the ledger: a resume begins new sessions.
     keeps_suite_data: bool,
@@ -40,7 +40,7 @@ impl LedgerService {
     /// Serves this ledger; `forward` leads to the other members.
     #[must_use]
     pub fn new(ledger: Handle, forward: Option<Forward>) -> Self {
-        Self { ledger, forward, clusters: Clusters::default(), keeps_suite_data: true }
+        Self { ledger, forward, clusters: ClusterNameCache::default(), keeps_suite_data: true }
     }
 
     /// Serves a ledger whose coordinator ends with it, so that nobody takes over.
@@ -49,7 +49,7 @@ impl LedgerService {
     }
 
     /// A command and its encoding, as they are stored.
-    fn entry(&self, mut command: Command, bytes: Bytes) -> (Command, Bytes) {
+    fn storable_entry(&self, mut command: Command, bytes: Bytes) -> (Command, Bytes) {
         if !self.keeps_suite_data
             && let Command::Run { change: Change::Fact { fact, .. }, .. } = &mut command
             && let SessionFact::BeforeSuite { data, .. } = fact
@@ -61,34 +61,34 @@ impl LedgerService {
         (command, bytes)
     }
 
-    fn way(&self) -> (&Handle, Option<&Forward>) {
+    fn routing(&self) -> (&Handle, Option<&Forward>) {
         (&self.ledger, self.forward.as_ref())
     }
 
     async fn commit(
         &self,
         commands: Vec<Bytes>,
-        allowed: impl Fn(&Command) -> Result<(), LedgerError>,
+        authorize: impl Fn(&Command) -> Result<(), LedgerError>,
     ) -> Result<Vec<Bytes>, LedgerError> {
         let decode = |bytes: Bytes| match Command::decode(&bytes) {
-            Ok(command) => allowed(&command).map(|()| self.entry(command, bytes)),
+            Ok(command) => authorize(&command).map(|()| self.storable_entry(command, bytes)),
             Err(error) => Err(LedgerError::Command(error)),
         };
         let entries = commands.into_iter().map(decode).collect::<Result<_, _>>()?;
-        self.ledger.submit(entries).await.map(encoded)
+        self.ledger.submit(entries).await.map(encode_replies)
     }
 
     /// Makes sure that the next read is up to date, unless stale data is good enough. Responses then say so.
-    async fn fresh(&self, stale: bool) -> Result<(), Status> {
+    async fn ensure_current(&self, stale: bool) -> Result<(), Status> {
         if stale {
             return Ok(());
         }
-        self.ledger.current().await.map_err(|error| ledger_status(&error))
+        self.ledger.wait_until_current().await.map_err(|error| ledger_error_to_status(&error))
     }
 
     /// Whether a worker may send this: only specs, suite nodes, and facts, and only those of its own cluster.
     /// What the ledger does not know is left to the ledger to refuse.
-    fn may_report(&self, peer: Option<&Peer>, command: &Command) -> Result<(), LedgerError> {
+    fn authorize_report(&self, peer: Option<&Peer>, command: &Command) -> Result<(), LedgerError> {
         let Command::Run {
             run,
             change:
@@ -105,7 +105,7 @@ impl LedgerService {
             let record = ledger.run(run);
             let cluster = record.and_then(|record| cluster_of(record, change));
             // The names are in the run's spec, which never changes.
-            let spec = record.filter(|_| !self.clusters.knows(run));
+            let spec = record.filter(|_| !self.clusters.contains(run));
             (cluster, spec.map(|record| record.spec.clone()))
         });
         let Some(cluster) = cluster else { return Ok(()) };
@@ -120,7 +120,7 @@ impl LedgerService {
         }
     }
 
-    fn find(&self, run: String) -> Result<Arc<RunRecord>, Status> {
+    fn find_run(&self, run: String) -> Result<Arc<RunRecord>, Status> {
         let run = RunId(run);
         self.ledger.record(&run).ok_or_else(|| Status::not_found(format!("there is no run {run}")))
     }
@@ -132,21 +132,24 @@ impl Ledger for LedgerService {
         &self,
         request: Request<wire::ProposeRequest>,
     ) -> Result<Response<wire::ProposeResponse>, Status> {
-        let here = async |message: wire::ProposeRequest| {
+        let handle_locally = async |message: wire::ProposeRequest| {
             let replies = match &message.commands[..] {
-                [only] if Attachment::is_in(only) => {
-                    encoded(self.ledger.attach(only.clone()).await?)
+                [only] if Attachment::is_attachment(only) => {
+                    encode_replies(self.ledger.attach(only.clone()).await?)
                 }
-                all @ [first, ..] if Reopen::is_in(first) => {
-                    encoded(self.ledger.reopen(all).await?)
+                all @ [first, ..] if ReopenEntry::is_reopen_entry(first) => {
+                    encode_replies(self.ledger.reopen(all).await?)
                 }
-                _ => self.commit(message.commands, may_be_proposed).await?,
+                _ => self.commit(message.commands, authorize_proposal).await?,
             };
             Ok(wire::ProposeResponse { replies })
         };
-        at_the_leader(self.way(), request, here, async |forward, leader, request| {
-            forward.ledger(leader)?.propose(request).await
-        })
+        handle_or_forward(
+            self.routing(),
+            request,
+            handle_locally,
+            async |forward, leader, request| forward.ledger_client(leader)?.propose(request).await,
+        )
         .await
     }
 
@@ -154,20 +157,25 @@ impl Ledger for LedgerService {
         &self,
         request: Request<wire::ReportRequest>,
     ) -> Result<Response<wire::ReportResponse>, Status> {
-        let peer = speaker(request.extensions().get::<Peer>(), request.metadata());
+        let peer = original_sender(request.extensions().get::<Peer>(), request.metadata());
         let cluster = peer.as_ref().and_then(cluster_name);
-        let here = async |message: wire::ReportRequest| {
-            let allowed = |command: &Command| self.may_report(peer.as_ref(), command);
-            let replies = self.commit(message.commands, allowed).await?;
+        let handle_locally = async |message: wire::ReportRequest| {
+            let authorize = |command: &Command| self.authorize_report(peer.as_ref(), command);
+            let replies = self.commit(message.commands, authorize).await?;
             Ok(wire::ReportResponse { replies })
         };
-        at_the_leader(self.way(), request, here, async |forward, leader, mut request| {
-            if let Some(cluster) = &cluster {
-                let cluster = MetadataValue::from_bytes(cluster.as_bytes());
-                request.metadata_mut().insert_bin(CLUSTER, cluster);
-            }
-            forward.ledger(leader)?.report(request).await
-        })
+        handle_or_forward(
+            self.routing(),
+            request,
+            handle_locally,
+            async |forward, leader, mut request| {
+                if let Some(cluster) = &cluster {
+                    let cluster = MetadataValue::from_bytes(cluster.as_bytes());
+                    request.metadata_mut().insert_bin(CLUSTER_KEY, cluster);
+                }
+                forward.ledger_client(leader)?.report(request).await
+            },
+        )
         .await
     }
 
@@ -175,18 +183,21 @@ impl Ledger for LedgerService {
         &self,
         request: Request<wire::AttendRequest>,
     ) -> Result<Response<wire::AttendResponse>, Status> {
-        let here = async |message: wire::AttendRequest| {
+        let handle_locally = async |message: wire::AttendRequest| {
             let epoch = Epoch(message.epoch);
             let newest = if message.leaves {
                 self.ledger.leave(epoch).await?
             } else {
-                self.ledger.attend(epoch).await?
+                self.ledger.heartbeat(epoch).await?
             };
             Ok(wire::AttendResponse { newest: newest.0 })
         };
-        at_the_leader(self.way(), request, here, async |forward, leader, request| {
-            forward.ledger(leader)?.attend(request).await
-        })
+        handle_or_forward(
+            self.routing(),
+            request,
+            handle_locally,
+            async |forward, leader, request| forward.ledger_client(leader)?.attend(request).await,
+        )
         .await
     }
 
@@ -195,10 +206,10 @@ impl Ledger for LedgerService {
         request: Request<wire::ReadRunRequest>,
     ) -> Result<Response<wire::ReadRunResponse>, Status> {
         let wire::ReadRunRequest { run, stale, reads } = request.into_inner();
-        self.fresh(stale).await?;
-        let record = self.find(run)?;
+        self.ensure_current(stale).await?;
+        let record = self.find_run(run)?;
         let answer = wire::ReadRunResponse { record: record.encode_for(reads).into() };
-        Ok(marked(answer, stale))
+        Ok(with_stale_flag(answer, stale))
     }
 
     type ReadCatalogStream = futures::stream::BoxStream<'static, Result<wire::Chunk, Status>>;
@@ -208,16 +219,16 @@ impl Ledger for LedgerService {
         request: Request<wire::ReadCatalogRequest>,
     ) -> Result<Response<Self::ReadCatalogStream>, Status> {
         let request = request.into_inner();
-        self.fresh(false).await?;
-        let record = self.find(request.run)?;
+        self.ensure_current(false).await?;
+        let record = self.find_run(request.run)?;
         let target = record.targets.get(&TargetId(request.target));
         let catalog = target.and_then(|target| target.catalog.as_ref());
-        let at = catalog.map(|catalog| catalog.payload);
-        let at = at.ok_or_else(|| Status::not_found("this target has no catalog"))?;
+        let reference = catalog.map(|catalog| catalog.payload);
+        let reference = reference.ok_or_else(|| Status::not_found("this target has no catalog"))?;
         let ledger = self.ledger.clone();
-        let read = tokio::task::spawn_blocking(move || ledger.payload(at)).await;
+        let read = tokio::task::spawn_blocking(move || ledger.payload(reference)).await;
         let payload = read.unwrap_or(Err(LedgerError::Stopped));
-        let payload = payload.map_err(|error| ledger_status(&error))?;
+        let payload = payload.map_err(|error| ledger_error_to_status(&error))?;
         Ok(Response::new(in_chunks(payload)))
     }
 
@@ -228,11 +239,11 @@ impl Ledger for LedgerService {
         request: Request<wire::ReadHistoryRequest>,
     ) -> Result<Response<Self::ReadHistoryStream>, Status> {
         let stale = request.into_inner().stale;
-        self.fresh(stale).await?;
+        self.ensure_current(stale).await?;
         let history = self.ledger.read(|ledger| ledger.history().clone());
         let encoded = tokio::task::spawn_blocking(move || history.encode()).await;
         let encoded = encoded.map_err(|error| Status::internal(error.to_string()))?;
-        Ok(marked(in_chunks(encoded), stale))
+        Ok(with_stale_flag(in_chunks(encoded), stale))
     }
 
     async fn list_runs(
@@ -240,15 +251,15 @@ impl Ledger for LedgerService {
         request: Request<wire::ListRunsRequest>,
     ) -> Result<Response<wire::ListRunsResponse>, Status> {
         let stale = request.into_inner().stale;
-        self.fresh(stale).await?;
+        self.ensure_current(stale).await?;
         let mut runs: Vec<_> =
-            self.ledger.read(|ledger| ledger.runs().map(row).collect::<Vec<_>>());
+            self.ledger.read(|ledger| ledger.runs().map(run_row).collect::<Vec<_>>());
         runs.sort_by_key(|run| run.created_ns);
-        Ok(marked(wire::ListRunsResponse { runs }, stale))
+        Ok(with_stale_flag(wire::ListRunsResponse { runs }, stale))
     }
 }
 
-fn encoded(replies: Vec<Reply>) -> Vec<Bytes> {
+fn encode_replies(replies: Vec<Reply>) -> Vec<Bytes> {
     replies.iter().map(|reply| reply.encode().into()).collect()
 }
 
@@ -259,7 +270,7 @@ fn in_chunks(bytes: Vec<u8>) -> futures::stream::BoxStream<'static, Result<wire:
 }
 
 /// Marks a response that may be out of date.
-fn marked<T>(answer: T, stale: bool) -> Response<T> {
+fn with_stale_flag<T>(answer: T, stale: bool) -> Response<T> {
     let mut response = Response::new(answer);
     if stale {
         response.metadata_mut().insert("multibeam-stale", MetadataValue::from_static("true"));
@@ -268,13 +279,13 @@ fn marked<T>(answer: T, stale: bool) -> Response<T> {
 }
 
 /// Sent with a report that another member passes on: the cluster that the worker's certificate names.
-const CLUSTER: &str = "multibeam-cluster-bin";
+const CLUSTER_KEY: &str = "multibeam-cluster-bin";
 
 /// Who a report comes from: the caller, or the worker for which another member passes it on.
-fn speaker(peer: Option<&Peer>, metadata: &MetadataMap) -> Option<Peer> {
+fn original_sender(peer: Option<&Peer>, metadata: &MetadataMap) -> Option<Peer> {
     match peer {
         Some(Peer::Certified(identity)) if identity.role == Role::Aggregator => {
-            let cluster = metadata.get_bin(CLUSTER)?.to_bytes().ok()?;
+            let cluster = metadata.get_bin(CLUSTER_KEY)?.to_bytes().ok()?;
             let name = String::from_utf8(cluster.to_vec()).ok()?;
             Some(Peer::Certified(Identity { role: Role::Worker, name }))
         }
@@ -291,7 +302,7 @@ fn cluster_name(peer: &Peer) -> Option<String> {
 }
 
 /// What a coordinator may propose. The other commands are reserved for the leader.
-fn may_be_proposed(command: &Command) -> Result<(), LedgerError> {
+fn authorize_proposal(command: &Command) -> Result<(), LedgerError> {
     match command {
         Command::Witness { .. } | Command::Raise { .. } | Command::Expire { .. } => {
             let reason = "only aggregators may propose this command".to_owned();
@@ -306,19 +317,19 @@ fn may_be_proposed(command: &Command) -> Result<(), LedgerError> {
     }
 }
 
-fn row(record: &RunRecord) -> wire::RunRow {
-    let line = record.line();
+fn run_row(record: &RunRecord) -> wire::RunRow {
+    let summary = record.line();
     let spec = serde_json::from_slice::<RunSpec>(&record.spec);
-    let state = match (line.ended, line.cancelled) {
+    let state = match (summary.ended, summary.cancelled) {
         (Some(_), _) => wire::RunState::Ended,
         (None, true) => wire::RunState::Cancelling,
         (None, false) => wire::RunState::Running,
     };
-    let verdict = line.verdict.filter(|_| line.ended.is_some());
+    let verdict = summary.verdict.filter(|_| summary.ended.is_some());
     wire::RunRow {
-        run: line.run.0,
+        run: summary.run.0,
         name: spec.map(|spec| spec.name).unwrap_or_default(),
-        created_ns: line.created.0,
+        created_ns: summary.created.0,
         state: state.into(),
         verdict: verdict.map(|verdict| wire::Verdict::from(verdict).into()),
         waits_for: None,

@@ -19,9 +19,9 @@ use tokio::task::spawn_blocking;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
-use super::{CHUNKS_AHEAD, file_status, ledger_status};
+use super::{MAX_BUFFERED_CHUNKS, file_error_to_status, ledger_error_to_status};
 use crate::handle::Handle;
-use crate::render::{catalog, payload, run_spec};
+use crate::render::{parse_run_spec, read_payload, read_stored_catalog};
 
 /// How often a waiting session looks at the others.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -54,16 +54,19 @@ impl Reports for ReportsService {
     ) -> Result<Response<Self::ReadStream>, Status> {
         let peer = request.extensions().get::<Peer>().cloned();
         let request = request.into_inner();
-        let asker = Asker::read(&self.ledger, &request).await?;
-        let spec = run_spec(&asker.record).map_err(|error| file_status(&error))?;
-        let cluster = spec.clusters.get(asker.session().cluster.0 as usize);
+        let requester = RequestingSession::read(&self.ledger, &request).await?;
+        let spec =
+            parse_run_spec(&requester.record).map_err(|error| file_error_to_status(&error))?;
+        let cluster = spec.clusters.get(requester.session().cluster.0 as usize);
         if !peer.zip(cluster).is_some_and(|(peer, cluster)| peer.may_serve(&cluster.name)) {
             return Err(Status::permission_denied("this session is one of another cluster"));
         }
-        let (sender, stream) = mpsc::channel(CHUNKS_AHEAD);
+        let (sender, stream) = mpsc::channel(MAX_BUFFERED_CHUNKS);
         let ledger = self.ledger.clone();
         self.readers.spawner().spawn("reports", async move {
-            if let Err(status) = send(ledger, asker, request, spec.fail_fast, sender.clone()).await
+            if let Err(status) =
+                wait_and_send_reports(ledger, requester, request, spec.fail_fast, sender.clone())
+                    .await
             {
                 let _ = sender.send(Err(status)).await;
             }
@@ -72,34 +75,35 @@ impl Reports for ReportsService {
     }
 }
 
-async fn send(
+async fn wait_and_send_reports(
     ledger: Handle,
-    mut asker: Asker,
+    mut requester: RequestingSession,
     request: ReadRequest,
     fails_fast: bool,
     sender: Sender,
 ) -> Result<(), Status> {
-    if request.waits && asker.others().next().is_some() {
-        let plan = asker.plan(ledger.clone()).await?;
+    if request.waits && requester.other_open_sessions().next().is_some() {
+        let plan = requester.plan(ledger.clone()).await?;
         let mut idle_polls = 0;
-        while idle_polls < MAX_IDLE_POLLS && !sender.is_closed() && asker.may_wait(&plan) {
-            if asker.others_are_busy() {
+        while idle_polls < MAX_IDLE_POLLS && !sender.is_closed() && requester.may_wait(&plan) {
+            if requester.others_are_busy() {
                 idle_polls = 0;
-            } else if fails_fast && asker.has_failure() {
+            } else if fails_fast && requester.has_failure() {
                 break;
             } else {
                 idle_polls += 1;
             }
             tokio::time::sleep(POLL_INTERVAL).await;
-            asker = Asker::read(&ledger, &request).await?;
+            requester = RequestingSession::read(&ledger, &request).await?;
         }
     }
     let sent = spawn_blocking(move || {
-        for at in asker.reports(&request.known) {
-            let mut report = payload(&ledger, at).map_err(|error| file_status(&error.into()))?;
-            let mut cutter = Cutter::of_spec(MAX_MESSAGE_BYTES / 2);
-            if report.len() > MAX_MESSAGE_BYTES / 2 && cutter.push(&report).is_ok() {
-                report = cutter.finish();
+        for reference in requester.reports(&request.known) {
+            let mut report = read_payload(&ledger, reference)
+                .map_err(|error| file_error_to_status(&error.into()))?;
+            let mut truncator = Cutter::of_spec(MAX_MESSAGE_BYTES / 2);
+            if report.len() > MAX_MESSAGE_BYTES / 2 && truncator.push(&report).is_ok() {
+                report = truncator.finish();
             }
             if sender.blocking_send(Ok(ReadResponse { report: report.into() })).is_err() {
                 break;
@@ -111,14 +115,14 @@ async fn send(
 }
 
 /// A session that asks, and its run at one moment.
-struct Asker {
+struct RequestingSession {
     record: Arc<RunRecord>,
     id: SessionId,
 }
 
-impl Asker {
+impl RequestingSession {
     async fn read(ledger: &Handle, request: &ReadRequest) -> Result<Self, Status> {
-        ledger.current().await.map_err(|error| ledger_status(&error))?;
+        ledger.wait_until_current().await.map_err(|error| ledger_error_to_status(&error))?;
         let id = SessionId(request.session);
         let record = ledger.record(&RunId(request.run.clone()));
         let record = record.filter(|record| record.sessions.contains_key(&id));
@@ -135,16 +139,16 @@ impl Asker {
     async fn plan(&self, ledger: Handle) -> Result<Vec<PlannedGroup>, Status> {
         let record = Arc::clone(&self.record);
         let target = self.session().target;
-        let read = spawn_blocking(move || catalog(&ledger, &record, target)).await;
+        let read = spawn_blocking(move || read_stored_catalog(&ledger, &record, target)).await;
         let read = read.map_err(|error| Status::internal(error.to_string()))?;
         Ok(read
-            .map_err(|error| file_status(&error))?
-            .map(|found| found.planned())
+            .map_err(|error| file_error_to_status(&error))?
+            .map(|target_catalog| target_catalog.planned())
             .unwrap_or_default())
     }
 
     /// The other open sessions of the target.
-    fn others(&self) -> impl Iterator<Item = (&SessionId, &SessionRecord)> {
+    fn other_open_sessions(&self) -> impl Iterator<Item = (&SessionId, &SessionRecord)> {
         self.record.sessions.iter().filter(|(id, other)| {
             **id != self.id && other.target == self.session().target && other.closed.is_none()
         })
@@ -160,28 +164,30 @@ impl Asker {
     }
 
     fn has_serial_groups_left(&self, session: &SessionRecord) -> bool {
-        let has_answered = |group| {
+        let has_result_here = |group| {
             let group = self.record.group(session.target, group);
-            group.is_some_and(|of| self.record.clusters_with_result(of).contains(&session.cluster))
+            group.is_some_and(|group_record| {
+                self.record.clusters_with_result(group_record).contains(&session.cluster)
+            })
         };
         let alive = session.processes.values().filter(|process| process.ended.is_none());
-        let mut share = alive.flat_map(|process| &process.share);
-        share.any(|group| !self.is_done(*group) && !has_answered(*group))
+        let mut serial_groups = alive.flat_map(|process| &process.share);
+        serial_groups.any(|group| !self.is_done(*group) && !has_result_here(*group))
     }
 
     fn may_wait(&self, plan: &[PlannedGroup]) -> bool {
-        self.others().next().is_some()
+        self.other_open_sessions().next().is_some()
             && !self.has_serial_groups_left(self.session())
             && plan.iter().any(|group| !self.is_done(group.id))
     }
 
     fn others_are_busy(&self) -> bool {
-        let has_begun =
+        let has_started =
             |id| self.record.attempts().any(|(_, attempt)| attempt.process.session == id);
-        self.others().any(|(id, other)| {
+        self.other_open_sessions().any(|(id, other)| {
             self.record.live().any(|(_, attempt)| attempt.process.session == *id)
                 || self.has_serial_groups_left(other)
-                || has_begun(self.id) && !has_begun(*id)
+                || has_started(self.id) && !has_started(*id)
         })
     }
 
@@ -191,25 +197,26 @@ impl Asker {
             .any(|(id, attempt)| id.target == self.session().target && attempt.has_failed())
     }
 
-    /// The reports that count, without those of the `known` processes, in the order in which they came.
-    fn reports(&self, known: &[String]) -> Vec<PayloadRef> {
+    /// The reports that count, without those of the `known_processes` processes, in the order in which they came.
+    fn reports(&self, known_processes: &[String]) -> Vec<PayloadRef> {
         let target = self.record.targets.get(&self.session().target);
-        let is_known = |process: ProcessId| known.contains(&process.to_string());
+        let is_known = |process: ProcessId| known_processes.contains(&process.to_string());
         let specs = target.iter().flat_map(|target| target.groups.values()).flat_map(|group| {
             // A known process has its own reports. Another one is only added if it says more.
-            let own = group.attempts.iter().filter(|attempt| is_known(attempt.process));
-            let own = Vec::from_iter(own.flat_map(|attempt| attempt.received.values()));
+            let existing = group.attempts.iter().filter(|attempt| is_known(attempt.process));
+            let existing = Vec::from_iter(existing.flat_map(|attempt| attempt.received.values()));
             let best = group.best_reports().into_values();
             best.filter(move |(_, best)| {
-                !own.iter()
-                    .any(|own| own.spec == best.spec && own.precedence() >= best.precedence())
+                !existing.iter().any(|existing| {
+                    existing.spec == best.spec && existing.precedence() >= best.precedence()
+                })
             })
             .map(|(attempt, report)| (attempt.process, report.payload))
         });
         let nodes =
             self.session().counting_nodes().map(|(process, _, node)| (process, node.payload));
         let unknown = specs.chain(nodes).filter(|(process, _)| !is_known(*process));
-        let mut reports: Vec<PayloadRef> = unknown.map(|(_, at)| at).collect();
+        let mut reports: Vec<PayloadRef> = unknown.map(|(_, reference)| reference).collect();
         reports.sort_unstable();
         reports
     }

@@ -12,12 +12,12 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
-use super::{CHUNKS_AHEAD, chunk, file_status, ledger_status};
+use super::{MAX_BUFFERED_CHUNKS, chunk, file_error_to_status, ledger_error_to_status};
 use crate::handle::Handle;
 use crate::render::{Follower, render};
 
 /// Bytes of lines in one message of a followed log, roughly.
-const LINES_BYTES: usize = 256 << 10;
+const MAX_LOG_MESSAGE_BYTES: usize = 256 << 10;
 
 /// Serves files.
 #[derive(Clone, Debug)]
@@ -46,23 +46,23 @@ impl Results for ResultsService {
         request: Request<wire::FetchRequest>,
     ) -> Result<Response<Self::FetchStream>, Status> {
         let wire::FetchRequest { run, target, file } = request.into_inner();
-        self.ledger.current().await.map_err(|error| ledger_status(&error))?;
-        let (chunks, stream) = mpsc::channel(CHUNKS_AHEAD);
+        self.ledger.wait_until_current().await.map_err(|error| ledger_error_to_status(&error))?;
+        let (chunks, stream) = mpsc::channel(MAX_BUFFERED_CHUNKS);
         let ledger = self.ledger.clone();
         // Not joined: it ends with the file, or when nobody reads the stream any more.
         tokio::task::spawn_blocking(move || {
             let out = ChunkWriter { chunks: chunks.clone() };
             let mut out = BufWriter::with_capacity(multibeam_proto::CHUNK_BYTES, out);
-            let made = render(&ledger, &RunId(run), target.map(TargetId), &file, &mut out);
-            let end = match made {
+            let rendered = render(&ledger, &RunId(run), target.map(TargetId), &file, &mut out);
+            let result = match rendered {
                 Ok(()) => out.flush().map_err(|_| Status::cancelled("nobody reads")),
                 Err(error) => {
                     // What is buffered is useless without the rest.
                     drop(out.into_parts());
-                    Err(file_status(&error))
+                    Err(file_error_to_status(&error))
                 }
             };
-            if let Err(status) = end {
+            if let Err(status) = result {
                 let _ = chunks.blocking_send(Err(status));
             }
         });
@@ -76,10 +76,10 @@ impl Results for ResultsService {
         request: Request<wire::FollowRequest>,
     ) -> Result<Response<Self::FollowStream>, Status> {
         let wire::FollowRequest { run, target, spec, until_now } = request.into_inner();
-        self.ledger.current().await.map_err(|error| ledger_status(&error))?;
+        self.ledger.wait_until_current().await.map_err(|error| ledger_error_to_status(&error))?;
         let follower = Follower::new(&self.ledger, &RunId(run), target.map(TargetId), spec);
-        let follower = follower.map_err(|error| file_status(&error))?;
-        let (lines, stream) = mpsc::channel(CHUNKS_AHEAD);
+        let follower = follower.map_err(|error| file_error_to_status(&error))?;
+        let (lines, stream) = mpsc::channel(MAX_BUFFERED_CHUNKS);
         // It ends with the log, with the ledger, or when nobody reads any more.
         self.followers
             .spawner()
@@ -88,9 +88,9 @@ impl Results for ResultsService {
     }
 }
 
-type Lines = mpsc::Sender<Result<wire::FollowResponse, Status>>;
+type LineSender = mpsc::Sender<Result<wire::FollowResponse, Status>>;
 
-async fn follow(ledger: Handle, mut follower: Follower, until_now: bool, out: Lines) {
+async fn follow(ledger: Handle, mut follower: Follower, until_now: bool, out: LineSender) {
     let mut applied = ledger.applied();
     loop {
         // Marked before the step, so that anything that comes during the step leads to another one.
@@ -98,19 +98,19 @@ async fn follow(ledger: Handle, mut follower: Follower, until_now: bool, out: Li
         let send = out.clone();
         let step = tokio::task::spawn_blocking(move || {
             let ended = follower.advance(|lines| {
-                parts(lines)
+                split_into_messages(lines)
                     .into_iter()
                     .all(|lines| send.blocking_send(Ok(wire::FollowResponse { lines })).is_ok())
             });
             (follower, ended)
         });
-        let Ok((back, ended)) = step.await else { return };
-        follower = back;
+        let Ok((returned, ended)) = step.await else { return };
+        follower = returned;
         match ended {
             Ok(ended) if ended || until_now => return,
             Ok(_) => {}
             Err(error) => {
-                let _ = out.send(Err(file_status(&error))).await;
+                let _ = out.send(Err(file_error_to_status(&error))).await;
                 return;
             }
         }
@@ -128,11 +128,11 @@ async fn follow(ledger: Handle, mut follower: Follower, until_now: bool, out: Li
 }
 
 /// Splits lines into messages of a limited size.
-fn parts(lines: Vec<String>) -> Vec<Vec<String>> {
+fn split_into_messages(lines: Vec<String>) -> Vec<Vec<String>> {
     let mut parts = vec![Vec::new()];
     let mut bytes = 0;
     for line in lines {
-        if bytes > LINES_BYTES {
+        if bytes > MAX_LOG_MESSAGE_BYTES {
             bytes = 0;
             parts.push(Vec::new());
         }

@@ -8,17 +8,17 @@ use std::sync::Arc;
 use multibeam_ledger::node::disk::{LogEntry, NodeId};
 
 use super::StoreError;
+use super::backup_format::{self, Frame, Header, Trailer, bad_backup};
 use super::check::{Report, Summary};
-use super::content::Content;
+use super::content::StoreMetadata;
 use super::disk::{Disk, Identity};
 use super::durable::Store;
 use super::engine::{self, Batch};
-use super::layout::FIRST;
-use super::places::Places;
-use super::stream::{self, End, Frame, Header, bad};
+use super::entry_set::EntrySet;
+use super::layout::FIRST_GENERATION;
 
 /// Bytes of one piece of the state.
-const PIECE: usize = 1 << 20;
+const STATE_CHUNK_BYTES: usize = 1 << 20;
 
 /// Writes everything in `dir` to `out`: its owner, the state, terms and votes, the log, and kept payloads.
 /// The node must not be running. Damaged data does not get into a backup, but is an error.
@@ -27,36 +27,40 @@ const PIECE: usize = 1 << 20;
 /// If the directory is in use, new, or damaged, or `out` fails.
 pub fn backup(dir: &Path, out: impl Write) -> Result<Summary, StoreError> {
     let store = Store::open_existing(dir)?;
-    let fresh = || StoreError::Fresh { dir: dir.to_owned() };
-    let record = &store.content.record;
+    let never_used_error = || StoreError::Fresh { dir: dir.to_owned() };
+    let record = &store.metadata.record;
     let header = Header {
-        identity: record.identity.clone().ok_or_else(fresh)?,
+        identity: record.identity.clone().ok_or_else(never_used_error)?,
         base: record.base.clone(),
         hard: record.hard,
         start: record.start,
         last: record.last,
     };
-    let mut out = stream::Writer::begin(out)?;
-    out.header(&header)?;
+    let mut out = backup_format::Writer::new(out)?;
+    out.write_header(&header)?;
     let mut summary = store.summary();
     let state = store.recovered()?.state;
-    for piece in state.chunks(PIECE) {
-        out.state(piece)?;
+    for piece in state.chunks(STATE_CHUNK_BYTES) {
+        out.write_state_chunk(piece)?;
     }
     summary.state_bytes = state.len() as u64;
     drop(state);
-    for (generation, index) in store.content.kept.iter() {
+    for (generation, index) in store.metadata.kept.iter() {
         let entry = store.kept_entry(generation, index)?;
         summary.bytes += entry.data.len() as u64;
-        out.kept(&entry)?;
+        out.write_kept_entry(&entry)?;
     }
     for index in record.start.first..=record.last {
-        let missing = || store.writer.engine.damaged(format!("entry {index} is missing"));
+        let missing = || store.writer.engine.corruption_error(format!("entry {index} is missing"));
         let entry = store.reader.read(index)?.ok_or_else(missing)?;
         summary.bytes += entry.data.len() as u64;
-        out.entry(&entry)?;
+        out.write_log_entry(&entry)?;
     }
-    out.end(&End { state: summary.state_bytes, kept: summary.kept, entries: summary.entries })?;
+    out.write_trailer(&Trailer {
+        state: summary.state_bytes,
+        kept: summary.kept,
+        entries: summary.entries,
+    })?;
     Ok(summary)
 }
 
@@ -77,25 +81,25 @@ pub fn restore(
     if fs::read_dir(dir).is_ok_and(|mut entries| entries.next().is_some()) {
         return Err(StoreError::NotEmpty { dir: dir.to_owned() });
     }
-    let mut input = stream::Reader::begin(input)?;
-    let Frame::Header(header) = input.next()? else {
-        return Err(bad("it does not begin with its header"));
+    let mut input = backup_format::Reader::new(input)?;
+    let Frame::Header(header) = input.read_frame()? else {
+        return Err(bad_backup("it does not begin with its header"));
     };
     let node = as_node.unwrap_or(header.identity.node);
     let identity = Identity { node, group: header.identity.group.clone() };
     let mut store = Store::begin_restore(dir)?;
-    let content = store.take_in(&mut input, &header, &identity)?;
+    let metadata = store.import_backup(&mut input, &header, &identity)?;
     input.finish()?;
-    if let Some(what) = content.record.contradiction() {
-        return Err(bad(what));
+    if let Some(problem) = metadata.record.inconsistency() {
+        return Err(bad_backup(problem));
     }
-    store.place(content)?;
+    store.commit_restored(metadata)?;
     drop(store);
     let store = Store::open_restored(dir)?;
     let mut report = Report::default();
-    report.examine(&store);
-    if let Some(what) = report.findings.into_iter().next() {
-        return Err(StoreError::Damaged { dir: dir.to_owned(), what });
+    report.verify_store(&store);
+    if let Some(problem) = report.findings.into_iter().next() {
+        return Err(StoreError::Damaged { dir: dir.to_owned(), what: problem });
     }
     store.end_restore()?;
     Ok(report.summary)
@@ -103,80 +107,86 @@ pub fn restore(
 
 /// What was read so far.
 #[derive(Default)]
-struct Taken {
+struct RestoreProgress {
     state: Vec<u8>,
     kept: Vec<u64>,
     unflushed: usize,
-    end: End,
+    totals: Trailer,
 }
 
 impl Store {
-    fn take_in(
+    fn import_backup(
         &mut self,
-        input: &mut stream::Reader<impl Read>,
+        input: &mut backup_format::Reader<impl Read>,
         header: &Header,
         identity: &Identity,
-    ) -> Result<Content, StoreError> {
-        let mut content = Content::default();
-        content.found(identity, &header.base, FIRST);
-        content.record.hard = header.hard;
-        content.record.start = header.start;
-        content.record.last = header.start.first.saturating_sub(1);
-        let mut taken = Taken::default();
+    ) -> Result<StoreMetadata, StoreError> {
+        let mut metadata = StoreMetadata::default();
+        metadata.initialize(identity, &header.base, FIRST_GENERATION);
+        metadata.record.hard = header.hard;
+        metadata.record.start = header.start;
+        metadata.record.last = header.start.first.saturating_sub(1);
+        let mut progress = RestoreProgress::default();
         loop {
-            match input.next()? {
-                Frame::Header(_) => return Err(bad("it has two headers")),
-                Frame::State(piece) => taken.state.extend_from_slice(&piece),
+            match input.read_frame()? {
+                Frame::Header(_) => return Err(bad_backup("it has two headers")),
+                Frame::State(piece) => progress.state.extend_from_slice(&piece),
                 Frame::Kept(entry) => {
                     if entry.index >= header.start.first {
-                        return Err(bad("an entry is not where it belongs"));
+                        return Err(bad_backup("an entry is not where it belongs"));
                     }
-                    self.take_entry(&entry, &mut taken)?;
-                    taken.kept.push(entry.index);
+                    self.import_entry(&entry, &mut progress)?;
+                    progress.kept.push(entry.index);
                 }
                 Frame::Entry(entry) => {
-                    if !content.record.append(entry.index, entry.term) {
-                        return Err(bad("an entry is not where it belongs"));
+                    if !metadata.record.append(entry.index, entry.term) {
+                        return Err(bad_backup("an entry is not where it belongs"));
                     }
-                    self.take_entry(&entry, &mut taken)?;
-                    taken.end.entries += 1;
+                    self.import_entry(&entry, &mut progress)?;
+                    progress.totals.entries += 1;
                 }
-                Frame::End(end) => {
-                    let found = End {
-                        state: taken.state.len() as u64,
-                        kept: taken.kept.len() as u64,
-                        entries: taken.end.entries,
+                Frame::End(expected) => {
+                    let actual = Trailer {
+                        state: progress.state.len() as u64,
+                        kept: progress.kept.len() as u64,
+                        entries: progress.totals.entries,
                     };
-                    if end != found || content.record.last.max(header.base.index) != header.last {
-                        return Err(bad("parts of it are missing"));
+                    if expected != actual
+                        || metadata.record.last.max(header.base.index) != header.last
+                    {
+                        return Err(bad_backup("parts of it are missing"));
                     }
-                    content.record.last = header.last;
+                    metadata.record.last = header.last;
                     break;
                 }
             }
         }
-        let mut kept = Places::default();
-        kept.add(FIRST, taken.kept);
-        content.kept = Arc::new(kept);
+        let mut kept = EntrySet::default();
+        kept.add(FIRST_GENERATION, progress.kept);
+        metadata.kept = Arc::new(kept);
         if header.base.index > 0 {
-            content.record.state = Some(self.part(&taken.state)?);
+            metadata.record.state = Some(self.write_part(&progress.state)?);
         }
-        Ok(content)
+        Ok(metadata)
     }
 
-    fn take_entry(&mut self, entry: &LogEntry, taken: &mut Taken) -> Result<(), StoreError> {
-        taken.unflushed += self.writer.put_ahead(FIRST, entry)?;
-        if taken.unflushed >= engine::PIECE {
+    fn import_entry(
+        &mut self,
+        entry: &LogEntry,
+        progress: &mut RestoreProgress,
+    ) -> Result<(), StoreError> {
+        progress.unflushed += self.writer.put_unreferenced(FIRST_GENERATION, entry)?;
+        if progress.unflushed >= engine::FLUSH_BYTES {
             self.writer.sync()?;
-            taken.unflushed = 0;
+            progress.unflushed = 0;
         }
         Ok(())
     }
 
-    fn place(&mut self, mut content: Content) -> Result<(), StoreError> {
-        self.lists(&mut content)?;
-        self.switch(content, Batch::empty_slots(), true)?;
-        self.dir.sync_mark()
+    fn commit_restored(&mut self, mut metadata: StoreMetadata) -> Result<(), StoreError> {
+        self.write_entry_lists(&mut metadata)?;
+        self.commit(metadata, Batch::root_record_padding(), true)?;
+        self.dir.sync_acknowledgement_marker()
     }
 
     /// A new directory that nobody takes for a store until it is complete.

@@ -8,10 +8,10 @@ use multibeam_ledger::Ledger;
 use multibeam_ledger::node::disk::{LogEntry, NodeId};
 
 use super::StoreError;
-use super::dir::{Dir, io_error};
+use super::dir::{DataDirectory, io_error};
 use super::disk::Disk;
 use super::durable::Store;
-use super::engine::Found;
+use super::engine::ObjectLookup;
 
 /// How many findings are listed. Further ones are only counted.
 const MAX_FINDINGS: usize = 200;
@@ -59,12 +59,12 @@ pub struct Report {
 /// If the directory is in use, has another format or nothing, or there is no space for the copy. Damage is
 /// not an error here, but a finding.
 pub fn check(dir: &Path) -> Result<Report, StoreError> {
-    let original = Dir::open_existing(dir)?;
+    let original = DataDirectory::open_existing(dir)?;
     let copy = TempCopy::new(dir)?;
     let mut report = Report::default();
     match Store::open_existing(&copy.0) {
-        Ok(store) => report.examine(&store),
-        Err(StoreError::Damaged { what, .. }) => report.add_finding(what),
+        Ok(store) => report.verify_store(&store),
+        Err(StoreError::Damaged { what: problem, .. }) => report.add_finding(problem),
         Err(StoreError::Engine(e)) => report.add_finding(e.to_string()),
         Err(error) => return Err(error),
     }
@@ -80,9 +80,9 @@ impl Report {
         self.findings.is_empty()
     }
 
-    pub(super) fn add_finding(&mut self, what: String) {
+    pub(super) fn add_finding(&mut self, problem: String) {
         if self.findings.len() < MAX_FINDINGS {
-            self.findings.push(what);
+            self.findings.push(problem);
         } else {
             self.more += 1;
         }
@@ -90,15 +90,15 @@ impl Report {
 
     fn add_error(&mut self, error: StoreError) {
         self.add_finding(match error {
-            StoreError::Damaged { what, .. } => what,
+            StoreError::Damaged { what: problem, .. } => problem,
             error => error.to_string(),
         });
     }
 
     /// Reads a whole open store, with one entry in memory at a time.
-    pub(super) fn examine(&mut self, store: &Store) {
+    pub(super) fn verify_store(&mut self, store: &Store) {
         self.summary = store.summary();
-        let record = &store.content.record;
+        let record = &store.metadata.record;
         let mut ledger = None;
         match store.recovered() {
             Ok(recovered) if recovered.base.index > 0 => {
@@ -111,7 +111,7 @@ impl Report {
             Ok(_) => {}
             Err(error) => self.add_error(error),
         }
-        for (generation, index) in store.content.kept.iter() {
+        for (generation, index) in store.metadata.kept.iter() {
             match store.kept_entry(generation, index) {
                 Ok(entry) => self.summary.bytes += entry.data.len() as u64,
                 Err(error) => self.add_error(error),
@@ -127,7 +127,7 @@ impl Report {
         // The payloads in the log itself were checked above.
         let payloads = ledger.map(|ledger| ledger.payloads(..record.start.first));
         for index in payloads.into_iter().flatten() {
-            if store.content.kept.find(index).is_none() {
+            if store.metadata.kept.newest_generation_of(index).is_none() {
                 self.add_finding(format!(
                     "entry {index} is missing, but the state refers to its payload"
                 ));
@@ -139,7 +139,7 @@ impl Report {
 impl Store {
     /// What is there according to the record.
     pub(super) fn summary(&self) -> Summary {
-        let record = &self.content.record;
+        let record = &self.metadata.record;
         Summary {
             node: record.identity.as_ref().map(|identity| identity.node),
             group: record.identity.as_ref().map(|identity| identity.group.clone()),
@@ -148,7 +148,7 @@ impl Store {
             last: record.last,
             committed: record.hard.commit.max(record.base.index),
             entries: (record.last + 1).saturating_sub(record.start.first.max(1)),
-            kept: self.content.kept.len() as u64,
+            kept: self.metadata.kept.len() as u64,
             bytes: 0,
             state_bytes: 0,
         }
@@ -157,15 +157,15 @@ impl Store {
     /// An entry that is kept before the log.
     pub(super) fn kept_entry(&self, generation: u32, index: u64) -> Result<LogEntry, StoreError> {
         let engine = &self.writer.engine;
-        let what = match engine.frame(generation, index)? {
-            Found::Object(frame) => match frame.entry(index) {
+        let problem = match engine.read_frame(generation, index)? {
+            ObjectLookup::Intact(frame) => match frame.entry(index) {
                 Some(entry) => return Ok(entry.clone()),
                 None => "is missing",
             },
-            Found::Nothing => "is missing",
-            Found::Broken(what) => what,
+            ObjectLookup::Missing => "is missing",
+            ObjectLookup::Corrupt(problem) => problem,
         };
-        Err(engine.damaged(format!("entry {index} {what}")))
+        Err(engine.corruption_error(format!("entry {index} {problem}")))
     }
 }
 

@@ -4,11 +4,13 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use multibeam_ledger::node::disk::{Base, Compact, HardState, Install, Recovered, Start, Write};
+use multibeam_ledger::node::disk::{
+    Base, CompactedSnapshot, DiskContents, HardState, Install, Start, Write,
+};
 use serde::{Deserialize, Serialize};
 
 use super::disk::Identity;
-use super::places::Places;
+use super::entry_set::EntrySet;
 
 /// The one record that says which of the other data counts. Every call writes it again, so a call takes
 /// effect together with its record. Data that the record does not mention is left over.
@@ -34,36 +36,36 @@ pub(super) struct Record {
 
 /// The record and the lists it refers to.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Content {
+pub(super) struct StoreMetadata {
     pub(super) record: Record,
     /// Entries before the log that stay for their payloads.
-    pub(super) kept: Arc<Places>,
+    pub(super) kept: Arc<EntrySet>,
     /// Entries that no longer count and still have to be removed.
-    pub(super) doomed: Arc<Places>,
+    pub(super) garbage: Arc<EntrySet>,
 }
 
 /// Where readers find entries.
 #[derive(Clone, Debug, Default)]
-pub(super) struct View {
+pub(super) struct ReaderView {
     /// Changes whenever entries are hidden. A reader that finds a problem checks whether it has changed.
     pub(super) epoch: u64,
     generation: u32,
     first: u64,
     last: u64,
     terms: Arc<[(u64, u64)]>,
-    kept: Arc<Places>,
+    kept: Arc<EntrySet>,
 }
 
 /// Entries staged for an install.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Staged {
+pub(super) struct StagedEntries {
     pub(super) generation: u32,
     pub(super) indexes: Vec<u64>,
 }
 
 /// Why a change does not fit the stored log. The numbers are indices of entries.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum UnfitChange {
+pub(super) enum InvalidChange {
     #[error("entry {first} does not follow a log of {base} to {last}")]
     Gap { first: u64, base: u64, last: u64 },
     #[error("entry {found} stands where {index} is expected")]
@@ -78,9 +80,9 @@ pub(super) enum UnfitChange {
     Unsorted,
 }
 
-impl Content {
+impl StoreMetadata {
     /// The first start.
-    pub(super) fn found(&mut self, identity: &Identity, base: &Base, generation: u32) {
+    pub(super) fn initialize(&mut self, identity: &Identity, base: &Base, generation: u32) {
         let record = &mut self.record;
         record.seq += 1;
         record.identity = Some(identity.clone());
@@ -92,7 +94,7 @@ impl Content {
     }
 
     /// Applies a write. Returns the first and the last index of the entries that it replaces.
-    pub(super) fn write(&mut self, write: &Write) -> Result<Option<(u64, u64)>, UnfitChange> {
+    pub(super) fn write(&mut self, write: &Write) -> Result<Option<(u64, u64)>, InvalidChange> {
         let record = &mut self.record;
         record.seq += 1;
         if let Some(hard) = write.hard {
@@ -103,63 +105,69 @@ impl Content {
         };
         let (base, last) = (record.base.index, record.last);
         if first <= base || first > last + 1 {
-            return Err(UnfitChange::Gap { first, base, last });
+            return Err(InvalidChange::Gap { first, base, last });
         }
         record.terms.retain(|&(from, _)| from < first);
         record.last = first - 1;
         for (index, entry) in (first..).zip(&write.entries) {
             if !record.append(entry.index, entry.term) {
-                return Err(UnfitChange::Misplaced { found: entry.index, index });
+                return Err(InvalidChange::Misplaced { found: entry.index, index });
             }
         }
         Ok((first <= last).then_some((first, last)))
     }
 
     /// Moves to a later base, and perhaps a later beginning of the log.
-    pub(super) fn compact(&mut self, compact: &Compact) -> Result<(), UnfitChange> {
+    pub(super) fn compact(&mut self, compact: &CompactedSnapshot) -> Result<(), InvalidChange> {
         let record = &mut self.record;
         record.seq += 1;
         let (old, new) = (record.base.index, compact.base.index);
         let (first, start) = (record.start.first, compact.start.first);
         if new < old || new > record.last {
-            return Err(UnfitChange::Base { new, old, last: record.last });
+            return Err(InvalidChange::Base { new, old, last: record.last });
         }
         if start < first || start > new + 1 {
-            return Err(UnfitChange::Start { first, start, new });
+            return Err(InvalidChange::Start { first, start, new });
         }
         if !compact.keep.is_sorted() {
-            return Err(UnfitChange::Unsorted);
+            return Err(InvalidChange::Unsorted);
         }
-        let mut leaving = Places::default();
-        leaving.add(record.generation, first..start);
-        let doomed = leaving.split(|_, index| compact.keep.binary_search(&index).is_ok());
-        if !leaving.is_empty() {
-            Arc::make_mut(&mut self.kept).extend(leaving);
+        let mut compacted = EntrySet::default();
+        compacted.add(record.generation, first..start);
+        let garbage =
+            compacted.split_off_rejected(|_, index| compact.keep.binary_search(&index).is_ok());
+        if !compacted.is_empty() {
+            Arc::make_mut(&mut self.kept).extend(compacted);
         }
         record.base = compact.base.clone();
         record.start = compact.start;
-        record.terms = from(&record.terms, start, record.last);
-        self.doom(doomed);
+        record.terms = terms_from(&record.terms, start, record.last);
+        self.mark_for_deletion(garbage);
         Ok(())
     }
 
     /// Begins anew, with the state of another node.
-    pub(super) fn install(&mut self, install: &Install, staged: Staged) -> Result<(), UnfitChange> {
+    pub(super) fn install(
+        &mut self,
+        install: &Install,
+        staged: StagedEntries,
+    ) -> Result<(), InvalidChange> {
         let record = &mut self.record;
         record.seq += 1;
         let (old, new, last) = (record.base.index, install.base.index, record.last);
         if new < old {
-            return Err(UnfitChange::OlderBase { new, old });
+            return Err(InvalidChange::OlderBase { new, old });
         }
         // The whole log up to the new base stays. Some of its entries may never have been committed, and so
         // differ from those of the group. But then the other node has sent those that the state refers to,
         // and staged entries take precedence.
-        let mut kept = Places::clone(&self.kept);
+        let mut kept = EntrySet::clone(&self.kept);
         kept.add(record.generation, record.start.first..=last);
-        let came = staged.indexes.iter().copied().collect::<BTreeSet<_>>();
-        let mut doomed = kept.split(|_, index| index <= new && !came.contains(&index));
-        kept.add(staged.generation, came.range(..=new).copied());
-        doomed.add(staged.generation, came.range(new + 1..).copied());
+        let received = staged.indexes.iter().copied().collect::<BTreeSet<_>>();
+        let mut garbage =
+            kept.split_off_rejected(|_, index| index <= new && !received.contains(&index));
+        kept.add(staged.generation, received.range(..=new).copied());
+        garbage.add(staged.generation, received.range(new + 1..).copied());
         self.kept = Arc::new(kept);
         // Not the generation of the staged entries: that may have entries after the base, which must not be
         // mistaken for those of the log.
@@ -169,40 +177,40 @@ impl Content {
         record.start = Start { first: new + 1, before: install.base.term };
         record.terms = Vec::new();
         record.last = new;
-        self.doom(doomed);
+        self.mark_for_deletion(garbage);
         Ok(())
     }
 
     /// Removes kept entries; false if there was none to remove.
-    pub(super) fn let_go(&mut self, stays: impl Fn(u64) -> bool) -> bool {
-        let mut kept = Places::clone(&self.kept);
-        let doomed = kept.split(|_, index| stays(index));
-        if doomed.is_empty() {
+    pub(super) fn retain_kept(&mut self, keep: impl Fn(u64) -> bool) -> bool {
+        let mut kept = EntrySet::clone(&self.kept);
+        let garbage = kept.split_off_rejected(|_, index| keep(index));
+        if garbage.is_empty() {
             return false;
         }
         self.record.seq += 1;
         self.kept = Arc::new(kept);
-        self.doom(doomed);
+        self.mark_for_deletion(garbage);
         true
     }
 
     /// Whether an entry is in the log or kept.
-    pub(super) fn counts(&self, generation: u32, index: u64) -> bool {
+    pub(super) fn is_live(&self, generation: u32, index: u64) -> bool {
         let record = &self.record;
         let in_log = (record.start.first..=record.last).contains(&index);
-        (generation == record.generation && in_log) || self.kept.has(generation, index)
+        (generation == record.generation && in_log) || self.kept.contains(generation, index)
     }
 
-    fn doom(&mut self, places: Places) {
-        if !places.is_empty() {
-            Arc::make_mut(&mut self.doomed).extend(places);
+    fn mark_for_deletion(&mut self, entries: EntrySet) {
+        if !entries.is_empty() {
+            Arc::make_mut(&mut self.garbage).extend(entries);
         }
     }
 
     /// What readers see.
-    pub(super) fn view(&self, epoch: u64) -> View {
+    pub(super) fn view(&self, epoch: u64) -> ReaderView {
         let record = &self.record;
-        View {
+        ReaderView {
             epoch,
             generation: record.generation,
             first: record.start.first,
@@ -213,9 +221,9 @@ impl Content {
     }
 
     /// What a node starts with.
-    pub(super) fn recovered(&self, state: Vec<u8>) -> Recovered {
+    pub(super) fn to_disk_contents(&self, state: Vec<u8>) -> DiskContents {
         let record = &self.record;
-        Recovered {
+        DiskContents {
             base: record.base.clone(),
             state,
             hard: record.hard,
@@ -240,16 +248,18 @@ impl Record {
     }
 
     /// How a record contradicts itself. Only damage or a bug can cause that.
-    pub(super) fn contradiction(&self) -> Option<&'static str> {
-        let runs: Vec<u64> = self.terms.iter().map(|&(from, _)| from).collect();
+    pub(super) fn inconsistency(&self) -> Option<&'static str> {
+        let term_starts: Vec<u64> = self.terms.iter().map(|&(from, _)| from).collect();
         let (base, first, last) = (self.base.index, self.start.first, self.last);
         if self.identity.is_none() && (base, first, last) != (0, 0, 0) {
             Some("it has a log, but no owner")
         } else if last < base || (self.identity.is_some() && !(1..=base + 1).contains(&first)) {
             Some("its log has a gap")
-        } else if runs.first().copied() != (last >= first && last > 0).then_some(first) {
+        } else if term_starts.first().copied() != (last >= first && last > 0).then_some(first) {
             Some("the terms of its log are not those of its entries")
-        } else if !runs.is_sorted_by(|a, b| a < b) || runs.last().is_some_and(|run| *run > last) {
+        } else if !term_starts.is_sorted_by(|a, b| a < b)
+            || term_starts.last().is_some_and(|run| *run > last)
+        {
             Some("the terms of its log are not in order")
         } else if self.state.is_none() && base > 0 {
             Some("its log begins after a state that is missing")
@@ -259,9 +269,9 @@ impl Record {
     }
 }
 
-impl View {
+impl ReaderView {
     /// Where the entry at `index` is, and the term that it must have if that is known.
-    pub(super) fn place(&self, index: u64) -> Option<(u32, Option<u64>)> {
+    pub(super) fn locate(&self, index: u64) -> Option<(u32, Option<u64>)> {
         if index > self.last {
             None
         } else if index >= self.first && index > 0 {
@@ -269,23 +279,23 @@ impl View {
             let term = run.checked_sub(1).and_then(|run| self.terms.get(run));
             Some((self.generation, term.map(|&(_, term)| term)))
         } else {
-            self.kept.find(index).map(|generation| (generation, None))
+            self.kept.newest_generation_of(index).map(|generation| (generation, None))
         }
     }
 
     /// Hides the entries from `from` on.
-    pub(super) fn cut(&mut self, from: u64) {
+    pub(super) fn truncate(&mut self, from: u64) {
         self.epoch += 1;
         self.last = self.last.min(from.saturating_sub(1));
     }
 }
 
 /// The runs of terms in the log from `first` on.
-fn from(terms: &[(u64, u64)], first: u64, last: u64) -> Vec<(u64, u64)> {
+fn terms_from(terms: &[(u64, u64)], first: u64, last: u64) -> Vec<(u64, u64)> {
     if first > last {
         return Vec::new();
     }
-    let begun = terms.partition_point(|&(from, _)| from <= first);
-    let cut = terms[..begun].last().map(|&(_, term)| (first, term));
-    cut.into_iter().chain(terms[begun..].iter().copied()).collect()
+    let split = terms.partition_point(|&(from, _)| from <= first);
+    let first_run = terms[..split].last().map(|&(_, term)| (first, term));
+    first_run.into_iter().chain(terms[split..].iter().copied()).collect()
 }

@@ -21,12 +21,12 @@ use std::time::{Duration, Instant};
 use multibeam_files::{AtomicFile, create_private_dir};
 
 use super::StoreError;
-use super::room::DiskSpace;
+use super::disk_space::DiskSpace;
 
 /// The format of the data this build writes.
 pub(super) const FORMAT: u32 = 4;
 const RESTORING: &str = "RESTORING";
-const FORMAT_WORD: &str = "multibeam-ledger";
+const FORMAT_MAGIC: &str = "multibeam-ledger";
 
 /// How long to wait for the lock. A process that this one is just starting shares it until it has become
 /// another program, even if the store has been closed in the meantime.
@@ -34,13 +34,13 @@ const LOCK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// An open store directory. The lock is released when this is dropped and nobody else shares it.
 #[derive(Debug)]
-pub(super) struct Dir {
+pub(super) struct DataDirectory {
     path: PathBuf,
     mark: File,
     lock: Arc<File>,
 }
 
-impl Dir {
+impl DataDirectory {
     /// Opens or creates a store directory and takes its lock.
     pub(super) fn open(path: &Path, format: u32) -> Result<Self, StoreError> {
         // Only for its owner, because runs have the arguments and the environment of their suites.
@@ -48,15 +48,15 @@ impl Dir {
         if !path.join("FORMAT").exists() && !is_empty(path)? {
             return Err(StoreError::Foreign { dir: path.to_owned() });
         }
-        Self::lock(path, format)?.complete()
+        Self::lock(path, format)?.ensure_not_restoring()
     }
 
     /// Locks a directory that has a store.
     pub(super) fn open_existing(path: &Path) -> Result<Self, StoreError> {
-        Self::open_restored(path)?.complete()
+        Self::open_restored(path)?.ensure_not_restoring()
     }
 
-    /// Like [`Dir::open_existing`], for one whose restore may not be complete.
+    /// Like [`DataDirectory::open_existing`], for one whose restore may not be complete.
     pub(super) fn open_restored(path: &Path) -> Result<Self, StoreError> {
         let format = path.join("FORMAT");
         fs::metadata(&format).map_err(|e| match e.kind() {
@@ -68,7 +68,7 @@ impl Dir {
         Self::lock(path, FORMAT)
     }
 
-    fn complete(self) -> Result<Self, StoreError> {
+    fn ensure_not_restoring(self) -> Result<Self, StoreError> {
         if self.path.join(RESTORING).exists() {
             return Err(StoreError::Unfinished { dir: self.path });
         }
@@ -124,17 +124,17 @@ impl Dir {
 
     /// Whether the directory's disk has no space for a start.
     pub(super) fn is_full(&self) -> bool {
-        DiskSpace::measure(&self.path).is_some_and(|room| room.is_used_up())
+        DiskSpace::measure(&self.path).is_some_and(|space| space.is_too_full_to_open())
     }
 
     /// The directory of the engine's files.
-    pub(super) fn log(&self) -> PathBuf {
+    pub(super) fn log_path(&self) -> PathBuf {
         self.path.join("log")
     }
 
     /// Closes the log to other users. The directory around it may be open, as a volume is.
-    pub(super) fn hide_log(&self) -> Result<(), StoreError> {
-        let log = self.log();
+    pub(super) fn make_log_private(&self) -> Result<(), StoreError> {
+        let log = self.log_path();
         create_private_dir(&log).map_err(|e| io_error("create", &log, e))?;
         // That of an earlier release is open. This fails if it belongs to another user.
         let _ = fs::set_permissions(&log, fs::Permissions::from_mode(0o700));
@@ -143,22 +143,22 @@ impl Dir {
 
     /// Records that the write with this number was acknowledged. This is not flushed: after a power failure
     /// it may be older than the log, which is harmless, but never newer than what was flushed.
-    pub(super) fn set_mark(&self, index: u64) -> Result<(), StoreError> {
+    pub(super) fn record_acknowledged_write(&self, write_number: u64) -> Result<(), StoreError> {
         let mut bytes = [0; 16];
-        bytes[..8].copy_from_slice(&index.to_le_bytes());
-        bytes[8..].copy_from_slice(&(!index).to_le_bytes());
+        bytes[..8].copy_from_slice(&write_number.to_le_bytes());
+        bytes[8..].copy_from_slice(&(!write_number).to_le_bytes());
         let written = self.mark.write_all_at(&bytes, 0);
         written.map_err(|e| io_error("write", &self.path.join("MARK"), e))
     }
 
     /// Makes the mark and its name durable.
-    pub(super) fn sync_mark(&self) -> Result<(), StoreError> {
+    pub(super) fn sync_acknowledgement_marker(&self) -> Result<(), StoreError> {
         let synced = self.mark.sync_all().and_then(|()| File::open(&self.path)?.sync_all());
         synced.map_err(|e| io_error("sync", &self.path.join("MARK"), e))
     }
 
     /// The last recorded number; 0 if there is none, or if a power failure has torn it.
-    pub(super) fn mark(&self) -> u64 {
+    pub(super) fn last_acknowledged_write(&self) -> u64 {
         let mut bytes = [0; 16];
         if self.mark.read_exact_at(&mut bytes, 0).is_err() {
             return 0;
@@ -172,8 +172,8 @@ impl Dir {
 fn is_empty(path: &Path) -> Result<bool, StoreError> {
     let entries = fs::read_dir(path).map_err(|e| io_error("read", path, e))?;
     // A start that was killed before it could write FORMAT leaves these.
-    let ours = |name: &str| matches!(name, "LOCK" | "FORMAT.new");
-    Ok(entries.flatten().all(|entry| entry.file_name().to_str().is_some_and(ours)))
+    let is_leftover = |name: &str| matches!(name, "LOCK" | "FORMAT.new");
+    Ok(entries.flatten().all(|entry| entry.file_name().to_str().is_some_and(is_leftover)))
 }
 
 fn check_format(dir: &Path, expected: u32) -> Result<(), StoreError> {
@@ -183,13 +183,13 @@ fn check_format(dir: &Path, expected: u32) -> Result<(), StoreError> {
         Err(e) if e.kind() == io::ErrorKind::NotFound => return write_format(dir, expected),
         Err(e) => return Err(io_error("read", &path, e)),
     };
-    let number = text.trim().strip_prefix(FORMAT_WORD).and_then(|rest| rest.trim().parse().ok());
+    let number = text.trim().strip_prefix(FORMAT_MAGIC).and_then(|rest| rest.trim().parse().ok());
     match number {
-        Some(found) if found == expected => Ok(()),
-        Some(found) if found < expected => {
-            Err(StoreError::Outdated { dir: dir.to_owned(), found, expected })
+        Some(version) if version == expected => Ok(()),
+        Some(version) if version < expected => {
+            Err(StoreError::Outdated { dir: dir.to_owned(), found: version, expected })
         }
-        Some(found) => Err(StoreError::Newer { dir: dir.to_owned(), found, expected }),
+        Some(version) => Err(StoreError::Newer { dir: dir.to_owned(), found: version, expected }),
         None => Err(StoreError::Damaged {
             dir: dir.to_owned(),
             what: format!("its FORMAT file says {:?}", text.chars().take(60).collect::<String>()),
@@ -198,11 +198,11 @@ fn check_format(dir: &Path, expected: u32) -> Result<(), StoreError> {
 }
 
 fn write_format(dir: &Path, format: u32) -> Result<(), StoreError> {
-    write_whole(&dir.join("FORMAT"), format!("{FORMAT_WORD} {format}\n").as_bytes())
+    write_atomically(&dir.join("FORMAT"), format!("{FORMAT_MAGIC} {format}\n").as_bytes())
 }
 
 /// Writes a small file durably. It gets its name when it is complete.
-pub(super) fn write_whole(path: &Path, bytes: &[u8]) -> Result<(), StoreError> {
+pub(super) fn write_atomically(path: &Path, bytes: &[u8]) -> Result<(), StoreError> {
     let written = AtomicFile::new(path, path.with_extension("new")).synced().write(bytes);
     let synced = written.and_then(|()| File::open(path.parent().unwrap_or(path))?.sync_all());
     synced.map_err(|e| io_error("write", path, e))
@@ -215,13 +215,13 @@ fn open_file(path: &Path) -> Result<File, StoreError> {
 }
 
 pub(super) fn io_error(action: &'static str, path: &Path, source: io::Error) -> StoreError {
-    if is_full(&source) {
+    if is_disk_full_error(&source) {
         return StoreError::DiskFull { dir: path.parent().unwrap_or(path).to_owned() };
     }
     StoreError::Io { action, path: path.to_owned(), source }
 }
 
 /// Whether an error means that the disk is full.
-pub(super) fn is_full(e: &io::Error) -> bool {
+pub(super) fn is_disk_full_error(e: &io::Error) -> bool {
     matches!(e.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }

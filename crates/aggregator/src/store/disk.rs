@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use multibeam_ledger::node::disk::{
-    Base, Compact, Install, LogEntry, NodeId, ReadLog, Recovered, Write,
+    Base, CompactedSnapshot, DiskContents, Install, LogEntry, NodeId, ReadLog, Write,
 };
 use serde::{Deserialize, Serialize};
 
@@ -34,7 +34,7 @@ pub trait Disk: Send + 'static {
     ///
     /// # Errors
     /// If the state cannot be read as it was written.
-    fn recovered(&self) -> Result<Recovered, StoreError>;
+    fn recovered(&self) -> Result<DiskContents, StoreError>;
 
     /// The owner of this directory; `None` if it is new.
     fn identity(&self) -> Option<Identity>;
@@ -62,14 +62,14 @@ pub trait Disk: Send + 'static {
     ///
     /// # Errors
     /// If the storage fails.
-    fn prepare(&mut self, compact: &Compact) -> Result<bool, StoreError>;
+    fn prepare(&mut self, compact: &CompactedSnapshot) -> Result<bool, StoreError>;
 
     /// Stores a newer state, and lets the log begin later. Durable when this returns. What is no longer
     /// needed is hidden at once, and removed by [`Disk::tidy`].
     ///
     /// # Errors
     /// [`StoreError::Unfit`] if the new base or beginning is not in the log; otherwise if the storage fails.
-    fn compact(&mut self, compact: &Compact) -> Result<(), StoreError>;
+    fn compact(&mut self, compact: &CompactedSnapshot) -> Result<(), StoreError>;
 
     /// Removes a limited slice of what is no longer needed, including what earlier processes have left. True
     /// while there is more. Nothing is synced.

@@ -6,29 +6,31 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
-use multibeam_ledger::node::disk::{Base, Compact, Install, LogEntry, Recovered, Write};
+use multibeam_ledger::node::disk::{
+    Base, CompactedSnapshot, DiskContents, Install, LogEntry, Write,
+};
 
-use super::content::{Content, Record, Staged, UnfitChange};
-use super::dir::{Dir, FORMAT};
+use super::content::{InvalidChange, Record, StagedEntries, StoreMetadata};
+use super::dir::{DataDirectory, FORMAT};
 use super::disk::{Disk, Identity, SharedReader};
-use super::engine::{Batch, Found, PIECE, Writer};
-use super::layout::{self, FIRST, PARTS};
-use super::places::Places;
+use super::engine::{Batch, FLUSH_BYTES, ObjectLookup, Writer};
+use super::entry_set::EntrySet;
+use super::layout::{self, FIRST_GENERATION, PARTS_GENERATION};
 use super::reader::Reader;
 use super::{DiskSpace, StoreError};
 
 /// Bytes that are staged between two flushes: as many as a large object writes between two of its own.
-const STAGE: usize = PIECE;
+const STAGE_FLUSH_BYTES: usize = FLUSH_BYTES;
 
 /// A state that is in the store before anything refers to it.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Prepared {
+pub(super) struct PreparedSnapshot {
     /// The state's base. A node has one state for each.
     pub(super) base: u64,
     /// The part's number.
     pub(super) number: u64,
     /// The first of the state's values that still has to be written.
-    pub(super) next: u32,
+    pub(super) next_chunk: u32,
 }
 
 /// A node's disk, in a directory of its own.
@@ -37,22 +39,22 @@ pub struct Store {
     // Before `dir`, so that sled's files are closed before the directory's lock is released.
     pub(super) reader: Arc<Reader>,
     pub(super) writer: Writer,
-    pub(super) content: Content,
+    pub(super) metadata: StoreMetadata,
     /// Free numbers for generations and parts. Nothing in the tree has these numbers or higher ones.
     pub(super) next_generation: u32,
     next_part: u64,
-    staging: Option<Staging>,
-    pub(super) prepared: Option<Prepared>,
+    staging: Option<StagingArea>,
+    pub(super) prepared: Option<PreparedSnapshot>,
     /// Whether there may be generations and parts that the record does not mention.
-    pub(super) strays: bool,
+    pub(super) may_have_orphans: bool,
     /// Whether a call has failed. Then nobody knows how much of it is on the disk.
     pub(super) failed: bool,
-    pub(super) dir: Dir,
+    pub(super) dir: DataDirectory,
 }
 
 #[derive(Debug)]
-struct Staging {
-    staged: Staged,
+struct StagingArea {
+    staged: StagedEntries,
     unflushed: usize,
 }
 
@@ -62,56 +64,60 @@ impl Store {
     /// # Errors
     /// If the directory is in use, has another format, or is damaged.
     pub fn open(dir: impl AsRef<Path>) -> Result<Self, StoreError> {
-        Self::open_in(Dir::open(dir.as_ref(), FORMAT)?)
+        Self::open_in(DataDirectory::open(dir.as_ref(), FORMAT)?)
     }
 
     /// Like [`Store::open`], but creates nothing.
     pub(super) fn open_existing(dir: &Path) -> Result<Self, StoreError> {
-        Self::open_in(Dir::open_existing(dir)?)
+        Self::open_in(DataDirectory::open_existing(dir)?)
     }
 
     /// Opens a store whose restore is not complete.
     pub(super) fn open_restored(dir: &Path) -> Result<Self, StoreError> {
-        Self::open_in(Dir::open_restored(dir)?)
+        Self::open_in(DataDirectory::open_restored(dir)?)
     }
 
-    fn open_in(dir: Dir) -> Result<Self, StoreError> {
+    fn open_in(dir: DataDirectory) -> Result<Self, StoreError> {
         let writer = Writer::open(&dir)?;
         let engine = &writer.engine;
         let record = match engine.get(layout::record_key())? {
             Some(bytes) => layout::decode_record(&bytes)
-                .ok_or_else(|| engine.damaged("its record does not match its checksum"))?,
+                .ok_or_else(|| engine.corruption_error("its record does not match its checksum"))?,
             None if engine.is_empty()? => Record::default(),
-            None => return Err(engine.damaged("its record is missing")),
+            None => return Err(engine.corruption_error("its record is missing")),
         };
-        let mark = dir.mark();
+        let mark = dir.last_acknowledged_write();
         if record.seq < mark {
-            let lost = format!(
+            let message = format!(
                 "it ends at entry {} and write {}, but write {mark} was acknowledged",
                 record.last, record.seq
             );
-            return Err(engine.damaged(lost));
+            return Err(engine.corruption_error(message));
         }
-        if let Some(what) = record.contradiction() {
-            return Err(engine.damaged(what));
+        if let Some(problem) = record.inconsistency() {
+            return Err(engine.corruption_error(problem));
         }
-        let kept = list(&writer, record.kept)?;
-        let doomed = list(&writer, record.doomed)?;
-        let newest = engine.last_before(layout::key(PARTS, 0, 0))?.map_or(0, |place| place.0);
-        let next_generation = newest.max(record.generation).max(FIRST) + 1;
-        let last = engine.last_before(layout::key(PARTS, u64::MAX, u32::MAX))?;
-        let next_part = last.filter(|place| place.0 == PARTS).map_or(0, |place| place.1) + 1;
-        let content = Content { record, kept: Arc::new(kept), doomed: Arc::new(doomed) };
-        let reader = Arc::new(Reader::new(engine.clone(), content.view(0), dir.share_lock()));
+        let kept = read_entry_list(&writer, record.kept)?;
+        let garbage = read_entry_list(&writer, record.doomed)?;
+        let newest = engine
+            .last_before(layout::key(PARTS_GENERATION, 0, 0))?
+            .map_or(0, |position| position.0);
+        let next_generation = newest.max(record.generation).max(FIRST_GENERATION) + 1;
+        let last = engine.last_before(layout::key(PARTS_GENERATION, u64::MAX, u32::MAX))?;
+        let next_part =
+            last.filter(|position| position.0 == PARTS_GENERATION).map_or(0, |position| position.1)
+                + 1;
+        let metadata = StoreMetadata { record, kept: Arc::new(kept), garbage: Arc::new(garbage) };
+        let reader = Arc::new(Reader::new(engine.clone(), metadata.view(0), dir.share_lock()));
         Ok(Self {
             reader,
             writer,
-            content,
+            metadata,
             next_generation,
             next_part,
             staging: None,
             prepared: None,
-            strays: true,
+            may_have_orphans: true,
             failed: false,
             dir,
         })
@@ -124,211 +130,218 @@ impl Store {
     }
 
     /// Runs a call that writes. After a failure nothing more is written.
-    pub(super) fn attempt<T>(
+    pub(super) fn try_write<T>(
         &mut self,
         call: impl FnOnce(&mut Self) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
         if self.failed {
             return Err(StoreError::Broken { dir: self.dir.path().to_owned() });
         }
-        let done = call(self);
-        self.failed = done.is_err();
-        done
+        let result = call(self);
+        self.failed = result.is_err();
+        result
     }
 
     /// Writes the new record, together with everything else in the batch.
-    pub(super) fn switch(
+    pub(super) fn commit(
         &mut self,
-        content: Content,
+        metadata: StoreMetadata,
         mut batch: Batch,
         sync: bool,
     ) -> Result<(), StoreError> {
-        batch.insert(layout::record_key(), layout::encode_record(&content.record));
+        batch.insert(layout::record_key(), layout::encode_record(&metadata.record));
         self.writer.apply(batch)?;
         if sync {
             self.writer.sync()?;
-            self.dir.set_mark(content.record.seq)?;
+            self.dir.record_acknowledged_write(metadata.record.seq)?;
         }
-        self.content = content;
+        self.metadata = metadata;
         Ok(())
     }
 
     /// Shows readers what counts now. What this hides may be removed afterwards.
-    fn show(&mut self, cut: bool) {
-        let epoch = self.reader.view().epoch + u64::from(cut);
-        self.reader.show(self.content.view(epoch));
+    fn publish_view(&mut self, hides_entries: bool) {
+        let epoch = self.reader.view().epoch + u64::from(hides_entries);
+        self.reader.set_view(self.metadata.view(epoch));
     }
 
     /// Removes entries of the log that are replaced by others. Earlier entries in the same frame as the first
     /// of them stay.
-    fn cut(
+    fn truncate_log(
         &self,
         batch: &mut Batch,
         generation: u32,
-        gone: RangeInclusive<u64>,
+        replaced: RangeInclusive<u64>,
     ) -> Result<(), StoreError> {
-        let (first, last) = (*gone.start(), *gone.end());
-        self.writer.engine.remove(batch, layout::keys(generation, first, last))?;
-        let frame = match self.writer.engine.frame(generation, first)? {
-            Found::Object(frame) => frame,
-            Found::Nothing => return Ok(()),
+        let (first, last) = (*replaced.start(), *replaced.end());
+        self.writer.engine.remove(batch, layout::key_range(generation, first, last))?;
+        let frame = match self.writer.engine.read_frame(generation, first)? {
+            ObjectLookup::Intact(frame) => frame,
+            ObjectLookup::Missing => return Ok(()),
             // It was already damaged. Nothing must be written over it.
-            Found::Broken(how) => {
-                return Err(self.writer.engine.damaged(format!("entry {first} {how}")));
+            ObjectLookup::Corrupt(problem) => {
+                return Err(self
+                    .writer
+                    .engine
+                    .corruption_error(format!("entry {first} {problem}")));
             }
         };
-        if frame.first() < first && frame.last() >= first {
-            let stays = frame.entries().iter().filter(|entry| entry.index < first);
-            Writer::put(batch, generation, stays);
+        if frame.first_index() < first && frame.last_index() >= first {
+            let remaining = frame.entries().iter().filter(|entry| entry.index < first);
+            Writer::add_entries_to_batch(batch, generation, remaining);
         }
         Ok(())
     }
 
     /// Writes a large part under a number of its own.
-    pub(super) fn part(&mut self, bytes: &[u8]) -> Result<u64, StoreError> {
-        let number = self.take_part();
-        self.writer.put_large(PARTS, number, bytes)?;
+    pub(super) fn write_part(&mut self, bytes: &[u8]) -> Result<u64, StoreError> {
+        let number = self.allocate_part();
+        self.writer.put_large(PARTS_GENERATION, number, bytes)?;
         Ok(number)
     }
 
-    pub(super) fn take_part(&mut self) -> u64 {
+    pub(super) fn allocate_part(&mut self) -> u64 {
         self.next_part += 1;
         self.next_part - 1
     }
 
-    pub(super) fn lists(&mut self, content: &mut Content) -> Result<(), StoreError> {
-        let mut part = |places: &Places| {
-            if places.is_empty() { Ok(None) } else { self.part(&places.encode()).map(Some) }
+    pub(super) fn write_entry_lists(
+        &mut self,
+        metadata: &mut StoreMetadata,
+    ) -> Result<(), StoreError> {
+        let mut write_list = |entries: &EntrySet| {
+            if entries.is_empty() { Ok(None) } else { self.write_part(&entries.encode()).map(Some) }
         };
-        content.record.kept = part(&content.kept)?;
-        content.record.doomed = part(&content.doomed)?;
+        metadata.record.kept = write_list(&metadata.kept)?;
+        metadata.record.doomed = write_list(&metadata.garbage)?;
         Ok(())
     }
 
-    fn let_go(&mut self, stays: impl Fn(u64) -> bool) -> Result<(), StoreError> {
-        let mut content = self.content.clone();
-        if !content.let_go(stays) {
+    fn retain_kept(&mut self, keep: impl Fn(u64) -> bool) -> Result<(), StoreError> {
+        let mut metadata = self.metadata.clone();
+        if !metadata.retain_kept(keep) {
             return Ok(());
         }
-        self.lists(&mut content)?;
-        self.switch(content, Batch::default(), false)?;
-        self.strays = true;
-        self.show(true);
+        self.write_entry_lists(&mut metadata)?;
+        self.commit(metadata, Batch::default(), false)?;
+        self.may_have_orphans = true;
+        self.publish_view(true);
         Ok(())
     }
 
-    fn unfit(&self, why: UnfitChange) -> StoreError {
-        StoreError::Unfit { dir: self.dir.path().to_owned(), what: why.to_string() }
+    fn invalid_request(&self, error: InvalidChange) -> StoreError {
+        StoreError::Unfit { dir: self.dir.path().to_owned(), what: error.to_string() }
     }
 
-    fn take_generation(&mut self) -> u32 {
+    fn allocate_generation(&mut self) -> u32 {
         self.next_generation += 1;
         self.next_generation - 1
     }
 
-    fn staging(&mut self) -> Staging {
+    fn take_staging_area(&mut self) -> StagingArea {
         self.staging.take().unwrap_or_else(|| {
-            let staged = Staged { generation: self.take_generation(), indexes: Vec::new() };
-            Staging { staged, unflushed: 0 }
+            let staged =
+                StagedEntries { generation: self.allocate_generation(), indexes: Vec::new() };
+            StagingArea { staged, unflushed: 0 }
         })
     }
 
     /// The first generation that is being staged or is free.
-    pub(super) fn first_unsettled(&self) -> u32 {
+    pub(super) fn first_uncommitted_generation(&self) -> u32 {
         self.staging.as_ref().map_or(self.next_generation, |staging| staging.staged.generation)
     }
 }
 
 impl Disk for Store {
-    fn recovered(&self) -> Result<Recovered, StoreError> {
-        let state = match self.content.record.state {
+    fn recovered(&self) -> Result<DiskContents, StoreError> {
+        let state = match self.metadata.record.state {
             Some(number) => read_part(&self.writer, number, "the state")?,
             None => Vec::new(),
         };
-        Ok(self.content.recovered(state))
+        Ok(self.metadata.to_disk_contents(state))
     }
 
     fn identity(&self) -> Option<Identity> {
-        self.content.record.identity.clone()
+        self.metadata.record.identity.clone()
     }
 
     fn found(&mut self, identity: &Identity, base: &Base, state: &[u8]) -> Result<(), StoreError> {
         if let Some(identity) = self.identity() {
             return Err(StoreError::Founded { dir: self.dir.path().to_owned(), identity });
         }
-        self.attempt(|store| {
-            let mut content = store.content.clone();
-            content.found(identity, base, FIRST);
+        self.try_write(|store| {
+            let mut metadata = store.metadata.clone();
+            metadata.initialize(identity, base, FIRST_GENERATION);
             if base.index > 0 {
-                content.record.state = Some(store.part(state)?);
+                metadata.record.state = Some(store.write_part(state)?);
             }
-            store.switch(content, Batch::empty_slots(), true)?;
+            store.commit(metadata, Batch::root_record_padding(), true)?;
             // From now on, an empty log means lost data. Without the mark, nobody would notice.
-            store.dir.sync_mark()?;
-            store.show(false);
+            store.dir.sync_acknowledgement_marker()?;
+            store.publish_view(false);
             Ok(())
         })
     }
 
     fn write(&mut self, write: &Write) -> Result<(), StoreError> {
-        self.attempt(|store| {
-            let mut content = store.content.clone();
-            let replaced = content.write(write).map_err(|what| store.unfit(what))?;
-            let generation = content.record.generation;
+        self.try_write(|store| {
+            let mut metadata = store.metadata.clone();
+            let replaced = metadata.write(write).map_err(|error| store.invalid_request(error))?;
+            let generation = metadata.record.generation;
             let mut batch = Batch::default();
             if let Some((first, last)) = replaced {
                 let mut view = store.reader.view();
-                view.cut(first);
-                store.reader.show(view);
-                store.cut(&mut batch, generation, first..=last)?;
+                view.truncate(first);
+                store.reader.set_view(view);
+                store.truncate_log(&mut batch, generation, first..=last)?;
             }
-            Writer::put(&mut batch, generation, &write.entries);
-            store.switch(content, batch, write.sync)?;
-            store.show(false);
+            Writer::add_entries_to_batch(&mut batch, generation, &write.entries);
+            store.commit(metadata, batch, write.sync)?;
+            store.publish_view(false);
             Ok(())
         })
     }
 
-    fn prepare(&mut self, compact: &Compact) -> Result<bool, StoreError> {
-        self.attempt(|store| store.prepare_slice(compact))
+    fn prepare(&mut self, compact: &CompactedSnapshot) -> Result<bool, StoreError> {
+        self.try_write(|store| store.write_snapshot_slice(compact))
     }
 
-    fn compact(&mut self, compact: &Compact) -> Result<(), StoreError> {
-        self.attempt(|store| {
-            let mut content = store.content.clone();
-            content.compact(compact).map_err(|what| store.unfit(what))?;
-            content.record.state = Some(store.finish_prepared(compact)?);
-            store.lists(&mut content)?;
-            store.switch(content, Batch::default(), true)?;
-            store.strays = true;
-            store.show(true);
+    fn compact(&mut self, compact: &CompactedSnapshot) -> Result<(), StoreError> {
+        self.try_write(|store| {
+            let mut metadata = store.metadata.clone();
+            metadata.compact(compact).map_err(|error| store.invalid_request(error))?;
+            metadata.record.state = Some(store.finish_prepared_snapshot(compact)?);
+            store.write_entry_lists(&mut metadata)?;
+            store.commit(metadata, Batch::default(), true)?;
+            store.may_have_orphans = true;
+            store.publish_view(true);
             Ok(())
         })
     }
 
     fn tidy(&mut self) -> Result<bool, StoreError> {
-        self.attempt(Self::tidy_slice)
+        self.try_write(Self::collect_garbage_slice)
     }
 
     fn forget(&mut self, payloads: &[u64]) -> Result<(), StoreError> {
         let payloads: BTreeSet<u64> = payloads.iter().copied().collect();
-        self.attempt(|store| store.let_go(|index| !payloads.contains(&index)))
+        self.try_write(|store| store.retain_kept(|index| !payloads.contains(&index)))
     }
 
     fn retain(&mut self, payloads: &[u64]) -> Result<(), StoreError> {
         let payloads: BTreeSet<u64> = payloads.iter().copied().collect();
-        self.attempt(|store| store.let_go(|index| payloads.contains(&index)))
+        self.try_write(|store| store.retain_kept(|index| payloads.contains(&index)))
     }
 
     fn stage(&mut self, entries: &[LogEntry]) -> Result<(), StoreError> {
-        self.attempt(|store| {
-            let mut staging = store.staging();
+        self.try_write(|store| {
+            let mut staging = store.take_staging_area();
             let generation = staging.staged.generation;
             // One by one: staged entries may overlap with earlier ones, and frames must not.
             for entry in entries {
-                staging.unflushed += store.writer.put_ahead(generation, entry)?;
+                staging.unflushed += store.writer.put_unreferenced(generation, entry)?;
                 staging.staged.indexes.push(entry.index);
-                if staging.unflushed >= STAGE {
+                if staging.unflushed >= STAGE_FLUSH_BYTES {
                     store.writer.sync()?;
                     staging.unflushed = 0;
                 }
@@ -339,28 +352,28 @@ impl Disk for Store {
     }
 
     fn unstage(&mut self) -> Result<(), StoreError> {
-        self.strays |= self.staging.take().is_some();
+        self.may_have_orphans |= self.staging.take().is_some();
         Ok(())
     }
 
     fn install(&mut self, install: &Install) -> Result<(), StoreError> {
-        self.attempt(|store| {
-            store.abandon_prepared();
-            let staged = store.staging().staged;
-            let mut content = store.content.clone();
-            content.install(install, staged).map_err(|what| store.unfit(what))?;
-            store.next_generation = store.next_generation.max(content.record.generation + 1);
-            content.record.state = Some(store.part(&install.state)?);
-            store.lists(&mut content)?;
-            store.switch(content, Batch::default(), true)?;
-            store.strays = true;
-            store.show(true);
+        self.try_write(|store| {
+            store.abandon_prepared_snapshot();
+            let staged = store.take_staging_area().staged;
+            let mut metadata = store.metadata.clone();
+            metadata.install(install, staged).map_err(|error| store.invalid_request(error))?;
+            store.next_generation = store.next_generation.max(metadata.record.generation + 1);
+            metadata.record.state = Some(store.write_part(&install.state)?);
+            store.write_entry_lists(&mut metadata)?;
+            store.commit(metadata, Batch::default(), true)?;
+            store.may_have_orphans = true;
+            store.publish_view(true);
             Ok(())
         })
     }
 
     fn damage(&self) -> Option<StoreError> {
-        self.reader.damage().map(|what| self.writer.engine.damaged(what))
+        self.reader.damage().map(|error| self.writer.engine.corruption_error(error))
     }
 
     fn progress(&self) -> Arc<AtomicU64> {
@@ -376,18 +389,27 @@ impl Disk for Store {
     }
 }
 
-pub(super) fn read_part(writer: &Writer, number: u64, what: &str) -> Result<Vec<u8>, StoreError> {
-    match writer.engine.object(PARTS, number)? {
-        Found::Object(bytes) => Ok(bytes),
-        Found::Nothing => Err(writer.engine.damaged(format!("{what} is missing"))),
-        Found::Broken(how) => Err(writer.engine.damaged(format!("{what} {how}"))),
+pub(super) fn read_part(
+    writer: &Writer,
+    number: u64,
+    description: &str,
+) -> Result<Vec<u8>, StoreError> {
+    match writer.engine.read_object(PARTS_GENERATION, number)? {
+        ObjectLookup::Intact(bytes) => Ok(bytes),
+        ObjectLookup::Missing => {
+            Err(writer.engine.corruption_error(format!("{description} is missing")))
+        }
+        ObjectLookup::Corrupt(problem) => {
+            Err(writer.engine.corruption_error(format!("{description} {problem}")))
+        }
     }
 }
 
-fn list(writer: &Writer, number: Option<u64>) -> Result<Places, StoreError> {
+fn read_entry_list(writer: &Writer, number: Option<u64>) -> Result<EntrySet, StoreError> {
     let Some(number) = number else {
-        return Ok(Places::default());
+        return Ok(EntrySet::default());
     };
     let bytes = read_part(writer, number, "a list of entries")?;
-    Places::decode(&bytes).ok_or_else(|| writer.engine.damaged("a list of entries cannot be read"))
+    EntrySet::decode(&bytes)
+        .ok_or_else(|| writer.engine.corruption_error("a list of entries cannot be read"))
 }

@@ -19,32 +19,32 @@ use multibeam_ledger::node::disk::LogEntry;
 
 use self::sled::Sled;
 use super::StoreError;
-use super::dir::{Dir, io_error, is_full};
-use super::frame::{Frame, pack};
-use super::layout::{self, CHUNK, HEAD, Key};
+use super::dir::{DataDirectory, io_error, is_disk_full_error};
+use super::frame::{Frame, pack_into_frames};
+use super::layout::{self, CHUNK_BYTES, HEADER_BYTES, Key};
 
 /// An ordered map of small values in files of its own. Any thread may call it.
 pub(super) trait KeyValues: Debug + Send + Sync {
     /// Appends the value at `key` to `into`; false if there is none.
-    fn read(&self, key: &Key, into: &mut Vec<u8>) -> Result<bool, Failure>;
+    fn read(&self, key: &Key, into: &mut Vec<u8>) -> Result<bool, EngineError>;
 
     /// The last key before this one.
-    fn last_before(&self, key: &Key) -> Result<Option<Key>, Failure>;
+    fn last_before(&self, key: &Key) -> Result<Option<Key>, EngineError>;
 
-    /// Up to `most` keys of a range, in order.
-    fn keys(&self, range: RangeInclusive<Key>, most: usize) -> Result<Vec<Key>, Failure>;
+    /// Up to `limit` keys of a range, in order.
+    fn keys(&self, range: RangeInclusive<Key>, limit: usize) -> Result<Vec<Key>, EngineError>;
 
     /// Makes all changes of a batch, in order. After a crash, either all of them are there or none. Readers
     /// may see them one by one.
-    fn apply(&self, batch: Batch) -> Result<(), Failure>;
+    fn apply(&self, batch: Batch) -> Result<(), EngineError>;
 
     /// Makes everything durable that was applied, so that it survives a power failure.
-    fn sync(&self) -> Result<(), Failure>;
+    fn sync(&self) -> Result<(), EngineError>;
 }
 
 /// Why an engine could not do its work.
 #[derive(Debug)]
-pub(super) enum Failure {
+pub(super) enum EngineError {
     /// The disk is full.
     Full,
     /// Another process has the files open.
@@ -80,11 +80,11 @@ pub(super) struct Writer {
     pub(super) progress: Arc<AtomicU64>,
 }
 
-// === impl Failure ===
+// === impl EngineError ===
 
-impl Failure {
+impl EngineError {
     fn io(action: &'static str, path: &Path, source: io::Error) -> Self {
-        if is_full(&source) {
+        if is_disk_full_error(&source) {
             Self::Full
         } else {
             Self::Io { action, path: path.to_owned(), source }
@@ -96,8 +96,8 @@ impl Failure {
 
 impl Batch {
     /// The empty values around the record.
-    pub(super) fn empty_slots() -> Self {
-        Self { changes: layout::empty_slots().map(|key| (key, Some(Vec::new()))).collect() }
+    pub(super) fn root_record_padding() -> Self {
+        Self { changes: layout::padding_keys().map(|key| (key, Some(Vec::new()))).collect() }
     }
 
     pub(super) fn insert(&mut self, key: Key, value: Vec<u8>) {
@@ -112,15 +112,15 @@ impl Batch {
 // === impl Writer ===
 
 impl Writer {
-    pub(super) fn open(dir: &Dir) -> Result<Self, StoreError> {
-        dir.hide_log()?;
-        let opened = Sled::open(&dir.log());
+    pub(super) fn open(dir: &DataDirectory) -> Result<Self, StoreError> {
+        dir.make_log_private()?;
+        let opened = Sled::open(&dir.log_path());
         let map = match opened {
             // Without space for a start, an engine fails in ways that look like damage.
-            Err(Failure::Damaged(_)) if dir.is_full() => Err(Failure::Full),
+            Err(EngineError::Damaged(_)) if dir.is_full() => Err(EngineError::Full),
             opened => opened,
         };
-        let map = map.map_err(|failure| error(dir.path(), failure))?;
+        let map = map.map_err(|failure| store_error(dir.path(), failure))?;
         dir.sync()?;
         let engine = Engine { dir: dir.path().to_owned(), map: Arc::new(map) };
         Ok(Self { engine, progress: Arc::default() })
@@ -139,12 +139,12 @@ impl Writer {
     }
 
     /// Adds entries to a batch, in order.
-    pub(super) fn put<'a>(
+    pub(super) fn add_entries_to_batch<'a>(
         batch: &mut Batch,
         generation: u32,
         entries: impl IntoIterator<Item = &'a LogEntry>,
     ) {
-        for frame in pack(entries) {
+        for frame in pack_into_frames(entries) {
             for (key, value) in layout::chunks(generation, frame.first, &frame.object) {
                 batch.insert(key, value);
             }
@@ -152,9 +152,13 @@ impl Writer {
     }
 
     /// Writes an entry in a frame of its own, before anything refers to it. Returns its size.
-    pub(super) fn put_ahead(&self, generation: u32, entry: &LogEntry) -> Result<usize, StoreError> {
+    pub(super) fn put_unreferenced(
+        &self,
+        generation: u32,
+        entry: &LogEntry,
+    ) -> Result<usize, StoreError> {
         let mut bytes = 0;
-        for frame in pack([entry]) {
+        for frame in pack_into_frames([entry]) {
             self.put_large(generation, frame.first, &frame.object)?;
             bytes += frame.object.len();
         }
@@ -172,7 +176,7 @@ impl Writer {
         let mut chunks = layout::chunks(generation, index, object).peekable();
         while chunks.peek().is_some() {
             let mut batch = Batch::default();
-            for (key, value) in chunks.by_ref().take(PIECE / CHUNK) {
+            for (key, value) in chunks.by_ref().take(FLUSH_BYTES / CHUNK_BYTES) {
                 batch.insert(key, value);
             }
             self.apply(batch)?;
@@ -190,60 +194,69 @@ impl Writer {
 /// 0.34 can deadlock: a thread that needs space in the part of the file that is just being cut off waits for
 /// the cut, the cut waits for one of the IO threads, and these wait for the thread that holds the list of
 /// free space. This takes more buffers on their way than there are such threads (seven at least).
-pub(super) const PIECE: usize = 256 << 10;
+pub(super) const FLUSH_BYTES: usize = 256 << 10;
 
 // === impl Engine ===
 
 impl Engine {
     /// Reads one object.
-    pub(super) fn object(&self, generation: u32, index: u64) -> Result<Found<Vec<u8>>, StoreError> {
+    pub(super) fn read_object(
+        &self,
+        generation: u32,
+        index: u64,
+    ) -> Result<ObjectLookup<Vec<u8>>, StoreError> {
         let Some(first) = self.get(layout::key(generation, index, 0))? else {
-            return Ok(Found::Nothing);
+            return Ok(ObjectLookup::Missing);
         };
-        let Some((length, sum, body)) = layout::head(&first) else {
-            return Ok(Found::Broken("is incomplete"));
+        let Some((length, sum, body)) = layout::decode_header(&first) else {
+            return Ok(ObjectLookup::Corrupt("is incomplete"));
         };
         // A damaged length must not become an allocation.
-        let mut object = Vec::with_capacity(length.min(PIECE));
+        let mut object = Vec::with_capacity(length.min(FLUSH_BYTES));
         object.extend_from_slice(body);
         for chunk in 1.. {
             if object.len() >= length {
                 break;
             }
             if !self.read(layout::key(generation, index, chunk), &mut object)? {
-                return Ok(Found::Broken("is incomplete"));
+                return Ok(ObjectLookup::Corrupt("is incomplete"));
             }
         }
         if object.len() != length {
-            Ok(Found::Broken("is incomplete"))
+            Ok(ObjectLookup::Corrupt("is incomplete"))
         } else if layout::checksum(generation, index, &object) != sum {
-            Ok(Found::Broken("does not match its checksum"))
+            Ok(ObjectLookup::Corrupt("does not match its checksum"))
         } else {
-            Ok(Found::Object(object))
+            Ok(ObjectLookup::Intact(object))
         }
     }
 
     /// The frame that contains this entry, if there is one.
-    pub(super) fn frame(&self, generation: u32, index: u64) -> Result<Found<Frame>, StoreError> {
+    pub(super) fn read_frame(
+        &self,
+        generation: u32,
+        index: u64,
+    ) -> Result<ObjectLookup<Frame>, StoreError> {
         let end = layout::key(generation, index, u32::MAX);
-        let Some((_, first)) = self.last_before(end)?.filter(|place| place.0 == generation) else {
-            return Ok(Found::Nothing);
+        let Some((_, first)) = self.last_before(end)?.filter(|position| position.0 == generation)
+        else {
+            return Ok(ObjectLookup::Missing);
         };
-        Ok(match self.object(generation, first)? {
-            Found::Object(object) => match Frame::decode(first, Bytes::from(object)) {
-                Some(frame) => Found::Object(frame),
-                None => Found::Broken("is malformed"),
+        Ok(match self.read_object(generation, first)? {
+            ObjectLookup::Intact(object) => match Frame::decode(first, Bytes::from(object)) {
+                Some(frame) => ObjectLookup::Intact(frame),
+                None => ObjectLookup::Corrupt("is malformed"),
             },
-            Found::Nothing => Found::Nothing,
-            Found::Broken(how) => Found::Broken(how),
+            ObjectLookup::Missing => ObjectLookup::Missing,
+            ObjectLookup::Corrupt(problem) => ObjectLookup::Corrupt(problem),
         })
     }
 
     /// A single value, unchanged.
     pub(super) fn get(&self, key: Key) -> Result<Option<Vec<u8>>, StoreError> {
         let mut value = Vec::new();
-        let found = self.read(key, &mut value)?;
-        Ok(found.then_some(value))
+        let exists = self.read(key, &mut value)?;
+        Ok(exists.then_some(value))
     }
 
     fn read(&self, key: Key, into: &mut Vec<u8>) -> Result<bool, StoreError> {
@@ -257,21 +270,21 @@ impl Engine {
 
     /// The last generation and index in the tree before `key`.
     pub(super) fn last_before(&self, key: Key) -> Result<Option<(u32, u64)>, StoreError> {
-        Ok(self.store_result(self.map.last_before(&key))?.map(layout::place))
+        Ok(self.store_result(self.map.last_before(&key))?.map(layout::decode_key))
     }
 
     /// The first generation and index at or after `key`.
     pub(super) fn first_from(&self, key: Key) -> Result<Option<(u32, u64)>, StoreError> {
-        Ok(self.keys(key..=[u8::MAX; 16], 1)?.first().copied().map(layout::place))
+        Ok(self.keys(key..=[u8::MAX; 16], 1)?.first().copied().map(layout::decode_key))
     }
 
-    /// Up to `most` keys of a range, in order.
+    /// Up to `limit` keys of a range, in order.
     pub(super) fn keys(
         &self,
         range: RangeInclusive<Key>,
-        most: usize,
+        limit: usize,
     ) -> Result<Vec<Key>, StoreError> {
-        self.store_result(self.map.keys(range, most))
+        self.store_result(self.map.keys(range, limit))
     }
 
     /// Adds the removal of a whole range to a batch.
@@ -286,35 +299,35 @@ impl Engine {
         Ok(())
     }
 
-    pub(super) fn damaged(&self, what: impl Into<String>) -> StoreError {
-        error(&self.dir, Failure::Damaged(what.into()))
+    pub(super) fn corruption_error(&self, problem: impl Into<String>) -> StoreError {
+        store_error(&self.dir, EngineError::Damaged(problem.into()))
     }
 
-    fn store_result<T>(&self, result: Result<T, Failure>) -> Result<T, StoreError> {
-        result.map_err(|failure| error(&self.dir, failure))
+    fn store_result<T>(&self, result: Result<T, EngineError>) -> Result<T, StoreError> {
+        result.map_err(|failure| store_error(&self.dir, failure))
     }
 }
 
 /// What a read finds.
 #[derive(Debug)]
-pub(super) enum Found<T> {
+pub(super) enum ObjectLookup<T> {
     /// Nothing was ever written there, or it was removed.
-    Nothing,
+    Missing,
     /// What was written.
-    Object(T),
+    Intact(T),
     /// Something else.
-    Broken(&'static str),
+    Corrupt(&'static str),
 }
 
-fn error(dir: &Path, failure: Failure) -> StoreError {
+fn store_error(dir: &Path, failure: EngineError) -> StoreError {
     let dir = dir.to_owned();
     match failure {
-        Failure::Full => StoreError::DiskFull { dir },
-        Failure::Locked => StoreError::Locked { dir },
-        Failure::Damaged(what) => StoreError::Damaged { dir, what },
-        Failure::Io { action, path, source } => io_error(action, &path, source),
-        Failure::Other(source) => StoreError::Engine(source),
+        EngineError::Full => StoreError::DiskFull { dir },
+        EngineError::Locked => StoreError::Locked { dir },
+        EngineError::Damaged(problem) => StoreError::Damaged { dir, what: problem },
+        EngineError::Io { action, path, source } => io_error(action, &path, source),
+        EngineError::Other(source) => StoreError::Engine(source),
     }
 }
 
-const _: () = assert!(HEAD < CHUNK);
+const _: () = assert!(HEADER_BYTES < CHUNK_BYTES);

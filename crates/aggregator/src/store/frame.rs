@@ -12,7 +12,7 @@
 use bytes::Bytes;
 use multibeam_ledger::node::disk::LogEntry;
 
-use super::layout::{CHUNK, HEAD};
+use super::layout::{CHUNK_BYTES, HEADER_BYTES};
 
 /// The overhead of an entry in a frame, in bytes.
 const OVERHEAD: usize = 2 * size_of::<u32>();
@@ -23,29 +23,31 @@ pub(super) struct Frame(Vec<LogEntry>);
 
 /// A frame that is to be stored.
 #[derive(Debug)]
-pub(super) struct Packed {
+pub(super) struct EncodedFrame {
     /// The index of the frame's first entry.
     pub(super) first: u64,
     pub(super) object: Vec<u8>,
 }
 
 /// Packs entries with ascending indices.
-pub(super) fn pack<'a>(entries: impl IntoIterator<Item = &'a LogEntry>) -> Vec<Packed> {
-    let mut frames: Vec<Packed> = Vec::new();
+pub(super) fn pack_into_frames<'a>(
+    entries: impl IntoIterator<Item = &'a LogEntry>,
+) -> Vec<EncodedFrame> {
+    let mut frames: Vec<EncodedFrame> = Vec::new();
     for entry in entries {
         let bytes = entry.encode();
-        let offset = |frame: &Packed| {
-            let room = CHUNK - HEAD >= frame.object.len() + OVERHEAD + bytes.len();
-            room.then(|| entry.index.checked_sub(frame.first)?.try_into().ok()).flatten()
+        let offset = |frame: &EncodedFrame| {
+            let fits = CHUNK_BYTES - HEADER_BYTES >= frame.object.len() + OVERHEAD + bytes.len();
+            fits.then(|| entry.index.checked_sub(frame.first)?.try_into().ok()).flatten()
         };
         let (offset, frame) = match frames.last().and_then(offset) {
             Some(offset) => (offset, frames.last_mut()),
             None => {
-                frames.push(Packed { first: entry.index, object: Vec::new() });
+                frames.push(EncodedFrame { first: entry.index, object: Vec::new() });
                 (0_u32, frames.last_mut())
             }
         };
-        if let Some(Packed { object, .. }) = frame {
+        if let Some(EncodedFrame { object, .. }) = frame {
             let length = u32::try_from(bytes.len()).expect("entries are limited far below 4 GiB");
             object.extend_from_slice(&offset.to_le_bytes());
             object.extend_from_slice(&length.to_le_bytes());
@@ -56,7 +58,7 @@ pub(super) fn pack<'a>(entries: impl IntoIterator<Item = &'a LogEntry>) -> Vec<P
 }
 
 impl Frame {
-    /// Reads what [`pack`] made for this index; `None` if these bytes are something else.
+    /// Reads what [`pack_into_frames`] made for this index; `None` if these bytes are something else.
     pub(super) fn decode(first: u64, mut object: Bytes) -> Option<Self> {
         let mut entries = Vec::new();
         while !object.is_empty() {
@@ -67,18 +69,18 @@ impl Frame {
             entries.push(LogEntry::decode(index, object.slice_ref(bytes))?);
             object = object.slice(OVERHEAD + length..);
         }
-        let begins = entries.first().is_some_and(|entry: &LogEntry| entry.index == first);
+        let starts_at_first = entries.first().is_some_and(|entry: &LogEntry| entry.index == first);
         let ascends = entries.is_sorted_by(|a, b| a.index < b.index);
-        (begins && ascends).then_some(Self(entries))
+        (starts_at_first && ascends).then_some(Self(entries))
     }
 
     /// The index of the frame's first entry.
-    pub(super) fn first(&self) -> u64 {
+    pub(super) fn first_index(&self) -> u64 {
         self.0.first().map_or(0, |entry| entry.index)
     }
 
     /// The index of the frame's last entry.
-    pub(super) fn last(&self) -> u64 {
+    pub(super) fn last_index(&self) -> u64 {
         self.0.last().map_or(0, |entry| entry.index)
     }
 
@@ -87,8 +89,8 @@ impl Frame {
     }
 
     pub(super) fn entry(&self, index: u64) -> Option<&LogEntry> {
-        let place = self.0.binary_search_by_key(&index, |entry| entry.index);
-        place.ok().and_then(|place| self.0.get(place))
+        let position = self.0.binary_search_by_key(&index, |entry| entry.index);
+        position.ok().and_then(|position| self.0.get(position))
     }
 }
 
@@ -105,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn small_entries_share_a_value_and_come_back() {
+    fn small_entries_share_a_value_and_round_trip() {
         let far = 9 + u64::from(u32::MAX);
         let entries = [
             entry(7, 10),
@@ -116,11 +118,11 @@ mod tests {
             entry(23, 1),
             entry(far + 23, 1),
         ];
-        let frames = pack(&entries);
+        let frames = pack_into_frames(&entries);
         let places: Vec<u64> = frames.iter().map(|frame| frame.first).collect();
         assert_eq!(places, [7, 21, 22, 23, far + 23]);
         for frame in &frames {
-            assert!(frame.first == 22 || frame.object.len() <= CHUNK - HEAD);
+            assert!(frame.first == 22 || frame.object.len() <= CHUNK_BYTES - HEADER_BYTES);
         }
         let back: Vec<Frame> = frames
             .iter()
@@ -128,14 +130,14 @@ mod tests {
             .collect();
         let all: Vec<LogEntry> = back.iter().flat_map(|frame| frame.entries().to_vec()).collect();
         assert_eq!(all, entries);
-        assert_eq!((back[0].first(), back[0].last()), (7, 20));
+        assert_eq!((back[0].first_index(), back[0].last_index()), (7, 20));
         assert_eq!(back[0].entry(8), Some(&entries[1]));
         assert_eq!(back[0].entry(9), None);
     }
 
     #[test]
     fn other_bytes_are_not_a_frame() {
-        let object = pack(&[entry(7, 10), entry(9, 3)]).remove(0).object;
+        let object = pack_into_frames(&[entry(7, 10), entry(9, 3)]).remove(0).object;
         for end in 0..object.len() {
             let cut = Bytes::copy_from_slice(&object[..end]);
             let whole = Frame::decode(7, cut).filter(|frame| frame.entry(9).is_some());

@@ -15,7 +15,7 @@ use sha2::{Digest, Sha256};
 
 /// Bytes of one stored value. A leaf of sled's tree has at most 17 values before it is split, and a leaf of
 /// more than 128 KiB would go to a separate file that sled never syncs.
-pub(super) const CHUNK: usize = 6 << 10;
+pub(super) const CHUNK_BYTES: usize = 6 << 10;
 
 /// Where the record is. sled writes a leaf again after ten changes, so the record's neighbours are empty
 /// values: if they were entries, each commit would write some of them again.
@@ -23,17 +23,17 @@ const RECORD: (u32, u64) = (0, SLOTS / 2);
 const SLOTS: u64 = 48;
 
 /// The generation of the large parts.
-pub(super) const PARTS: u32 = u32::MAX;
+pub(super) const PARTS_GENERATION: u32 = u32::MAX;
 
 /// The first generation of entries.
-pub(super) const FIRST: u32 = 1;
+pub(super) const FIRST_GENERATION: u32 = 1;
 
 /// Every object begins with its length and the first bytes of a SHA-256 of its place and content. sled has
 /// checksums of its own, but treats a page that does not match as one that was never written, and then shows
 /// the tree as it was before.
-const LENGTH: usize = size_of::<u32>();
-const SUM: usize = 8;
-pub(super) const HEAD: usize = LENGTH + SUM;
+const LENGTH_BYTES: usize = size_of::<u32>();
+const CHECKSUM_BYTES: usize = 8;
+pub(super) const HEADER_BYTES: usize = LENGTH_BYTES + CHECKSUM_BYTES;
 
 pub(super) type Key = [u8; 16];
 
@@ -46,13 +46,13 @@ pub(super) fn key(generation: u32, index: u64, chunk: u32) -> Key {
 }
 
 /// The generation and index of a key.
-pub(super) fn place(key: Key) -> (u32, u64) {
+pub(super) fn decode_key(key: Key) -> (u32, u64) {
     let key = u128::from_be_bytes(key);
     ((key >> 96) as u32, (key >> 32) as u64)
 }
 
 /// All keys of the objects at these indexes.
-pub(super) fn keys(generation: u32, first: u64, last: u64) -> RangeInclusive<Key> {
+pub(super) fn key_range(generation: u32, first: u64, last: u64) -> RangeInclusive<Key> {
     key(generation, first, 0)..=key(generation, last, u32::MAX)
 }
 
@@ -61,23 +61,23 @@ pub(super) fn record_key() -> Key {
 }
 
 /// The keys of the empty values around the record.
-pub(super) fn empty_slots() -> impl Iterator<Item = Key> {
+pub(super) fn padding_keys() -> impl Iterator<Item = Key> {
     (0..SLOTS).filter(|&slot| slot != RECORD.1).map(|slot| key(RECORD.0, slot, 0))
 }
 
 pub(super) fn encode_record(record: &Record) -> Vec<u8> {
-    let body = postcard::to_extend(record, vec![0; SUM]);
+    let body = postcard::to_extend(record, vec![0; CHECKSUM_BYTES]);
     let mut bytes = body.expect("writing to memory cannot fail and every type has a known shape");
-    let sum = checksum(RECORD.0, RECORD.1, &bytes[SUM..]);
-    bytes[..SUM].copy_from_slice(&sum);
+    let sum = checksum(RECORD.0, RECORD.1, &bytes[CHECKSUM_BYTES..]);
+    bytes[..CHECKSUM_BYTES].copy_from_slice(&sum);
     bytes
 }
 
 /// Reads what [`encode_record`] wrote; `None` if these bytes are something else.
 pub(super) fn decode_record(bytes: &[u8]) -> Option<Record> {
-    let (sum, body) = bytes.split_first_chunk::<SUM>()?;
-    let right = checksum(RECORD.0, RECORD.1, body) == *sum;
-    right.then(|| postcard::from_bytes(body).ok()).flatten()
+    let (sum, body) = bytes.split_first_chunk::<CHECKSUM_BYTES>()?;
+    let is_intact = checksum(RECORD.0, RECORD.1, body) == *sum;
+    is_intact.then(|| postcard::from_bytes(body).ok()).flatten()
 }
 
 /// An object's values, in the order of their chunks. Sequential keys keep the tree's leaves in
@@ -97,29 +97,29 @@ pub(super) fn chunk(
     object: &[u8],
     number: u32,
 ) -> Option<(Key, Vec<u8>)> {
-    let (first, rest) = object.split_at(object.len().min(CHUNK - HEAD));
+    let (first, rest) = object.split_at(object.len().min(CHUNK_BYTES - HEADER_BYTES));
     let value = match number.checked_sub(1) {
         None => {
             let length = u32::try_from(object.len()).expect("objects are limited far below 4 GiB");
-            let mut head = Vec::with_capacity(HEAD + first.len());
+            let mut head = Vec::with_capacity(HEADER_BYTES + first.len());
             head.extend_from_slice(&length.to_le_bytes());
             head.extend_from_slice(&checksum(generation, index, object));
             head.extend_from_slice(first);
             head
         }
-        Some(place) => rest.chunks(CHUNK).nth(place as usize)?.to_vec(),
+        Some(position) => rest.chunks(CHUNK_BYTES).nth(position as usize)?.to_vec(),
     };
     Some((key(generation, index, number), value))
 }
 
 /// What the first value of an object says about it: its length, its checksum, and its beginning.
-pub(super) fn head(value: &[u8]) -> Option<(usize, [u8; SUM], &[u8])> {
-    let (length, rest) = value.split_first_chunk::<LENGTH>()?;
-    let (sum, body) = rest.split_first_chunk::<SUM>()?;
+pub(super) fn decode_header(value: &[u8]) -> Option<(usize, [u8; CHECKSUM_BYTES], &[u8])> {
+    let (length, rest) = value.split_first_chunk::<LENGTH_BYTES>()?;
+    let (sum, body) = rest.split_first_chunk::<CHECKSUM_BYTES>()?;
     Some((u32::from_le_bytes(*length) as usize, *sum, body))
 }
 
-pub(super) fn checksum(generation: u32, index: u64, object: &[u8]) -> [u8; SUM] {
+pub(super) fn checksum(generation: u32, index: u64, object: &[u8]) -> [u8; CHECKSUM_BYTES] {
     let mut digest = Sha256::new();
     digest.update(generation.to_le_bytes());
     digest.update(index.to_le_bytes());

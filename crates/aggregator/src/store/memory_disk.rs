@@ -5,16 +5,18 @@ use std::error::Error;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use multibeam_ledger::node::disk::{Base, Compact, Install, LogEntry, ReadLog, Recovered, Write};
+use multibeam_ledger::node::disk::{
+    Base, CompactedSnapshot, DiskContents, Install, LogEntry, ReadLog, Write,
+};
 
 use super::StoreError;
-use super::content::{Content, Staged, UnfitChange};
+use super::content::{InvalidChange, StagedEntries, StoreMetadata};
 use super::disk::{Disk, Identity, SharedReader};
-use super::layout::FIRST;
+use super::layout::FIRST_GENERATION;
 
 /// A node's disk in memory. Clones share the content, so a test can "restart" with what is left.
 #[derive(Clone, Debug, Default)]
-pub struct MemoryDisk(Arc<Mutex<Shared>>);
+pub struct MemoryDisk(Arc<Mutex<MemoryDiskState>>);
 
 /// How often a disk was written to.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -32,10 +34,10 @@ pub struct Writes {
 }
 
 #[derive(Debug, Default)]
-struct Shared {
-    now: Image,
+struct MemoryDiskState {
+    current: DiskImage,
     /// What a crash leaves; only for a disk that can forget.
-    durable: Option<Image>,
+    durable: Option<DiskImage>,
     /// Changes since the last sync.
     unsynced: Vec<Change>,
     writes: Writes,
@@ -43,20 +45,20 @@ struct Shared {
 }
 
 #[derive(Clone, Debug, Default)]
-struct Image {
-    content: Content,
+struct DiskImage {
+    metadata: StoreMetadata,
     state: Vec<u8>,
     entries: BTreeMap<(u32, u64), LogEntry>,
-    staged: Option<Staged>,
+    staged: Option<StagedEntries>,
     /// The last generation that was used.
     generation: u32,
 }
 
 #[derive(Clone, Debug)]
 enum Change {
-    Found(Identity, Base, Vec<u8>),
+    Initialize(Identity, Base, Vec<u8>),
     Write(Write),
-    Compact(Compact),
+    Compact(CompactedSnapshot),
     Forget(Vec<u64>),
     Retain(Vec<u64>),
     Stage(Vec<LogEntry>),
@@ -69,14 +71,15 @@ impl MemoryDisk {
     /// A disk that can [`MemoryDisk::crash`]. It stores everything twice.
     #[must_use]
     pub fn forgetful() -> Self {
-        let shared = Shared { durable: Some(Image::default()), ..Shared::default() };
+        let shared =
+            MemoryDiskState { durable: Some(DiskImage::default()), ..MemoryDiskState::default() };
         Self(Arc::new(Mutex::new(shared)))
     }
 
     /// The process ends, and what was staged is gone. Readers that are left over see what follows.
     pub fn restart(&self) {
         let shared = &mut *self.lock();
-        shared.now.unstage();
+        shared.current.unstage();
         shared.unsynced.push(Change::Unstage);
         shared.failing = false;
     }
@@ -86,10 +89,10 @@ impl MemoryDisk {
         let shared = &mut *self.lock();
         if let Some(durable) = &mut shared.durable {
             durable.unstage();
-            shared.now = durable.clone();
+            shared.current = durable.clone();
             shared.unsynced.clear();
         }
-        shared.now.unstage();
+        shared.current.unstage();
         shared.failing = false;
     }
 
@@ -107,19 +110,19 @@ impl MemoryDisk {
     /// How many entries are stored, including those that still have to be removed.
     #[must_use]
     pub fn stored(&self) -> usize {
-        self.lock().now.entries.len()
+        self.lock().current.entries.len()
     }
 
-    fn lock(&self) -> MutexGuard<'_, Shared> {
+    fn lock(&self) -> MutexGuard<'_, MemoryDiskState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn change(&self, change: Change, sync: bool) -> Result<bool, StoreError> {
+    fn apply_change(&self, change: Change, sync: bool) -> Result<bool, StoreError> {
         let shared = &mut *self.lock();
         if shared.failing {
-            return Err(StoreError::Broken { dir: dir() });
+            return Err(StoreError::Broken { dir: placeholder_path() });
         }
-        let more = shared.now.apply(&change)?;
+        let has_garbage = shared.current.apply(&change)?;
         if let Some(durable) = &mut shared.durable {
             shared.unsynced.push(change);
             if sync {
@@ -128,25 +131,28 @@ impl MemoryDisk {
                 }
             }
         }
-        Ok(more)
+        Ok(has_garbage)
     }
 }
 
-impl Image {
+impl DiskImage {
     fn apply(&mut self, change: &Change) -> Result<bool, StoreError> {
-        let unfit = |why: UnfitChange| StoreError::Unfit { dir: dir(), what: why.to_string() };
+        let invalid = |error: InvalidChange| StoreError::Unfit {
+            dir: placeholder_path(),
+            what: error.to_string(),
+        };
         match change {
-            Change::Found(identity, base, state) => {
-                if let Some(identity) = self.content.record.identity.clone() {
-                    return Err(StoreError::Founded { dir: dir(), identity });
+            Change::Initialize(identity, base, state) => {
+                if let Some(identity) = self.metadata.record.identity.clone() {
+                    return Err(StoreError::Founded { dir: placeholder_path(), identity });
                 }
-                self.content.found(identity, base, FIRST);
-                self.generation = FIRST;
+                self.metadata.initialize(identity, base, FIRST_GENERATION);
+                self.generation = FIRST_GENERATION;
                 self.state = state.clone();
             }
             Change::Write(write) => {
-                let replaced = self.content.write(write).map_err(unfit)?;
-                let generation = self.content.record.generation;
+                let replaced = self.metadata.write(write).map_err(invalid)?;
+                let generation = self.metadata.record.generation;
                 for index in replaced.into_iter().flat_map(|(first, last)| first..=last) {
                     self.entries.remove(&(generation, index));
                 }
@@ -155,17 +161,17 @@ impl Image {
                 }
             }
             Change::Compact(compact) => {
-                self.content.compact(compact).map_err(unfit)?;
+                self.metadata.compact(compact).map_err(invalid)?;
                 self.state.clone_from(&compact.state);
             }
             Change::Forget(payloads) => {
-                self.content.let_go(|index| !payloads.contains(&index));
+                self.metadata.retain_kept(|index| !payloads.contains(&index));
             }
             Change::Retain(payloads) => {
-                self.content.let_go(|index| payloads.contains(&index));
+                self.metadata.retain_kept(|index| payloads.contains(&index));
             }
             Change::Stage(entries) => {
-                let mut staged = self.staging();
+                let mut staged = self.take_staged();
                 for entry in entries {
                     self.entries.insert((staged.generation, entry.index), entry.clone());
                     staged.indexes.push(entry.index);
@@ -174,20 +180,20 @@ impl Image {
             }
             Change::Unstage => self.unstage(),
             Change::Install(install) => {
-                let staged = self.staging();
-                self.content.install(install, staged).map_err(unfit)?;
-                self.generation = self.content.record.generation;
+                let staged = self.take_staged();
+                self.metadata.install(install, staged).map_err(invalid)?;
+                self.generation = self.metadata.record.generation;
                 self.state.clone_from(&install.state);
             }
             Change::Tidy => {
-                let doomed = Arc::make_mut(&mut self.content.doomed);
-                if let Some(place) = doomed.last() {
-                    self.entries.remove(&place);
-                    doomed.remove_last();
+                let garbage = Arc::make_mut(&mut self.metadata.garbage);
+                if let Some(key) = garbage.last() {
+                    self.entries.remove(&key);
+                    garbage.remove_last();
                 }
             }
         }
-        Ok(!self.content.doomed.is_empty())
+        Ok(!self.metadata.garbage.is_empty())
     }
 
     fn unstage(&mut self) {
@@ -196,10 +202,10 @@ impl Image {
         }
     }
 
-    fn staging(&mut self) -> Staged {
+    fn take_staged(&mut self) -> StagedEntries {
         self.staged.take().unwrap_or_else(|| {
             self.generation += 1;
-            Staged { generation: self.generation, indexes: Vec::new() }
+            StagedEntries { generation: self.generation, indexes: Vec::new() }
         })
     }
 }
@@ -209,27 +215,28 @@ impl Disk for MemoryDisk {
         None
     }
 
-    fn prepare(&mut self, _compact: &Compact) -> Result<bool, StoreError> {
+    fn prepare(&mut self, _compact: &CompactedSnapshot) -> Result<bool, StoreError> {
         Ok(false)
     }
 
-    fn recovered(&self) -> Result<Recovered, StoreError> {
+    fn recovered(&self) -> Result<DiskContents, StoreError> {
         let shared = self.lock();
-        Ok(shared.now.content.recovered(shared.now.state.clone()))
+        Ok(shared.current.metadata.to_disk_contents(shared.current.state.clone()))
     }
 
     fn identity(&self) -> Option<Identity> {
-        self.lock().now.content.record.identity.clone()
+        self.lock().current.metadata.record.identity.clone()
     }
 
     fn found(&mut self, identity: &Identity, base: &Base, state: &[u8]) -> Result<(), StoreError> {
         // As on a real disk, there is no state before index 1.
         let state = if base.index > 0 { state.to_vec() } else { Vec::new() };
-        self.change(Change::Found(identity.clone(), base.clone(), state), true).map(|_| ())
+        self.apply_change(Change::Initialize(identity.clone(), base.clone(), state), true)
+            .map(|_| ())
     }
 
     fn write(&mut self, write: &Write) -> Result<(), StoreError> {
-        self.change(Change::Write(write.clone()), write.sync)?;
+        self.apply_change(Change::Write(write.clone()), write.sync)?;
         let writes = &mut self.lock().writes;
         writes.writes += 1;
         writes.synced += usize::from(write.sync);
@@ -237,34 +244,34 @@ impl Disk for MemoryDisk {
         Ok(())
     }
 
-    fn compact(&mut self, compact: &Compact) -> Result<(), StoreError> {
-        self.change(Change::Compact(compact.clone()), true)?;
+    fn compact(&mut self, compact: &CompactedSnapshot) -> Result<(), StoreError> {
+        self.apply_change(Change::Compact(compact.clone()), true)?;
         self.lock().writes.compactions += 1;
         Ok(())
     }
 
     fn tidy(&mut self) -> Result<bool, StoreError> {
-        self.change(Change::Tidy, false)
+        self.apply_change(Change::Tidy, false)
     }
 
     fn forget(&mut self, payloads: &[u64]) -> Result<(), StoreError> {
-        self.change(Change::Forget(payloads.to_vec()), false).map(|_| ())
+        self.apply_change(Change::Forget(payloads.to_vec()), false).map(|_| ())
     }
 
     fn retain(&mut self, payloads: &[u64]) -> Result<(), StoreError> {
-        self.change(Change::Retain(payloads.to_vec()), false).map(|_| ())
+        self.apply_change(Change::Retain(payloads.to_vec()), false).map(|_| ())
     }
 
     fn stage(&mut self, entries: &[LogEntry]) -> Result<(), StoreError> {
-        self.change(Change::Stage(entries.to_vec()), false).map(|_| ())
+        self.apply_change(Change::Stage(entries.to_vec()), false).map(|_| ())
     }
 
     fn unstage(&mut self) -> Result<(), StoreError> {
-        self.change(Change::Unstage, false).map(|_| ())
+        self.apply_change(Change::Unstage, false).map(|_| ())
     }
 
     fn install(&mut self, install: &Install) -> Result<(), StoreError> {
-        self.change(Change::Install(install.clone()), true)?;
+        self.apply_change(Change::Install(install.clone()), true)?;
         self.lock().writes.installs += 1;
         Ok(())
     }
@@ -277,16 +284,16 @@ impl Disk for MemoryDisk {
 impl ReadLog for MemoryDisk {
     fn entry(&self, index: u64) -> Result<Option<LogEntry>, Box<dyn Error + Send + Sync>> {
         let shared = self.lock();
-        let Some((generation, _)) = shared.now.content.view(0).place(index) else {
+        let Some((generation, _)) = shared.current.metadata.view(0).locate(index) else {
             return Ok(None);
         };
-        let what = || format!("entry {index} is missing");
-        let entry = shared.now.entries.get(&(generation, index)).cloned();
-        let damaged = || StoreError::Damaged { dir: dir(), what: what() };
+        let message = || format!("entry {index} is missing");
+        let entry = shared.current.entries.get(&(generation, index)).cloned();
+        let damaged = || StoreError::Damaged { dir: placeholder_path(), what: message() };
         Ok(Some(entry.ok_or_else(damaged)?))
     }
 }
 
-fn dir() -> PathBuf {
+fn placeholder_path() -> PathBuf {
     PathBuf::from("memory")
 }

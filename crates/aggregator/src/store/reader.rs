@@ -7,17 +7,17 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
 use multibeam_ledger::node::disk::{LogEntry, ReadLog};
 
 use super::StoreError;
-use super::content::View;
-use super::engine::{Engine, Found};
+use super::content::ReaderView;
+use super::engine::{Engine, ObjectLookup};
 use super::frame::Frame;
 
 /// What readers share with the owner.
 #[derive(Debug)]
 pub(super) struct Reader {
     pub(super) engine: Engine,
-    view: RwLock<View>,
+    view: RwLock<ReaderView>,
     /// The frame that was read last, because entries are mostly read in order.
-    recent: Mutex<Option<Recent>>,
+    cached_frame: Mutex<Option<CachedFrame>>,
     /// The first damage that was found.
     damage: OnceLock<String>,
     // Dropped after `engine`: a reader that outlives its store keeps sled's files open.
@@ -25,7 +25,7 @@ pub(super) struct Reader {
 }
 
 #[derive(Debug)]
-struct Recent {
+struct CachedFrame {
     /// The view in which it was read: what is hidden may be written again.
     epoch: u64,
     generation: u32,
@@ -33,21 +33,21 @@ struct Recent {
 }
 
 impl Reader {
-    pub(super) fn new(engine: Engine, view: View, lock: Arc<File>) -> Self {
+    pub(super) fn new(engine: Engine, view: ReaderView, lock: Arc<File>) -> Self {
         Self {
             engine,
             view: RwLock::new(view),
-            recent: Mutex::new(None),
+            cached_frame: Mutex::new(None),
             damage: OnceLock::new(),
             _lock: lock,
         }
     }
 
-    pub(super) fn view(&self) -> View {
+    pub(super) fn view(&self) -> ReaderView {
         self.view.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    pub(super) fn show(&self, view: View) {
+    pub(super) fn set_view(&self, view: ReaderView) {
         *self.view.write().unwrap_or_else(PoisonError::into_inner) = view;
     }
 
@@ -61,11 +61,11 @@ impl Reader {
     pub(super) fn read(&self, index: u64) -> Result<Option<LogEntry>, StoreError> {
         let read = self.look_up(index);
         if let Err(error) = &read {
-            let what = match error {
-                StoreError::Damaged { what, .. } => what.clone(),
+            let problem = match error {
+                StoreError::Damaged { what: problem, .. } => problem.clone(),
                 other => other.to_string(),
             };
-            let _ = self.damage.set(what);
+            let _ = self.damage.set(problem);
         }
         read
     }
@@ -73,40 +73,45 @@ impl Reader {
     fn look_up(&self, index: u64) -> Result<Option<LogEntry>, StoreError> {
         loop {
             let view = self.view();
-            let Some((generation, term)) = view.place(index) else {
+            let Some((generation, term)) = view.locate(index) else {
                 return Ok(None);
             };
-            let what = match self.find(view.epoch, generation, index)? {
-                Found::Object(entry) if term.is_none_or(|term| term == entry.term) => {
+            let problem = match self.find(view.epoch, generation, index)? {
+                ObjectLookup::Intact(entry) if term.is_none_or(|term| term == entry.term) => {
                     return Ok(Some(entry));
                 }
-                Found::Object(_) => "has another term than before",
-                Found::Nothing => "is missing",
-                Found::Broken(what) => what,
+                ObjectLookup::Intact(_) => "has another term than before",
+                ObjectLookup::Missing => "is missing",
+                ObjectLookup::Corrupt(problem) => problem,
             };
             // The owner hides entries before it changes them, and changes no others. So if nothing was
             // hidden, this is damage.
             if self.view().epoch == view.epoch {
-                return Err(self.engine.damaged(format!("entry {index} {what}")));
+                return Err(self.engine.corruption_error(format!("entry {index} {problem}")));
             }
         }
     }
 
-    fn find(&self, epoch: u64, generation: u32, index: u64) -> Result<Found<LogEntry>, StoreError> {
-        let mut recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
-        let known =
-            recent.as_ref().filter(|last| (last.epoch, last.generation) == (epoch, generation));
-        if let Some(entry) = known.and_then(|known| known.frame.entry(index)) {
-            return Ok(Found::Object(entry.clone()));
+    fn find(
+        &self,
+        epoch: u64,
+        generation: u32,
+        index: u64,
+    ) -> Result<ObjectLookup<LogEntry>, StoreError> {
+        let mut cache = self.cached_frame.lock().unwrap_or_else(PoisonError::into_inner);
+        let cached =
+            cache.as_ref().filter(|last| (last.epoch, last.generation) == (epoch, generation));
+        if let Some(entry) = cached.and_then(|cached| cached.frame.entry(index)) {
+            return Ok(ObjectLookup::Intact(entry.clone()));
         }
-        Ok(match self.engine.frame(generation, index)? {
-            Found::Object(frame) => {
+        Ok(match self.engine.read_frame(generation, index)? {
+            ObjectLookup::Intact(frame) => {
                 let entry = frame.entry(index).cloned();
-                *recent = Some(Recent { epoch, generation, frame });
-                entry.map_or(Found::Nothing, Found::Object)
+                *cache = Some(CachedFrame { epoch, generation, frame });
+                entry.map_or(ObjectLookup::Missing, ObjectLookup::Intact)
             }
-            Found::Nothing => Found::Nothing,
-            Found::Broken(what) => Found::Broken(what),
+            ObjectLookup::Missing => ObjectLookup::Missing,
+            ObjectLookup::Corrupt(problem) => ObjectLookup::Corrupt(problem),
         })
     }
 }

@@ -7,86 +7,89 @@ use multibeam_ledger::node::disk::LogEntry;
 
 use super::StoreError;
 use super::durable::Store;
-use super::engine::{Batch, Found};
-use super::layout::{self, FIRST, Key, PARTS};
+use super::engine::{Batch, ObjectLookup};
+use super::layout::{self, FIRST_GENERATION, Key, PARTS_GENERATION};
 
 /// Values removed in one slice: their leaves have to be written again, while commits wait.
-const SLICE: usize = 64;
+const MAX_REMOVALS_PER_SLICE: usize = 64;
 
 /// Frames that are checked in one slice.
-const LOOKS: usize = 256;
+const MAX_FRAMES_PER_SLICE: usize = 256;
 
 impl Store {
     /// One slice; true while there is more.
-    pub(super) fn tidy_slice(&mut self) -> Result<bool, StoreError> {
+    pub(super) fn collect_garbage_slice(&mut self) -> Result<bool, StoreError> {
         let mut batch = Batch::default();
-        let mut room = SLICE;
-        for _ in 0..LOOKS {
-            let Some((generation, index)) = self.content.doomed.last() else {
+        let mut budget = MAX_REMOVALS_PER_SLICE;
+        for _ in 0..MAX_FRAMES_PER_SLICE {
+            let Some((generation, index)) = self.metadata.garbage.last() else {
                 break;
             };
-            let first = match self.writer.engine.frame(generation, index)? {
-                Found::Object(frame) if frame.entry(index).is_some() => {
-                    let lives = |entry: &LogEntry| self.content.counts(generation, entry.index);
-                    let place = frame.first();
-                    let keys = layout::keys(generation, place, place);
+            let first = match self.writer.engine.read_frame(generation, index)? {
+                ObjectLookup::Intact(frame) if frame.entry(index).is_some() => {
+                    let is_live = |entry: &LogEntry| self.metadata.is_live(generation, entry.index);
+                    let frame_start = frame.first_index();
+                    let keys = layout::key_range(generation, frame_start, frame_start);
                     // A frame stays as long as one of its entries counts.
-                    if !frame.entries().iter().any(lives)
-                        && self.take(&mut batch, keys, &mut room)?
+                    if !frame.entries().iter().any(is_live)
+                        && self.remove_within_budget(&mut batch, keys, &mut budget)?
                     {
                         break;
                     }
-                    place
+                    frame_start
                 }
-                Found::Broken(how) => {
-                    return Err(self.writer.engine.damaged(format!("entry {index} {how}")));
+                ObjectLookup::Corrupt(problem) => {
+                    return Err(self
+                        .writer
+                        .engine
+                        .corruption_error(format!("entry {index} {problem}")));
                 }
                 // After a restart, many of them are already gone.
-                Found::Object(_) | Found::Nothing => index,
+                ObjectLookup::Intact(_) | ObjectLookup::Missing => index,
             };
-            let doomed = Arc::make_mut(&mut self.content.doomed);
-            while doomed.last().is_some_and(|last| last.0 == generation && last.1 >= first) {
-                doomed.remove_last();
+            let garbage = Arc::make_mut(&mut self.metadata.garbage);
+            while garbage.last().is_some_and(|last| last.0 == generation && last.1 >= first) {
+                garbage.remove_last();
             }
         }
         self.writer.apply(batch)?;
-        if !self.content.doomed.is_empty() {
+        if !self.metadata.garbage.is_empty() {
             return Ok(true);
         }
-        if self.content.record.doomed.is_some() {
-            let mut content = self.content.clone();
-            content.record.seq += 1;
-            content.record.doomed = None;
-            self.switch(content, Batch::default(), false)?;
-            self.strays = true;
+        if self.metadata.record.doomed.is_some() {
+            let mut metadata = self.metadata.clone();
+            metadata.record.seq += 1;
+            metadata.record.doomed = None;
+            self.commit(metadata, Batch::default(), false)?;
+            self.may_have_orphans = true;
         }
-        if self.strays {
-            self.strays = self.stray_slice()?;
+        if self.may_have_orphans {
+            self.may_have_orphans = self.remove_orphans_slice()?;
         }
-        Ok(self.strays)
+        Ok(self.may_have_orphans)
     }
 
     /// One slice of what the record does not mention: entries that were staged but not needed, and parts that
     /// were replaced, or written before a record that never followed.
-    fn stray_slice(&self) -> Result<bool, StoreError> {
-        let record = &self.content.record;
+    fn remove_orphans_slice(&self) -> Result<bool, StoreError> {
+        let record = &self.metadata.record;
         let mut batch = Batch::default();
-        let mut room = SLICE;
-        let mut from = layout::key(FIRST, 0, 0);
+        let mut budget = MAX_REMOVALS_PER_SLICE;
+        let mut from = layout::key(FIRST_GENERATION, 0, 0);
         let mut more = false;
         while let Some((generation, index)) = self.writer.engine.first_from(from)? {
-            let (counts, all) = if generation == PARTS {
+            let (is_live, range) = if generation == PARTS_GENERATION {
                 let prepared = self.prepared.map(|prepared| prepared.number);
                 let parts = [record.state, record.kept, record.doomed, prepared];
-                (parts.contains(&Some(index)), layout::keys(PARTS, index, index))
+                (parts.contains(&Some(index)), layout::key_range(PARTS_GENERATION, index, index))
             } else {
-                let counts = generation == record.generation
-                    || self.content.kept.has_generation(generation)
-                    || generation >= self.first_unsettled();
-                (counts, layout::keys(generation, 0, u64::MAX))
+                let is_live = generation == record.generation
+                    || self.metadata.kept.has_generation(generation)
+                    || generation >= self.first_uncommitted_generation();
+                (is_live, layout::key_range(generation, 0, u64::MAX))
             };
-            from = after(*all.end());
-            if !counts && self.take(&mut batch, all, &mut room)? {
+            from = next_key(*range.end());
+            if !is_live && self.remove_within_budget(&mut batch, range, &mut budget)? {
                 more = true;
                 break;
             }
@@ -96,22 +99,22 @@ impl Store {
     }
 
     /// Adds keys to the batch; true if there was no room for all of them.
-    fn take(
+    fn remove_within_budget(
         &self,
         batch: &mut Batch,
         keys: RangeInclusive<Key>,
-        room: &mut usize,
+        budget: &mut usize,
     ) -> Result<bool, StoreError> {
-        let found = self.writer.engine.keys(keys, *room + 1)?;
-        let full = found.len() > *room;
-        for key in found.into_iter().take(*room) {
+        let existing = self.writer.engine.keys(keys, *budget + 1)?;
+        let is_over_budget = existing.len() > *budget;
+        for key in existing.into_iter().take(*budget) {
             batch.remove(key);
-            *room -= 1;
+            *budget -= 1;
         }
-        Ok(full)
+        Ok(is_over_budget)
     }
 }
 
-fn after(key: Key) -> Key {
+fn next_key(key: Key) -> Key {
     (u128::from_be_bytes(key) + 1).to_be_bytes()
 }

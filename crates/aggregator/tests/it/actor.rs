@@ -5,11 +5,11 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};
 
-use crate::hooked::{Hooked, command};
+use crate::hooked::{HookedDisk, command};
 use bytes::Bytes;
 use multibeam_aggregator::store::{Disk, DiskSpace, Identity, MemoryDisk};
 use multibeam_aggregator::{
-    Aggregator, Handle, LedgerError, Limits, Looks, Membership, Setup, Store, StoreError,
+    Aggregator, Handle, LedgerError, Limits, Membership, Setup, Store, StoreError, WatchdogSchedule,
 };
 use multibeam_ledger::Ledger;
 use multibeam_ledger::node::NodeConfig;
@@ -32,7 +32,7 @@ fn gated(limits: Limits) -> (Handle, MemoryDisk, Receiver<usize>, Sender<bool>) 
     let (entered_tx, entered) = channel();
     let (pass, pass_rx) = channel();
     let inner = MemoryDisk::default();
-    let disk = Hooked::new(inner.clone(), move |commands| {
+    let disk = HookedDisk::new(inner.clone(), move |commands| {
         entered_tx.send(commands).unwrap();
         if pass_rx.recv().unwrap() {
             return Ok(());
@@ -51,7 +51,7 @@ fn commands(disk: &MemoryDisk) -> Vec<Command> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_waits_during_a_flush_shares_the_next_one_in_order() {
+async fn proposals_queued_during_a_flush_share_the_next_one_in_order() {
     let (handle, disk, entered, pass) = gated(Limits::default());
     let order = Arc::new(Mutex::new(Vec::new()));
     let mut tasks = tokio::task::JoinSet::new();
@@ -92,7 +92,7 @@ async fn what_waits_during_a_flush_shares_the_next_one_in_order() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_failing_disk_stops_the_ledger_and_answers_everybody() {
+async fn a_failing_disk_stops_the_ledger_and_answers_all_callers() {
     let (handle, _, entered, pass) = gated(Limits::default());
     let mut first = Box::pin(handle.propose(vec![create("a", b"")]));
     assert!(futures::poll!(&mut first).is_pending());
@@ -112,7 +112,7 @@ async fn a_failing_disk_stops_the_ledger_and_answers_everybody() {
 /// tells its owner.
 #[tokio::test(flavor = "multi_thread")]
 async fn damage_that_a_read_finds_stops_the_ledger() {
-    let disk = Hooked::new(MemoryDisk::default(), |_| Ok(()));
+    let disk = HookedDisk::new(MemoryDisk::default(), |_| Ok(()));
     let damaged = disk.damaged();
     let handle = Aggregator::alone_with(disk, Limits::default()).unwrap();
     damaged.store(true, Ordering::Relaxed);
@@ -179,7 +179,7 @@ async fn proposals_are_bounded_in_size_and_in_sum() {
 
 /// The core returns no newer state before it knows that the disk has the last one.
 #[tokio::test(flavor = "multi_thread")]
-async fn states_go_to_the_disk_one_after_the_other_while_commands_come() {
+async fn snapshots_are_stored_one_at_a_time_while_commands_arrive() {
     const CALLERS: i64 = 16;
     const CALLS: i64 = 2_000;
     let disk = MemoryDisk::default();
@@ -192,7 +192,7 @@ async fn states_go_to_the_disk_one_after_the_other_while_commands_come() {
         peers: None,
         config: NodeConfig { compact_every: 100, trailing: 0, ..Aggregator::config(node) },
         limits: Limits::default(),
-        looks: Looks::default(),
+        looks: WatchdogSchedule::default(),
     });
     let handle = handle.unwrap();
     let mut callers = tokio::task::JoinSet::new();
@@ -257,15 +257,15 @@ async fn a_directory_of_another_member_is_refused() {
 
 /// The disk does not fill up completely: large commands are refused before, and everything else continues.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_disk_that_is_nearly_full_takes_only_what_is_small() {
-    let disk = Hooked::new(MemoryDisk::default(), |_| Ok(()));
+async fn a_nearly_full_disk_accepts_only_small_commands() {
+    let disk = HookedDisk::new(MemoryDisk::default(), |_| Ok(()));
     let room = disk.room();
     let handle = Aggregator::alone_with(disk, Limits::default()).unwrap();
     assert_eq!(handle.propose(vec![create("before", b"")]).await.unwrap(), [Reply::Done]);
     let total = 100 << 30;
     let becomes = async |free, short| {
         *room.lock().unwrap() = Some(DiskSpace { free, total });
-        while handle.is_short() != short {
+        while handle.is_disk_nearly_full() != short {
             tokio::task::yield_now().await;
         }
     };

@@ -18,7 +18,7 @@ fn written(dir: &Path) -> Vec<u8> {
 }
 
 #[test]
-fn a_sound_directory_is_checked_and_left_as_it_is() {
+fn checking_an_intact_directory_does_not_change_it() {
     let temp = tempfile::tempdir().unwrap();
     fill(temp.path());
     let before = files(temp.path());
@@ -60,7 +60,7 @@ fn damage_is_found_and_located() {
 }
 
 #[test]
-fn payloads_that_the_state_refers_to_are_missed() {
+fn missing_payloads_are_reported() {
     let mut ledger = Ledger::default();
     for (index, command) in (11..).zip(crate::common::opening().iter().take(3)) {
         ledger.apply(index, command);
@@ -87,7 +87,7 @@ fn only_a_store_is_checked() {
 }
 
 #[test]
-fn a_backup_comes_back_as_it_was() {
+fn a_backup_round_trips() {
     let temp = tempfile::tempdir().unwrap();
     let (old, new) = (temp.path().join("old"), temp.path().join("new"));
     fill(&old);
@@ -144,8 +144,8 @@ fn no_changed_or_shortened_backup_is_accepted() {
 
 #[test]
 fn a_backup_that_cannot_be_written_is_an_error() {
-    struct Full(usize);
-    impl std::io::Write for Full {
+    struct LimitedWriter(usize);
+    impl std::io::Write for LimitedWriter {
         fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
             self.0 = self.0.checked_sub(bytes.len()).ok_or(std::io::ErrorKind::StorageFull)?;
             Ok(bytes.len())
@@ -157,7 +157,7 @@ fn a_backup_that_cannot_be_written_is_an_error() {
     }
     let temp = tempfile::tempdir().unwrap();
     fill(temp.path());
-    let error = backup(temp.path(), Full(5000)).unwrap_err();
+    let error = backup(temp.path(), LimitedWriter(5000)).unwrap_err();
     assert_eq!(error.to_string(), "cannot write the backup");
     let mut sink = std::io::sink();
     sink.flush().unwrap();

@@ -31,18 +31,18 @@ pub(crate) const TARGET: TargetId = TargetId(0);
 pub(crate) const START: i64 = 1_767_225_600_000_000_000;
 
 /// A served ledger.
-pub(crate) struct Served {
+pub(crate) struct ServedLedger {
     pub(crate) ledger: Handle,
     pub(crate) ledger_client: LedgerClient<Channel>,
     pub(crate) results: ResultsClient<Channel>,
 }
 
-pub(crate) async fn serve() -> Served {
+pub(crate) async fn serve() -> ServedLedger {
     serve_for(Peer::Embedded).await
 }
 
 /// Serves a ledger for one peer, as the layer that checks certificates does.
-pub(crate) async fn serve_for(peer: Peer) -> Served {
+pub(crate) async fn serve_for(peer: Peer) -> ServedLedger {
     let ledger = Aggregator::alone(MemoryDisk::default()).unwrap();
     let (client, server) = tokio::io::duplex(1 << 20);
     let incoming = tokio_stream::iter([Ok::<_, std::io::Error>(server)]);
@@ -63,7 +63,7 @@ pub(crate) async fn serve_for(peer: Peer) -> Served {
     });
     let endpoint = Endpoint::from_static("http://in-memory");
     let channel = endpoint.connect_with_connector(connector).await.unwrap();
-    Served {
+    ServedLedger {
         ledger,
         ledger_client: LedgerClient::new(channel.clone())
             .max_decoding_message_size(multibeam_proto::MAX_MESSAGE_BYTES)

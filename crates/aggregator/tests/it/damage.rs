@@ -272,9 +272,9 @@ fn a_full_disk_is_named_and_loses_nothing() {
     assert!(matches!(full, Err(StoreError::DiskFull { .. })), "{full:?}");
     disk.resize("64m");
     let mut store = Store::open(&dir).unwrap();
-    let found = store.recovered().unwrap().last;
-    assert!(found >= last, "{found} of {last}");
-    store.write(&write(found + 1..=found + 5)).unwrap();
+    let last_index = store.recovered().unwrap().last;
+    assert!(last_index >= last, "{last_index} of {last}");
+    store.write(&write(last_index + 1..=last_index + 5)).unwrap();
     drop(store);
     assert!(check(&dir).unwrap().is_sound());
 }

@@ -8,7 +8,7 @@ use multibeam_aggregator::StoreError;
 use multibeam_aggregator::store::{Disk, Store};
 
 #[test]
-fn nothing_gets_into_a_file_of_its_own() {
+fn sled_never_creates_blob_files() {
     let temp = tempfile::tempdir().unwrap();
     fill(temp.path());
     let mut store = Store::open(temp.path()).unwrap();
@@ -16,7 +16,7 @@ fn nothing_gets_into_a_file_of_its_own() {
     // The largest state and the largest entries are in chunks as well.
     store.write(&write(LAST + 1..=LAST + 80)).unwrap();
     let state = vec![7; 3 << 20];
-    store.compact(&multibeam_ledger::node::disk::Compact { state, ..compact() }).unwrap();
+    store.compact(&multibeam_ledger::node::disk::CompactedSnapshot { state, ..compact() }).unwrap();
     while store.tidy().unwrap() {}
     drop(store);
     // sled never syncs such files.
@@ -32,13 +32,13 @@ fn a_long_call_reports_its_progress() {
     let progress = store.progress();
     let before = progress.load(Ordering::Relaxed);
     let state = vec![7; 3 << 20];
-    store.compact(&multibeam_ledger::node::disk::Compact { state, ..compact() }).unwrap();
+    store.compact(&multibeam_ledger::node::disk::CompactedSnapshot { state, ..compact() }).unwrap();
     let steps = progress.load(Ordering::Relaxed) - before;
     assert!(steps >= 12, "one step for each 256 KiB, and the last one: {steps}");
 }
 
 #[test]
-fn a_store_is_open_once() {
+fn a_store_cannot_be_opened_twice() {
     let temp = tempfile::tempdir().unwrap();
     let store = Store::open(temp.path()).unwrap();
     let error = Store::open(temp.path()).unwrap_err();
@@ -99,7 +99,7 @@ fn a_log_that_lost_its_end_is_noticed() {
 }
 
 #[test]
-fn a_process_that_is_being_started_does_not_keep_it_in_use() {
+fn a_forked_child_does_not_keep_the_store_locked() {
     let temp = tempfile::tempdir().unwrap();
     let done = std::sync::atomic::AtomicBool::new(false);
     std::thread::scope(|scope| {

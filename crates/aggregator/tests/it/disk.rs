@@ -9,7 +9,7 @@ use bytes::Bytes;
 use multibeam_aggregator::store::{Disk, Identity, Store};
 use multibeam_ledger::Ledger;
 use multibeam_ledger::node::disk::{
-    Base, Compact, EntryKind, HardState, LogEntry, Membership, NodeId, Start, Write,
+    Base, CompactedSnapshot, EntryKind, HardState, LogEntry, Membership, NodeId, Start, Write,
 };
 use multibeam_ledger::node::members::Member;
 use multibeam_model::command::Command;
@@ -24,7 +24,7 @@ pub fn identity() -> Identity {
 /// Entries from nothing to some hundred kilobytes, of three terms.
 pub fn entry(index: u64) -> LogEntry {
     let length = if index.is_multiple_of(7) { index * 3700 } else { index * 41 % 900 };
-    let byte = |place: u64| (place * place * index % 251) as u8;
+    let byte = |offset: u64| (offset * offset * index % 251) as u8;
     let data = Bytes::from_iter((0..length).map(byte));
     let (kind, data) = match index {
         33 | 52 => (EntryKind::Members, data),
@@ -80,10 +80,10 @@ pub fn fill(dir: &Path) {
     while store.tidy().unwrap() {}
 }
 
-pub fn compact() -> Compact {
+pub fn compact() -> CompactedSnapshot {
     let start = Start { first: 31, before: entry(30).term };
     let keep = kept().collect();
-    Compact { base: base(40), state: state(), start, keep }
+    CompactedSnapshot { base: base(40), state: state(), start, keep }
 }
 
 /// Checks that everything in the store is as [`fill`] wrote it. Errors of the store are returned.
@@ -96,11 +96,11 @@ pub fn verify(dir: &Path) -> Result<(), multibeam_aggregator::StoreError> {
     assert!(recovered.state == state(), "another state");
     let reader = store.reader();
     for index in 0..LAST + 3 {
-        let found = reader.entry(index);
-        let found =
-            found.map_err(|e| *e.downcast::<multibeam_aggregator::StoreError>().unwrap())?;
-        let there = (31..=LAST).contains(&index) || kept().any(|i| i == index);
-        assert!(found == there.then(|| entry(index)), "entry {index} is another one");
+        let actual = reader.entry(index);
+        let actual =
+            actual.map_err(|e| *e.downcast::<multibeam_aggregator::StoreError>().unwrap())?;
+        let is_stored = (31..=LAST).contains(&index) || kept().any(|i| i == index);
+        assert!(actual == is_stored.then(|| entry(index)), "entry {index} is another one");
     }
     Ok(())
 }

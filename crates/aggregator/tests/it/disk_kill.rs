@@ -109,7 +109,7 @@ fn run_and_kill(dir: &Path, lives: &[(u64, usize)], after: usize) -> usize {
 }
 
 #[test]
-fn slow_what_was_durable_is_there() {
+fn slow_durable_writes_survive_sigkill() {
     let temp = tempfile::tempdir().unwrap();
     founded(&mut Store::open(temp.path()).unwrap(), 1);
     let mut lives = Vec::new();
@@ -135,13 +135,14 @@ fn slow_what_was_durable_is_there() {
         }
         assert!(check(temp.path()).unwrap().is_sound());
         let mut disk = Store::open(temp.path()).unwrap();
-        let found = (durable..histories.len()).rev().find(|&at| histories[at].is_like(&disk));
-        let found = found.unwrap_or_else(|| {
+        let matching_step =
+            (durable..histories.len()).rev().find(|&at| histories[at].is_like(&disk));
+        let matching_step = matching_step.unwrap_or_else(|| {
             panic!("round {round}: not as after any of {durable}..={}", done + 1)
         });
         // What a start finds can be tidied, and that changes nothing.
         while disk.tidy().unwrap() {}
-        assert!(histories[found].is_like(&disk));
-        lives.push((seed, found));
+        assert!(histories[matching_step].is_like(&disk));
+        lives.push((seed, matching_step));
     }
 }

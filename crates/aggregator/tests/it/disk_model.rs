@@ -89,7 +89,7 @@ proptest! {
 }
 
 #[test]
-fn what_does_not_fit_is_refused() {
+fn invalid_calls_are_refused() {
     let mut disk = MemoryDisk::default();
     founded(&mut disk, 1);
     let write = |index| Write { entries: vec![entry(index, 1, 3, 0)], hard: None, sync: true };

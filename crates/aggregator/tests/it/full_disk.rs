@@ -80,13 +80,13 @@ fn slow_a_disk_that_is_full_at_any_moment_damages_no_ledger() {
         }
         fs::remove_file(&ballast).unwrap();
         let mut store = Store::open(&dir).unwrap_or_else(|error| panic!("{room} KiB: {error}"));
-        let found = store.recovered().unwrap().last;
-        assert!(found >= last, "{room} KiB: it ends at {found}, not at {last}");
+        let last_index = store.recovered().unwrap().last;
+        assert!(last_index >= last, "{room} KiB: it ends at {last_index}, not at {last}");
         let reader = store.reader();
-        for index in 41..=found {
+        for index in 41..=last_index {
             assert_eq!(reader.entry(index).unwrap(), Some(entry(index)), "{room} KiB");
         }
-        store.write(&write(found + 1..=found + 5)).unwrap();
+        store.write(&write(last_index + 1..=last_index + 5)).unwrap();
         drop((store, reader));
         assert!(check(&dir).unwrap().is_sound(), "{room} KiB");
         fs::remove_dir_all(&dir).unwrap();

@@ -5,7 +5,9 @@ use std::sync::{Arc, Mutex};
 
 use multibeam_aggregator::StoreError;
 use multibeam_aggregator::store::{Disk, DiskSpace, Identity, MemoryDisk, SharedReader};
-use multibeam_ledger::node::disk::{Base, Compact, Install, LogEntry, Recovered, Write};
+use multibeam_ledger::node::disk::{
+    Base, CompactedSnapshot, DiskContents, Install, LogEntry, Write,
+};
 use multibeam_model::command::Command;
 
 /// Gets the number of commands of others that are to be written, and decides how the write ends.
@@ -18,14 +20,14 @@ pub(crate) fn command(data: &[u8]) -> Option<Command> {
     (!matches!(command, Command::Raise { .. })).then_some(command)
 }
 
-pub(crate) struct Hooked {
+pub(crate) struct HookedDisk {
     inner: MemoryDisk,
     on_write: Hook,
     damaged: Arc<AtomicBool>,
     room: Arc<Mutex<Option<DiskSpace>>>,
 }
 
-impl Hooked {
+impl HookedDisk {
     pub(crate) fn new(
         inner: MemoryDisk,
         on_write: impl FnMut(usize) -> Result<(), StoreError> + Send + 'static,
@@ -44,8 +46,8 @@ impl Hooked {
     }
 }
 
-impl Disk for Hooked {
-    fn recovered(&self) -> Result<Recovered, StoreError> {
+impl Disk for HookedDisk {
+    fn recovered(&self) -> Result<DiskContents, StoreError> {
         self.inner.recovered()
     }
 
@@ -65,11 +67,11 @@ impl Disk for Hooked {
         self.inner.write(write)
     }
 
-    fn prepare(&mut self, compact: &Compact) -> Result<bool, StoreError> {
+    fn prepare(&mut self, compact: &CompactedSnapshot) -> Result<bool, StoreError> {
         self.inner.prepare(compact)
     }
 
-    fn compact(&mut self, compact: &Compact) -> Result<(), StoreError> {
+    fn compact(&mut self, compact: &CompactedSnapshot) -> Result<(), StoreError> {
         self.inner.compact(compact)
     }
 

@@ -70,7 +70,7 @@ fn run_and_kill(dir: &Path, round: usize, after: usize) -> Vec<String> {
 }
 
 #[test]
-fn nothing_that_was_answered_is_missing() {
+fn acknowledged_proposals_survive_sigkill() {
     let temp = tempfile::tempdir().unwrap();
     let mut answered = Vec::new();
     let mut before = 0;

@@ -19,9 +19,9 @@ const OUTPUT: usize = 4 << 20;
 const MAX_KB: u64 = 110 << 10;
 
 #[derive(Default)]
-struct Count(u64);
+struct ByteCounter(u64);
 
-impl Write for Count {
+impl Write for ByteCounter {
     fn write(&mut self, data: &[u8]) -> io::Result<usize> {
         self.0 += data.len() as u64;
         Ok(data.len())
@@ -82,7 +82,7 @@ async fn slow_large_outputs_pass_through() {
     }
     let sum = u64::from(SPECS) * OUTPUT as u64;
     for file in ["report.json", "junit_01.xml", "e2e.log"] {
-        let mut out = Count::default();
+        let mut out = ByteCounter::default();
         render(&served.ledger, &run(), Some(TARGET), file, &mut out).unwrap();
         assert!(out.0 > sum * 9 / 10, "{file} has {} bytes", out.0);
     }

@@ -7,15 +7,15 @@ use bytes::Bytes;
 use multibeam_aggregator::store::{Disk, Identity};
 use multibeam_ledger::Ledger;
 use multibeam_ledger::node::disk::{
-    Base, Compact, EntryKind, HardState, Install, LogEntry, Membership, NodeId, Recovered, Start,
-    Write,
+    Base, CompactedSnapshot, DiskContents, EntryKind, HardState, Install, LogEntry, Membership,
+    NodeId, Start, Write,
 };
 use multibeam_ledger::node::members::Member;
 
 /// What a disk should contain, as maps.
 #[derive(Clone, Default)]
 pub struct Model {
-    pub is: Recovered,
+    pub is: DiskContents,
     pub log: BTreeMap<u64, LogEntry>,
     pub kept: BTreeMap<u64, LogEntry>,
     staged: BTreeMap<u64, LogEntry>,
@@ -101,11 +101,11 @@ impl Model {
         self.is.terms = terms;
     }
 
-    fn compaction(&self, ahead: u64, start: u64, every: u64) -> Option<Compact> {
+    fn compaction(&self, ahead: u64, start: u64, every: u64) -> Option<CompactedSnapshot> {
         let index = (self.is.base.index + ahead).min(self.is.last);
         let first = (self.is.start.first + start).min(index + 1);
         let keep = (self.is.start.first..first).filter(|i| i.is_multiple_of(every));
-        (index > 0).then(|| Compact {
+        (index > 0).then(|| CompactedSnapshot {
             base: base(index, self.term_of(index)),
             state: state(index),
             start: Start { first, before: self.term_of(first - 1) },
@@ -190,7 +190,7 @@ impl Model {
                 self.kept.split_off(&(index + 1));
                 let start = Start { first: index + 1, before: self.term };
                 let Install { base, state, hard } = install;
-                self.is = Recovered { base, state, hard, start, terms: Vec::new(), last: index };
+                self.is = DiskContents { base, state, hard, start, terms: Vec::new(), last: index };
             }
             Step::Tidy { slices } => {
                 for _ in 0..*slices {
@@ -224,7 +224,7 @@ impl Model {
 }
 
 /// Prepares at most this many slices.
-fn prepare(disk: &mut dyn Disk, compact: &Compact, slices: usize) {
+fn prepare(disk: &mut dyn Disk, compact: &CompactedSnapshot, slices: usize) {
     for _ in 0..slices {
         if !disk.prepare(compact).unwrap() {
             break;
@@ -240,10 +240,10 @@ pub fn identity() -> Identity {
 
 pub fn founded(disk: &mut dyn Disk, index: u64) -> Model {
     assert_eq!(disk.identity(), None);
-    assert_eq!(disk.recovered().unwrap(), Recovered::default());
+    assert_eq!(disk.recovered().unwrap(), DiskContents::default());
     let term = u64::from(index > 0);
     disk.found(&identity(), &base(index, term), &state(index)).unwrap();
-    let is = Recovered {
+    let is = DiskContents {
         base: base(index, term),
         state: state(index),
         hard: HardState { term, vote: 0, commit: index },

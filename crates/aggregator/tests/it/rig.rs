@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use multibeam_aggregator::peers::{Connect, PeerConfig, PeerEvent, Peers};
-use multibeam_aggregator::store::Acquaintances;
+use multibeam_aggregator::store::PeerIdentities;
 use multibeam_ledger::node::disk::{NodeId, ReadLog};
-use multibeam_ledger::node::io::{Outgoing, OutgoingState};
+use multibeam_ledger::node::io::{OutgoingMessage, OutgoingState};
 use multibeam_proto::aggregator::v1::raft_client::RaftClient;
 use multibeam_rt::access::RequireRole;
 use multibeam_rt::backoff::Backoff;
@@ -53,7 +53,7 @@ impl Member {
         // Small, so that tests can fill it.
         let (sender, events) = mpsc::channel(16);
         let mut config =
-            PeerConfig::new(NodeId(node), GROUP, &address, Acquaintances::unwritten(node));
+            PeerConfig::new(NodeId(node), GROUP, &address, PeerIdentities::unwritten(node));
         let ms = Duration::from_millis;
         config.timing.state_backoff = Backoff::new(ms(10), ms(100), 0.0).unwrap();
         configure(&mut config);
@@ -81,12 +81,12 @@ impl Member {
 
     pub(crate) fn knows(&self, others: &[(u64, &str)]) {
         let others = others.iter().map(|(node, address)| (NodeId(*node), (*address).to_owned()));
-        self.peers.members(others);
+        self.peers.set_members(others);
     }
 
     pub(crate) fn send(&self, to: u64, number: u64) {
         let message = message(HEARTBEAT, self.node.0, to, number);
-        self.peers.send(Outgoing { to: NodeId(to), message });
+        self.peers.send(OutgoingMessage { to: NodeId(to), message });
     }
 
     /// Sends a state whose payloads are in `log`.
@@ -94,7 +94,7 @@ impl Member {
     where
         L: ReadLog + Send + Sync + 'static,
     {
-        self.peers.snapshot(state.to, || state, log.clone());
+        self.peers.send_snapshot(state.to, || state, log.clone());
     }
 
     /// The next event, whatever it is.

@@ -13,7 +13,10 @@ use multibeam_rt::access::Peer;
 use multibeam_rt::identity::{Identity, Role};
 use tonic::Code;
 
-async fn send(served: &mut Served, commands: &[Command]) -> Result<Vec<Reply>, tonic::Status> {
+async fn send(
+    served: &mut ServedLedger,
+    commands: &[Command],
+) -> Result<Vec<Reply>, tonic::Status> {
     let commands = commands.iter().map(|command| command.encode().into()).collect();
     let response = served.ledger_client.report(wire::ReportRequest { commands }).await?;
     let replies = response.into_inner().replies;
@@ -21,7 +24,7 @@ async fn send(served: &mut Served, commands: &[Command]) -> Result<Vec<Reply>, t
 }
 
 async fn fetch(
-    served: &mut Served,
+    served: &mut ServedLedger,
     target: Option<u32>,
     file: &str,
 ) -> Result<String, tonic::Status> {
@@ -36,7 +39,7 @@ async fn fetch(
 }
 
 /// Group 0 passes, group 1 is lost for good after its first spec, group 3 never begins.
-async fn mixed_run(served: &Served) {
+async fn mixed_run(served: &ServedLedger) {
     let mut commands = opening();
     commands.extend([
         suite_node(0, "SynchronizedBeforeSuite"),
@@ -82,13 +85,13 @@ async fn a_report_counts_once_however_often_it_is_sent() {
 }
 
 /// The run's record, encoded.
-async fn read_run(served: &mut Served) -> bytes::Bytes {
+async fn read_run(served: &mut ServedLedger) -> bytes::Bytes {
     let request = wire::ReadRunRequest { run: run().0, ..Default::default() };
     served.ledger_client.read_run(request).await.unwrap().into_inner().record
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn workers_only_report() {
+async fn workers_may_only_send_reports() {
     let mut served = serve().await;
     done(&served.ledger, opening()).await;
     let before = read_run(&mut served).await;
@@ -223,7 +226,7 @@ async fn the_report_has_every_spec_once_and_says_what_is_missing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn run_json_sums_up() {
+async fn run_json_summarizes_the_run() {
     let mut served = serve().await;
     mixed_run(&served).await;
     let text = fetch(&mut served, None, "run.json").await.unwrap();

@@ -12,12 +12,12 @@ use multibeam_ledger::node::io::OutgoingState;
 use crate::rig::{Member, SNAPSHOT, message};
 
 /// Entries of `size` bytes, each 50th of three megabytes more, each 7th empty.
-pub(crate) struct Made {
+pub(crate) struct GeneratedLog {
     pub(crate) size: usize,
     pub(crate) missing: Mutex<BTreeSet<u64>>,
 }
 
-impl Made {
+impl GeneratedLog {
     pub(crate) fn new(size: usize) -> Self {
         Self { size, missing: Mutex::default() }
     }
@@ -40,7 +40,7 @@ impl Made {
     }
 }
 
-impl ReadLog for Made {
+impl ReadLog for GeneratedLog {
     fn entry(&self, index: u64) -> Result<Option<LogEntry>, Box<dyn Error + Send + Sync>> {
         let missing = self.missing.lock().unwrap().contains(&index);
         Ok((!missing).then(|| self.make(index)))
@@ -59,13 +59,17 @@ pub(crate) fn state(from: u64, to: u64, entries: u64) -> OutgoingState {
 
 /// What happened to an incoming state.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Came {
+pub(crate) enum TransferOutcome {
     Whole { entries: u64, index: u64 },
     Aborted { entries: u64 },
 }
 
 /// Acts as the owner for one incoming state, and compares it with what `log` generates.
-pub(crate) async fn take_state(member: &mut Member, has: u64, log: &Made) -> Came {
+pub(crate) async fn take_state(
+    member: &mut Member,
+    has: u64,
+    log: &GeneratedLog,
+) -> TransferOutcome {
     let mut entries = 0;
     let mut last = has;
     loop {
@@ -85,9 +89,9 @@ pub(crate) async fn take_state(member: &mut Member, has: u64, log: &Made) -> Cam
                 assert!(state.len() == 3 << 20 && state.iter().all(|byte| *byte == 7));
                 assert!(message.is_snapshot());
                 reply.send(Ok(())).unwrap();
-                return Came::Whole { entries, index: message.snapshot_index() };
+                return TransferOutcome::Whole { entries, index: message.snapshot_index() };
             }
-            PeerEvent::StageAborted => return Came::Aborted { entries },
+            PeerEvent::StageAborted => return TransferOutcome::Aborted { entries },
             _ => {}
         }
     }

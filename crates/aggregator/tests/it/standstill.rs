@@ -6,10 +6,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::time::Duration;
 
-use crate::hooked::Hooked;
+use crate::hooked::HookedDisk;
 use multibeam_aggregator::store::{Identity, MemoryDisk};
 use multibeam_aggregator::{
-    Aggregator, Handle, LedgerError, Limits, Looks, Member, Membership, NodeId, STANDSTILL, Setup,
+    Aggregator, Handle, LedgerError, Limits, Member, Membership, NodeId, STANDSTILL, Setup,
+    WatchdogSchedule,
 };
 use multibeam_ledger::node::Role;
 use multibeam_model::command::{Command, Reply};
@@ -19,7 +20,7 @@ use multibeam_model::{RunId, Timestamp};
 const LOOKS: u64 = STANDSTILL.as_secs() + 1;
 
 /// A member whose disk can be made to hang.
-struct Hanging {
+struct HangingDisk {
     ledger: Handle,
     hangs: Arc<AtomicBool>,
     /// Triggers a check. Sending waits until the previous one is over.
@@ -28,11 +29,11 @@ struct Hanging {
     _peers: crate::rig::Member,
 }
 
-impl Hanging {
+impl HangingDisk {
     fn start(mut peers: crate::rig::Member, members: &BTreeMap<NodeId, Member>) -> Self {
         let hangs = Arc::new(AtomicBool::new(false));
         let hang = Arc::clone(&hangs);
-        let disk = Hooked::new(MemoryDisk::default(), move |_| {
+        let disk = HookedDisk::new(MemoryDisk::default(), move |_| {
             while hang.load(Ordering::Relaxed) {
                 std::thread::sleep(Duration::from_millis(1));
             }
@@ -47,7 +48,7 @@ impl Hanging {
             peers: Some((peers.peers.clone(), events)),
             config: Aggregator::config(peers.node),
             limits: Limits::default(),
-            looks: Looks::Told(looks),
+            looks: WatchdogSchedule::Told(looks),
         };
         let ledger = Aggregator::start(setup).unwrap();
         Self { ledger, hangs, look, _peers: peers }
@@ -60,7 +61,7 @@ fn create(name: &str) -> Vec<Command> {
 }
 
 /// Waits until one of these leads, and returns its position.
-async fn leader(among: &[Hanging], except: Option<usize>) -> usize {
+async fn leader(among: &[HangingDisk], except: Option<usize>) -> usize {
     for _ in 0..6000 {
         let leads = |place: &usize| among[*place].ledger.status().role == Role::Leader;
         let mut places = (0..among.len()).filter(|place| Some(*place) != except);
@@ -77,7 +78,7 @@ async fn a_leader_whose_disk_hangs_is_replaced_and_stops() {
     let peers: Vec<_> = (1..=3).map(crate::rig::member).collect();
     let addresses = peers.iter().map(|of| (of.node, Member { address: of.address.clone() }));
     let members = addresses.collect();
-    let group: Vec<_> = peers.into_iter().map(|of| Hanging::start(of, &members)).collect();
+    let group: Vec<_> = peers.into_iter().map(|of| HangingDisk::start(of, &members)).collect();
     let first = leader(&group, None).await;
     let hanging = &group[first];
     assert_eq!(hanging.ledger.propose(create("before")).await.unwrap(), [Reply::Done]);
@@ -108,10 +109,10 @@ async fn a_leader_whose_disk_hangs_is_replaced_and_stops() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_slow_disk_is_not_one_that_hangs() {
+async fn a_slow_disk_is_not_treated_as_hung() {
     let peers = crate::rig::member(1);
     let member = Member { address: peers.address.clone() };
-    let alone = Hanging::start(peers, &BTreeMap::from([(NodeId(1), member)]));
+    let alone = HangingDisk::start(peers, &BTreeMap::from([(NodeId(1), member)]));
     for round in ["a", "b", "c"] {
         // Another turn than the one that has just been slow, so that the next look sees it move.
         let before = create(&format!("before {round}"));

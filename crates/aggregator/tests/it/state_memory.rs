@@ -5,11 +5,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use multibeam_fixtures::process::{peak_kib, ran_in_child, resident_kib};
 use multibeam_ledger::node::disk::NodeId;
-use multibeam_ledger::node::io::Outgoing;
+use multibeam_ledger::node::io::OutgoingMessage;
 
 use crate::proxy::{Mode, Proxy};
 use crate::rig::member;
-use crate::source::{Came, Made, sent, state, take_state};
+use crate::source::{GeneratedLog, TransferOutcome, sent, state, take_state};
 
 /// 200 MB and more.
 const ENTRIES: u64 = 2000;
@@ -30,12 +30,12 @@ async fn slow_memory_stays_bounded() {
     let silent = Proxy::before(&c.address).await;
     silent.set(Mode::Silent);
     a.knows(&[(2, &b.address)]);
-    let log = Arc::new(Made::new(SIZE));
+    let log = Arc::new(GeneratedLog::new(SIZE));
     let bytes: usize = (1..=ENTRIES).map(|index| log.make(index).data.len()).sum();
     assert!(bytes > 200 << 20, "{bytes}");
     let before = resident_kib();
     a.send_state(state(1, 2, ENTRIES), &log);
-    let whole = Came::Whole { entries: ENTRIES, index: ENTRIES };
+    let whole = TransferOutcome::Whole { entries: ENTRIES, index: ENTRIES };
     assert_eq!(take_state(&mut b, 0, &log).await, whole);
     assert!(sent(&mut a).await);
     let grown = peak_kib() - before;
@@ -47,7 +47,7 @@ async fn slow_memory_stays_bounded() {
     for _ in 0..10_000 {
         for to in [3, 4] {
             let message = Bytes::from(vec![1; 50_000]);
-            a.peers.send(Outgoing { to: NodeId(to), message });
+            a.peers.send(OutgoingMessage { to: NodeId(to), message });
         }
         while a.events.try_recv().is_ok() {}
         tokio::task::yield_now().await;

@@ -1,7 +1,7 @@
 //! The product file as a table of keys.
 
 use multibeam_conformance::Minor;
-use multibeam_conformance::product::{TYPES, has_host, is_email, is_url, other_graphic};
+use multibeam_conformance::product::{TYPES, has_host, is_email, is_url, non_vector_extension};
 use multibeam_document::Format;
 use multibeam_document::table::{Extra, Field, KeyRule, Object, Rule, Ty, optional, required};
 
@@ -14,13 +14,13 @@ pub struct FieldInfo {
     pub needed: bool,
     /// What it means.
     pub doc: &'static str,
-    kind: Kind,
+    kind: FieldKind,
 }
 
 #[derive(Debug, Clone, Copy)]
-enum Kind {
-    Ruled(&'static Rule),
-    Type,
+enum FieldKind {
+    Text(&'static Rule),
+    ProductType,
 }
 
 static LINE: Rule = Rule {
@@ -50,7 +50,7 @@ static LOGO: Rule = Rule {
 static DIRECTORY: Rule = Rule {
     what: "the name of a directory",
     hint: "up to 63 letters, digits, dots, dashes, and underscores, starting with a letter or digit",
-    allows: is_directory,
+    allows: is_directory_name,
 };
 
 static MINOR: Rule = Rule {
@@ -62,7 +62,7 @@ static MINOR: Rule = Rule {
 static STEPS: Rule = Rule {
     what: "a description of how to create a cluster",
     hint: "write the steps with their commands, in Markdown; a link alone is not enough",
-    allows: is_filled,
+    allows: is_non_blank,
 };
 
 /// The fields of PRODUCT.yaml, in the order in which they are written.
@@ -70,57 +70,67 @@ pub const FIELDS: [FieldInfo; 10] = [
     field(
         "vendor",
         true,
-        Kind::Ruled(&LINE),
+        FieldKind::Text(&LINE),
         "Legal entity that has signed the CNCF's participation form.",
     ),
-    field("name", true, Kind::Ruled(&LINE), "Name of the product."),
-    field("version", true, Kind::Ruled(&LINE), "Version of the product, not of Kubernetes."),
+    field("name", true, FieldKind::Text(&LINE), "Name of the product."),
+    field("version", true, FieldKind::Text(&LINE), "Version of the product, not of Kubernetes."),
     field(
         "type",
         true,
-        Kind::Type,
+        FieldKind::ProductType,
         "Type of the product: distribution, hosted platform, or installer.",
     ),
-    field("description", true, Kind::Ruled(&LINE), "Description of the product, in one sentence."),
-    field("website_url", true, Kind::Ruled(&URL), "Web page of the product."),
-    field("repo_url", false, Kind::Ruled(&URL), "Repository of the product, if it is open source."),
-    field("documentation_url", true, Kind::Ruled(&URL), "Documentation of the product."),
+    field(
+        "description",
+        true,
+        FieldKind::Text(&LINE),
+        "Description of the product, in one sentence.",
+    ),
+    field("website_url", true, FieldKind::Text(&URL), "Web page of the product."),
+    field(
+        "repo_url",
+        false,
+        FieldKind::Text(&URL),
+        "Repository of the product, if it is open source.",
+    ),
+    field("documentation_url", true, FieldKind::Text(&URL), "Documentation of the product."),
     field(
         "product_logo_url",
         false,
-        Kind::Ruled(&LOGO),
+        FieldKind::Text(&LOGO),
         "Logo of the product, as a vector graphic.",
     ),
     field(
         "contact_email_address",
         true,
-        Kind::Ruled(&EMAIL),
+        FieldKind::Text(&EMAIL),
         "Contact for questions about the certification.",
     ),
 ];
 
-const fn field(name: &'static str, needed: bool, kind: Kind, doc: &'static str) -> FieldInfo {
+const fn field(name: &'static str, needed: bool, kind: FieldKind, doc: &'static str) -> FieldInfo {
     FieldInfo { name, needed, doc, kind }
 }
 
-/// The fields as keys. With `all_needed`, those that PRODUCT.yaml needs are required; without it, none is.
-const fn keys(all_needed: bool) -> [Field; FIELDS.len()] {
+/// The fields as keys. With `enforce_required`, those that PRODUCT.yaml needs are required; without it, none is.
+const fn keys(enforce_required: bool) -> [Field; FIELDS.len()] {
     let mut keys = [const { optional("", Ty::Bool, "") }; FIELDS.len()];
-    let mut at = 0;
-    while at < FIELDS.len() {
-        let FieldInfo { name, needed, doc, kind } = FIELDS[at];
+    let mut index = 0;
+    while index < FIELDS.len() {
+        let FieldInfo { name, needed, doc, kind } = FIELDS[index];
         let ty = match kind {
-            Kind::Ruled(rule) => Ty::Ruled(rule),
-            Kind::Type => Ty::Choice(&TYPES),
+            FieldKind::Text(rule) => Ty::Ruled(rule),
+            FieldKind::ProductType => Ty::Choice(&TYPES),
         };
-        keys[at] = Field { key: name, ty, required: needed && all_needed, doc };
-        at += 1;
+        keys[index] = Field { key: name, ty, required: needed && enforce_required, doc };
+        index += 1;
     }
     keys
 }
 
 static PRODUCT_KEYS: [Field; FIELDS.len()] = keys(true);
-static CHANGE_KEYS: [Field; FIELDS.len()] = keys(false);
+static OVERRIDE_KEYS: [Field; FIELDS.len()] = keys(false);
 
 static PRODUCT: Object = Object {
     name: "product",
@@ -129,21 +139,21 @@ static PRODUCT: Object = Object {
     extra: None,
 };
 
-static PRODUCT_CHANGES: Object = Object {
+static PRODUCT_OVERRIDES: Object = Object {
     name: "product",
     doc: "Fields of PRODUCT.yaml with different values.",
-    fields: &CHANGE_KEYS,
+    fields: &OVERRIDE_KEYS,
     extra: None,
 };
 
-static CHANGES: Object = Object {
+static OVERRIDES: Object = Object {
     name: "an entry of releases or targets",
     doc: "Values that override those at the top of the file.",
     fields: &[
         optional("directory", Ty::Ruled(&DIRECTORY), "Directory of the product in vX.Y."),
         optional(
             "product",
-            Ty::Object(&PRODUCT_CHANGES),
+            Ty::Object(&PRODUCT_OVERRIDES),
             "Fields of PRODUCT.yaml with different values.",
         ),
         optional("setup", Ty::Ruled(&STEPS), "How to create a cluster, in Markdown."),
@@ -162,7 +172,7 @@ static RELEASES: Object = Object {
             rule: "write a release like v1.36",
             allows: is_minor,
         },
-        value: Ty::Object(&CHANGES),
+        value: Ty::Object(&OVERRIDES),
     }),
 };
 
@@ -177,7 +187,7 @@ static TARGETS: Object = Object {
             rule: "write the target's name as in the run file",
             allows: |name| !name.trim_matches(' ').is_empty(),
         },
-        value: Ty::Object(&CHANGES),
+        value: Ty::Object(&OVERRIDES),
     }),
 };
 
@@ -230,8 +240,8 @@ pub(super) static FORMAT: Format = Format {
 
 impl FieldInfo {
     /// Whether the field's value identifies a product. A type or a version does not.
-    pub(super) fn is_telling(&self) -> bool {
-        !matches!(self.kind, Kind::Type) && self.name != "version"
+    pub(super) fn identifies_product(&self) -> bool {
+        !matches!(self.kind, FieldKind::ProductType) && self.name != "version"
     }
 
     /// Checks a value. The error is a message for the user.
@@ -240,10 +250,10 @@ impl FieldInfo {
     /// When PRODUCT.yaml must not have this value.
     pub fn check(&self, value: &str) -> Result<(), String> {
         match self.kind {
-            Kind::Ruled(rule) if (rule.allows)(value) => Ok(()),
-            Kind::Ruled(rule) => Err(format!("expected {} (hint: {})", rule.what, rule.hint)),
-            Kind::Type if TYPES.contains(&value) => Ok(()),
-            Kind::Type => Err(format!("expected {}", TYPES.join(", "))),
+            FieldKind::Text(rule) if (rule.allows)(value) => Ok(()),
+            FieldKind::Text(rule) => Err(format!("expected {} (hint: {})", rule.what, rule.hint)),
+            FieldKind::ProductType if TYPES.contains(&value) => Ok(()),
+            FieldKind::ProductType => Err(format!("expected {}", TYPES.join(", "))),
         }
     }
 }
@@ -251,7 +261,7 @@ impl FieldInfo {
 /// Whether a text is a single line, also in YAML 1.1, which has three more line breaks.
 fn is_line(text: &str) -> bool {
     let breaks = |c: char| c.is_control() || matches!(c, '\u{2028}' | '\u{2029}');
-    is_filled(text) && !text.contains(breaks)
+    is_non_blank(text) && !text.contains(breaks)
 }
 
 fn is_line_and_url(text: &str) -> bool {
@@ -263,10 +273,10 @@ fn is_line_and_email(text: &str) -> bool {
 }
 
 fn is_logo(text: &str) -> bool {
-    is_line_and_url(text) && other_graphic(text).is_none()
+    is_line_and_url(text) && non_vector_extension(text).is_none()
 }
 
-fn is_filled(text: &str) -> bool {
+fn is_non_blank(text: &str) -> bool {
     !text.trim().is_empty()
 }
 
@@ -275,7 +285,7 @@ fn is_minor(text: &str) -> bool {
 }
 
 /// A name that is the same on every file system, and in the title of a pull request.
-pub(crate) fn is_directory(text: &str) -> bool {
+pub(crate) fn is_directory_name(text: &str) -> bool {
     let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
     text.len() <= 63
         && text.starts_with(|c: char| c.is_ascii_alphanumeric())

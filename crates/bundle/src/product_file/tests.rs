@@ -41,7 +41,7 @@ fn the_fields_are_those_that_are_verified() {
 }
 
 #[test]
-fn what_is_nearer_wins() {
+fn more_specific_overrides_win() {
     let text = "\
 apiVersion: multibeam.dev/v1
 kind: Product
@@ -68,14 +68,14 @@ targets:
 }
 
 #[test]
-fn every_mistake_is_told_in_one_pass_with_its_line_and_a_hint() {
+fn every_mistake_is_reported_in_one_pass_with_its_line_and_a_hint() {
     let text = EXAMPLE
         .replacen("vendor:", "vendro:", 1)
         .replacen("type: distribution", "type: Distribution", 1)
         .replacen("website_url: https://", "website_url: ", 1)
         .replacen("directory: turbo", "directory: ../turbo", 1);
-    let found = parse("product.yaml", text.as_bytes()).unwrap_err();
-    let said = found.to_string();
+    let diagnostics = parse("product.yaml", text.as_bytes()).unwrap_err();
+    let said = diagnostics.to_string();
     for expected in [
         "unknown key \"vendro\"",
         "did you mean \"vendor\"?",
@@ -86,12 +86,12 @@ fn every_mistake_is_told_in_one_pass_with_its_line_and_a_hint() {
     ] {
         assert!(said.contains(expected), "{expected:?} in\n{said}");
     }
-    assert_eq!(found.items.len(), 5, "{said}");
-    assert!(found.items.iter().all(|item| item.line > 1));
+    assert_eq!(diagnostics.items.len(), 5, "{said}");
+    assert!(diagnostics.items.iter().all(|item| item.line > 1));
 }
 
 #[test]
-fn values_are_held_against_the_rules_of_a_submission() {
+fn values_are_validated_against_the_rules_of_a_submission() {
     for (from, to, expected) in [
         ("version: v1.7.4", "version: 1.30", "expected a string, found a number"),
         ("vendor: Yoyodyne", "vendor: ' '", "is not a single line of text"),
@@ -112,7 +112,7 @@ fn the_checked_in_schema_is_the_generated_one() {
     if std::env::var_os("MULTIBEAM_BLESS").is_some() {
         std::fs::write(path, schema_text()).unwrap();
     }
-    let found = std::fs::read_to_string(path).unwrap_or_default();
-    assert!(found == schema_text(), "{path} is old (MULTIBEAM_BLESS=1 rewrites it)");
+    let checked_in = std::fs::read_to_string(path).unwrap_or_default();
+    assert!(checked_in == schema_text(), "{path} is old (MULTIBEAM_BLESS=1 rewrites it)");
     assert!(jsonschema::meta::is_valid(&schema()));
 }

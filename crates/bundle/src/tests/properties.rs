@@ -130,7 +130,7 @@ other_case(part, outcome)
 }
 
 #[test]
-fn no_file_and_no_field_can_go_or_be_called_otherwise() {
+fn removing_or_renaming_a_file_or_field_is_detected() {
     for name in FILES {
         let bundle = good();
         let (path, other) = (bundle.place.join(name), bundle.place.join(format!("{name}.old")));

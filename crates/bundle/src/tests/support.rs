@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use multibeam_conformance::{Checked, PullRequest, Request, input, verify};
+use multibeam_conformance::{PullRequest, Request, VerificationReport, input, verify};
 use multibeam_fixtures::submission::Run;
 use multibeam_results::RunJson;
 use serde_json::Value;
@@ -60,9 +60,9 @@ impl Bundle {
     }
 
     /// Verifies the files as they are.
-    pub(crate) fn verify(&self) -> Checked {
-        let found = input::collect(std::slice::from_ref(&self.place)).unwrap();
-        verify(&found[0], &self.request)
+    pub(crate) fn verify(&self) -> VerificationReport {
+        let collected = input::collect(std::slice::from_ref(&self.place)).unwrap();
+        verify(&collected[0], &self.request)
     }
 
     pub(crate) fn text(&self, name: &str) -> String {

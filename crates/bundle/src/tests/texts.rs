@@ -7,7 +7,7 @@ use multibeam_results::{Input, RunJson};
 use serde_json::{Value, json};
 
 use crate::archive::{self, Checksums};
-use crate::plan::{PlanError, of_the_example, plan, unused};
+use crate::plan::{PlanError, placeholder_keys, plan, unused_targets};
 use crate::product_file::{EXAMPLE, parse};
 use crate::pull_request;
 use crate::tests::support::{Bundle, product_file};
@@ -95,7 +95,7 @@ fn only_a_suite_from_the_official_image_is_called_unmodified() {
 }
 
 #[test]
-fn what_the_run_notes_of_its_target_stands_in_the_readme() {
+fn the_readme_includes_the_notes_about_its_target() {
     let mut run = run_json();
     let target = run["targets"][0]["name"].as_str().unwrap().to_owned();
     let note = "a spec that fails is run up to 2 times (flake attempts)";
@@ -112,7 +112,7 @@ fn what_the_run_notes_of_its_target_stands_in_the_readme() {
 }
 
 #[test]
-fn the_run_file_of_the_readme_is_one() {
+fn the_run_file_in_the_readme_is_valid() {
     let mut run = run_json();
     run["targets"][0]["suite"]["arguments"] = json!([
         "--ginkgo.seed=7",
@@ -139,7 +139,7 @@ fn the_run_file_of_the_readme_is_one() {
 }
 
 #[test]
-fn product_yaml_gives_back_what_the_product_file_says() {
+fn product_yaml_round_trips_the_product_fields() {
     let text = bundle(&run_json()).text("PRODUCT.yaml");
     let product = Product::parse(text.as_bytes()).unwrap();
     assert_eq!(product.text("vendor"), Some("Yoyodyne"));
@@ -168,12 +168,12 @@ fn every_target_of_every_run_becomes_one_submission() {
         (1, "v1.36/turbo", "v1.36-turbo", "v1.7.4"),
     ];
     assert_eq!(of, expected.map(|(n, d, f, v)| (n, d.to_owned(), f.to_owned(), v.to_owned())));
-    assert_eq!(unused(&runs, &product_file()), ["v1.36-ipvs"]);
+    assert_eq!(unused_targets(&runs, &product_file()), ["v1.36-ipvs"]);
     assert_eq!(plan(&runs, &product_file(), &["v1.35".to_owned()]).unwrap().len(), 1);
 }
 
 #[test]
-fn what_cannot_become_a_submission_is_said() {
+fn targets_that_cannot_become_submissions_are_errors() {
     let mut run = run_json();
     run["targets"] = json!([target("one", "v1.36.0"), target("v1.36-ipvs", "v1.36.1")]);
     assert_eq!(plan(&[facts(&run)], &product_file(), &[]).unwrap().len(), 2);
@@ -192,7 +192,7 @@ fn what_cannot_become_a_submission_is_said() {
 }
 
 #[test]
-fn the_pull_request_says_what_it_is_and_what_is_wrong_with_it() {
+fn the_pull_request_describes_the_submission_and_its_problems() {
     let run = facts(&run_json());
     let runs = [run];
     let submissions = plan(&runs, &product_file(), &[]).unwrap();
@@ -239,9 +239,9 @@ fn the_same_run_gives_the_same_bytes() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("bundle.tar.gz");
     std::fs::write(&path, bytes).unwrap();
-    let found = multibeam_conformance::input::collect(&[path]).unwrap();
-    assert_eq!(found[0].folder.as_ref().unwrap().1, "turbo");
-    assert_eq!(found[0].files.len(), crate::FILES.len());
+    let collected = multibeam_conformance::input::collect(&[path]).unwrap();
+    assert_eq!(collected[0].folder.as_ref().unwrap().1, "turbo");
+    assert_eq!(collected[0].files.len(), crate::FILES.len());
 }
 
 #[test]
@@ -267,9 +267,9 @@ fn checksums_are_those_of_the_last_content_by_path() {
 }
 
 #[test]
-fn what_the_example_says_is_named_until_it_is_changed() {
+fn placeholder_values_are_reported_until_they_are_changed() {
     let (run, example) = ([facts(&run_json())], product_file());
-    let keys = |file| of_the_example(&plan(&run, file, &[]).unwrap());
+    let keys = |file| placeholder_keys(&plan(&run, file, &[]).unwrap());
     let all = keys(&example);
     assert!(
         all.starts_with(&["directory", "vendor", "name"]) && all.ends_with(&["setup"]),

@@ -12,15 +12,15 @@ use reqwest::{Client, ClientBuilder, RequestBuilder, Response};
 pub(super) const URL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Requests for one URL: the bot gives up at the tenth redirect.
-const REQUESTS: usize = 10;
+const MAX_REQUESTS_PER_URL: usize = 10;
 
 /// The settings of the client.
-pub(super) fn builder() -> ClientBuilder {
+pub(super) fn http_client_builder() -> ClientBuilder {
     let redirects = Policy::custom(|attempt| {
-        if attempt.previous().len() < REQUESTS {
+        if attempt.previous().len() < MAX_REQUESTS_PER_URL {
             attempt.follow()
         } else {
-            attempt.error(format!("gave up after {REQUESTS} redirects"))
+            attempt.error(format!("gave up after {MAX_REQUESTS_PER_URL} redirects"))
         }
     });
     let agent = concat!("multibeam/", env!("CARGO_PKG_VERSION"));
@@ -31,11 +31,11 @@ pub(super) fn builder() -> ClientBuilder {
 ///
 /// # Errors
 /// When there is no response.
-pub(super) async fn follow(request: RequestBuilder) -> Result<Response, Error> {
+pub(super) async fn send_following_redirects(request: RequestBuilder) -> Result<Response, Error> {
     let sent = request.send().await.map_err(reqwest::Error::without_url);
     let response = sent.or_fail(ErrorKind::Environment)?;
     // The client returns a redirect that it cannot parse as if it were the final response.
-    let location = text(&response, LOCATION);
+    let location = header_text(&response, LOCATION);
     if matches!(response.status().as_u16(), 301..=303 | 307 | 308) && !location.is_empty() {
         return Err(Error::environment(format!(
             "invalid redirect to {location:?}: expected a URL"
@@ -45,7 +45,7 @@ pub(super) async fn follow(request: RequestBuilder) -> Result<Response, Error> {
 }
 
 /// A header of a response; empty when it is absent.
-pub(super) fn text(response: &Response, name: HeaderName) -> String {
+pub(super) fn header_text(response: &Response, name: HeaderName) -> String {
     let value = response.headers().get(name);
     value.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned()).unwrap_or_default()
 }

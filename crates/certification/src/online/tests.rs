@@ -7,13 +7,13 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
-use super::client::{URL_TIMEOUT, builder};
-use super::newest::newest_with;
-use super::urls::ask_with;
+use super::client::{URL_TIMEOUT, http_client_builder};
+use super::newest::fetch_newest_release_from;
+use super::urls::check_urls_with;
 
 /// The client, whatever proxies this machine has.
 fn client() -> Client {
-    builder().no_proxy().build().unwrap()
+    http_client_builder().no_proxy().build().unwrap()
 }
 
 /// A server on this machine that answers by path, as often as it is asked; gives its address. It ends
@@ -86,7 +86,7 @@ async fn asked(paths: &[&str], timeout: Duration) -> Vec<UrlAnswer> {
     let mut tasks = JoinSet::new();
     let server = server(&mut tasks).await;
     let urls: Vec<String> = paths.iter().map(|path| format!("{server}{path}")).collect();
-    let mut online = ask_with(&client(), urls.iter().cloned().collect(), timeout).await;
+    let mut online = check_urls_with(&client(), urls.iter().cloned().collect(), timeout).await;
     urls.iter().map(|url| online.answers.remove(url).unwrap()).collect()
 }
 
@@ -127,7 +127,7 @@ async fn redirects_of_every_kind_are_followed() {
 }
 
 #[tokio::test]
-async fn what_leads_nowhere_is_told_and_why() {
+async fn broken_urls_are_reported_with_the_reason() {
     let expected = [
         ("/loop", "gave up after 10 redirects"),
         ("/bad", "invalid redirect to \"http://no host/\": "),
@@ -141,12 +141,12 @@ async fn what_leads_nowhere_is_told_and_why() {
     }
     let port = ClosedPort::new();
     let nobody = format!("http://{}/", port.address());
-    let online = ask_with(&client(), [nobody.clone()].into(), URL_TIMEOUT).await;
+    let online = check_urls_with(&client(), [nobody.clone()].into(), URL_TIMEOUT).await;
     assert!(matches!(&online.answers[&nobody], UrlAnswer::Failed(_)), "{online:?}");
 }
 
 #[tokio::test]
-async fn a_server_that_does_not_answer_is_waited_for_only_so_long() {
+async fn an_unresponsive_server_times_out() {
     let answers = asked(&["/silent"], Duration::from_millis(50)).await;
     assert_eq!(answers, [UrlAnswer::Failed("no answer within 0.05 s".to_owned())]);
 }
@@ -158,7 +158,7 @@ async fn the_newest_release_is_what_kubernetes_says() {
     let ask = async |path: &str| {
         let timeout =
             if path == "/release/silent" { Duration::from_millis(50) } else { URL_TIMEOUT };
-        newest_with(&client(), &format!("{server}{path}"), timeout).await
+        fetch_newest_release_from(&client(), &format!("{server}{path}"), timeout).await
     };
     assert_eq!(ask("/release/moved").await.unwrap(), "v1.38".parse().unwrap());
     for (path, expected) in [

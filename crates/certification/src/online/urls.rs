@@ -4,39 +4,43 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use multibeam_conformance::{Online, UrlAnswer};
+use multibeam_conformance::{LinkResponses, UrlAnswer};
 use multibeam_runner::Error;
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use reqwest::{Client, header};
 
-use super::client::{URL_TIMEOUT, builder, follow, text};
+use super::client::{URL_TIMEOUT, header_text, http_client_builder, send_following_redirects};
 
 /// Asks for each URL once, one after the other.
 ///
 /// # Errors
 /// When the system's certificates cannot be read.
-pub(crate) async fn ask(urls: BTreeSet<String>) -> reqwest::Result<Online> {
-    Ok(ask_with(&builder().build()?, urls, URL_TIMEOUT).await)
+pub(crate) async fn check_urls(urls: BTreeSet<String>) -> reqwest::Result<LinkResponses> {
+    Ok(check_urls_with(&http_client_builder().build()?, urls, URL_TIMEOUT).await)
 }
 
 /// Asks for each URL with `client`, with a time limit for each.
-pub(super) async fn ask_with(client: &Client, urls: BTreeSet<String>, timeout: Duration) -> Online {
-    let mut online = Online::default();
+pub(super) async fn check_urls_with(
+    client: &Client,
+    urls: BTreeSet<String>,
+    timeout: Duration,
+) -> LinkResponses {
+    let mut responses = LinkResponses::default();
     for url in urls {
-        let answer = match tokio::time::timeout(timeout, answer(client, &url)).await {
+        let answer = match tokio::time::timeout(timeout, check_url(client, &url)).await {
             Ok(Ok(answer)) => answer,
-            Ok(Err(why)) => UrlAnswer::Failed(why.to_string()),
+            Ok(Err(error)) => UrlAnswer::Failed(error.to_string()),
             Err(_) => UrlAnswer::Failed(format!("no answer within {} s", timeout.as_secs_f64())),
         };
-        online.answers.insert(url, answer);
+        responses.answers.insert(url, answer);
     }
-    online
+    responses
 }
 
 /// The answer for one URL, after all redirects.
-async fn answer(client: &Client, url: &str) -> Result<UrlAnswer, Error> {
-    let response = follow(client.head(escaped(url))).await?;
-    let (status, kind) = (response.status(), text(&response, header::CONTENT_TYPE));
+async fn check_url(client: &Client, url: &str) -> Result<UrlAnswer, Error> {
+    let response = send_following_redirects(client.head(escaped(url))).await?;
+    let (status, kind) = (response.status(), header_text(&response, header::CONTENT_TYPE));
     Ok(if status.is_client_error() || status.is_server_error() {
         UrlAnswer::Refused { kind, why: format!("the server says {status}") }
     } else {
@@ -47,7 +51,7 @@ async fn answer(client: &Client, url: &str) -> Result<UrlAnswer, Error> {
 /// Escapes a URL as the bot does: everything that is not allowed in a request, and `#`, which the bot takes
 /// for a part of the path.
 fn escaped(url: &str) -> String {
-    const REFUSED: &AsciiSet = &CONTROLS
+    const ESCAPED: &AsciiSet = &CONTROLS
         .add(b' ')
         .add(b'"')
         .add(b'#')
@@ -59,5 +63,5 @@ fn escaped(url: &str) -> String {
         .add(b'{')
         .add(b'|')
         .add(b'}');
-    utf8_percent_encode(url, REFUSED).to_string()
+    utf8_percent_encode(url, ESCAPED).to_string()
 }

@@ -1,5 +1,5 @@
 //! The flags that are newer than the public structs of their commands, which cannot get new fields. A new
-//! option of `run` is a field of [`Added`], and a line in [`Added::apply`].
+//! option of `run` is a field of [`AddedFlags`], and a line in [`AddedFlags::apply`].
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -7,30 +7,30 @@ use std::time::Duration;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, value_parser};
 use multibeam_runner::Run;
 
-use super::selection::time_limit;
+use super::selection::parse_time_limit;
 
 /// The newer flags of `run`. The runner checks which of them go together.
 #[doc(hidden)]
 #[derive(Args, Debug, Default)]
-pub struct Added {
+pub struct AddedFlags {
     /// After the run, retry each failed spec three times in isolation. This does not change the verdict.
-    #[arg(long, help_heading = FLAKES)]
+    #[arg(long, help_heading = FLAKES_HEADING)]
     confirm_failures: bool,
 
     /// With --confirm-failures: maximum number of specs to retry. Default: 10.
-    #[arg(long, value_name = "N", help_heading = FLAKES)]
+    #[arg(long, value_name = "N", help_heading = FLAKES_HEADING)]
     confirm_specs: Option<u32>,
 
     /// With --confirm-failures: time limit for all retries. Default: 15m.
-    #[arg(long, value_name = "TIME", value_parser = time_limit, help_heading = FLAKES)]
+    #[arg(long, value_name = "TIME", value_parser = parse_time_limit, help_heading = FLAKES_HEADING)]
     confirm_timeout: Option<Duration>,
 
     /// Run the specs N times, and show how often each fails. The run cannot be used for certification.
-    #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(2..), help_heading = FLAKES)]
+    #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(2..), help_heading = FLAKES_HEADING)]
     repeat: Option<u32>,
 
     /// A file of known failures, as for `multibeam grid`. If only these fail, the exit status is 0.
-    #[arg(long, value_name = "FILE", help_heading = FLAKES)]
+    #[arg(long, value_name = "FILE", help_heading = FLAKES_HEADING)]
     pub(crate) notes: Option<PathBuf>,
 
     /// Skip about six minutes of idle waiting in Kubernetes' serial specs, using placeholder pods. The run
@@ -59,9 +59,9 @@ pub struct Added {
     pub(crate) registry: Option<String>,
 }
 
-const FLAKES: &str = "Flakes and known failures";
+const FLAKES_HEADING: &str = "Flakes and known failures";
 
-impl Added {
+impl AddedFlags {
     /// Gives a run these options.
     pub(crate) fn apply(self, run: Run) -> Run {
         run.confirm_failures(self.confirm_failures)
@@ -73,20 +73,20 @@ impl Added {
     }
 
     /// All these flags.
-    pub(super) fn flags() -> Vec<Arg> {
+    pub(super) fn run_flags() -> Vec<Arg> {
         Self::augment_args(Command::new("")).get_arguments().cloned().collect()
     }
 
     /// One of them, for another command than `run`.
-    pub(super) fn flag(id: &str) -> impl Iterator<Item = Arg> {
-        Self::flags()
+    pub(super) fn run_flag(id: &str) -> impl Iterator<Item = Arg> {
+        Self::run_flags()
             .into_iter()
             .filter(move |flag| flag.get_id() == id)
             .map(|flag| flag.help_heading(None))
     }
 
     /// The newer flags of a command that `run` does not have.
-    pub(super) fn flags_of(command: &str) -> Vec<Arg> {
+    pub(super) fn flags_specific_to(command: &str) -> Vec<Arg> {
         let switch = |name: &'static str| Arg::new(name).long(name).action(ArgAction::SetTrue);
         match command {
             "grid" => vec![switch("strict").requires("gate").display_order(50).help(
@@ -113,8 +113,8 @@ impl Added {
     }
 
     /// Reads them from a whole command line.
-    pub(super) fn read(line: &ArgMatches) -> Result<Self, clap::Error> {
-        Ok(match line.subcommand() {
+    pub(super) fn read(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        Ok(match matches.subcommand() {
             Some(("run", flags)) => clap::FromArgMatches::from_arg_matches(flags)?,
             Some(("plan", flags)) => {
                 Self { skip_idle_waits: flags.get_flag("skip_idle_waits"), ..Self::default() }

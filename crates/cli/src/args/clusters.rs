@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use multibeam_runner::Clusters;
+use multibeam_runner::ClusterSelection;
 
 /// The clusters to use.
 #[derive(Args, Clone, Debug, Default)]
@@ -18,7 +18,7 @@ pub struct ClusterArgs {
     pub context: Vec<String>,
 }
 
-impl From<&ClusterArgs> for Clusters {
+impl From<&ClusterArgs> for ClusterSelection {
     fn from(args: &ClusterArgs) -> Self {
         Self { kubeconfig: args.kubeconfig.clone(), context: args.context.clone() }
     }

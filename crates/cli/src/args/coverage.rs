@@ -116,7 +116,7 @@ pub struct AddArgs {
 pub struct WebhookArgs {
     /// Act as the audit webhook of a cluster until Ctrl-C, at an address or a port. Default: 127.0.0.1:7490.
     /// See `multibeam coverage policy --for webhook`.
-    #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "7490", value_parser = address)]
+    #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "7490", value_parser = parse_listen_address)]
     pub listen: Option<SocketAddr>,
     /// Listen with TLS, and accept only certificates from this CA (PEM). Required except on loopback addresses.
     #[arg(long, value_name = "FILE", requires_all = ["listen", "cert", "key"])]
@@ -130,10 +130,10 @@ pub struct WebhookArgs {
 }
 
 /// A port alone is one of the loopback address.
-fn address(text: &str) -> Result<SocketAddr, &'static str> {
+fn parse_listen_address(text: &str) -> Result<SocketAddr, &'static str> {
     let port = text.trim_start_matches("localhost").trim_start_matches(':').parse::<u16>();
-    let found = port.map(|port| (Ipv4Addr::LOCALHOST, port).into()).or_else(|_| text.parse());
-    found.map_err(|_| "expected a port, or an address such as 127.0.0.1:7490")
+    let parsed = port.map(|port| (Ipv4Addr::LOCALHOST, port).into()).or_else(|_| text.parse());
+    parsed.map_err(|_| "expected a port, or an address such as 127.0.0.1:7490")
 }
 
 /// `multibeam coverage policy`

@@ -19,5 +19,7 @@ pub struct RawArgs {
 pub(super) fn candidates(args: &[OsString]) -> impl Iterator<Item = (&str, RawArgs)> {
     let program = args.first().and_then(|path| std::path::Path::new(path).file_name());
     let names = [program, args.get(1).map(OsString::as_os_str)].into_iter().zip(1..);
-    names.filter_map(|(name, at)| Some((name?.to_str()?, RawArgs { args: args[at..].to_vec() })))
+    names.filter_map(|(name, next_index)| {
+        Some((name?.to_str()?, RawArgs { args: args[next_index..].to_vec() }))
+    })
 }

@@ -4,13 +4,13 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use super::added::Added;
-use super::history::label;
+use super::added::AddedFlags;
+use super::history::parse_label;
 use super::location::RunLocation;
 
 /// `multibeam grid`
 #[derive(Args, Debug)]
-#[command(args = Added::flags_of("grid"))]
+#[command(args = AddedFlags::flags_specific_to("grid"))]
 #[command(after_help = "\
 PATH is a directory with the results of many runs: of Multibeam, Sonobuoy, Hydrophone, or Ginkgo, or
 of Prow (started.json, finished.json, and JUnit files), whose layout `multibeam export` also writes.
@@ -36,7 +36,7 @@ pub struct GridArgs {
     #[arg(long, value_name = "NAME")]
     pub target: Vec<String>,
     /// Show only targets with this label. Can be repeated: targets must have all of the labels.
-    #[arg(long, value_name = "KEY=VALUE", value_parser = label)]
+    #[arg(long, value_name = "KEY=VALUE", value_parser = parse_label)]
     pub label: Vec<(String, String)>,
     /// Show only tests whose name contains this text.
     #[arg(long, value_name = "TEXT")]

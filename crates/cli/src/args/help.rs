@@ -6,7 +6,7 @@ use clap::builder::{StyledStr, Styles};
 use clap::{Arg, ArgAction};
 
 /// All commands in groups, with texts short enough for one screen.
-const GROUPS: &[(&str, &[(&str, &str)])] = &[
+const COMMAND_GROUPS: &[(&str, &[(&str, &str)])] = &[
     (
         "Run",
         &[
@@ -64,7 +64,7 @@ const GROUPS: &[(&str, &[(&str, &str)])] = &[
 ];
 
 /// The usual flags of `run`, with texts short enough for the first screen. `multibeam help run` has the full ones.
-const USUAL_RUN_FLAGS: &[(&str, &str)] = &[
+const COMMON_RUN_FLAGS: &[(&str, &str)] = &[
     ("kubeconfig", "The kubeconfig of a cluster. Can be repeated"),
     ("context", "A context in the kubeconfig. Can be repeated"),
     ("file", "A run file that describes the suite and its clusters"),
@@ -80,7 +80,7 @@ const USUAL_RUN_FLAGS: &[(&str, &str)] = &[
 ];
 
 /// The other flags of `run`, by their headings.
-const RUN_FLAGS: &[(&str, &[&str])] = &[
+const OTHER_RUN_FLAGS: &[(&str, &[&str])] = &[
     (
         "The suite",
         &[
@@ -105,18 +105,21 @@ const RUN_FLAGS: &[(&str, &[&str])] = &[
 ];
 
 pub(super) fn command_names() -> impl Iterator<Item = &'static str> {
-    GROUPS.iter().flat_map(|(_, commands)| *commands).flat_map(|(names, _)| names.split(", "))
+    COMMAND_GROUPS
+        .iter()
+        .flat_map(|(_, commands)| *commands)
+        .flat_map(|(names, _)| names.split(", "))
 }
 
 /// The template of `multibeam --help`.
-pub(super) fn overview() -> StyledStr {
+pub(super) fn top_level_template() -> StyledStr {
     let styles = Styles::default();
     let (header, literal) = (styles.get_header(), styles.get_literal());
     let mut text = "{about}\n{usage-heading} {usage}\n\n".to_owned();
-    for (group, commands) in GROUPS {
+    for (group, commands) in COMMAND_GROUPS {
         let _ = writeln!(text, "{header}{group}:{header:#}");
-        for (names, what) in *commands {
-            let _ = writeln!(text, "  {literal}{names:<20}{literal:#} {what}");
+        for (names, description) in *commands {
+            let _ = writeln!(text, "  {literal}{names:<20}{literal:#} {description}");
         }
     }
     (text + "{after-help}").into()
@@ -132,16 +135,16 @@ pub(super) fn compact_help_flag() -> Arg {
 
 /// Gives a flag of `run` its heading and its position in the help.
 pub(super) fn place_run_flag(flag: Arg) -> Arg {
-    if let Some(order) = USUAL_RUN_FLAGS.iter().position(|(id, _)| flag.get_id() == id) {
-        let full = flag.get_long_help().or(flag.get_help()).cloned().unwrap_or_default();
-        let flag = flag.help(USUAL_RUN_FLAGS[order].1).long_help(full);
+    if let Some(order) = COMMON_RUN_FLAGS.iter().position(|(id, _)| flag.get_id() == id) {
+        let long_help = flag.get_long_help().or(flag.get_help()).cloned().unwrap_or_default();
+        let flag = flag.help(COMMON_RUN_FLAGS[order].1).long_help(long_help);
         // The flags of all commands, such as --color, have higher numbers.
         return flag.help_heading(None).display_order(order);
     }
-    let found = RUN_FLAGS.iter().find_map(|(heading, flags)| {
+    let position = OTHER_RUN_FLAGS.iter().find_map(|(heading, flags)| {
         Some((*heading, flags.iter().position(|id| flag.get_id() == id)?))
     });
-    match found {
+    match position {
         Some((heading, order)) => flag.help_heading(heading).display_order(order),
         None => flag,
     }

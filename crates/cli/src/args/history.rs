@@ -35,7 +35,7 @@ pub struct HistoryListArgs {
     #[arg(long, value_name = "TEXT")]
     pub spec: Option<String>,
     /// Use only durations of targets with this label. Can be repeated: targets must have all of the labels.
-    #[arg(long, value_name = "KEY=VALUE", value_parser = label)]
+    #[arg(long, value_name = "KEY=VALUE", value_parser = parse_label)]
     pub label: Vec<(String, String)>,
     /// Print JSON.
     #[arg(long)]
@@ -65,14 +65,14 @@ pub struct HistoryImportArgs {
     pub paths: Vec<PathBuf>,
     /// Label for targets whose labels are not in the file. Durations count most for targets with the same
     /// labels.
-    #[arg(long, value_name = "KEY=VALUE", value_parser = label)]
+    #[arg(long, value_name = "KEY=VALUE", value_parser = parse_label)]
     pub label: Vec<(String, String)>,
     /// Where the durations are stored.
     #[command(flatten)]
     pub location: RunLocation,
 }
 
-pub(super) fn label(text: &str) -> Result<(String, String), &'static str> {
+pub(super) fn parse_label(text: &str) -> Result<(String, String), &'static str> {
     match text.split_once('=') {
         Some((key, value)) if !key.is_empty() => Ok((key.to_owned(), value.to_owned())),
         _ => Err("expected a label such as cni=cilium"),

@@ -6,7 +6,7 @@ use clap::Args;
 use multibeam_runfile::DEFAULT_RESULTS_DIR;
 use multibeam_runner::shards::{Shard, Sharding};
 
-use super::added::Added;
+use super::added::AddedFlags;
 
 /// Which part of a run this job is.
 #[derive(Args, Clone, Debug, Default)]
@@ -30,7 +30,7 @@ impl From<&ShardArgs> for Sharding {
 
 /// `multibeam merge`
 #[derive(Args, Debug)]
-#[command(args = Added::flag("notes").chain(Added::flags_of("merge")))]
+#[command(args = AddedFlags::run_flag("notes").chain(AddedFlags::flags_specific_to("merge")))]
 #[command(after_help = "\
 Results are sorted into targets by their names and labels, so those of a whole matrix can be merged
 at once. If a shard was repeated, the newer result counts. If one is missing, truncated, or from another

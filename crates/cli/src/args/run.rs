@@ -6,22 +6,22 @@ use std::path::PathBuf;
 use clap::Args;
 use multibeam_runner::shards::MAX_SHARDS;
 
-use super::added::Added;
+use super::added::AddedFlags;
 use super::location::RunLocation;
 use super::merge::ShardArgs;
 use super::mode::ModeArg;
 use super::plugins::PluginArgs;
 use super::pods::PodArgs;
-use super::selection::{CLUSTER_FLAGS, INSTEAD_OF_A_FILE, ReportDirArgs, SelectionArgs};
+use super::selection::{CLUSTER_FLAG_COUNT, ReportDirArgs, SELECTION_FLAGS, SelectionArgs};
 use super::snapshot::JournalArgs;
-use super::web::ANY_PORT;
+use super::web::LOOPBACK_ANY_PORT;
 
 /// `multibeam plan`
 #[derive(Args, Debug)]
-#[command(args = Added::flag("skip_idle_waits"))]
+#[command(args = AddedFlags::run_flag("skip_idle_waits"))]
 pub struct PlanArgs {
     /// The run file. Without one, the flags below describe the suite and its clusters.
-    #[arg(short, long, value_name = "FILE", conflicts_with_all = INSTEAD_OF_A_FILE)]
+    #[arg(short, long, value_name = "FILE", conflicts_with_all = SELECTION_FLAGS)]
     pub file: Option<PathBuf>,
     /// Print JSON.
     #[arg(long)]
@@ -52,10 +52,10 @@ pub struct PlanArgs {
 
 /// `multibeam list`
 #[derive(Args, Debug)]
-#[command(args = Added::flags_of("list"))]
+#[command(args = AddedFlags::flags_specific_to("list"))]
 pub struct ListArgs {
     /// The run file. Without one, the flags below describe the suite and its clusters.
-    #[arg(short, long, value_name = "FILE", conflicts_with_all = INSTEAD_OF_A_FILE)]
+    #[arg(short, long, value_name = "FILE", conflicts_with_all = SELECTION_FLAGS)]
     pub file: Option<PathBuf>,
     /// List only this target.
     #[arg(long, value_name = "NAME")]
@@ -87,7 +87,7 @@ pub struct ListArgs {
        multibeam run --file <FILE> [--target <NAME>] [OPTIONS]
        multibeam run --resume [RUN] [OPTIONS]
        multibeam run --rerun-failed <RUN> [OPTIONS]",
-    args = Added::flags(),
+    args = AddedFlags::run_flags(),
     // The help has its headings in the order of their first flags, and those of services come last.
     mut_arg("endpoint", identity), mut_arg("ca", identity), mut_arg("cert", identity), mut_arg("key", identity), mut_arg("plaintext", identity),
     mut_arg("results", |results| results.help(
@@ -99,7 +99,7 @@ pub struct ListArgs {
 )]
 pub struct RunArgs {
     /// The run file. Without one, the other flags describe the suite and its clusters.
-    #[arg(short, long, value_name = "FILE", conflicts_with_all = &INSTEAD_OF_A_FILE[CLUSTER_FLAGS..])]
+    #[arg(short, long, value_name = "FILE", conflicts_with_all = &SELECTION_FLAGS[CLUSTER_FLAG_COUNT..])]
     pub file: Option<PathBuf>,
 
     /// Run the specs that this mode selects. The run file must not select specs itself.
@@ -112,7 +112,7 @@ pub struct RunArgs {
     pub detach: bool,
 
     /// Also show the run live in a browser. ADDR is a loopback address. Default: any free port.
-    #[arg(long, value_name = "ADDR", num_args = 0..=1, default_missing_value = ANY_PORT)]
+    #[arg(long, value_name = "ADDR", num_args = 0..=1, default_missing_value = LOOPBACK_ANY_PORT)]
     pub web: Option<std::net::SocketAddr>,
 
     /// Print events as JSON, one per line.

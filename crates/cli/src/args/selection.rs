@@ -10,11 +10,11 @@ use multibeam_runner::{ReportDir, Run, Selection};
 
 use super::clusters::ClusterArgs;
 
-/// How many of the first flags in [`INSTEAD_OF_A_FILE`] name clusters. `run --target` takes these beside a file.
-pub(super) const CLUSTER_FLAGS: usize = 2;
+/// How many of the first flags in [`SELECTION_FLAGS`] name clusters. `run --target` takes these beside a file.
+pub(super) const CLUSTER_FLAG_COUNT: usize = 2;
 
 /// The flags that replace a run file.
-pub(super) const INSTEAD_OF_A_FILE: [&str; 16] = [
+pub(super) const SELECTION_FLAGS: [&str; 16] = [
     "kubeconfig",
     "context",
     "suite",
@@ -65,7 +65,7 @@ pub struct SelectionArgs {
     pub label_filter: Option<String>,
 
     /// A label for the results, such as cni=cilium. Can be repeated.
-    #[arg(long, value_name = "KEY=VALUE", value_parser = pair)]
+    #[arg(long, value_name = "KEY=VALUE", value_parser = parse_key_value)]
     pub label: Vec<(String, String)>,
 
     /// Name of the run. Also names the target if there is only one.
@@ -77,7 +77,7 @@ pub struct SelectionArgs {
     pub flake_attempts: Option<u32>,
 
     /// Time limit for the suite, such as 90m. Default: 24h.
-    #[arg(long, value_name = "TIME", value_parser = time_limit)]
+    #[arg(long, value_name = "TIME", value_parser = parse_time_limit)]
     pub timeout: Option<Duration>,
 
     /// Stop a target at its first failed spec.
@@ -85,7 +85,7 @@ pub struct SelectionArgs {
     pub fail_fast: bool,
 
     /// An environment variable for the suite. Can be repeated.
-    #[arg(long, value_name = "KEY=VALUE", value_parser = pair)]
+    #[arg(long, value_name = "KEY=VALUE", value_parser = parse_key_value)]
     pub env: Vec<(String, String)>,
 
     /// Arguments for the suite, such as --provider=local.
@@ -94,7 +94,7 @@ pub struct SelectionArgs {
 
     /// Suite processes per cluster, or auto for as many as the cluster and this host can handle.
     /// Default: auto for Kubernetes' suite, and 4 for others.
-    #[arg(long, value_name = "N", value_parser = processes::<256>)]
+    #[arg(long, value_name = "N", value_parser = parse_processes::<256>)]
     pub processes: Option<u32>,
 
     /// Save these settings as a run file.
@@ -124,12 +124,12 @@ impl ReportDirArgs {
     }
 }
 
-fn pair(text: &str) -> Result<(String, String), &'static str> {
+fn parse_key_value(text: &str) -> Result<(String, String), &'static str> {
     let (key, value) = text.split_once('=').ok_or("expected KEY=VALUE")?;
     Ok((key.to_owned(), value.to_owned()))
 }
 
-pub(super) fn time_limit(text: &str) -> Result<Duration, &'static str> {
+pub(super) fn parse_time_limit(text: &str) -> Result<Duration, &'static str> {
     duration(text).ok_or("expected a duration such as 90m or 1h30m")
 }
 
@@ -139,7 +139,7 @@ pub(super) fn time_limit(text: &str) -> Result<Duration, &'static str> {
 pub(super) struct BadProcessCount(u32);
 
 /// Reads a number of processes up to `MAX`, or `auto`.
-pub(super) fn processes<const MAX: u32>(text: &str) -> Result<u32, BadProcessCount> {
+pub(super) fn parse_processes<const MAX: u32>(text: &str) -> Result<u32, BadProcessCount> {
     match text.parse() {
         Ok(number) if (1..=MAX).contains(&number) => Ok(number),
         _ if text == "auto" => Ok(multibeam_model::load::AUTO),
@@ -173,7 +173,7 @@ impl From<&SelectionArgs> for Selection {
 
 impl SelectionArgs {
     /// The run of a run file, or without one that of these flags.
-    pub(crate) fn or_file(&self, file: Option<&PathBuf>) -> Run {
+    pub(crate) fn build_run(&self, file: Option<&PathBuf>) -> Run {
         file.map_or_else(|| Run::from_selection(self.into()), Run::from_file)
     }
 

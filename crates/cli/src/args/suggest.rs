@@ -5,12 +5,12 @@ use std::path::Path;
 
 use clap::builder::StyledStr;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
-use multibeam_text::shell::word;
+use multibeam_text::shell::quote_word;
 
 use super::help::command_names;
 
-/// Adds the command that was probably meant. `line` starts with the name of the binary.
-pub(crate) fn improve(mut error: clap::Error, line: &[OsString]) -> clap::Error {
+/// Adds the command that was probably meant. `argv` starts with the name of the binary.
+pub(crate) fn add_suggestions(mut error: clap::Error, argv: &[OsString]) -> clap::Error {
     match (
         error.kind(),
         error.get(ContextKind::InvalidSubcommand),
@@ -18,21 +18,21 @@ pub(crate) fn improve(mut error: clap::Error, line: &[OsString]) -> clap::Error 
     ) {
         // Clap's measure of similarity misses swapped letters in short names.
         (ErrorKind::InvalidSubcommand, Some(ContextValue::String(typed)), _)
-            if line.get(1).is_some_and(|first| first == &**typed) =>
+            if argv.get(1).is_some_and(|first| first == &**typed) =>
         {
-            let near = command_names().filter(|name| strsim::osa_distance(name, typed) == 1);
-            let near = Vec::from_iter(near.map(str::to_owned));
-            if !near.is_empty() {
-                error.insert(ContextKind::SuggestedSubcommand, ContextValue::Strings(near));
+            let similar = command_names().filter(|name| strsim::osa_distance(name, typed) == 1);
+            let similar = Vec::from_iter(similar.map(str::to_owned));
+            if !similar.is_empty() {
+                error.insert(ContextKind::SuggestedSubcommand, ContextValue::Strings(similar));
             }
         }
         (ErrorKind::MissingRequiredArgument, _, Some(ContextValue::Strings(missing)))
             if missing.iter().any(|flag| flag.contains("--file ")) =>
         {
-            let words = Vec::from_iter(
-                line.iter().skip(1).map(|text| word(&text.to_string_lossy()).to_string()),
+            let quoted_args = Vec::from_iter(
+                argv.iter().skip(1).map(|text| quote_word(&text.to_string_lossy()).to_string()),
             );
-            if let Some(tip) = run_file_tip(&words.join(" ")) {
+            if let Some(tip) = run_file_tip(&quoted_args.join(" ")) {
                 error.insert(
                     ContextKind::Suggested,
                     ContextValue::StyledStrs(vec![StyledStr::from(tip)]),

@@ -8,13 +8,13 @@ use clap::Args;
 use super::location::RunLocation;
 
 /// A port that the system picks, which only this host can reach.
-pub(super) const ANY_PORT: &str = "127.0.0.1:0";
+pub(super) const LOOPBACK_ANY_PORT: &str = "127.0.0.1:0";
 
 /// `multibeam web`
 #[derive(Args, Debug)]
 pub struct WebArgs {
     /// Loopback address to serve on. With port 0, the system picks a port.
-    #[arg(long, value_name = "ADDR", default_value = ANY_PORT)]
+    #[arg(long, value_name = "ADDR", default_value = LOOPBACK_ANY_PORT)]
     pub listen: SocketAddr,
     /// A file of known failures, as for `multibeam grid`.
     #[arg(long, value_name = "FILE")]

@@ -5,13 +5,13 @@ use std::path::PathBuf;
 use clap::Args;
 use clap::builder::{OsStringValueParser, TypedValueParser as _};
 
-use super::added::Added;
+use super::added::AddedFlags;
 use super::location::TlsArgs;
-use super::selection::processes;
+use super::selection::parse_processes;
 
 /// `multibeam worker`
 #[derive(Args, Debug)]
-#[command(args = Added::flags_of("worker"))]
+#[command(args = AddedFlags::flags_specific_to("worker"))]
 pub struct WorkerArgs {
     /// Name of the worker's cluster, as in run files.
     #[arg(long, value_name = "NAME")]
@@ -28,7 +28,7 @@ pub struct WorkerArgs {
     pub suite: Option<PathBuf>,
     /// Number of suite processes that can run at the same time, or auto for as many as the cluster and this
     /// host can handle.
-    #[arg(long, value_name = "N", default_value_t = 4, value_parser = processes::<1024>)]
+    #[arg(long, value_name = "N", default_value_t = 4, value_parser = parse_processes::<1024>)]
     pub processes: u32,
     /// Directory for the output of suite processes. Default: worker-NAME.
     #[arg(long, value_name = "DIR")]

@@ -7,7 +7,7 @@ use multibeam_services::{Addresses, aggregator};
 
 use crate::args::{AggregatorArgs, AggregatorCommand, AggregatorServeArgs};
 use crate::error::{CliError, Exit};
-use crate::notices::notices;
+use crate::notices::stderr_notices;
 
 /// Runs the subcommand; without one, serves.
 pub(super) async fn run(args: AggregatorArgs) -> Result<Exit, CliError> {
@@ -27,7 +27,7 @@ pub(super) async fn run(args: AggregatorArgs) -> Result<Exit, CliError> {
         Some(AggregatorCommand::Restore { dir, from, node, alone, address }) => {
             match (from, alone) {
                 (Some(from), _) => directory::restore(&from, &dir, node),
-                (None, Some(group)) => directory::alone(&dir, &group, address.as_deref()),
+                (None, Some(group)) => directory::restore_alone(&dir, &group, address.as_deref()),
                 (None, None) => unreachable!("clap requires one of them"),
             }
         }
@@ -47,6 +47,6 @@ async fn serve(args: AggregatorServeArgs) -> Result<Exit, CliError> {
         tls: (&args.tls).into(),
     };
     let abort = || std::process::exit(Exit::ENVIRONMENT.0.into());
-    aggregator::serve(settings, &notices(), abort).await?;
+    aggregator::serve(settings, &stderr_notices(), abort).await?;
     Ok(Exit::SUCCESS)
 }

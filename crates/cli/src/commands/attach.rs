@@ -4,56 +4,63 @@ use std::borrow::Cow;
 
 use multibeam_results::summary::Summary;
 use multibeam_runner::page;
-use multibeam_runner::runs::access::{RunAccess, require_this_host};
+use multibeam_runner::runs::access::{RunAccess, ensure_no_other_host_writes};
 use multibeam_runner::runs::conclusion::{conclude, of_service};
 use multibeam_runner::runs::paste::RunAt;
 use multibeam_runner::runs::read::RunResults;
-use multibeam_runner::runs::summarize::summarize;
+use multibeam_runner::runs::summarize::summarize_results;
 
 use crate::args::{AttachArgs, ColorChoice};
 use crate::error::{CliError, Exit};
-use crate::notices::notices;
+use crate::notices::stderr_notices;
 use crate::running::end;
-use crate::running::last_line::LastLine;
-use crate::running::watch::{print_status, to_the_end};
-use crate::view::Look;
+use crate::running::last_line::LastJsonLine;
+use crate::running::watch::{print_status, watch_until_end};
+use crate::view::DisplayOptions;
 
 /// Follows a run to its conclusion. Ctrl-C leaves the view, and the run goes on.
 pub(super) async fn run(args: AttachArgs, color: ColorChoice) -> Result<Exit, CliError> {
-    let results = args.location.results();
-    let access = RunAccess::find(&(&args.location).into(), args.run.as_deref(), &notices()).await?;
-    let look = Look { json: args.json, plain: args.plain, color };
-    let mut last = LastLine::default();
-    let Some(watched) = to_the_end(&access, look, &mut last).await? else {
+    let results_dir = args.location.results();
+    let access =
+        RunAccess::find(&(&args.location).into(), args.run.as_deref(), &stderr_notices()).await?;
+    let display = DisplayOptions { json: args.json, plain: args.plain, color };
+    let mut last_json_line = LastJsonLine::default();
+    let Some(final_status) = watch_until_end(&access, display, &mut last_json_line).await? else {
         return Ok(Exit::SUCCESS);
     };
     let directory = match access {
-        RunAccess::Service(served) => {
-            let conclusion = of_service(&served).await?;
+        RunAccess::Service(client) => {
+            let conclusion = of_service(&client).await?;
             if !args.json {
-                let summary =
-                    Summary::live(Cow::Owned(watched)).concluded(Some(conclusion.clone()));
+                let summary = Summary::live(Cow::Owned(final_status))
+                    .with_conclusion(Some(conclusion.clone()));
                 print_status(&summary, color)?;
             }
-            return last.end(&conclusion);
+            return last_json_line.finish(&conclusion);
         }
         RunAccess::Starting(run)
         | RunAccess::Running(run, _)
         | RunAccess::Finishing(run, _)
         | RunAccess::Idle(run) => run,
     };
-    require_this_host(&directory)?;
+    ensure_no_other_host_writes(&directory)?;
     if !directory.summary().exists() {
         return Err(
             CliError::input("the run is not running").hint("`multibeam results` shows its results")
         );
     }
-    let found = RunResults::in_directory(directory.path().to_owned())?.with_plugins();
-    let summary = summarize(&found, found.state(), &watched)?;
+    let run_results = RunResults::in_directory(directory.path().to_owned())?.with_plugins();
+    let summary = summarize_results(&run_results, run_results.state(), &final_status)?;
     if args.json {
-        last.or_status(&summary.status);
+        last_json_line.set_if_empty(&summary.status);
     } else {
-        end::print(&summary, &found, &page::written(&found), RunAt::Here(results), look)?;
+        end::print_summary(
+            &summary,
+            &run_results,
+            &page::read_report(&run_results),
+            RunAt::Here(results_dir),
+            display,
+        )?;
     }
-    last.end(&conclude(&found)?)
+    last_json_line.finish(&conclude(&run_results)?)
 }

@@ -2,17 +2,17 @@
 
 use std::io::{self, Write as _};
 
-use multibeam_certification::bundle::{Made, Settings, bundle};
+use multibeam_certification::bundle::{Settings, SubmissionOutcome, bundle};
 use multibeam_conformance::report::{self, Format};
-use multibeam_conformance::{Checked, Verdict};
+use multibeam_conformance::{Verdict, VerificationReport};
 use serde::Serialize;
 
 use crate::args::{BundleArgs, ColorChoice};
 use crate::error::{CliError, Exit};
-use crate::notices::notices;
-use crate::product::product;
-use crate::terminal::{note, print, write_json};
-use crate::view::verdict::{exit_of, paint};
+use crate::notices::stderr_notices;
+use crate::product::load_product;
+use crate::terminal::{print, print_note, write_json};
+use crate::view::verdict::{exit_for_verdict, report_colors};
 
 /// Makes a submission from each target, and prints where they are.
 pub(super) fn run(args: &BundleArgs, color: ColorChoice) -> Result<Exit, CliError> {
@@ -29,36 +29,37 @@ pub(super) fn run(args: &BundleArgs, color: ColorChoice) -> Result<Exit, CliErro
         suite: args.suite.clone(),
         required: args.required.clone(),
     };
-    let made = bundle(&settings, || product(args.product.as_deref()), &notices())?;
-    let (written, refused): (Vec<&Made>, Vec<&Made>) =
-        made.iter().partition(|made| made.directory.is_some());
-    let checked: Vec<Checked> = made.iter().map(|made| made.checked.clone()).collect();
+    let bundled = bundle(&settings, || load_product(args.product.as_deref()), &stderr_notices())?;
+    let (written, refused): (Vec<&SubmissionOutcome>, Vec<&SubmissionOutcome>) =
+        bundled.iter().partition(|bundled| bundled.directory.is_some());
+    let verification_reports: Vec<VerificationReport> =
+        bundled.iter().map(|bundled| bundled.checked.clone()).collect();
     print(|out| {
         if args.json {
-            let document = Document {
-                checked: report::document(&checked),
-                written: places(&written),
-                refused: places(&refused),
+            let document = BundleJson {
+                checked: report::document(&verification_reports),
+                written: submission_paths(&written),
+                refused: submission_paths(&refused),
             };
             write_json(out, &document)
         } else {
-            report::write(out, Format::Text(paint(color)), &checked)?;
+            report::write(out, Format::Text(report_colors(color)), &verification_reports)?;
             writeln!(out)?;
-            made.iter().try_for_each(|made| line(out, made))
+            bundled.iter().try_for_each(|bundled| write_outcome(out, bundled))
         }
     })?;
     if !refused.is_empty() {
-        note(
+        print_note(
             "refused submissions were not written (hint: --force writes them anyway, but the CNCF's bot will refuse them too)",
         );
     }
-    let worst = refused.iter().map(|made| made.checked.verdict).max();
-    Ok(worst.map_or(Exit::SUCCESS, exit_of))
+    let worst_verdict = refused.iter().map(|bundled| bundled.checked.verdict).max();
+    Ok(worst_verdict.map_or(Exit::SUCCESS, exit_for_verdict))
 }
 
 /// What was made, as one JSON object.
 #[derive(Serialize)]
-struct Document<'a, T> {
+struct BundleJson<'a, T> {
     #[serde(flatten)]
     checked: T,
     /// Submissions that were written.
@@ -67,16 +68,16 @@ struct Document<'a, T> {
     refused: Vec<&'a str>,
 }
 
-fn places<'a>(made: &[&'a Made]) -> Vec<&'a str> {
-    made.iter().map(|made| made.checked.place.as_str()).collect()
+fn submission_paths<'a>(bundled: &[&'a SubmissionOutcome]) -> Vec<&'a str> {
+    bundled.iter().map(|bundled| bundled.checked.place.as_str()).collect()
 }
 
 /// A line about one submission.
-fn line(out: &mut impl io::Write, made: &Made) -> io::Result<()> {
-    let place = &made.checked.place;
-    match (&made.directory, made.checked.verdict) {
-        (Some(_), Verdict::Verified) => writeln!(out, "wrote {place}"),
-        (Some(_), verdict) => writeln!(out, "wrote {place}, forced: {verdict}"),
-        (None, verdict) => writeln!(out, "refused {place}: {verdict}"),
+fn write_outcome(out: &mut impl io::Write, submission: &SubmissionOutcome) -> io::Result<()> {
+    let path = &submission.checked.place;
+    match (&submission.directory, submission.checked.verdict) {
+        (Some(_), Verdict::Verified) => writeln!(out, "wrote {path}"),
+        (Some(_), verdict) => writeln!(out, "wrote {path}, forced: {verdict}"),
+        (None, verdict) => writeln!(out, "refused {path}: {verdict}"),
     }
 }

@@ -1,22 +1,24 @@
 //! `multibeam cancel`
 
 use multibeam_runner::runs::access::RunAccess;
-use multibeam_runner::runs::stop::{Cancelled, cancel};
+use multibeam_runner::runs::stop::{CancelOutcome, cancel};
 use multibeam_runner::services::served::user_name;
 
 use crate::args::CancelArgs;
 use crate::error::{CliError, Exit};
-use crate::notices::notices;
-use crate::terminal::say;
+use crate::notices::stderr_notices;
+use crate::terminal::print_message;
 
 /// Cancels a run that is in progress.
 pub(super) async fn run(args: CancelArgs) -> Result<Exit, CliError> {
-    let access = RunAccess::find(&(&args.location).into(), args.run.as_deref(), &notices()).await?;
-    let Cancelled { run, has_ended } = cancel(access, &user_name(), args.force, &notices()).await?;
+    let access =
+        RunAccess::find(&(&args.location).into(), args.run.as_deref(), &stderr_notices()).await?;
+    let CancelOutcome { run, has_ended } =
+        cancel(access, &user_name(), args.force, &stderr_notices()).await?;
     if has_ended {
-        say(format_args!("run {run} has already ended"));
+        print_message(format_args!("run {run} has already ended"));
     } else {
-        say(format_args!("cancelling {run}"));
+        print_message(format_args!("cancelling {run}"));
     }
     Ok(Exit::SUCCESS)
 }

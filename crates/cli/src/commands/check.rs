@@ -1,20 +1,19 @@
-//! `multibeam check`
+//! `multibeam check`: validates a run file or product file.
 
 use multibeam_bundle::{example_keys, is_product_file, parse};
 use multibeam_certification::bundle::note_example;
 use multibeam_runfile::{self as runfile, Diagnostics};
-use multibeam_runner::run_file::disk::Extent;
+use multibeam_runner::run_file::disk::PathChecks;
 use multibeam_runner::run_file::load::{Source, examine, load_source};
 
 use crate::args::{CheckArgs, SchemaOf};
 use crate::error::{CliError, Exit};
-use crate::notices::notices;
+use crate::notices::stderr_notices;
 use crate::product;
 use crate::terminal::{count, print_text};
 
-/// Version of the `--json` format, which has the findings as `multibeam_runfile` writes them. New keys do not
-/// change it.
-const FORMAT: u32 = 1;
+/// Version of the `--json` output, whose layout `multibeam_runfile` defines. Adding keys does not change the version.
+const JSON_FORMAT_VERSION: u32 = 1;
 
 /// Checks a run file or a product file, or prints the schema of such files.
 pub(super) fn run(args: &CheckArgs) -> Result<Exit, CliError> {
@@ -26,22 +25,22 @@ pub(super) fn run(args: &CheckArgs) -> Result<Exit, CliError> {
         })?;
         return Ok(Exit::SUCCESS);
     };
-    let extent = if args.file_only { Extent::NOTHING } else { Extent::EVERYTHING };
+    let paths_to_check = if args.file_only { PathChecks::NOTHING } else { PathChecks::EVERYTHING };
     let source = Source::read(file)?;
     if is_product_file(&source.bytes) {
         return check_product(&source, args.json);
     }
     if args.json {
-        let (loaded, found) = examine(source, None, extent);
-        return print_json(&found, loaded.is_some());
+        let (run_file, diagnostics) = examine(source, None, paths_to_check);
+        return print_json(&diagnostics, run_file.is_some());
     }
-    let loaded = load_source(source, None, extent, &notices())?;
+    let run_file = load_source(source, None, paths_to_check, &stderr_notices())?;
     if !args.file_only {
-        multibeam_runner::plugins::check(&loaded, &notices())?;
+        multibeam_runner::plugins::check(&run_file, &stderr_notices())?;
     }
-    let targets = count(loaded.run.targets.len(), "target");
-    let clusters = count(loaded.run.clusters.len(), "cluster");
-    print_text(&format!("{}: valid, {targets} on {clusters}\n", loaded.name))?;
+    let targets = count(run_file.run.targets.len(), "target");
+    let clusters = count(run_file.run.clusters.len(), "cluster");
+    print_text(&format!("{}: valid, {targets} on {clusters}\n", run_file.name))?;
     Ok(Exit::SUCCESS)
 }
 
@@ -50,18 +49,18 @@ fn check_product(source: &Source, json: bool) -> Result<Exit, CliError> {
     if json {
         return match &parsed {
             Ok(parsed) => print_json(&parsed.warnings, true),
-            Err(mistakes) => print_json(mistakes, false),
+            Err(errors) => print_json(errors, false),
         };
     }
-    note_example(&example_keys(&product::content(parsed)?), &notices());
+    note_example(&example_keys(&product::require_valid_product(parsed)?), &stderr_notices());
     print_text(&format!("{}: valid\n", source.name))?;
     Ok(Exit::SUCCESS)
 }
 
 /// Prints the findings as a JSON object, even if there are none.
-fn print_json(found: &Diagnostics, good: bool) -> Result<Exit, CliError> {
-    let mut found = found.to_json();
-    found["format"] = FORMAT.into();
-    print_text(&format!("{found:#}\n"))?;
-    Ok(if good { Exit::SUCCESS } else { Exit::INPUT })
+fn print_json(diagnostics: &Diagnostics, is_valid: bool) -> Result<Exit, CliError> {
+    let mut diagnostics = diagnostics.to_json();
+    diagnostics["format"] = JSON_FORMAT_VERSION.into();
+    print_text(&format!("{diagnostics:#}\n"))?;
+    Ok(if is_valid { Exit::SUCCESS } else { Exit::INPUT })
 }

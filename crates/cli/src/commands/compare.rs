@@ -1,37 +1,41 @@
 //! `multibeam compare`
 
-use multibeam_compare::gaps::{Gaps, compare_runs};
+use multibeam_compare::gaps::{CoverageGaps, compare_runs};
 use multibeam_compare::{Comparison, show};
 use multibeam_runner::files::write_file;
-use multibeam_runner::runs::read::read;
+use multibeam_runner::runs::read::read_named_run;
 
 use crate::args::{ColorChoice, CompareArgs};
 use crate::error::{CliError, Exit, OrFail as _};
-use crate::notices::notices;
-use crate::terminal::{Style, print_text, style};
-use crate::view::pieces::painted;
+use crate::notices::stderr_notices;
+use crate::terminal::{Style, print_text, stdout_style};
+use crate::view::pieces::styled_line;
 
 /// Shows how the results of targets differ.
 pub(super) fn run(args: &CompareArgs, color: ColorChoice) -> Result<Exit, CliError> {
-    let named = args.runs.iter().map(|run| Some(run.as_str()));
-    let newest = args.runs.is_empty().then_some(None);
-    let earlier = args.earlier.iter().map(|run| Some(run.as_str()));
-    let all = earlier.chain(named).chain(newest).map(|run| read(&args.results, run, &notices()));
-    let all = all.collect::<Result<_, _>>()?;
-    let by = (!args.by.is_empty()).then_some(args.by.as_slice());
-    let (found, gaps) = compare_runs(all, args.earlier.len(), by).or_fail(Exit::INPUT)?;
+    let named_runs = args.runs.iter().map(|run| Some(run.as_str()));
+    let default_run = args.runs.is_empty().then_some(None);
+    let earlier_runs = args.earlier.iter().map(|run| Some(run.as_str()));
+    let runs = earlier_runs
+        .chain(named_runs)
+        .chain(default_run)
+        .map(|run| read_named_run(&args.results, run, &stderr_notices()));
+    let runs = runs.collect::<Result<_, _>>()?;
+    let label_keys = (!args.by.is_empty()).then_some(args.by.as_slice());
+    let (comparison, gaps) =
+        compare_runs(runs, args.earlier.len(), label_keys).or_fail(Exit::INPUT)?;
     if let Some(path) = &args.html {
-        write_file(path, show::html::page_with_gaps(&found, &gaps).as_bytes())?;
+        write_file(path, show::html::page_with_gaps(&comparison, &gaps).as_bytes())?;
     }
     print_text(&match (args.json, args.markdown) {
-        (true, _) => show::json_with_gaps(&found, &gaps),
-        (false, true) => show::markdown::write_with_gaps(&found, &gaps),
-        (false, false) => text(&found, &gaps, style(color)),
+        (true, _) => show::json_with_gaps(&comparison, &gaps),
+        (false, true) => show::markdown::write_with_gaps(&comparison, &gaps),
+        (false, false) => render_text(&comparison, &gaps, stdout_style(color)),
     })?;
     Ok(Exit::SUCCESS)
 }
 
-fn text(found: &Comparison, gaps: &Gaps, style: Style) -> String {
-    let lines = show::text::lines(found).into_iter().chain(show::gaps::lines(gaps));
-    lines.map(|pieces| painted(&pieces).paint(style) + "\n").collect()
+fn render_text(comparison: &Comparison, gaps: &CoverageGaps, style: Style) -> String {
+    let lines = show::text::lines(comparison).into_iter().chain(show::gaps::terminal_lines(gaps));
+    lines.map(|pieces| styled_line(&pieces).paint(style) + "\n").collect()
 }

@@ -6,12 +6,12 @@ use clap::CommandFactory as _;
 
 use crate::args::{Cli, CompletionsArgs};
 use crate::error::{CliError, Exit};
-use crate::terminal::print_data;
+use crate::terminal::print_verbatim;
 
 /// Prints what a shell needs to complete commands and flags.
 pub(super) fn run(args: &CompletionsArgs) -> Result<Exit, CliError> {
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut Cli::command(), "multibeam", &mut script);
-    print_data(|out| out.write_all(&script))?;
+    print_verbatim(|out| out.write_all(&script))?;
     Ok(Exit::SUCCESS)
 }

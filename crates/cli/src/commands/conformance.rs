@@ -2,78 +2,78 @@
 
 use std::io::Write as _;
 
-use multibeam_certification::lists::{any_file, named};
-use multibeam_certification::releases::latest;
-use multibeam_conformance::catalog::{Catalog, Origin, Outdated, diff, stats};
+use multibeam_certification::lists::{load_list_by_name, load_list_from_file};
+use multibeam_certification::releases::resolve_latest_release;
+use multibeam_conformance::catalog::{Catalog, Origin, OutdatedLists, diff, stats};
 use multibeam_conformance::{qualifying_with, report};
 use multibeam_history::{Durations, Labels};
 use multibeam_runner::clock::today;
-use multibeam_runner::history::recall;
-use multibeam_runner::suites::required::known;
+use multibeam_runner::history::load_history_blocking;
+use multibeam_runner::suites::required::required_test_lists;
 
 use crate::args::{
     ColorChoice, ConformanceArgs, ConformanceCommand, ListsArgs, ReleasesArgs, StatsArgs,
 };
 use crate::error::{CliError, Exit, OrFail as _};
-use crate::notices::notices;
-use crate::terminal::{clean, count, note, print, warn};
-use crate::view::verdict::paint;
+use crate::notices::stderr_notices;
+use crate::terminal::{count, print, print_note, sanitize_line, warn};
+use crate::view::verdict::report_colors;
 
 /// Shows lists of conformance tests.
 pub(super) fn run(args: &ConformanceArgs, color: ColorChoice) -> Result<Exit, CliError> {
     match &args.command {
-        ConformanceCommand::Releases(args) => releases(args),
-        ConformanceCommand::List(args) => list(args),
-        ConformanceCommand::Diff(args) => difference(args, color),
-        ConformanceCommand::Stats(args) => numbers(args, color),
+        ConformanceCommand::Releases(args) => print_releases(args),
+        ConformanceCommand::List(args) => print_list(args),
+        ConformanceCommand::Diff(args) => print_diff(args, color),
+        ConformanceCommand::Stats(args) => print_stats(args, color),
     }
 }
 
-fn releases(args: &ReleasesArgs) -> Result<Exit, CliError> {
-    let latest = latest(args.latest, args.online, &notices());
-    let lists = known();
-    let qualifying = qualifying_with(latest.unwrap_or(lists.newest()));
+fn print_releases(args: &ReleasesArgs) -> Result<Exit, CliError> {
+    let latest = resolve_latest_release(args.latest, args.online, &stderr_notices());
+    let lists = required_test_lists();
+    let certifiable_releases = qualifying_with(latest.unwrap_or(lists.newest()));
     let outdated = lists.outdated(today(), latest).filter(|_| latest.is_none());
     if !args.json {
-        warn_of(outdated.as_ref());
+        warn_if_outdated(outdated.as_ref());
         if latest.is_none() && outdated.is_none() {
-            let source = clean(&lists.source_of_newest());
-            note(format_args!("{source} (hint: --online asks Kubernetes)"));
+            let source = sanitize_line(&lists.source_of_newest());
+            print_note(format_args!("{source} (hint: --online asks Kubernetes)"));
         }
     }
     print(|out| {
         if args.json {
-            report::releases_json(out, &qualifying, outdated.as_ref())
+            report::releases_json(out, &certifiable_releases, outdated.as_ref())
         } else {
-            qualifying.iter().try_for_each(|release| writeln!(out, "{release}"))
+            certifiable_releases.iter().try_for_each(|release| writeln!(out, "{release}"))
         }
     })?;
     Ok(Exit::SUCCESS)
 }
 
 /// If one of the lists is built in: whether the known lists are outdated.
-fn lacking<'a>(lists: impl IntoIterator<Item = &'a Catalog>) -> Option<Outdated> {
+fn check_outdated<'a>(lists: impl IntoIterator<Item = &'a Catalog>) -> Option<OutdatedLists> {
     let mut origins = lists.into_iter().map(|list| &list.origin);
-    let built_in = origins.any(|origin| matches!(origin, Origin::BuiltIn(_)));
-    built_in.then(|| known().outdated(today(), None)).flatten()
+    let has_built_in_list = origins.any(|origin| matches!(origin, Origin::BuiltIn(_)));
+    has_built_in_list.then(|| required_test_lists().outdated(today(), None)).flatten()
 }
 
 /// Prints the warning for people. Scripts find it in the JSON.
-fn warn_of(outdated: Option<&Outdated>) {
+fn warn_if_outdated(outdated: Option<&OutdatedLists>) {
     if let Some(outdated) = outdated {
         warn(outdated);
     }
 }
 
-fn list(args: &ListsArgs) -> Result<Exit, CliError> {
-    let catalog = one(args)?;
-    let outdated = lacking([&catalog]);
+fn print_list(args: &ListsArgs) -> Result<Exit, CliError> {
+    let catalog = load_single_list(args)?;
+    let outdated = check_outdated([&catalog]);
     if !args.json {
-        warn_of(outdated.as_ref());
-        let dropped = catalog.tests().filter_map(|test| catalog.dropped_by(test));
-        if let Some(by) = dropped.min() {
-            note(format_args!(
-                "some of these tests are not required from {by} on (hint: `multibeam conformance list {by}` leaves them out)"
+        warn_if_outdated(outdated.as_ref());
+        let dropping_releases = catalog.tests().filter_map(|test| catalog.dropped_by(test));
+        if let Some(release) = dropping_releases.min() {
+            print_note(format_args!(
+                "some of these tests are not required from {release} on (hint: `multibeam conformance list {release}` leaves them out)"
             ));
         }
     }
@@ -87,64 +87,64 @@ fn list(args: &ListsArgs) -> Result<Exit, CliError> {
     Ok(Exit::SUCCESS)
 }
 
-fn difference(args: &ListsArgs, color: ColorChoice) -> Result<Exit, CliError> {
-    let lists: [Catalog; 2] = lists(args)?.try_into().map_err(|lists: Vec<Catalog>| {
-        wrong_number(2, lists.len(), "multibeam conformance diff v1.35 v1.36")
+fn print_diff(args: &ListsArgs, color: ColorChoice) -> Result<Exit, CliError> {
+    let lists: [Catalog; 2] = load_lists(args)?.try_into().map_err(|lists: Vec<Catalog>| {
+        list_count_error(2, lists.len(), "multibeam conformance diff v1.35 v1.36")
     })?;
-    let outdated = lacking(&lists);
+    let outdated = check_outdated(&lists);
     let [old, new] = lists;
     let diff = diff::diff(&old, &new);
     print(|out| {
         if args.json {
             report::diff_json(out, &old.origin, &new.origin, outdated.as_ref(), &diff)
         } else {
-            report::diff_text(out, paint(color), &old.origin, &new.origin, &diff)?;
-            report::outdated_text(out, paint(color), outdated.as_ref())
+            report::diff_text(out, report_colors(color), &old.origin, &new.origin, &diff)?;
+            report::outdated_text(out, report_colors(color), outdated.as_ref())
         }
     })?;
     Ok(Exit::SUCCESS)
 }
 
-fn numbers(args: &StatsArgs, color: ColorChoice) -> Result<Exit, CliError> {
+fn print_stats(args: &StatsArgs, color: ColorChoice) -> Result<Exit, CliError> {
     let StatsArgs { lists: args, location } = args;
-    let catalog = one(args)?;
-    let history = recall(&location.into(), location.results(), &notices())?;
+    let catalog = load_single_list(args)?;
+    let history = load_history_blocking(&location.into(), location.results(), &stderr_notices())?;
     // Durations on any target: the list does not belong to one.
     let durations = Durations::of(&history, &Labels::new());
-    let stats = stats::stats(&catalog, |text| durations.expect(text));
-    let outdated = lacking([&catalog]);
+    let stats = stats::stats(&catalog, |text| durations.expected_duration(text));
+    let outdated = check_outdated([&catalog]);
     print(|out| {
         if args.json {
             report::stats_json(out, &catalog.origin, outdated.as_ref(), &stats)
         } else {
-            report::stats_text(out, paint(color), &catalog.origin, &stats)?;
-            report::outdated_text(out, paint(color), outdated.as_ref())
+            report::stats_text(out, report_colors(color), &catalog.origin, &stats)?;
+            report::outdated_text(out, report_colors(color), outdated.as_ref())
         }
     })?;
     Ok(Exit::SUCCESS)
 }
 
 /// The only list that the user names, or else the newest known one.
-fn one(args: &ListsArgs) -> Result<Catalog, CliError> {
-    let mut all = lists(args)?;
-    match all.len() {
+fn load_single_list(args: &ListsArgs) -> Result<Catalog, CliError> {
+    let mut catalogs = load_lists(args)?;
+    match catalogs.len() {
         0 => {
-            let lists = known();
+            let lists = required_test_lists();
             let newest = lists.get(lists.newest_with_list());
-            newest.ok_or_else(|| wrong_number(1, 0, "multibeam conformance list v1.36"))
+            newest.ok_or_else(|| list_count_error(1, 0, "multibeam conformance list v1.36"))
         }
-        1 => Ok(all.remove(0)),
-        given => Err(wrong_number(1, given, "multibeam conformance list v1.36")),
+        1 => Ok(catalogs.remove(0)),
+        given => Err(list_count_error(1, given, "multibeam conformance list v1.36")),
     }
 }
 
-fn lists(args: &ListsArgs) -> Result<Vec<Catalog>, CliError> {
-    let lists = args.lists.iter().map(|name| named(name, &notices()));
-    let from = args.from.iter().map(|path| any_file(path));
-    lists.chain(from).collect::<Result<_, _>>().or_fail(Exit::INPUT)
+fn load_lists(args: &ListsArgs) -> Result<Vec<Catalog>, CliError> {
+    let lists = args.lists.iter().map(|name| load_list_by_name(name, &stderr_notices()));
+    let list_from_file = args.from.iter().map(|path| load_list_from_file(path));
+    lists.chain(list_from_file).collect::<Result<_, _>>().or_fail(Exit::INPUT)
 }
 
-fn wrong_number(expected: usize, given: usize, example: &str) -> CliError {
+fn list_count_error(expected: usize, given: usize, example: &str) -> CliError {
     let lists = count(expected, "list");
     CliError::input(format!("expected {lists}, got {given}"))
         .hint(format!("for example `{example}`"))

@@ -8,13 +8,13 @@ use multibeam_web::{Server, Source};
 
 use crate::args::CoordinatorArgs;
 use crate::error::{CliError, Exit};
-use crate::notices::notices;
+use crate::notices::stderr_notices;
 
 /// Runs a coordinator until it is asked to stop.
 pub(super) async fn run(args: CoordinatorArgs) -> Result<Exit, CliError> {
     let security = connect::security(&(&args.tls).into())?;
     // If this fails, no other coordinator has been replaced yet.
-    let pages = match args.web {
+    let web_server = match args.web {
         Some(address) => Some(Server::open(address, &security, args.notes.clone()).await?),
         None => None,
     };
@@ -26,11 +26,13 @@ pub(super) async fn run(args: CoordinatorArgs) -> Result<Exit, CliError> {
         name: args.name,
         take_over: args.take_over,
     };
-    serve(settings, security, &notices(), |served, url, spawner| {
-        if let Some(pages) = pages {
+    serve(settings, security, &stderr_notices(), |service, url, spawner| {
+        if let Some(web_server) = web_server {
             let location = Location { results: None, endpoint: Some(vec![url]), tls };
-            pages
-                .serve(Source { location, coordinator: Some(served), notices: notices() }, spawner);
+            web_server.serve(
+                Source { location, coordinator: Some(service), notices: stderr_notices() },
+                spawner,
+            );
         }
     })
     .await?;

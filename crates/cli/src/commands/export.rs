@@ -8,55 +8,70 @@ use multibeam_runner::runs::read::RunResults;
 
 use crate::args::{ExportArgs, ExportFormat};
 use crate::error::{CliError, Exit};
-use crate::notices::notices;
-use crate::terminal::{note, print_text};
+use crate::notices::stderr_notices;
+use crate::terminal::{print_note, print_text};
 
 /// Exports targets, and prints where the files are.
 pub(super) fn run(args: &ExportArgs) -> Result<Exit, CliError> {
-    let found = RunResults::open(&args.results, args.run.as_deref())?;
-    let targets = chosen(&found, args.target.as_deref())?;
-    let name = match args.format {
+    let results = RunResults::open(&args.results, args.run.as_deref())?;
+    let targets = select_targets(&results, args.target.as_deref())?;
+    let format_name = match args.format {
         ExportFormat::Sonobuoy => "sonobuoy",
         ExportFormat::Testgrid => "testgrid",
     };
-    let to = args.to.clone().unwrap_or_else(|| found.directory.join(name));
+    let output_dir = args.to.clone().unwrap_or_else(|| results.directory.join(format_name));
     // Printed at the end, so that all files are written even if the reader goes away.
-    let mut written = String::new();
+    let mut written_paths = String::new();
     for target in targets {
-        let has_plugins = found.directory.join(&target.dir).join(PLUGINS).is_dir();
-        let subject = match args.format {
-            ExportFormat::Sonobuoy if has_plugins => Some(Subject::of_any(&found.summary, target)),
-            _ => Subject::of(&found.summary, target),
-        };
-        match subject {
-            Some(subject) => {
-                let path = match args.format {
-                    ExportFormat::Sonobuoy => sonobuoy_archive(&found, target, &subject, &to)?,
-                    ExportFormat::Testgrid => {
-                        testgrid_build(&found, target, &subject, &to, &notices())?
-                    }
-                };
-                written += &format!("{}\n", path.display());
+        let has_plugins = results.directory.join(&target.dir).join(PLUGINS).is_dir();
+        let exported_target = match args.format {
+            ExportFormat::Sonobuoy if has_plugins => {
+                Some(Subject::of_any(&results.summary, target))
             }
-            None => note(format_args!(
+            _ => Subject::of(&results.summary, target),
+        };
+        match exported_target {
+            Some(exported_target) => {
+                let path = match args.format {
+                    ExportFormat::Sonobuoy => {
+                        sonobuoy_archive(&results, target, &exported_target, &output_dir)?
+                    }
+                    ExportFormat::Testgrid => testgrid_build(
+                        &results,
+                        target,
+                        &exported_target,
+                        &output_dir,
+                        &stderr_notices(),
+                    )?,
+                };
+                written_paths += &format!("{}\n", path.display());
+            }
+            None => print_note(format_args!(
                 "target {} has no results, because it was never prepared",
                 target.name
             )),
         }
     }
-    print_text(&written)?;
+    print_text(&written_paths)?;
     Ok(Exit::SUCCESS)
 }
 
-fn chosen<'a>(found: &'a RunResults, only: Option<&str>) -> Result<Vec<&'a TargetJson>, CliError> {
-    let all = &found.summary.targets;
-    let chosen = all.iter().filter(|target| only.is_none_or(|only| target.name == only));
+fn select_targets<'a>(
+    results: &'a RunResults,
+    requested_name: Option<&str>,
+) -> Result<Vec<&'a TargetJson>, CliError> {
+    let all_targets = &results.summary.targets;
+    let chosen = all_targets
+        .iter()
+        .filter(|target| requested_name.is_none_or(|requested_name| target.name == requested_name));
     let chosen: Vec<&TargetJson> = chosen.collect();
     if chosen.is_empty() {
-        let known: Vec<&str> = all.iter().map(|target| target.name.as_str()).collect();
-        let only = only.unwrap_or_default();
-        return Err(CliError::input(format!("expected one of the run's targets, got {only:?}"))
-            .hint(format!("the targets are {}", known.join(", "))));
+        let names: Vec<&str> = all_targets.iter().map(|target| target.name.as_str()).collect();
+        let requested_name = requested_name.unwrap_or_default();
+        return Err(CliError::input(format!(
+            "expected one of the run's targets, got {requested_name:?}"
+        ))
+        .hint(format!("the targets are {}", names.join(", "))));
     }
     Ok(chosen)
 }

@@ -6,63 +6,63 @@ use multibeam_conformance::catalog::Catalog;
 use multibeam_history::{History, Labels, file};
 use multibeam_model::spec_text::fold;
 use multibeam_runner::files::write_file;
-use multibeam_runner::history::{ImportError, Imported, Memory, import};
-use multibeam_runner::runs::read::warn_of;
+use multibeam_runner::history::{DurationImport, HistoryStore, ImportError, import};
+use multibeam_runner::runs::read::send_reader_warnings;
 
 use crate::args::{
     ColorChoice, HistoryArgs, HistoryCommand, HistoryExportArgs, HistoryImportArgs,
     HistoryListArgs, RunLocation,
 };
-use crate::error::{CliError, Exit, OrFail as _, both, with_causes};
-use crate::notices::notices;
-use crate::terminal::{count, print, print_data, say, style, warn};
-use crate::view::history::{Wanted, json, text};
+use crate::error::{CliError, Exit, OrFail as _, combine_results, with_causes};
+use crate::notices::stderr_notices;
+use crate::terminal::{count, print, print_message, print_verbatim, stdout_style, warn};
+use crate::view::history::{DurationFilter, json, text};
 
 /// Lists, exports, or imports durations.
 pub(super) async fn run(args: HistoryArgs, color: ColorChoice) -> Result<Exit, CliError> {
     match args.command {
         HistoryCommand::List(args) => list(args, color).await,
         HistoryCommand::Export(args) => export(args).await,
-        HistoryCommand::Import(args) => add(args).await,
+        HistoryCommand::Import(args) => import_durations(args).await,
     }
 }
 
 /// Opens the stored durations: those in the results directory, or those of a coordinator.
-async fn open(location: &RunLocation) -> Result<Memory, CliError> {
-    Ok(Memory::at(&location.into(), location.results(), &notices()).await?)
+async fn open_store(location: &RunLocation) -> Result<HistoryStore, CliError> {
+    Ok(HistoryStore::at(&location.into(), location.results(), &stderr_notices()).await?)
 }
 
 async fn list(args: HistoryListArgs, color: ColorChoice) -> Result<Exit, CliError> {
-    let history = open(&args.location).await?.recall(&notices()).await?;
-    let wanted = Wanted { spec: args.spec, labels: args.label.into_iter().collect() };
+    let history = open_store(&args.location).await?.load(&stderr_notices()).await?;
+    let filter = DurationFilter { spec: args.spec, labels: args.label.into_iter().collect() };
     print(|out| {
         if args.json {
-            json::write(out, &history, &wanted)
+            json::write(out, &history, &filter)
         } else {
-            text::write(out, &history, &wanted, style(color))
+            text::write(out, &history, &filter, stdout_style(color))
         }
     })?;
     Ok(Exit::SUCCESS)
 }
 
 async fn export(args: HistoryExportArgs) -> Result<Exit, CliError> {
-    let history = open(&args.location).await?.recall(&notices()).await?;
+    let history = open_store(&args.location).await?.load(&stderr_notices()).await?;
     match &args.output {
         Some(path) => {
             let mut csv = Vec::new();
             file::write(&mut csv, &history).or_fail(Exit::ENVIRONMENT)?;
             write_file(path, &csv)?;
         }
-        None => print_data(|out| file::write(out, &history))?,
+        None => print_verbatim(|out| file::write(out, &history))?,
     }
     Ok(Exit::SUCCESS)
 }
 
 /// Imports durations. Lines and files that cannot be used are reported and skipped.
-async fn add(args: HistoryImportArgs) -> Result<Exit, CliError> {
+async fn import_durations(args: HistoryImportArgs) -> Result<Exit, CliError> {
     let labels: Labels = args.label.into_iter().collect();
-    let found = import(&args.paths, &labels);
-    for (path, problems) in &found.problems {
+    let imported = import(&args.paths, &labels);
+    for (path, problems) in &imported.problems {
         for problem in &problems.told {
             warn(format_args!("{}: {problem}", path.display()));
         }
@@ -70,35 +70,35 @@ async fn add(args: HistoryImportArgs) -> Result<Exit, CliError> {
             warn(format_args!("{}: and {} more like these", path.display(), problems.more()));
         }
     }
-    warn_of(&found.warnings, &notices());
-    let new = found.history();
-    let left_out = found.left_out(&new);
-    if left_out > 0 {
+    send_reader_warnings(&imported.warnings, &stderr_notices());
+    let history = imported.history();
+    let omitted_count = imported.left_out(&history);
+    if omitted_count > 0 {
         warn(format_args!(
             "the durations of {} were not imported: the limits are 25000 per file, 50000 specs in total, and \
              names of up to 4096 bytes",
-            count(left_out, "spec")
+            count(omitted_count, "spec")
         ));
     }
-    let stored = async {
-        if !new.is_empty() {
-            open(&args.location).await?.learn(&new).await?;
+    let store_result = async {
+        if !history.is_empty() {
+            open_store(&args.location).await?.learn(&history).await?;
         }
-        say(summary(&found, &new));
+        print_message(import_summary(&imported, &history));
         Ok(Exit::SUCCESS)
     };
-    let stored = stored.await;
-    let failed = found.failed.into_iter().map(|(path, error)| match error {
+    let store_result = store_result.await;
+    let errors = imported.failed.into_iter().map(|(path, error)| match error {
         ImportError::Results(error) => error.into(),
         error => CliError::input(format!("{}: {}", path.display(), with_causes(&error))),
     });
-    both(stored, failed.reduce(CliError::and).map_or(Ok(()), Err))
+    combine_results(store_result, errors.reduce(CliError::and).map_or(Ok(()), Err))
 }
 
-fn summary(found: &Imported, new: &History) -> String {
-    let specs = count(new.tests().len(), "spec");
-    let mut text = format!("imported durations of {specs} from {}", count(found.files, "file"));
-    let unknown = unknown(new);
+fn import_summary(imported: &DurationImport, history: &History) -> String {
+    let specs = count(history.tests().len(), "spec");
+    let mut text = format!("imported durations of {specs} from {}", count(imported.files, "file"));
+    let unknown = count_unknown_specs(history);
     if unknown > 0 {
         text += &format!(
             "; {unknown} not in any built-in list of conformance tests (used only for other suites)"
@@ -108,10 +108,10 @@ fn summary(found: &Imported, new: &History) -> String {
 }
 
 /// How many specs are not in the list of any release. The order of tags does not matter.
-fn unknown(history: &History) -> usize {
+fn count_unknown_specs(history: &History) -> usize {
     let lists: Vec<Catalog> =
         Catalog::built_in_minors().into_iter().filter_map(Catalog::built_in).collect();
-    let known: BTreeSet<String> =
+    let conformance_names: BTreeSet<String> =
         lists.iter().flat_map(Catalog::tests).map(|test| fold(&test.text)).collect();
-    history.rows().filter(|row| !known.contains(&fold(row.spec))).count()
+    history.rows().filter(|row| !conformance_names.contains(&fold(row.spec))).count()
 }

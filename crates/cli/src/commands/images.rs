@@ -5,22 +5,24 @@ use std::path::Path;
 
 use multibeam_images::internal::mirror_release;
 use multibeam_images::{
-    ImageError, MirrorEvent, MirrorTarget, Mirrored, Mirroring, PlannedCopy, images_in, mirror,
-    mirror_as, plan,
+    ImageError, MirrorEvent, MirrorOutcome, MirrorTarget, Mirroring, PlannedCopy, images_in,
+    mirror, mirror_as, plan,
 };
 use multibeam_runner::suites::cache;
 use multibeam_runner::suites::conformance::is_of_conformance;
-use multibeam_runner::suites::images::{ImagesSuite, Needed, needed};
+use multibeam_runner::suites::images::{SuiteImageList, SuiteWithOrigin, list_suite_images};
 use multibeam_runner::suites::repo_list::Registries;
 use serde_json::{Value, json};
 
 use crate::args::{ImagesArgs, ImagesCommand, ImagesListArgs, ImagesMirrorArgs, ImagesOf};
 use crate::error::{CliError, Exit, with_causes};
-use crate::notices::notices;
-use crate::terminal::{Meter, clean, count, note, print, say, size};
+use crate::notices::stderr_notices;
+use crate::terminal::{
+    ProgressMeter, count, print, print_message, print_note, sanitize_line, size,
+};
 
 /// Version of the `--json` formats. New keys do not change it.
-const FORMAT: u32 = 1;
+const JSON_FORMAT_VERSION: u32 = 1;
 
 /// Lists or copies images.
 pub(super) async fn run(args: ImagesArgs) -> Result<Exit, CliError> {
@@ -34,39 +36,42 @@ async fn list(args: &ImagesListArgs) -> Result<Exit, CliError> {
     let ImagesOf { suite, release, registry, .. } = &args.of;
     let binary = match (suite, release) {
         (Some(binary), _) => binary.clone(),
-        (None, Some(tag)) => ImagesSuite::fetch(tag, registry, None, &notices()).await?.binary,
+        (None, Some(tag)) => {
+            SuiteWithOrigin::fetch(tag, registry, None, &stderr_notices()).await?.binary
+        }
         (None, None) => {
             let hint = "`--release v1.36.2` or `--suite ./e2e.test`";
             return Err(CliError::input("expected a suite").hint(hint));
         }
     };
-    let Needed { images, untouched } = selected(&binary, &args.of).await?;
+    let SuiteImageList { images, untouched: skipped } = selected_images(&binary, &args.of).await?;
     if !args.json {
-        tell(&untouched);
+        note_skipped(&skipped);
     }
     print(|out| {
         if args.json {
-            let document = json!({"format": FORMAT, "images": images, "untouched": untouched});
+            let document =
+                json!({"format": JSON_FORMAT_VERSION, "images": images, "untouched": skipped});
             writeln!(out, "{document:#}")
         } else {
-            images.iter().try_for_each(|image| writeln!(out, "{}", clean(image)))
+            images.iter().try_for_each(|image| writeln!(out, "{}", sanitize_line(image)))
         }
     })?;
     Ok(Exit::SUCCESS)
 }
 
 /// The images of a suite that the user means.
-async fn selected(suite: &Path, of: &ImagesOf) -> Result<Needed, CliError> {
-    let mut needed = needed(suite).await?;
-    needed.images.retain(|image| !of.conformance || is_of_conformance(image));
-    Ok(needed)
+async fn selected_images(suite: &Path, args: &ImagesOf) -> Result<SuiteImageList, CliError> {
+    let mut image_list = list_suite_images(suite).await?;
+    image_list.images.retain(|image| !args.conformance || is_of_conformance(image));
+    Ok(image_list)
 }
 
 /// Says which images are left out.
-fn tell(untouched: &[String]) {
-    if !untouched.is_empty() {
-        let names: Vec<_> = untouched.iter().map(|image| clean(image)).collect();
-        note(format_args!(
+fn note_skipped(skipped: &[String]) {
+    if !skipped.is_empty() {
+        let names: Vec<_> = skipped.iter().map(|image| sanitize_line(image)).collect();
+        print_note(format_args!(
             "without {}, which the suite expects to be missing or private",
             names.join(", ")
         ));
@@ -74,34 +79,40 @@ fn tell(untouched: &[String]) {
 }
 
 /// The suite that the user means.
-async fn suite(of: &ImagesOf, from: Option<&Path>) -> Result<Option<ImagesSuite>, CliError> {
-    Ok(match (&of.suite, &of.release) {
-        (Some(binary), _) => Some(ImagesSuite::local(binary, &of.registry).await?),
-        (None, Some(tag)) => Some(ImagesSuite::fetch(tag, &of.registry, from, &notices()).await?),
+async fn resolve_suite(
+    args: &ImagesOf,
+    from: Option<&Path>,
+) -> Result<Option<SuiteWithOrigin>, CliError> {
+    Ok(match (&args.suite, &args.release) {
+        (Some(binary), _) => Some(SuiteWithOrigin::local(binary, &args.registry).await?),
+        (None, Some(tag)) => {
+            Some(SuiteWithOrigin::fetch(tag, &args.registry, from, &stderr_notices()).await?)
+        }
         (None, None) => None,
     })
 }
 
 /// Where images are copied to.
-enum To {
+enum CopyDestination {
     Mirror(MirrorTarget),
-    Own(Registries),
+    UserRegistries(Registries),
 }
 
 async fn copy(args: &ImagesMirrorArgs) -> Result<Exit, CliError> {
-    let to = match args.to.as_str() {
-        "" => To::Own(Registries::of_environment()?),
-        to => To::Mirror(MirrorTarget::parse(to)?),
+    let destination = match args.to.as_str() {
+        "" => CopyDestination::UserRegistries(Registries::of_environment()?),
+        destination => CopyDestination::Mirror(MirrorTarget::parse(destination)?),
     };
     let (from, platforms) = (args.from.as_deref(), &args.platform);
-    let suite = suite(&args.of, from).await?;
-    let cache = cache::directory(&notices());
+    let suite = resolve_suite(&args.of, from).await?;
+    let cache = cache::directory(&stderr_notices());
     let images = if !args.images.is_empty() {
         args.images.clone()
     } else if let Some(suite) = &suite {
-        let Needed { mut images, untouched } = selected(&suite.binary, &args.of).await?;
+        let SuiteImageList { mut images, untouched: skipped } =
+            selected_images(&suite.binary, &args.of).await?;
         images.extend(suite.image(&cache)?);
-        tell(&untouched);
+        note_skipped(&skipped);
         images
     } else if let Some(from) = &args.from {
         images_in(from, &cache)?
@@ -110,91 +121,96 @@ async fn copy(args: &ImagesMirrorArgs) -> Result<Exit, CliError> {
             "`--release v1.36.2`, `--suite ./e2e.test`, `--from images.tar`, or their names",
         ));
     };
-    let copies = match &to {
-        To::Mirror(to) => plan(&images, to)?,
-        To::Own(registries) => {
+    let copies = match &destination {
+        CopyDestination::Mirror(destination) => plan(&images, destination)?,
+        CopyDestination::UserRegistries(registries) => {
             let binary = suite.as_ref().map(|suite| suite.binary.as_path());
-            registries.plan(&images, binary, &notices()).await?
+            registries.plan(&images, binary, &stderr_notices()).await?
         }
     };
     if args.dry_run {
-        return planned(&copies, args.json);
+        return print_plan(&copies, args.json);
     }
-    let meter = Meter::default();
-    let (copied, place) = match &to {
-        To::Mirror(to) => {
-            let what = Mirroring { images: &images, from, to, platforms, cache: &cache };
-            let shown = |event: MirrorEvent<'_>| show(&meter, &event);
-            let copied = match suite.and_then(|suite| suite.origin) {
-                Some((source, tag)) => mirror_release(&what, &source, &tag, shown).await,
-                None => mirror(&what, shown).await,
+    let meter = ProgressMeter::default();
+    let (outcomes, destination_name) = match &destination {
+        CopyDestination::Mirror(destination) => {
+            let request =
+                Mirroring { images: &images, from, to: destination, platforms, cache: &cache };
+            let on_event = |event: MirrorEvent<'_>| show_progress(&meter, &event);
+            let outcomes = match suite.and_then(|suite| suite.origin) {
+                Some((source, tag)) => mirror_release(&request, &source, &tag, on_event).await,
+                None => mirror(&request, on_event).await,
             };
-            (copied?, args.to.as_str())
+            (outcomes?, args.to.as_str())
         }
-        To::Own(_) => {
-            let copied = mirror_as(&copies, from, platforms, &cache, |event| show(&meter, &event));
-            (copied.await?, "your registries")
+        CopyDestination::UserRegistries(_) => {
+            let outcomes =
+                mirror_as(&copies, from, platforms, &cache, |event| show_progress(&meter, &event));
+            (outcomes.await?, "your registries")
         }
     };
-    let failed = copied.iter().filter(|one| one.result.is_err()).count();
+    let failed = outcomes.iter().filter(|outcome| outcome.result.is_err()).count();
     print(|out| {
         if args.json {
-            let images: Vec<Value> = copied.iter().map(document).collect();
-            writeln!(out, "{:#}", json!({"format": FORMAT, "images": images}))
+            let images: Vec<Value> = outcomes.iter().map(image_json).collect();
+            writeln!(out, "{:#}", json!({"format": JSON_FORMAT_VERSION, "images": images}))
         } else {
-            let there = count(copied.len() - failed, "image");
+            let succeeded = count(outcomes.len() - failed, "image");
             let failed = if failed > 0 { format!(", {failed} failed") } else { String::new() };
-            writeln!(out, "{there} in {}{failed}", clean(place))
+            writeln!(out, "{succeeded} in {}{failed}", sanitize_line(destination_name))
         }
     })?;
-    if copied.iter().any(|one| matches!(one.result, Err(ImageError::Blocked { .. }))) {
+    if outcomes.iter().any(|outcome| matches!(outcome.result, Err(ImageError::Blocked { .. }))) {
         return Ok(Exit::ENVIRONMENT);
     }
     Ok(if failed > 0 { Exit::FAILED } else { Exit::SUCCESS })
 }
 
-fn planned(planned: &[PlannedCopy], is_json: bool) -> Result<Exit, CliError> {
+fn print_plan(planned: &[PlannedCopy], is_json: bool) -> Result<Exit, CliError> {
     print(|out| {
         if is_json {
             let images: Vec<Value> = planned
                 .iter()
-                .map(|one| json!({"image": one.image, "to": one.to, "status": "planned"}))
+                .map(|entry| json!({"image": entry.image, "to": entry.to, "status": "planned"}))
                 .collect();
-            writeln!(out, "{:#}", json!({"format": FORMAT, "images": images}))
+            writeln!(out, "{:#}", json!({"format": JSON_FORMAT_VERSION, "images": images}))
         } else {
-            planned
-                .iter()
-                .try_for_each(|one| writeln!(out, "{} -> {}", clean(&one.image), clean(&one.to)))
+            planned.iter().try_for_each(|entry| {
+                writeln!(out, "{} -> {}", sanitize_line(&entry.image), sanitize_line(&entry.to))
+            })
         }
     })?;
     Ok(Exit::SUCCESS)
 }
 
 /// Shows how far an image is, and a line for each that has ended.
-fn show(meter: &Meter, event: &MirrorEvent<'_>) {
+fn show_progress(meter: &ProgressMeter, event: &MirrorEvent<'_>) {
     match event {
-        MirrorEvent::Begun { image } => meter.show(|| clean(image)),
+        MirrorEvent::Begun { image } => meter.show(|| sanitize_line(image)),
         MirrorEvent::Copying { image, done, total } => {
-            meter.show(|| format!("{}: {} of {}", clean(image), size(*done), size(*total)));
+            meter.show(|| format!("{}: {} of {}", sanitize_line(image), size(*done), size(*total)));
         }
         MirrorEvent::Ended { mirrored } => {
             meter.clear();
-            let image = clean(&mirrored.image);
+            let image = sanitize_line(&mirrored.image);
             match &mirrored.result {
-                Ok(0) => say(format_args!("{image}: there already")),
-                Ok(sent) => say(format_args!("{image}: copied, {}", size(*sent))),
-                Err(error) => say(format_args!("{image}: failed: {}", clean(&with_causes(error)))),
+                Ok(0) => print_message(format_args!("{image}: there already")),
+                Ok(sent) => print_message(format_args!("{image}: copied, {}", size(*sent))),
+                Err(error) => print_message(format_args!(
+                    "{image}: failed: {}",
+                    sanitize_line(&with_causes(error))
+                )),
             }
         }
     }
 }
 
 /// An image as JSON.
-fn document(one: &Mirrored) -> Value {
-    let (status, sent, error) = match &one.result {
+fn image_json(outcome: &MirrorOutcome) -> Value {
+    let (status, sent, error) = match &outcome.result {
         Ok(0) => ("there", 0, None),
         Ok(sent) => ("copied", *sent, None),
         Err(error) => ("failed", 0, Some(with_causes(error))),
     };
-    json!({"image": one.image, "to": one.to, "status": status, "sentBytes": sent, "error": error})
+    json!({"image": outcome.image, "to": outcome.to, "status": status, "sentBytes": sent, "error": error})
 }

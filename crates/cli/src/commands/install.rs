@@ -10,13 +10,13 @@ use crate::terminal::print_line;
 
 /// Copies this program into a directory. Images without a shell have no other way to do that.
 pub(super) fn run(args: &InstallArgs) -> Result<Exit, CliError> {
-    let place = |path: &std::path::Path| format!("{}", path.display());
+    let display_path = |path: &std::path::Path| format!("{}", path.display());
     fs::create_dir_all(&args.dir).map_err(|error| {
-        CliError::from_error(Exit::of_directory(&error), &error).within(place(&args.dir))
+        CliError::from_error(Exit::of_directory(&error), &error).context(display_path(&args.dir))
     })?;
-    let program = args.dir.join("multibeam");
+    let binary = args.dir.join("multibeam");
     let installed = Executable::running().install(&args.dir).or_fail(Exit::ENVIRONMENT);
-    installed.map_err(|error| error.within(place(&program)))?;
-    print_line(program.display())?;
+    installed.map_err(|error| error.context(display_path(&binary)))?;
+    print_line(binary.display())?;
     Ok(Exit::SUCCESS)
 }

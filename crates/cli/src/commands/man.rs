@@ -8,7 +8,7 @@ use clap_mangen::{Man, generate_to};
 
 use crate::args::{Cli, ManArgs};
 use crate::error::{CliError, Exit};
-use crate::terminal::print_data;
+use crate::terminal::print_verbatim;
 
 /// Prints a manual page, or writes those of all commands.
 pub(super) fn run(args: &ManArgs) -> Result<Exit, CliError> {
@@ -17,20 +17,20 @@ pub(super) fn run(args: &ManArgs) -> Result<Exit, CliError> {
         Man::new(Cli::command()).render(&mut page).map_err(|error| {
             CliError::environment(format!("cannot write the man page: {error}"))
         })?;
-        print_data(|out| out.write_all(&page))?;
+        print_verbatim(|out| out.write_all(&page))?;
         return Ok(Exit::SUCCESS);
     };
-    let written = fs::create_dir_all(directory).and_then(|()| {
+    let result = fs::create_dir_all(directory).and_then(|()| {
         // Only whole pages get their names.
-        let made = tempfile::tempdir_in(directory)?;
-        generate_to(Cli::command(), made.path())?;
-        fs::read_dir(made.path())?.try_for_each(|page| {
+        let temp_dir = tempfile::tempdir_in(directory)?;
+        generate_to(Cli::command(), temp_dir.path())?;
+        fs::read_dir(temp_dir.path())?.try_for_each(|page| {
             page.and_then(|page| fs::rename(page.path(), directory.join(page.file_name())))
         })
     });
-    written.map_err(|error| {
+    result.map_err(|error| {
         CliError::from_error(Exit::of_directory(&error), &error)
-            .within(format!("{}", directory.display()))
+            .context(format!("{}", directory.display()))
     })?;
     Ok(Exit::SUCCESS)
 }

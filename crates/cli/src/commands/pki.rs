@@ -11,7 +11,7 @@ use crate::terminal::print_line;
 pub(super) fn run(args: &PkiArgs) -> Result<Exit, CliError> {
     match &args.command {
         PkiCommand::Ca { dir } => {
-            pki::make_ca(dir, pki::AUTHORITY_VALID).or_fail(Exit::INPUT)?;
+            pki::make_ca(dir, pki::CA_VALIDITY).or_fail(Exit::INPUT)?;
             print_line(dir.join(pki::AUTHORITY_CERTIFICATE).display())?;
         }
         PkiCommand::Issue { role, name, host, dir } => {
@@ -22,7 +22,8 @@ pub(super) fn run(args: &PkiArgs) -> Result<Exit, CliError> {
                 RoleArg::User => Role::User,
             };
             let identity = Identity { role, name: name.clone() };
-            let files = pki::issue(dir, &identity, host, pki::VALID).or_fail(Exit::INPUT)?;
+            let files =
+                pki::issue(dir, &identity, host, pki::CERTIFICATE_VALIDITY).or_fail(Exit::INPUT)?;
             print_line(format_args!("--ca {} \\", files.authority.display()))?;
             print_line(format_args!("--cert {} \\", files.certificate.display()))?;
             print_line(format_args!("--key {}", files.key.display()))?;

@@ -1,61 +1,65 @@
 //! `multibeam run`
 
-use multibeam_runner::runs::find::give_up;
+use multibeam_runner::runs::find::mark_not_started;
 use multibeam_runner::runs::paste::RunAt;
-use multibeam_runner::suites::selection::nothing_named;
-use multibeam_runner::{Control, Detached, InCluster, ProbeMode, Run};
-use multibeam_state::{Phase, observe};
+use multibeam_runner::suites::selection::nothing_to_run_error;
+use multibeam_runner::{Control, DetachedRun, InCluster, ProbeMode, Run};
+use multibeam_state::{Phase, observe_phase};
 use multibeam_web::{Server, Source, serve_during};
 
-use crate::args::added::Added;
+use crate::args::added::AddedFlags;
 use crate::args::{ColorChoice, RunArgs};
-use crate::default_results::{can_be_read_twice, with_run_file};
+use crate::default_results::{can_be_read_twice, with_run_file_hint};
 use crate::error::{CliError, Exit};
-use crate::notices::notices;
-use crate::running::follow::{Signals, follow, stop_on_signal};
-use crate::running::last_line::LastLine;
+use crate::notices::stderr_notices;
+use crate::running::follow::{Signals, follow_own_run, stop_on_signal};
+use crate::running::last_line::LastJsonLine;
 use crate::running::{background, end};
-use crate::terminal::{note, print_line};
-use crate::view::Look;
+use crate::terminal::{print_line, print_note};
+use crate::view::DisplayOptions;
 
 /// Starts a new run from a run file or from the failures of an earlier run, or resumes one.
-pub(super) async fn run(args: RunArgs, added: Added, color: ColorChoice) -> Result<Exit, CliError> {
-    refuse_stray_spec(&args)?;
+pub(super) async fn run(
+    args: RunArgs,
+    added_flags: AddedFlags,
+    color: ColorChoice,
+) -> Result<Exit, CliError> {
+    reject_spec_without_rerun(&args)?;
     if args.detach && args.web.is_some() {
         return Err(CliError::input("--detach exits immediately, so it cannot serve the web UI")
             .hint("leave out --web, and show the run with `multibeam web`"));
     }
     if args.resume.is_none() && args.selection.args.iter().any(|arg| arg == "--resume") {
-        note(
+        print_note(
             "--resume after `--` is an argument of the suite (hint: to resume a run, put it before `--`)",
         );
     }
     args.web.map(Server::require_loopback).transpose()?;
-    let look = Look { json: args.json, plain: args.plain, color };
+    let display = DisplayOptions { json: args.json, plain: args.plain, color };
     // Nothing would notice a signal while a terminal or a pipe is read.
-    let inputs = [&args.file, &added.notes, &args.shards.durations];
-    let listens = inputs.into_iter().flatten().all(|path| can_be_read_twice(path));
-    let (run, control) = (describe(&args, added)?, Control::default());
-    let mut signals = listens.then(Signals::new).transpose()?;
-    let run = stop_on_signal(&mut signals, &control, run.open(&control)).await?;
+    let inputs = [&args.file, &added_flags.notes, &args.shards.durations];
+    let can_handle_signals = inputs.into_iter().flatten().all(|path| can_be_read_twice(path));
+    let (run, control) = (build_run(&args, added_flags)?, Control::default());
+    let mut signals = can_handle_signals.then(Signals::new).transpose()?;
+    let run = stop_on_signal(&mut signals, &control, run.resolve_for_start(&control)).await?;
     let mut signals = Some(signals.map_or_else(Signals::new, Ok)?);
     if args.detach {
         let detached = stop_on_signal(&mut signals, &control, run.detach()).await?;
-        return leave(detached, &args, look).await;
+        return hand_over(detached, &args, display).await;
     }
     let location = run.location().clone();
-    let shown = async {
-        let mut last = LastLine::default();
-        let outcome = follow(run.start(), signals, look, &mut last).await?;
-        end::show(&outcome, RunAt::of(&location), look, last)
+    let follow_run = async {
+        let mut last_json_line = LastJsonLine::default();
+        let outcome = follow_own_run(run.start(), signals, display, &mut last_json_line).await?;
+        end::print_outcome(&outcome, RunAt::of(&location), display, last_json_line)
     };
-    let Some(address) = args.web else { return shown.await };
-    let source = Source::at(location.clone(), notices()).await?;
-    serve_during(address, source, None, shown).await
+    let Some(address) = args.web else { return follow_run.await };
+    let source = Source::at(location.clone(), stderr_notices()).await?;
+    serve_during(address, source, None, follow_run).await
 }
 
-fn describe(args: &RunArgs, mut added: Added) -> Result<Run, CliError> {
-    let names_nothing =
+fn build_run(args: &RunArgs, mut added_flags: AddedFlags) -> Result<Run, CliError> {
+    let selects_nothing =
         args.selection.is_empty() && args.mode.is_none() && args.plugins.plugin.is_empty();
     let run = match (&args.rerun_failed, &args.file) {
         (Some(run), file) => Run::from_failures(
@@ -65,8 +69,8 @@ fn describe(args: &RunArgs, mut added: Added) -> Result<Run, CliError> {
             (&args.selection).into(),
         ),
         (None, Some(file)) => Run::from_file(file),
-        _ if names_nothing && args.resume.is_none() => {
-            return Err(with_run_file(nothing_named().into(), "run", true));
+        _ if selects_nothing && args.resume.is_none() => {
+            return Err(with_run_file_hint(nothing_to_run_error().into(), "run", true));
         }
         _ => Run::from_selection((&args.selection).into()),
     };
@@ -75,8 +79,8 @@ fn describe(args: &RunArgs, mut added: Added) -> Result<Run, CliError> {
     // Without a file, the clusters are a part of the selection.
     let clusters =
         args.file.as_ref().map(|_| (&args.selection.clusters).into()).unwrap_or_default();
-    let run = run.only_target(added.target.take(), clusters);
-    let run = added
+    let run = run.only_target(added_flags.target.take(), clusters);
+    let run = added_flags
         .apply(run)
         .at((&args.location).into())
         .mode(args.mode.map(Into::into))
@@ -92,7 +96,7 @@ fn describe(args: &RunArgs, mut added: Added) -> Result<Run, CliError> {
         .plugins((&args.plugins).into())
         .snapshot(args.snapshot.then(|| (&args.journals).into()))
         .detached(args.detach)
-        .notices(notices());
+        .notices(stderr_notices());
     Ok(match &args.resume {
         Some(id) => run.into_resume(id.clone(), args.force),
         None => run,
@@ -100,26 +104,31 @@ fn describe(args: &RunArgs, mut added: Added) -> Result<Run, CliError> {
 }
 
 /// Leaves a run to a coordinator service, or to a process in the background.
-async fn leave(run: Detached, args: &RunArgs, look: Look) -> Result<Exit, CliError> {
+async fn hand_over(
+    run: DetachedRun,
+    args: &RunArgs,
+    display: DisplayOptions,
+) -> Result<Exit, CliError> {
     match run {
-        Detached::Submitted(run) => {
+        DetachedRun::Submitted(run) => {
             print_line(format_args!("{run}"))?;
             Ok(Exit::SUCCESS)
         }
-        Detached::Saved(directory) => {
-            let begun = background::go_on(&directory, args.force, look).await;
-            let has_failed = matches!(begun, Err(CliError::Printed(_)));
-            if args.resume.is_none() && (has_failed || observe(&directory) == Phase::Prepared) {
+        DetachedRun::Saved(directory) => {
+            let result = background::continue_run(&directory, args.force, display).await;
+            let has_failed = matches!(result, Err(CliError::Printed(_)));
+            if args.resume.is_none() && (has_failed || observe_phase(&directory) == Phase::Prepared)
+            {
                 // Nothing has run, so there is nothing to resume.
-                give_up(&directory);
+                mark_not_started(&directory);
             }
-            begun
+            result
         }
     }
 }
 
 /// Without this, all specs would run: clap does not ask for a flag that the others rule out.
-fn refuse_stray_spec(args: &RunArgs) -> Result<(), CliError> {
+fn reject_spec_without_rerun(args: &RunArgs) -> Result<(), CliError> {
     if args.spec.is_some() && args.rerun_failed.is_none() {
         Err(CliError::input("--spec needs --rerun-failed, whose specs it selects")
             .hint("`suite.focus` in the run file selects the specs of a new run"))
@@ -136,11 +145,12 @@ mod tests {
     use crate::args::{Cli, Command};
 
     /// Flags that only concern this command: what it shows, where it finds or leaves the run, and whether it waits.
-    const TERMINAL: &str =
+    const INVOCATION_FLAGS: &str =
         "json plain web help detach save resume force results endpoint ca cert key plaintext";
 
     /// Flags that select specs, clusters, and plugins. These are stored as the run itself.
-    const SELECTION: &str = "file target rerun-failed spec plugin plugin-env plugin-timeout";
+    const SELECTION_FLAG_NAMES: &str =
+        "file target rerun-failed spec plugin plugin-env plugin-timeout";
 
     #[test]
     fn each_flag_is_stored_or_concerns_only_the_terminal() {
@@ -151,12 +161,15 @@ mod tests {
             let Command::Run(args) = cli.command else { return None };
             let selection = multibeam_runner::Selection::from(&args.selection);
             Some((
-                describe(&args, added).unwrap().stored_options().unwrap(),
+                build_run(&args, added).unwrap().stored_options().unwrap(),
                 format!("{selection:?}"),
             ))
         };
-        let listed: Vec<&str> =
-            TERMINAL.split(' ').chain(SELECTION.split(' ')).chain(["suite"]).collect();
+        let listed: Vec<&str> = INVOCATION_FLAGS
+            .split(' ')
+            .chain(SELECTION_FLAG_NAMES.split(' '))
+            .chain(["suite"])
+            .collect();
         let command = Cli::command();
         let flags = command
             .find_subcommand("run")
@@ -186,7 +199,7 @@ mod tests {
                 return true;
             };
             let Command::Run(args) = cli.command else { panic!("{line:?}") };
-            refuse_stray_spec(&args).is_err()
+            reject_spec_without_rerun(&args).is_err()
         };
         assert!(refused(&["-f", "run.yaml", "--spec", "x"]));
         assert!(refused(&["--resume", "--spec", "x"]));

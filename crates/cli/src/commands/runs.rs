@@ -2,12 +2,12 @@
 
 use std::io::{self, IsTerminal as _, Write};
 
-use multibeam_runner::runs::list::{Listed, Row, summaries};
+use multibeam_runner::runs::list::{Row, RunListEntry, list_run_summaries};
 use multibeam_text::{Column, Table};
 
 use crate::args::RunsArgs;
 use crate::error::{CliError, Exit};
-use crate::notices::notices;
+use crate::notices::stderr_notices;
 use crate::terminal::print;
 
 /// The title and minimum width of each column.
@@ -15,12 +15,12 @@ const COLUMNS: [(&str, usize); 4] = [("run", 0), ("state", 9), ("verdict", 24), 
 
 /// Lists the runs of a results directory or of a coordinator service.
 pub(super) async fn run(args: RunsArgs) -> Result<Exit, CliError> {
-    let runs = summaries(&(&args.location).into(), &notices()).await?;
+    let runs = list_run_summaries(&(&args.location).into(), &stderr_notices()).await?;
     print(|out| write(out, runs, args.json))?;
     Ok(Exit::SUCCESS)
 }
 
-fn write(out: &mut impl Write, runs: Vec<Listed>, json: bool) -> io::Result<()> {
+fn write(out: &mut impl Write, runs: Vec<RunListEntry>, json: bool) -> io::Result<()> {
     if json {
         return crate::terminal::write_json(out, &Vec::from_iter(runs.into_iter().map(Row::from)));
     }
@@ -28,14 +28,15 @@ fn write(out: &mut impl Write, runs: Vec<Listed>, json: bool) -> io::Result<()> 
         return writeln!(out, "no runs");
     }
     let mut table = Table::new(COLUMNS.map(|(title, width)| Column::left(title).at_least(width)));
-    for Listed { summary, waits_for } in runs {
-        let verdict = summary.verdict.map(|verdict| format!("{verdict}{}", summary.caveat()));
-        let waits = waits_for.map(|run| format!(" (waits for {run})"));
-        let name = format!("{}{}", summary.status.name, waits.unwrap_or_default());
+    for RunListEntry { summary, waits_for } in runs {
+        let verdict =
+            summary.verdict.map(|verdict| format!("{verdict}{}", summary.verdict_caveat()));
+        let wait_note = waits_for.map(|run| format!(" (waits for {run})"));
+        let name = format!("{}{}", summary.status.name, wait_note.unwrap_or_default());
         let verdict = verdict.unwrap_or_else(|| "-".to_owned());
         table.row([&summary.status.run, &summary.state.to_string(), &verdict, &name]);
     }
     // Scripts expect one line per run.
-    let first = usize::from(!io::stdout().is_terminal());
-    writeln!(out, "{}", table.lines()[first..].join("\n"))
+    let first_line = usize::from(!io::stdout().is_terminal());
+    writeln!(out, "{}", table.lines()[first_line..].join("\n"))
 }

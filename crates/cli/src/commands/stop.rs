@@ -1,25 +1,26 @@
 //! `multibeam stop`
 
 use multibeam_results::layout::RunDirectory;
-use multibeam_runner::runs::paste::{RunAt, command};
+use multibeam_runner::runs::paste::{RunAt, format_command};
 use multibeam_runner::runs::stop::stop;
-use multibeam_state::{Activity, Phase, observe};
+use multibeam_state::{Activity, Phase, observe_phase};
 
 use crate::args::StopArgs;
 use crate::error::{CliError, Exit};
-use crate::notices::notices;
-use crate::terminal::say;
+use crate::notices::stderr_notices;
+use crate::terminal::print_message;
 
 /// Stops a run that is in progress, like Ctrl-C in its terminal.
 pub(super) async fn run(args: StopArgs) -> Result<Exit, CliError> {
-    let run = stop(&(&args.location).into(), args.run.as_deref(), &notices()).await?;
+    let run = stop(&(&args.location).into(), args.run.as_deref(), &stderr_notices()).await?;
     let directory = RunDirectory::new(args.location.results(), &run);
-    if let Phase::Active(Activity::Starting) | Phase::Died(Activity::Starting) = observe(&directory)
+    if let Phase::Active(Activity::Starting) | Phase::Died(Activity::Starting) =
+        observe_phase(&directory)
     {
-        say(format_args!("stopping {run} before its first spec"));
+        print_message(format_args!("stopping {run} before its first spec"));
         return Ok(Exit::SUCCESS);
     }
-    let resume = command(&["run", "--resume", &run], RunAt::Here(args.location.results()));
-    say(format_args!("stopping {run}; resume with `{resume}`"));
+    let resume = format_command(&["run", "--resume", &run], RunAt::Here(args.location.results()));
+    print_message(format_args!("stopping {run}; resume with `{resume}`"));
     Ok(Exit::SUCCESS)
 }

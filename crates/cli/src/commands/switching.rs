@@ -2,32 +2,32 @@
 
 use std::io;
 
-use multibeam_files::Waiting;
+use multibeam_files::BlockingWriter;
 use multibeam_rt::drain::Signals;
 use multibeam_switching::{Tool, internal};
 
 use crate::args::RawArgs;
 use crate::error::{CliError, Exit, OrFail as _};
-use crate::notices::notices;
+use crate::notices::stderr_notices;
 
 /// Carries out a command line of Sonobuoy or Hydrophone. Both have the exit status 1 for whatever goes wrong.
 pub(super) async fn run(tool: Tool, args: RawArgs) -> Result<Exit, CliError> {
-    let has_succeeded = carry_out(tool, args).await.map_err(CliError::print_now).unwrap_or(false);
+    let has_succeeded = run_tool(tool, args).await.map_err(CliError::print_now).unwrap_or(false);
     Ok(if has_succeeded { Exit::SUCCESS } else { Exit::FAILED })
 }
 
-async fn carry_out(tool: Tool, args: RawArgs) -> Result<bool, CliError> {
+async fn run_tool(tool: Tool, args: RawArgs) -> Result<bool, CliError> {
     let args: Result<Vec<String>, _> = args.args.into_iter().map(|arg| arg.into_string()).collect();
     let args = args.map_err(|arg| CliError::input(format!("expected UTF-8, got {arg:?}")))?;
     let mut signals = Signals::new().or_fail(Exit::ENVIRONMENT)?;
-    let mut out = Waiting(io::stdout());
-    let notices = notices();
+    let mut out = BlockingWriter(io::stdout());
+    let notices = stderr_notices();
     tokio::select! {
-        done = internal::carry_out(tool, &args, env!("MULTIBEAM_VERSION"), &mut out, &notices) => Ok(done?),
-        _ = signals.asked() => {
-            let ends = if tool == Tool::Sonobuoy { "sonobuoy delete" } else { "hydrophone --cleanup" };
+        result = internal::run_command_line(tool, &args, env!("MULTIBEAM_VERSION"), &mut out, &notices) => Ok(result?),
+        _ = signals.recv() => {
+            let cleanup_command = if tool == Tool::Sonobuoy { "sonobuoy delete" } else { "hydrophone --cleanup" };
             Err(CliError::environment("interrupted")
-                .hint(format!("a run that has started continues; `{ends}` ends it")))
+                .hint(format!("a run that has started continues; `{cleanup_command}` ends it")))
         }
     }
 }

@@ -2,20 +2,22 @@
 
 use std::path::Path;
 
-use multibeam_certification::evidence::{ask, check, check_undamaged, of_conformance, places};
-use multibeam_certification::lists::{lists_for, named_list, of_one_release};
-use multibeam_certification::releases::latest;
+use multibeam_certification::evidence::{
+    check_urls, conformance_results, result_paths, verify_for_certification, verify_run_checksums,
+};
+use multibeam_certification::lists::{lists_for, named_list, require_single_release};
+use multibeam_certification::releases::resolve_latest_release;
 use multibeam_conformance::input;
 use multibeam_conformance::report::{self, Format};
-use multibeam_conformance::{Checked, PullRequest, Request, Verdict, claim};
+use multibeam_conformance::{PullRequest, Request, Verdict, VerificationReport, claim};
 use multibeam_runner::clock::today;
 use multibeam_runner::files::read_text;
 
 use crate::args::{ColorChoice, ReportFormat, VerifyArgs};
 use crate::error::{CliError, Exit};
-use crate::notices::notices;
-use crate::terminal::{print, print_data};
-use crate::view::verdict::{exit_of, paint};
+use crate::notices::stderr_notices;
+use crate::terminal::{print, print_verbatim};
+use crate::view::verdict::{exit_for_verdict, report_colors};
 
 /// Checks results against the rules of the certification.
 pub(super) fn run(args: &VerifyArgs, color: ColorChoice) -> Result<Exit, CliError> {
@@ -23,47 +25,51 @@ pub(super) fn run(args: &VerifyArgs, color: ColorChoice) -> Result<Exit, CliErro
         print(|out| report::rules_text(out))?;
         return Ok(Exit::SUCCESS);
     }
-    let (all, whole) = checked(args)?;
-    match format(args, color) {
-        Format::Github => print_data(|out| report::write(out, Format::Github, &all))?,
-        format => print(|out| report::write(out, format, &all))?,
+    let (results, is_complete) = verify_paths(args)?;
+    match output_format(args, color) {
+        Format::Github => print_verbatim(|out| report::write(out, Format::Github, &results))?,
+        format => print(|out| report::write(out, format, &results))?,
     }
-    Ok(match report::verdict(&all) {
-        Verdict::Verified if !whole => Exit::INCOMPLETE,
-        verdict => exit_of(verdict),
+    Ok(match report::verdict(&results) {
+        Verdict::Verified if !is_complete => Exit::INCOMPLETE,
+        verdict => exit_for_verdict(verdict),
     })
 }
 
 /// The result of each path, and whether all targets of the named runs have results.
-fn checked(args: &VerifyArgs) -> Result<(Vec<Checked>, bool), CliError> {
-    let mut request = request(args)?;
-    let (paths, whole) = places(&args.paths, &notices());
-    let evidence = of_conformance(input::collect(&paths)?, &notices());
+fn verify_paths(args: &VerifyArgs) -> Result<(Vec<VerificationReport>, bool), CliError> {
+    let mut request = build_request(args)?;
+    let (paths, is_complete) = result_paths(&args.paths, &stderr_notices());
+    let evidence = conformance_results(input::collect(&paths)?, &stderr_notices());
     if request.catalog.is_some() {
-        let claims = evidence.iter().filter_map(|evidence| claim(evidence, &request));
-        let releases = claims.map(|claim| claim.minor).collect();
-        of_one_release(&releases, "verify the directories of one release at a time")?;
+        let claimed_releases = evidence.iter().filter_map(|evidence| claim(evidence, &request));
+        let releases = claimed_releases.map(|claim| claim.minor).collect();
+        require_single_release(&releases, "verify the directories of one release at a time")?;
     }
-    request.latest = latest(args.latest, args.online, &notices());
+    request.latest = resolve_latest_release(args.latest, args.online, &stderr_notices());
     if args.online {
-        request.online = Some(ask(&evidence)?);
+        request.online = Some(check_urls(&evidence)?);
     }
-    let lists = lists_for(&evidence, &request, args.online, &notices());
-    let all = Vec::from_iter(evidence.iter().map(|evidence| check(evidence, &request, &lists)));
+    let required_tests = lists_for(&evidence, &request, args.online, &stderr_notices());
+    let reports = Vec::from_iter(
+        evidence
+            .iter()
+            .map(|evidence| verify_for_certification(evidence, &request, &required_tests)),
+    );
     // What the rules have found says more than a checksum does.
-    if report::verdict(&all) == Verdict::Verified {
-        check_undamaged(&evidence)?;
+    if report::verdict(&reports) == Verdict::Verified {
+        verify_run_checksums(&evidence)?;
     }
-    Ok((all, whole))
+    Ok((reports, is_complete))
 }
 
-fn request(args: &VerifyArgs) -> Result<Request, CliError> {
-    let catalog = named_list(args.suite.as_deref(), args.required.as_deref())?;
+fn build_request(args: &VerifyArgs) -> Result<Request, CliError> {
+    let required_tests = named_list(args.suite.as_deref(), args.required.as_deref())?;
     let files = args.changed_files.as_deref().map(changed_files).transpose()?;
     Ok(Request {
         version: args.release,
         today: Some(today()),
-        catalog,
+        catalog: required_tests,
         pull_request: PullRequest { title: args.pr_title.clone(), files, commits: args.commits },
         strict: args.strict,
         ..Request::default()
@@ -76,10 +82,10 @@ fn changed_files(path: &Path) -> Result<Vec<String>, CliError> {
     Ok(text.lines().map(str::trim).filter(|line| !line.is_empty()).map(str::to_owned).collect())
 }
 
-fn format(args: &VerifyArgs, color: ColorChoice) -> Format {
+fn output_format(args: &VerifyArgs, color: ColorChoice) -> Format {
     match args.format {
         _ if args.json => Format::Json,
-        ReportFormat::Text => Format::Text(paint(color)),
+        ReportFormat::Text => Format::Text(report_colors(color)),
         ReportFormat::Json => Format::Json,
         ReportFormat::Junit => Format::Junit,
         ReportFormat::Sarif => Format::Sarif,

@@ -6,7 +6,7 @@ use multibeam_services::worker::{Settings, serve_with_registry};
 
 use crate::args::WorkerArgs;
 use crate::error::{CliError, Exit};
-use crate::notices::notices;
+use crate::notices::stderr_notices;
 
 /// Runs a worker until it is asked to stop.
 pub(super) async fn run(args: WorkerArgs, registry: Option<String>) -> Result<Exit, CliError> {
@@ -29,6 +29,6 @@ pub(super) async fn run(args: WorkerArgs, registry: Option<String>) -> Result<Ex
         admin: args.admin,
         tls: (&args.tls).into(),
     };
-    serve_with_registry(settings, registry.as_deref(), &notices()).await?;
+    serve_with_registry(settings, registry.as_deref(), &stderr_notices()).await?;
     Ok(Exit::SUCCESS)
 }

@@ -11,26 +11,26 @@ use std::time::{Duration, Instant};
 use multibeam_kubernetes::host::Executable;
 use multibeam_results::layout::RunDirectory;
 use multibeam_rt::drain::Signals;
-use multibeam_runner::runs::paste::{RunAt, command};
-use multibeam_state::{Activity, Phase, observe};
+use multibeam_runner::runs::paste::{RunAt, format_command};
+use multibeam_state::{Activity, Phase, observe_phase};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::error::{CliError, Exit};
-use crate::terminal::{print_error, print_line, say};
-use crate::view::Look;
+use crate::terminal::{print_line, print_message, print_stderr};
+use crate::view::DisplayOptions;
 
 /// The first argument of a process in the background. It is not for people.
-const MARK: &str = "in-background";
+const BACKGROUND_ARG: &str = "in-background";
 
 /// What a process in the background prints, in the hidden directory of its run.
-const OUTPUT: &str = "output.log";
+const OUTPUT_FILE: &str = "output.log";
 
 /// If a run begins within this time, nothing is shown of it.
-const SILENCE: Duration = Duration::from_secs(2);
+const QUIET_PERIOD: Duration = Duration::from_secs(2);
 
 /// How often to look whether the run has begun.
-const PAUSE: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// If the arguments are those of a process in the background, leaves the terminal and gives the rest of them.
 /// This must happen before any thread exists.
@@ -38,7 +38,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// # Errors
 /// When the system refuses a new session.
 pub fn leave_terminal(mut args: Vec<OsString>) -> Result<Vec<OsString>, CliError> {
-    if args.get(1).is_some_and(|first| first == MARK) {
+    if args.get(1).is_some_and(|first| first == BACKGROUND_ARG) {
         args.remove(1);
         // Now neither Ctrl-C nor the end of the terminal reaches this process.
         nix::unistd::setsid().map_err(|error| {
@@ -52,48 +52,57 @@ pub fn leave_terminal(mut args: Vec<OsString>) -> Result<Vec<OsString>, CliError
 ///
 /// # Errors
 /// When the run does not begin. What went wrong was printed.
-pub(crate) async fn go_on(
+pub(crate) async fn continue_run(
     directory: &RunDirectory,
     force: bool,
-    look: Look,
+    display: DisplayOptions,
 ) -> Result<Exit, CliError> {
-    let failed = |error: io::Error| {
-        let place = directory.hidden().join(OUTPUT);
+    let io_error = |error: io::Error| {
+        let path = directory.hidden().join(OUTPUT_FILE);
         CliError::environment(format!("cannot continue in the background: {error}"))
-            .within(format!("{}", place.display()))
+            .context(format!("{}", path.display()))
     };
     let had_results = directory.summary().exists();
     // A short run may have come to its conclusion already.
-    let has_failed = |ended: ExitStatus| {
-        ended.code().is_none_or(|code| code > Exit::INCOMPLETE.0.into())
+    let has_failed = |status: ExitStatus| {
+        status.code().is_none_or(|code| code > Exit::INCOMPLETE.0.into())
             && (had_results || !directory.summary().exists())
     };
-    let mut output = Output::open(directory).map_err(failed)?;
-    let mut child = start(directory, force, look, &output).map_err(failed)?;
-    if let Some(ended) = begun(&mut child, directory, &mut output).await.map_err(failed)?
-        && (observe(directory) == Phase::Prepared || has_failed(ended))
+    let mut output = OutputLog::open(directory).map_err(io_error)?;
+    let mut child = spawn(directory, force, display, &output).map_err(io_error)?;
+    if let Some(status) =
+        wait_for_start(&mut child, directory, &mut output).await.map_err(io_error)?
+        && (observe_phase(directory) == Phase::Prepared || has_failed(status))
     {
-        print_error(output.added().map_err(failed)?);
-        let code = ended.code().and_then(|code| u8::try_from(code).ok());
+        print_stderr(output.read_new().map_err(io_error)?);
+        let code = status.code().and_then(|code| u8::try_from(code).ok());
         return Err(CliError::Printed(code.map_or(Exit::ENVIRONMENT, Exit)));
     }
     let run = directory.name();
-    say("the run continues in the background; follow it with");
-    say(format_args!("  {}", command(&["attach", &run], RunAt::Here(directory.results()))));
+    print_message("the run continues in the background; follow it with");
+    print_message(format_args!(
+        "  {}",
+        format_command(&["attach", &run], RunAt::Here(directory.results()))
+    ));
     print_line(format_args!("{run}"))?;
     Ok(Exit::SUCCESS)
 }
 
-fn start(directory: &RunDirectory, force: bool, look: Look, output: &Output) -> io::Result<Child> {
+fn spawn(
+    directory: &RunDirectory,
+    force: bool,
+    display: DisplayOptions,
+    output: &OutputLog,
+) -> io::Result<Child> {
     let run = directory.name();
     let mut args = vec![OsStr::new("run"), OsStr::new("--resume"), OsStr::new(&run)];
     args.extend([OsStr::new("--results"), directory.results().as_os_str()]);
-    let flags = [(force, "--force"), (look.json, "--json"), (look.plain, "--plain")];
+    let flags = [(force, "--force"), (display.json, "--json"), (display.plain, "--plain")];
     args.extend(flags.iter().filter(|(set, _)| *set).map(|(_, flag)| OsStr::new(*flag)));
     Executable::running()
         .command()
         .arg0("multibeam")
-        .arg(MARK)
+        .arg(BACKGROUND_ARG)
         .args(args)
         .stdin(Stdio::null())
         .stdout(output.file.try_clone()?)
@@ -103,31 +112,32 @@ fn start(directory: &RunDirectory, force: bool, look: Look, output: &Output) -> 
 
 /// Waits until a run can be followed, or until its process has ended before that. If that takes long, because
 /// pods have to start, it shows what the process prints. Ctrl-C ends the process.
-async fn begun(
+async fn wait_for_start(
     child: &mut Child,
     directory: &RunDirectory,
-    output: &mut Output,
+    output: &mut OutputLog,
 ) -> io::Result<Option<ExitStatus>> {
-    let (mut signals, begun) = (Signals::new()?, Instant::now());
+    let (mut signals, started_at) = (Signals::new()?, Instant::now());
     loop {
-        if let Some(ended) = child.try_wait()? {
-            return Ok(Some(ended));
+        if let Some(status) = child.try_wait()? {
+            return Ok(Some(status));
         }
-        if let Phase::Active(Activity::Running | Activity::Finishing(_)) = observe(directory) {
+        if let Phase::Active(Activity::Running | Activity::Finishing(_)) = observe_phase(directory)
+        {
             return Ok(None);
         }
-        if begun.elapsed() > SILENCE {
-            print_error(output.added()?);
+        if started_at.elapsed() > QUIET_PERIOD {
+            print_stderr(output.read_new()?);
         }
         tokio::select! {
-            () = tokio::time::sleep(PAUSE) => {}
-            _ = signals.asked() => {
-                let process = i32::try_from(child.id()).map_err(io::Error::other)?;
-                kill(Pid::from_raw(process), Signal::SIGTERM)?;
+            () = tokio::time::sleep(POLL_INTERVAL) => {}
+            _ = signals.recv() => {
+                let pid = i32::try_from(child.id()).map_err(io::Error::other)?;
+                kill(Pid::from_raw(pid), Signal::SIGTERM)?;
                 while child.try_wait()?.is_none() {
-                    tokio::time::sleep(PAUSE).await;
+                    tokio::time::sleep(POLL_INTERVAL).await;
                 }
-                print_error(output.added()?);
+                print_stderr(output.read_new()?);
                 return Err(io::Error::new(io::ErrorKind::Interrupted, "it was interrupted"));
             }
         }
@@ -135,25 +145,25 @@ async fn begun(
 }
 
 /// What the process in the background prints.
-struct Output {
+struct OutputLog {
     file: File,
     /// How much was there before, or was shown.
-    before: u64,
+    offset: u64,
 }
 
-impl Output {
+impl OutputLog {
     fn open(directory: &RunDirectory) -> io::Result<Self> {
-        let path = directory.hidden().join(OUTPUT);
+        let path = directory.hidden().join(OUTPUT_FILE);
         let file = File::options().create(true).read(true).append(true).open(path)?;
-        let before = file.metadata()?.len();
-        Ok(Self { file, before })
+        let offset = file.metadata()?.len();
+        Ok(Self { file, offset })
     }
 
     /// What is new since it was opened.
-    fn added(&mut self) -> io::Result<String> {
+    fn read_new(&mut self) -> io::Result<String> {
         let mut bytes = Vec::new();
-        self.file.seek(SeekFrom::Start(self.before))?;
-        self.before += self.file.read_to_end(&mut bytes)? as u64;
+        self.file.seek(SeekFrom::Start(self.offset))?;
+        self.offset += self.file.read_to_end(&mut bytes)? as u64;
         Ok(String::from_utf8_lossy(&bytes).into_owned())
     }
 }
@@ -164,7 +174,7 @@ mod tests {
 
     #[test]
     fn other_arguments_stay_as_they_are() {
-        for args in [&["multibeam"][..], &["multibeam", "run", MARK], &[]] {
+        for args in [&["multibeam"][..], &["multibeam", "run", BACKGROUND_ARG], &[]] {
             let args: Vec<OsString> = args.iter().map(OsString::from).collect();
             assert_eq!(leave_terminal(args.clone()).unwrap(), args);
         }

@@ -9,54 +9,61 @@ use multibeam_runner::{Control, Error};
 use tokio::time::{Instant, sleep_until};
 
 /// After this time, a cancel has probably not reached the ledger.
-const LATE_AFTER: Duration = Duration::from_secs(2);
+const CANCEL_WARNING_DELAY: Duration = Duration::from_secs(2);
 
 /// After this time, nobody will answer a kill: the coordinator gives up earlier when its ledger does not
 /// answer.
 const KILL_TIMEOUT: Duration = Duration::from_secs(15);
 
-type Call = Pin<Box<dyn Future<Output = Result<(), Error>> + Send>>;
+type CancelFuture = Pin<Box<dyn Future<Output = Result<(), Error>> + Send>>;
 
 /// What happened to a cancel.
 #[derive(Debug)]
-pub(super) enum Heard {
+pub(super) enum CancelProblem {
     /// Something to show to the user.
     Note(String),
     /// A kill has failed, so there is no end to wait for.
-    End(Error),
+    Fatal(Error),
 }
 
 /// The cancels of one user.
-pub(super) struct Cancels {
-    call: Box<dyn FnMut(bool) -> Call + Send>,
-    under_way: Option<Call>,
+pub(super) struct Canceller {
+    send_request: Box<dyn FnMut(bool) -> CancelFuture + Send>,
+    in_flight: Option<CancelFuture>,
     presses: u32,
     /// When to tell the user that the cancel has not arrived.
-    late: Option<Instant>,
+    warn_at: Option<Instant>,
     /// When to give up on a kill.
-    end: Option<Instant>,
+    kill_deadline: Option<Instant>,
 }
 
-impl Cancels {
+impl Canceller {
     /// Cancels for this run.
     pub(super) fn new(control: Control) -> Self {
-        Self::by(move |force| Box::pin(control.cancel(force)))
+        Self::with_sender(move |force| Box::pin(control.cancel(force)))
     }
 
-    fn by(call: impl FnMut(bool) -> Call + Send + 'static) -> Self {
-        Self { call: Box::new(call), under_way: None, presses: 0, late: None, end: None }
+    fn with_sender(send_request: impl FnMut(bool) -> CancelFuture + Send + 'static) -> Self {
+        Self {
+            send_request: Box::new(send_request),
+            in_flight: None,
+            presses: 0,
+            warn_at: None,
+            kill_deadline: None,
+        }
     }
 
     /// The user pressed Ctrl-C. The first one cancels, later ones kill. Gives a note for the user.
-    pub(super) fn press(&mut self) -> &'static str {
+    pub(super) fn handle_ctrl_c(&mut self) -> &'static str {
         self.presses += 1;
         let force = self.presses > 1;
         // Do not repeat a kill that has no answer yet: the coordinator would start to wait again.
-        if self.presses < 3 || self.under_way.is_none() {
-            self.under_way = Some((self.call)(force));
+        if self.presses < 3 || self.in_flight.is_none() {
+            self.in_flight = Some((self.send_request)(force));
         }
-        self.late = (!force).then(|| Instant::now() + LATE_AFTER);
-        self.end = self.end.or_else(|| force.then(|| Instant::now() + KILL_TIMEOUT));
+        self.warn_at = (!force).then(|| Instant::now() + CANCEL_WARNING_DELAY);
+        self.kill_deadline =
+            self.kill_deadline.or_else(|| force.then(|| Instant::now() + KILL_TIMEOUT));
         // The view explains more when the run is cancelled.
         if force {
             "killing running specs"
@@ -66,45 +73,45 @@ impl Cancels {
     }
 
     /// Waits for the next thing that happened. Safe to drop.
-    pub(super) async fn next(&mut self) -> Heard {
+    pub(super) async fn next(&mut self) -> CancelProblem {
         loop {
             tokio::select! {
-                answer = arrived(&mut self.under_way) => {
-                    self.under_way = None;
-                    self.late = None;
-                    match answer {
-                        Ok(()) => self.end = None,
-                        Err(error) if self.presses > 1 => return Heard::End(error),
+                response = await_response(&mut self.in_flight) => {
+                    self.in_flight = None;
+                    self.warn_at = None;
+                    match response {
+                        Ok(()) => self.kill_deadline = None,
+                        Err(error) if self.presses > 1 => return CancelProblem::Fatal(error),
                         Err(error) => {
-                            return Heard::Note(format!("cannot cancel: {}", error.message()));
+                            return CancelProblem::Note(format!("cannot cancel: {}", error.message()));
                         }
                     }
                 }
-                () = at(self.late) => {
-                    self.late = None;
-                    return Heard::Note(
+                () = await_deadline(self.warn_at) => {
+                    self.warn_at = None;
+                    return CancelProblem::Note(
                         "the ledger cannot be reached, so nothing is cancelled yet; press Ctrl-C again to kill running specs"
                             .to_owned(),
                     );
                 }
-                () = at(self.end) => {
-                    return Heard::End(Error::environment("no response to the cancel request"));
+                () = await_deadline(self.kill_deadline) => {
+                    return CancelProblem::Fatal(Error::environment("no response to the cancel request"));
                 }
             }
         }
     }
 }
 
-async fn arrived(call: &mut Option<Call>) -> Result<(), Error> {
-    match call {
-        Some(call) => call.await,
+async fn await_response(request: &mut Option<CancelFuture>) -> Result<(), Error> {
+    match request {
+        Some(request) => request.await,
         None => std::future::pending().await,
     }
 }
 
-async fn at(moment: Option<Instant>) {
-    match moment {
-        Some(moment) => sleep_until(moment).await,
+async fn await_deadline(deadline: Option<Instant>) {
+    match deadline {
+        Some(deadline) => sleep_until(deadline).await,
         None => std::future::pending().await,
     }
 }
@@ -114,15 +121,15 @@ mod tests {
     use super::*;
 
     /// Cancels with these answers, for polite ones and for kills; `None` means no answer.
-    fn cancels(
-        polite: Option<Result<(), &'static str>>,
+    fn fake_canceller(
+        graceful: Option<Result<(), &'static str>>,
         kill: Option<Result<(), &'static str>>,
-    ) -> Cancels {
-        Cancels::by(move |force| {
-            let answer = if force { kill } else { polite };
+    ) -> Canceller {
+        Canceller::with_sender(move |force| {
+            let response = if force { kill } else { graceful };
             Box::pin(async move {
-                match answer {
-                    Some(answer) => answer.map_err(Error::environment),
+                match response {
+                    Some(response) => response.map_err(Error::environment),
                     None => std::future::pending().await,
                 }
             })
@@ -130,41 +137,44 @@ mod tests {
     }
 
     /// What happens within an hour.
-    async fn heard(cancels: &mut Cancels) -> Option<Heard> {
-        tokio::time::timeout(Duration::from_secs(3600), cancels.next()).await.ok()
+    async fn next_problem(canceller: &mut Canceller) -> Option<CancelProblem> {
+        tokio::time::timeout(Duration::from_secs(3600), canceller.next()).await.ok()
     }
 
     #[tokio::test(start_paused = true)]
-    async fn nothing_is_said_of_what_arrives() {
-        let mut cancels = cancels(Some(Ok(())), Some(Ok(())));
-        assert!(heard(&mut cancels).await.is_none());
-        assert!(cancels.press().starts_with("cancelling"));
-        assert!(heard(&mut cancels).await.is_none());
-        assert!(cancels.press().starts_with("killing"));
-        assert!(heard(&mut cancels).await.is_none());
+    async fn a_successful_request_reports_nothing() {
+        let mut canceller = fake_canceller(Some(Ok(())), Some(Ok(())));
+        assert!(next_problem(&mut canceller).await.is_none());
+        assert!(canceller.handle_ctrl_c().starts_with("cancelling"));
+        assert!(next_problem(&mut canceller).await.is_none());
+        assert!(canceller.handle_ctrl_c().starts_with("killing"));
+        assert!(next_problem(&mut canceller).await.is_none());
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_cancel_that_does_not_arrive_is_told_once_and_a_kill_ends_it() {
-        let mut cancels = cancels(None, Some(Err("no ledger")));
-        cancels.press();
-        let note = heard(&mut cancels).await;
-        assert!(matches!(&note, Some(Heard::Note(text)) if text.contains("ledger")), "{note:?}");
-        assert!(heard(&mut cancels).await.is_none(), "it goes on");
-        cancels.press();
-        assert!(matches!(heard(&mut cancels).await, Some(Heard::End(_))));
+    async fn a_late_cancel_is_reported_once_and_a_failed_kill_is_fatal() {
+        let mut canceller = fake_canceller(None, Some(Err("no ledger")));
+        canceller.handle_ctrl_c();
+        let note = next_problem(&mut canceller).await;
+        assert!(
+            matches!(&note, Some(CancelProblem::Note(text)) if text.contains("ledger")),
+            "{note:?}"
+        );
+        assert!(next_problem(&mut canceller).await.is_none(), "it goes on");
+        canceller.handle_ctrl_c();
+        assert!(matches!(next_problem(&mut canceller).await, Some(CancelProblem::Fatal(_))));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_kill_that_nobody_answers_ends_as_well() {
-        let mut cancels = cancels(Some(Err("no")), None);
-        cancels.press();
-        assert!(matches!(heard(&mut cancels).await, Some(Heard::Note(_))));
-        cancels.press();
+    async fn an_unanswered_kill_times_out() {
+        let mut canceller = fake_canceller(Some(Err("no")), None);
+        canceller.handle_ctrl_c();
+        assert!(matches!(next_problem(&mut canceller).await, Some(CancelProblem::Note(_))));
+        canceller.handle_ctrl_c();
         // Pressing again does not extend the time.
         tokio::time::advance(KILL_TIMEOUT - Duration::from_secs(1)).await;
-        cancels.press();
-        let end = tokio::time::timeout(Duration::from_secs(2), cancels.next()).await;
-        assert!(matches!(end, Ok(Heard::End(_))));
+        canceller.handle_ctrl_c();
+        let end = tokio::time::timeout(Duration::from_secs(2), canceller.next()).await;
+        assert!(matches!(end, Ok(CancelProblem::Fatal(_))));
     }
 }

@@ -3,49 +3,49 @@
 use std::path::Path;
 
 use multibeam_model::SpecState;
-use multibeam_model::spec_text::finds;
+use multibeam_model::spec_text::matches_query;
 use multibeam_reader::plugins::is_plugin_test;
 use multibeam_results::RunJson;
 use multibeam_results::summary::{RunState, Summary};
-use multibeam_runner::page::Written;
-use multibeam_runner::runs::paste::{RunAt, command, rerun_words};
+use multibeam_runner::page::HtmlReport;
+use multibeam_runner::runs::paste::{RunAt, format_command, rerun_args};
 use multibeam_runner::runs::read::RunResults;
-use multibeam_runner::runs::summarize::summarize;
+use multibeam_runner::runs::summarize::summarize_results;
 use multibeam_runner::{Conclusion, Outcome};
-use multibeam_view::failed::{Reason, Reported};
-use multibeam_view::summary::text;
+use multibeam_view::failed::{Reason, RunFailureDetails};
+use multibeam_view::summary::render_summary;
 
-use super::last_line::{LastLine, with_conclusion};
+use super::last_line::{LastJsonLine, with_conclusion};
 use crate::error::{CliError, Exit};
-use crate::terminal::{print_text, say, shown_path};
-use crate::view::Look;
+use crate::terminal::{print_message, print_text, shown_path};
+use crate::view::DisplayOptions;
 
 /// A shorter part of a spec's name would not tell a person which spec is meant.
-const MIN_SELECTOR: usize = 12;
+const MIN_SELECTOR_LEN: usize = 12;
 
 /// With more failures than this, names are not shortened: each is compared with all others.
-const MAX_COMPARED: usize = 200;
+const MAX_COMPARED_FAILURES: usize = 200;
 
-/// Prints the summary of a run, and gives its exit status. `place` is where commands find the run.
-pub(crate) fn show(
+/// Prints the summary of a run, and gives its exit status. `location` is where commands find the run.
+pub(crate) fn print_outcome(
     outcome: &Outcome,
-    place: RunAt<'_>,
-    look: Look,
-    last: LastLine,
+    location: RunAt<'_>,
+    display: DisplayOptions,
+    last_json_line: LastJsonLine,
 ) -> Result<Exit, CliError> {
-    let Outcome { status, summary, directory, page } = outcome;
+    let Outcome { status, summary, directory, page: report } = outcome;
     let summary =
         if status.verdict.is_some() { summary.clone() } else { summary.clone().stopped() };
-    let state = status.verdict.map_or(RunState::Stopped, |_| RunState::of_files(&summary));
-    let found = RunResults { directory: directory.path().to_owned(), summary };
-    let summary = summarize(&found, state, status)?;
-    print(&summary, &found, page, place, look)?;
-    summary.conclusion.map_or(Ok(Exit::INCOMPLETE), |conclusion| last.end(&conclusion))
+    let state = status.verdict.map_or(RunState::Stopped, |_| RunState::from_run_json(&summary));
+    let results = RunResults { directory: directory.path().to_owned(), summary };
+    let summary = summarize_results(&results, state, status)?;
+    print_summary(&summary, &results, report, location, display)?;
+    summary.conclusion.map_or(Ok(Exit::INCOMPLETE), |conclusion| last_json_line.finish(&conclusion))
 }
 
 /// `run.json` as `--json` prints it: with the conclusion, if that says more than the verdict.
-pub(crate) fn json(summary: String, conclusion: &Conclusion) -> Result<String, CliError> {
-    Ok(if conclusion.sections().is_empty() {
+pub(crate) fn summary_json(summary: String, conclusion: &Conclusion) -> Result<String, CliError> {
+    Ok(if conclusion.display_sections().is_empty() {
         summary
     } else {
         with_conclusion(&summary, conclusion)?
@@ -54,86 +54,94 @@ pub(crate) fn json(summary: String, conclusion: &Conclusion) -> Result<String, C
 
 /// Prints the summary of a run, with what its reports say about failures, and where its page is. With `--json`, only
 /// the remark on its state is printed, to standard error.
-pub(crate) fn print(
+pub(crate) fn print_summary(
     summary: &Summary<'_>,
-    found: &RunResults,
-    written: &Written,
-    place: RunAt<'_>,
-    look: Look,
+    results: &RunResults,
+    report: &HtmlReport,
+    location: RunAt<'_>,
+    display: DisplayOptions,
 ) -> Result<(), CliError> {
-    if !look.json {
-        let reported = reported(&found.summary, &found.directory, written, place);
-        let directory = found.directory.to_string_lossy();
-        print_text(&text(
+    if !display.json {
+        let details = failure_details(&results.summary, &results.directory, report, location);
+        let directory = results.directory.to_string_lossy();
+        print_text(&render_summary(
             summary,
-            &reported,
-            written,
+            &details,
+            report,
             Some(&shown_path(&directory)),
-            look.style(),
+            display.style(),
         ))?;
     }
-    summary.remark().into_iter().for_each(say);
+    summary.state_explanation().into_iter().for_each(print_message);
     Ok(())
 }
 
 /// What the reports of a run say about its failures.
-pub(crate) fn reported(
-    found: &RunJson,
+pub(crate) fn failure_details(
+    run: &RunJson,
     directory: &Path,
-    written: &Written,
-    place: RunAt<'_>,
-) -> Reported {
-    let rerun = rerun_words(found, directory);
-    let failed = found.targets.iter().flat_map(|target| &target.failures);
+    report: &HtmlReport,
+    location: RunAt<'_>,
+) -> RunFailureDetails {
+    let rerun = rerun_args(run, directory);
+    let failed = run.targets.iter().flat_map(|target| &target.failures);
     let failed = Vec::from_iter(failed.map(|failure| failure.spec.as_str()));
-    let mut reported = Reported { causes: written.causes.clone(), ..Reported::default() };
-    for (index, target) in found.targets.iter().enumerate() {
-        for (spec, failure) in written.failures(index, target) {
+    let mut details =
+        RunFailureDetails { causes: report.causes.clone(), ..RunFailureDetails::default() };
+    for (index, target) in run.targets.iter().enumerate() {
+        for (spec, failure) in report.failures(index, target) {
             // `--resume` runs these, and `--rerun-failed` does not.
             let is_stopped = target.ended.is_none()
                 && target
                     .failures
                     .iter()
-                    .any(|one| one.spec == spec && one.state == SpecState::Interrupted);
+                    .any(|other| other.spec == spec && other.state == SpecState::Interrupted);
             let reason = Reason {
-                message: written.message(failure),
+                message: report.failure_message(failure),
                 place: failure.place.clone(),
                 again: if is_stopped || is_plugin_test(spec) {
                     String::new()
                 } else {
-                    command(&[&rerun[..], &["--spec", selector(spec, &failed)]].concat(), place)
+                    format_command(
+                        &[&rerun[..], &["--spec", spec_selector(spec, &failed)]].concat(),
+                        location,
+                    )
                 },
             };
-            reported.reasons.insert((index, spec.to_owned()), reason);
+            details.reasons.insert((index, spec.to_owned()), reason);
         }
     }
-    if reported.reasons.values().any(|reason| !reason.again.is_empty()) {
-        reported.logs = command(&["logs", &found.run, "--failed"], place);
-        reported.again = command(&rerun, place);
+    if details.reasons.values().any(|reason| !reason.again.is_empty()) {
+        details.logs = format_command(&["logs", &run.run, "--failed"], location);
+        details.again = format_command(&rerun, location);
     }
-    let page = written.page.as_ref().map(|page| shown_path(&page.to_string_lossy()).into_owned());
-    reported.page = page.unwrap_or_default();
-    reported
+    let report_path = report
+        .page
+        .as_ref()
+        .map(|report_path| shown_path(&report_path.to_string_lossy()).into_owned());
+    details.page = report_path.unwrap_or_default();
+    details
 }
 
 /// A value for `--spec` that selects only `spec` among the `failed` ones: the last few words before its tags, or else
 /// its whole name, which `--spec` takes as exact.
-fn selector<'a>(spec: &'a str, failed: &[&str]) -> &'a str {
-    let mut words = spec;
-    while let Some((before, _tag)) = words.rsplit_once(" [").filter(|_| words.ends_with(']')) {
-        words = before;
+fn spec_selector<'a>(spec: &'a str, failed: &[&str]) -> &'a str {
+    let mut untagged = spec;
+    while let Some((before, _tag)) = untagged.rsplit_once(" [").filter(|_| untagged.ends_with(']'))
+    {
+        untagged = before;
     }
     let is_unique = |part: &str| {
-        failed.len() <= MAX_COMPARED
-            && failed.iter().all(|name| *name == spec || !finds(part, name))
+        failed.len() <= MAX_COMPARED_FAILURES
+            && failed.iter().all(|name| *name == spec || !matches_query(part, name))
     };
-    let mut endings = words.rmatch_indices(' ').map(|(at, _)| &words[at + 1..]);
-    endings.find(|ending| ending.len() >= MIN_SELECTOR && is_unique(ending)).unwrap_or(spec)
+    let mut suffixes = untagged.rmatch_indices(' ').map(|(index, _)| &untagged[index + 1..]);
+    suffixes.find(|suffix| suffix.len() >= MIN_SELECTOR_LEN && is_unique(suffix)).unwrap_or(spec)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::selector;
+    use super::spec_selector;
 
     #[test]
     fn a_few_words_select_one_failed_spec() {
@@ -148,7 +156,7 @@ mod tests {
             ("[sig-a] Pods can be updated twice", "updated twice"),
         ];
         for (spec, expected) in cases {
-            assert_eq!(selector(spec, &cases.map(|(spec, _)| spec)), expected);
+            assert_eq!(spec_selector(spec, &cases.map(|(spec, _)| spec)), expected);
         }
     }
 }

@@ -3,40 +3,40 @@
 use std::io;
 use std::time::Duration;
 
-use multibeam_files::READER_GONE;
+use multibeam_files::BROKEN_PIPE_EXIT_STATUS;
 use multibeam_model::status::RunStatus;
-use multibeam_pages::short;
-use multibeam_rt::drain::Debounce;
+use multibeam_pages::short_duration;
+use multibeam_rt::drain::SignalDebouncer;
 use multibeam_runner::{Control, Event, Handle};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-use super::cancels::{Cancels, Heard};
-use super::last_line::LastLine;
+use super::cancels::{CancelProblem, Canceller};
+use super::last_line::LastJsonLine;
 use crate::error::{CliError, Exit};
 use crate::terminal::{OutputError, Style, now};
-use crate::view::{Look, PlainView, View};
+use crate::view::{DisplayOptions, PlainView, View};
 
 /// How often the view is drawn.
-const TICK: Duration = Duration::from_millis(200);
+const REDRAW_INTERVAL: Duration = Duration::from_millis(200);
 
 /// After how many seconds the clean-up after a stop is first mentioned, and how often from then on.
-const TEARDOWN_NOTE_FIRST: u64 = 2;
-const TEARDOWN_NOTE_EVERY: u64 = 10;
+const TEARDOWN_NOTE_DELAY_SECS: u64 = 2;
+const TEARDOWN_NOTE_INTERVAL_SECS: u64 = 10;
 
 /// The end of a command that nobody reads any more, while its run goes on. Success would be taken for the verdict.
-const UNWATCHED: CliError = CliError::Printed(Exit(READER_GONE));
+const OUTPUT_CLOSED: CliError = CliError::Printed(Exit(BROKEN_PIPE_EXIT_STATUS));
 
 /// What Ctrl-C does.
 #[derive(Debug)]
-enum CtrlC {
+enum CtrlCAction {
     /// It ends a run that has not started.
-    Aborts,
+    Abort,
     /// It stops the run, which this command resumes. A second one cancels the run, and a third one kills what is left.
-    Stops(String),
+    Stop(String),
     /// It cancels the run; a second one kills what is left.
-    Cancels,
+    Cancel,
     /// It stops watching; the run goes on.
-    Leaves,
+    Detach,
 }
 
 /// Waits for a step before the start of a run. A signal stops that run.
@@ -50,7 +50,7 @@ pub(crate) async fn stop_on_signal<T>(
         tokio::select! {
             biased;
             Some(_) = async { Some(signals.as_mut()?.next().await) } => control.stop(),
-            done = &mut step => return done,
+            output = &mut step => return output,
         }
     }
 }
@@ -59,13 +59,15 @@ pub(crate) async fn stop_on_signal<T>(
 ///
 /// # Errors
 /// When the run fails, or the output cannot be written.
-pub(crate) async fn follow<T>(
+pub(crate) async fn follow_own_run<T>(
     mut handle: Handle<T>,
     signals: Option<Signals>,
-    look: Look,
-    last: &mut LastLine,
+    display: DisplayOptions,
+    last_line: &mut LastJsonLine,
 ) -> Result<T, CliError> {
-    if let Err(error) = show(&mut handle, signals, look, CtrlC::Aborts, last).await {
+    if let Err(error) =
+        event_loop(&mut handle, signals, display, CtrlCAction::Abort, last_line).await
+    {
         let error = error.print_now();
         handle.control().leave();
         let _ = handle.finish().await;
@@ -78,60 +80,60 @@ pub(crate) async fn follow<T>(
 ///
 /// # Errors
 /// When the run cannot be watched, or the output cannot be written.
-pub(super) async fn look_on(
+pub(super) async fn follow_read_only(
     mut handle: Handle<RunStatus>,
-    look: Look,
-    last: &mut LastLine,
+    display: DisplayOptions,
+    last_line: &mut LastJsonLine,
 ) -> Result<RunStatus, CliError> {
-    match show(&mut handle, None, look, CtrlC::Leaves, last).await? {
-        Shown::ToTheEnd => Ok(handle.finish().await?),
-        Shown::UntilLeft => Ok(handle.status().clone()),
+    match event_loop(&mut handle, None, display, CtrlCAction::Detach, last_line).await? {
+        ViewExit::RunEnded => Ok(handle.finish().await?),
+        ViewExit::UserDetached => Ok(handle.status().clone()),
     }
 }
 
-enum Shown {
-    ToTheEnd,
-    UntilLeft,
+enum ViewExit {
+    RunEnded,
+    UserDetached,
 }
 
 /// Without `signals`, they end the program as usual until something has started.
-async fn show<T>(
+async fn event_loop<T>(
     handle: &mut Handle<T>,
     mut signals: Option<Signals>,
-    look: Look,
-    mut ctrl_c: CtrlC,
-    last: &mut LastLine,
-) -> Result<Shown, CliError> {
-    let nowhere = || -> Box<dyn View> { Box::new(PlainView::new(io::sink(), Style::PLAIN)) };
-    let output = |error: io::Error| CliError::from(OutputError(error));
-    let (control, mut view) = (handle.control(), nowhere());
+    display: DisplayOptions,
+    mut ctrl_c: CtrlCAction,
+    last_line: &mut LastJsonLine,
+) -> Result<ViewExit, CliError> {
+    let null_view = || -> Box<dyn View> { Box::new(PlainView::new(io::sink(), Style::PLAIN)) };
+    let output_error = |error: io::Error| CliError::from(OutputError(error));
+    let (control, mut view) = (handle.control(), null_view());
     // Ctrl-C also ends a reader such as `tee`, so a run may be stopping before its first signal is seen.
     let (mut is_stopping, mut has_had_signal, mut has_ended) = (false, false, false);
     let mut stopping_for = Duration::ZERO;
-    let mut debounce = Debounce::default();
-    let mut cancels = Cancels::new(control.clone());
-    let mut tick = tokio::time::interval(TICK);
+    let mut debounce = SignalDebouncer::default();
+    let mut canceller = Canceller::new(control.clone());
+    let mut tick = tokio::time::interval(REDRAW_INTERVAL);
     tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
-        let shown = tokio::select! {
+        let draw_result = tokio::select! {
             event = handle.next_event() => match event {
-                None => return Ok(Shown::ToTheEnd),
+                None => return Ok(ViewExit::RunEnded),
                 Some(Event::Starting { resume }) => {
-                    ctrl_c = CtrlC::Stops(resume);
+                    ctrl_c = CtrlCAction::Stop(resume);
                     Ok(())
                 }
                 Some(Event::Following) => {
                     signals = Some(signals.map_or_else(Signals::new, Ok)?);
-                    view = look.view();
-                    if let CtrlC::Aborts = ctrl_c {
-                        ctrl_c = CtrlC::Cancels;
+                    view = display.view();
+                    if let CtrlCAction::Abort = ctrl_c {
+                        ctrl_c = CtrlCAction::Cancel;
                     }
                     match &ctrl_c {
-                        CtrlC::Stops(resume) if is_stopping => view.stopping(resume),
+                        CtrlCAction::Stop(resume) if is_stopping => view.stopping(resume),
                         _ => Ok(()),
                     }
                 }
-                Some(event) if look.json && last.takes(&event) => Ok(()),
+                Some(event) if display.json && last_line.hold_if_final(&event) => Ok(()),
                 Some(Event::Snapshot(_)) => view.update(handle.status(), None),
                 Some(Event::Run(event)) => view.update(handle.status(), Some(&event)),
                 Some(Event::Reconnecting) => {
@@ -140,9 +142,9 @@ async fn show<T>(
                 Some(Event::Stopping { elapsed, limit }) => {
                     stopping_for = elapsed;
                     match &ctrl_c {
-                        CtrlC::Stops(resume) if !std::mem::replace(&mut is_stopping, true) => view.stopping(resume),
-                        _ if elapsed.as_secs() % TEARDOWN_NOTE_EVERY == TEARDOWN_NOTE_FIRST => {
-                            view.note(&format!("the suite is cleaning up: {} of at most {}", short(elapsed), short(limit)))
+                        CtrlCAction::Stop(resume) if !std::mem::replace(&mut is_stopping, true) => view.stopping(resume),
+                        _ if elapsed.as_secs() % TEARDOWN_NOTE_INTERVAL_SECS == TEARDOWN_NOTE_DELAY_SECS => {
+                            view.note(&format!("the suite is cleaning up: {} of at most {}", short_duration(elapsed), short_duration(limit)))
                         }
                         _ => Ok(()),
                     }
@@ -150,74 +152,74 @@ async fn show<T>(
                 Some(Event::Stopped) => view.stopped(handle.status(), now()),
                 Some(Event::Ended) => {
                     has_ended = true;
-                    std::mem::replace(&mut view, nowhere()).finish(handle.status())
+                    std::mem::replace(&mut view, null_view()).finish(handle.status())
                 }
                 Some(_) => Ok(()),
             },
             _ = tick.tick() => view.tick(handle.status(), now()),
-            Some(asked) = async { Some(signals.as_mut()?.next().await) } => {
-                if asked == Asked::Hangup {
+            Some(received) = async { Some(signals.as_mut()?.next().await) } => {
+                if received == ShutdownSignal::Hangup {
                     // Writing to the terminal would fail.
-                    view = nowhere();
+                    view = null_view();
                 }
                 match &ctrl_c {
-                    _ if !debounce.counts() => Ok(()),
+                    _ if !debounce.is_new_signal() => Ok(()),
                     // The results are written, but nothing more is waited for.
                     _ if has_ended => {
                         control.stop();
                         Ok(())
                     }
-                    CtrlC::Aborts => {
+                    CtrlCAction::Abort => {
                         (is_stopping, has_had_signal) = (true, true);
                         control.stop();
                         Ok(())
                     }
-                    CtrlC::Leaves => {
-                        view.finish(handle.status()).map_err(output)?;
-                        return Ok(Shown::UntilLeft);
+                    CtrlCAction::Detach => {
+                        view.finish(handle.status()).map_err(output_error)?;
+                        return Ok(ViewExit::UserDetached);
                     }
                     // The run continues without this program.
-                    CtrlC::Cancels if asked == Asked::Hangup => return Err(UNWATCHED),
-                    CtrlC::Stops(resume) if !has_had_signal && (stopping_for.is_zero() || asked != Asked::Terminate) => {
+                    CtrlCAction::Cancel if received == ShutdownSignal::Hangup => return Err(OUTPUT_CLOSED),
+                    CtrlCAction::Stop(resume) if !has_had_signal && (stopping_for.is_zero() || received != ShutdownSignal::Terminate) => {
                         (is_stopping, has_had_signal) = (true, true);
                         control.stop();
                         view.stopping(resume)
                     }
-                    CtrlC::Stops(_) if asked == Asked::Hangup => Ok(()),
+                    CtrlCAction::Stop(_) if received == ShutdownSignal::Hangup => Ok(()),
                     // CI systems send SIGKILL next, and the reports have to be written before that.
-                    CtrlC::Stops(_) if asked == Asked::Terminate => {
-                        control.cut_short();
+                    CtrlCAction::Stop(_) if received == ShutdownSignal::Terminate => {
+                        control.abort_teardown();
                         view.note("killing the suite without waiting for its clean-up")
                     }
-                    CtrlC::Stops(_) | CtrlC::Cancels => view.note(cancels.press()),
+                    CtrlCAction::Stop(_) | CtrlCAction::Cancel => view.note(canceller.handle_ctrl_c()),
                 }
             }
-            heard = cancels.next(), if !has_ended => match heard {
-                Heard::Note(text) => view.note(&text),
-                Heard::End(error) => {
+            problem = canceller.next(), if !has_ended => match problem {
+                CancelProblem::Note(text) => view.note(&text),
+                CancelProblem::Fatal(error) => {
                     // The error matters more than the view.
                     let _ = view.finish(handle.status());
                     return Err(error.into());
                 }
             }
         };
-        match shown.map_err(output) {
+        match draw_result.map_err(output_error) {
             Err(CliError::Unread) if has_ended => {}
-            Err(CliError::Unread) if matches!(ctrl_c, CtrlC::Stops(_)) => {
-                view = nowhere();
+            Err(CliError::Unread) if matches!(ctrl_c, CtrlCAction::Stop(_)) => {
+                view = null_view();
                 if !std::mem::replace(&mut is_stopping, true) {
                     control.stop();
                 }
             }
-            Err(CliError::Unread) => return Err(UNWATCHED),
-            shown => shown?,
+            Err(CliError::Unread) => return Err(OUTPUT_CLOSED),
+            draw_result => draw_result?,
         }
     }
 }
 
 /// What asks this program to end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Asked {
+enum ShutdownSignal {
     /// Ctrl-C.
     Interrupt,
     /// SIGTERM, from a service manager or a CI system.
@@ -235,7 +237,7 @@ pub(crate) struct Signals {
 }
 
 /// The field of a process's status with the signals that it ignores.
-const IGNORED: &str = "SigIgn:";
+const IGNORED_SIGNALS_FIELD: &str = "SigIgn:";
 
 impl Signals {
     pub(crate) fn new() -> Result<Self, CliError> {
@@ -253,7 +255,7 @@ impl Signals {
         })
     }
 
-    async fn next(&mut self) -> Asked {
+    async fn next(&mut self) -> ShutdownSignal {
         let hangup = async {
             match &mut self.hangup {
                 Some(hangup) => hangup.recv().await,
@@ -261,16 +263,16 @@ impl Signals {
             }
         };
         tokio::select! {
-            _ = self.interrupt.recv() => Asked::Interrupt,
-            _ = self.terminate.recv() => Asked::Terminate,
-            _ = hangup => Asked::Hangup,
+            _ = self.interrupt.recv() => ShutdownSignal::Interrupt,
+            _ = self.terminate.recv() => ShutdownSignal::Terminate,
+            _ = hangup => ShutdownSignal::Hangup,
         }
     }
 }
 
 /// Whether a process ignores the end of its terminal, according to its status.
 fn ignores_hangup(status: &str) -> bool {
-    let mask = status.lines().find_map(|line| line.strip_prefix(IGNORED));
+    let mask = status.lines().find_map(|line| line.strip_prefix(IGNORED_SIGNALS_FIELD));
     let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
     // SIGHUP is the first signal.
     mask.is_some_and(|mask| mask & 1 == 1)

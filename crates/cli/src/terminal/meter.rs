@@ -6,32 +6,35 @@ use std::time::{Duration, Instant};
 
 use multibeam_text::fit;
 
-use super::notice::{print_error, print_progress};
+use super::notice::{print_progress, print_stderr};
 
 /// How often the line is drawn.
-const FRAME: Duration = Duration::from_millis(200);
+const REDRAW_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A line about the state of some work. It is only there on a terminal.
 #[derive(Debug, Default)]
-pub(crate) struct Meter {
-    drawn: Mutex<Option<Instant>>,
+pub(crate) struct ProgressMeter {
+    last_drawn: Mutex<Option<Instant>>,
 }
 
-impl Meter {
+impl ProgressMeter {
     /// Shows a text, unless the last one is too new.
     pub(crate) fn show(&self, text: impl FnOnce() -> String) {
-        let mut drawn = self.drawn.lock().unwrap_or_else(PoisonError::into_inner);
-        if drawn.is_none_or(|last| last.elapsed() >= FRAME) && io::stderr().is_terminal() {
-            let room = terminal_size::terminal_size().map_or(80, |(width, _)| usize::from(width.0));
-            print_progress(&fit(&text(), room.saturating_sub(1)));
-            *drawn = Some(Instant::now());
+        let mut last_drawn = self.last_drawn.lock().unwrap_or_else(PoisonError::into_inner);
+        if last_drawn.is_none_or(|last| last.elapsed() >= REDRAW_INTERVAL)
+            && io::stderr().is_terminal()
+        {
+            let columns =
+                terminal_size::terminal_size().map_or(80, |(width, _)| usize::from(width.0));
+            print_progress(&fit(&text(), columns.saturating_sub(1)));
+            *last_drawn = Some(Instant::now());
         }
     }
 
     /// Erases the line. Any message on standard error does that too.
     pub(crate) fn clear(&self) {
-        if self.drawn.lock().unwrap_or_else(PoisonError::into_inner).take().is_some() {
-            print_error("");
+        if self.last_drawn.lock().unwrap_or_else(PoisonError::into_inner).take().is_some() {
+            print_stderr("");
         }
     }
 }

@@ -5,9 +5,9 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-use multibeam_files::Waiting;
+use multibeam_files::BlockingWriter;
 use multibeam_runfile::Styles;
-use multibeam_text::{ci, clean_lines};
+use multibeam_text::{ci, sanitize_lines};
 use multibeam_view::Style;
 
 use crate::args::ColorChoice;
@@ -34,44 +34,44 @@ impl LastLine {
             Self::Message => "",
             Self::Progress => "\r\x1b[K",
         };
-        format!("{erase}{}", ci::as_text(text))
+        format!("{erase}{}", ci::escape_ci_commands(text))
     }
 }
 
 /// Sets whether messages have colours.
-pub(crate) fn color_errors(choice: ColorChoice) {
+pub(crate) fn set_stderr_color(choice: ColorChoice) {
     HAS_COLOR.store(Style::new(choice, io::stderr().is_terminal()).color, Ordering::Relaxed);
 }
 
 /// The style of standard error.
-pub(crate) fn error_style() -> Style {
+pub(crate) fn stderr_style() -> Style {
     Style { color: HAS_COLOR.load(Ordering::Relaxed) }
 }
 
 /// The style of findings about files on standard error.
-pub(crate) fn finding_styles() -> Styles {
-    if error_style().color { Styles::ANSI } else { Styles::PLAIN }
+pub(crate) fn diagnostic_styles() -> Styles {
+    if stderr_style().color { Styles::ANSI } else { Styles::PLAIN }
 }
 
 /// Prints a warning: something is probably not as the user wants it.
 pub(crate) fn warn(text: impl Display) {
-    say(format_args!("warning: {text}"));
+    print_message(format_args!("warning: {text}"));
 }
 
 /// Prints a note: something that the user should know.
-pub(crate) fn note(text: impl Display) {
-    say(format_args!("note: {text}"));
+pub(crate) fn print_note(text: impl Display) {
+    print_message(format_args!("note: {text}"));
 }
 
 /// Prints a line about what the command is doing. It may repeat what a server has said, so nothing in it is obeyed by
 /// a terminal.
-pub(crate) fn say(text: impl Display) {
-    print_error(format_args!("{}\n", clean_lines(&text.to_string())));
+pub(crate) fn print_message(text: impl Display) {
+    print_stderr(format_args!("{}\n", sanitize_lines(&text.to_string())));
 }
 
 /// Prints text, in which a CI runner finds no command. All messages on standard error come through here, except for
 /// the log. If the terminal is gone, nobody is there to read them.
-pub(crate) fn print_error(text: impl Display) {
+pub(crate) fn print_stderr(text: impl Display) {
     write(LastLine::Message, &text.to_string());
 }
 
@@ -82,7 +82,7 @@ pub(super) fn print_progress(text: &str) {
 
 fn write(line: LastLine, text: &str) {
     let mut last = LAST_LINE.lock().unwrap_or_else(PoisonError::into_inner);
-    let _ = Waiting(io::stderr().lock()).write_all(last.advance(line, text).as_bytes());
+    let _ = BlockingWriter(io::stderr().lock()).write_all(last.advance(line, text).as_bytes());
 }
 
 #[cfg(test)]

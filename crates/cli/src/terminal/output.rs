@@ -3,14 +3,14 @@
 use std::fmt;
 use std::io::{self, BufWriter, IsTerminal as _, StdoutLock, Write as _};
 
-use multibeam_files::Waiting;
-use multibeam_text::ci::AsText;
+use multibeam_files::BlockingWriter;
+use multibeam_text::ci::CiEscapingWriter;
 use multibeam_view::Style;
 
 use crate::args::ColorChoice;
 
 /// The width if there is no terminal.
-const COLUMNS: usize = 100;
+const DEFAULT_COLUMNS: usize = 100;
 
 /// Standard output cannot be written.
 #[derive(Debug, thiserror::Error)]
@@ -18,23 +18,25 @@ const COLUMNS: usize = 100;
 pub(crate) struct OutputError(#[from] pub(crate) io::Error);
 
 /// Standard output.
-type Out = BufWriter<Waiting<StdoutLock<'static>>>;
+type BufferedStdout = BufWriter<BlockingWriter<StdoutLock<'static>>>;
 
-/// Prints the text or JSON that `fill` writes, so that a CI runner finds no command in it.
+/// Prints the text or JSON that `render` writes, so that a CI runner finds no command in it.
 pub(crate) fn print(
-    fill: impl FnOnce(&mut AsText<&mut Out>) -> io::Result<()>,
+    render: impl FnOnce(&mut CiEscapingWriter<&mut BufferedStdout>) -> io::Result<()>,
 ) -> Result<(), OutputError> {
-    print_data(|out| {
-        let mut out = AsText::new(out);
-        fill(&mut out).and_then(|()| out.flush())
+    print_verbatim(|out| {
+        let mut out = CiEscapingWriter::new(out);
+        render(&mut out).and_then(|()| out.flush())
     })
 }
 
-/// Prints exactly what `fill` writes: a file for other programs, or commands that are meant for a CI runner. If the
+/// Prints exactly what `render` writes: a file for other programs, or commands that are meant for a CI runner. If the
 /// reader is gone (`| head`), this is not an error, and the exit status stays the same.
-pub(crate) fn print_data(fill: impl FnOnce(&mut Out) -> io::Result<()>) -> Result<(), OutputError> {
-    let mut out = BufWriter::new(Waiting(io::stdout().lock()));
-    match fill(&mut out).and_then(|()| out.flush()) {
+pub(crate) fn print_verbatim(
+    render: impl FnOnce(&mut BufferedStdout) -> io::Result<()>,
+) -> Result<(), OutputError> {
+    let mut out = BufWriter::new(BlockingWriter(io::stdout().lock()));
+    match render(&mut out).and_then(|()| out.flush()) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error.into()),
         _ => Ok(()),
     }
@@ -60,11 +62,11 @@ pub(crate) fn write_json(
 }
 
 /// The style of standard output, as the user wants it.
-pub(crate) fn style(color: ColorChoice) -> Style {
+pub(crate) fn stdout_style(color: ColorChoice) -> Style {
     Style::new(color, io::stdout().is_terminal())
 }
 
 /// The width of the terminal, or a usual width if there is none.
-pub(crate) fn columns() -> usize {
-    terminal_size::terminal_size().map_or(COLUMNS, |(width, _)| usize::from(width.0))
+pub(crate) fn terminal_width() -> usize {
+    terminal_size::terminal_size().map_or(DEFAULT_COLUMNS, |(width, _)| usize::from(width.0))
 }

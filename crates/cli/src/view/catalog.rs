@@ -9,7 +9,7 @@ use multibeam_model::run::{SuiteSpec, TargetSpec};
 
 /// A suite, and the targets that run it.
 #[derive(Debug)]
-pub(crate) struct Listed<'a> {
+pub(crate) struct ListedSuite<'a> {
     /// Its settings in the run file.
     pub(crate) suite: &'a SuiteSpec,
     /// The targets.
@@ -19,13 +19,13 @@ pub(crate) struct Listed<'a> {
 }
 
 /// Indices of the selected specs, in the suite's order.
-pub(crate) fn selected(catalog: &Catalog) -> impl Iterator<Item = SpecIndex> {
-    let all = (0u32..).map(SpecIndex).zip(&catalog.specs);
-    all.filter(|(_, spec)| spec.is_selected()).map(|(index, _)| index)
+pub(crate) fn selected_indices(catalog: &Catalog) -> impl Iterator<Item = SpecIndex> {
+    let indexed = (0u32..).map(SpecIndex).zip(&catalog.specs);
+    indexed.filter(|(_, spec)| spec.is_selected()).map(|(index, _)| index)
 }
 
 /// All specs of a group.
-fn members(catalog: &Catalog, placement: Placement) -> &[SpecIndex] {
+fn group_members(catalog: &Catalog, placement: Placement) -> &[SpecIndex] {
     match placement {
         Placement::Parallel(group) => &catalog.groups[group.0 as usize],
         Placement::Serial(group) => &catalog.serial_groups[group.0 as usize],

@@ -7,17 +7,17 @@ use multibeam_kubernetes::CleanupReport;
 use multibeam_kubernetes::clean::{Leftover, Survey};
 use multibeam_kubernetes::cleanup::{Entry, Kind};
 use multibeam_kubernetes::{ClusterError, LockError};
-use multibeam_runner::run_file::clusters::without_cluster;
+use multibeam_runner::run_file::clusters::strip_cluster_prefix;
 use serde::Serialize;
 
-use crate::terminal::{Line, Role, Style, count, short, write_json};
+use crate::terminal::{Line, Role, Style, count, short_duration, write_json};
 
 /// Version of the JSON. New keys do not change it.
-const FORMAT: u32 = 1;
+const JSON_FORMAT_VERSION: u32 = 1;
 
 /// A cluster, and what became of its leftovers.
 #[derive(Debug)]
-pub(crate) struct Cleaned {
+pub(crate) struct ClusterCleanup {
     /// The name of the cluster.
     pub(crate) name: String,
     /// What was found, or why nothing was seen.
@@ -27,40 +27,40 @@ pub(crate) struct Cleaned {
 }
 
 #[derive(Serialize)]
-struct Document<'a> {
+struct CleanJson<'a> {
     format: u32,
-    clusters: Vec<Cluster<'a>>,
+    clusters: Vec<ClusterJson<'a>>,
 }
 
 #[derive(Serialize)]
-struct Cluster<'a> {
+struct ClusterJson<'a> {
     name: &'a str,
     error: Option<String>,
     busy: &'a [String],
-    leftovers: Vec<Found>,
+    leftovers: Vec<LeftoverJson>,
     kept: &'a [Entry],
     removed: &'a [Entry],
     failed: &'a [Entry],
 }
 
 #[derive(Serialize)]
-struct Found {
+struct LeftoverJson {
     kind: Kind,
     name: String,
     why: String,
     made: Option<Timestamp>,
 }
 
-impl Cleaned {
+impl ClusterCleanup {
     /// How many things can be removed. With `force`, also if a run may need them.
-    pub(crate) fn removable(&self, force: bool) -> usize {
+    pub(crate) fn removable_count(&self, force: bool) -> usize {
         let survey = self.survey.as_ref().ok().filter(|survey| force || survey.busy.is_empty());
         survey.map_or(0, |survey| survey.leftovers.len())
     }
 
     /// The text of an error without the cluster's name, which is shown beside it.
-    fn explain(&self, error: &dyn std::error::Error) -> String {
-        without_cluster(error, &self.name)
+    fn error_text(&self, error: &dyn std::error::Error) -> String {
+        strip_cluster_prefix(error, &self.name)
     }
 
     /// Whether nothing is left that should go.
@@ -74,57 +74,64 @@ impl Cleaned {
 }
 
 /// Writes everything as JSON.
-pub(crate) fn json(out: &mut impl Write, all: &[Cleaned]) -> io::Result<()> {
-    let found = |object: &Leftover| Found {
+pub(crate) fn write_cleanups_json(
+    out: &mut impl Write,
+    cleanups: &[ClusterCleanup],
+) -> io::Result<()> {
+    let to_json = |object: &Leftover| LeftoverJson {
         kind: object.kind(),
         name: object.name(),
         why: object.why(),
         made: object.made,
     };
-    let clusters = all.iter().map(|cluster| {
+    let clusters = cleanups.iter().map(|cluster| {
         let survey = cluster.survey.as_ref().ok();
         let report = cluster.report.as_ref().and_then(|report| report.as_ref().ok());
-        let unseen = cluster.survey.as_ref().err().map(|error| cluster.explain(error));
-        let refused = cluster.report.as_ref().and_then(|report| report.as_ref().err());
-        Cluster {
+        let survey_error = cluster.survey.as_ref().err().map(|error| cluster.error_text(error));
+        let lock_error = cluster.report.as_ref().and_then(|report| report.as_ref().err());
+        ClusterJson {
             name: &cluster.name,
-            error: unseen.or(refused.map(|error| cluster.explain(error))),
+            error: survey_error.or(lock_error.map(|error| cluster.error_text(error))),
             busy: survey.map(|survey| &*survey.busy).unwrap_or_default(),
-            leftovers: survey.into_iter().flat_map(|survey| &survey.leftovers).map(found).collect(),
+            leftovers: survey
+                .into_iter()
+                .flat_map(|survey| &survey.leftovers)
+                .map(to_json)
+                .collect(),
             kept: survey.map(|survey| &*survey.kept).unwrap_or_default(),
             removed: report.map(|report| &*report.removed).unwrap_or_default(),
             failed: report.map(|report| &*report.failed).unwrap_or_default(),
         }
     });
-    write_json(out, &Document { format: FORMAT, clusters: clusters.collect() })
+    write_json(out, &CleanJson { format: JSON_FORMAT_VERSION, clusters: clusters.collect() })
 }
 
 /// Writes what was found: age, kind, name, and what shows that a run has left it.
-pub(crate) fn found(
+pub(crate) fn write_leftovers(
     out: &mut impl Write,
-    all: &[Cleaned],
+    cleanups: &[ClusterCleanup],
     force: bool,
     style: Style,
 ) -> io::Result<()> {
     let mut print = |line: Line| writeln!(out, "{}", line.paint(style));
-    for cluster in all {
+    for cluster in cleanups {
         let survey = match &cluster.survey {
             Ok(survey) => survey,
             Err(error) => {
-                print(headed(&cluster.name, Role::Bad, &cluster.explain(error)))?;
+                print(cluster_line(&cluster.name, Role::Bad, &cluster.error_text(error)))?;
                 continue;
             }
         };
-        let number = survey.leftovers.len();
-        if number == 0 {
-            print(headed(&cluster.name, Role::Good, "no leftovers from earlier runs"))?;
+        let leftover_count = survey.leftovers.len();
+        if leftover_count == 0 {
+            print(cluster_line(&cluster.name, Role::Good, "no leftovers from earlier runs"))?;
         } else {
-            let text = format!("{} left", count(number, "object"));
-            print(headed(&cluster.name, Role::Plain, &text))?;
+            let text = format!("{} left", count(leftover_count, "object"));
+            print(cluster_line(&cluster.name, Role::Plain, &text))?;
         }
         for leftover in &survey.leftovers {
-            let age = leftover.made.map(|made| survey.now.duration_since(made));
-            let age = age.map(|age| short(age.try_into().unwrap_or_default()));
+            let age = leftover.made.map(|created| survey.now.duration_since(created));
+            let age = age.map(|age| short_duration(age.try_into().unwrap_or_default()));
             let margin = format!("  {:>6}  {} ", age.unwrap_or_default(), leftover.kind());
             let mut line = Line::of(Role::Plain, &margin);
             line.push(Role::Bold, &leftover.name());
@@ -134,9 +141,9 @@ pub(crate) fn found(
         for entry in &survey.kept {
             print(entry_line("left alone", Role::Dim, entry))?;
         }
-        for busy in survey.busy.iter().filter(|_| number > 0) {
-            let end = if force { "" } else { ", so nothing is removed (hint: --force)" };
-            let text = format!("this may be in use by {busy}{end}");
+        for user in survey.busy.iter().filter(|_| leftover_count > 0) {
+            let suffix = if force { "" } else { ", so nothing is removed (hint: --force)" };
+            let text = format!("this may be in use by {user}{suffix}");
             print(Line::of(Role::Warn, &format!("  {text}")))?;
         }
         for error in &survey.unseen {
@@ -147,29 +154,35 @@ pub(crate) fn found(
 }
 
 /// Writes what was removed, and what is still there.
-pub(crate) fn removed(out: &mut impl Write, all: &[Cleaned], style: Style) -> io::Result<()> {
+pub(crate) fn write_removals(
+    out: &mut impl Write,
+    cleanups: &[ClusterCleanup],
+    style: Style,
+) -> io::Result<()> {
     let mut print = |line: Line| writeln!(out, "{}", line.paint(style));
-    for cluster in all {
+    for cluster in cleanups {
         match &cluster.report {
             Some(Ok(report)) => {
                 let text = format!("removed {}", count(report.removed.len(), "object"));
-                print(headed(&cluster.name, Role::Good, &text))?;
+                print(cluster_line(&cluster.name, Role::Good, &text))?;
                 for entry in &report.failed {
                     print(entry_line("not removed", Role::Bad, entry))?;
                 }
             }
-            Some(Err(error)) => print(headed(&cluster.name, Role::Bad, &cluster.explain(error)))?,
+            Some(Err(error)) => {
+                print(cluster_line(&cluster.name, Role::Bad, &cluster.error_text(error)))?
+            }
             None => {}
         }
     }
     Ok(())
 }
 
-fn headed(name: &str, role: Role, text: &str) -> Line {
+fn cluster_line(name: &str, role: Role, text: &str) -> Line {
     Line::of(Role::Bold, &format!("{name}: ")).with(role, text)
 }
 
-fn entry_line(word: &str, role: Role, entry: &Entry) -> Line {
-    Line::of(role, &format!("  {word}: "))
+fn entry_line(label: &str, role: Role, entry: &Entry) -> Line {
+    Line::of(role, &format!("  {label}: "))
         .with(Role::Plain, &format!("{} {}: {}", entry.kind, entry.name, entry.why))
 }

@@ -5,5 +5,6 @@ mod text;
 
 pub(crate) use gate::{Gate, junit, text as gate_text};
 pub(crate) use text::{
-    by_sig, changes, new, parts, progress, runs, sigs, summary, touches, unmatched, untested,
+    breakdown_table, changes_table, count_by_sig, new_operations_table, progress_table, runs_table,
+    sig_table, summary, unmatched_table, untested_table, usage_table,
 };

@@ -2,29 +2,29 @@
 
 use std::io::{self, Write};
 
-use multibeam_kubernetes::pull::Unpulled;
+use multibeam_kubernetes::pull::PullFailure;
 use multibeam_kubernetes::{Finding, Severity};
 use multibeam_probe::{Fault, Observations, diagnose};
-use multibeam_runner::doctor::Examined;
+use multibeam_runner::doctor::ClusterCheckReport;
 use serde::Serialize;
 
 use crate::terminal::{Line, Role, Style, count, width, write_json};
 
 /// Version of the JSON. New keys do not change it.
-const FORMAT: u32 = 1;
+const JSON_FORMAT_VERSION: u32 = 1;
 
 /// Where the text of a finding begins.
 const MARGIN: usize = 11;
 
 #[derive(Serialize)]
-struct Document<'a> {
+struct DoctorJson<'a> {
     format: u32,
-    clusters: Vec<Cluster<'a>>,
+    clusters: Vec<ClusterJson<'a>>,
 }
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Cluster<'a> {
+struct ClusterJson<'a> {
     name: &'a str,
     server: Option<&'a str>,
     error: Option<&'a str>,
@@ -35,26 +35,29 @@ struct Cluster<'a> {
     in_use_by: Option<&'a str>,
     suite_flags: &'a [String],
     findings: &'a [Finding],
-    unpulled: &'a [Unpulled],
-    probe: Option<Probe<'a>>,
+    unpulled: &'a [PullFailure],
+    probe: Option<ProbeJson<'a>>,
 }
 
 #[derive(Serialize)]
-struct Probe<'a> {
+struct ProbeJson<'a> {
     faults: Vec<Fault>,
     #[serde(flatten)]
     seen: &'a Observations,
 }
 
 /// Writes everything as JSON.
-pub(crate) fn json(out: &mut impl Write, all: &[Examined]) -> io::Result<()> {
-    let clusters = all.iter().map(|cluster| {
+pub(crate) fn write_findings_json(
+    out: &mut impl Write,
+    reports: &[ClusterCheckReport],
+) -> io::Result<()> {
+    let clusters = reports.iter().map(|cluster| {
         let (diagnosis, error) = match &cluster.outcome {
             Ok(diagnosis) => (Some(diagnosis), None),
             Err(error) => (None, Some(error.message())),
         };
         let facts = diagnosis.map(|diagnosis| &diagnosis.facts);
-        Cluster {
+        ClusterJson {
             name: &cluster.name,
             server: cluster.server.as_deref(),
             error,
@@ -63,30 +66,33 @@ pub(crate) fn json(out: &mut impl Write, all: &[Examined]) -> io::Result<()> {
             usable_nodes: facts.map(|facts| &*facts.usable_nodes).unwrap_or_default(),
             ip_families: facts.map(|facts| &*facts.ip_families).unwrap_or_default(),
             in_use_by: facts.and_then(|facts| facts.in_use_by.as_deref()),
-            suite_flags: diagnosis.map(|found| &*found.suite_flags).unwrap_or_default(),
-            findings: diagnosis.map(|found| &*found.findings).unwrap_or_default(),
+            suite_flags: diagnosis.map(|result| &*result.suite_flags).unwrap_or_default(),
+            findings: diagnosis.map(|result| &*result.findings).unwrap_or_default(),
             unpulled: &cluster.unpulled,
-            probe: cluster.probed.as_ref().map(|seen| Probe { faults: diagnose(seen), seen }),
+            probe: cluster.probed.as_ref().map(|observations| ProbeJson {
+                faults: diagnose(observations),
+                seen: observations,
+            }),
         }
     });
-    write_json(out, &Document { format: FORMAT, clusters: clusters.collect() })
+    write_json(out, &DoctorJson { format: JSON_FORMAT_VERSION, clusters: clusters.collect() })
 }
 
 /// Writes a short list for each cluster, the worst first, in lines of at most `columns`.
-pub(crate) fn text(
+pub(crate) fn write_findings_text(
     out: &mut impl Write,
-    all: &[Examined],
+    reports: &[ClusterCheckReport],
     style: Style,
     columns: usize,
 ) -> io::Result<()> {
     let mut print = |line: &Line| writeln!(out, "{}", line.paint(style));
-    for cluster in all {
+    for cluster in reports {
         let mut head = Line::of(Role::Bold, &cluster.name);
         let diagnosis = match &cluster.outcome {
             Ok(diagnosis) => diagnosis,
             Err(error) => {
                 print(&head)?;
-                wrapped("  error", Role::Bad, error.message(), Role::Plain, columns)
+                wrap_with_label("  error", Role::Bad, error.message(), Role::Plain, columns)
                     .iter()
                     .try_for_each(&mut print)?;
                 continue;
@@ -104,21 +110,30 @@ pub(crate) fn text(
             _ if diagnosis.is_inconclusive() => (Role::Warn, "inconclusive"),
             _ => (Role::Good, "ready"),
         };
-        let probed = cluster.probed.as_ref().map(|seen| format!(", {} probed", seen.nodes.len()));
+        let probed = cluster
+            .probed
+            .as_ref()
+            .map(|observations| format!(", {} probed", observations.nodes.len()));
         let (nodes, probed) = (nodes.unwrap_or_default(), probed.unwrap_or_default());
         head.push(Role::Dim, &format!("  {release}{nodes}{probed}  "));
         head.push(verdict.0, verdict.1);
         print(&head)?;
         for finding in &diagnosis.findings {
-            let (role, word) = match finding.severity {
+            let (role, label) = match finding.severity {
                 Severity::Error => (Role::Bad, "  error"),
                 Severity::Warning => (Role::Warn, "  warning"),
                 Severity::Info => (Role::Accent, "  note"),
             };
             let parts = [
-                wrapped(word, role, &finding.what, Role::Plain, columns),
-                wrapped("", Role::Plain, &finding.why, Role::Dim, columns),
-                wrapped("", Role::Plain, &format!("→ {}", finding.todo), Role::Plain, columns),
+                wrap_with_label(label, role, &finding.what, Role::Plain, columns),
+                wrap_with_label("", Role::Plain, &finding.why, Role::Dim, columns),
+                wrap_with_label(
+                    "",
+                    Role::Plain,
+                    &format!("→ {}", finding.todo),
+                    Role::Plain,
+                    columns,
+                ),
             ];
             parts.iter().flatten().try_for_each(&mut print)?;
         }
@@ -127,22 +142,28 @@ pub(crate) fn text(
 }
 
 /// A word in the margin, and text beside it in as many lines as it needs.
-fn wrapped(word: &str, role: Role, text: &str, text_role: Role, columns: usize) -> Vec<Line> {
-    let room = columns.saturating_sub(MARGIN).max(20);
+fn wrap_with_label(
+    label: &str,
+    role: Role,
+    text: &str,
+    text_role: Role,
+    columns: usize,
+) -> Vec<Line> {
+    let max_width = columns.saturating_sub(MARGIN).max(20);
     let mut rows = vec![String::new()];
-    for part in text.split_whitespace() {
+    for word in text.split_whitespace() {
         let row = rows.last_mut().expect("there is always a row");
         if row.is_empty() {
-            row.push_str(part);
-        } else if width(row) + 1 + width(part) <= room {
+            row.push_str(word);
+        } else if width(row) + 1 + width(word) <= max_width {
             row.push(' ');
-            row.push_str(part);
+            row.push_str(word);
         } else {
-            rows.push(part.to_owned());
+            rows.push(word.to_owned());
         }
     }
     let line = |(index, row): (usize, String)| {
-        let margin = if index == 0 { word } else { "" };
+        let margin = if index == 0 { label } else { "" };
         let mut line = Line::of(role, margin);
         line.push(Role::Plain, &" ".repeat(MARGIN.saturating_sub(width(margin))));
         line.push(text_role, &row);

@@ -7,12 +7,15 @@ use std::time::Duration;
 use multibeam_compare::show::gaps;
 use multibeam_grid::show::words;
 use multibeam_grid::{
-    Cause, Change, Grid, Kind, News, Series, Sign, Status, TargetNews, TestNews, Verdict,
+    Cause, CellOutcome, Change, GateReport, Grid, Kind, Series, Status, TargetDigest, TestDigest,
+    Verdict,
 };
 use multibeam_model::Timestamp;
 
-use super::pieces::painted;
-use crate::terminal::{Line, Role, Style, between, clean, count, fit_apart, pad, short, width};
+use super::pieces::styled_line;
+use crate::terminal::{
+    Line, Role, Style, between, count, fit_apart, pad, sanitize_line, short_duration, width,
+};
 
 /// How many tests of a target are listed.
 const MAX_TESTS: usize = 12;
@@ -30,37 +33,46 @@ const LABEL_WIDTH: usize = 11;
 pub(crate) fn write(
     out: &mut impl Write,
     grid: &Grid<'_>,
-    all: &News,
+    gate_report: &GateReport,
     columns: usize,
     style: Style,
 ) -> io::Result<()> {
-    let (digest, mut lines) = (&all.digest, Vec::new());
-    let names = grid.series.iter().map(|series| width(&clean(&series.name)));
-    let names = names.max().unwrap_or_default().clamp(6, (columns / 2).max(6));
-    let head = format!("{}  status   good runs  last good run", pad("target", names));
-    lines.push(Line::of(Role::Dim, &head));
-    for (series, news) in grid.series.iter().zip(&digest.targets) {
-        lines.push(target(series, &all.status(news), names, grid.now));
-        if let Some(unclear) = &news.unclear {
+    let (digest, mut lines) = (&gate_report.digest, Vec::new());
+    let name_width = grid.series.iter().map(|series| width(&sanitize_line(&series.name)));
+    let name_width = name_width.max().unwrap_or_default().clamp(6, (columns / 2).max(6));
+    let header = format!("{}  status   good runs  last good run", pad("target", name_width));
+    lines.push(Line::of(Role::Dim, &header));
+    for (series, target_changes) in grid.series.iter().zip(&digest.targets) {
+        lines.push(target_line(
+            series,
+            &gate_report.target_status_label(target_changes),
+            name_width,
+            grid.now,
+        ));
+        if let Some(unclear) = &target_changes.unclear {
             lines.push(Line::of(Role::Warn, &format!("  {unclear}")));
         }
-        let lost = all.lost_in(&series.name);
-        if lost > 0 {
-            lines.push(Line::of(Role::Warn, &format!("  {} stopped running", count(lost, "spec"))));
+        let stopped_count = gate_report.lost_spec_count(&series.name);
+        if stopped_count > 0 {
+            lines.push(Line::of(
+                Role::Warn,
+                &format!("  {} stopped running", count(stopped_count, "spec")),
+            ));
         }
-        for change in &news.changes {
-            changed(change, columns, &mut lines);
+        for change in &target_changes.changes {
+            push_change(change, columns, &mut lines);
         }
-        let stopped = all.gaps.stopped_in(&series.name).into_iter().map(|(_, name)| name);
-        tests(series, news, &stopped.collect(), columns, &mut lines);
+        let stopped =
+            gate_report.gaps.stopped_specs_in(&series.name).into_iter().map(|(_, name)| name);
+        push_test_lines(series, target_changes, &stopped.collect(), columns, &mut lines);
     }
     // A reason is of no use if its end is cut off.
-    let gaps = Vec::from_iter(gaps::lines(&all.gaps).iter().map(painted));
-    let whole = lines.len()..lines.len() + gaps.len();
+    let gaps = Vec::from_iter(gaps::terminal_lines(&gate_report.gaps).iter().map(styled_line));
+    let untruncated = lines.len()..lines.len() + gaps.len();
     lines.extend(gaps);
     for cause in &digest.causes {
         lines.push(Line::new());
-        one_cause(cause, columns, &mut lines);
+        push_cause(cause, columns, &mut lines);
     }
     lines.push(Line::new());
     let verdict = match digest.verdict {
@@ -68,14 +80,14 @@ pub(crate) fn write(
         Verdict::Failed => Role::Bad,
         Verdict::Unknown => Role::Warn,
     };
-    let details = lines.len();
+    let verdict_start = lines.len();
     lines.extend(
-        all.objections.iter().map(|objection| Line::of(Role::Plain, &objection.to_string())),
+        gate_report.blockers.iter().map(|blocker| Line::of(Role::Plain, &blocker.to_string())),
     );
-    lines.push(Line::of(verdict, &all.sentence()));
-    for (at, line) in lines.iter().enumerate() {
+    lines.push(Line::of(verdict, &gate_report.verdict_sentence()));
+    for (index, line) in lines.iter().enumerate() {
         // The verdict must be readable as a whole.
-        let line = if at < details && !whole.contains(&at) {
+        let line = if index < verdict_start && !untruncated.contains(&index) {
             line.clone().fit(columns)
         } else {
             line.clone()
@@ -86,37 +98,37 @@ pub(crate) fn write(
 }
 
 /// A change in one line, or in three if its new value would be cut off.
-fn changed(change: &Change, columns: usize, lines: &mut Vec<Line>) {
-    let whole = format!("  changed {}", words::change(change));
+fn push_change(change: &Change, columns: usize, lines: &mut Vec<Line>) {
+    let single_line = format!("  changed {}", words::change(change));
     let texts = match change.before.as_ref().zip(change.now.as_ref()) {
-        Some((before, now)) if width(&whole) > columns => {
+        Some((before, now)) if width(&single_line) > columns => {
             vec![
                 format!("  changed {}:", change.what),
                 format!("    {before}"),
                 format!("    → {now}"),
             ]
         }
-        _ => vec![whole],
+        _ => vec![single_line],
     };
     lines.extend(texts.iter().map(|text| Line::of(Role::Dim, text)));
 }
 
-fn target(series: &Series<'_>, status: &str, names: usize, now: i64) -> Line {
+fn target_line(series: &Series<'_>, status: &str, name_width: usize, now: i64) -> Line {
     let role = match series.status {
         Status::Passing => Role::Good,
         Status::Flaky | Status::Stale => Role::Warn,
         Status::Failing | Status::Broken => Role::Bad,
         Status::Unknown => Role::Dim,
     };
-    let mut line = Line::of(Role::Bold, &pad(&clean(&series.name), names));
+    let mut line = Line::of(Role::Bold, &pad(&sanitize_line(&series.name), name_width));
     line.push(role, &format!("  {status:7}"));
-    let good = format!("{} of {}", series.good(), series.ended());
+    let good = format!("{} of {}", series.good_run_count(), series.ended_run_count());
     line.push(Role::Plain, &format!("  {good:9}  "));
-    match series.last_good.map(|at| series.runs[at].column) {
+    match series.last_good.map(|index| series.runs[index].column) {
         Some(run) => {
             let ago: Duration = between(Timestamp(run.started), Timestamp(now));
             line.push(Role::Plain, &run.run);
-            line.push(Role::Dim, &format!(", {} ago", short(ago)));
+            line.push(Role::Dim, &format!(", {} ago", short_duration(ago)));
         }
         None => line.push(Role::Dim, "none"),
     }
@@ -124,48 +136,48 @@ fn target(series: &Series<'_>, status: &str, names: usize, now: i64) -> Line {
 }
 
 /// The tests that do not just pass, with their newest results.
-fn tests(
+fn push_test_lines(
     series: &Series<'_>,
-    news: &TargetNews,
+    target_changes: &TargetDigest,
     stopped: &BTreeSet<&str>,
     columns: usize,
     lines: &mut Vec<Line>,
 ) {
-    let shown = &news.tests[..news.tests.len().min(MAX_TESTS)];
-    let runs = series.runs.len().min(MAX_RUNS);
-    let room = columns.saturating_sub(2 + runs + 2 + LABEL_WIDTH + 1);
-    let names: Vec<String> = shown.iter().map(|test| clean(&test.test)).collect();
-    for (test, name) in shown.iter().zip(fit_apart(&names, room)) {
+    let shown = &target_changes.tests[..target_changes.tests.len().min(MAX_TESTS)];
+    let run_count = series.runs.len().min(MAX_RUNS);
+    let name_width = columns.saturating_sub(2 + run_count + 2 + LABEL_WIDTH + 1);
+    let names: Vec<String> = shown.iter().map(|test| sanitize_line(&test.test)).collect();
+    for (test, name) in shown.iter().zip(fit_apart(&names, name_width)) {
         let Some(row) = series.tests.iter().find(|row| row.name == test.test) else { continue };
         let mut line = Line::of(Role::Plain, "  ");
-        for sign in row.signs().take(runs) {
+        for sign in row.outcomes().take(run_count) {
             let (role, sign) = match sign {
-                Sign::Passed => (Role::Good, "✓"),
-                Sign::Retried => (Role::Warn, "≈"),
-                Sign::Failed => (Role::Bad, "✗"),
-                Sign::Skipped => (Role::Dim, "–"),
-                Sign::Interrupted => (Role::Warn, "!"),
-                Sign::Nothing => (Role::Dim, "·"),
+                CellOutcome::Passed => (Role::Good, "✓"),
+                CellOutcome::Retried => (Role::Warn, "≈"),
+                CellOutcome::Failed => (Role::Bad, "✗"),
+                CellOutcome::Skipped => (Role::Dim, "–"),
+                CellOutcome::Interrupted => (Role::Warn, "!"),
+                CellOutcome::Nothing => (Role::Dim, "·"),
             };
             line.push(role, sign);
         }
-        let (role, said) = if stopped.contains(row.name) && test.kind != Kind::Failing {
+        let (role, label) = if stopped.contains(row.name) && test.kind != Kind::Failing {
             (Role::Warn, "stopped".to_owned())
         } else {
-            said(test)
+            status_label(test)
         };
-        line.push(role, &format!("  {}", pad(&said, LABEL_WIDTH)));
+        line.push(role, &format!("  {}", pad(&label, LABEL_WIDTH)));
         line.push(Role::Plain, &format!(" {name}"));
         lines.push(line);
     }
-    if news.tests.len() > shown.len() {
-        let more = count(news.tests.len() - shown.len(), "more test");
+    if target_changes.tests.len() > shown.len() {
+        let more = count(target_changes.tests.len() - shown.len(), "more test");
         lines.push(Line::of(Role::Dim, &format!("  … and {more} (--json shows all)")));
     }
 }
 
 /// What a test is, in a word or two.
-fn said(test: &TestNews) -> (Role, String) {
+fn status_label(test: &TestDigest) -> (Role, String) {
     match test.kind {
         Kind::Failing => (Role::Bad, format!("fails {}×", test.failures)),
         Kind::New => (Role::Warn, "new".to_owned()),
@@ -176,11 +188,11 @@ fn said(test: &TestNews) -> (Role, String) {
     }
 }
 
-fn one_cause(cause: &Cause, columns: usize, lines: &mut Vec<Line>) {
+fn push_cause(cause: &Cause, columns: usize, lines: &mut Vec<Line>) {
     let tests = count(cause.tests.len(), "test");
-    let how = if cause.steady { "consistently" } else { "for the first time" };
-    let fails = if cause.tests.len() == 1 { "fails" } else { "fail" };
-    let mut line = Line::of(Role::Bold, &format!("{tests} {fails} {how}"));
+    let frequency = if cause.steady { "consistently" } else { "for the first time" };
+    let verb = if cause.tests.len() == 1 { "fails" } else { "fail" };
+    let mut line = Line::of(Role::Bold, &format!("{tests} {verb} {frequency}"));
     if let Some(explanation) = &cause.explanation {
         line.push(Role::Bold, ": ");
         line.push(Role::Accent, explanation);
@@ -190,7 +202,7 @@ fn one_cause(cause: &Cause, columns: usize, lines: &mut Vec<Line>) {
         lines.push(Line::of(Role::Plain, &format!("  {support}")));
     }
     let shown = &cause.tests[..cause.tests.len().min(MAX_TESTS)];
-    let names: Vec<String> = shown.iter().map(|test| clean(test)).collect();
+    let names: Vec<String> = shown.iter().map(|test| sanitize_line(test)).collect();
     for name in fit_apart(&names, columns.saturating_sub(4)) {
         lines.push(Line::of(Role::Bad, "  ✗ ").with(Role::Plain, &name));
     }
@@ -209,7 +221,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use multibeam_compare::input::{Outcome, Target};
-    use multibeam_grid::{Column, Notes, Results, Rules, Wanted};
+    use multibeam_grid::{Column, GridQuery, Notes, Results, Rules};
     use multibeam_model::SpecState;
 
     use super::*;
@@ -242,12 +254,12 @@ mod tests {
     }
 
     #[test]
-    fn the_grid_fits_a_terminal_and_shows_what_does_not_just_pass() {
-        let (results, wanted, notes) = (results(), Wanted::default(), Notes::default());
-        let grid = Grid::new(&results, &wanted, &notes, Rules::default(), 5 * DAY + DAY / 2);
-        let news = News::new(&grid, &results, &wanted, &notes);
+    fn the_grid_fits_a_terminal_and_omits_tests_that_always_pass() {
+        let (results, query, notes) = (results(), GridQuery::default(), Notes::default());
+        let grid = Grid::new(&results, &query, &notes, Rules::default(), 5 * DAY + DAY / 2);
+        let gate_report = GateReport::new(&grid, &results, &query, &notes);
         let mut out = Vec::new();
-        write(&mut out, &grid, &news, 80, Style::PLAIN).unwrap();
+        write(&mut out, &grid, &gate_report, 80, Style::PLAIN).unwrap();
         let expected = "\
 target    status   good runs  last good run
 iptables  flaky    4 of 5     night-5, 12h00m ago

@@ -6,47 +6,49 @@ pub(crate) mod text;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use multibeam_history::{History, Labels, Robust, Row, robust};
-use multibeam_model::spec_text::finds;
+use multibeam_history::{History, Labels, RobustStats, Row, robust_stats};
+use multibeam_model::spec_text::matches_query;
 
-/// What is to be shown.
+/// Selects the durations to list.
 #[derive(Debug, Default)]
-pub(crate) struct Wanted {
-    /// Only specs with this in their text.
+pub(crate) struct DurationFilter {
+    /// Only specs whose name contains this text.
     pub(crate) spec: Option<String>,
     /// Only durations with all of these labels.
     pub(crate) labels: Labels,
 }
 
-/// A spec in targets with the same labels.
-struct Shown<'a> {
+/// The durations of one spec on targets with the same labels.
+struct DurationEntry<'a> {
     spec: &'a str,
     labels: &'a Labels,
     /// The measured durations, the newest first.
-    took: Vec<Duration>,
-    robust: Robust,
+    durations: Vec<Duration>,
+    estimate: RobustStats,
 }
 
-/// What is shown, the longest first.
-fn shown<'a>(history: &'a History, wanted: &Wanted) -> Vec<Shown<'a>> {
-    let named = |row: &Row<'_>| wanted.spec.as_deref().is_none_or(|text| finds(text, row.spec));
-    let tests = history.tests().into_values().filter(named);
-    let mut shown: Vec<Shown<'a>> = tests.flat_map(|row| by_labels(&row, &wanted.labels)).collect();
-    shown.sort_by(|a, b| b.robust.typical.cmp(&a.robust.typical).then(a.spec.cmp(b.spec)));
-    shown
+/// The entries that match the filter, the longest first.
+fn matching_entries<'a>(history: &'a History, filter: &DurationFilter) -> Vec<DurationEntry<'a>> {
+    let matches_name =
+        |row: &Row<'_>| filter.spec.as_deref().is_none_or(|text| matches_query(text, row.spec));
+    let tests = history.tests().into_values().filter(matches_name);
+    let mut entries: Vec<DurationEntry<'a>> =
+        tests.flat_map(|row| group_by_labels(&row, &filter.labels)).collect();
+    entries.sort_by(|a, b| b.estimate.typical.cmp(&a.estimate.typical).then(a.spec.cmp(b.spec)));
+    entries
 }
 
-fn by_labels<'a>(row: &Row<'a>, wanted: &Labels) -> Vec<Shown<'a>> {
+fn group_by_labels<'a>(row: &Row<'a>, required_labels: &Labels) -> Vec<DurationEntry<'a>> {
     let mut sets: BTreeMap<&'a Labels, Vec<Duration>> = BTreeMap::new();
-    for seen in &row.seen {
-        if wanted.iter().all(|(key, value)| seen.labels.get(key) == Some(value)) {
-            sets.entry(seen.labels).or_default().push(seen.took);
+    for sample in &row.seen {
+        if required_labels.iter().all(|(key, value)| sample.labels.get(key) == Some(value)) {
+            sets.entry(sample.labels).or_default().push(sample.took);
         }
     }
     let spec = row.spec;
-    let shown = sets.into_iter().filter_map(|(labels, took)| {
-        let robust = robust(took.iter().copied())?;
-        Some(Shown { spec, labels, took, robust })
+    let entries = sets.into_iter().filter_map(|(labels, durations)| {
+        let estimate = robust_stats(durations.iter().copied())?;
+        Some(DurationEntry { spec, labels, durations, estimate })
     });
-    shown.collect()
+    entries.collect()
 }

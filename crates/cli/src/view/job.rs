@@ -4,17 +4,17 @@ use std::fs::OpenOptions;
 use std::io::Write as _;
 use std::path::PathBuf;
 
-use multibeam_runner::files::unwritten;
+use multibeam_runner::files::write_error;
 
 use crate::error::CliError;
 
 /// Adds text to the summary of the job. Outside of GitHub there is none.
-pub(crate) fn add_summary(text: &str) -> Result<(), CliError> {
+pub(crate) fn append_job_summary(text: &str) -> Result<(), CliError> {
     let Some(path) = std::env::var_os("GITHUB_STEP_SUMMARY").filter(|path| !path.is_empty()) else {
         return Ok(());
     };
     let path = PathBuf::from(path);
     let file = OpenOptions::new().append(true).create(true).open(&path);
-    let written = file.and_then(|mut file| file.write_all(text.as_bytes()));
-    Ok(written.map_err(|error| unwritten(&path, error))?)
+    let write_result = file.and_then(|mut file| file.write_all(text.as_bytes()));
+    Ok(write_result.map_err(|error| write_error(&path, error))?)
 }

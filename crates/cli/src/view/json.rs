@@ -3,26 +3,26 @@
 use std::io::{self, Write};
 
 use multibeam_model::TargetId;
-use multibeam_model::event::{EVENT_FORMAT, Event, What};
+use multibeam_model::event::{EVENT_FORMAT, Event, EventKind};
 use multibeam_model::outcome::{Cause, Verdict};
 use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
 use serde::Serialize;
 
 use super::watch::View;
-use crate::terminal::say;
+use crate::terminal::print_message;
 
 /// Prints `{"format":1}`, and then each event on its own line. For a run that is already in progress, the first
 /// line has its status: `{"format":1,"status":{...}}`.
 #[derive(Debug)]
 pub(crate) struct JsonView<W> {
     out: W,
-    begun: bool,
+    has_header: bool,
 }
 
 /// The first line.
 #[derive(Serialize)]
-struct Head<'a> {
+struct HeaderLine<'a> {
     format: u32,
     #[serde(skip_serializing_if = "Option::is_none")]
     status: Option<&'a RunStatus>,
@@ -30,7 +30,7 @@ struct Head<'a> {
 
 /// The end of a target or a run that was stopped.
 #[derive(Serialize)]
-struct Stopped {
+struct StoppedEvent {
     #[serde(flatten)]
     event: Event,
     resumable: bool,
@@ -39,10 +39,10 @@ struct Stopped {
 impl<W: Write> JsonView<W> {
     /// A view that writes to `out`.
     pub(crate) fn new(out: W) -> Self {
-        Self { out, begun: false }
+        Self { out, has_header: false }
     }
 
-    fn line(&mut self, value: &impl Serialize) -> io::Result<()> {
+    fn write_line(&mut self, value: &impl Serialize) -> io::Result<()> {
         let mut line = serde_json::to_vec(value)?;
         line.push(b'\n');
         self.out.write_all(&line)
@@ -51,12 +51,15 @@ impl<W: Write> JsonView<W> {
 
 impl<W: Write + Send> View for JsonView<W> {
     fn update(&mut self, status: &RunStatus, event: Option<&Event>) -> io::Result<()> {
-        if !self.begun || event.is_none() {
-            self.begun = true;
-            self.line(&Head { format: EVENT_FORMAT, status: event.is_none().then_some(status) })?;
+        if !self.has_header || event.is_none() {
+            self.has_header = true;
+            self.write_line(&HeaderLine {
+                format: EVENT_FORMAT,
+                status: event.is_none().then_some(status),
+            })?;
         }
         if let Some(event) = event {
-            self.line(event)?;
+            self.write_line(event)?;
         }
         self.out.flush()
     }
@@ -67,7 +70,7 @@ impl<W: Write + Send> View for JsonView<W> {
 
     /// Goes to standard error: the output is for programs.
     fn note(&mut self, text: &str) -> io::Result<()> {
-        say(text);
+        print_message(text);
         Ok(())
     }
 
@@ -76,21 +79,22 @@ impl<W: Write + Send> View for JsonView<W> {
         if status.verdict.is_some() {
             return Ok(());
         }
-        if !std::mem::replace(&mut self.begun, true) {
-            self.line(&Head { format: EVENT_FORMAT, status: None })?;
+        if !std::mem::replace(&mut self.has_header, true) {
+            self.write_line(&HeaderLine { format: EVENT_FORMAT, status: None })?;
         }
         let verdict = Verdict::Incomplete;
-        let open =
+        let unfinished =
             (0..).map(TargetId).zip(&status.targets).filter(|(_, target)| target.verdict.is_none());
-        let ends = open.map(|(target, _)| What::TargetEnded {
+        let ends = unfinished.map(|(target, _)| EventKind::TargetEnded {
             target,
             verdict,
             cause: Some(Cause::Cancelled),
         });
         let worst =
             status.targets.iter().filter_map(|target| target.verdict).fold(verdict, Verdict::max);
-        ends.chain([What::RunEnded { verdict: worst }])
-            .try_for_each(|what| self.line(&Stopped { event: Event { at, what }, resumable: true }))
+        ends.chain([EventKind::RunEnded { verdict: worst }]).try_for_each(|kind| {
+            self.write_line(&StoppedEvent { event: Event { at, what: kind }, resumable: true })
+        })
     }
 
     fn finish(&mut self, _: &RunStatus) -> io::Result<()> {

@@ -10,25 +10,26 @@ use std::io::{self, Stdout, Write};
 use std::sync::Once;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use multibeam_files::Waiting;
+use multibeam_files::BlockingWriter;
 use multibeam_model::event::Event;
 use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
 use multibeam_results::summary::Summary;
-use multibeam_text::ci::as_text;
-use multibeam_view::layout::draw;
+use multibeam_text::ci::escape_ci_commands;
+use multibeam_view::layout::render_live_view;
 use multibeam_view::narrator::{Narrator, Note};
 
-use super::watch::{View, stopping};
+use super::watch::{View, stop_message};
 use crate::terminal::{Line, Role, Style, width as width_of};
 
 /// Before and after a frame: draw it at once if the terminal can, hide the cursor, and do not wrap lines that
 /// the terminal finds too wide. All of this is undone after each frame, so that a killed program leaves the
 /// terminal in order.
-const FRAME: (&str, &str) = ("\x1b[?2026h\x1b[?25l\x1b[?7l", "\x1b[?7h\x1b[?25h\x1b[?2026l");
+const FRAME_ESCAPES: (&str, &str) =
+    ("\x1b[?2026h\x1b[?25l\x1b[?7l", "\x1b[?7h\x1b[?25h\x1b[?2026l");
 
 /// If the terminal does not tell its size.
-const USUAL_SIZE: Size = Size { columns: 80, rows: 24 };
+const DEFAULT_SIZE: Size = Size { columns: 80, rows: 24 };
 
 /// The size of a terminal, in characters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,12 +47,12 @@ pub struct LiveView<W: Write> {
     size: Box<dyn Fn() -> Size + Send>,
     narrator: Narrator,
     /// Lines to print above the block.
-    waiting: String,
+    pending_output: String,
     /// The lines of the block on the terminal, and their widths.
     drawn: Vec<String>,
     widths: Vec<usize>,
-    drawn_at: Option<Size>,
-    active: bool,
+    last_size: Option<Size>,
+    has_block: bool,
     on_stdout: bool,
 }
 
@@ -59,12 +60,12 @@ impl LiveView<Stdout> {
     /// A view on standard output, which must be a terminal. The message of a panic appears below it.
     #[must_use]
     pub fn stdout(style: Style) -> Self {
-        restore_on_panic();
+        install_panic_hook();
         let size = || {
             terminal_size::terminal_size_of(io::stdout())
                 .map(|(columns, rows)| Size { columns: columns.0, rows: rows.0 })
                 .filter(|size| size.columns > 0 && size.rows > 0)
-                .unwrap_or(USUAL_SIZE)
+                .unwrap_or(DEFAULT_SIZE)
         };
         let mut view = Self::new(io::stdout(), style, size);
         view.on_stdout = true;
@@ -80,39 +81,39 @@ impl<W: Write> LiveView<W> {
             style,
             size: Box::new(size),
             narrator: Narrator::default(),
-            waiting: String::new(),
+            pending_output: String::new(),
             drawn: Vec::new(),
             widths: Vec::new(),
-            drawn_at: None,
-            active: false,
+            last_size: None,
+            has_block: false,
             on_stdout: false,
         }
     }
 
     /// Whether there is a block on the terminal.
-    fn is_active(&mut self) -> bool {
-        if self.active && self.on_stdout && !ACTIVE.load(Ordering::Relaxed) {
+    fn is_block_drawn(&mut self) -> bool {
+        if self.has_block && self.on_stdout && !STDOUT_HAS_BLOCK.load(Ordering::Relaxed) {
             // A panic has printed its message below the block, so the block cannot be redrawn any more.
-            self.active = false;
+            self.has_block = false;
             self.drawn.clear();
             self.widths.clear();
         }
-        self.active
+        self.has_block
     }
 
-    fn set_active(&mut self, active: bool) {
-        self.active = active;
+    fn set_block_drawn(&mut self, is_drawn: bool) {
+        self.has_block = is_drawn;
         if self.on_stdout {
-            ACTIVE.store(active, Ordering::Relaxed);
+            STDOUT_HAS_BLOCK.store(is_drawn, Ordering::Relaxed);
         }
     }
 
-    fn keep(&mut self, line: &Line) {
-        self.waiting.push_str(&line.paint(self.style));
-        self.waiting.push_str("\r\n");
+    fn queue_line(&mut self, line: &Line) {
+        self.pending_output.push_str(&line.paint(self.style));
+        self.pending_output.push_str("\r\n");
     }
 
-    fn keep_note(&mut self, note: &Note) {
+    fn queue_note(&mut self, note: &Note) {
         let sign = match note.role {
             Role::Bad => "✗ ",
             Role::Good => "✓ ",
@@ -124,32 +125,32 @@ impl<W: Write> LiveView<W> {
             line.push(Role::Accent, &format!("{}  ", note.subject));
         }
         line.push(note.role, &note.text);
-        self.keep(&line);
-        for more in &note.more {
-            self.keep(&Line::of(Role::Plain, &format!("    {more}")));
+        self.queue_line(&line);
+        for detail in &note.more {
+            self.queue_line(&Line::of(Role::Plain, &format!("    {detail}")));
         }
     }
 
     /// Replaces the block with `lines`, and prints the waiting lines above it.
     fn draw(&mut self, lines: Vec<String>, size: Size) -> io::Result<()> {
-        let active = self.is_active();
-        if active && self.waiting.is_empty() && lines == self.drawn {
+        let was_drawn = self.is_block_drawn();
+        if was_drawn && self.pending_output.is_empty() && lines == self.drawn {
             return Ok(());
         }
-        let mut frame = String::from(FRAME.0);
-        if !active {
-            self.set_active(true);
+        let mut frame = String::from(FRAME_ESCAPES.0);
+        if !was_drawn {
+            self.set_block_drawn(true);
         }
-        frame.push_str(&self.to_top(size));
-        if self.drawn_at.replace(size) != Some(size) {
+        frame.push_str(&self.cursor_to_top(size));
+        if self.last_size.replace(size) != Some(size) {
             // Clear everything after a resize: the terminal remembers lines that it has wrapped, and joins
             // them again when it becomes wider.
             frame.push_str("\x1b[J");
         }
-        if !self.waiting.is_empty() {
+        if !self.pending_output.is_empty() {
             // These lines may wrap, so that messages of failures are complete.
             frame.push_str("\x1b[J\x1b[?7h");
-            frame.push_str(&std::mem::take(&mut self.waiting));
+            frame.push_str(&std::mem::take(&mut self.pending_output));
             frame.push_str("\x1b[?7l");
         }
         for (index, line) in lines.iter().enumerate() {
@@ -159,17 +160,17 @@ impl<W: Write> LiveView<W> {
             frame.push_str(end);
         }
         frame.push_str("\x1b[J");
-        frame.push_str(FRAME.1);
+        frame.push_str(FRAME_ESCAPES.1);
         self.widths =
             lines.iter().map(|line| width_of(&multibeam_text::without_colours(line))).collect();
         self.drawn = lines;
-        Waiting(&mut self.out).write_all(as_text(&frame).as_bytes())?;
+        BlockingWriter(&mut self.out).write_all(escape_ci_commands(&frame).as_bytes())?;
         self.out.flush()
     }
 
     /// Moves the cursor from the end of the block to its beginning. If the terminal has become narrower, it
     /// has wrapped lines, which then take several rows.
-    fn to_top(&self, size: Size) -> String {
+    fn cursor_to_top(&self, size: Size) -> String {
         let columns = usize::from(size.columns.max(1));
         let rows = self.widths.iter().map(|width| width.div_ceil(columns).max(1));
         let rows = rows.sum::<usize>().min(usize::from(size.rows));
@@ -186,22 +187,23 @@ impl<W: Write> LiveView<W> {
         let columns = usize::from(size.columns).saturating_sub(3).max(1);
         // One row stays free for lines above the block.
         let rows = usize::from(size.rows).saturating_sub(1).max(1);
-        let lines = draw(&Summary::live(Cow::Borrowed(status)), now, columns, rows, self.style);
+        let lines =
+            render_live_view(&Summary::live(Cow::Borrowed(status)), now, columns, rows, self.style);
         self.draw(lines, size)
     }
 
     /// Removes the block.
-    fn restore(&mut self) -> io::Result<()> {
-        if !self.is_active() {
+    fn erase_block(&mut self) -> io::Result<()> {
+        if !self.is_block_drawn() {
             return self.out.flush();
         }
-        let mut frame = self.to_top((self.size)());
+        let mut frame = self.cursor_to_top((self.size)());
         frame.push_str("\x1b[J");
-        frame.push_str(&std::mem::take(&mut self.waiting));
+        frame.push_str(&std::mem::take(&mut self.pending_output));
         self.drawn.clear();
         self.widths.clear();
-        self.set_active(false);
-        Waiting(&mut self.out).write_all(as_text(&frame).as_bytes())?;
+        self.set_block_drawn(false);
+        BlockingWriter(&mut self.out).write_all(escape_ci_commands(&frame).as_bytes())?;
         self.out.flush()
     }
 }
@@ -212,9 +214,9 @@ impl<W: Write + Send> View for LiveView<W> {
         let Some(event) = event else {
             return Ok(());
         };
-        for note in self.narrator.tell(status, event) {
+        for note in self.narrator.notes_for(status, event) {
             if note.lasting {
-                self.keep_note(&note);
+                self.queue_note(&note);
             }
         }
         Ok(())
@@ -226,10 +228,10 @@ impl<W: Write + Send> View for LiveView<W> {
 
     fn note(&mut self, text: &str) -> io::Result<()> {
         for line in text.lines() {
-            self.keep(&Line::of(Role::Warn, line));
+            self.queue_line(&Line::of(Role::Warn, line));
         }
         // Redraw the block, so that the note appears above it.
-        if self.is_active() {
+        if self.is_block_drawn() {
             let size = (self.size)();
             return self.draw(self.drawn.clone(), size);
         }
@@ -238,22 +240,22 @@ impl<W: Write + Send> View for LiveView<W> {
 
     fn stopping(&mut self, resume: &str) -> io::Result<()> {
         self.narrator.stopping = true;
-        self.note(&stopping(resume))
+        self.note(&stop_message(resume))
     }
 
     fn finish(&mut self, _: &RunStatus) -> io::Result<()> {
-        if !self.is_active() {
-            let waiting = std::mem::take(&mut self.waiting);
-            Waiting(&mut self.out).write_all(as_text(&waiting).as_bytes())?;
+        if !self.is_block_drawn() {
+            let pending = std::mem::take(&mut self.pending_output);
+            BlockingWriter(&mut self.out).write_all(escape_ci_commands(&pending).as_bytes())?;
         }
-        self.restore()
+        self.erase_block()
     }
 }
 
 impl<W: Write> Drop for LiveView<W> {
     fn drop(&mut self) {
         // The terminal may be gone.
-        let _ = self.restore();
+        let _ = self.erase_block();
     }
 }
 
@@ -264,19 +266,19 @@ impl<W: Write> fmt::Debug for LiveView<W> {
 }
 
 /// Whether there is a block on standard output. This is global, as the panic hook needs it.
-static ACTIVE: AtomicBool = AtomicBool::new(false);
+static STDOUT_HAS_BLOCK: AtomicBool = AtomicBool::new(false);
 
 /// Moves the message of a panic below the block. The message is printed before the view is dropped.
-fn restore_on_panic() {
+fn install_panic_hook() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
-        let before = std::panic::take_hook();
+        let previous_hook = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |info| {
-            if ACTIVE.swap(false, Ordering::Relaxed) {
+            if STDOUT_HAS_BLOCK.swap(false, Ordering::Relaxed) {
                 // Not to standard output, which the thread that panics may be using.
                 let _ = io::stderr().write_all(b"\r\n");
             }
-            before(info);
+            previous_hook(info);
         }));
     });
 }

@@ -5,10 +5,10 @@ use multibeam_text::{Column, Table};
 use serde_json::json;
 
 /// Version of the `--json` format. New keys do not change it.
-const FORMAT: u32 = 1;
+const JSON_FORMAT_VERSION: u32 = 1;
 
 /// The members as a table for people.
-pub(crate) fn table(list: &ListMembersResponse) -> String {
+pub(crate) fn members_table(list: &ListMembersResponse) -> String {
     let mut table = Table::new([
         Column::right("NODE"),
         Column::left("ADDRESS"),
@@ -32,7 +32,7 @@ pub(crate) fn table(list: &ListMembersResponse) -> String {
 }
 
 /// The members as JSON.
-pub(crate) fn to_json(list: &ListMembersResponse) -> String {
+pub(crate) fn members_json(list: &ListMembersResponse) -> String {
     let members = list.members.iter().map(|member| {
         json!({
             "node": member.node,
@@ -44,7 +44,7 @@ pub(crate) fn to_json(list: &ListMembersResponse) -> String {
         })
     });
     let list = json!({
-        "format": FORMAT,
+        "format": JSON_FORMAT_VERSION,
         "stale": list.stale,
         "by": list.by,
         "term": list.term,

@@ -5,9 +5,9 @@ use multibeam_compare::show::text::{Line as Pieces, Tone};
 use crate::terminal::{Line, Role};
 
 /// Converts a line of the comparison for the terminal. [`Line`] escapes each piece.
-pub(crate) fn painted(pieces: &Pieces) -> Line {
+pub(crate) fn styled_line(spans: &Pieces) -> Line {
     let mut line = Line::new();
-    for (tone, text) in pieces {
+    for (tone, text) in spans {
         let role = match tone {
             Tone::Plain => Role::Plain,
             Tone::Dim => Role::Dim,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::time::Duration;
 
-use multibeam_model::event::{Event, What};
+use multibeam_model::event::{Event, EventKind};
 use multibeam_model::ids::TargetId;
 use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
@@ -12,17 +12,17 @@ use multibeam_text::count;
 use multibeam_view::eta;
 use multibeam_view::narrator::{Narrator, Note, queued, tally};
 
-use super::watch::{View, stopping};
-use crate::terminal::{Line, Role, Style, between, clean, offset, width};
+use super::watch::{View, stop_message};
+use crate::terminal::{Line, Role, Style, between, offset, sanitize_line, width};
 
 /// How often the progress of a target is printed.
-const PROGRESS_EVERY: Duration = Duration::from_secs(10);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Columns of the time.
-const TIME: usize = 8;
+const TIME_WIDTH: usize = 8;
 
 /// The widest column for names. Longer names push their line to the right.
-const MAX_SUBJECT: usize = 30;
+const MAX_SUBJECT_WIDTH: usize = 30;
 
 /// Prints a line for each important event. The output depends only on the events, not on the clock.
 #[derive(Debug)]
@@ -30,30 +30,31 @@ pub struct PlainView<W> {
     out: W,
     style: Style,
     narrator: Narrator,
-    last_lines: BTreeMap<TargetId, Timestamp>,
+    last_progress: BTreeMap<TargetId, Timestamp>,
 }
 
 impl<W: Write> PlainView<W> {
     /// A view that writes to `out`.
     pub fn new(out: W, style: Style) -> Self {
-        Self { out, style, narrator: Narrator::default(), last_lines: BTreeMap::new() }
+        Self { out, style, narrator: Narrator::default(), last_progress: BTreeMap::new() }
     }
 
     fn print(&mut self, status: &RunStatus, at: Timestamp, note: &Note) -> io::Result<()> {
         let names = status.targets.iter().map(|target| target.name.as_str());
         let names = names.chain(status.clusters.iter().map(|cluster| cluster.name.as_str()));
-        let column = names.map(width).filter(|width| *width <= MAX_SUBJECT).max();
+        let subject_width = names.map(width).filter(|width| *width <= MAX_SUBJECT_WIDTH).max();
         let time = offset(between(status.started, at));
-        let mut line = Line::of(Role::Dim, &format!("[{time:>TIME$}]"));
+        let mut line = Line::of(Role::Dim, &format!("[{time:>TIME_WIDTH$}]"));
         if !note.subject.is_empty() {
-            let blanks = column.unwrap_or(0).saturating_sub(width(&clean(&note.subject)));
-            line.push(Role::Accent, &format!(" {}{}", note.subject, " ".repeat(blanks)));
+            let padding =
+                subject_width.unwrap_or(0).saturating_sub(width(&sanitize_line(&note.subject)));
+            line.push(Role::Accent, &format!(" {}{}", note.subject, " ".repeat(padding)));
             line.push(Role::Plain, " ");
         }
         line.push(note.role, &format!(" {}", note.text));
         writeln!(self.out, "{}", line.paint(self.style))?;
-        for more in &note.more {
-            let line = Line::of(Role::Plain, &format!("{:1$}{more}", "", TIME + 5));
+        for detail in &note.more {
+            let line = Line::of(Role::Plain, &format!("{:1$}{detail}", "", TIME_WIDTH + 5));
             writeln!(self.out, "{}", line.paint(self.style))?;
         }
         Ok(())
@@ -62,17 +63,17 @@ impl<W: Write> PlainView<W> {
     /// The progress of a target, unless it was printed a moment ago.
     fn progress(&mut self, status: &RunStatus, id: TargetId, at: Timestamp) -> Option<Note> {
         let target = status.targets.get(id.0 as usize)?;
-        let last = *self.last_lines.entry(id).or_insert(target.prepared_at);
-        if between(last, at) < PROGRESS_EVERY {
+        let last_printed = *self.last_progress.entry(id).or_insert(target.prepared_at);
+        if between(last_printed, at) < PROGRESS_INTERVAL {
             return None;
         }
-        self.last_lines.insert(id, at);
+        self.last_progress.insert(id, at);
         let mut text = tally(target);
         if target.lost_attempts > 0 {
             text += &format!(", {}", count(target.lost_attempts as usize, "lost attempt"));
         }
-        if let Some(left) = eta::text(status, id.0 as usize..id.0 as usize + 1, at) {
-            text += &format!(", {left} left");
+        if let Some(time_left) = eta::time_left_text(status, id.0 as usize..id.0 as usize + 1, at) {
+            text += &format!(", {time_left} left");
         }
         Some(Note {
             lasting: false,
@@ -97,10 +98,10 @@ impl<W: Write + Send> View for PlainView<W> {
             }
             return self.note(&queued(status).unwrap_or_default());
         };
-        for note in self.narrator.tell(status, event) {
+        for note in self.narrator.notes_for(status, event) {
             self.print(status, event.at, &note)?;
         }
-        if let What::SpecDone { attempt, .. } = &event.what
+        if let EventKind::SpecDone { attempt, .. } = &event.what
             && let Some(note) = self.progress(status, attempt.target, event.at)
         {
             self.print(status, event.at, &note)?;
@@ -121,7 +122,7 @@ impl<W: Write + Send> View for PlainView<W> {
 
     fn stopping(&mut self, resume: &str) -> io::Result<()> {
         self.narrator.stopping = true;
-        self.note(&stopping(resume))
+        self.note(&stop_message(resume))
     }
 
     fn finish(&mut self, _: &RunStatus) -> io::Result<()> {

@@ -8,15 +8,15 @@ pub(crate) mod text;
 use std::collections::BTreeMap;
 
 use multibeam_forecast::{
-    Bar, Costs, Environment, Forecast, Scenario, TargetForecast, TargetScenario,
+    Costs, Environment, Forecast, GroupExecution, Scenario, TargetForecast, TargetScenario,
 };
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_history::{Basis, Durations};
 use multibeam_model::run::RunSpec;
 use multibeam_model::{ClusterId, ProcessId};
 
-use crate::terminal::{count, short};
-use crate::view::catalog::selected;
+use crate::terminal::{count, short_duration};
+use crate::view::catalog::selected_indices;
 
 /// A run and its forecast.
 #[derive(Clone, Debug)]
@@ -32,9 +32,9 @@ pub(crate) struct PlanView<'a> {
     /// The suites of the targets, by the targets' indices.
     pub(crate) catalogs: &'a BTreeMap<usize, &'a Catalog>,
     /// The number of selected specs by the source of their durations.
-    pub(crate) bases: BTreeMap<Basis, usize>,
+    pub(crate) duration_sources: BTreeMap<Basis, usize>,
     /// The targets whose durations are mostly guesses. They are shown without times.
-    pub(crate) guessed: Vec<multibeam_model::TargetId>,
+    pub(crate) guessed_targets: Vec<multibeam_model::TargetId>,
     /// When each target would end with `--skip-idle-waits`.
     pub(crate) without_idle_waits: BTreeMap<multibeam_model::TargetId, std::time::Duration>,
     /// The forecast for each job, if the run is to be divided.
@@ -44,13 +44,13 @@ pub(crate) struct PlanView<'a> {
 }
 
 /// What stands in the place of a target's times if most of its durations are guesses.
-const NO_TIME: &str = "unknown: most durations are guesses (hint: the first run learns them, \
+const UNKNOWN_TIME_TEXT: &str = "unknown: most durations are guesses (hint: the first run learns them, \
                        and `multibeam durations import` reads earlier results)";
 
 /// A row of the chart: the specs of one process and of those that replace it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Row<'a> {
-    pub(crate) bars: Vec<&'a Bar>,
+    pub(crate) bars: Vec<&'a GroupExecution>,
 }
 
 // === impl PlanView ===
@@ -59,24 +59,29 @@ impl<'a> PlanView<'a> {
     /// The assumptions of the forecast, printed below every plan.
     pub(crate) fn assumptions(&self) -> String {
         let Costs { boot, before_suite, after_suite, .. } = self.scenario.costs;
-        let said = |basis: &Basis| {
-            let specs = self.bases.get(basis)?;
+        let sources = |basis: &Basis| {
+            let specs = self.duration_sources.get(basis)?;
             Some(format!("{} from {}", count(*specs, "spec"), basis.describe()))
         };
-        let said: Vec<String> = Basis::ALL.iter().filter_map(said).collect();
+        let sources: Vec<String> = Basis::ALL.iter().filter_map(sources).collect();
         format!(
             "Durations of {}. A process takes {} to start, BeforeSuite {}, and AfterSuite {}.",
-            said.join(", "),
-            short(boot),
-            short(before_suite),
-            short(after_suite)
+            sources.join(", "),
+            short_duration(boot),
+            short_duration(before_suite),
+            short_duration(after_suite)
         )
     }
 
     /// The expected time of a target, with its range.
-    pub(crate) fn expected(&self, scenario: &TargetScenario, of: &TargetForecast) -> String {
-        let [expected, low, high] = [of.expected, of.range.0, of.range.1].map(short);
-        if self.environment.has_upper_limit(scenario, of) {
+    pub(crate) fn expected_time_text(
+        &self,
+        scenario: &TargetScenario,
+        forecast: &TargetForecast,
+    ) -> String {
+        let [expected, low, high] =
+            [forecast.expected, forecast.range.0, forecast.range.1].map(short_duration);
+        if self.environment.has_upper_limit(scenario, forecast) {
             format!("{expected} ({low} to {high})")
         } else if self.environment.is_on_shared_host(scenario) {
             format!("{expected} (no upper limit on a shared host)")
@@ -86,16 +91,16 @@ impl<'a> PlanView<'a> {
     }
 
     /// The name of a bar: its first spec, and how many follow.
-    pub(crate) fn name(&self, bar: &Bar) -> String {
+    pub(crate) fn bar_name(&self, bar: &GroupExecution) -> String {
         let catalog = self.catalogs.get(&(bar.target.0 as usize));
         let Some(catalog) = catalog else {
             return format!("group {}", bar.group);
         };
-        let place = bar.group.0 as usize;
+        let group_index = bar.group.0 as usize;
         let parallel = catalog.groups.len();
-        let specs = match place.checked_sub(parallel) {
+        let specs = match group_index.checked_sub(parallel) {
             Some(serial) => catalog.serial_groups.get(serial),
-            None => catalog.groups.get(place),
+            None => catalog.groups.get(group_index),
         };
         let mut selected =
             specs.into_iter().flatten().filter(|spec| catalog.spec(**spec).is_selected());
@@ -118,10 +123,11 @@ impl<'a> PlanView<'a> {
     }
 
     /// The largest number of processes that a cluster has at the same time.
-    pub(crate) fn processes(&self, cluster: ClusterId) -> u64 {
-        let lives = self.forecast.course.lives.iter().filter(|life| life.cluster == cluster);
+    pub(crate) fn peak_processes(&self, cluster: ClusterId) -> u64 {
+        let lifetimes =
+            self.forecast.course.lives.iter().filter(|lifetime| lifetime.cluster == cluster);
         let mut changes: Vec<_> =
-            lives.flat_map(|life| [(life.from, 1_i64), (life.to, -1)]).collect();
+            lifetimes.flat_map(|lifetime| [(lifetime.from, 1_i64), (lifetime.to, -1)]).collect();
         changes.sort_unstable();
         let counts = changes.into_iter().scan(0, |count, (_, change)| {
             *count += change;
@@ -133,17 +139,17 @@ impl<'a> PlanView<'a> {
 
 /// The number of selected specs by the source of their durations. Catalogs and durations are given by the
 /// targets' indices.
-pub(crate) fn bases(
+pub(crate) fn count_duration_sources(
     catalogs: &BTreeMap<usize, &Catalog>,
     durations: &BTreeMap<usize, Durations>,
 ) -> BTreeMap<Basis, usize> {
-    let mut bases = BTreeMap::new();
+    let mut counts = BTreeMap::new();
     for (target, catalog) in catalogs {
         let Some(durations) = durations.get(target) else { continue };
-        for spec in selected(catalog) {
+        for spec in selected_indices(catalog) {
             let basis = durations.estimate(&catalog.full_text(spec)).basis;
-            *bases.entry(basis).or_default() += 1;
+            *counts.entry(basis).or_default() += 1;
         }
     }
-    bases
+    counts
 }

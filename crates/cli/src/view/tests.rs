@@ -6,10 +6,10 @@ use std::io;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use multibeam_model::event::{Event, What, Work};
+use multibeam_model::event::{Event, EventKind, Work};
 use multibeam_model::ids::{ClusterId, SessionId, TargetId};
 use multibeam_model::outcome::{Cause, LossCause, ProcessEnd, SpecState, Verdict};
-use multibeam_model::plan::Planned;
+use multibeam_model::plan::InitialForecast;
 use multibeam_model::status::RunStatus;
 use multibeam_view::fixture::{Story, at, busy};
 
@@ -48,28 +48,37 @@ fn eventful() -> Story {
         last_output: "fatal error\ngoroutine 1".to_owned(),
     };
     let attempt = story.attempt(1);
-    story.at(16.0).tell(What::AttemptLost {
+    story.at(16.0).tell(EventKind::AttemptLost {
         attempt,
         spec: "[sig-x] dies".to_owned(),
         cause,
         given_up: false,
     });
     let cluster = ClusterId(0);
-    story.at(20.0).tell(What::ClusterReady { cluster, ready: false, detail: "refused".into() });
-    story.at(30.0).tell(What::ClusterReady { cluster, ready: true, detail: String::new() });
+    story.at(20.0).tell(EventKind::ClusterReady {
+        cluster,
+        ready: false,
+        detail: "refused".into(),
+    });
+    story.at(30.0).tell(EventKind::ClusterReady { cluster, ready: true, detail: String::new() });
     let node = "SynchronizedAfterSuite".to_owned();
     let (session, message) = (SessionId(1), "left over".to_owned());
-    story.at(40.0).tell(What::SuiteNodeDone { session, node, state: SpecState::Failed, message });
-    story.tell(What::SessionClosed { session, lost: true });
-    story.at(41.0).tell(What::Warning { message: "disk nearly full\nsee df".to_owned() });
+    story.at(40.0).tell(EventKind::SuiteNodeDone {
+        session,
+        node,
+        state: SpecState::Failed,
+        message,
+    });
+    story.tell(EventKind::SessionClosed { session, lost: true });
+    story.at(41.0).tell(EventKind::Warning { message: "disk nearly full\nsee df".to_owned() });
     let target = TargetId(0);
     let cause = Some(Cause::Cancelled);
-    story.at(75.0).tell(What::TargetEnded { target, verdict: Verdict::Incomplete, cause });
+    story.at(75.0).tell(EventKind::TargetEnded { target, verdict: Verdict::Incomplete, cause });
     story
 }
 
 #[test]
-fn plain_lines_tell_the_story() {
+fn the_plain_view_prints_each_important_event() {
     assert_eq!(
         plain(&eventful()),
         "\
@@ -100,15 +109,18 @@ fn plain_lines_tell_the_story() {
 }
 
 #[test]
-fn the_summary_holds_the_plan_against_what_it_took() {
+fn the_summary_compares_estimated_and_actual_time() {
     let mut story = Story::new(&[("t", &["a"])]);
     let secs = Duration::from_secs;
-    let planned = Planned { expected: secs(725), low: secs(600), high: secs(850) };
-    story.at(5.0).prepared(0, 4, 0, 700).tell(What::TargetPlanned { target: TargetId(0), planned });
+    let planned = InitialForecast { expected: secs(725), low: secs(600), high: secs(850) };
+    story
+        .at(5.0)
+        .prepared(0, 4, 0, 700)
+        .tell(EventKind::TargetPlanned { target: TargetId(0), planned });
     story.session(1, 0, 0, 2).pass(1, 4);
     assert!(!summary(&story.status(), None, Style::PLAIN).contains("estimated"));
     let (target, verdict) = (TargetId(0), Verdict::Passed);
-    story.at(756.0).tell(What::TargetEnded { target, verdict, cause: None });
+    story.at(756.0).tell(EventKind::TargetEnded { target, verdict, cause: None });
     let text = summary(&story.status(), None, Style::PLAIN);
     assert!(text.contains("\nestimated 12m05s, took 12m31s\n"), "{text}");
 }
@@ -116,7 +128,7 @@ fn the_summary_holds_the_plan_against_what_it_took() {
 #[test]
 fn what_was_done_before_a_resume_is_counted() {
     let mut story = Story::new(&[("t", &["a"])]);
-    story.tell(What::TargetPrepared {
+    story.tell(EventKind::TargetPrepared {
         target: TargetId(0),
         selected: 40,
         total: 80,
@@ -136,10 +148,10 @@ fn nothing_is_run_again_after_a_cancel() {
     let mut story = Story::new(&[("t", &["a"])]);
     story.prepared(0, 40, 4, 0).session(1, 0, 0, 2).start(1, 1, "[sig-x] dies");
     let attempt = story.attempt(1);
-    story.tell(What::Cancelling { force: false });
+    story.tell(EventKind::Cancelling { force: false });
     let cause = LossCause::ProcessDied { end: ProcessEnd::Exit(2), last_output: String::new() };
     let spec = "[sig-x] dies".to_owned();
-    story.tell(What::AttemptLost { attempt, spec, cause, given_up: false });
+    story.tell(EventKind::AttemptLost { attempt, spec, cause, given_up: false });
     let text = plain(&story);
     assert!(text.contains("lost: [sig-x] dies (attempt 1)\n"), "{text}");
 }
@@ -168,7 +180,7 @@ fn json_lines_are_the_events() {
 }
 
 #[test]
-fn json_of_a_latecomer_begins_with_the_status() {
+fn json_of_a_run_in_progress_starts_with_its_status() {
     let status = busy().status();
     let mut out = Vec::new();
     let mut view = JsonView::new(&mut out);
@@ -178,8 +190,8 @@ fn json_of_a_latecomer_begins_with_the_status() {
     assert_eq!(text.lines().count(), 2);
     let head: serde_json::Value = serde_json::from_str(text.lines().next().unwrap()).unwrap();
     assert_eq!(head["format"], 1);
-    let found: RunStatus = serde_json::from_value(head["status"].clone()).unwrap();
-    assert_eq!(found, status);
+    let parsed: RunStatus = serde_json::from_value(head["status"].clone()).unwrap();
+    assert_eq!(parsed, status);
 }
 
 #[test]
@@ -196,12 +208,14 @@ fn the_summary_groups_failures_by_spec() {
     story.done(3, "[sig-x] skips", SpecState::Skipped, "");
     for target in 0..2 {
         let target = TargetId(target);
-        story.tell(What::TargetEnded { target, verdict: Verdict::Failed, cause: None });
+        story.tell(EventKind::TargetEnded { target, verdict: Verdict::Failed, cause: None });
     }
     let cause = Some(Cause::NoCluster("c was not there".to_owned()));
     let verdict = Verdict::Environment;
-    story.at(65.0).tell(What::TargetEnded { target: TargetId(2), verdict, cause });
-    story.tell(What::Warning { message: "clock skew".to_owned() }).tell(What::RunEnded { verdict });
+    story.at(65.0).tell(EventKind::TargetEnded { target: TargetId(2), verdict, cause });
+    story
+        .tell(EventKind::Warning { message: "clock skew".to_owned() })
+        .tell(EventKind::RunEnded { verdict });
     assert_eq!(
         summary(&story.status(), Some("results/20260101-000000-ab12"), Style::PLAIN),
         "\
@@ -331,7 +345,7 @@ impl Screen {
 }
 
 #[test]
-fn the_live_view_draws_in_place_below_what_lasts() {
+fn the_live_view_redraws_in_place_below_persistent_notes() {
     let terminal = Terminal::default();
     let size = || Size { columns: 100, rows: 30 };
     let mut view = LiveView::new(terminal.clone(), Style::PLAIN, size);
@@ -373,7 +387,7 @@ fn a_typed_ctrl_c_fits_behind_the_block() {
 }
 
 #[test]
-fn a_panic_takes_the_block_away() {
+fn a_panic_clears_the_live_view() {
     let terminal = Terminal::default();
     let inner = terminal.clone();
     let result = std::panic::catch_unwind(move || {

@@ -5,10 +5,10 @@ use multibeam_conformance::report::Paint;
 
 use crate::args::ColorChoice;
 use crate::error::Exit;
-use crate::terminal::style;
+use crate::terminal::stdout_style;
 
 /// The exit status for a verdict.
-pub(crate) fn exit_of(verdict: Verdict) -> Exit {
+pub(crate) fn exit_for_verdict(verdict: Verdict) -> Exit {
     match verdict {
         Verdict::Verified => Exit::SUCCESS,
         Verdict::NotVerified => Exit::FAILED,
@@ -17,6 +17,6 @@ pub(crate) fn exit_of(verdict: Verdict) -> Exit {
 }
 
 /// Colours as the user wants them on standard output.
-pub(crate) fn paint(color: ColorChoice) -> Paint {
-    Paint { color: style(color).color }
+pub(crate) fn report_colors(color: ColorChoice) -> Paint {
+    Paint { color: stdout_style(color).color }
 }

@@ -33,7 +33,7 @@ pub trait View: Send {
     /// # Errors
     /// When the output cannot be written.
     fn stopping(&mut self, resume: &str) -> io::Result<()> {
-        self.note(&stopping(resume))
+        self.note(&stop_message(resume))
     }
 
     /// The run has stopped, and can be resumed. No further event follows.
@@ -52,7 +52,7 @@ pub trait View: Send {
 }
 
 /// What a user reads who has pressed Ctrl-C.
-pub(super) fn stopping(resume: &str) -> String {
+pub(super) fn stop_message(resume: &str) -> String {
     format!(
         "stopping; resume with `{resume}`\na second Ctrl-C, or `multibeam cancel`, cancels the run permanently"
     )

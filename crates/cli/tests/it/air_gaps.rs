@@ -75,7 +75,7 @@ fn assert_serves(home: &Path, place: &str, release: &str, tag: &str) {
 }
 
 #[test]
-fn slow_releases_travel_between_any_two_kinds_of_places() {
+fn slow_releases_are_copied_between_directories_archives_and_registries() {
     let home = tempfile::tempdir().unwrap();
     let at = home.path();
     let registry = ImageRegistry::start(at);

@@ -138,7 +138,7 @@ fn three_releases_become_three_submissions() {
 }
 
 #[test]
-fn checksums_are_those_of_all_calls() {
+fn checksums_accumulate_across_invocations() {
     let home = tempfile::tempdir().unwrap();
     let at = home.path();
     results(at, &RELEASES);
@@ -170,7 +170,7 @@ fn checksums_are_those_of_all_calls() {
 }
 
 #[test]
-fn a_list_is_of_one_release_and_a_place_counts_once() {
+fn a_test_list_applies_to_one_release_and_a_path_counts_once() {
     let home = tempfile::tempdir().unwrap();
     let at = home.path();
     results(at, &RELEASES);
@@ -273,7 +273,7 @@ fn a_run_is_verified_by_its_targets_and_nothing_beside_them() {
 }
 
 #[test]
-fn wrong_input_is_said_before_anything_is_written() {
+fn invalid_input_is_reported_before_anything_is_written() {
     let home = tempfile::tempdir().unwrap();
     let at = home.path();
     let directory = results(at, &RELEASES[2..]);

@@ -68,9 +68,9 @@ fn the_exit_status_tells_the_verdicts_apart() {
     );
 
     let (status, stdout, _) = run(at, &["verify", ".", "--release", "v1.99", "--json"]);
-    let found: Value = serde_json::from_str(&stdout).unwrap();
+    let parsed: Value = serde_json::from_str(&stdout).unwrap();
     // A release other than that in the log is an error, whatever tests it requires.
-    assert_eq!((status, &found["verdict"]), (1, &"not-verified".into()), "{stdout}");
+    assert_eq!((status, &parsed["verdict"]), (1, &"not-verified".into()), "{stdout}");
     fs::write(
         at.join("e2e.log"),
         fs::read_to_string(at.join("e2e.log")).unwrap().replace("v1.36", "v1.99"),
@@ -110,7 +110,7 @@ fn results_of_other_tests_are_passed_over_where_there_are_better_ones() {
 }
 
 #[test]
-fn names_from_archives_are_shown_and_not_obeyed() {
+fn control_characters_in_archive_entries_are_escaped() {
     let directory = results();
     let at = directory.path();
     let hostile = at.join("\u{1b}[2J");
@@ -164,7 +164,7 @@ fn releases(text: &str) -> BTreeSet<Minor> {
 
 /// When the list of a new release is added, this test finds the texts that have to be updated.
 #[test]
-fn the_way_to_a_certificate_names_the_releases_that_qualify() {
+fn certification_guidance_names_the_qualifying_releases() {
     let directory = tempfile::tempdir().unwrap();
     let at = directory.path();
     let (status, lines, _) = run(at, &["conformance", "releases"]);
@@ -275,7 +275,7 @@ fn a_release_that_is_not_built_in_gets_its_list_from_its_suite() {
 }
 
 #[test]
-fn a_suite_of_another_version_does_not_speak_for_a_release() {
+fn a_suite_of_another_version_does_not_define_a_release() {
     let directory = results();
     let at = directory.path();
     publish(at, "v1.80.2+vendor");

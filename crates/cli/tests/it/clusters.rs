@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use multibeam_apiserver::{Objects, Reply, StandIn};
+use multibeam_apiserver::{FakeApiServer, Objects, Reply};
 use serde_json::{Value, json};
 
 use crate::common::{multibeam, run};
@@ -33,8 +33,8 @@ fn leftover(objects: &mut Objects) {
     objects.put("/api/v1/namespaces/pods-1", json!({"metadata": metadata}));
 }
 
-async fn cluster(nodes: &[&str]) -> (StandIn, String) {
-    let server = StandIn::start().await;
+async fn cluster(nodes: &[&str]) -> (FakeApiServer, String) {
+    let server = FakeApiServer::start().await;
     server.objects(|objects| nodes.iter().for_each(|name| node(objects, name)));
     let kubeconfig = server.kubeconfig("{token: sesame-open}").display().to_string();
     (server, kubeconfig)
@@ -51,9 +51,9 @@ async fn the_doctor_says_whether_clusters_are_ready() {
 
     let both = ["doctor", "--kubeconfig", &good, "--kubeconfig", &small, "--json"];
     let (status, out, _) = ask(home.path(), &both).await;
-    let found: Value = serde_json::from_str(&out).unwrap();
-    assert_eq!((status, &found["format"]), (1, &json!(1)));
-    let clusters = found["clusters"].as_array().unwrap();
+    let parsed: Value = serde_json::from_str(&out).unwrap();
+    assert_eq!((status, &parsed["format"]), (1, &json!(1)));
+    let clusters = parsed["clusters"].as_array().unwrap();
     assert_eq!((&clusters[0]["name"], &clusters[1]["name"]), (&json!("lab"), &json!("lab-2")));
     assert_eq!(clusters[0]["findings"], json!([]));
     assert_eq!(clusters[1]["findings"][0]["check"], "nodes");
@@ -81,7 +81,7 @@ async fn a_cluster_of_a_run_file_that_does_not_answer_is_named() {
 }
 
 #[tokio::test]
-async fn wrong_input_is_explained_before_anything_is_asked() {
+async fn invalid_input_is_reported_before_any_request() {
     let home = tempfile::tempdir().unwrap();
     let (server, kubeconfig) = cluster(&["a", "b"]).await;
     let (status, _, said) = ask(home.path(), &["doctor"]).await;
@@ -96,7 +96,7 @@ async fn wrong_input_is_explained_before_anything_is_asked() {
     assert!(server.log().is_empty());
 }
 
-async fn cluster_that_gets_no_image() -> (StandIn, String) {
+async fn cluster_that_gets_no_image() -> (FakeApiServer, String) {
     let (server, kubeconfig) = cluster(&["a", "b"]).await;
     server.on(|asked, objects| {
         if asked.method != "POST" || !asked.path.ends_with("/pods") {
@@ -116,7 +116,7 @@ async fn cluster_that_gets_no_image() -> (StandIn, String) {
 }
 
 /// The objects of a kind that were sent to a server.
-fn created(server: &StandIn, kind: &str) -> Vec<Value> {
+fn created(server: &FakeApiServer, kind: &str) -> Vec<Value> {
     let posts = server
         .log()
         .into_iter()
@@ -181,7 +181,7 @@ async fn an_image_that_no_node_gets_is_an_error() {
 }
 
 #[tokio::test]
-async fn only_a_probe_tries_the_network_and_it_says_what_it_may_not_try() {
+async fn only_the_probe_tests_networking_and_it_reports_forbidden_checks() {
     let home = tempfile::tempdir().unwrap();
     e2e_test(home.path());
     let (server, kubeconfig) = cluster(&["a", "b"]).await;
@@ -199,10 +199,10 @@ async fn only_a_probe_tries_the_network_and_it_says_what_it_may_not_try() {
     });
     let probe = ["--probe", "--json", "--registry", home.path().to_str().unwrap()];
     let (status, out, _) = ask(home.path(), &[&doctor[..], &probe].concat()).await;
-    let found = &serde_json::from_str::<Value>(&out).unwrap()["clusters"][0];
-    assert_eq!((status, &found["findings"][0]["check"]), (0, &json!("unprobed")));
-    assert_eq!(found["probe"]["faults"], json!([]));
-    assert!(found["probe"]["checks"][0]["said"].as_str().unwrap().contains("not for you"));
+    let parsed = &serde_json::from_str::<Value>(&out).unwrap()["clusters"][0];
+    assert_eq!((status, &parsed["findings"][0]["check"]), (0, &json!("unprobed")));
+    assert_eq!(parsed["probe"]["faults"], json!([]));
+    assert!(parsed["probe"]["checks"][0]["said"].as_str().unwrap().contains("not for you"));
 }
 
 #[tokio::test]

@@ -18,7 +18,7 @@ fn event(id: u32, verb: &str, uri: &str) -> String {
 }
 
 #[test]
-fn a_log_answers_questions() {
+fn an_added_audit_log_can_be_queried() {
     let home = tempfile::tempdir().unwrap();
     let at = home.path();
     let coverage = |args: &[&str]| run(multibeam(at).arg("coverage").args(args));
@@ -147,9 +147,9 @@ fn the_gate_fails_for_new_operations_without_a_test() {
     fs::write(at.join("audit.log"), event(1, "list", "/api/v1/pods")).unwrap();
     assert_eq!(coverage(&["add", "audit.log"]).0, 0);
     let (status, stdout, _) = coverage(&["gate", "--json"]);
-    let found: Value = serde_json::from_str(&stdout).unwrap();
-    let missing = found["missing"].as_array().unwrap();
-    assert_eq!((status, &found["passed"]), (1, &Value::Bool(false)));
+    let parsed: Value = serde_json::from_str(&stdout).unwrap();
+    let missing = parsed["missing"].as_array().unwrap();
+    assert_eq!((status, &parsed["passed"]), (1, &Value::Bool(false)));
     let (status, junit, _) = coverage(&["gate", "--format", "junit"]);
     assert_eq!((status, junit.matches("<failure ").count()), (1, missing.len()));
 

@@ -14,7 +14,7 @@ fn deploy() -> PathBuf {
 fn files(directory: &str, extension: &str) -> Vec<PathBuf> {
     let entries = fs::read_dir(deploy().join(directory)).unwrap();
     let mut files: Vec<PathBuf> = entries.map(|entry| entry.unwrap().path()).collect();
-    files.retain(|path| path.extension().is_some_and(|found| found == extension));
+    files.retain(|path| path.extension().is_some_and(|command_lines| command_lines == extension));
     files.sort();
     files
 }
@@ -28,7 +28,7 @@ fn parse(args: &[String]) -> Command {
 
 /// The `args:` of the containers that have some. The manifests write them as one item per line.
 fn container_args(manifest: &str) -> Vec<Vec<String>> {
-    let mut found: Vec<Vec<String>> = Vec::new();
+    let mut command_lines: Vec<Vec<String>> = Vec::new();
     let mut lines = manifest.lines().peekable();
     while let Some(line) = lines.next() {
         if line.trim() != "args:" {
@@ -43,13 +43,13 @@ fn container_args(manifest: &str) -> Vec<Vec<String>> {
             }
             lines.next();
         }
-        found.push(args);
+        command_lines.push(args);
     }
-    found
+    command_lines
 }
 
 #[test]
-fn manifests_start_the_program_with_flags_that_it_has() {
+fn manifests_use_only_flags_that_exist() {
     let mut roles = Vec::new();
     for path in files("kubernetes", "yaml") {
         for args in container_args(&fs::read_to_string(&path).unwrap()) {
@@ -67,7 +67,7 @@ fn manifests_start_the_program_with_flags_that_it_has() {
 }
 
 #[test]
-fn the_page_for_operators_has_every_flag_of_a_service() {
+fn the_operator_docs_have_every_flag_of_a_service() {
     let page = fs::read_to_string(deploy().join("../docs/operations.md")).unwrap();
     let cli = Cli::command();
     for role in ["aggregator", "coordinator", "worker"] {

@@ -28,7 +28,7 @@ fn nights(home: &Path) {
 }
 
 #[test]
-fn a_gate_fails_for_new_steady_failures_and_says_it_everywhere() {
+fn a_gate_fails_for_new_consistent_failures_in_every_output_format() {
     let home = tempfile::tempdir().unwrap();
     nights(home.path());
     let (code, text, errors) = run(home.path(), &["--gate"]);
@@ -118,7 +118,7 @@ fn exported_results_have_the_same_history() {
 }
 
 #[test]
-fn what_cannot_be_read_is_said() {
+fn unreadable_input_is_reported() {
     let home = tempfile::tempdir().unwrap();
     fs::create_dir(home.path().join("empty")).unwrap();
     let of = |args: &[&str], expected: &str| {

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::CommandFactory as _;
 use multibeam::args::Cli;
-use multibeam_runner::runs::paste::{RunAt, command};
+use multibeam_runner::runs::paste::{RunAt, format_command};
 
 /// Help is wrapped at 100 columns, which tears apart the lines of examples and tables.
 #[test]
@@ -24,12 +24,13 @@ fn examples_and_tables_are_not_wrapped() {
 #[test]
 fn printed_commands_are_read_with_their_names_as_they_are() {
     for name in ["[sig-a] it's \"$HOME\" `x`", "--force -x", "-", "--", "--spec", "a ##[b]"] {
-        let text = command(&["logs", "r", "--spec", name], RunAt::Here(Path::new("-results")));
-        let words = shlex::split(&multibeam_text::ci::as_text(&text)).unwrap();
-        let found = Cli::command().try_get_matches_from(words).expect(&text);
-        let found = found.subcommand_matches("logs").unwrap();
-        assert_eq!(found.get_one::<String>("spec").unwrap(), name);
-        assert_eq!(found.get_one::<PathBuf>("results").unwrap(), Path::new("-results"));
+        let text =
+            format_command(&["logs", "r", "--spec", name], RunAt::Here(Path::new("-results")));
+        let words = shlex::split(&multibeam_text::ci::escape_ci_commands(&text)).unwrap();
+        let matches = Cli::command().try_get_matches_from(words).expect(&text);
+        let matches = matches.subcommand_matches("logs").unwrap();
+        assert_eq!(matches.get_one::<String>("spec").unwrap(), name);
+        assert_eq!(matches.get_one::<PathBuf>("results").unwrap(), Path::new("-results"));
     }
 }
 

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use multibeam_fixtures::events::samples;
 use multibeam_model::Timestamp;
-use multibeam_model::event::{EVENT_FORMAT, Event, What};
+use multibeam_model::event::{EVENT_FORMAT, Event, EventKind};
 
 /// The fields of each event.
 type Events = BTreeMap<String, BTreeSet<String>>;
@@ -49,7 +49,7 @@ fn the_page_has_every_event_with_its_fields() {
 /// Serde's error for an unknown event lists all events.
 #[test]
 fn there_is_a_sample_of_every_event() {
-    let error = serde_json::from_str::<What>(r#"{"event":"no such event"}"#).unwrap_err();
+    let error = serde_json::from_str::<EventKind>(r#"{"event":"no such event"}"#).unwrap_err();
     let error = error.to_string();
     let (_, known) = error.split_once("expected one of ").unwrap();
     let known: BTreeSet<&str> = known.split('`').skip(1).step_by(2).collect();

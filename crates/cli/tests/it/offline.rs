@@ -73,9 +73,9 @@ fn every_mistake_is_shown_and_nothing_else() {
     let (code, stdout, stderr) =
         run(multibeam(home.path()).args(["check", "--file-only", "--json", "-f"]).arg(&path));
     assert_eq!((code, stderr.as_str()), (3, ""));
-    let found: Value = serde_json::from_str(&stdout).unwrap();
+    let parsed: Value = serde_json::from_str(&stdout).unwrap();
     let codes =
-        found["items"].as_array().unwrap().iter().map(|item| item["code"].as_str().unwrap());
+        parsed["items"].as_array().unwrap().iter().map(|item| item["code"].as_str().unwrap());
     assert_eq!(codes.collect::<Vec<_>>(), ["unknown-key", "wrong-type"]);
 
     // The other commands say the same.
@@ -91,9 +91,9 @@ fn one_name_for_two_clusters_is_a_mistake_of_the_file() {
     let mut check = multibeam(home.path());
     let (code, stdout, _) = run(check.args(["check", "--file-only", "--json", "-f"]).arg(&path));
     assert_eq!(code, 3);
-    let found: Value = serde_json::from_str(&stdout).unwrap();
-    assert_eq!(found["items"].as_array().unwrap().len(), 1, "{stdout}");
-    let item = &found["items"][0];
+    let parsed: Value = serde_json::from_str(&stdout).unwrap();
+    assert_eq!(parsed["items"].as_array().unwrap().len(), 1, "{stdout}");
+    let item = &parsed["items"][0];
     assert_eq!((&item["code"], &item["line"]), (&"duplicate".into(), &6.into()), "{stdout}");
     assert!(item["message"].as_str().unwrap().contains("the cluster \"x\""), "{stdout}");
 }
@@ -160,9 +160,9 @@ fn a_plan_is_made_without_a_cluster() {
     let (code, stdout, stderr) = plan(&["--json", "--html", chart.to_str().unwrap()]);
     assert_eq!(code, 0, "{stderr}");
     assert_only_looks_into_suites(&stderr);
-    let found: Value = serde_json::from_str(&stdout).unwrap();
-    assert_eq!(found["format"], 1);
-    let targets = found["targets"].as_array().unwrap();
+    let parsed: Value = serde_json::from_str(&stdout).unwrap();
+    assert_eq!(parsed["format"], 1);
+    let targets = parsed["targets"].as_array().unwrap();
     assert_eq!(targets.len(), 3);
     for target in targets {
         let secs = |key: &str| target[key].as_f64().unwrap();
@@ -172,7 +172,7 @@ fn a_plan_is_made_without_a_cluster() {
         assert!(!target["criticalPath"].as_array().unwrap().is_empty());
     }
     assert!(
-        found["clusters"].as_array().unwrap().iter().all(|c| c["memoryBytes"].as_u64() > Some(0))
+        parsed["clusters"].as_array().unwrap().iter().all(|c| c["memoryBytes"].as_u64() > Some(0))
     );
     let page = std::fs::read_to_string(chart).unwrap();
     assert!(page.starts_with("<!DOCTYPE html>") && page.contains("<rect x="), "{page}");
@@ -198,11 +198,15 @@ fn a_listing_holds_every_selected_spec_once() {
     let (code, stdout, stderr) = list(&["--json"]);
     assert_eq!(code, 0, "{stderr}");
     assert_only_looks_into_suites(&stderr);
-    let found: Value = serde_json::from_str(&stdout).unwrap();
-    assert_eq!(found["format"], 1);
-    let suites = found["suites"].as_array().unwrap();
-    let users: Vec<u64> =
-        found["targets"].as_array().unwrap().iter().map(|t| t["suite"].as_u64().unwrap()).collect();
+    let parsed: Value = serde_json::from_str(&stdout).unwrap();
+    assert_eq!(parsed["format"], 1);
+    let suites = parsed["suites"].as_array().unwrap();
+    let users: Vec<u64> = parsed["targets"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|t| t["suite"].as_u64().unwrap())
+        .collect();
     assert_eq!((suites.len(), users), (2, vec![0, 0, 1]));
     for suite in suites {
         let specs = suite["specs"].as_array().unwrap();
@@ -231,7 +235,7 @@ fn a_listing_holds_every_selected_spec_once() {
 }
 
 #[test]
-fn a_reader_that_has_seen_enough_is_no_error() {
+fn a_closed_output_pipe_is_not_an_error() {
     let (home, path) = zoo();
     let mut command = multibeam(home.path());
     command.arg("list").arg("-f").arg(&path).stdout(Stdio::piped()).stderr(Stdio::piped());

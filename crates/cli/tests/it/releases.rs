@@ -46,14 +46,15 @@ fn answer(home: &Path, args: &[&str]) -> Value {
 fn a_test_with_its_tags_in_another_order_is_compared_with_itself() {
     let home = tempfile::tempdir().unwrap();
     results(home.path());
-    let found = answer(home.path(), &["compare", "v1.36/product", "v1.37/product"]);
-    assert_eq!((&found["specs"], &found["failingEverywhere"]), (&json!(3), &json!(1)));
-    assert_eq!(found["uneven"], json!([]));
-    let spec = &found["groups"][0]["specs"][0];
+    let comparison = answer(home.path(), &["compare", "v1.36/product", "v1.37/product"]);
+    assert_eq!((&comparison["specs"], &comparison["failingEverywhere"]), (&json!(3), &json!(1)));
+    assert_eq!(comparison["uneven"], json!([]));
+    let spec = &comparison["groups"][0]["specs"][0];
     assert_eq!((&spec["spec"], &spec["otherNames"]), (&json!(NAMES[1][2]), &json!([NAMES[0][2]])));
 
-    let found = answer(home.path(), &["compare", "v1.37/product", "--earlier", "v1.36/product/"]);
-    let history = &found["groups"][0]["specs"][0]["history"][0];
+    let comparison =
+        answer(home.path(), &["compare", "v1.37/product", "--earlier", "v1.36/product/"]);
+    let history = &comparison["groups"][0]["specs"][0]["history"][0];
     // Without its earlier result, it would be `unknown`.
     assert_eq!((&history["kind"], &history["passed"]), (&json!("new"), &json!(0)));
 }

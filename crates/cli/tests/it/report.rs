@@ -11,7 +11,7 @@ fn run(home: &Path, args: &[&str]) -> (i32, String, String) {
 }
 
 #[test]
-fn the_page_of_a_run_is_in_its_directory_and_knows_earlier_runs() {
+fn the_report_of_a_run_is_in_its_directory_and_uses_earlier_runs() {
     let home = tempfile::tempdir().unwrap();
     results(home.path(), "20260101-000000-aaaa", 0, &[]);
     results(home.path(), "20260101-000100-bbbb", 1, &[("serves", "ipvs")]);
@@ -32,7 +32,7 @@ fn the_page_of_a_run_is_in_its_directory_and_knows_earlier_runs() {
 }
 
 #[test]
-fn the_page_of_other_results_is_beside_them() {
+fn the_report_of_other_results_is_written_next_to_them() {
     let home = tempfile::tempdir().unwrap();
     let home = home.path().canonicalize().unwrap();
     let junit = "<testsuites><testsuite timestamp=\"2026-01-01T00:00:00\">\n\
@@ -82,7 +82,7 @@ fn a_junit_file_of_kubernetes_has_the_message_the_place_and_the_log() {
 }
 
 #[test]
-fn without_results_there_is_no_page() {
+fn without_results_there_is_no_report() {
     let home = tempfile::tempdir().unwrap();
     fs::write(home.path().join("other.json"), "{}").unwrap();
     for (args, expected) in [

@@ -55,7 +55,7 @@ const SERVES: (&str, &str) = ("serves", "ipvs");
 const FORGETS: (&str, &str) = ("forgets", "ipvs");
 
 #[test]
-fn the_newest_run_is_compared_and_nothing_in_it_is_obeyed() {
+fn the_newest_run_is_compared_and_control_characters_are_escaped() {
     let home = tempfile::tempdir().unwrap();
     results(home.path(), "20260101-000000-aaaa", 0, &[]);
     results(home.path(), "20260101-000100-bbbb", 1, &[SERVES, FORGETS]);
@@ -77,7 +77,7 @@ fn the_newest_run_is_compared_and_nothing_in_it_is_obeyed() {
 }
 
 #[test]
-fn every_form_of_output_tells_the_same() {
+fn all_output_formats_agree() {
     let home = tempfile::tempdir().unwrap();
     for (minute, run) in (0..).zip(["20260101-000000-aaaa", "20260101-000100-bbbb"]) {
         results(home.path(), run, minute, &[]);
@@ -89,8 +89,8 @@ fn every_form_of_output_tells_the_same() {
     let of = |more: &[&str]| run(home.path(), &[&["compare"], more, &earlier[..]].concat());
     let (code, text, errors) = of(&["--json", "--html", "night.html"]);
     assert_eq!((code, errors.as_str()), (0, ""));
-    let found: Value = serde_json::from_str(&text).unwrap();
-    let group = &found["groups"][0];
+    let parsed: Value = serde_json::from_str(&text).unwrap();
+    let group = &parsed["groups"][0];
     assert_eq!(group["explanation"]["kind"], "separated");
     let term = json!([{"key": "kube-proxy", "test": "is", "value": "ipvs"}]);
     assert_eq!(group["explanation"]["condition"], term);
@@ -133,9 +133,9 @@ fn what_other_tools_left_is_compared_as_well() {
     let args = ["compare", "hydrophone", "sonobuoy.tar.gz", "--json"];
     let (code, text, errors) = run(home.path(), &args);
     assert_eq!((code, errors.as_str()), (0, ""));
-    let found: Value = serde_json::from_str(&text).unwrap();
-    assert_eq!(found["specs"], 2, "a suite node is no spec: {text}");
-    let group = &found["groups"][0];
+    let parsed: Value = serde_json::from_str(&text).unwrap();
+    assert_eq!(parsed["specs"], 2, "a suite node is no spec: {text}");
+    let group = &parsed["groups"][0];
     assert_eq!(group["specs"].as_array().unwrap().len(), 1, "{text}");
     assert_eq!(
         (&group["specs"][0]["spec"], &group["message"]),
@@ -155,7 +155,7 @@ fn what_other_tools_left_is_compared_as_well() {
 }
 
 #[test]
-fn what_cannot_be_compared_is_said() {
+fn invalid_input_to_compare_is_reported() {
     let home = tempfile::tempdir().unwrap();
     results(home.path(), "20260101-000000-aaaa", 0, &[]);
     let directory = home.path().join("results/20260101-000000-aaaa");
@@ -183,7 +183,7 @@ fn what_cannot_be_compared_is_said() {
 }
 
 #[test]
-fn exports_lie_where_they_are_said_to() {
+fn exports_are_at_the_printed_paths() {
     let home = tempfile::tempdir().unwrap();
     results(home.path(), "20260101-000000-aaaa", 0, &[SERVES]);
     let export = |format: &str, more: &[&str]| {

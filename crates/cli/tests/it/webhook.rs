@@ -50,7 +50,7 @@ fn follow(home: &Path, answer: u16) -> (i32, String) {
 }
 
 #[test]
-fn the_recipe_tells_the_news_and_ends_as_the_gate_does() {
+fn the_recipe_posts_the_changes_and_exits_like_the_gate() {
     if ["jq", "curl"].iter().any(|tool| Command::new(tool).arg("--version").output().is_err()) {
         return skip("no jq or curl here", "MULTIBEAM_NETWORK_TESTS");
     }

@@ -5,24 +5,24 @@ use std::collections::{BTreeMap, BTreeSet};
 use multibeam_model::SpecState;
 use multibeam_model::same_tests::same_tests;
 use multibeam_reader::order;
-use multibeam_reader::trend::Seen;
+use multibeam_reader::trend::TestObservation;
 
 use super::{CompareError, TargetHistory, TargetSummary};
-use crate::bits::Bits;
-use crate::history::{Past, Steadiness, steadiness};
+use crate::bits::TargetSet;
+use crate::history::{FailureTrend, SpecRunResult, classify_trend};
 use crate::input::{Outcome, Run, Target};
 
 /// Targets and tests.
-pub(super) struct Table<'a> {
+pub(super) struct OutcomeTable<'a> {
     pub(super) runs: Vec<&'a Run>,
-    pub(super) earlier: Vec<&'a Run>,
+    pub(super) earlier_runs: Vec<&'a Run>,
     /// By run and name.
     targets: Vec<(&'a Run, &'a Target)>,
-    pub(super) ids: Vec<String>,
+    pub(super) target_ids: Vec<String>,
     /// For each target, the same target in earlier runs, by its index in [`Test::earlier`].
-    past: Vec<Vec<(&'a Run, usize)>>,
+    earlier_instances: Vec<Vec<(&'a Run, usize)>>,
     /// How many tests passed in each target, and in each of the earlier runs.
-    passed: [Vec<usize>; 2],
+    passed_counts: [Vec<usize>; 2],
     /// Tests with a result in at least one target, by name.
     pub(super) tests: Vec<Test<'a>>,
 }
@@ -34,18 +34,18 @@ pub(super) struct Test<'a> {
     /// Its other names in the targets.
     pub(super) other_names: BTreeSet<&'a str>,
     /// The targets where it fails.
-    pub(super) failing: Bits,
+    pub(super) failing: TargetSet,
     /// The targets where it passes.
-    pub(super) passing: Bits,
+    pub(super) passing: TargetSet,
     outcomes: Vec<Option<&'a Outcome>>,
     earlier: Vec<Option<&'a Outcome>>,
     /// Whether it is a spec, or a suite node that failed.
-    counts: bool,
+    is_counted: bool,
 }
 
-// === impl Table ===
+// === impl OutcomeTable ===
 
-impl<'a> Table<'a> {
+impl<'a> OutcomeTable<'a> {
     pub(super) fn new(runs: &'a [Run], earlier: &'a [Run]) -> Result<Self, CompareError> {
         let mut seen = BTreeSet::new();
         for run in runs.iter().chain(earlier) {
@@ -53,12 +53,12 @@ impl<'a> Table<'a> {
                 return Err(CompareError::SameRun { run: run.id.clone() });
             }
             let mut names = BTreeSet::new();
-            if let Some(twice) = run.targets.iter().find(|target| !names.insert(&target.name)) {
-                let (run, target) = (run.id.clone(), twice.name.clone());
+            if let Some(duplicate) = run.targets.iter().find(|target| !names.insert(&target.name)) {
+                let (run, target) = (run.id.clone(), duplicate.name.clone());
                 return Err(CompareError::SameTarget { run, target });
             }
         }
-        let (runs, earlier) = (in_order(runs), in_order(earlier));
+        let (runs, earlier) = (oldest_first(runs), oldest_first(earlier));
         let targets = targets_of(&runs);
         if targets.is_empty() {
             return Err(CompareError::NoTarget);
@@ -68,65 +68,80 @@ impl<'a> Table<'a> {
             _ => format!("{}/{}", run.id, target.name),
         };
         let ids = targets.iter().map(id).collect();
-        let before = targets_of(&earlier);
-        let past = targets.iter().map(|now| {
-            let same =
-                before.iter().enumerate().filter(|(_, earlier)| is_same_target(now, earlier));
-            same.map(|(place, (run, _))| (*run, place)).collect()
+        let earlier_targets = targets_of(&earlier);
+        let past = targets.iter().map(|current| {
+            let same = earlier_targets
+                .iter()
+                .enumerate()
+                .filter(|(_, earlier)| is_same_target(current, earlier));
+            same.map(|(index, (run, _))| (*run, index)).collect()
         });
         let past = past.collect();
-        let tests = tests(&targets, &before);
+        let tests = collect_tests(&targets, &earlier_targets);
         let passed = |(_, target): &(&Run, &Target)| {
             target.counted().filter(|outcome| outcome.failed() == Some(false)).count()
         };
-        let passed = [&targets, &before].map(|all| all.iter().map(passed).collect());
-        Ok(Self { runs, earlier, targets, ids, past, passed, tests })
+        let passed = [&targets, &earlier_targets]
+            .map(|target_list| target_list.iter().map(passed).collect());
+        Ok(Self {
+            runs,
+            earlier_runs: earlier,
+            targets,
+            target_ids: ids,
+            earlier_instances: past,
+            passed_counts: passed,
+            tests,
+        })
     }
 
-    pub(super) fn size(&self) -> usize {
+    pub(super) fn target_count(&self) -> usize {
         self.targets.len()
     }
 
     /// The labels of each target. With several runs, `run` is added, unless the target has such a label
     /// itself.
     pub(super) fn labels(&self) -> Vec<BTreeMap<String, String>> {
-        let own = self.targets.iter().map(|(run, target)| {
+        let per_target = self.targets.iter().map(|(run, target)| {
             let mut labels = target.labels.clone();
             if self.runs.len() > 1 {
                 labels.entry("run".to_owned()).or_insert_with(|| run.id.clone());
             }
             labels
         });
-        own.collect()
+        per_target.collect()
     }
 
-    pub(super) fn names(&self, of: &Bits) -> Vec<String> {
-        of.members().into_iter().map(|at| self.ids[at].clone()).collect()
+    pub(super) fn ids_of_targets(&self, targets: &TargetSet) -> Vec<String> {
+        targets.members().into_iter().map(|index| self.target_ids[index].clone()).collect()
     }
 
     /// How the outcomes of a test in these targets compare with earlier runs.
-    pub(super) fn history(&self, test: &Test<'_>, targets: &Bits) -> Vec<TargetHistory> {
-        let of = |at: usize| {
-            let earlier = self.past[at].iter();
-            let earlier = earlier.map(|(run, place)| Past {
+    pub(super) fn history(&self, test: &Test<'_>, targets: &TargetSet) -> Vec<TargetHistory> {
+        let history_of = |index: usize| {
+            let earlier = self.earlier_instances[index].iter();
+            let earlier = earlier.map(|(run, earlier_index)| SpecRunResult {
                 run: &run.id,
-                seen: Seen::from(test.earlier[*place]),
-                passed: self.passed[1][*place],
+                outcome: TestObservation::from(test.earlier[*earlier_index]),
+                passed: self.passed_counts[1][*earlier_index],
             });
-            let seen = Seen::from(test.outcomes[at]);
-            let now = Past { run: &self.targets[at].0.id, seen, passed: self.passed[0][at] };
-            let results: Vec<Past<'_>> = earlier.chain([now]).collect();
-            let steadiness: Steadiness = steadiness(&results)?;
-            Some(TargetHistory { target: self.ids[at].clone(), steadiness })
+            let outcome = TestObservation::from(test.outcomes[index]);
+            let current = SpecRunResult {
+                run: &self.targets[index].0.id,
+                outcome,
+                passed: self.passed_counts[0][index],
+            };
+            let results: Vec<SpecRunResult<'_>> = earlier.chain([current]).collect();
+            let steadiness: FailureTrend = classify_trend(&results)?;
+            Some(TargetHistory { target: self.target_ids[index].clone(), steadiness })
         };
-        targets.members().into_iter().filter_map(of).collect()
+        targets.members().into_iter().filter_map(history_of).collect()
     }
 
     pub(super) fn summaries(&self, labels: &[BTreeMap<String, String>]) -> Vec<TargetSummary> {
-        let all = self.targets.iter().zip(&self.ids).zip(labels);
-        let sum = all.map(|(((run, target), id), labels)| {
+        let labelled_targets = self.targets.iter().zip(&self.target_ids).zip(labels);
+        let summaries = labelled_targets.map(|(((run, target), id), labels)| {
             let count =
-                |wanted| target.counted().filter(|outcome| outcome.failed() == wanted).count();
+                |failed| target.counted().filter(|outcome| outcome.failed() == failed).count();
             let interrupted =
                 target.counted().filter(|outcome| **outcome == Outcome::Interrupted).count();
             TargetSummary {
@@ -139,7 +154,7 @@ impl<'a> Table<'a> {
                 interrupted,
             }
         });
-        sum.collect()
+        summaries.collect()
     }
 }
 
@@ -155,7 +170,7 @@ impl Test<'_> {
     }
 }
 
-fn in_order(runs: &[Run]) -> Vec<&Run> {
+fn oldest_first(runs: &[Run]) -> Vec<&Run> {
     let mut runs: Vec<&Run> = runs.iter().collect();
     runs.sort_by_key(|run| order::key(run.started, &run.id));
     runs
@@ -164,59 +179,59 @@ fn in_order(runs: &[Run]) -> Vec<&Run> {
 fn targets_of<'a>(runs: &[&'a Run]) -> Vec<(&'a Run, &'a Target)> {
     let mut targets = Vec::new();
     for run in runs {
-        let mut own: Vec<&Target> = run.targets.iter().collect();
-        own.sort_by_key(|target| &target.name);
-        targets.extend(own.into_iter().map(|target| (*run, target)));
+        let mut sorted: Vec<&Target> = run.targets.iter().collect();
+        sorted.sort_by_key(|target| &target.name);
+        targets.extend(sorted.into_iter().map(|target| (*run, target)));
     }
     targets
 }
 
 /// Whether both are the same target. They have the same name, or both are the only target of another tool's
 /// results, which is named after its run.
-fn is_same_target(one: &(&Run, &Target), other: &(&Run, &Target)) -> bool {
-    let is_run = |(run, target): &(&Run, &Target)| run.id == target.name;
-    one.1.name == other.1.name || is_run(one) && is_run(other)
+fn is_same_target(left: &(&Run, &Target), right: &(&Run, &Target)) -> bool {
+    let is_named_after_run = |(run, target): &(&Run, &Target)| run.id == target.name;
+    left.1.name == right.1.name || is_named_after_run(left) && is_named_after_run(right)
 }
 
 /// The tests with a result in at least one target. Two specs of the same target are always two tests.
-fn tests<'a>(
+fn collect_tests<'a>(
     targets: &[(&'a Run, &'a Target)],
     earlier: &[(&'a Run, &'a Target)],
 ) -> Vec<Test<'a>> {
-    let all = earlier.iter().chain(targets);
-    let names = same_tests(all.map(|(_, target)| target.specs.keys().map(String::as_str)));
-    let new = |name: &&'a str| {
-        let none = || Bits::none(targets.len());
+    let all_targets = earlier.iter().chain(targets);
+    let names = same_tests(all_targets.map(|(_, target)| target.specs.keys().map(String::as_str)));
+    let new_test = |name: &&'a str| {
+        let empty = || TargetSet::empty(targets.len());
         let test = Test {
             name,
             other_names: BTreeSet::new(),
-            failing: none(),
-            passing: none(),
+            failing: empty(),
+            passing: empty(),
             outcomes: vec![None; targets.len()],
             earlier: vec![None; earlier.len()],
-            counts: false,
+            is_counted: false,
         };
         (*name, test)
     };
-    let mut tests: BTreeMap<&str, Test<'a>> = names.values().map(new).collect();
-    for (at, (_, target)) in targets.iter().enumerate() {
+    let mut tests: BTreeMap<&str, Test<'a>> = names.values().map(new_test).collect();
+    for (index, (_, target)) in targets.iter().enumerate() {
         for (spec, outcome) in &target.specs {
             let Some(test) = tests.get_mut(names[spec.as_str()]) else { continue };
-            test.outcomes[at] = Some(outcome);
+            test.outcomes[index] = Some(outcome);
             let Some(failed) = outcome.failed() else { continue };
-            (if failed { &mut test.failing } else { &mut test.passing }).insert(at);
-            test.counts |= target.counts(spec, outcome);
+            (if failed { &mut test.failing } else { &mut test.passing }).insert(index);
+            test.is_counted |= target.counts(spec, outcome);
             if spec != test.name {
                 test.other_names.insert(spec);
             }
         }
     }
-    for (at, (_, target)) in earlier.iter().enumerate() {
+    for (index, (_, target)) in earlier.iter().enumerate() {
         for (spec, outcome) in &target.specs {
             if let Some(test) = tests.get_mut(names[spec.as_str()]) {
-                test.earlier[at] = Some(outcome);
+                test.earlier[index] = Some(outcome);
             }
         }
     }
-    tests.into_values().filter(|test| test.counts).collect()
+    tests.into_values().filter(|test| test.is_counted).collect()
 }

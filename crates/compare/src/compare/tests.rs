@@ -40,7 +40,7 @@ fn specs(group: &Group) -> Vec<&str> {
 }
 
 #[test]
-fn what_a_cancel_interrupted_has_not_failed() {
+fn a_spec_interrupted_by_a_cancel_has_not_failed() {
     let outcomes = |first: SpecState| {
         let mut target = target("t", &[], "pp");
         for (spec, state) in [("cut  short", first), ("lost", SpecState::Interrupted)] {
@@ -72,11 +72,12 @@ fn what_a_cancel_interrupted_has_not_failed() {
         (Some("me"), SpecState::Failed, (2, 0)),
         (None, SpecState::Interrupted, (2, 0)),
     ] {
-        let found = compare(&[Run::of(&summary(by), vec![outcomes(state)])], &[], None).unwrap();
-        let target = &found.targets[0];
+        let comparison =
+            compare(&[Run::of(&summary(by), vec![outcomes(state)])], &[], None).unwrap();
+        let target = &comparison.targets[0];
         assert_eq!((target.failed, target.interrupted), expected, "{by:?} {state}");
         assert_eq!((target.passed, target.skipped), (2, 0));
-        let shown = text::lines(&found)[2].iter().any(|(_, text)| text.contains("cancelled"));
+        let shown = text::lines(&comparison)[2].iter().any(|(_, text)| text.contains("cancelled"));
         assert_eq!(shown, expected.1 > 0);
     }
 }
@@ -89,13 +90,16 @@ fn a_suite_node_counts_if_it_fails() {
         target
     };
     let passed = vec![node("x", Outcome::Passed), node("y", Outcome::Passed)];
-    let found = compare(&[run("r", 0, passed)], &[], None).unwrap();
-    assert_eq!((found.specs, found.targets[0].passed), (2, 2));
+    let comparison = compare(&[run("r", 0, passed)], &[], None).unwrap();
+    assert_eq!((comparison.specs, comparison.targets[0].passed), (2, 2));
     let failing = vec![node("x", Outcome::Passed), node("y", failed("no"))];
-    let found = compare(&[run("r", 0, failing)], &[], None).unwrap();
-    assert_eq!((found.specs, found.targets[0].passed, found.targets[1].failed), (3, 2, 1));
+    let comparison = compare(&[run("r", 0, failing)], &[], None).unwrap();
     assert_eq!(
-        (specs(&found.groups[0]), &found.groups[0].passing),
+        (comparison.specs, comparison.targets[0].passed, comparison.targets[1].failed),
+        (3, 2, 1)
+    );
+    assert_eq!(
+        (specs(&comparison.groups[0]), &comparison.groups[0].passing),
         (vec!["[BeforeSuite]"], &vec!["x".to_owned()])
     );
 }
@@ -107,15 +111,15 @@ fn specs_that_fail_together_with_the_same_message_are_one_group() {
         target("y", &[("mode", "ipvs")], "fffgfp"),
         target("z", &[("mode", "nft")], "pp-psf"),
     ];
-    let found = compare(&[run("r", 0, targets)], &[], None).unwrap();
-    assert_eq!((found.specs, found.differing, found.failing_everywhere), (6, 4, 2));
-    let groups: Vec<Vec<&str>> = found.groups.iter().map(specs).collect();
+    let comparison = compare(&[run("r", 0, targets)], &[], None).unwrap();
+    assert_eq!((comparison.specs, comparison.differing, comparison.failing_everywhere), (6, 4, 2));
+    let groups: Vec<Vec<&str>> = comparison.groups.iter().map(specs).collect();
     // a and b; d has another message; f fails in another target; c and e have no result in z.
     assert_eq!(groups, [vec!["a", "b"], vec!["d"], vec!["f"], vec!["c", "e"]]);
-    assert_eq!(found.groups[3].explanation, Explanation::Everywhere);
-    assert_eq!(found.groups[3].undecided, ["z"]);
-    assert_eq!(found.targets[2].skipped, 1);
-    let uneven: Vec<_> = found.uneven.iter().map(|u| (&u.ran, &u.specs)).collect();
+    assert_eq!(comparison.groups[3].explanation, Explanation::Everywhere);
+    assert_eq!(comparison.groups[3].undecided, ["z"]);
+    assert_eq!(comparison.targets[2].skipped, 1);
+    let uneven: Vec<_> = comparison.uneven.iter().map(|u| (&u.ran, &u.specs)).collect();
     assert_eq!(uneven.len(), 1);
     assert_eq!(uneven[0].1, &["c", "e"]);
 }
@@ -128,8 +132,8 @@ fn skipped_specs_do_not_influence_an_explanation() {
         target("z", &[("mode", "nft")], "p"),
         target("w", &[("mode", "nft")], "-"),
     ];
-    let found = compare(&[run("r", 0, targets)], &[], None).unwrap();
-    let group = &found.groups[0];
+    let comparison = compare(&[run("r", 0, targets)], &[], None).unwrap();
+    let group = &comparison.groups[0];
     assert!(matches!(group.explanation, Explanation::Separated { .. }), "{group:?}");
     assert_eq!(group.undecided, ["w", "y"]);
 }
@@ -140,36 +144,38 @@ fn with_several_runs_the_run_can_be_the_explanation() {
         let targets = vec![target("x", &[("cni", "a")], outcomes), target("y", &[], outcomes)];
         run(id, started, targets)
     };
-    let found = compare(&[night("new", 2, "f"), night("old", 1, "p")], &[], None).unwrap();
-    assert_eq!(found.runs, ["old", "new"]);
-    assert_eq!(found.targets[0].id, "old/x");
-    let Explanation::Separated { condition, .. } = &found.groups[0].explanation else { panic!() };
+    let comparison = compare(&[night("new", 2, "f"), night("old", 1, "p")], &[], None).unwrap();
+    assert_eq!(comparison.runs, ["old", "new"]);
+    assert_eq!(comparison.targets[0].id, "old/x");
+    let Explanation::Separated { condition, .. } = &comparison.groups[0].explanation else {
+        panic!()
+    };
     assert_eq!(condition[0].to_string(), "run=new");
     let only = compare(&[night("new", 2, "f"), night("old", 1, "p")], &[], Some(&["cni".into()]));
     assert_eq!(only.unwrap().groups[0].explanation, Explanation::Nothing);
 }
 
 #[test]
-fn earlier_runs_distinguish_flaky_from_steady() {
+fn earlier_runs_distinguish_flaky_from_consistent_failures() {
     let night =
         |id: &str, started, outcomes: &str| run(id, started, vec![target("x", &[], outcomes)]);
     // a: new; b: steady; c: flaky; d: mended; e: always good.
     let earlier = [night("2", 2, "pfffp"), night("1", 1, "pfpfp"), night("0", 0, "pfpfp")];
-    let found = compare(&[night("3", 3, "ffppp")], &earlier, None).unwrap();
-    assert_eq!(found.earlier, ["0", "1", "2"]);
-    let kinds: BTreeMap<&str, &Steadiness> = found
+    let comparison = compare(&[night("3", 3, "ffppp")], &earlier, None).unwrap();
+    assert_eq!(comparison.earlier, ["0", "1", "2"]);
+    let kinds: BTreeMap<&str, &FailureTrend> = comparison
         .groups
         .iter()
         .flat_map(|group| &group.specs)
         .map(|spec| (spec.spec.as_str(), &spec.history[0].steadiness))
-        .chain(found.unsteady.iter().map(|s| (s.spec.as_str(), &s.history[0].steadiness)))
+        .chain(comparison.unsteady.iter().map(|s| (s.spec.as_str(), &s.history[0].steadiness)))
         .collect();
-    let flaky = Steadiness::Flaky { failed: 1, results: 4, retried: 0 };
+    let flaky = FailureTrend::Flaky { failed: 1, results: 4, retried: 0 };
     let expected = BTreeMap::from([
-        ("a", Steadiness::New { passed: 3 }),
-        ("b", Steadiness::Steady { failed: 4 }),
+        ("a", FailureTrend::New { passed: 3 }),
+        ("b", FailureTrend::Steady { failed: 4 }),
         ("c", flaky),
-        ("d", Steadiness::Mended { failed: 3 }),
+        ("d", FailureTrend::Mended { failed: 3 }),
     ]);
     assert_eq!(kinds, expected.iter().map(|(spec, kind)| (*spec, kind)).collect());
     let retried = compare(&[night("3", 3, "r")], &[], None).unwrap();
@@ -187,34 +193,37 @@ fn release(id: &str, started: i64, specs: &[&str], passes: &str) -> Run {
 }
 
 #[test]
-fn a_test_is_the_same_however_a_release_writes_it() {
+fn a_test_is_matched_across_releases_that_spell_its_name_differently() {
     let old_names = ["[sig-a] x [Serial] y [Conformance]", "[sig-a] z [Feature:Z]"];
     let new_names = ["[sig-a] x y [Conformance] [Serial]", "[sig-a] z [Conformance]"];
     let old = release("v1.36", 1, &old_names, "[sig-a] same [Slow] [Conformance]");
     let new = release("v1.37", 2, &new_names, "[sig-a] same [Conformance] [Slow]");
-    let found = compare(&[new.clone(), old.clone()], &[], None).unwrap();
-    assert_eq!((found.specs, found.differing, found.failing_everywhere), (3, 0, 2));
-    assert_eq!((found.uneven.len(), found.groups.len()), (0, 1));
-    assert_eq!(specs(&found.groups[0]), new_names);
-    let other = found.groups[0].specs.iter().flat_map(|spec| &spec.other_names);
+    let comparison = compare(&[new.clone(), old.clone()], &[], None).unwrap();
+    assert_eq!((comparison.specs, comparison.differing, comparison.failing_everywhere), (3, 0, 2));
+    assert_eq!((comparison.uneven.len(), comparison.groups.len()), (0, 1));
+    assert_eq!(specs(&comparison.groups[0]), new_names);
+    let other = comparison.groups[0].specs.iter().flat_map(|spec| &spec.other_names);
     assert_eq!(other.collect::<Vec<_>>(), old_names.iter().collect::<Vec<_>>());
-    for shown in [html::page(&found), markdown::write(&found)] {
+    for shown in [html::page(&comparison), markdown::write(&comparison)] {
         assert!(shown.contains(new_names[0]) && !shown.contains(old_names[0]), "{shown}");
     }
 
-    let again = Steadiness::New { passed: 0 };
-    let found = compare(&[new], &[old], None).unwrap();
-    let history = found.groups[0].specs.iter().map(|spec| &spec.history[0].steadiness);
+    let again = FailureTrend::New { passed: 0 };
+    let comparison = compare(&[new], &[old], None).unwrap();
+    let history = comparison.groups[0].specs.iter().map(|spec| &spec.history[0].steadiness);
     assert_eq!(history.collect::<Vec<_>>(), [&again, &again]);
-    assert!(found.groups[0].specs.iter().all(|spec| spec.other_names.is_empty()));
+    assert!(comparison.groups[0].specs.iter().all(|spec| spec.other_names.is_empty()));
 }
 
 #[test]
 fn tests_of_one_suite_that_differ_by_a_tag_stay_apart() {
     let both = ["[sig-a] x", "[sig-a] x [Slow]"];
     let runs = [release("a", 1, &both, "args[0]"), release("b", 2, &both[..1], "args[1]")];
-    let found = compare(&runs, &[], None).unwrap();
-    assert_eq!((found.specs, found.failing_everywhere, found.uneven.len()), (4, 2, 2));
+    let comparison = compare(&runs, &[], None).unwrap();
+    assert_eq!(
+        (comparison.specs, comparison.failing_everywhere, comparison.uneven.len()),
+        (4, 2, 2)
+    );
 }
 
 #[test]
@@ -232,7 +241,7 @@ fn duplicates_and_missing_targets_or_labels_are_errors() {
 }
 
 #[test]
-fn the_text_of_a_night() {
+fn a_nightly_run_is_rendered_as_text() {
     let lines = text::lines(&crate::show::fixture::nightly());
     let plain: Vec<String> = lines
         .iter()
@@ -290,19 +299,19 @@ proptest! {
 
     #[test]
     fn every_failure_is_in_exactly_one_group(runs in some_runs()) {
-        let found = compare(&runs, &[], None).unwrap();
+        let actual = compare(&runs, &[], None).unwrap();
         let mut seen = BTreeSet::new();
-        for group in &found.groups {
+        for group in &actual.groups {
             for spec in &group.specs {
                 prop_assert!(seen.insert(spec.spec.clone()));
             }
             let all = group.failing.len() + group.passing.len() + group.undecided.len();
-            prop_assert_eq!(all, found.targets.len());
+            prop_assert_eq!(all, actual.targets.len());
         }
         let outcomes = runs.iter().flat_map(|run| &run.targets).flat_map(|target| &target.specs);
         let failing = outcomes.filter(|(_, outcome)| outcome.failed() == Some(true));
         let failing: BTreeSet<String> = failing.map(|(spec, _)| spec.clone()).collect();
         prop_assert_eq!(seen, failing);
-        prop_assert_eq!(found.differing + found.failing_everywhere, found.groups.iter().map(|g| g.specs.len()).sum::<usize>());
+        prop_assert_eq!(actual.differing + actual.failing_everywhere, actual.groups.iter().map(|g| g.specs.len()).sum::<usize>());
     }
 }

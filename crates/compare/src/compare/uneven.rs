@@ -4,27 +4,27 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::Uneven;
-use super::table::Table;
-use crate::bits::Bits;
+use super::PartiallyRunSpecs;
+use super::table::OutcomeTable;
+use crate::bits::TargetSet;
 
 /// Groups the specs that lack a result in some targets by the targets where they have one, the largest group first.
-pub(super) fn uneven(table: &Table<'_>) -> Vec<Uneven> {
-    let mut by_targets: BTreeMap<Bits, Vec<String>> = BTreeMap::new();
-    let mut any = Bits::none(table.size());
+pub(super) fn partially_run_specs(table: &OutcomeTable<'_>) -> Vec<PartiallyRunSpecs> {
+    let mut by_targets: BTreeMap<TargetSet, Vec<String>> = BTreeMap::new();
+    let mut tested = TargetSet::empty(table.target_count());
     for test in &table.tests {
-        let ran = test.failing.or(&test.passing);
-        any = any.or(&ran);
+        let ran = test.failing.union(&test.passing);
+        tested = tested.union(&ran);
         by_targets.entry(ran).or_default().push(test.name.to_owned());
     }
     // Targets without any result were not tested, and are ignored.
-    let groups = by_targets.into_iter().filter(|(ran, _)| *ran != any);
-    let groups = groups.map(|(ran, specs)| Uneven {
-        absent: table.names(&any.without(&ran)),
-        ran: table.names(&ran),
+    let groups = by_targets.into_iter().filter(|(ran, _)| *ran != tested);
+    let groups = groups.map(|(ran, specs)| PartiallyRunSpecs {
+        absent: table.ids_of_targets(&tested.difference(&ran)),
+        ran: table.ids_of_targets(&ran),
         specs,
     });
-    let mut groups: Vec<Uneven> = groups.collect();
+    let mut groups: Vec<PartiallyRunSpecs> = groups.collect();
     groups.sort_by(|a, b| (Reverse(a.specs.len()), &a.ran).cmp(&(Reverse(b.specs.len()), &b.ran)));
     groups
 }

@@ -2,37 +2,40 @@
 
 use std::collections::BTreeSet;
 
-use super::term::Choice;
-use crate::bits::Bits;
+use super::term::EquivalentTerms;
+use crate::bits::TargetSet;
 
 /// How many sets of targets are counted at most.
 const MAX_SETS: usize = 100_000;
 
-/// The fraction of all possible sets of `size` out of `targets` targets that conditions with at most
-/// `terms` terms could explain. Near 0, a coincidence is unlikely. At 1, labels can explain any set, so an
+/// The fraction of all possible sets of `failing_count` out of `target_count` targets that conditions with at most
+/// `max_terms` terms could explain. Near 0, a coincidence is unlikely. At 1, labels can explain any set, so an
 /// explanation means nothing. `None` if there are too many terms to count.
-pub(super) fn coincidence(
-    choices: &[Choice],
-    terms: usize,
-    size: usize,
-    targets: usize,
+pub(super) fn coincidence_probability(
+    choices: &[EquivalentTerms],
+    max_terms: usize,
+    failing_count: usize,
+    target_count: usize,
 ) -> Option<f64> {
-    let mut sets: BTreeSet<Bits> = choices.iter().map(|choice| choice.on.clone()).collect();
-    for _ in 1..terms {
+    let mut sets: BTreeSet<TargetSet> =
+        choices.iter().map(|choice| choice.targets.clone()).collect();
+    for _ in 1..max_terms {
         if sets.len().checked_mul(choices.len())? > MAX_SETS {
             return None;
         }
-        let longer = sets.iter().flat_map(|set| choices.iter().map(|more| set.and(&more.on)));
-        let longer: Vec<Bits> = longer.collect();
+        let longer =
+            sets.iter().flat_map(|set| choices.iter().map(|more| set.intersection(&more.targets)));
+        let longer: Vec<TargetSet> = longer.collect();
         sets.extend(longer);
     }
-    let explained = sets.iter().filter(|set| set.len() == size).count();
-    Some((explained as f64 / binomial(targets, size)).min(1.0))
+    let explained = sets.iter().filter(|set| set.len() == failing_count).count();
+    Some((explained as f64 / binomial(target_count, failing_count)).min(1.0))
 }
 
-/// How many ways there are to choose `size` out of `all`.
-fn binomial(all: usize, size: usize) -> f64 {
-    (0..size.min(all - size)).fold(1.0, |ways, at| ways * (all - at) as f64 / (at + 1) as f64)
+/// How many ways there are to choose `size` out of `total`.
+fn binomial(total: usize, size: usize) -> f64 {
+    (0..size.min(total - size))
+        .fold(1.0, |ways, index| ways * (total - index) as f64 / (index + 1) as f64)
 }
 
 #[cfg(test)]
@@ -47,10 +50,13 @@ mod tests {
 
     #[test]
     fn unique_labels_explain_any_single_target() {
-        let choice = |at: usize| Choice { terms: Vec::new(), on: Bits::from_fn(4, |i| i == at) };
-        let named: Vec<Choice> = (0..4).map(choice).collect();
-        assert_eq!(coincidence(&named, 1, 1, 4), Some(1.0));
-        assert_eq!(coincidence(&named[..1], 1, 1, 4), Some(0.25));
-        assert_eq!(coincidence(&named, 1, 2, 4), Some(0.0));
+        let choice = |at: usize| EquivalentTerms {
+            terms: Vec::new(),
+            targets: TargetSet::from_fn(4, |i| i == at),
+        };
+        let named: Vec<EquivalentTerms> = (0..4).map(choice).collect();
+        assert_eq!(coincidence_probability(&named, 1, 1, 4), Some(1.0));
+        assert_eq!(coincidence_probability(&named[..1], 1, 1, 4), Some(0.25));
+        assert_eq!(coincidence_probability(&named, 1, 2, 4), Some(0.0));
     }
 }

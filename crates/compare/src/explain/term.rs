@@ -6,7 +6,7 @@ use std::fmt;
 
 use serde::Serialize;
 
-use crate::bits::Bits;
+use crate::bits::TargetSet;
 
 /// Most values in a term.
 const MAX_VALUES: usize = 4;
@@ -18,13 +18,13 @@ pub struct Term {
     pub key: String,
     /// The statement about its value.
     #[serde(flatten)]
-    pub test: Test,
+    pub test: LabelPredicate,
 }
 
 /// A statement about the value of a label. Earlier ones are preferred.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "camelCase", tag = "test", content = "value")]
-pub enum Test {
+pub enum LabelPredicate {
     /// It is this value.
     Is(String),
     /// There is no such label.
@@ -43,33 +43,33 @@ pub enum Test {
 
 /// Terms that are true of the same targets.
 #[derive(Clone, Debug)]
-pub(super) struct Choice {
+pub(super) struct EquivalentTerms {
     /// The best one first.
     pub(super) terms: Vec<Term>,
     /// The targets of which they are true.
-    pub(super) on: Bits,
+    pub(super) targets: TargetSet,
 }
 
 /// The values of a label, and the targets that have them; `None` stands for targets without the label.
-type Values<'a> = BTreeMap<Option<&'a str>, Bits>;
+type TargetsByValue<'a> = BTreeMap<Option<&'a str>, TargetSet>;
 
 /// A term and its targets, after the two numbers by which terms are sorted: its rank, and how many values
 /// its label has.
-type Ranked = (usize, usize, Term, Bits);
+type RankedTerm = (usize, usize, Term, TargetSet);
 
-// === impl Choice ===
+// === impl EquivalentTerms ===
 
-impl Choice {
+impl EquivalentTerms {
     /// Whether this choice has a term about every label that `other` has a term about.
-    pub(super) fn can_stand_for(&self, other: &Self) -> bool {
-        let knows = |key: &String| self.terms.iter().any(|own| own.key == *key);
-        other.terms.iter().all(|term| knows(&term.key))
+    pub(super) fn can_replace(&self, other: &Self) -> bool {
+        let has_key = |key: &String| self.terms.iter().any(|candidate| candidate.key == *key);
+        other.terms.iter().all(|term| has_key(&term.key))
     }
 }
 
-// === impl Test ===
+// === impl LabelPredicate ===
 
-impl Test {
+impl LabelPredicate {
     /// The rank of a statement. Simple ones have a low rank, and are preferred.
     fn rank(&self) -> usize {
         match self {
@@ -86,78 +86,87 @@ impl fmt::Display for Term {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let key = &self.key;
         match &self.test {
-            Test::Is(value) => write!(f, "{key}={value}"),
-            Test::Missing => write!(f, "no {key} label"),
-            Test::AtMost(value) => write!(f, "{key}≤{value}"),
-            Test::AtLeast(value) => write!(f, "{key}≥{value}"),
-            Test::IsNot(value) => write!(f, "{key}≠{value}"),
-            Test::Present => write!(f, "a {key} label"),
-            Test::OneOf(values) => write!(f, "{key}={}", values.join("|")),
+            LabelPredicate::Is(value) => write!(f, "{key}={value}"),
+            LabelPredicate::Missing => write!(f, "no {key} label"),
+            LabelPredicate::AtMost(value) => write!(f, "{key}≤{value}"),
+            LabelPredicate::AtLeast(value) => write!(f, "{key}≥{value}"),
+            LabelPredicate::IsNot(value) => write!(f, "{key}≠{value}"),
+            LabelPredicate::Present => write!(f, "a {key} label"),
+            LabelPredicate::OneOf(values) => write!(f, "{key}={}", values.join("|")),
         }
     }
 }
 
-/// All terms that are true of some of the targets in `of`, but not of all, the best first. Lists of values
+/// All terms that are true of some of the targets in `tested`, but not of all, the best first. Lists of values
 /// are included only if they cover all of `failing`, and each value belongs to more than one target.
 /// Otherwise a list could name any set of targets.
-pub(super) fn choices(
+pub(super) fn candidate_terms(
     labels: &[&BTreeMap<String, String>],
     keys: &[String],
-    of: &Bits,
-    failing: &Bits,
-) -> Vec<Choice> {
-    let mut ranked: Vec<Ranked> = Vec::new();
+    tested: &TargetSet,
+    failing: &TargetSet,
+) -> Vec<EquivalentTerms> {
+    let mut ranked: Vec<RankedTerm> = Vec::new();
     for key in keys {
-        let values = values(labels, key, of);
+        let values = targets_by_value(labels, key, tested);
         if values.len() < 2 {
             continue;
         }
-        let mut add = |test: Test, on: Bits| {
-            if !on.is_empty() && on != *of {
-                ranked.push((test.rank(), values.len(), Term { key: key.clone(), test }, on));
+        let mut add = |test: LabelPredicate, targets: TargetSet| {
+            if !targets.is_empty() && targets != *tested {
+                ranked.push((test.rank(), values.len(), Term { key: key.clone(), test }, targets));
             }
         };
-        for (value, on) in &values {
+        for (value, targets) in &values {
             let (is, is_not) = match value {
-                Some(value) => (Test::Is((*value).to_owned()), Test::IsNot((*value).to_owned())),
-                None => (Test::Missing, Test::Present),
+                Some(value) => (
+                    LabelPredicate::Is((*value).to_owned()),
+                    LabelPredicate::IsNot((*value).to_owned()),
+                ),
+                None => (LabelPredicate::Missing, LabelPredicate::Present),
             };
-            add(is, on.clone());
-            add(is_not, of.without(on));
+            add(is, targets.clone());
+            add(is_not, tested.difference(targets));
         }
-        versions(&values, &mut add);
-        list(&values, of, failing, &mut add);
+        add_version_terms(&values, &mut add);
+        add_value_list_term(&values, tested, failing, &mut add);
     }
     ranked.sort_by(|a, b| (a.0, a.1, &a.2).cmp(&(b.0, b.1, &b.2)));
-    let mut choices: Vec<Choice> = Vec::new();
-    let mut known: BTreeMap<Bits, usize> = BTreeMap::new();
-    for (_, _, term, on) in ranked {
-        match known.get(&on) {
+    let mut choices: Vec<EquivalentTerms> = Vec::new();
+    let mut existing: BTreeMap<TargetSet, usize> = BTreeMap::new();
+    for (_, _, term, targets) in ranked {
+        match existing.get(&targets) {
             // The same statement about the same label: if it has two values, "is one" and "is not the other".
-            Some(&at) if choices[at].terms.iter().any(|known| known.key == term.key) => {}
-            Some(&at) => choices[at].terms.push(term),
+            Some(&index)
+                if choices[index].terms.iter().any(|existing| existing.key == term.key) => {}
+            Some(&index) => choices[index].terms.push(term),
             None => {
-                known.insert(on.clone(), choices.len());
-                choices.push(Choice { terms: vec![term], on });
+                existing.insert(targets.clone(), choices.len());
+                choices.push(EquivalentTerms { terms: vec![term], targets });
             }
         }
     }
     choices
 }
 
-fn values<'a>(labels: &[&'a BTreeMap<String, String>], key: &str, of: &Bits) -> Values<'a> {
-    let mut values = Values::new();
-    for target in of.members() {
+fn targets_by_value<'a>(
+    labels: &[&'a BTreeMap<String, String>],
+    key: &str,
+    tested: &TargetSet,
+) -> TargetsByValue<'a> {
+    let mut values = TargetsByValue::new();
+    for target in tested.members() {
         let value = labels[target].get(key).map(String::as_str);
-        values.entry(value).or_insert_with(|| Bits::none(labels.len())).insert(target);
+        values.entry(value).or_insert_with(|| TargetSet::empty(labels.len())).insert(target);
     }
     values
 }
 
 /// Adds the terms for "this version or older" and "this version or newer", if all values are versions.
-fn versions(values: &Values<'_>, add: &mut impl FnMut(Test, Bits)) {
-    let numbers = |value: &Option<&str>| version((*value)?);
-    let mut sorted: Vec<_> = values.iter().map(|(value, on)| (numbers(value), value, on)).collect();
+fn add_version_terms(values: &TargetsByValue<'_>, add: &mut impl FnMut(LabelPredicate, TargetSet)) {
+    let numbers = |value: &Option<&str>| parse_version((*value)?);
+    let mut sorted: Vec<_> =
+        values.iter().map(|(value, targets)| (numbers(value), value, targets)).collect();
     if sorted.iter().any(|(numbers, _, _)| numbers.is_none()) {
         return;
     }
@@ -165,44 +174,53 @@ fn versions(values: &Values<'_>, add: &mut impl FnMut(Test, Bits)) {
     if sorted.windows(2).any(|pair| pair[0].0 == pair[1].0) {
         return;
     }
-    let union = |part: &[(_, &Option<&str>, &Bits)]| {
-        let sets = part.iter().map(|(_, _, on)| (*on).clone());
-        sets.reduce(|all, more| all.or(&more))
+    let union = |part: &[(_, &Option<&str>, &TargetSet)]| {
+        let sets = part.iter().map(|(_, _, targets)| (*targets).clone());
+        sets.reduce(|all, more| all.union(&more))
     };
-    for at in 1..sorted.len() {
-        let (old, new) = sorted.split_at(at);
-        let (newest, oldest) = (old[at - 1].1.unwrap_or_default(), new[0].1.unwrap_or_default());
+    for index in 1..sorted.len() {
+        let (old, new) = sorted.split_at(index);
+        let (newest, oldest) = (old[index - 1].1.unwrap_or_default(), new[0].1.unwrap_or_default());
         if let (Some(old), Some(new)) = (union(old), union(new)) {
-            add(Test::AtMost(newest.to_owned()), old);
-            add(Test::AtLeast(oldest.to_owned()), new);
+            add(LabelPredicate::AtMost(newest.to_owned()), old);
+            add(LabelPredicate::AtLeast(oldest.to_owned()), new);
         }
     }
 }
 
 /// The numbers of `v1.36.0`, `1.36`, or `36`.
-fn version(text: &str) -> Option<Vec<u64>> {
+fn parse_version(text: &str) -> Option<Vec<u64>> {
     let text = text.strip_prefix('v').unwrap_or(text);
     text.split('.').map(|part| part.parse().ok()).collect()
 }
 
 /// Adds the term for the list of all values that failing targets have.
-fn list(values: &Values<'_>, of: &Bits, failing: &Bits, add: &mut impl FnMut(Test, Bits)) {
-    let held = values.iter().filter(|(_, on)| on.shared(failing) > 0);
-    let held: Vec<(&Option<&str>, &Bits)> = held.collect();
-    if !(2..=MAX_VALUES).contains(&held.len()) || held.iter().any(|(_, on)| on.len() < 2) {
+fn add_value_list_term(
+    values: &TargetsByValue<'_>,
+    tested: &TargetSet,
+    failing: &TargetSet,
+    add: &mut impl FnMut(LabelPredicate, TargetSet),
+) {
+    let failing_values = values.iter().filter(|(_, targets)| targets.intersection_len(failing) > 0);
+    let failing_values: Vec<(&Option<&str>, &TargetSet)> = failing_values.collect();
+    if !(2..=MAX_VALUES).contains(&failing_values.len())
+        || failing_values.iter().any(|(_, targets)| targets.len() < 2)
+    {
         return;
     }
     let names: Option<Vec<String>> =
-        held.iter().map(|(value, _)| value.map(str::to_owned)).collect();
+        failing_values.iter().map(|(value, _)| value.map(str::to_owned)).collect();
     let Some(mut names) = names else { return };
-    names.sort_by(|a, b| natural(a, b));
-    let on = held.iter().fold(of.without(of), |all, (_, on)| all.or(on));
-    add(Test::OneOf(names), on);
+    names.sort_by(|a, b| natural_cmp(a, b));
+    let targets = failing_values
+        .iter()
+        .fold(tested.difference(tested), |all, (_, targets)| all.union(targets));
+    add(LabelPredicate::OneOf(names), targets);
 }
 
 /// Compares versions by their numbers, and everything else as text.
-fn natural(a: &str, b: &str) -> Ordering {
-    match (version(a), version(b)) {
+fn natural_cmp(a: &str, b: &str) -> Ordering {
+    match (parse_version(a), parse_version(b)) {
         (Some(a), Some(b)) => a.cmp(&b),
         _ => a.cmp(b),
     }

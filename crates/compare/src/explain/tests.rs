@@ -34,8 +34,8 @@ fn keys(all: &[Labels]) -> Vec<String> {
 fn of(all: &[Labels], fails: impl Fn(usize) -> bool) -> Explanation<usize> {
     let keys = keys(all);
     let size = all.len();
-    let failing = Bits::from_fn(size, &fails);
-    let passing = Bits::from_fn(size, |index| !fails(index));
+    let failing = TargetSet::from_fn(size, &fails);
+    let passing = TargetSet::from_fn(size, |index| !fails(index));
     Explainer::new(all.iter().collect(), &keys).explain(&failing, &passing)
 }
 
@@ -69,20 +69,20 @@ fn two_labels_are_found_where_one_is_not_enough() {
     let fails = |i: usize| all[i]["kube-proxy"] == "ipvs" && all[i]["kubernetes"] != "1.34";
     assert_eq!(separated(&of(&all, fails)), "kube-proxy=ipvs and kubernetes≥1.35");
     let three = |i: usize| fails(i) && all[i]["cni"] == "cilium";
-    let found = separated(&of(&all, three));
-    assert_eq!(found, "cni=cilium and kube-proxy=ipvs and kubernetes≥1.35");
+    let explanation = separated(&of(&all, three));
+    assert_eq!(explanation, "cni=cilium and kube-proxy=ipvs and kubernetes≥1.35");
 }
 
 #[test]
-fn a_list_of_values_must_be_more_than_names_of_targets() {
+fn a_list_of_values_that_only_names_targets_is_no_explanation() {
     let make = |mode: &str, at: usize| labels(&[("mode", mode), ("host", &format!("h{at}"))]);
     let modes = ["a", "a", "b", "b", "c", "c", "d", "d"];
     let all: Vec<Labels> = modes.iter().zip(0..).map(|(mode, at)| make(mode, at)).collect();
     assert_eq!(separated(&of(&all, |index| index < 4)), "mode=a|b");
     let singles: Vec<Labels> =
         ["a", "b", "c", "d", "e", "f"].map(|m| labels(&[("mode", m)])).into();
-    let found = of(&singles, |index| index < 3);
-    assert!(matches!(found, Explanation::Partly { .. }), "{found:?}");
+    let explanation = of(&singles, |index| index < 3);
+    assert!(matches!(explanation, Explanation::Partly { .. }), "{explanation:?}");
 }
 
 #[test]
@@ -102,8 +102,10 @@ fn labels_that_always_change_together_are_all_listed() {
         let os = if labels["cni"] == "cilium" { "talos" } else { "ubuntu" };
         labels.insert("os".to_owned(), os.to_owned());
     }
-    let found = of(&all, |index| all[index]["cni"] == "cilium");
-    let Explanation::Separated { condition, also, .. } = found else { panic!("{found:?}") };
+    let explanation = of(&all, |index| all[index]["cni"] == "cilium");
+    let Explanation::Separated { condition, also, .. } = explanation else {
+        panic!("{explanation:?}")
+    };
     // A label with two values is preferred to one with three.
     assert_eq!(text(&condition), "os=talos");
     assert_eq!(also.iter().map(text).collect::<Vec<_>>(), ["cni=cilium"]);
@@ -115,10 +117,11 @@ fn an_incomplete_explanation_has_its_counter_examples() {
     // Two of the nine targets with IPVS pass, and one of the others fails.
     let ipvs: Vec<usize> = (0..27).filter(|i| all[*i]["kube-proxy"] == "ipvs").collect();
     let fails = |i: usize| (ipvs.contains(&i) && i != ipvs[0] && i != ipvs[4]) || i == 26;
-    let found = of(&all, fails);
-    let Explanation::Partly { condition, passing_with, failing_without, exhaustive, .. } = found
+    let explanation = of(&all, fails);
+    let Explanation::Partly { condition, passing_with, failing_without, exhaustive, .. } =
+        explanation
     else {
-        panic!("{found:?}")
+        panic!("{explanation:?}")
     };
     assert_eq!(text(&condition), "kube-proxy=ipvs");
     assert_eq!((passing_with, failing_without), (vec![ipvs[0], ipvs[4]], vec![26]));
@@ -135,7 +138,7 @@ fn without_labels_nothing_is_explained() {
 #[test]
 fn a_coincidence_is_likely_if_every_target_has_a_unique_label() {
     let all = matrix();
-    let share = |found: Explanation<usize>| match found {
+    let share = |explanation: Explanation<usize>| match explanation {
         Explanation::Separated { coincidence, .. } => coincidence.unwrap(),
         other => panic!("{other:?}"),
     };
@@ -157,8 +160,11 @@ fn a_search_that_is_too_long_is_cut_off_and_says_so() {
     let mut all: Vec<Labels> = (0..40).map(wide).collect();
     // Two targets have the same labels, and only one of them fails: no condition can separate them.
     all[1] = all[0].clone();
-    let found = of(&all, |index| index == 0 || index % 7 == 3);
-    assert!(matches!(found, Explanation::Partly { exhaustive: false, .. }), "{found:?}");
+    let explanation = of(&all, |index| index == 0 || index % 7 == 3);
+    assert!(
+        matches!(explanation, Explanation::Partly { exhaustive: false, .. }),
+        "{explanation:?}"
+    );
 }
 
 /// In the order of versions, which is not the alphabetical one.
@@ -171,16 +177,16 @@ fn all_terms(all: &[Labels]) -> Vec<(Term, BTreeSet<usize>)> {
     for key in keys(all) {
         let values: BTreeSet<&String> = all.iter().map(|labels| &labels[&key]).collect();
         for value in &values {
-            let mut add = |test: Test, holds: &dyn Fn(&String) -> bool| {
+            let mut add = |test: LabelPredicate, holds: &dyn Fn(&String) -> bool| {
                 let on = (0..all.len()).filter(|index| holds(&all[*index][&key]));
                 terms.push((Term { key: key.clone(), test }, on.collect()));
             };
             let value = (*value).clone();
-            add(Test::Is(value.clone()), &|v| *v == value);
-            add(Test::IsNot(value.clone()), &|v| *v != value);
+            add(LabelPredicate::Is(value.clone()), &|v| *v == value);
+            add(LabelPredicate::IsNot(value.clone()), &|v| *v != value);
             if key == "version" {
-                add(Test::AtMost(value.clone()), &|v| number(v) <= number(&value));
-                add(Test::AtLeast(value.clone()), &|v| number(v) >= number(&value));
+                add(LabelPredicate::AtMost(value.clone()), &|v| number(v) <= number(&value));
+                add(LabelPredicate::AtLeast(value.clone()), &|v| number(v) >= number(&value));
             }
         }
     }
@@ -224,15 +230,15 @@ proptest! {
         let about: BTreeSet<&String> = chosen.iter().map(|(term, _)| &term.key).collect();
         prop_assume!(about.len() == chosen.len());
         prop_assume!(!failing.is_empty() && failing.len() < all.len());
-        let found = of(&all, |index| failing.contains(&index));
-        let Explanation::Separated { condition, also, .. } = found else {
-            return Err(TestCaseError::fail(format!("{found:?}")));
+        let actual = of(&all, |index| failing.contains(&index));
+        let Explanation::Separated { condition, also, .. } = actual else {
+            return Err(TestCaseError::fail(format!("{actual:?}")));
         };
         prop_assert!(condition.len() <= picks.len());
         for condition in also.iter().chain([&condition]) {
             let sets = condition.iter().filter_map(|term| match &term.test {
                 // A list is true of all targets with one of its values.
-                Test::OneOf(values) => {
+                LabelPredicate::OneOf(values) => {
                     let is_in = |i: &usize| values.contains(&all[*i][&term.key]);
                     Some((0..all.len()).filter(is_in).collect())
                 }
@@ -253,14 +259,14 @@ proptest! {
         let fails = |index: usize| pattern & (1 << index) != 0;
         let failing: BTreeSet<usize> = (0..all.len()).filter(|i| fails(*i)).collect();
         prop_assume!(!failing.is_empty() && failing.len() < all.len());
-        let found = of(&all, fails);
-        match (&found, shortest(&all, &failing)) {
+        let actual = of(&all, fails);
+        match (&actual, shortest(&all, &failing)) {
             (Explanation::Separated { condition, .. }, Some(least)) => {
-                prop_assert!(condition.len() <= least, "{found:?}, {least}");
+                prop_assert!(condition.len() <= least, "{actual:?}, {least}");
             }
             (Explanation::Separated { condition, .. }, None) => {
                 // The oracle does not have lists of values.
-                prop_assert!(condition.iter().any(|t| matches!(t.test, Test::OneOf(_))));
+                prop_assert!(condition.iter().any(|t| matches!(t.test, LabelPredicate::OneOf(_))));
             }
             (Explanation::Partly { exhaustive, passing_with, failing_without, .. }, None) => {
                 prop_assert!(*exhaustive);

@@ -3,27 +3,31 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use multibeam_reader::roster::{Excuse, Filters, Matcher, Roster, SkippedSpecs, terms};
+use multibeam_reader::roster::{
+    Filters, NoResultCause, Roster, SkippedSpecs, SpecPatternMatcher, split_alternatives,
+};
 
 use crate::message::normalise;
 
 /// The specs of a run that skipped themselves, by their reasons.
 #[must_use]
 pub fn skipped_by_reason(roster: &Roster) -> Vec<SkippedSpecs> {
-    by_reason(roster.excuses.iter().filter_map(|(name, excuse)| match excuse {
-        Excuse::Skipped(reason) => Some((name.as_str(), reason.as_str())),
-        Excuse::HeldBack | Excuse::Unknown => None,
+    group_by_reason(roster.no_result_causes.iter().filter_map(|(name, cause)| match cause {
+        NoResultCause::Skipped(reason) => Some((name.as_str(), reason.as_str())),
+        NoResultCause::HeldBack | NoResultCause::Unknown => None,
     }))
 }
 
 /// Groups specs whose reasons differ at most in numbers and generated names. The largest group comes first.
-pub(super) fn by_reason<'a>(specs: impl Iterator<Item = (&'a str, &'a str)>) -> Vec<SkippedSpecs> {
-    let mut alike: BTreeMap<String, Vec<(&str, &str)>> = BTreeMap::new();
+pub(super) fn group_by_reason<'a>(
+    specs: impl Iterator<Item = (&'a str, &'a str)>,
+) -> Vec<SkippedSpecs> {
+    let mut similar: BTreeMap<String, Vec<(&str, &str)>> = BTreeMap::new();
     for (name, reason) in specs {
-        alike.entry(normalise(reason)).or_default().push((name, reason));
+        similar.entry(normalise(reason)).or_default().push((name, reason));
     }
-    let mut groups = Vec::from_iter(alike.into_values().map(|specs| SkippedSpecs {
-        reason: shared(specs.iter().map(|(_, reason)| *reason)),
+    let mut groups = Vec::from_iter(similar.into_values().map(|specs| SkippedSpecs {
+        reason: representative_reason(specs.iter().map(|(_, reason)| *reason)),
         specs: specs.iter().map(|(name, _)| (*name).to_owned()).collect(),
     }));
     groups.sort_by_key(|group| Reverse(group.specs.len()));
@@ -31,7 +35,7 @@ pub(super) fn by_reason<'a>(specs: impl Iterator<Item = (&'a str, &'a str)>) -> 
 }
 
 /// One text for reasons that are alike.
-pub(super) fn shared<'a>(mut reasons: impl Iterator<Item = &'a str>) -> String {
+pub(super) fn representative_reason<'a>(mut reasons: impl Iterator<Item = &'a str>) -> String {
     let first = reasons.next().unwrap_or_default();
     if reasons.all(|reason| reason == first) {
         first.to_owned()
@@ -41,36 +45,40 @@ pub(super) fn shared<'a>(mut reasons: impl Iterator<Item = &'a str>) -> String {
 }
 
 /// The skips of a run, each with the words for a spec that it matches.
-pub(super) struct Skips<'a> {
-    explained: Vec<(Matcher<'a>, String)>,
+pub(super) struct SkipMatchers<'a> {
+    per_target: Vec<(SpecPatternMatcher<'a>, String)>,
     /// The terms of all other patterns.
-    common: Vec<(Matcher<'a>, String)>,
+    common: Vec<(SpecPatternMatcher<'a>, String)>,
 }
 
-impl<'a> Skips<'a> {
+impl<'a> SkipMatchers<'a> {
     pub(super) fn new(filters: &'a Filters) -> Self {
-        let matcher = |pattern: &str| Matcher::new(pattern, &filters.description);
-        let explained = filters.explained.iter().filter_map(|skip| {
+        let matcher = |pattern: &str| SpecPatternMatcher::new(pattern, &filters.description);
+        let per_target = filters.explained.iter().filter_map(|skip| {
             Some((matcher(&skip.pattern)?, format!("{} (skip {})", skip.reason, skip.pattern)))
         });
         let is_common =
             |pattern: &&String| filters.explained.iter().all(|skip| skip.pattern != **pattern);
-        let common = filters.skip.iter().filter(is_common).flat_map(|pattern| terms(pattern));
+        let common =
+            filters.skip.iter().filter(is_common).flat_map(|pattern| split_alternatives(pattern));
         let common = common.filter_map(|term| Some((matcher(term)?, format!("skip {term}"))));
-        Self { explained: explained.collect(), common: common.collect() }
+        Self { per_target: per_target.collect(), common: common.collect() }
     }
 
     /// The target's own skip that matches a spec.
-    pub(super) fn explained(&self, name: &str) -> Option<&str> {
-        first(&self.explained, name)
+    pub(super) fn per_target_match(&self, name: &str) -> Option<&str> {
+        first_match(&self.per_target, name)
     }
 
     /// The other skip that matches a spec.
-    pub(super) fn common(&self, name: &str) -> Option<&str> {
-        first(&self.common, name)
+    pub(super) fn common_match(&self, name: &str) -> Option<&str> {
+        first_match(&self.common, name)
     }
 }
 
-fn first<'a>(skips: &'a [(Matcher<'_>, String)], name: &str) -> Option<&'a str> {
-    skips.iter().find(|(matcher, _)| matcher.matches(name)).map(|(_, words)| words.as_str())
+fn first_match<'a>(skips: &'a [(SpecPatternMatcher<'_>, String)], name: &str) -> Option<&'a str> {
+    skips
+        .iter()
+        .find(|(matcher, _)| matcher.matches(name))
+        .map(|(_, description)| description.as_str())
 }

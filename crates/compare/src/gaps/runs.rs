@@ -2,54 +2,60 @@
 
 use std::collections::BTreeMap;
 
-use multibeam_reader::roster::{Excuse, Roster, list_left_out_failures};
+use multibeam_reader::roster::{NoResultCause, Roster, mark_unselected_failures_skipped};
 use multibeam_reader::trend::Rules;
 use multibeam_reader::{Run, TargetRun, comparable, order};
 
-use super::{Gaps, Night, Part, Timeline, joined};
+use super::{CoverageGaps, RunCoverage, SelectedOutcome, TargetTimeline, pack_names};
 use crate::compare::{CompareError, Comparison, compare};
 use crate::input::{Outcome, Target};
 
-/// Compares the targets of runs, of which the first `earlier` ones are only history. `only` limits the labels that
+/// Compares the targets of runs, of which the first `earlier_count` ones are only history. `allowed_labels` limits the labels that
 /// can explain something.
 ///
 /// # Errors
 /// As [`compare`].
 pub fn compare_runs(
-    mut all: Vec<Run>,
-    earlier: usize,
-    only: Option<&[String]>,
-) -> Result<(Comparison, Gaps), CompareError> {
-    let earlier = earlier.min(all.len());
-    let rosters = Vec::from_iter(all.iter().map(|run| {
-        let of = |target: &TargetRun| (target.roster.clone(), target.is_whole());
-        Vec::from_iter(run.targets.iter().filter(|_| !run.is_rerun).map(of))
+    mut all_runs: Vec<Run>,
+    earlier_count: usize,
+    allowed_labels: Option<&[String]>,
+) -> Result<(Comparison, CoverageGaps), CompareError> {
+    let earlier_count = earlier_count.min(all_runs.len());
+    let rosters = Vec::from_iter(all_runs.iter().map(|run| {
+        let roster_of = |target: &TargetRun| (target.roster.clone(), target.is_complete());
+        Vec::from_iter(run.targets.iter().filter(|_| !run.is_rerun).map(roster_of))
     }));
-    list_left_out_failures(&mut all[..earlier]);
-    let all = comparable(all);
-    let comparison = compare(&all[earlier..], &all[..earlier], only)?;
-    let mut runs = Vec::from_iter(all.iter().zip(&rosters).enumerate());
+    mark_unselected_failures_skipped(&mut all_runs[..earlier_count]);
+    let all_runs = comparable(all_runs);
+    let comparison =
+        compare(&all_runs[earlier_count..], &all_runs[..earlier_count], allowed_labels)?;
+    let mut runs = Vec::from_iter(all_runs.iter().zip(&rosters).enumerate());
     runs.sort_by_key(|(_, (run, _))| order::key(run.started, &run.id));
-    let mut timelines: BTreeMap<&str, (bool, Timeline<'_>)> = BTreeMap::new();
-    for (at, (run, rosters)) in runs {
-        for (target, (roster, is_whole)) in run.targets.iter().zip(rosters) {
+    let mut timelines: BTreeMap<&str, (bool, TargetTimeline<'_>)> = BTreeMap::new();
+    for (index, (run, rosters)) in runs {
+        for (target, (roster, is_complete)) in run.targets.iter().zip(rosters) {
             // The only target of another tool's results is named after them.
             let key = if target.name == run.id { "" } else { &target.name };
-            let new = || (false, Timeline { target: "", nights: Vec::new() });
-            let (is_compared, timeline) = timelines.entry(key).or_insert_with(new);
-            *is_compared |= at >= earlier;
+            let empty_timeline = || (false, TargetTimeline { target: "", runs: Vec::new() });
+            let (is_compared, timeline) = timelines.entry(key).or_insert_with(empty_timeline);
+            *is_compared |= index >= earlier_count;
             timeline.target = &target.name;
-            timeline.nights.push(night(&run.id, target, roster, *is_whole));
+            timeline.runs.push(run_coverage(&run.id, target, roster, *is_complete));
         }
     }
     let compared = timelines
         .into_values()
         .filter_map(|(is_compared, timeline)| is_compared.then_some(timeline));
-    let gaps = Gaps::new(&Vec::from_iter(compared), &Rules::default(), &|_, _| Vec::new());
+    let gaps = CoverageGaps::new(&Vec::from_iter(compared), &Rules::default(), &|_, _| Vec::new());
     Ok((comparison, gaps))
 }
 
-fn night<'a>(run: &'a str, target: &'a Target, roster: &'a Roster, is_whole: bool) -> Night<'a> {
+fn run_coverage<'a>(
+    run: &'a str,
+    target: &'a Target,
+    roster: &'a Roster,
+    is_complete: bool,
+) -> RunCoverage<'a> {
     let is_left_out = |name: &String| {
         !roster.selected.contains(name)
             && (roster.filtered.contains(name) || roster.pending.contains(name))
@@ -59,22 +65,22 @@ fn night<'a>(run: &'a str, target: &'a Target, roster: &'a Roster, is_whole: boo
         .iter()
         .filter(|(name, _)| !target.suite_nodes.contains(*name) && !is_left_out(name));
     let selected = tests.map(|(name, outcome)| {
-        let part = match outcome {
-            Outcome::Passed | Outcome::Flaked => Part::Passed,
-            Outcome::Failed { .. } if roster.selected.contains(name) => Part::Failed,
-            Outcome::Failed { .. } => Part::FailedUnlisted,
-            Outcome::Interrupted => Part::Excused(Excuse::Unknown),
-            Outcome::Skipped => Part::Excused(roster.excuse(name)),
+        let status = match outcome {
+            Outcome::Passed | Outcome::Flaked => SelectedOutcome::Passed,
+            Outcome::Failed { .. } if roster.selected.contains(name) => SelectedOutcome::Failed,
+            Outcome::Failed { .. } => SelectedOutcome::FailedUnlisted,
+            Outcome::Interrupted => SelectedOutcome::NoResult(NoResultCause::Unknown),
+            Outcome::Skipped => SelectedOutcome::NoResult(roster.no_result_cause(name)),
         };
-        (name.as_str(), part)
+        (name.as_str(), status)
     });
-    Night {
+    RunCoverage {
         run,
         selected: selected.collect(),
-        filtered: joined(&roster.filtered).into(),
-        pending: joined(&roster.pending).into(),
+        filtered: pack_names(&roster.filtered).into(),
+        pending: pack_names(&roster.pending).into(),
         filters: &roster.filters,
-        is_whole,
+        is_complete,
         recorded: None,
         blockers: BTreeMap::new(),
     }

@@ -3,103 +3,119 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_model::same_tests::same_tests;
-use multibeam_reader::roster::Excuse;
+use multibeam_reader::roster::NoResultCause;
 use multibeam_reader::trend::Rules;
 
-use super::nights::{Night, Part, split};
-use super::reasons::{Skips, shared};
-use super::{Stopped, StoppedSpec, Why};
+use super::reasons::{SkipMatchers, representative_reason};
+use super::run_coverage::{RunCoverage, SelectedOutcome, unpack_names};
+use super::{NotRunCause, StoppedSpec, StoppedSpecGroup};
 use crate::message::normalise;
 
 /// A spec that has run, or was held back. Runs are named by their positions.
 #[derive(Clone, Copy, Default)]
-struct Followed<'a> {
+struct TrackedSpec<'a> {
     first_run: Option<usize>,
     last_run: Option<usize>,
     /// Its failures in a row up to that run.
     failures: usize,
     /// Whether its tool would list it if it passed.
-    is_listed: bool,
-    stop: Option<Stop<'a>>,
+    is_listed_when_passing: bool,
+    absence: Option<Absence<'a>>,
 }
 
 #[derive(Clone, Copy)]
-struct Stop<'a> {
-    since: usize,
+struct Absence<'a> {
+    first_run: usize,
     /// How many runs have shown that it does not run.
-    nights: usize,
+    run_count: usize,
     /// The newest of these runs, which gives `why` and `message`.
     newest: usize,
-    why: Why,
+    cause: NotRunCause,
     message: &'a str,
 }
 
 /// The specs that a run has left out. Few runs need them, and the next run usually has the same.
 #[derive(Default)]
-struct LeftOut<'a> {
-    texts: [&'a str; 2],
-    names: BTreeMap<&'a str, Why>,
+struct ExcludedSpecCache<'a> {
+    packed_names: [&'a str; 2],
+    names: BTreeMap<&'a str, NotRunCause>,
 }
 
 /// The specs that ran in one of these runs, the oldest of which comes first, and no longer do.
-pub(super) fn find(
+pub(super) fn find_stopped_specs(
     target: &str,
-    nights: &[&Night<'_>],
+    runs: &[&RunCoverage<'_>],
     rules: &Rules,
-    accept: &dyn Fn(&[&str]) -> Vec<Option<String>>,
-) -> Vec<Stopped> {
-    let followed = follow(nights);
-    if followed.values().all(|spec| spec.stop.is_none()) {
+    find_notes: &dyn Fn(&[&str]) -> Vec<Option<String>>,
+) -> Vec<StoppedSpecGroup> {
+    let tracked = track_specs(runs);
+    if tracked.values().all(|spec| spec.absence.is_none()) {
         return Vec::new();
     }
-    let notes = accept(&Vec::from_iter(followed.keys().copied()));
+    let notes = find_notes(&Vec::from_iter(tracked.keys().copied()));
     let notes = BTreeMap::from_iter(
-        followed.keys().zip(notes).filter_map(|(name, note)| Some((*name, note?))),
+        tracked.keys().zip(notes).filter_map(|(name, note)| Some((*name, note?))),
     );
-    let unnoted =
-        followed.iter().filter(|(name, _)| !notes.contains_key(*name)).map(|(_, spec)| spec);
-    let larger = before_shrinking(nights, &Vec::from_iter(unnoted));
-    let has_shrunk = |spec: &Followed<'_>| larger.iter().any(|at| spec.is_gone_since(*at));
-    let is_news = |name: &str, spec: &Followed<'_>, stop: &Stop<'_>| match stop.why {
-        // A flake in an Ordered container is no loss, but a known failure is no flake.
-        Why::HeldBack => {
-            stop.nights >= rules.failures
-                || nights[stop.newest]
-                    .blockers
-                    .get(name)
-                    .is_some_and(|blocker| notes.contains_key(blocker))
-        }
-        _ if spec.last_run.is_none() => false,
-        Why::Gone => {
-            has_shrunk(spec) || spec.is_listed && stop.since + rules.recent >= nights.len()
-        }
-        Why::Skipped | Why::Filtered | Why::Pending => true,
-    };
+    let without_note =
+        tracked.iter().filter(|(name, _)| !notes.contains_key(*name)).map(|(_, spec)| spec);
+    let larger_runs = runs_before_suite_shrank(runs, &Vec::from_iter(without_note));
+    let has_shrunk =
+        |spec: &TrackedSpec<'_>| larger_runs.iter().any(|index| spec.is_removed_since(*index));
+    let should_report =
+        |name: &str, spec: &TrackedSpec<'_>, absence: &Absence<'_>| match absence.cause {
+            // A flake in an Ordered container is no loss, but a known failure is no flake.
+            NotRunCause::HeldBack => {
+                absence.run_count >= rules.failures
+                    || runs[absence.newest]
+                        .blockers
+                        .get(name)
+                        .is_some_and(|blocker| notes.contains_key(blocker))
+            }
+            _ if spec.last_run.is_none() => false,
+            NotRunCause::Gone => {
+                has_shrunk(spec)
+                    || spec.is_listed_when_passing && absence.first_run + rules.recent >= runs.len()
+            }
+            NotRunCause::Skipped | NotRunCause::Filtered | NotRunCause::Pending => true,
+        };
     let mut skips = BTreeMap::new();
     let mut groups: BTreeMap<_, Vec<(StoppedSpec, String)>> = BTreeMap::new();
-    for (name, spec) in &followed {
-        let Some(stop) = spec.stop.filter(|stop| is_news(name, spec, stop)) else { continue };
-        let (reason, kind) = if stop.why == Why::Filtered {
-            let skips =
-                skips.entry(stop.newest).or_insert_with(|| Skips::new(nights[stop.newest].filters));
-            let skip = skips.explained(name).or_else(|| skips.common(name)).unwrap_or_default();
+    for (name, spec) in &tracked {
+        let Some(absence) = spec.absence.filter(|absence| should_report(name, spec, absence))
+        else {
+            continue;
+        };
+        let (reason, reason_key) = if absence.cause == NotRunCause::Filtered {
+            let skips = skips
+                .entry(absence.newest)
+                .or_insert_with(|| SkipMatchers::new(runs[absence.newest].filters));
+            let skip = skips
+                .per_target_match(name)
+                .or_else(|| skips.common_match(name))
+                .unwrap_or_default();
             (skip.to_owned(), skip.to_owned())
         } else {
-            (stop.message.to_owned(), normalise(stop.message))
+            (absence.message.to_owned(), normalise(absence.message))
         };
-        let key =
-            (stop.since, spec.last_run, stop.why, kind, notes.get(name).cloned(), has_shrunk(spec));
+        let key = (
+            absence.first_run,
+            spec.last_run,
+            absence.cause,
+            reason_key,
+            notes.get(name).cloned(),
+            has_shrunk(spec),
+        );
         let stopped = StoppedSpec { spec: (*name).to_owned(), failures: spec.failures };
         groups.entry(key).or_default().push((stopped, reason));
     }
     let groups = groups.into_iter().rev().map(
-        |((since, last_run, why, _, note, has_suite_shrunk), specs)| Stopped {
+        |((since, last_run, cause, _, note, has_suite_shrunk), specs)| StoppedSpecGroup {
             targets: vec![target.to_owned()],
-            since: nights[since].run.to_owned(),
-            last_run: last_run.map_or("", |at| nights[at].run).to_owned(),
+            since: runs[since].run.to_owned(),
+            last_run: last_run.map_or("", |index| runs[index].run).to_owned(),
             has_suite_shrunk,
-            why,
-            reason: shared(specs.iter().map(|(_, reason)| reason.as_str())),
+            why: cause,
+            reason: representative_reason(specs.iter().map(|(_, reason)| reason.as_str())),
             note,
             specs: specs.into_iter().map(|(spec, _)| spec).collect(),
         },
@@ -108,98 +124,113 @@ pub(super) fn find(
 }
 
 /// The runs that had more than twice as many specs as the newest, and most of whose specs were removed from the suite.
-fn before_shrinking(nights: &[&Night<'_>], specs: &[&Followed<'_>]) -> Vec<usize> {
-    let newest =
-        nights.iter().rfind(|night| night.is_whole).filter(|night| night.recorded.is_some());
-    let size = |night: &Night<'_>| {
-        night
-            .selected
+fn runs_before_suite_shrank(runs: &[&RunCoverage<'_>], specs: &[&TrackedSpec<'_>]) -> Vec<usize> {
+    let newest = runs.iter().rfind(|run| run.is_complete).filter(|run| run.recorded.is_some());
+    let size = |run: &RunCoverage<'_>| {
+        run.selected
             .iter()
-            .filter(|(_, part)| !matches!(part, Part::Excused(Excuse::Skipped(_))))
+            .filter(|(_, outcome)| {
+                !matches!(outcome, SelectedOutcome::NoResult(NoResultCause::Skipped(_)))
+            })
             .count()
     };
-    let has_shrunk = |at: &usize| {
-        newest.is_some_and(|newest| size(newest) * 2 < size(nights[*at]))
-            && specs.iter().filter(|spec| spec.is_gone_since(*at)).count() * 2 > size(nights[*at])
+    let has_shrunk = |index: &usize| {
+        newest.is_some_and(|newest| size(newest) * 2 < size(runs[*index]))
+            && specs.iter().filter(|spec| spec.is_removed_since(*index)).count() * 2
+                > size(runs[*index])
     };
-    (0..nights.len()).filter(has_shrunk).collect()
+    (0..runs.len()).filter(has_shrunk).collect()
 }
 
-impl Followed<'_> {
+impl TrackedSpec<'_> {
     /// Whether it ran at the time of a run, and the suite no longer has it.
-    fn is_gone_since(&self, run: usize) -> bool {
-        self.stop.is_some_and(|stop| stop.why == Why::Gone)
+    fn is_removed_since(&self, run: usize) -> bool {
+        self.absence.is_some_and(|absence| absence.cause == NotRunCause::Gone)
             && (self.first_run..=self.last_run).contains(&Some(run))
     }
 }
 
 /// All specs that have ever run, by their newest names.
-fn follow<'a>(nights: &[&'a Night<'_>]) -> BTreeMap<&'a str, Followed<'a>> {
-    let mut followed: BTreeMap<&str, Followed<'_>> = BTreeMap::new();
-    let (mut left_out, mut before) = (LeftOut::default(), None::<&Night<'_>>);
-    for (at, night) in nights.iter().copied().enumerate() {
+fn track_specs<'a>(runs: &[&'a RunCoverage<'_>]) -> BTreeMap<&'a str, TrackedSpec<'a>> {
+    let mut tracked: BTreeMap<&str, TrackedSpec<'_>> = BTreeMap::new();
+    let (mut excluded, mut previous) = (ExcludedSpecCache::default(), None::<&RunCoverage<'_>>);
+    for (index, run) in runs.iter().copied().enumerate() {
         let is_missing =
-            |name: &&str| night.part(name).is_none() && left_out.why(night, name).is_none();
-        let missing = Vec::from_iter(followed.keys().copied().filter(is_missing));
-        if !missing.is_empty() && before.is_none_or(|before| !before.suite().eq(night.suite())) {
-            rename(&mut followed, &missing, before, night);
+            |name: &&str| run.outcome(name).is_none() && excluded.cause(run, name).is_none();
+        let missing = Vec::from_iter(tracked.keys().copied().filter(is_missing));
+        if !missing.is_empty()
+            && previous.is_none_or(|previous| !previous.all_spec_names().eq(run.all_spec_names()))
+        {
+            apply_renames(&mut tracked, &missing, previous, run);
         }
-        for (name, part) in &night.selected {
-            if !matches!(part, Part::Excused(_)) {
-                let spec = followed.entry(name).or_default();
-                spec.failures = if *part == Part::Passed { 0 } else { spec.failures + 1 };
-                spec.is_listed |= *part != Part::FailedUnlisted;
-                spec.first_run.get_or_insert(at);
-                (spec.last_run, spec.stop) = (Some(at), None);
-            } else if night.blockers.contains_key(name) {
-                followed.entry(name).or_default();
+        for (name, outcome) in &run.selected {
+            if !matches!(outcome, SelectedOutcome::NoResult(_)) {
+                let spec = tracked.entry(name).or_default();
+                spec.failures =
+                    if *outcome == SelectedOutcome::Passed { 0 } else { spec.failures + 1 };
+                spec.is_listed_when_passing |= *outcome != SelectedOutcome::FailedUnlisted;
+                spec.first_run.get_or_insert(index);
+                (spec.last_run, spec.absence) = (Some(index), None);
+            } else if run.blockers.contains_key(name) {
+                tracked.entry(name).or_default();
             }
         }
-        for (name, spec) in followed.iter_mut().filter(|(_, spec)| spec.last_run != Some(at)) {
-            let (why, message) = match night.part(name) {
-                Some(Part::Excused(Excuse::Skipped(message))) => (Why::Skipped, message),
-                Some(Part::Excused(Excuse::HeldBack)) => (Why::HeldBack, ""),
-                None if night.is_whole => (left_out.why(night, name).unwrap_or(Why::Gone), ""),
+        for (name, spec) in tracked.iter_mut().filter(|(_, spec)| spec.last_run != Some(index)) {
+            let (cause, message) = match run.outcome(name) {
+                Some(SelectedOutcome::NoResult(NoResultCause::Skipped(message))) => {
+                    (NotRunCause::Skipped, message)
+                }
+                Some(SelectedOutcome::NoResult(NoResultCause::HeldBack)) => {
+                    (NotRunCause::HeldBack, "")
+                }
+                None if run.is_complete => {
+                    (excluded.cause(run, name).unwrap_or(NotRunCause::Gone), "")
+                }
                 _ => continue,
             };
-            let (since, nights) = spec.stop.map_or((at, 1), |stop| (stop.since, stop.nights + 1));
-            spec.stop = Some(Stop { since, nights, newest: at, why, message });
+            let (since, runs) = spec
+                .absence
+                .map_or((index, 1), |absence| (absence.first_run, absence.run_count + 1));
+            spec.absence =
+                Some(Absence { first_run: since, run_count: runs, newest: index, cause, message });
         }
-        before = if night.is_whole { Some(night) } else { before };
+        previous = if run.is_complete { Some(run) } else { previous };
     }
-    followed
+    tracked
 }
 
 /// Gives the specs that a run seems to lack the names that they have in its release. The whole suites are compared,
 /// because a spec that both have is no new name of another.
-fn rename<'a>(
-    followed: &mut BTreeMap<&'a str, Followed<'a>>,
+fn apply_renames<'a>(
+    tracked: &mut BTreeMap<&'a str, TrackedSpec<'a>>,
     missing: &[&'a str],
-    before: Option<&'a Night<'_>>,
-    night: &'a Night<'_>,
+    previous: Option<&'a RunCoverage<'_>>,
+    run: &'a RunCoverage<'_>,
 ) {
-    let old = before.into_iter().flat_map(Night::suite).chain(followed.keys().copied());
-    let names = same_tests([BTreeSet::from_iter(old), night.suite().collect()]);
+    let old =
+        previous.into_iter().flat_map(RunCoverage::all_spec_names).chain(tracked.keys().copied());
+    let names = same_tests([BTreeSet::from_iter(old), run.all_spec_names().collect()]);
     for old in missing {
-        if let Some((new, spec)) = names.get(old).zip(followed.get(old).copied()) {
-            followed.remove(old);
-            followed.insert(new, spec);
+        if let Some((new, spec)) = names.get(old).zip(tracked.get(old).copied()) {
+            tracked.remove(old);
+            tracked.insert(new, spec);
         }
     }
 }
 
-impl<'a> LeftOut<'a> {
-    fn why(&mut self, night: &'a Night<'_>, name: &str) -> Option<Why> {
-        let texts = [&*night.filtered, &*night.pending];
+impl<'a> ExcludedSpecCache<'a> {
+    fn cause(&mut self, run: &'a RunCoverage<'_>, name: &str) -> Option<NotRunCause> {
+        let texts = [&*run.filtered, &*run.pending];
         // Comparing the places saves comparing megabytes for each name.
-        let is_same_place =
-            self.texts.iter().zip(texts).all(|(known, text)| std::ptr::eq(*known, text));
-        if !is_same_place && self.texts != texts {
-            let lists = texts.into_iter().zip([Why::Filtered, Why::Pending]);
-            self.names =
-                lists.flat_map(|(text, why)| split(text).map(move |name| (name, why))).collect();
+        let is_same_pointer =
+            self.packed_names.iter().zip(texts).all(|(cached, text)| std::ptr::eq(*cached, text));
+        if !is_same_pointer && self.packed_names != texts {
+            let lists = texts.into_iter().zip([NotRunCause::Filtered, NotRunCause::Pending]);
+            self.names = lists
+                .flat_map(|(text, cause)| unpack_names(text).map(move |name| (name, cause)))
+                .collect();
         }
-        self.texts = texts;
+        self.packed_names = texts;
         self.names.get(name).copied()
     }
 }

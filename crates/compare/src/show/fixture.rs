@@ -8,7 +8,7 @@ use crate::compare::{Comparison, compare};
 use crate::input::{Outcome, Run, Target};
 
 /// A spec that fails with IPVS.
-const SERVES: &str = "[sig-network] Services should serve [Conformance]";
+const IPVS_FAILING_SPEC: &str = "[sig-network] Services should serve [Conformance]";
 
 fn failed(message: &str) -> Outcome {
     Outcome::Failed { state: SpecState::Failed, message: message.to_owned() }
@@ -19,7 +19,7 @@ pub(crate) fn run(night: i64) -> Run {
     let mut targets = Vec::new();
     for cni in ["calico", "cilium", "flannel"] {
         for mode in ["iptables", "ipvs", "nftables"] {
-            let at = targets.len();
+            let index = targets.len();
             let labels = [("cni", cni), ("kube-proxy", mode)];
             let labels = labels.map(|(key, value)| (key.to_owned(), value.to_owned()));
             let mut target = Target {
@@ -31,13 +31,18 @@ pub(crate) fn run(night: i64) -> Run {
                 let outcome = if is_failed { failed(message) } else { Outcome::Passed };
                 target.add(spec.to_owned(), outcome);
             };
-            let last = night == 2;
-            let late = format!("Timed out after 300.00{at}s.\nExpected pod web-{at} to be ready");
-            add(SERVES, last && mode == "ipvs", &late);
-            add("[sig-network] Services should forget", last && mode == "ipvs", &late);
+            let is_last_night = night == 2;
+            let timeout_message =
+                format!("Timed out after 300.00{index}s.\nExpected pod web-{index} to be ready");
+            add(IPVS_FAILING_SPEC, is_last_night && mode == "ipvs", &timeout_message);
+            add(
+                "[sig-network] Services should forget",
+                is_last_night && mode == "ipvs",
+                &timeout_message,
+            );
             add("[sig-node] Pods should <b>be</b> steady", true, "exit 1 & \x1b[1mmore\x1b[0m");
-            add("[sig-apps] Odd", at == 0 || at == 8, "odd");
-            add("[sig-apps] Wavering", night == 1 && at == 3, "once");
+            add("[sig-apps] Odd", index == 0 || index == 8, "odd");
+            add("[sig-apps] Wavering", night == 1 && index == 3, "once");
             add("[sig-apps] Passes", false, "");
             if cni == "cilium" {
                 add("[sig-network] Only with Cilium", false, "");

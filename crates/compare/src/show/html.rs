@@ -7,38 +7,42 @@ use maud::{Markup, html};
 use multibeam_pages::{
     Column, Page, State, badge, card, cell, code, facts, filter, more, table, verdict, visible,
 };
-use multibeam_text::internal::sentence;
+use multibeam_text::internal::to_sentence;
 
-use super::gaps::{background, cards};
+use super::gaps::{informational_gaps, stopped_spec_cards};
 use super::words::{self, count, list};
 use crate::compare::{Comparison, FailingSpec, Group};
 use crate::explain::Explanation;
-use crate::gaps::Gaps;
+use crate::gaps::CoverageGaps;
 
 /// The whole page.
 #[must_use]
 pub fn page(comparison: &Comparison) -> String {
-    page_with_gaps(comparison, &Gaps::default())
+    page_with_gaps(comparison, &CoverageGaps::default())
 }
 
 /// Like [`page`], with what did not run.
 #[doc(hidden)]
 #[must_use]
-pub fn page_with_gaps(comparison: &Comparison, gaps: &Gaps) -> String {
-    let is_good = comparison.groups.is_empty();
-    let state = if is_good { State::Passed } else { State::Failed };
+pub fn page_with_gaps(comparison: &Comparison, gaps: &CoverageGaps) -> String {
+    let has_no_failures = comparison.groups.is_empty();
+    let state = if has_no_failures { State::Passed } else { State::Failed };
     Page::new(&format!("Comparison: {}", comparison.runs.join(", ")))
         .heading("Differences and explanations")
         .introduction(html! {
-            p { (visible(&sentence(&words::scope(comparison)))) }
-            (verdict(state, &sentence(&words::result(comparison))))
+            p { (visible(&to_sentence(&words::describe_scope(comparison)))) }
+            (verdict(state, &to_sentence(&words::describe_result(comparison))))
         })
         .section("overview", "Overview", overview(comparison))
-        .section("targets", "Targets", targets(comparison))
+        .section("targets", "Targets", targets_table(comparison))
         .section("failures", "Failures", failures(comparison))
-        .section("gaps", "What did not run", html! { (cards(gaps, true)) (background(gaps)) })
-        .section("unsteady", "Passing now, but not always", unsteady(comparison))
-        .section("uneven", "Not run everywhere", uneven(comparison))
+        .section(
+            "gaps",
+            "What did not run",
+            html! { (stopped_spec_cards(gaps, true)) (informational_gaps(gaps)) },
+        )
+        .section("unsteady", "Passing now, but not always", unstable_specs_table(comparison))
+        .section("uneven", "Not run everywhere", partially_run_specs(comparison))
         .section("legend", "How to read this", legend(comparison))
         .render()
 }
@@ -71,7 +75,7 @@ fn overview(comparison: &Comparison) -> Markup {
     table("Where each group of specs fails", &columns, &rows)
 }
 
-fn targets(comparison: &Comparison) -> Markup {
+fn targets_table(comparison: &Comparison) -> Markup {
     let was_cancelled = comparison.targets.iter().any(|target| target.interrupted > 0);
     let mut columns = vec![Column::Text("Target")];
     columns.extend(comparison.labels.iter().map(|key| Column::Text(key)));
@@ -107,12 +111,12 @@ fn failures(comparison: &Comparison) -> Markup {
     }
     html! {
         (filter("with", "Only labels, specs, and messages with", ".card"))
-        @for (group, number) in comparison.groups.iter().zip(1..) { (one_group(group, number)) }
+        @for (group, number) in comparison.groups.iter().zip(1..) { (group_card(group, number)) }
     }
 }
 
-fn one_group(group: &Group, number: usize) -> Markup {
-    let said = words::explanation(group);
+fn group_card(group: &Group, number: usize) -> Markup {
+    let sentences = words::explanation(group);
     let state = match group.explanation {
         Explanation::Everywhere => State::Failed,
         _ => State::Flaky,
@@ -121,9 +125,9 @@ fn one_group(group: &Group, number: usize) -> Markup {
     // The targets are not searched: every group names every target.
     let content = html! {
         div data-find {
-            p { (visible(&sentence(&said.support))) }
-            @if !said.against.is_empty() {
-                ul { @for against in &said.against { li { (visible(against)) } } }
+            p { (visible(&to_sentence(&sentences.support))) }
+            @if !sentences.against.is_empty() {
+                ul { @for caveat in &sentences.against { li { (visible(caveat)) } } }
             }
         }
         (facts(&[
@@ -132,16 +136,16 @@ fn one_group(group: &Group, number: usize) -> Markup {
             ("No result in", targets(&group.undecided)),
         ]))
         div data-find {
-            (specs(group))
+            (specs_table(group))
             @if !group.message.trim().is_empty() {
                 (code("Example message", &group.message))
             }
         }
     };
-    card(&format!("group-{number}"), state, &format!("{number}. {}", said.headline), &content)
+    card(&format!("group-{number}"), state, &format!("{number}. {}", sentences.headline), &content)
 }
 
-fn specs(group: &Group) -> Markup {
+fn specs_table(group: &Group) -> Markup {
     let has_history = group.specs.iter().any(|spec| !spec.history.is_empty());
     let caption = match group.specs.len() {
         1 => "1 spec".to_owned(),
@@ -168,7 +172,7 @@ fn specs(group: &Group) -> Markup {
     table(&caption, &columns, &html! { @for spec in &group.specs { (row(spec)) } })
 }
 
-fn unsteady(comparison: &Comparison) -> Markup {
+fn unstable_specs_table(comparison: &Comparison) -> Markup {
     if comparison.unsteady.is_empty() {
         return html! {};
     }
@@ -176,7 +180,7 @@ fn unsteady(comparison: &Comparison) -> Markup {
         @for spec in &comparison.unsteady {
             tr {
                 th scope="row" { (visible(&spec.spec)) }
-                td { (visible(&words::unsteady(spec).join("; "))) }
+                td { (visible(&words::unstable_history(spec).join("; "))) }
             }
         }
     };
@@ -184,7 +188,7 @@ fn unsteady(comparison: &Comparison) -> Markup {
     table("Specs that pass now, but did not always", &columns, &rows)
 }
 
-fn uneven(comparison: &Comparison) -> Markup {
+fn partially_run_specs(comparison: &Comparison) -> Markup {
     if comparison.uneven.is_empty() {
         return html! {};
     }

@@ -6,7 +6,7 @@ use multibeam_model::markdown::{block, code};
 
 use super::words::{self, count};
 use crate::compare::{Comparison, Group};
-use crate::gaps::Gaps;
+use crate::gaps::CoverageGaps;
 
 /// How many lines of a message are shown.
 const MESSAGE_LINES: usize = 12;
@@ -14,24 +14,24 @@ const MESSAGE_LINES: usize = 12;
 /// The whole comparison. All text from reports is in code spans and blocks, where Markdown has no effect.
 #[must_use]
 pub fn write(comparison: &Comparison) -> String {
-    write_with_gaps(comparison, &Gaps::default())
+    write_with_gaps(comparison, &CoverageGaps::default())
 }
 
 /// Like [`write()`], with what did not run.
 #[doc(hidden)]
 #[must_use]
-pub fn write_with_gaps(comparison: &Comparison, gaps: &Gaps) -> String {
+pub fn write_with_gaps(comparison: &Comparison, gaps: &CoverageGaps) -> String {
     let mut out = String::from("## What differs between the targets\n\n");
-    let scope = words::scope(comparison);
-    paragraph(&mut out, &format!("{}: {}.", words::result(comparison), code(&scope)));
+    let scope = words::describe_scope(comparison);
+    paragraph(&mut out, &format!("{}: {}.", words::describe_result(comparison), code(&scope)));
     for (group, number) in comparison.groups.iter().zip(1..) {
-        one_group(&mut out, group, number);
+        write_group(&mut out, group, number);
     }
     out.push_str(&super::gaps::markdown(gaps));
     if !comparison.unsteady.is_empty() {
         out.push_str("### Passing now, but not always\n\n");
         for spec in &comparison.unsteady {
-            bullet(&mut out, &spec.spec, &words::unsteady(spec));
+            bullet(&mut out, &spec.spec, &words::unstable_history(spec));
         }
         out.push('\n');
     }
@@ -39,7 +39,7 @@ pub fn write_with_gaps(comparison: &Comparison, gaps: &Gaps) -> String {
         out.push_str("### Not run everywhere\n\n");
         for group in &comparison.uneven {
             let number = count(group.specs.len(), "spec");
-            let _ = writeln!(out, "- {number} only in {}", codes(&group.ran));
+            let _ = writeln!(out, "- {number} only in {}", code_span_list(&group.ran));
         }
         out.push('\n');
     }
@@ -48,18 +48,18 @@ pub fn write_with_gaps(comparison: &Comparison, gaps: &Gaps) -> String {
     out
 }
 
-fn one_group(out: &mut String, group: &Group, number: usize) {
-    let said = words::explanation(group);
-    let _ = writeln!(out, "### {number}. {}\n", code(&said.headline));
-    paragraph(out, &format!("{}.", code(&said.support)));
-    for against in &said.against {
-        paragraph(out, &format!("> {}", code(against)));
+fn write_group(out: &mut String, group: &Group, number: usize) {
+    let sentences = words::explanation(group);
+    let _ = writeln!(out, "### {number}. {}\n", code(&sentences.headline));
+    paragraph(out, &format!("{}.", code(&sentences.support)));
+    for caveat in &sentences.against {
+        paragraph(out, &format!("> {}", code(caveat)));
     }
-    let mut places = format!("Fails in {}.", codes(&group.failing));
+    let mut targets = format!("Fails in {}.", code_span_list(&group.failing));
     if !group.undecided.is_empty() {
-        let _ = write!(places, " No result in {}.", codes(&group.undecided));
+        let _ = write!(targets, " No result in {}.", code_span_list(&group.undecided));
     }
-    paragraph(out, &places);
+    paragraph(out, &targets);
     for spec in &group.specs {
         bullet(out, &spec.spec, &words::history(spec));
     }
@@ -80,8 +80,8 @@ fn bullet(out: &mut String, spec: &str, history: &[String]) {
     let _ = writeln!(out, "- {}{dash}{}", code(spec), history.join(", "));
 }
 
-fn codes(words: &[String]) -> String {
-    words::list(&words.iter().map(|word| code(word)).collect::<Vec<_>>())
+fn code_span_list(names: &[String]) -> String {
+    words::list(&names.iter().map(|name| code(name)).collect::<Vec<_>>())
 }
 
 #[cfg(test)]

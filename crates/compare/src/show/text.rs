@@ -38,55 +38,66 @@ pub type Line = Vec<(Tone, String)>;
 /// The whole comparison.
 #[must_use]
 pub fn lines(comparison: &Comparison) -> Vec<Line> {
-    let mut out = vec![vec![(Tone::Plain, words::scope(comparison))], Line::new()];
-    table(comparison, &mut out);
+    let mut out = vec![vec![(Tone::Plain, words::describe_scope(comparison))], Line::new()];
+    write_targets_table(comparison, &mut out);
     out.push(Line::new());
-    out.push(vec![(Tone::Bold, words::result(comparison))]);
+    out.push(vec![(Tone::Bold, words::describe_result(comparison))]);
     for (group, number) in comparison.groups.iter().zip(1..).take(MAX_GROUPS) {
         out.push(Line::new());
-        one_group(group, number, &mut out);
+        write_group(group, number, &mut out);
     }
-    more(comparison.groups.len(), MAX_GROUPS, "group", "", &mut out);
-    unsteady(comparison, &mut out);
-    uneven(comparison, &mut out);
+    write_overflow_note(comparison.groups.len(), MAX_GROUPS, "group", "", &mut out);
+    write_unstable_specs(comparison, &mut out);
+    write_partially_run_specs(comparison, &mut out);
     out
 }
 
 /// The targets with their labels and counts.
-fn table(comparison: &Comparison, out: &mut Vec<Line>) {
-    let has =
-        |of: fn(&TargetSummary) -> usize| comparison.targets.iter().any(|target| of(target) > 0);
+fn write_targets_table(comparison: &Comparison, out: &mut Vec<Line>) {
+    let any_target_has = |count_of: fn(&TargetSummary) -> usize| {
+        comparison.targets.iter().any(|target| count_of(target) > 0)
+    };
     let titles = ["passed", "failed", "skipped", "cancelled"];
-    let is_shown = [true, true, has(|target| target.skipped), has(|target| target.interrupted)];
-    let shown = || (0..titles.len()).filter(|at| is_shown[*at]);
+    let is_shown = [
+        true,
+        true,
+        any_target_has(|target| target.skipped),
+        any_target_has(|target| target.interrupted),
+    ];
+    let shown = || (0..titles.len()).filter(|column| is_shown[*column]);
     let names = ["target"].into_iter().chain(comparison.labels.iter().map(String::as_str));
-    let mut table =
-        Table::new(names.map(Column::left).chain(shown().map(|at| Column::right(titles[at]))));
+    let mut table = Table::new(
+        names.map(Column::left).chain(shown().map(|column| Column::right(titles[column]))),
+    );
     for target in &comparison.targets {
         let labels =
             comparison.labels.iter().map(|key| target.labels.get(key).map_or("–", String::as_str));
         let counts = [target.passed, target.failed, target.skipped, target.interrupted];
         let texts = [target.id.as_str()].into_iter().chain(labels).map(str::to_owned);
-        table.row(texts.chain(shown().map(|at| counts[at].to_string())));
+        table.row(texts.chain(shown().map(|column| counts[column].to_string())));
     }
     for (row, cells) in table.cells().into_iter().enumerate() {
-        let tone = |at: usize| match row {
+        let tone = |column: usize| match row {
             0 => Tone::Dim,
-            _ if at == comparison.labels.len() + 2 && comparison.targets[row - 1].failed > 0 => {
+            _ if column == comparison.labels.len() + 2
+                && comparison.targets[row - 1].failed > 0 =>
+            {
                 Tone::Bad
             }
             _ => Tone::Plain,
         };
-        out.push(cells.into_iter().enumerate().map(|(at, cell)| (tone(at), cell)).collect());
+        out.push(
+            cells.into_iter().enumerate().map(|(column, cell)| (tone(column), cell)).collect(),
+        );
     }
 }
 
-fn one_group(group: &Group, number: usize, out: &mut Vec<Line>) {
-    let said = words::explanation(group);
-    out.push(vec![(Tone::Bold, format!("{number}. ")), (Tone::Accent, said.headline)]);
-    out.push(vec![(Tone::Plain, format!("   {}", said.support))]);
-    for against in said.against {
-        out.push(vec![(Tone::Warn, format!("   {against}"))]);
+fn write_group(group: &Group, number: usize, out: &mut Vec<Line>) {
+    let sentences = words::explanation(group);
+    out.push(vec![(Tone::Bold, format!("{number}. ")), (Tone::Accent, sentences.headline)]);
+    out.push(vec![(Tone::Plain, format!("   {}", sentences.support))]);
+    for caveat in sentences.against {
+        out.push(vec![(Tone::Warn, format!("   {caveat}"))]);
     }
     if !group.passing.is_empty() {
         out.push(vec![(Tone::Dim, format!("   failing: {}", words::list(&group.failing)))]);
@@ -111,14 +122,14 @@ fn one_group(group: &Group, number: usize, out: &mut Vec<Line>) {
             out.push(vec![(Tone::Dim, text)]);
         }
     }
-    more(specs, MAX_SPECS, "spec", "   ", out);
+    write_overflow_note(specs, MAX_SPECS, "spec", "   ", out);
     let message = group.message.lines().filter(|line| !line.trim().is_empty());
     for line in message.take(MESSAGE_LINES) {
         out.push(vec![(Tone::Dim, format!("   | {}", line.trim_end()))]);
     }
 }
 
-fn unsteady(comparison: &Comparison, out: &mut Vec<Line>) {
+fn write_unstable_specs(comparison: &Comparison, out: &mut Vec<Line>) {
     if comparison.unsteady.is_empty() {
         return;
     }
@@ -127,14 +138,14 @@ fn unsteady(comparison: &Comparison, out: &mut Vec<Line>) {
     out.push(vec![(Tone::Bold, format!("passing now, but not always: {number}"))]);
     for spec in comparison.unsteady.iter().take(MAX_SPECS) {
         out.push(vec![(Tone::Plain, format!("   {}", spec.spec))]);
-        for part in words::unsteady(spec) {
+        for part in words::unstable_history(spec) {
             out.push(vec![(Tone::Dim, format!("     {part}"))]);
         }
     }
-    more(comparison.unsteady.len(), MAX_SPECS, "spec", "   ", out);
+    write_overflow_note(comparison.unsteady.len(), MAX_SPECS, "spec", "   ", out);
 }
 
-fn uneven(comparison: &Comparison, out: &mut Vec<Line>) {
+fn write_partially_run_specs(comparison: &Comparison, out: &mut Vec<Line>) {
     if comparison.uneven.is_empty() {
         return;
     }
@@ -148,12 +159,12 @@ fn uneven(comparison: &Comparison, out: &mut Vec<Line>) {
         }
         out.push(vec![(Tone::Plain, text)]);
     }
-    more(comparison.uneven.len(), MAX_GROUPS, "group", "   ", out);
+    write_overflow_note(comparison.uneven.len(), MAX_GROUPS, "group", "   ", out);
 }
 
-fn more(there: usize, shown: usize, one: &str, indent: &str, out: &mut Vec<Line>) {
-    if there > shown {
-        let hidden = count(there - shown, &format!("more {one}"));
+fn write_overflow_note(total: usize, shown: usize, noun: &str, indent: &str, out: &mut Vec<Line>) {
+    if total > shown {
+        let hidden = count(total - shown, &format!("more {noun}"));
         let text = format!("{indent}… and {hidden} (--json shows all)");
         out.push(vec![(Tone::Plain, text)]);
     }

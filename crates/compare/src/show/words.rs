@@ -2,12 +2,12 @@
 
 pub use multibeam_text::count;
 
-use crate::compare::{Comparison, FailingSpec, Group, TargetHistory, Unsteady};
+use crate::compare::{Comparison, FailingSpec, Group, TargetHistory, UnstableSpec};
 use crate::explain::{Condition, Explanation};
-use crate::history::Steadiness;
+use crate::history::FailureTrend;
 
 /// An explanation is called weak if its probability of being a coincidence is higher than this.
-const WEAK: f64 = 0.1;
+const WEAK_THRESHOLD: f64 = 0.1;
 
 /// The sentences about a group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -22,16 +22,16 @@ pub struct Sentences {
 
 /// `a`, `a and b`, `a, b, and c`.
 #[must_use]
-pub fn list(words: &[String]) -> String {
-    multibeam_text::list(words)
+pub fn list(items: &[String]) -> String {
+    multibeam_text::list(items)
 }
 
-pub(super) fn condition(condition: &Condition) -> String {
+pub(super) fn describe_condition(condition: &Condition) -> String {
     condition.iter().map(ToString::to_string).collect::<Vec<_>>().join(" and ")
 }
 
 /// What was compared, on a single line.
-pub(super) fn scope(comparison: &Comparison) -> String {
+pub(super) fn describe_scope(comparison: &Comparison) -> String {
     let targets = count(comparison.targets.len(), "target");
     let specs = count(comparison.specs, "spec");
     match comparison.runs.as_slice() {
@@ -41,7 +41,7 @@ pub(super) fn scope(comparison: &Comparison) -> String {
 }
 
 /// The result, on a single line.
-pub(super) fn result(comparison: &Comparison) -> String {
+pub(super) fn describe_result(comparison: &Comparison) -> String {
     let (differing, everywhere) = (comparison.differing, comparison.failing_everywhere);
     let fail = |number| if number == 1 { "fails" } else { "fail" };
     match (differing, everywhere) {
@@ -80,44 +80,44 @@ pub fn explanation(group: &Group) -> Sentences {
             ),
             against: Vec::new(),
         },
-        Explanation::Separated { condition: found, also, coincidence } => {
-            let found = condition(found);
-            let mut against = Vec::new();
+        Explanation::Separated { condition: best, also, coincidence } => {
+            let best = describe_condition(best);
+            let mut caveats = Vec::new();
             if !also.is_empty() {
-                let also: Vec<String> = also.iter().map(condition).collect();
+                let also: Vec<String> = also.iter().map(describe_condition).collect();
                 let explain = if also.len() == 1 { "explains" } else { "explain" };
-                against.push(format!("{} {explain} it equally well", list(&also)));
+                caveats.push(format!("{} {explain} it equally well", list(&also)));
             }
-            if let Some(share) = coincidence.filter(|share| *share > WEAK) {
-                against.push(format!(
+            if let Some(share) = coincidence.filter(|share| *share > WEAK_THRESHOLD) {
+                caveats.push(format!(
                     "weak: conditions this short can explain {:.0}% of all sets of {failing} out of {}",
                     share * 100.0,
                     count(failing + passing, "target")
                 ));
             }
             let support = format!(
-                "fails in {} with {found}, {}",
-                all(failing, "target"),
+                "fails in {} with {best}, {}",
+                all_or_only(failing, "target"),
                 match passing {
                     1 => "but not in the other one".to_owned(),
                     n => format!("and in none of the {n} others"),
                 }
             );
-            Sentences { headline: found, support, against }
+            Sentences { headline: best, support, against: caveats }
         }
         Explanation::Partly {
-            condition: found,
+            condition: best,
             failing_with,
             passing_with,
             failing_without,
             passing_without,
             exhaustive,
         } => {
-            let found = condition(found);
+            let best = describe_condition(best);
             let with = failing_with.len() + passing_with.len();
             let without = failing_without.len() + passing_without.len();
             let support = format!(
-                "closest is {found}: fails in {} of {} with it, and in {} of the {} without it",
+                "closest is {best}: fails in {} of {} with it, and in {} of the {} without it",
                 failing_with.len(),
                 count(with, "target"),
                 if failing_without.is_empty() {
@@ -127,77 +127,77 @@ pub fn explanation(group: &Group) -> Sentences {
                 },
                 without
             );
-            let mut against = Vec::new();
+            let mut caveats = Vec::new();
             if !passing_with.is_empty() {
-                against.push(format!("passes with it in {}", list(passing_with)));
+                caveats.push(format!("passes with it in {}", list(passing_with)));
             }
             if !failing_without.is_empty() {
-                against.push(format!("fails without it in {}", list(failing_without)));
+                caveats.push(format!("fails without it in {}", list(failing_without)));
             }
             if !exhaustive {
-                against
+                caveats
                     .push("there are too many combinations of labels to try them all".to_owned());
             }
-            Sentences { headline: "no label explains it".to_owned(), support, against }
+            Sentences { headline: "no label explains it".to_owned(), support, against: caveats }
         }
     }
 }
 
-fn all(number: usize, one: &str) -> String {
-    if number == 1 { format!("the only {one}") } else { format!("all {}", count(number, one)) }
+fn all_or_only(number: usize, noun: &str) -> String {
+    if number == 1 { format!("the only {noun}") } else { format!("all {}", count(number, noun)) }
 }
 
 /// How the failures of a spec compare with earlier runs, with a part for each kind; empty without such runs.
 #[must_use]
 pub fn history(spec: &FailingSpec) -> Vec<String> {
-    by_kind(&spec.history)
+    describe_trends(&spec.history)
 }
 
 /// How a spec that passes now did in earlier runs, with a part for each kind of history.
-pub(super) fn unsteady(spec: &Unsteady) -> Vec<String> {
-    by_kind(&spec.history)
+pub(super) fn unstable_history(spec: &UnstableSpec) -> Vec<String> {
+    describe_trends(&spec.history)
 }
 
-fn by_kind(history: &[TargetHistory]) -> Vec<String> {
-    let mut kinds: Vec<(&Steadiness, Vec<String>)> = Vec::new();
-    for one in history {
-        match kinds.iter_mut().find(|(kind, _)| *kind == &one.steadiness) {
-            Some((_, targets)) => targets.push(one.target.clone()),
-            None => kinds.push((&one.steadiness, vec![one.target.clone()])),
+fn describe_trends(history: &[TargetHistory]) -> Vec<String> {
+    let mut trends: Vec<(&FailureTrend, Vec<String>)> = Vec::new();
+    for entry in history {
+        match trends.iter_mut().find(|(trend, _)| *trend == &entry.steadiness) {
+            Some((_, targets)) => targets.push(entry.target.clone()),
+            None => trends.push((&entry.steadiness, vec![entry.target.clone()])),
         }
     }
-    kinds.sort();
-    let parts = kinds.into_iter().map(|(kind, targets)| {
+    trends.sort();
+    let parts = trends.into_iter().map(|(trend, targets)| {
         if targets.len() == history.len() {
-            steadiness(kind)
+            describe_trend(trend)
         } else {
-            format!("{} in {}", steadiness(kind), list(&targets))
+            format!("{} in {}", describe_trend(trend), list(&targets))
         }
     });
     parts.collect()
 }
 
-fn steadiness(kind: &Steadiness) -> String {
-    match kind {
-        Steadiness::Flaky { failed, results, retried: 0 } => {
+fn describe_trend(trend: &FailureTrend) -> String {
+    match trend {
+        FailureTrend::Flaky { failed, results, retried: 0 } => {
             format!("flaky: failed {failed} of {results} times")
         }
-        Steadiness::Flaky { failed: 0, retried, .. } => {
+        FailureTrend::Flaky { failed: 0, retried, .. } => {
             format!("flaky: needed retries {}", times(*retried))
         }
-        Steadiness::Flaky { failed, results, retried } => {
+        FailureTrend::Flaky { failed, results, retried } => {
             format!("flaky: failed {failed} of {results} times, needed retries {}", times(*retried))
         }
-        Steadiness::New { passed: 0 } => {
+        FailureTrend::New { passed: 0 } => {
             "new: it has never passed, but is not consistent yet".to_owned()
         }
-        Steadiness::New { passed } => format!("new: passed in {}", count(*passed, "earlier run")),
-        Steadiness::Since { run, failed } => {
+        FailureTrend::New { passed } => format!("new: passed in {}", count(*passed, "earlier run")),
+        FailureTrend::Since { run, failed } => {
             format!("consistent since {run}: failed {}", times(*failed))
         }
-        Steadiness::Steady { failed } => format!("consistent: failed {}", times(*failed)),
-        Steadiness::Unknown => "no earlier result".to_owned(),
-        Steadiness::Mended { failed } => format!("fixed: failed {} before", times(*failed)),
+        FailureTrend::Steady { failed } => format!("consistent: failed {}", times(*failed)),
+        FailureTrend::Unknown => "no earlier result".to_owned(),
+        FailureTrend::Mended { failed } => format!("fixed: failed {} before", times(*failed)),
     }
 }
 

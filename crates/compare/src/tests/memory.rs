@@ -26,8 +26,8 @@ fn slow_captured_output_is_skipped() {
         file = Box::new(file.chain(spec));
     }
     let file = BufReader::new(file.chain(&b"]}]"[..]));
-    let found = report::read(file).unwrap();
-    assert_eq!(found.specs.len() - found.suite_nodes.len(), SPECS);
+    let outcomes = report::read(file).unwrap();
+    assert_eq!(outcomes.specs.len() - outcomes.suite_nodes.len(), SPECS);
     let peak = peak_kib();
     assert!(peak < LIMIT_KIB, "the peak was {peak} KiB");
 }

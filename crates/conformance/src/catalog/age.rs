@@ -9,25 +9,25 @@ use serde::{Serialize, Serializer};
 use crate::Minor;
 
 /// The day on which this file and the lists were last brought up to date.
-pub(super) const MADE: Date = date(2026, 12, 26);
+pub(super) const LAST_UPDATED: Date = date(2026, 12, 26);
 
 /// The newest release on that day. Its list need not be built in.
-pub(super) const NEWEST: Minor = Minor::new(1, 38);
+pub(super) const NEWEST_RELEASE: Minor = Minor::new(1, 38);
 
 /// The day on which it came out, by its schedule.
-const NEWEST_CAME: Date = date(2026, 12, 16);
+const NEWEST_RELEASE_DATE: Date = date(2026, 12, 16);
 
 /// Months between two minor releases.
-const MONTHS: i32 = 4;
+const RELEASE_CYCLE_MONTHS: i32 = 4;
 
 /// Days that a release may come sooner than that.
-const EARLY: i32 = 14;
+const MAX_DAYS_EARLY: i32 = 14;
 
 /// The known lists lack the newest release.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub struct Outdated {
+pub struct OutdatedLists {
     /// The day on which the built-in lists were made.
-    #[serde(serialize_with = "day")]
+    #[serde(serialize_with = "serialize_date")]
     pub made: Date,
     /// The newest known release.
     pub newest: Minor,
@@ -40,34 +40,41 @@ pub struct Outdated {
 /// Whether the built-in lists lack a release: `latest`, if the newest one is known, or else the next one,
 /// as soon as it may be out.
 #[must_use]
-pub fn outdated(today: Date, latest: Option<Minor>) -> Option<Outdated> {
-    lacking(NEWEST, today, latest)
+pub fn outdated(today: Date, latest: Option<Minor>) -> Option<OutdatedLists> {
+    check_outdated(NEWEST_RELEASE, today, latest)
 }
 
 /// Like [`outdated`], for lists that reach up to the release `newest`.
-pub(super) fn lacking(newest: Minor, today: Date, latest: Option<Minor>) -> Option<Outdated> {
-    let releases = i32::from(newest.minor.saturating_sub(NEWEST.minor).min(1000)) + 1;
-    let due = NEWEST_CAME.saturating_add((releases * MONTHS).months()).saturating_sub(EARLY.days());
+pub(super) fn check_outdated(
+    newest: Minor,
+    today: Date,
+    latest: Option<Minor>,
+) -> Option<OutdatedLists> {
+    let cycles_until_next =
+        i32::from(newest.minor.saturating_sub(NEWEST_RELEASE.minor).min(1000)) + 1;
+    let next_release_due = NEWEST_RELEASE_DATE
+        .saturating_add((cycles_until_next * RELEASE_CYCLE_MONTHS).months())
+        .saturating_sub(MAX_DAYS_EARLY.days());
     let lacking = match latest {
         Some(latest) => latest,
-        None if today >= due => newest.next(),
+        None if today >= next_release_due => newest.next(),
         None => newest,
     };
     let known = latest.is_some();
-    (lacking > newest).then_some(Outdated { made: MADE, newest, lacking, known })
+    (lacking > newest).then_some(OutdatedLists { made: LAST_UPDATED, newest, lacking, known })
 }
 
-fn day<S: Serializer>(day: &Date, serializer: S) -> Result<S::Ok, S::Error> {
+fn serialize_date<S: Serializer>(day: &Date, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.collect_str(day)
 }
 
-impl fmt::Display for Outdated {
+impl fmt::Display for OutdatedLists {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { made, newest, lacking, known } = self;
-        let is = if *known { "is out" } else { "may be out by now" };
+        let release_status = if *known { "is out" } else { "may be out by now" };
         write!(
             f,
-            "the newest known release is {newest}, and the built-in lists were made on {made}; {lacking} {is} \
+            "the newest known release is {newest}, and the built-in lists were made on {made}; {lacking} {release_status} \
              (hint: `multibeam conformance list {lacking}` gets its list from its suite, and keeps it)"
         )
     }
@@ -79,9 +86,9 @@ mod tests {
 
     #[test]
     fn lists_are_outdated_as_soon_as_the_next_release_may_be_out() {
-        let newest = NEWEST;
-        assert!(super::super::built_in::newest() <= newest, "update it and both dates");
-        assert!(MADE >= NEWEST_CAME);
+        let newest = NEWEST_RELEASE;
+        assert!(super::super::built_in::newest_release() <= newest, "update it and both dates");
+        assert!(LAST_UPDATED >= NEWEST_RELEASE_DATE);
         let lacking = |today, latest| {
             outdated(today, latest).map(|outdated| (outdated.lacking.to_string(), outdated.known))
         };
@@ -90,6 +97,6 @@ mod tests {
         assert_eq!(lacking(due, None), Some(("v1.39".to_owned(), false)));
         // If the newest release is known, the date does not matter.
         assert_eq!(lacking(date(2030, 1, 1), Some(newest)), None);
-        assert_eq!(lacking(MADE, Some(newest.next())), Some(("v1.39".to_owned(), true)));
+        assert_eq!(lacking(LAST_UPDATED, Some(newest.next())), Some(("v1.39".to_owned(), true)));
     }
 }

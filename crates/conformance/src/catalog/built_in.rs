@@ -11,61 +11,70 @@ use crate::{Minor, Release};
 const TABLE: &str = include_str!("../../data/required-tests.tsv");
 
 struct Row {
-    releases: &'static str,
-    release: &'static str,
+    listed_in: &'static str,
+    promoted_in: &'static str,
     text: &'static str,
 }
 
 fn rows() -> impl Iterator<Item = Row> {
     TABLE.lines().skip(1).filter_map(|line| {
         let mut cells = line.splitn(3, '\t');
-        Some(Row { releases: cells.next()?, release: cells.next()?, text: cells.next()? })
+        Some(Row { listed_in: cells.next()?, promoted_in: cells.next()?, text: cells.next()? })
     })
 }
 
 /// Consecutive releases whose lists have a test.
-struct Range {
+struct ReleaseRange {
     from: Minor,
     to: Minor,
     /// The first patch release whose list does not have it any more.
-    until: Option<u16>,
+    dropped_in_patch: Option<u16>,
 }
 
 /// The tests of a release, each with the first patch release that does not require it any more. If the
 /// release has a patch release, these are only the tests that it requires.
-pub(super) fn tests(release: Release) -> impl Iterator<Item = (Test, Option<Release>)> {
+pub(super) fn tests_of_release(release: Release) -> impl Iterator<Item = (Test, Option<Release>)> {
     rows().filter_map(move |row| {
-        let has = |range: &Range| range.from <= release.minor && release.minor <= range.to;
-        let until = ranges(row.releases).find(has)?.until;
-        if until.zip(release.patch).is_some_and(|(until, patch)| until <= patch) {
+        let contains_release =
+            |range: &ReleaseRange| range.from <= release.minor && release.minor <= range.to;
+        let dropped_in_patch = parse_ranges(row.listed_in).find(contains_release)?.dropped_in_patch;
+        if dropped_in_patch
+            .zip(release.patch)
+            .is_some_and(|(dropped_in_patch, patch)| dropped_in_patch <= patch)
+        {
             return None;
         }
-        let test = Test { text: row.text.to_owned(), release: row.release.to_owned() };
-        Some((test, until.map(|until| Release { patch: Some(until), ..release })))
+        let test = Test { text: row.text.to_owned(), release: row.promoted_in.to_owned() };
+        Some((
+            test,
+            dropped_in_patch
+                .map(|dropped_in_patch| Release { patch: Some(dropped_in_patch), ..release }),
+        ))
     })
 }
 
-pub(super) fn minors() -> Vec<Minor> {
-    let all = || rows().flat_map(|row| ranges(row.releases));
-    let first = all().map(|range| range.from).min();
-    let last = all().map(|range| range.to).max();
+pub(super) fn minor_releases() -> Vec<Minor> {
+    let all_ranges = || rows().flat_map(|row| parse_ranges(row.listed_in));
+    let first = all_ranges().map(|range| range.from).min();
+    let last = all_ranges().map(|range| range.to).max();
     let (Some(first), Some(last)) = (first, last) else { return Vec::new() };
     (first.minor..=last.minor).map(|minor| Minor::new(first.major, minor)).collect()
 }
 
-pub(super) fn newest() -> Minor {
-    static NEWEST: LazyLock<Minor> = LazyLock::new(|| minors().pop().expect("the table has rows"));
+pub(super) fn newest_release() -> Minor {
+    static NEWEST: LazyLock<Minor> =
+        LazyLock::new(|| minor_releases().pop().expect("the table has rows"));
     *NEWEST
 }
 
-fn ranges(releases: &'static str) -> impl Iterator<Item = Range> {
+fn parse_ranges(releases: &'static str) -> impl Iterator<Item = ReleaseRange> {
     releases.split(',').filter_map(|range| {
-        let (range, until) = match range.split_once('<') {
+        let (range, dropped_in_patch) = match range.split_once('<') {
             Some((minor, patch)) => (minor, Some(patch.parse().ok()?)),
             None => (range, None),
         };
         let (from, to) = range.split_once('-').unwrap_or((range, range));
-        Some(Range { from: Minor::parse(from)?, to: Minor::parse(to)?, until })
+        Some(ReleaseRange { from: Minor::parse(from)?, to: Minor::parse(to)?, dropped_in_patch })
     })
 }
 
@@ -78,14 +87,18 @@ mod tests {
         let mut previous = ("", "");
         for (row, line) in rows().zip(TABLE.lines().skip(1)) {
             assert!(row.text.contains("[Conformance]"), "{line}");
-            let good = |range: Range| match range.until {
+            let good = |range: ReleaseRange| match range.dropped_in_patch {
                 Some(_) => range.from == range.to,
                 None => range.from <= range.to,
             };
-            assert!(ranges(row.releases).all(good), "{line}");
-            assert_eq!(ranges(row.releases).count(), row.releases.split(',').count(), "{line}");
-            assert!(previous < (row.text, row.release), "the rows are sorted: {line}");
-            previous = (row.text, row.release);
+            assert!(parse_ranges(row.listed_in).all(good), "{line}");
+            assert_eq!(
+                parse_ranges(row.listed_in).count(),
+                row.listed_in.split(',').count(),
+                "{line}"
+            );
+            assert!(previous < (row.text, row.promoted_in), "the rows are sorted: {line}");
+            previous = (row.text, row.promoted_in);
         }
         assert_eq!(rows().count(), TABLE.lines().count() - 1);
     }

@@ -6,6 +6,7 @@ use multibeam_model::same_tests::same_tests;
 use serde::Serialize;
 
 use super::{Catalog, Test};
+pub use crate::compat::catalog_diff_names::*;
 
 /// The differences between two lists.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -15,7 +16,7 @@ pub struct Diff {
     /// Tests that only the old list has.
     pub removed: Vec<Change>,
     /// Tests of both lists whose text changed.
-    pub renamed: Vec<Renamed>,
+    pub renamed: Vec<RenamedTest>,
     /// Tests that both lists have under the same text.
     pub unchanged: usize,
 }
@@ -32,7 +33,7 @@ pub struct Change {
 
 /// A test with another text.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Renamed {
+pub struct RenamedTest {
     /// The `sig-...` that it belongs to in the new list, or an empty string.
     pub sig: String,
     /// Its release in the new list.
@@ -50,19 +51,21 @@ pub struct Renamed {
 #[must_use]
 pub fn diff(old: &Catalog, new: &Catalog) -> Diff {
     let texts = |catalog| Catalog::tests(catalog).map(|test| test.text.as_str());
-    let same = same_tests([texts(old).collect::<Vec<_>>(), texts(new).collect()]);
+    let new_text_by_old = same_tests([texts(old).collect::<Vec<_>>(), texts(new).collect()]);
     let (mut removed, mut renamed, mut unchanged) = (Vec::new(), Vec::new(), 0);
     for test in old.tests() {
-        let now = same.get(test.text.as_str()).and_then(|text| new.tests.get(*text));
-        match now {
+        let new_test =
+            new_text_by_old.get(test.text.as_str()).and_then(|text| new.tests.get(*text));
+        match new_test {
             None => removed.push(Change::new(test)),
-            Some(now) if now.text == test.text => unchanged += 1,
-            Some(now) => renamed.push(Renamed::new(test, now)),
+            Some(new_test) if new_test.text == test.text => unchanged += 1,
+            Some(new_test) => renamed.push(RenamedTest::new(test, new_test)),
         }
     }
-    let known: BTreeSet<&str> = renamed.iter().map(|change| change.to.as_str()).collect();
-    let is_new =
-        |test: &&Test| !old.tests.contains_key(&test.text) && !known.contains(test.text.as_str());
+    let renamed_texts: BTreeSet<&str> = renamed.iter().map(|change| change.to.as_str()).collect();
+    let is_new = |test: &&Test| {
+        !old.tests.contains_key(&test.text) && !renamed_texts.contains(test.text.as_str())
+    };
     let added = new.tests().filter(is_new).map(Change::new).collect();
     let mut diff = Diff { added, removed, renamed, unchanged };
     diff.added.sort_by(|a, b| (&a.sig, &a.test.text).cmp(&(&b.sig, &b.test.text)));
@@ -79,15 +82,15 @@ impl Change {
     }
 }
 
-// === impl Renamed ===
+// === impl RenamedTest ===
 
-impl Renamed {
+impl RenamedTest {
     fn new(from: &Test, to: &Test) -> Self {
-        let words = |text: &str| text.split_whitespace().collect::<String>();
+        let without_whitespace = |text: &str| text.split_whitespace().collect::<String>();
         Self {
             sig: to.sig().to_owned(),
             release: to.release.clone(),
-            white_space_only: words(&from.text) == words(&to.text),
+            white_space_only: without_whitespace(&from.text) == without_whitespace(&to.text),
             from: from.text.clone(),
             to: to.text.clone(),
         }
@@ -99,24 +102,24 @@ mod tests {
     use super::*;
     use crate::Minor;
 
-    fn minors(old: u16, new: u16) -> Diff {
+    fn diff_minors(old: u16, new: u16) -> Diff {
         let list = |minor| Catalog::built_in(Minor::new(1, minor)).unwrap();
         diff(&list(old), &list(new))
     }
 
     #[test]
-    fn published_lists_differ_as_known() {
-        let diff = minors(28, 29);
+    fn published_lists_have_the_expected_differences() {
+        let diff = diff_minors(28, 29);
         assert_eq!((diff.added.len(), diff.removed.len(), diff.renamed.len()), (8, 0, 39));
         assert_eq!(diff.renamed.iter().filter(|change| change.white_space_only).count(), 38);
         assert_eq!(diff.unchanged, 341);
-        let diff = minors(29, 30);
+        let diff = diff_minors(29, 30);
         assert_eq!((diff.added.len(), diff.removed.len(), diff.renamed.len()), (14, 0, 0));
         // Tags moved to the end. Patch releases had already dropped three tests.
-        let diff = minors(36, 37);
+        let diff = diff_minors(36, 37);
         assert_eq!((diff.added.len(), diff.removed.len(), diff.renamed.len()), (19, 3, 176));
         assert!(diff.added.iter().all(|change| change.test.release == "v1.37"));
-        let same = minors(36, 36);
+        let same = diff_minors(36, 36);
         assert_eq!((same.added.len() + same.removed.len() + same.renamed.len()), 0);
     }
 

@@ -8,48 +8,50 @@ use std::path::{Path, PathBuf};
 use jiff::civil::Date;
 use multibeam_files::read_at_most;
 
-use super::{Catalog, Origin, Outdated, age, built_in};
-use crate::limits::SMALL_FILE;
+use super::{Catalog, Origin, OutdatedLists, age, built_in};
+use crate::limits::MAX_SMALL_FILE_BYTES;
 use crate::{Minor, Release, text};
 
 /// The known lists of required tests. The default has only the built-in ones.
 #[derive(Debug, Clone, Default)]
 pub struct Lists {
     /// Has the output of `--list-conformance-tests` for each release, as `v1.39.2.yaml`.
-    folder: PathBuf,
-    kept: BTreeSet<Release>,
-    /// Those of them that are from Kubernetes' own registry, and kept in the directory [`OFFICIAL`].
+    cache_dir: PathBuf,
+    cached: BTreeSet<Release>,
+    /// Those of them that are from Kubernetes' own registry, and kept in the directory [`OFFICIAL_DIR`].
     official: BTreeSet<Release>,
 }
 
 /// The directory for the lists of suites that cannot be a vendor's.
-const OFFICIAL: &str = "official";
+const OFFICIAL_DIR: &str = "official";
 
 /// The list that decides whether results can be certified.
 #[doc(hidden)]
 #[derive(Debug, Clone)]
-pub struct Required {
+pub struct RequiredTests {
     /// The tests.
     pub catalog: Catalog,
     /// Whether it is only the suite's own list. A vendor's build may lack tests there, too.
-    pub is_suites_own: bool,
+    pub is_from_suite: bool,
 }
 
 impl Lists {
     /// The built-in lists, and those that are kept in a cache directory. It need not exist.
     #[must_use]
     pub fn in_cache(cache: &Path) -> Self {
-        let folder = cache.join("required-tests");
-        let releases = |folder: &Path| {
-            let files = fs::read_dir(folder).into_iter().flatten().flatten();
+        let directory = cache.join("required-tests");
+        let releases = |directory: &Path| {
+            let files = fs::read_dir(directory).into_iter().flatten().flatten();
             let names = files.filter_map(|file| file.file_name().into_string().ok());
-            BTreeSet::from_iter(names.filter_map(|name| worth_keeping(name.strip_suffix(".yaml")?)))
+            BTreeSet::from_iter(
+                names.filter_map(|name| cacheable_release(name.strip_suffix(".yaml")?)),
+            )
         };
-        let official = releases(&folder.join(OFFICIAL));
-        Self { kept: &releases(&folder) | &official, official, folder }
+        let official = releases(&directory.join(OFFICIAL_DIR));
+        Self { cached: &releases(&directory) | &official, official, cache_dir: directory }
     }
 
-    /// Chooses the list that decides: a file that the user has `given`, else that of the release, else that of a suite.
+    /// Chooses the list that decides: a file that the user has `user_list`, else that of the release, else that of a suite.
     ///
     /// The CNCF's bot has one list for each minor release, from the head of its branch. So the patch release does not
     /// matter, and the newest official list counts. Any other may be a fork's, so of those the longest counts.
@@ -58,19 +60,26 @@ impl Lists {
     pub fn choose(
         &self,
         minor: Option<Minor>,
-        given: Option<&Catalog>,
-        of_suite: Option<&Catalog>,
-    ) -> Option<Required> {
-        let of_release = || {
+        user_list: Option<&Catalog>,
+        suite_list: Option<&Catalog>,
+    ) -> Option<RequiredTests> {
+        let release_list = || {
             let read =
                 |release: &Release| (Some(release.minor) == minor).then(|| self.read(*release))?;
             (self.official.iter().rev().find_map(read))
-                .or_else(|| self.kept.iter().rev().filter_map(read).max_by_key(Catalog::len))
+                .or_else(|| self.cached.iter().rev().filter_map(read).max_by_key(Catalog::len))
                 .or_else(|| Catalog::built_in(minor?))
         };
-        match given.filter(|given| !given.is_of_binary()).cloned().or_else(of_release) {
-            Some(catalog) => Some(Required { catalog, is_suites_own: false }),
-            None => Some(Required { catalog: given.or(of_suite)?.clone(), is_suites_own: true }),
+        match user_list
+            .filter(|user_list| !user_list.is_from_binary())
+            .cloned()
+            .or_else(release_list)
+        {
+            Some(catalog) => Some(RequiredTests { catalog, is_from_suite: false }),
+            None => Some(RequiredTests {
+                catalog: user_list.or(suite_list)?.clone(),
+                is_from_suite: true,
+            }),
         }
     }
 
@@ -78,13 +87,17 @@ impl Lists {
     /// `None` if the version is not exactly a release, or an official list is known that a new one could not improve on.
     #[doc(hidden)]
     #[must_use]
-    pub fn slot(&self, version: &str, is_official: bool) -> Option<(PathBuf, Option<Catalog>)> {
-        let release = worth_keeping(version)?;
+    pub fn cache_entry(
+        &self,
+        version: &str,
+        is_official: bool,
+    ) -> Option<(PathBuf, Option<Catalog>)> {
+        let release = cacheable_release(version)?;
         match (self.read(release), self.official.contains(&release)) {
             (Some(_), true) => None,
-            (_, false) if is_official => Some((self.path_in(OFFICIAL, release), None)),
+            (_, false) if is_official => Some((self.path_in(OFFICIAL_DIR, release), None)),
             (None, true) if !is_official => None,
-            (kept, _) => Some((self.path(release), kept)),
+            (cached, _) => Some((self.path(release), cached)),
         }
     }
 
@@ -93,12 +106,15 @@ impl Lists {
     #[must_use]
     pub fn get(&self, release: impl Into<Release>) -> Option<Catalog> {
         let release = release.into();
-        let mut kept = self.kept.iter().copied().filter(|kept| kept.minor == release.minor);
-        let kept = match release.patch {
-            Some(_) => kept.rev().filter(|kept| *kept <= release).find_map(|kept| self.read(kept)),
-            None => kept.find_map(|kept| self.read(kept)),
+        let mut cached = self.cached.iter().copied().filter(|cached| cached.minor == release.minor);
+        let cached = match release.patch {
+            Some(_) => cached
+                .rev()
+                .filter(|cached| *cached <= release)
+                .find_map(|cached| self.read(cached)),
+            None => cached.find_map(|cached| self.read(cached)),
         };
-        kept.or_else(|| Catalog::built_in(release))
+        cached.or_else(|| Catalog::built_in(release))
     }
 
     /// The release whose suite has to be asked for the list of this one. `None` if no suite is needed, or if
@@ -109,64 +125,68 @@ impl Lists {
             Some(_) => self.read(release).is_some(),
             None => self.get(release).is_some(),
         };
-        (release.minor > built_in::newest() && !is_known)
+        (release.minor > built_in::newest_release() && !is_known)
             .then(|| format!("{}.{}", release.minor, release.patch.unwrap_or(0)))
     }
 
     /// The newest release that is known to be out.
     #[must_use]
     pub fn newest(&self) -> Minor {
-        self.newest_with_list().max(age::NEWEST)
+        self.newest_with_list().max(age::NEWEST_RELEASE)
     }
 
     /// The newest release with a list.
     #[must_use]
     pub fn newest_with_list(&self) -> Minor {
-        self.kept.last().map_or_else(built_in::newest, |kept| kept.minor)
+        self.cached.last().map_or_else(built_in::newest_release, |cached| cached.minor)
     }
 
     /// Whether these lists lack a release: `latest`, if the newest one is known, or else the next one, as soon as
     /// it may be out.
     #[must_use]
-    pub fn outdated(&self, today: Date, latest: Option<Minor>) -> Option<Outdated> {
-        age::lacking(self.newest(), today, latest)
+    pub fn outdated(&self, today: Date, latest: Option<Minor>) -> Option<OutdatedLists> {
+        age::check_outdated(self.newest(), today, latest)
     }
 
     /// Says where [`Self::newest`] comes from, and how old that is.
     #[must_use]
     pub fn source_of_newest(&self) -> String {
-        match self.kept.last().filter(|kept| kept.minor > age::NEWEST) {
-            Some(kept) => format!(
+        match self.cached.last().filter(|cached| cached.minor > age::NEWEST_RELEASE) {
+            Some(cached) => format!(
                 "the newest known release is {}, from {}",
-                kept.minor,
-                self.path(*kept).display()
+                cached.minor,
+                self.path(*cached).display()
             ),
-            None => format!("the newest known release is {}, as of {}", self.newest(), age::MADE),
+            None => format!(
+                "the newest known release is {}, as of {}",
+                self.newest(),
+                age::LAST_UPDATED
+            ),
         }
     }
 
     fn path(&self, release: Release) -> PathBuf {
-        let directory = if self.official.contains(&release) { OFFICIAL } else { "" };
+        let directory = if self.official.contains(&release) { OFFICIAL_DIR } else { "" };
         self.path_in(directory, release)
     }
 
     fn path_in(&self, directory: &str, release: Release) -> PathBuf {
-        self.folder.join(directory).join(format!("{release}.yaml"))
+        self.cache_dir.join(directory).join(format!("{release}.yaml"))
     }
 
     /// A file that is damaged counts as missing, so it is made again.
     fn read(&self, release: Release) -> Option<Catalog> {
-        let file = File::open(self.path(*self.kept.get(&release)?)).ok()?;
-        let bytes = read_at_most(file, SMALL_FILE).ok()??;
+        let file = File::open(self.path(*self.cached.get(&release)?)).ok()?;
+        let bytes = read_at_most(file, MAX_SMALL_FILE_BYTES).ok()??;
         Catalog::parse(Origin::Binary(release.to_string()), &text::lossy(&bytes)).ok()
     }
 }
 
 /// The release that a version names exactly, unless its list is built in.
-fn worth_keeping(version: &str) -> Option<Release> {
+fn cacheable_release(version: &str) -> Option<Release> {
     let release = Release::parse(version)?;
     let is_exact = release.patch.is_some() && release.to_string() == version;
-    (is_exact && release.minor > built_in::newest()).then_some(release)
+    (is_exact && release.minor > built_in::newest_release()).then_some(release)
 }
 
 #[cfg(test)]
@@ -175,22 +195,22 @@ mod tests {
 
     use super::*;
 
-    fn keep(cache: &Path, version: &str, content: &str) {
+    fn write_cached_list(cache: &Path, version: &str, content: &str) {
         let path = Lists::in_cache(cache).place_for(version).unwrap();
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, content).unwrap();
     }
 
     #[test]
-    fn the_list_of_a_release_beats_that_of_a_suite() {
+    fn the_release_list_takes_precedence_over_the_suite_list() {
         let cache = tempfile::tempdir().unwrap();
         let two = "- codename: a [Conformance]\n- codename: c [Conformance]";
         for version in ["v1.80.2", "v1.81.2", "v1.81.11"] {
-            keep(cache.path(), version, two);
+            write_cached_list(cache.path(), version, two);
         }
-        keep(cache.path(), "v1.80.10", "- codename: a [Conformance]");
+        write_cached_list(cache.path(), "v1.80.10", "- codename: a [Conformance]");
         for version in ["v1.81.2", "v1.81.10"] {
-            let (path, _) = Lists::in_cache(cache.path()).slot(version, true).unwrap();
+            let (path, _) = Lists::in_cache(cache.path()).cache_entry(version, true).unwrap();
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, "- codename: a [Conformance]").unwrap();
         }
@@ -209,18 +229,18 @@ mod tests {
             (79, None, ("beside.yaml", true)),
         ] {
             let chosen = lists.choose(Some(Minor::new(1, minor)), given, Some(&beside)).unwrap();
-            assert_eq!((&*chosen.catalog.origin.to_string(), chosen.is_suites_own), expected);
+            assert_eq!((&*chosen.catalog.origin.to_string(), chosen.is_from_suite), expected);
         }
         assert!(lists.choose(Some(Minor::new(1, 79)), None, None).is_none());
-        assert!(lists.slot("v1.81.10", false).is_none());
+        assert!(lists.cache_entry("v1.81.10", false).is_none());
     }
 
     #[test]
-    fn kept_lists_answer_for_releases_that_are_not_built_in() {
+    fn cached_lists_cover_releases_that_are_not_built_in() {
         let cache = tempfile::tempdir().unwrap();
-        keep(cache.path(), "v1.80.5", "damaged");
+        write_cached_list(cache.path(), "v1.80.5", "damaged");
         for version in ["v1.80.2", "v1.80.5", "v1.38.1"] {
-            keep(cache.path(), version, "- codename: a [Conformance]");
+            write_cached_list(cache.path(), version, "- codename: a [Conformance]");
         }
         let lists = Lists::in_cache(cache.path());
         for (release, origin, suite) in [
@@ -235,8 +255,8 @@ mod tests {
             ("v1.14", None, None),
         ] {
             let release = Release::parse(release).unwrap();
-            let found = lists.get(release).map(|list| list.origin.to_string());
-            assert_eq!(found.as_deref(), origin, "{release}");
+            let actual_origin = lists.get(release).map(|list| list.origin.to_string());
+            assert_eq!(actual_origin.as_deref(), origin, "{release}");
             assert_eq!(lists.suite_to_ask(release).as_deref(), suite, "{release}");
         }
         assert_eq!(lists.newest(), Minor::new(1, 80));

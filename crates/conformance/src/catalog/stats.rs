@@ -37,43 +37,43 @@ pub struct Counts {
     pub serial_seconds: u64,
 }
 
-/// Counts the tests of a list; `expected` returns how long a test takes, by its text.
+/// Counts the tests of a list; `expected_duration` returns how long a test takes, by its text.
 #[must_use]
-pub fn stats(catalog: &Catalog, expected: impl Fn(&str) -> Duration) -> Stats {
-    let mut all = Sum::default();
-    let mut sigs: BTreeMap<&str, Sum> = BTreeMap::new();
+pub fn stats(catalog: &Catalog, expected_duration: impl Fn(&str) -> Duration) -> Stats {
+    let mut total = CountsAccumulator::default();
+    let mut sigs: BTreeMap<&str, CountsAccumulator> = BTreeMap::new();
     for test in catalog.tests() {
-        let duration = expected(&test.text);
-        all.add(test, duration);
+        let duration = expected_duration(&test.text);
+        total.add(test, duration);
         sigs.entry(test.sig()).or_default().add(test, duration);
     }
     let mut sigs: Vec<_> =
         sigs.into_iter().map(|(sig, sum)| (sig.to_owned(), sum.counts())).collect();
     sigs.sort_by(|(a, x), (b, y)| y.tests.cmp(&x.tests).then_with(|| a.cmp(b)));
-    Stats { all: all.counts(), sigs }
+    Stats { all: total.counts(), sigs }
 }
 
 /// Counts with exact times.
 #[derive(Default)]
-struct Sum {
+struct CountsAccumulator {
     counts: Counts,
     time: Duration,
     serial_time: Duration,
 }
 
-impl Sum {
+impl CountsAccumulator {
     fn add(&mut self, test: &Test, duration: Duration) {
         let serial = test.has_tag("Serial");
         self.counts.tests += 1;
         self.time += duration;
-        for (count, is) in [
+        for (count, has_tag) in [
             (&mut self.counts.serial, serial),
             (&mut self.counts.slow, test.has_tag("Slow")),
             (&mut self.counts.disruptive, test.has_tag("Disruptive")),
             (&mut self.counts.linux_only, test.has_tag("LinuxOnly")),
             (&mut self.counts.node, test.has_tag("NodeConformance")),
         ] {
-            *count += usize::from(is);
+            *count += usize::from(has_tag);
         }
         if serial {
             self.serial_time += duration;

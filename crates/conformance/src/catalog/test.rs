@@ -6,10 +6,10 @@ use serde::Serialize;
 use crate::Minor;
 
 /// The tag of conformance tests.
-pub(crate) const CONFORMANCE: &str = "[Conformance]";
+pub(crate) const CONFORMANCE_TAG: &str = "[Conformance]";
 
 /// How the texts of Kubernetes' specs begin. Before v1.21, those of some conformance tests did not.
-pub(crate) const SIG: &str = "[sig-";
+pub(crate) const SIG_PREFIX: &str = "[sig-";
 
 /// A conformance test from conformance.yaml.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -49,7 +49,7 @@ impl Test {
     /// Whether the text has a tag, such as `Serial`.
     #[must_use]
     pub fn has_tag(&self, tag: &str) -> bool {
-        tags(&self.text).any(|found| found == tag)
+        tags(&self.text).any(|candidate| candidate == tag)
     }
 }
 

@@ -8,14 +8,14 @@ use std::net::IpAddr;
 const CHARSETS: [&str; 3] = ["utf-8", "iso-8859-1", "us-ascii"];
 
 /// Whether a text is a single e-mail address.
-pub(crate) fn is_address(text: &str) -> bool {
-    let mut rest = Rest(text);
-    rest.address(true) == Some(1) && rest.comments().is_some() && rest.0.is_empty()
+pub(crate) fn is_email_address(text: &str) -> bool {
+    let mut parser = AddressParser(text);
+    parser.address(true) == Some(1) && parser.comments().is_some() && parser.0.is_empty()
 }
 
 /// The rest of the text. Each method reads one part from its beginning, and returns `None` if there is no
 /// such part.
-struct Rest<'a>(&'a str);
+struct AddressParser<'a>(&'a str);
 
 /// A word of a name.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -29,62 +29,62 @@ enum Word {
     Unreadable,
 }
 
-impl<'a> Rest<'a> {
-    fn blanks(&mut self) {
+impl<'a> AddressParser<'a> {
+    fn skip_whitespace(&mut self) {
         self.0 = self.0.trim_start_matches([' ', '\t']);
     }
 
-    fn take(&mut self, c: char) -> Option<()> {
+    fn consume(&mut self, c: char) -> Option<()> {
         self.0 = self.0.strip_prefix(c)?;
         Some(())
     }
 
-    /// All characters up to the first that `is` does not accept. There must be at least one.
-    fn run_of(&mut self, is: impl Fn(char) -> bool) -> Option<&'a str> {
-        let end = self.0.find(|c| !is(c)).unwrap_or(self.0.len());
+    /// All characters up to the first that `predicate` does not accept. There must be at least one.
+    fn consume_while(&mut self, predicate: impl Fn(char) -> bool) -> Option<&'a str> {
+        let end = self.0.find(|c| !predicate(c)).unwrap_or(self.0.len());
         let (run, rest) = self.0.split_at(end);
         self.0 = rest;
         (!run.is_empty()).then_some(run)
     }
 
     /// A mailbox or a group. Returns the number of mailboxes.
-    fn address(&mut self, or_group: bool) -> Option<usize> {
-        self.blanks();
+    fn address(&mut self, allow_group: bool) -> Option<usize> {
+        self.skip_whitespace();
         if self.0.is_empty() {
             return None;
         }
-        let begin = self.0;
-        if self.spec().is_some() {
-            self.blanks();
+        let start = self.0;
+        if self.addr_spec().is_some() {
+            self.skip_whitespace();
             if self.0.starts_with('(') {
                 // Backslashes are not part of the text.
                 let comment = unescaped(self.comment()?);
                 let mut words = comment.split([' ', '\t']);
-                words.all(|text| word(text) != Word::Unreadable).then_some(())?;
+                words.all(|text| classify_word(text) != Word::Unreadable).then_some(())?;
             }
             return Some(1);
         }
-        self.0 = begin;
-        if !begin.starts_with('<') {
+        self.0 = start;
+        if !start.starts_with('<') {
             self.phrase()?;
         }
-        self.blanks();
-        if or_group && self.take(':').is_some() {
+        self.skip_whitespace();
+        if allow_group && self.consume(':').is_some() {
             return self.group();
         }
-        self.take('<')?;
-        self.spec()?;
-        self.take('>')?;
+        self.consume('<')?;
+        self.addr_spec()?;
+        self.consume('>')?;
         Some(1)
     }
 
     /// The members of a group, up to its semicolon.
     fn group(&mut self) -> Option<usize> {
         let mut members = 0;
-        self.blanks();
-        while self.take(';').is_none() {
+        self.skip_whitespace();
+        while self.consume(';').is_none() {
             if members > 0 {
-                self.take(',')?;
+                self.consume(',')?;
             }
             members += self.address(false)?;
             self.comments()?;
@@ -94,18 +94,18 @@ impl<'a> Rest<'a> {
     }
 
     /// `local@domain`.
-    fn spec(&mut self) -> Option<()> {
-        self.blanks();
+    fn addr_spec(&mut self) -> Option<()> {
+        self.skip_whitespace();
         if self.0.starts_with('"') {
-            let text = self.quoted()?;
+            let text = self.quoted_string()?;
             (!text.is_empty()).then_some(())?;
         } else {
-            self.dotted()?;
+            self.dot_atom()?;
         }
-        self.take('@')?;
-        self.blanks();
-        if self.take('[').is_none() {
-            return self.dotted();
+        self.consume('@')?;
+        self.skip_whitespace();
+        if self.consume('[').is_none() {
+            return self.dot_atom();
         }
         let (literal, rest) = self.0.split_once(']')?;
         self.0 = rest;
@@ -113,13 +113,13 @@ impl<'a> Rest<'a> {
     }
 
     /// Atoms, separated by single dots.
-    fn dotted(&mut self) -> Option<()> {
-        let text = self.run_of(is_atom)?;
+    fn dot_atom(&mut self) -> Option<()> {
+        let text = self.consume_while(is_atom_char)?;
         text.split('.').all(|atom| !atom.is_empty()).then_some(())
     }
 
     /// A text in quotes. Its backslashes are kept.
-    fn quoted(&mut self) -> Option<&'a str> {
+    fn quoted_string(&mut self) -> Option<&'a str> {
         let text = self.0.strip_prefix('"')?;
         let mut escaped = false;
         for (at, c) in text.char_indices() {
@@ -139,38 +139,38 @@ impl<'a> Rest<'a> {
 
     /// The name before an address: words, with optional comments between them.
     fn phrase(&mut self) -> Option<()> {
-        let mut words = 0;
+        let mut plain_word_count = 0;
         // Consecutive encoded words are joined to one text.
-        let mut encoded = false;
+        let mut has_encoded_text = false;
         loop {
-            if words > 0 {
+            if plain_word_count > 0 {
                 self.comments()?;
             }
-            self.blanks();
+            self.skip_whitespace();
             if self.0.is_empty() {
                 break;
             }
             let word = if self.0.starts_with('"') {
-                self.quoted().map(|_| Word::Plain)
+                self.quoted_string().map(|_| Word::Plain)
             } else {
-                self.run_of(is_atom).map(word)
+                self.consume_while(is_atom_char).map(classify_word)
             };
             match word {
-                Some(Word::Encoded { empty }) => encoded |= !empty,
-                Some(Word::Plain) => words += 1,
+                Some(Word::Encoded { empty }) => has_encoded_text |= !empty,
+                Some(Word::Plain) => plain_word_count += 1,
                 // The name ends here. The caller decides whether it can be followed by this.
                 Some(Word::Unreadable) | None => break,
             }
         }
-        (words > 0 || encoded).then_some(())
+        (plain_word_count > 0 || has_encoded_text).then_some(())
     }
 
     /// Any number of comments, with spaces around them.
     fn comments(&mut self) -> Option<()> {
-        self.blanks();
+        self.skip_whitespace();
         while self.0.starts_with('(') {
             self.comment()?;
-            self.blanks();
+            self.skip_whitespace();
         }
         Some(())
     }
@@ -209,7 +209,7 @@ fn unescaped(text: &str) -> String {
 
 /// Reads a word by RFC 2047, such as `=?charset?encoding?text?=`. With an invalid encoding it is a plain
 /// word.
-fn word(text: &str) -> Word {
+fn classify_word(text: &str) -> Word {
     let parts = text.strip_prefix("=?").and_then(|rest| rest.strip_suffix("?="));
     let Some(parts) = parts else { return Word::Plain };
     let parts: Vec<&str> = parts.split('?').collect();
@@ -222,7 +222,7 @@ fn word(text: &str) -> Word {
     if charset.is_empty() || !is_encoded {
         return Word::Plain;
     }
-    if CHARSETS.iter().any(|known| known.eq_ignore_ascii_case(charset)) {
+    if CHARSETS.iter().any(|supported| supported.eq_ignore_ascii_case(charset)) {
         Word::Encoded { empty: text.is_empty() }
     } else {
         Word::Unreadable
@@ -247,7 +247,7 @@ fn is_quoted_printable(text: &str) -> bool {
 }
 
 /// Whether a character can be in an atom, or is a dot between two atoms.
-fn is_atom(c: char) -> bool {
+fn is_atom_char(c: char) -> bool {
     is_visible(c) && !r#"()<>[]:;@\,""#.contains(c)
 }
 

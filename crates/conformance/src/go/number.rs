@@ -2,7 +2,7 @@
 //! ignored.
 
 /// The smallest power of two that is too large for a `float64`.
-const TOO_LARGE: i64 = 1024;
+const OVERFLOW_EXPONENT: i64 = 1024;
 
 /// Whether Go accepts a value as an `int`.
 pub(crate) fn is_integer(value: &str) -> bool {
@@ -33,24 +33,24 @@ pub(crate) fn is_float(value: &str) -> bool {
 /// The text without its underscores. Each of them must be between two digits.
 fn without_underscores(text: &str, is_digit: fn(&char) -> bool) -> Option<String> {
     let mut parts = text.split('_').peekable();
-    let mut whole = String::new();
+    let mut joined = String::new();
     while let Some(part) = parts.next() {
-        whole.push_str(part);
+        joined.push_str(part);
         if let Some(next) = parts.peek() {
             let (before, after) = (part.chars().next_back(), next.chars().next());
             (before.as_ref().is_some_and(is_digit) && after.as_ref().is_some_and(is_digit))
                 .then_some(())?;
         }
     }
-    Some(whole)
+    Some(joined)
 }
 
 /// Whether a text is a hexadecimal number such as `1.8p-3`. It must have an exponent, which is a power of 2.
 fn is_hexadecimal(text: &str) -> bool {
     let Some((mantissa, exponent)) = text.split_once(['p', 'P']) else { return false };
     let power = exponent.strip_prefix(['+', '-']).unwrap_or(exponent);
-    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
-    let digits = format!("{whole}{fraction}");
+    let (integer_part, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+    let digits = format!("{integer_part}{fraction}");
     if digits.is_empty()
         || !digits.bytes().all(|byte| byte.is_ascii_hexdigit())
         || power.is_empty()
@@ -60,10 +60,11 @@ fn is_hexadecimal(text: &str) -> bool {
     }
     let Some(first) = digits.find(|c| c != '0') else { return true };
     let bits = digits[first..].chars().next().and_then(|c| c.to_digit(16)).map_or(0, u32::ilog2);
-    let places = i64::try_from(whole.len()).unwrap_or(i64::MAX)
+    let leading_digit_position = i64::try_from(integer_part.len()).unwrap_or(i64::MAX)
         - i64::try_from(first).unwrap_or(i64::MAX)
         - 1;
     let power =
         exponent.parse().unwrap_or(if exponent.starts_with('-') { i64::MIN } else { i64::MAX });
-    power.saturating_add(places.saturating_mul(4) + i64::from(bits)) < TOO_LARGE
+    power.saturating_add(leading_digit_position.saturating_mul(4) + i64::from(bits))
+        < OVERFLOW_EXPONENT
 }

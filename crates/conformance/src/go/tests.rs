@@ -17,7 +17,7 @@ fn exactly_what_go_accepts_is_accepted() {
         };
         let text: String = serde_json::from_str(text).unwrap();
         let taken = match kind {
-            "mail" => is_address(&text),
+            "mail" => is_email_address(&text),
             "url" => is_request_uri(&text),
             "int" => is_integer(&text),
             "float" => is_float(&text),
@@ -38,6 +38,6 @@ fn is_product(text: &str) -> bool {
     let product = Product::parse(text.as_bytes());
     product.is_ok_and(|product| {
         !product.fields.is_empty()
-            && product.counting().iter().all(|field| field.value != FieldValue::Nested)
+            && product.effective_fields().iter().all(|field| field.value != FieldValue::Nested)
     })
 }

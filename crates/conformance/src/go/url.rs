@@ -3,7 +3,7 @@
 use std::net::Ipv6Addr;
 
 /// Schemes whose hosts have only one colon, before the port.
-const WEB: [&str; 2] = ["http", "https"];
+const HTTP_SCHEMES: [&str; 2] = ["http", "https"];
 
 /// Whether Go accepts a text as the URL of a request.
 pub(crate) fn is_request_uri(text: &str) -> bool {
@@ -13,7 +13,7 @@ pub(crate) fn is_request_uri(text: &str) -> bool {
     if text == "*" {
         return true;
     }
-    let scheme = scheme(text);
+    let scheme = url_scheme(text);
     let rest = scheme.map_or(text, |scheme| &text[scheme.len() + 1..]);
     let path = rest.split_once('?').map_or(rest, |(path, _)| path);
     if !path.starts_with('/') {
@@ -21,38 +21,38 @@ pub(crate) fn is_request_uri(text: &str) -> bool {
         return scheme.is_some();
     }
     let Some((scheme, rest)) = scheme.zip(path.strip_prefix("//")) else {
-        return is_escaped(path, |_| true);
+        return has_valid_escapes(path, |_| true);
     };
     let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
     let (user, host) = match authority.rsplit_once('@') {
         Some((user, host)) => (user, host),
         None => ("", authority),
     };
-    is_user(user) && is_host(scheme, host) && is_escaped(path, |_| true)
+    is_user(user) && is_host(scheme, host) && has_valid_escapes(path, |_| true)
 }
 
 /// The text before the first colon, if it can be a scheme.
-pub(crate) fn scheme(text: &str) -> Option<&str> {
+pub(crate) fn url_scheme(text: &str) -> Option<&str> {
     let (scheme, _) = text.split_once(':')?;
     let is_scheme = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'-' | b'.');
-    let begins = scheme.starts_with(|c: char| c.is_ascii_alphabetic());
-    (begins && scheme.bytes().all(is_scheme)).then_some(scheme)
+    let starts_with_letter = scheme.starts_with(|c: char| c.is_ascii_alphabetic());
+    (starts_with_letter && scheme.bytes().all(is_scheme)).then_some(scheme)
 }
 
 /// Whether each `%` is followed by two hexadecimal digits, for a byte that can be escaped.
-fn is_escaped(text: &str, may_be: impl Fn(u8) -> bool) -> bool {
-    text.split('%').skip(1).all(|part| escaped(part).is_some_and(&may_be))
+fn has_valid_escapes(text: &str, may_be_escaped: impl Fn(u8) -> bool) -> bool {
+    text.split('%').skip(1).all(|part| decode_hex_byte(part).is_some_and(&may_be_escaped))
 }
 
 /// The byte that the first two characters stand for.
-fn escaped(text: &str) -> Option<u8> {
+fn decode_hex_byte(text: &str) -> Option<u8> {
     let digits = text.get(..2).filter(|digits| digits.bytes().all(|b| b.is_ascii_hexdigit()))?;
     u8::from_str_radix(digits, 16).ok()
 }
 
 fn is_user(text: &str) -> bool {
     let allowed = |c: char| c.is_ascii_alphanumeric() || "-._:~!$&'()*+,;=%@".contains(c);
-    text.chars().all(allowed) && text.split(':').all(|part| is_escaped(part, |_| true))
+    text.chars().all(allowed) && text.split(':').all(|part| has_valid_escapes(part, |_| true))
 }
 
 fn is_host(scheme: &str, host: &str) -> bool {
@@ -63,24 +63,24 @@ fn is_host(scheme: &str, host: &str) -> bool {
     if host.contains('[') {
         return false;
     }
-    let colon = if WEB.iter().any(|web| web.eq_ignore_ascii_case(scheme)) {
+    let colon = if HTTP_SCHEMES.iter().any(|web| web.eq_ignore_ascii_case(scheme)) {
         host.find(':')
     } else {
         // The URLs of some databases have several hosts with ports.
         host.rfind(':')
     };
-    colon.is_none_or(|at| is_port(&host[at..])) && is_name(host)
+    colon.is_none_or(|at| is_port(&host[at..])) && is_host_name(host)
 }
 
 /// Whether a text is the name of a host, in which ASCII characters must not be escaped.
-fn is_name(text: &str) -> bool {
-    text.bytes().all(|byte| is_of_host(byte) || byte == b'%')
+fn is_host_name(text: &str) -> bool {
+    text.bytes().all(|byte| is_host_byte(byte) || byte == b'%')
         && text.split('%').skip(1).all(|part| {
-            escaped(part).is_some_and(|byte| !byte.is_ascii() || part.starts_with("25"))
+            decode_hex_byte(part).is_some_and(|byte| !byte.is_ascii() || part.starts_with("25"))
         })
 }
 
-fn is_of_host(byte: u8) -> bool {
+fn is_host_byte(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || !byte.is_ascii() || br#"-_.~!$&'()*+,;=:[]<>""#.contains(&byte)
 }
 
@@ -98,9 +98,9 @@ fn is_ipv6(text: &str) -> bool {
     };
     let is_zone = |zone: &str| {
         !zone.is_empty()
-            && zone.bytes().all(|byte| is_of_host(byte) || byte == b'%')
-            && is_escaped(zone, |byte| {
-                matches!(byte, b'%' | b' ') || is_of_host(byte) && byte.is_ascii()
+            && zone.bytes().all(|byte| is_host_byte(byte) || byte == b'%')
+            && has_valid_escapes(zone, |byte| {
+                matches!(byte, b'%' | b' ') || is_host_byte(byte) && byte.is_ascii()
             })
     };
     address.parse::<Ipv6Addr>().is_ok() && zone.is_none_or(is_zone)

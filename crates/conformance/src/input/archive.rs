@@ -6,23 +6,23 @@ use std::cell::Cell;
 use std::io::{self, BufReader, Read};
 use std::path::{Component, Path};
 
-use multibeam_files::{Counted, Entry, Gzip, read_head, skip_padding, walk_tar};
+use multibeam_files::{ByteCountingReader, Entry, Gzip, read_head, skip_padding, walk_tar};
 use tar::EntryType;
 
-use super::collector::{Collector, Reading};
+use super::collector::{EvidenceCollector, JunitMode};
 use super::{EntryFault, InputError};
 use crate::evidence::{Evidence, FileKind};
-use crate::limits::HEADERS;
-use guard::Guard;
+use crate::limits::MAX_ENTRY_HEADER_BYTES;
+use guard::DecompressionGuard;
 
 /// How much of an entry's name is shown in a message.
-const SHOWN: usize = 120;
+const MAX_DISPLAYED_NAME_CHARS: usize = 120;
 
 /// The base-2 logarithm of the memory that a zstd stream may use. The usual compression levels need less.
-const ZSTD_WINDOW: u32 = 25;
+const ZSTD_WINDOW_LOG_MAX: u32 = 25;
 
 /// How many bytes are needed to recognise an archive: a block of a tar file.
-const HEAD: u64 = 512;
+const DETECTION_BYTES: u64 = 512;
 
 /// How an archive is compressed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,81 +51,100 @@ pub(super) type Visitor<'a> =
 /// Reads an archive. Returns `None` if the stream does not begin like one.
 pub(super) fn read(
     input: impl Read,
-    shown: &str,
-    reading: Reading,
+    display_path: &str,
+    mode: JunitMode,
 ) -> Result<Option<Vec<Evidence>>, InputError> {
-    let mut collector = Collector::new(shown.to_owned(), reading);
-    let is_archive = visit(input, shown, &mut |entry| match entry {
-        Some((path, size, content)) => collector.entry(path, FileKind::File, size, || Ok(content)),
+    let mut collector = EvidenceCollector::new(display_path.to_owned(), mode);
+    let is_archive = visit_entries(input, display_path, &mut |entry| match entry {
+        Some((path, size, content)) => {
+            collector.add_entry(path, FileKind::File, size, || Ok(content))
+        }
         None => collector.count_entry(),
     })?;
     is_archive.then(|| collector.finish(Path::new(""))).transpose()
 }
 
 /// Shows all entries to a visitor. Returns false if the stream does not begin like an archive.
-pub(super) fn visit(
+pub(super) fn visit_entries(
     mut input: impl Read,
-    shown: &str,
+    display_path: &str,
     visitor: Visitor<'_>,
 ) -> Result<bool, InputError> {
-    let io = |source| InputError::Io { path: shown.to_owned(), source };
-    let head = read_head(&mut input, HEAD).map_err(io)?;
+    let io_error = |source| InputError::Io { path: display_path.to_owned(), source };
+    let head = read_head(&mut input, DETECTION_BYTES).map_err(io_error)?;
     let Some(compression) = Compression::from_head(&head) else { return Ok(false) };
-    let counter = &Cell::new(0);
-    let compressed = Counted(io::Cursor::new(head).chain(input), counter);
+    let compressed_bytes = &Cell::new(0);
+    let compressed = ByteCountingReader(io::Cursor::new(head).chain(input), compressed_bytes);
     match compression {
         // A plain archive is not decompressed, so the ratio is always 1.
         Compression::None => {
             // It has no checksum, so only its end mark shows that it was not cut between two files.
-            if walk(Guard::new(compressed, counter), shown, visitor)? == 0 {
-                return Err(explain(io::Error::other("it is cut off"), shown));
+            if walk(DecompressionGuard::new(compressed, compressed_bytes), display_path, visitor)?
+                == 0
+            {
+                return Err(archive_error(io::Error::other("it is cut off"), display_path));
             }
         }
         Compression::Gzip => {
-            walk(Guard::new(Gzip::new(BufReader::new(compressed)), counter), shown, visitor)?;
+            walk(
+                DecompressionGuard::new(Gzip::new(BufReader::new(compressed)), compressed_bytes),
+                display_path,
+                visitor,
+            )?;
         }
         Compression::Zstd => {
-            let broken = |source| InputError::Archive { path: shown.to_owned(), source };
-            let mut decoder = zstd::Decoder::new(compressed).map_err(broken)?;
-            decoder.window_log_max(ZSTD_WINDOW).map_err(broken)?;
-            walk(Guard::new(decoder, counter), shown, visitor)?;
+            let corrupt_error =
+                |source| InputError::Archive { path: display_path.to_owned(), source };
+            let mut decoder = zstd::Decoder::new(compressed).map_err(corrupt_error)?;
+            decoder.window_log_max(ZSTD_WINDOW_LOG_MAX).map_err(corrupt_error)?;
+            walk(DecompressionGuard::new(decoder, compressed_bytes), display_path, visitor)?;
         }
     }
     Ok(true)
 }
 
 /// Visits all entries, and returns the number of zeros behind the first block of the end mark.
-fn walk(mut input: impl Read, shown: &str, visitor: Visitor<'_>) -> Result<usize, InputError> {
-    walk_tar(&mut input, HEADERS, |entry| member(entry, visitor, shown).map_err(io::Error::other))
-        // The checksum of a compressed archive is only compared at the end of the stream.
-        .and_then(|()| skip_padding(input))
-        .map_err(|error| error.downcast().unwrap_or_else(|error| explain(error, shown)))
+fn walk(
+    mut input: impl Read,
+    display_path: &str,
+    visitor: Visitor<'_>,
+) -> Result<usize, InputError> {
+    walk_tar(&mut input, MAX_ENTRY_HEADER_BYTES, |entry| {
+        visit_entry(entry, visitor, display_path).map_err(io::Error::other)
+    })
+    // The checksum of a compressed archive is only compared at the end of the stream.
+    .and_then(|()| skip_padding(input))
+    .map_err(|error| error.downcast().unwrap_or_else(|error| archive_error(error, display_path)))
 }
 
 /// Shows an entry to the visitor, unless it is of a kind or has a path that results never have.
-fn member(entry: Entry<'_>, visitor: Visitor<'_>, shown: &str) -> Result<(), InputError> {
+fn visit_entry(
+    entry: Entry<'_>,
+    visitor: Visitor<'_>,
+    display_path: &str,
+) -> Result<(), InputError> {
     let name = String::from_utf8_lossy(entry.path).into_owned();
     let refuse = |fault| {
-        let entry = name.chars().take(SHOWN).collect();
-        Err(InputError::Entry { path: shown.to_owned(), entry, fault })
+        let entry = name.chars().take(MAX_DISPLAYED_NAME_CHARS).collect();
+        Err(InputError::Entry { path: display_path.to_owned(), entry, fault })
     };
-    let mut inside = Vec::new();
+    let mut relative_path = Vec::new();
     for component in Path::new(&name).components() {
         match component {
-            Component::Normal(part) => inside.push(part.to_string_lossy()),
+            Component::Normal(part) => relative_path.push(part.to_string_lossy()),
             Component::CurDir => {}
             _ => return refuse(EntryFault::Path),
         }
     }
     // On Windows, where the archive may come from or be unpacked, a backslash is a separator.
-    if inside.iter().any(|part| part.split('\\').any(|part| part == "..")) {
+    if relative_path.iter().any(|part| part.split('\\').any(|part| part == "..")) {
         return refuse(EntryFault::Path);
     }
-    let inside = inside.join("/");
+    let relative_path = relative_path.join("/");
     match entry.kind {
         EntryType::Regular | EntryType::Continuous => {
-            visitor(Some((&inside, entry.size, entry.content)))
-                .map_err(|error| within(error, shown))
+            visitor(Some((&relative_path, entry.size, entry.content)))
+                .map_err(|error| attribute_to_archive(error, display_path))
         }
         EntryType::Directory | EntryType::XGlobalHeader => visitor(None),
         EntryType::Symlink | EntryType::Link => refuse(EntryFault::Link),
@@ -135,17 +154,17 @@ fn member(entry: Entry<'_>, visitor: Visitor<'_>, shown: &str) -> Result<(), Inp
 }
 
 /// Turns an error about an entry into one about the archive.
-fn within(error: InputError, shown: &str) -> InputError {
+fn attribute_to_archive(error: InputError, display_path: &str) -> InputError {
     match error {
-        InputError::Io { source, .. } => explain(source, shown),
+        InputError::Io { source, .. } => archive_error(source, display_path),
         error => error,
     }
 }
 
 /// The error for a limit that was reached, or else for a damaged archive.
-fn explain(source: io::Error, shown: &str) -> InputError {
-    let path = shown.to_owned();
-    match guard::limit_of(&source) {
+fn archive_error(source: io::Error, display_path: &str) -> InputError {
+    let path = display_path.to_owned();
+    match guard::find_limit_cause(&source) {
         Some(limit) => InputError::Limit { path, what: limit.to_string() },
         None => InputError::Archive { path, source },
     }

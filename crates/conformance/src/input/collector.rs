@@ -9,46 +9,46 @@ use multibeam_files::{read_at_most, read_head};
 use super::InputError;
 use crate::Minor;
 use crate::catalog::{Catalog, CatalogError, Origin};
-use crate::evidence::{Evidence, FileKind, Kind, ListedFile, Readme};
+use crate::evidence::{Evidence, EvidenceKind, FileKind, ListedFile, Readme};
 use crate::junit::{Junit, JunitError};
-use crate::limits::{ENTRIES, PATHS, SMALL_FILE};
+use crate::limits::{MAX_ENTRIES, MAX_SMALL_FILE_BYTES, MAX_TOTAL_PATH_BYTES};
 use crate::log::{Log, LogError};
 use crate::product::{Product, ProductError};
 use crate::text;
 
 /// The purpose of a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Role {
+enum FileRole {
     Product,
     Readme,
     Log,
     Junit,
-    Required,
+    RequiredTests,
 }
 
 /// Which JUnit files are read, and how.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Reading {
+pub(super) enum JunitMode {
     /// One JUnit file in each place, and only if the bot can read it.
-    AsTheBot,
+    Strict,
     /// All JUnit files, by the rules of Prow.
     AllResults,
 }
 
 /// The places that have been found so far.
-pub(super) struct Collector {
+pub(super) struct EvidenceCollector {
     /// The directory or archive that the user named.
     root: String,
-    reading: Reading,
-    places: BTreeMap<String, Evidence>,
-    entries: usize,
+    mode: JunitMode,
+    directories: BTreeMap<String, Evidence>,
+    entry_count: usize,
     /// Bytes of all paths so far.
-    paths: usize,
+    path_bytes: usize,
 }
 
-// === impl Role ===
+// === impl FileRole ===
 
-impl Role {
+impl FileRole {
     /// The role of a file with this name. The bot ignores the case of the four names. Runs with other tools
     /// have JUnit files with other names.
     fn from_name(name: &str) -> Option<Self> {
@@ -57,43 +57,43 @@ impl Role {
             "product.yaml" => Some(Self::Product),
             "readme.md" => Some(Self::Readme),
             "e2e.log" => Some(Self::Log),
-            "conformance.yaml" => Some(Self::Required),
+            "conformance.yaml" => Some(Self::RequiredTests),
             _ if lower.starts_with("junit") && lower.ends_with(".xml") => Some(Self::Junit),
             _ => None,
         }
     }
 
     /// The role of a file that the user named.
-    fn from_bare(name: &str) -> Option<Self> {
-        let ends = |end: &str| name.to_ascii_lowercase().ends_with(end);
+    fn from_single_file(name: &str) -> Option<Self> {
+        let has_suffix = |end: &str| name.to_ascii_lowercase().ends_with(end);
         Self::from_name(name).or_else(|| match () {
-            () if ends(".xml") => Some(Self::Junit),
-            () if ends(".log") || ends(".txt") => Some(Self::Log),
+            () if has_suffix(".xml") => Some(Self::Junit),
+            () if has_suffix(".log") || has_suffix(".txt") => Some(Self::Log),
             () => None,
         })
     }
 
-    fn name(self) -> &'static str {
+    fn standard_name(self) -> &'static str {
         match self {
             Self::Product => "PRODUCT.yaml",
             Self::Readme => "README.md",
             Self::Log => "e2e.log",
             Self::Junit => "junit_01.xml",
-            Self::Required => "conformance.yaml",
+            Self::RequiredTests => "conformance.yaml",
         }
     }
 }
 
-// === impl Collector ===
+// === impl EvidenceCollector ===
 
-impl Collector {
-    pub(super) fn new(root: String, reading: Reading) -> Self {
-        Self { root, reading, places: BTreeMap::new(), entries: 0, paths: 0 }
+impl EvidenceCollector {
+    pub(super) fn new(root: String, mode: JunitMode) -> Self {
+        Self { root, mode, directories: BTreeMap::new(), entry_count: 0, path_bytes: 0 }
     }
 
     /// Adds anything but a directory; `path` is relative to the root, with slashes. `open` is called only for
     /// files that are needed.
-    pub(super) fn entry<R: Read>(
+    pub(super) fn add_entry<R: Read>(
         &mut self,
         path: &str,
         kind: FileKind,
@@ -102,111 +102,118 @@ impl Collector {
     ) -> Result<(), InputError> {
         self.count_file(path)?;
         let (directory, name) = path.rsplit_once('/').unwrap_or(("", path));
-        let reading = self.reading;
-        let of_bazel =
-            (reading == Reading::AllResults && name == "test.xml").then_some(Role::Junit);
-        let role = Role::from_name(name).or(of_bazel).filter(|_| kind == FileKind::File);
-        let evidence = self.place(directory);
+        let mode = self.mode;
+        let bazel_role =
+            (mode == JunitMode::AllResults && name == "test.xml").then_some(FileRole::Junit);
+        let role = FileRole::from_name(name).or(bazel_role).filter(|_| kind == FileKind::File);
+        let evidence = self.evidence_for(directory);
         evidence.files.push(ListedFile { name: name.to_owned(), kind, size });
         let Some(role) = role else { return Ok(()) };
-        let shown = evidence.path(name);
-        match name_of(evidence, role) {
+        let display_path = evidence.path(name);
+        match file_with_role(evidence, role) {
             // Only in an archive. Unpacking it could give another file than the one that is read here.
-            Some(taken) if taken == name => return Err(InputError::Again { path: shown }),
-            Some(_) if role == Role::Junit && reading == Reading::AllResults => {}
+            Some(existing) if existing == name => {
+                return Err(InputError::Again { path: display_path });
+            }
+            Some(_) if role == FileRole::Junit && mode == JunitMode::AllResults => {}
             // A run in shards writes several JUnit files, and names may differ only by case. The file with
             // exactly the name for submissions is used, or else the first one.
-            Some(_) if name != role.name() => return Ok(()),
+            Some(_) if name != role.standard_name() => return Ok(()),
             _ => {}
         }
-        let input = open().map_err(|source| InputError::Io { path: shown, source })?;
-        fill(evidence, role, name, input, reading)
+        let input = open().map_err(|source| InputError::Io { path: display_path, source })?;
+        parse_into(evidence, role, name, input, mode)
     }
 
     /// Counts a file and its path, up to the limits.
     pub(super) fn count_file(&mut self, path: &str) -> Result<(), InputError> {
         self.count_entry()?;
-        self.paths += path.len();
-        if self.paths > PATHS {
-            return Err(self.limit(format!("more than {PATHS} bytes of paths")));
+        self.path_bytes += path.len();
+        if self.path_bytes > MAX_TOTAL_PATH_BYTES {
+            return Err(
+                self.limit_error(format!("more than {MAX_TOTAL_PATH_BYTES} bytes of paths"))
+            );
         }
         Ok(())
     }
 
     /// Counts a directory or any other entry, up to the limit.
     pub(super) fn count_entry(&mut self) -> Result<(), InputError> {
-        self.entries += 1;
-        if self.entries <= ENTRIES {
+        self.entry_count += 1;
+        if self.entry_count <= MAX_ENTRIES {
             return Ok(());
         }
-        Err(self.limit(format!("more than {ENTRIES} entries")))
+        Err(self.limit_error(format!("more than {MAX_ENTRIES} entries")))
     }
 
-    fn limit(&self, what: String) -> InputError {
-        InputError::Limit { path: self.root.clone(), what }
+    fn limit_error(&self, description: String) -> InputError {
+        InputError::Limit { path: self.root.clone(), what: description }
     }
 
     /// Adds a file that the user named.
-    pub(super) fn bare_file(
+    pub(super) fn add_single_file(
         &mut self,
         name: &str,
         size: u64,
         input: impl Read,
     ) -> Result<(), InputError> {
-        let reading = self.reading;
-        let evidence = self.place("");
+        let mode = self.mode;
+        let evidence = self.evidence_for("");
         let path = evidence.path(name);
-        let Some(role) = Role::from_bare(name) else { return Err(InputError::Unknown { path }) };
-        if name_of(evidence, role).is_some() {
-            return Err(InputError::Twice { path, what: role.name() });
+        let Some(role) = FileRole::from_single_file(name) else {
+            return Err(InputError::Unknown { path });
+        };
+        if file_with_role(evidence, role).is_some() {
+            return Err(InputError::Twice { path, what: role.standard_name() });
         }
         evidence.files.push(ListedFile { name: name.to_owned(), kind: FileKind::File, size });
-        fill(evidence, role, name, input, reading)
+        parse_into(evidence, role, name, input, mode)
     }
 
-    fn place(&mut self, directory: &str) -> &mut Evidence {
-        let place = match (self.root.as_str(), directory) {
+    fn evidence_for(&mut self, directory: &str) -> &mut Evidence {
+        let display_path = match (self.root.as_str(), directory) {
             (root, "") => root.to_owned(),
             ("", directory) => directory.to_owned(),
             (root, directory) => format!("{root}/{directory}"),
         };
-        self.places.entry(directory.to_owned()).or_insert_with(|| Evidence::new(place))
+        self.directories.entry(directory.to_owned()).or_insert_with(|| Evidence::new(display_path))
     }
 
     /// The place of files that the user named, whatever their directory is called.
-    pub(super) fn only_place(mut self, parent: &Path) -> Result<Evidence, InputError> {
-        let found = self.places.pop_first().map(|(_, evidence)| evidence);
+    pub(super) fn finish_single_files(mut self, parent: &Path) -> Result<Evidence, InputError> {
+        let first = self.directories.pop_first().map(|(_, evidence)| evidence);
         let Some(mut evidence) =
-            found.filter(|evidence| holds(evidence) || evidence.readme.is_some())
+            first.filter(|evidence| is_verifiable(evidence) || evidence.readme.is_some())
         else {
             return Err(InputError::Nothing { path: self.root });
         };
         if evidence.product.is_some() || evidence.readme.is_some() {
-            evidence.kind = Kind::Submission;
-            evidence.folder = folder(parent, "").or_else(|| folder_above(parent));
+            evidence.kind = EvidenceKind::Submission;
+            evidence.folder = release_and_product(parent, "")
+                .or_else(|| release_and_product_from_ancestor(parent));
         }
         Ok(evidence)
     }
 
-    /// All places with something to verify; `absolute` is the real path of the root.
-    pub(super) fn finish(mut self, absolute: &Path) -> Result<Vec<Evidence>, InputError> {
-        let named: BTreeSet<String> = self
-            .places
+    /// All places with something to verify; `canonical_root` is the real path of the root.
+    pub(super) fn finish(mut self, canonical_root: &Path) -> Result<Vec<Evidence>, InputError> {
+        let verifiable_dirs: BTreeSet<String> = self
+            .directories
             .iter()
-            .filter(|(_, evidence)| holds(evidence))
+            .filter(|(_, evidence)| is_verifiable(evidence))
             .map(|(directory, _)| directory.clone())
             .collect();
         let mut out = Vec::new();
-        for directory in &named {
-            let Some(mut evidence) = self.places.remove(directory) else { continue };
-            evidence.lies_at = absolute.join(directory);
-            evidence.folder = folder(absolute, directory);
-            let submission = evidence.product.is_some() || evidence.readme.is_some();
-            if evidence.folder.is_some() || submission {
-                evidence.kind = Kind::Submission;
-                let above = || folder_above(&evidence.lies_at);
-                evidence.folder = evidence.folder.take().or_else(above);
-                evidence.files.extend(self.below(directory, &named));
+        for directory in &verifiable_dirs {
+            let Some(mut evidence) = self.directories.remove(directory) else { continue };
+            evidence.canonical_path = canonical_root.join(directory);
+            evidence.folder = release_and_product(canonical_root, directory);
+            let has_submission_files = evidence.product.is_some() || evidence.readme.is_some();
+            if evidence.folder.is_some() || has_submission_files {
+                evidence.kind = EvidenceKind::Submission;
+                let from_ancestor = || release_and_product_from_ancestor(&evidence.canonical_path);
+                evidence.folder = evidence.folder.take().or_else(from_ancestor);
+                evidence.files.extend(self.nested_files(directory, &verifiable_dirs));
             }
             out.push(evidence);
         }
@@ -214,33 +221,31 @@ impl Collector {
     }
 
     /// The files in the subdirectories of a directory, except those that are places of their own.
-    fn below(&self, directory: &str, named: &BTreeSet<String>) -> Vec<ListedFile> {
+    fn nested_files(&self, directory: &str, verifiable_dirs: &BTreeSet<String>) -> Vec<ListedFile> {
         let prefix = if directory.is_empty() { String::new() } else { format!("{directory}/") };
-        let mut below = Vec::new();
-        for (other, evidence) in self.places.range(prefix.clone()..) {
-            let Some(rest) = other.strip_prefix(&prefix) else { break };
-            if rest.is_empty() || named.contains(other) {
+        let mut nested = Vec::new();
+        for (other, evidence) in self.directories.range(prefix.clone()..) {
+            let Some(subdirectory) = other.strip_prefix(&prefix) else { break };
+            if subdirectory.is_empty() || verifiable_dirs.contains(other) {
                 continue;
             }
-            below.extend(
-                evidence.files.iter().map(|file| ListedFile {
-                    name: format!("{rest}/{}", file.name),
-                    ..file.clone()
-                }),
-            );
+            nested.extend(evidence.files.iter().map(|file| ListedFile {
+                name: format!("{subdirectory}/{}", file.name),
+                ..file.clone()
+            }));
         }
-        below
+        nested
     }
 }
 
 /// Whether there is something to verify.
-fn holds(evidence: &Evidence) -> bool {
+fn is_verifiable(evidence: &Evidence) -> bool {
     evidence.junit.is_some() || evidence.log.is_some() || evidence.product.is_some()
 }
 
 /// The release and the product, from the last two names of a directory.
-fn folder(absolute: &Path, below: &str) -> Option<(Minor, String)> {
-    let path = absolute.join(below);
+fn release_and_product(absolute: &Path, relative: &str) -> Option<(Minor, String)> {
+    let path = absolute.join(relative);
     let mut names = path.components().rev().filter_map(|component| match component {
         Component::Normal(name) => Some(name.to_string_lossy()),
         _ => None,
@@ -250,10 +255,10 @@ fn folder(absolute: &Path, below: &str) -> Option<(Minor, String)> {
 }
 
 /// The release and the product of a submission in a subdirectory, from the closest directory named like a release.
-fn folder_above(path: &Path) -> Option<(Minor, String)> {
+fn release_and_product_from_ancestor(path: &Path) -> Option<(Minor, String)> {
     let names: Vec<String> = path.iter().map(|name| name.to_string_lossy().into_owned()).collect();
-    let above = names.len().checked_sub(1)?;
-    let (at, minor) = names[..above]
+    let ancestor_count = names.len().checked_sub(1)?;
+    let (at, minor) = names[..ancestor_count]
         .iter()
         .enumerate()
         .rev()
@@ -262,59 +267,59 @@ fn folder_above(path: &Path) -> Option<(Minor, String)> {
 }
 
 /// The name of the file that already has this role.
-fn name_of(evidence: &Evidence, role: Role) -> Option<&str> {
+fn file_with_role(evidence: &Evidence, role: FileRole) -> Option<&str> {
     match role {
-        Role::Product => evidence.product.as_ref().map(|(name, _)| name.as_str()),
-        Role::Readme => evidence.readme.as_ref().map(|(name, _)| name.as_str()),
-        Role::Log => evidence.log.as_ref().map(|(name, _)| name.as_str()),
-        Role::Junit => evidence.junit.as_ref().map(|(name, _)| name.as_str()),
-        Role::Required => evidence.required.as_ref().map(|(name, _)| name.as_str()),
+        FileRole::Product => evidence.product.as_ref().map(|(name, _)| name.as_str()),
+        FileRole::Readme => evidence.readme.as_ref().map(|(name, _)| name.as_str()),
+        FileRole::Log => evidence.log.as_ref().map(|(name, _)| name.as_str()),
+        FileRole::Junit => evidence.junit.as_ref().map(|(name, _)| name.as_str()),
+        FileRole::RequiredTests => evidence.required.as_ref().map(|(name, _)| name.as_str()),
     }
 }
 
 /// Reads a file that is needed.
-fn fill(
+fn parse_into(
     evidence: &mut Evidence,
-    role: Role,
+    role: FileRole,
     name: &str,
     input: impl Read,
-    reading: Reading,
+    mode: JunitMode,
 ) -> Result<(), InputError> {
     let path = evidence.path(name);
-    let io = |source| InputError::Io { path: path.clone(), source };
+    let io_error = |source| InputError::Io { path: path.clone(), source };
     let name = name.to_owned();
     match role {
-        Role::Junit if reading == Reading::AllResults => match Junit::tolerant(input) {
-            Err(JunitError::Read(source)) => return Err(io(source)),
-            read if evidence.junit.is_some() => evidence.more_junit.push((name, read)),
-            read => evidence.junit = Some((name, read)),
+        FileRole::Junit if mode == JunitMode::AllResults => match Junit::read_tolerantly(input) {
+            Err(JunitError::Read(source)) => return Err(io_error(source)),
+            parsed if evidence.junit.is_some() => evidence.more_junit.push((name, parsed)),
+            parsed => evidence.junit = Some((name, parsed)),
         },
-        Role::Junit => match Junit::read(input) {
-            Err(JunitError::Read(source)) => return Err(io(source)),
-            read => evidence.junit = Some((name, read)),
+        FileRole::Junit => match Junit::read(input) {
+            Err(JunitError::Read(source)) => return Err(io_error(source)),
+            parsed => evidence.junit = Some((name, parsed)),
         },
-        Role::Log => match Log::read(input) {
-            Err(LogError::Read(source)) => return Err(io(source)),
-            read => evidence.log = Some((name, read)),
+        FileRole::Log => match Log::read(input) {
+            Err(LogError::Read(source)) => return Err(io_error(source)),
+            parsed => evidence.log = Some((name, parsed)),
         },
-        Role::Product => {
-            let read = match read_at_most(input, SMALL_FILE).map_err(io)? {
+        FileRole::Product => {
+            let parsed = match read_at_most(input, MAX_SMALL_FILE_BYTES).map_err(io_error)? {
                 Some(bytes) => Product::parse(&bytes),
                 None => Err(ProductError::Size),
             };
-            let other = read.as_ref().is_ok_and(Product::is_product_file);
-            evidence.product = Some((name, read)).filter(|_| !other);
+            let is_other_format = parsed.as_ref().is_ok_and(Product::is_product_file);
+            evidence.product = Some((name, parsed)).filter(|_| !is_other_format);
         }
-        Role::Required => {
-            let read = match read_at_most(input, SMALL_FILE).map_err(io)? {
+        FileRole::RequiredTests => {
+            let parsed = match read_at_most(input, MAX_SMALL_FILE_BYTES).map_err(io_error)? {
                 Some(bytes) => Catalog::parse(Origin::File(path), &text::lossy(&bytes)),
                 None => Err(CatalogError::Size),
             };
-            evidence.required = Some((name, read));
+            evidence.required = Some((name, parsed));
         }
-        Role::Readme => {
+        FileRole::Readme => {
             // The beginning of a long one is enough.
-            let bytes = read_head(input, SMALL_FILE).map_err(io)?;
+            let bytes = read_head(input, MAX_SMALL_FILE_BYTES).map_err(io_error)?;
             let text = text::lossy(&bytes).into_owned();
             evidence.readme = Some((name, Readme { text }));
         }

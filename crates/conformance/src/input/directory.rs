@@ -4,28 +4,29 @@ use std::fs::{self, File};
 use std::path::Path;
 
 use super::InputError;
-use super::collector::{Collector, Reading};
+use super::collector::{EvidenceCollector, JunitMode};
 use crate::evidence::{Evidence, FileKind};
 use crate::limits::TREE_DEPTH;
 
 /// Directories of version control systems, which are skipped.
-const PASSED_OVER: [&str; 1] = [".git"];
+const SKIPPED_DIRS: [&str; 1] = [".git"];
 
 /// Reads a directory tree. Links are listed, but never followed.
-pub(super) fn read(root: &Path, reading: Reading) -> Result<Vec<Evidence>, InputError> {
-    let shown = root.display().to_string();
-    let shown = shown.strip_suffix('/').filter(|rest| !rest.is_empty()).unwrap_or(&shown);
-    let absolute = fs::canonicalize(root).map_err(|source| io(root, source))?;
-    let mut collector = Collector::new(shown.to_owned(), reading);
+pub(super) fn read(root: &Path, mode: JunitMode) -> Result<Vec<Evidence>, InputError> {
+    let display_path = root.display().to_string();
+    let display_path =
+        display_path.strip_suffix('/').filter(|rest| !rest.is_empty()).unwrap_or(&display_path);
+    let absolute = fs::canonicalize(root).map_err(|source| io_error(root, source))?;
+    let mut collector = EvidenceCollector::new(display_path.to_owned(), mode);
     walk(root, "", 0, &mut collector)?;
     collector.finish(&absolute)
 }
 
 fn walk(
     directory: &Path,
-    below: &str,
+    relative_dir: &str,
     depth: usize,
-    collector: &mut Collector,
+    collector: &mut EvidenceCollector,
 ) -> Result<(), InputError> {
     if depth > TREE_DEPTH {
         let path = directory.display().to_string();
@@ -34,11 +35,11 @@ fn walk(
             what: format!("more than {TREE_DEPTH} levels of directories"),
         });
     }
-    let entries = fs::read_dir(directory).map_err(|source| io(directory, source))?;
+    let entries = fs::read_dir(directory).map_err(|source| io_error(directory, source))?;
     let mut names = Vec::new();
     for entry in entries {
         collector.count_entry()?;
-        let entry = entry.map_err(|source| io(directory, source))?;
+        let entry = entry.map_err(|source| io_error(directory, source))?;
         names.push((entry.file_name(), entry));
     }
     // The order of the findings must not depend on the file system.
@@ -46,13 +47,17 @@ fn walk(
     for (name, entry) in names {
         let name = name.to_string_lossy();
         let path = entry.path();
-        let inside = if below.is_empty() { name.to_string() } else { format!("{below}/{name}") };
+        let relative_path = if relative_dir.is_empty() {
+            name.to_string()
+        } else {
+            format!("{relative_dir}/{name}")
+        };
         // The metadata of the entry itself, not of a link's target.
-        let metadata = entry.metadata().map_err(|source| io(&path, source))?;
+        let metadata = entry.metadata().map_err(|source| io_error(&path, source))?;
         let kind = metadata.file_type();
         if kind.is_dir() {
-            if !PASSED_OVER.contains(&name.as_ref()) {
-                walk(&path, &inside, depth + 1, collector)?;
+            if !SKIPPED_DIRS.contains(&name.as_ref()) {
+                walk(&path, &relative_path, depth + 1, collector)?;
             }
             continue;
         }
@@ -61,11 +66,11 @@ fn walk(
             () if kind.is_symlink() => FileKind::Link,
             () => FileKind::Special,
         };
-        collector.entry(&inside, kind, metadata.len(), || File::open(&path))?;
+        collector.add_entry(&relative_path, kind, metadata.len(), || File::open(&path))?;
     }
     Ok(())
 }
 
-fn io(path: &Path, source: std::io::Error) -> InputError {
+fn io_error(path: &Path, source: std::io::Error) -> InputError {
     InputError::Io { path: path.display().to_string(), source }
 }

@@ -2,12 +2,12 @@
 
 use std::io::Read;
 
-use super::xml::{Token, Xml};
-use super::{JunitError, Printed};
+use super::xml::{Token, XmlParser};
+use super::{FailedCaseText, JunitError};
 
 /// Reads XML as a stream, within the [`limits`](crate::limits). It keeps only the last tag, and texts on request.
 pub struct Elements<R> {
-    xml: Xml<R>,
+    xml: XmlParser<R>,
     depth: usize,
     has_root: bool,
 }
@@ -24,7 +24,7 @@ pub enum Step {
 impl<R: Read> Elements<R> {
     /// A reader that starts at the first byte of a file.
     pub fn new(input: R) -> Self {
-        Self { xml: Xml::new(input), depth: 0, has_root: false }
+        Self { xml: XmlParser::new(input), depth: 0, has_root: false }
     }
 
     /// The next beginning or end of an element; `None` at the end of the file.
@@ -42,7 +42,7 @@ impl<R: Read> Elements<R> {
                 Ok(Some(Step::End))
             }
             Token::Eof if self.has_root && self.depth == 0 => Ok(None),
-            Token::Eof => Err(self.xml.ends_early(self.depth)),
+            Token::Eof => Err(self.xml.eof_between_tags(self.depth)),
         }
     }
 
@@ -53,7 +53,7 @@ impl<R: Read> Elements<R> {
 
     /// The value of an attribute of the element that began last; empty if there is no such attribute.
     pub fn attribute(&self, name: &str) -> &str {
-        self.xml.tag.text(name)
+        self.xml.tag.attribute(name)
     }
 
     /// The line of the last tag, from 1.
@@ -63,16 +63,16 @@ impl<R: Read> Elements<R> {
 
     /// Keeps the text from here on as that of a failure.
     pub fn keep_failure(&mut self) {
-        self.xml.keeper.begin("failure");
+        self.xml.capture.start("failure");
     }
 
     /// Keeps the text from here on as the output of a case.
     pub fn keep_output(&mut self) {
-        self.xml.keeper.begin("system-err");
+        self.xml.capture.start("system-err");
     }
 
-    /// Moves the text that was kept, if there is any, to its place in `printed`.
-    pub fn take_text(&mut self, printed: &mut Printed) {
-        self.xml.keeper.end(|| printed);
+    /// Moves the text that was kept, if there is any, to its place in `texts`.
+    pub fn take_text(&mut self, texts: &mut FailedCaseText) {
+        self.xml.capture.end(|| texts);
     }
 }

@@ -3,8 +3,8 @@
 use std::io::Read;
 
 use super::{Case, CaseState, Header, Item, JunitError, JunitReader};
-use crate::catalog::CONFORMANCE;
-use crate::limits::{NAME_BYTES, SUITES};
+use crate::catalog::CONFORMANCE_TAG;
+use crate::limits::{MAX_SUITES, MAX_TOTAL_NAME_BYTES};
 
 /// The parts of a JUnit file that the rules need.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -23,14 +23,14 @@ pub struct SuiteFacts {
     /// The counters in its header.
     pub header: Header,
     /// The counted cases.
-    pub counted: Counted,
+    pub counted: JunitCaseCounts,
     /// Properties: name, value, and line.
     pub properties: Vec<(String, String, u64)>,
 }
 
 /// How many cases there are.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Counted {
+pub struct JunitCaseCounts {
     /// All cases.
     pub tests: u64,
     /// Cases with a failure.
@@ -53,28 +53,28 @@ impl Junit {
     }
 
     /// Reads a file that the bot never sees, and keeps all of its cases.
-    pub(crate) fn tolerant(input: impl Read) -> Result<Self, JunitError> {
+    pub(crate) fn read_tolerantly(input: impl Read) -> Result<Self, JunitError> {
         Self::from_reader(JunitReader::tolerant(input))
     }
 
     fn from_reader(mut reader: JunitReader<impl Read>) -> Result<Self, JunitError> {
         let mut junit = Self::default();
-        let mut kept = 0;
+        let mut kept_bytes = 0;
         while let Some(item) = reader.next_item()? {
             match item {
                 Item::Root(header) => junit.root = header,
                 Item::Suite(header) => {
-                    if junit.suites.len() >= SUITES {
-                        let what = format!("more than {SUITES} suites");
-                        return Err(JunitError::Limit { line: header.line, what });
+                    if junit.suites.len() >= MAX_SUITES {
+                        let description = format!("more than {MAX_SUITES} suites");
+                        return Err(JunitError::Limit { line: header.line, what: description });
                     }
                     junit.suites.push(SuiteFacts { header, ..SuiteFacts::default() });
                 }
                 Item::Property { name, value, line } => {
-                    kept += name.len() + value.len();
-                    too_many_bytes(kept, line)?;
+                    kept_bytes += name.len() + value.len();
+                    check_byte_limit(kept_bytes, line)?;
                     if let Some(suite) = junit.suites.last_mut()
-                        && suite.properties.len() < SUITES
+                        && suite.properties.len() < MAX_SUITES
                     {
                         suite.properties.push((name, value, line));
                     }
@@ -84,8 +84,8 @@ impl Junit {
                         suite.count(&case);
                     }
                     if reader.is_tolerant || case.state.ran() || case.is_conformance() {
-                        kept += case.name.len() + case.class.len() + case.message.len();
-                        too_many_bytes(kept, case.line)?;
+                        kept_bytes += case.name.len() + case.class.len() + case.message.len();
+                        check_byte_limit(kept_bytes, case.line)?;
                         junit.cases.push(case);
                     }
                 }
@@ -97,17 +97,20 @@ impl Junit {
     /// The first property with this name in any suite, with its line.
     #[must_use]
     pub fn property(&self, name: &str) -> Option<(&str, u64)> {
-        let all = self.suites.iter().flat_map(|suite| &suite.properties);
-        let mut found = all.filter(|(key, ..)| key == name);
-        found.next().map(|(_, value, line)| (value.as_str(), *line))
+        let properties = self.suites.iter().flat_map(|suite| &suite.properties);
+        let mut matching = properties.filter(|(key, ..)| key == name);
+        matching.next().map(|(_, value, line)| (value.as_str(), *line))
     }
 }
 
-fn too_many_bytes(kept: usize, line: u64) -> Result<(), JunitError> {
-    if kept <= NAME_BYTES {
+fn check_byte_limit(kept_bytes: usize, line: u64) -> Result<(), JunitError> {
+    if kept_bytes <= MAX_TOTAL_NAME_BYTES {
         return Ok(());
     }
-    Err(JunitError::Limit { line, what: format!("more than {NAME_BYTES} bytes of names") })
+    Err(JunitError::Limit {
+        line,
+        what: format!("more than {MAX_TOTAL_NAME_BYTES} bytes of names"),
+    })
 }
 
 // === impl SuiteFacts ===
@@ -132,7 +135,7 @@ impl Case {
     /// Whether the case is a conformance test for the bot.
     #[must_use]
     pub fn is_conformance(&self) -> bool {
-        self.name.contains(CONFORMANCE)
+        self.name.contains(CONFORMANCE_TAG)
     }
 
     /// Whether the case is a spec, and not a node of the suite itself.

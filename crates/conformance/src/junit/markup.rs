@@ -4,36 +4,36 @@
 use std::io::Read;
 
 use super::JunitError;
-use super::xml::{Until, Xml};
+use super::xml::{TextTerminator, XmlParser};
 
-impl<R: Read> Xml<R> {
+impl<R: Read> XmlParser<R> {
     /// Skips an instruction whose `<?` has been read. Checks the version and encoding in `<?xml ...?>`.
-    pub(super) fn instruction(&mut self) -> Result<(), JunitError> {
-        self.name("the name of an instruction after <?")?;
-        let is_xml = self.piece == b"xml";
-        self.blanks()?;
-        self.piece.clear();
+    pub(super) fn skip_instruction(&mut self) -> Result<(), JunitError> {
+        self.read_name("the name of an instruction after <?")?;
+        let is_xml = self.scratch == b"xml";
+        self.skip_whitespace()?;
+        self.scratch.clear();
         let mut last = 0;
         loop {
-            let byte = self.byte()?;
+            let byte = self.read_byte()?;
             if (last, byte) == (b'?', b'>') {
                 break;
             }
             last = byte;
             if is_xml {
-                self.piece.push(byte);
-                self.bounded(self.piece.len())?;
+                self.scratch.push(byte);
+                self.check_length(self.scratch.len())?;
             }
         }
         if !is_xml {
             return Ok(());
         }
-        let content = String::from_utf8_lossy(&self.piece);
-        let version = setting(&content, "version").unwrap_or_default();
+        let content = String::from_utf8_lossy(&self.scratch);
+        let version = attribute_value(&content, "version").unwrap_or_default();
         if !matches!(version, "" | "1.0") {
             return Err(self.error(format!("XML version {version}, expected 1.0")));
         }
-        let encoding = setting(&content, "encoding").unwrap_or_default();
+        let encoding = attribute_value(&content, "encoding").unwrap_or_default();
         if !encoding.is_empty() && !encoding.eq_ignore_ascii_case("utf-8") {
             let encoding = encoding.to_owned();
             return Err(JunitError::Encoding { line: self.tag.line, encoding });
@@ -42,28 +42,28 @@ impl<R: Read> Xml<R> {
     }
 
     /// Skips a comment, section, or declaration whose `<!` has been read.
-    pub(super) fn declaration(&mut self) -> Result<(), JunitError> {
-        match self.byte()? {
+    pub(super) fn consume_declaration(&mut self) -> Result<(), JunitError> {
+        match self.read_byte()? {
             b'-' => {
                 self.expect(b'-', "<!-- at the beginning of a comment")?;
-                self.dashes()?;
+                self.skip_past_double_dash()?;
                 self.expect(b'>', "no -- within a comment")
             }
             b'[' => {
                 for byte in *b"CDATA[" {
                     self.expect(byte, "<![CDATA[")?;
                 }
-                self.text(Until::SectionEnd)
+                self.read_text(TextTerminator::CdataEnd)
             }
-            _ => self.document_type(),
+            _ => self.skip_doctype(),
         }
     }
 
     /// Skips everything up to the next two dashes.
-    fn dashes(&mut self) -> Result<(), JunitError> {
+    fn skip_past_double_dash(&mut self) -> Result<(), JunitError> {
         let mut last = 0;
         loop {
-            let byte = self.byte()?;
+            let byte = self.read_byte()?;
             if (last, byte) == (b'-', b'-') {
                 return Ok(());
             }
@@ -72,15 +72,15 @@ impl<R: Read> Xml<R> {
     }
 
     /// Skips a document type up to its last `>`. It can contain other declarations, quotes, and comments.
-    fn document_type(&mut self) -> Result<(), JunitError> {
+    fn skip_doctype(&mut self) -> Result<(), JunitError> {
         let mut depth = 0_u64;
         let mut quote = None;
-        let mut begun = None;
+        let mut lookahead = None;
         loop {
             // A byte that was read while looking for a comment, but does not belong to one.
-            let byte = match begun.take() {
+            let byte = match lookahead.take() {
                 Some(byte) => byte,
-                None => self.byte()?,
+                None => self.read_byte()?,
             };
             match (quote, byte) {
                 (Some(open), _) if open == byte => quote = None,
@@ -89,8 +89,8 @@ impl<R: Read> Xml<R> {
                 (None, b'>') if depth == 0 => return Ok(()),
                 (None, b'>') => depth -= 1,
                 (None, b'<') => {
-                    begun = self.other_than_comment()?;
-                    depth += u64::from(begun.is_some());
+                    lookahead = self.try_skip_comment()?;
+                    depth += u64::from(lookahead.is_some());
                 }
                 _ => {}
             }
@@ -98,16 +98,16 @@ impl<R: Read> Xml<R> {
     }
 
     /// Skips a comment whose `<` has been read. If it is not a comment, returns the first byte that shows it.
-    fn other_than_comment(&mut self) -> Result<Option<u8>, JunitError> {
+    fn try_skip_comment(&mut self) -> Result<Option<u8>, JunitError> {
         for expected in *b"!--" {
-            let byte = self.byte()?;
+            let byte = self.read_byte()?;
             if byte != expected {
                 return Ok(Some(byte));
             }
         }
         let mut last = [0; 2];
         loop {
-            let byte = self.byte()?;
+            let byte = self.read_byte()?;
             if (last, byte) == ([b'-', b'-'], b'>') {
                 return Ok(None);
             }
@@ -117,7 +117,7 @@ impl<R: Read> Xml<R> {
 }
 
 /// The value of a setting: `1.0` for `version="1.0"`.
-fn setting<'a>(content: &'a str, name: &str) -> Option<&'a str> {
+fn attribute_value<'a>(content: &'a str, name: &str) -> Option<&'a str> {
     let mut rest = content;
     loop {
         let (_, after) = rest.split_once(name)?;

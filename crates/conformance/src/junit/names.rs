@@ -2,18 +2,24 @@
 //! because Go's decoder still uses it.
 
 /// Whether the bytes are a valid name. The only ASCII characters in them must be letters, digits, and `_:.-`.
-pub(super) fn is_name(bytes: &[u8]) -> bool {
-    let begins = |c: char| c.is_ascii_alphabetic() || matches!(c, '_' | ':') || is_of(BEGIN, c);
+pub(super) fn is_xml_name(bytes: &[u8]) -> bool {
+    let is_start_char = |c: char| {
+        c.is_ascii_alphabetic() || matches!(c, '_' | ':') || in_ranges(NAME_START_RANGES, c)
+    };
     match bytes {
-        [first, rest @ ..] if first.is_ascii() && rest.is_ascii() => begins(char::from(*first)),
+        [first, rest @ ..] if first.is_ascii() && rest.is_ascii() => {
+            is_start_char(char::from(*first))
+        }
         _ => std::str::from_utf8(bytes).is_ok_and(|text| {
-            text.starts_with(begins)
-                && text.chars().all(|c| c.is_ascii() || begins(c) || is_of(WITHIN, c))
+            text.starts_with(is_start_char)
+                && text
+                    .chars()
+                    .all(|c| c.is_ascii() || is_start_char(c) || in_ranges(NAME_CONTINUE_RANGES, c))
         }),
     }
 }
 
-fn is_of(ranges: &[(u16, u16)], c: char) -> bool {
+fn in_ranges(ranges: &[(u16, u16)], c: char) -> bool {
     let Ok(c) = u16::try_from(u32::from(c)) else { return false };
     let at = ranges.partition_point(|(_, last)| *last < c);
     ranges.get(at).is_some_and(|(first, _)| *first <= c)
@@ -21,7 +27,7 @@ fn is_of(ranges: &[(u16, u16)], c: char) -> bool {
 
 /// Letters and ideographs.
 #[rustfmt::skip]
-const BEGIN: &[(u16, u16)] = &[
+const NAME_START_RANGES: &[(u16, u16)] = &[
     (0xc0, 0xd6), (0xd8, 0xf6), (0xf8, 0x131), (0x134, 0x13e), (0x141, 0x148), (0x14a, 0x17e),
     (0x180, 0x1c3), (0x1cd, 0x1f0), (0x1f4, 0x1f5), (0x1fa, 0x217), (0x250, 0x2a8), (0x2bb, 0x2c1),
     (0x386, 0x386), (0x388, 0x38a), (0x38c, 0x38c), (0x38e, 0x3a1), (0x3a3, 0x3ce), (0x3d0, 0x3d6),
@@ -62,7 +68,7 @@ const BEGIN: &[(u16, u16)] = &[
 
 /// Combining characters, digits, and extenders, which cannot begin a name.
 #[rustfmt::skip]
-const WITHIN: &[(u16, u16)] = &[
+const NAME_CONTINUE_RANGES: &[(u16, u16)] = &[
     (0xb7, 0xb7), (0x2d0, 0x2d1), (0x300, 0x345), (0x360, 0x361), (0x387, 0x387), (0x483, 0x486),
     (0x591, 0x5a1), (0x5a3, 0x5b9), (0x5bb, 0x5bd), (0x5bf, 0x5bf), (0x5c1, 0x5c2), (0x5c4, 0x5c4),
     (0x640, 0x640), (0x64b, 0x652), (0x660, 0x669), (0x670, 0x670), (0x6d6, 0x6e4), (0x6e7, 0x6e8),
@@ -91,10 +97,10 @@ mod tests {
     #[test]
     fn names_begin_with_letters() {
         for name in ["testsuite", "_a", ":", "a-1.b", "\u{e9}t\u{e9}", "\u{4e00}", "a\u{b7}"] {
-            assert!(is_name(name.as_bytes()), "{name}");
+            assert!(is_xml_name(name.as_bytes()), "{name}");
         }
         for name in ["", "1a", "-a", "\u{b7}", "\u{d7}", "a\u{d7}", "a\u{3000}", "\u{10000}"] {
-            assert!(!is_name(name.as_bytes()), "{name}");
+            assert!(!is_xml_name(name.as_bytes()), "{name}");
         }
     }
 }

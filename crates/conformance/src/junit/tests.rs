@@ -1,7 +1,7 @@
 use std::io;
 
 use super::*;
-use crate::limits::XML_PIECE;
+use crate::limits::MAX_XML_TAG_BYTES;
 
 fn read(text: &str) -> Result<Junit, JunitError> {
     Junit::read(text.as_bytes())
@@ -43,7 +43,7 @@ fn cases_come_with_names_states_and_lines() {
     ];
     assert_eq!(cases, expected);
     let suite = &junit.suites[0];
-    let counted = Counted { tests: 5, failures: 1, errors: 0, pending: 1, skipped: 1 };
+    let counted = JunitCaseCounts { tests: 5, failures: 1, errors: 0, pending: 1, skipped: 1 };
     assert_eq!(suite.counted, counted);
     assert_eq!(
         (suite.header.line, suite.header.tests, suite.header.disabled),
@@ -122,7 +122,7 @@ fn xml_bombs_are_refused_in_little_memory() {
     assert!(refused(&long).1.contains("deeper than"));
 
     // Longer than any tag can be, and never completely in memory.
-    let piece = usize::try_from(XML_PIECE).unwrap();
+    let piece = usize::try_from(MAX_XML_TAG_BYTES).unwrap();
     let text = format!("<testsuites><a b=\"{}", "x".repeat(2 * piece));
     assert!(refused(&text).1.contains("more than 16777216 bytes"));
     let name = "x".repeat(1 << 20);
@@ -144,20 +144,20 @@ fn other_encodings_are_named() {
 }
 
 #[test]
-fn a_failed_read_is_not_a_mistake_in_the_file() {
-    struct Broken;
-    impl Read for Broken {
+fn an_io_error_is_not_reported_as_a_parse_error() {
+    struct FailingReader;
+    impl Read for FailingReader {
         fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
             Err(io::Error::other("the disk is gone"))
         }
     }
-    let error = Junit::read("<testsuites>".as_bytes().chain(Broken)).unwrap_err();
+    let error = Junit::read("<testsuites>".as_bytes().chain(FailingReader)).unwrap_err();
     assert!(matches!(error, JunitError::Read(_)), "{error:?}");
     assert_eq!(error.line(), None);
 }
 
 #[test]
-fn suites_of_other_tools_may_lie_anywhere() {
+fn the_tolerant_reader_accepts_root_and_nested_suites() {
     let cases = |text: &str| {
         let mut reader = JunitReader::tolerant(text.as_bytes());
         let items = std::iter::from_fn(|| reader.next_item().unwrap());

@@ -3,61 +3,67 @@
 use std::io::Read;
 
 use super::JunitError;
-use super::xml::{Until, Xml};
+use super::xml::{TextTerminator, XmlParser};
 
 /// Replaces numbers that are not characters, such as half of a surrogate pair.
 const REPLACEMENT: char = char::REPLACEMENT_CHARACTER;
 
 /// Most bytes of a reference. A number can begin with many zeros.
-const REFERENCE: usize = 4 << 10;
+const MAX_REFERENCE_BYTES: usize = 4 << 10;
 
-impl<R: Read> Xml<R> {
+impl<R: Read> XmlParser<R> {
     /// Reads a text up to its end. Values of attributes go to the end of the tag's text, other texts to the keeper.
-    pub(super) fn text(&mut self, until: Until) -> Result<(), JunitError> {
-        let kept = matches!(until, Until::Quote(_));
-        let stops = match until {
-            Until::Quote(b'"') => DOUBLE,
-            Until::Quote(_) => SINGLE,
-            Until::Tag | Until::SectionEnd => TEXT,
+    pub(super) fn read_text(&mut self, terminator: TextTerminator) -> Result<(), JunitError> {
+        let is_attribute = matches!(terminator, TextTerminator::Quote(_));
+        let stop_mask = match terminator {
+            TextTerminator::Quote(b'"') => DOUBLE_QUOTED,
+            TextTerminator::Quote(_) => SINGLE_QUOTED,
+            TextTerminator::Tag | TextTerminator::CdataEnd => ELEMENT_TEXT,
         };
         // How many closing brackets come directly before.
         let mut brackets = 0;
         loop {
             if brackets >= 2 && self.source.peek()? == Some(b'>') {
-                if until == Until::SectionEnd {
-                    self.keeper.end_section();
+                if terminator == TextTerminator::CdataEnd {
+                    self.capture.end_cdata();
                     return self.source.next().map(|_| ());
                 }
                 return Err(self.error("]]> in a text".to_owned()));
             }
-            let Self { source, tag, keeper, .. } = self;
-            let mut any = false;
-            source.run(
-                |byte| KINDS[usize::from(byte)] & stops == 0,
+            let Self { source, tag, capture, .. } = self;
+            let mut consumed_any = false;
+            source.consume_while(
+                |byte| STOP_MASKS[usize::from(byte)] & stop_mask == 0,
                 |bytes| {
-                    any |= !bytes.is_empty();
-                    if kept {
-                        tag.keep(bytes)
+                    consumed_any |= !bytes.is_empty();
+                    if is_attribute {
+                        tag.append_value(bytes)
                     } else {
-                        keeper.add(bytes);
+                        capture.add(bytes);
                         Ok(())
                     }
                 },
             )?;
-            if any {
+            if consumed_any {
                 brackets = 0;
             }
             let Some(byte) = self.source.peek()? else {
-                return if until == Until::Tag { Ok(()) } else { Err(self.cut_off()) };
+                return if terminator == TextTerminator::Tag {
+                    Ok(())
+                } else {
+                    Err(self.unexpected_eof())
+                };
             };
-            if byte == b'<' && until == Until::Tag {
+            if byte == b'<' && terminator == TextTerminator::Tag {
                 return Ok(());
             }
             self.source.next()?;
             let c = match byte {
-                _ if until == Until::Quote(byte) => return Ok(()),
-                b'<' if kept => return Err(self.error("a < in a value".to_owned())),
-                b'&' if until != Until::SectionEnd => self.reference(until)?,
+                _ if terminator == TextTerminator::Quote(byte) => return Ok(()),
+                b'<' if is_attribute => return Err(self.error("a < in a value".to_owned())),
+                b'&' if terminator != TextTerminator::CdataEnd => {
+                    self.read_reference(terminator)?
+                }
                 b'\r' => {
                     // CR LF and a lone CR become a single LF.
                     if self.source.peek()? == Some(b'\n') {
@@ -65,25 +71,25 @@ impl<R: Read> Xml<R> {
                     }
                     '\n'
                 }
-                0x80.. => self.multibyte(byte)?,
+                0x80.. => self.read_multibyte_char(byte)?,
                 _ => char::from(byte),
             };
             brackets = if byte == b']' { brackets + 1 } else { 0 };
-            if !is_character(c) {
+            if !is_xml_char(c) {
                 let message =
                     format!("the character U+{:04X}, which XML does not allow", u32::from(c));
                 return Err(self.error(message));
             }
-            if kept {
-                self.tag.keep(c.encode_utf8(&mut [0; 4]).as_bytes())?;
+            if is_attribute {
+                self.tag.append_value(c.encode_utf8(&mut [0; 4]).as_bytes())?;
             } else {
-                self.keeper.add(c.encode_utf8(&mut [0; 4]).as_bytes());
+                self.capture.add(c.encode_utf8(&mut [0; 4]).as_bytes());
             }
         }
     }
 
     /// A character of more than one byte.
-    fn multibyte(&mut self, first: u8) -> Result<char, JunitError> {
+    fn read_multibyte_char(&mut self, first: u8) -> Result<char, JunitError> {
         let length = match first {
             0xc2..=0xdf => 2,
             0xe0..=0xef => 3,
@@ -104,22 +110,22 @@ impl<R: Read> Xml<R> {
     }
 
     /// Reads a reference to a character, whose `&` has been read.
-    fn reference(&mut self, until: Until) -> Result<char, JunitError> {
-        self.piece.clear();
-        let is_of_name = |byte: u8| byte.is_ascii_alphanumeric() || b"#_:.-".contains(&byte);
+    fn read_reference(&mut self, terminator: TextTerminator) -> Result<char, JunitError> {
+        self.scratch.clear();
+        let is_name_byte = |byte: u8| byte.is_ascii_alphanumeric() || b"#_:.-".contains(&byte);
         while let Some(byte) = self.source.peek()?
-            && is_of_name(byte)
-            && self.piece.len() < REFERENCE
+            && is_name_byte(byte)
+            && self.scratch.len() < MAX_REFERENCE_BYTES
         {
-            self.piece.push(byte);
+            self.scratch.push(byte);
             self.source.next()?;
         }
-        let wrong = match self.source.peek()? {
-            None => return Err(self.cut_off()),
+        let problem = match self.source.peek()? {
+            None => return Err(self.unexpected_eof()),
             Some(b';') => {
                 self.source.next()?;
-                let name = std::str::from_utf8(&self.piece).unwrap_or_default();
-                match character(name) {
+                let name = std::str::from_utf8(&self.scratch).unwrap_or_default();
+                match resolve_entity(name) {
                     Some(c) => return Ok(c),
                     None => {
                         format!("the entity &{name}; is unknown, and entities are not expanded")
@@ -128,38 +134,38 @@ impl<R: Read> Xml<R> {
             }
             Some(_) => "an & without a ; after it".to_owned(),
         };
-        Err(match until {
-            Until::Quote(_) => self.in_value(&wrong),
-            _ => self.error(wrong),
+        Err(match terminator {
+            TextTerminator::Quote(_) => self.value_error(&problem),
+            _ => self.error(problem),
         })
     }
 }
 
 /// The bytes that need special treatment in a text, and so end a run of ordinary bytes. Each of the three
 /// bits is a kind of text: a value in `"`, a value in `'`, or any other text.
-const KINDS: [u8; 256] = {
+const STOP_MASKS: [u8; 256] = {
     let mut kinds = [0; 256];
     let mut byte = 0;
     while byte < kinds.len() {
         // Characters of several bytes, characters that XML does not allow, and line ends, which are counted.
         if byte >= 0x80 || byte < 0x20 && byte != b'\t' as usize {
-            kinds[byte] = DOUBLE | SINGLE | TEXT;
+            kinds[byte] = DOUBLE_QUOTED | SINGLE_QUOTED | ELEMENT_TEXT;
         }
         byte += 1;
     }
-    kinds[b'<' as usize] = DOUBLE | SINGLE | TEXT;
-    kinds[b'&' as usize] = DOUBLE | SINGLE | TEXT;
-    kinds[b'"' as usize] = DOUBLE;
-    kinds[b'\'' as usize] = SINGLE;
-    kinds[b']' as usize] = TEXT;
+    kinds[b'<' as usize] = DOUBLE_QUOTED | SINGLE_QUOTED | ELEMENT_TEXT;
+    kinds[b'&' as usize] = DOUBLE_QUOTED | SINGLE_QUOTED | ELEMENT_TEXT;
+    kinds[b'"' as usize] = DOUBLE_QUOTED;
+    kinds[b'\'' as usize] = SINGLE_QUOTED;
+    kinds[b']' as usize] = ELEMENT_TEXT;
     kinds
 };
-const DOUBLE: u8 = 1;
-const SINGLE: u8 = 2;
-const TEXT: u8 = 4;
+const DOUBLE_QUOTED: u8 = 1;
+const SINGLE_QUOTED: u8 = 2;
+const ELEMENT_TEXT: u8 = 4;
 
 /// The character that an entity stands for: one of XML's own entities, or the number of a character.
-fn character(name: &str) -> Option<char> {
+fn resolve_entity(name: &str) -> Option<char> {
     let Some(number) = name.strip_prefix('#') else {
         return Some(match name {
             "lt" => '<',
@@ -181,6 +187,6 @@ fn character(name: &str) -> Option<char> {
 }
 
 /// Whether XML 1.0 allows a character.
-fn is_character(c: char) -> bool {
+fn is_xml_char(c: char) -> bool {
     matches!(c, '\t' | '\n' | '\r' | ' '..='\u{fffd}' | '\u{10000}'..)
 }

@@ -8,26 +8,26 @@ use std::io::Read;
 use std::ops::Range;
 
 use super::JunitError;
-use super::names::is_name;
-use super::printed::Keeper;
-use super::source::Source;
-use crate::limits::{XML_DEPTH, XML_PIECE};
+use super::case_text::TextCapture;
+use super::names::is_xml_name;
+use super::source::ByteSource;
+use crate::limits::{MAX_XML_TAG_BYTES, XML_DEPTH};
 
 /// Where a text ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Until {
+pub(super) enum TextTerminator {
     /// The next tag, or the end of the file.
     Tag,
     /// This quote.
     Quote(u8),
     /// `]]>`
-    SectionEnd,
+    CdataEnd,
 }
 
 /// What can come between two texts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Token {
-    /// An element begins; [`Xml::tag`] is its tag.
+    /// An element begins; [`XmlParser::tag`] is its tag.
     Start,
     /// The innermost element ends.
     End,
@@ -49,56 +49,56 @@ pub(super) struct Tag {
 }
 
 /// Reads tags.
-pub(super) struct Xml<R> {
+pub(super) struct XmlParser<R> {
     /// The file.
-    pub(super) source: Source<R>,
+    pub(super) source: ByteSource<R>,
     /// The last tag that began an element, or that is being read.
     pub(super) tag: Tag,
     /// The names of the open elements, joined together, and where each of them begins.
-    names: String,
-    open: Vec<usize>,
+    open_names: String,
+    open_offsets: Vec<usize>,
     /// Whether the last tag was like `<a/>`, so that the end of its element comes next.
-    empty: bool,
+    is_self_closing: bool,
     /// A name or instruction that is being read.
-    pub(super) piece: Vec<u8>,
+    pub(super) scratch: Vec<u8>,
     /// Gets all texts outside of tags.
-    pub(super) keeper: Keeper,
+    pub(super) capture: TextCapture,
 }
 
-// === impl Xml ===
+// === impl XmlParser ===
 
-impl<R: Read> Xml<R> {
+impl<R: Read> XmlParser<R> {
     pub(super) fn new(input: R) -> Self {
         Self {
-            source: Source::new(input),
+            source: ByteSource::new(input),
             tag: Tag::default(),
-            names: String::new(),
-            open: Vec::new(),
-            empty: false,
-            piece: Vec::new(),
-            keeper: Keeper::default(),
+            open_names: String::new(),
+            open_offsets: Vec::new(),
+            is_self_closing: false,
+            scratch: Vec::new(),
+            capture: TextCapture::default(),
         }
     }
 
     /// Whether nothing has been read yet.
-    pub(super) fn is_at_begin(&self) -> bool {
+    pub(super) fn is_at_start(&self) -> bool {
         self.tag.line == 0
     }
 
     /// The next bytes, as far as they are in the buffer.
-    pub(super) fn ahead(&mut self) -> Result<&[u8], JunitError> {
-        self.source.ahead()
+    pub(super) fn lookahead(&mut self) -> Result<&[u8], JunitError> {
+        self.source.fill_buffer()
     }
 
     /// The next beginning or end of an element.
     pub(super) fn next(&mut self) -> Result<Token, JunitError> {
-        if std::mem::take(&mut self.empty) {
-            self.close();
+        if std::mem::take(&mut self.is_self_closing) {
+            self.close_element();
             return Ok(Token::End);
         }
         loop {
             if self.source.peek()? != Some(b'<') {
-                self.text(Until::Tag)?;
+                self.read_text(TextTerminator::Tag)?;
             }
             if self.source.peek()?.is_none() {
                 return Ok(Token::Eof);
@@ -108,41 +108,42 @@ impl<R: Read> Xml<R> {
             match self.source.peek()? {
                 Some(b'/') => {
                     self.source.next()?;
-                    return self.end_tag();
+                    return self.read_end_tag();
                 }
                 Some(b'?') => {
                     self.source.next()?;
-                    self.instruction()?;
+                    self.skip_instruction()?;
                 }
                 Some(b'!') => {
                     self.source.next()?;
-                    self.declaration()?;
+                    self.consume_declaration()?;
                 }
-                _ => return self.start_tag(),
+                _ => return self.read_start_tag(),
             }
         }
     }
 
-    fn close(&mut self) {
-        if let Some(begin) = self.open.pop() {
-            self.names.truncate(begin);
+    fn close_element(&mut self) {
+        if let Some(start) = self.open_offsets.pop() {
+            self.open_names.truncate(start);
         }
     }
 
-    fn start_tag(&mut self) -> Result<Token, JunitError> {
-        self.name("the name of an element")?;
+    fn read_start_tag(&mut self) -> Result<Token, JunitError> {
+        self.read_name("the name of an element")?;
         let Tag { text, name, attributes, line, .. } = &mut self.tag;
         text.clear();
         attributes.clear();
-        *name = push(text, &self.piece);
-        if self.open.len() >= XML_DEPTH || self.names.len() as u64 > XML_PIECE {
-            let what = format!("elements nested deeper than {XML_DEPTH}");
-            return Err(JunitError::Limit { line: *line, what });
+        *name = push(text, &self.scratch);
+        if self.open_offsets.len() >= XML_DEPTH || self.open_names.len() as u64 > MAX_XML_TAG_BYTES
+        {
+            let description = format!("elements nested deeper than {XML_DEPTH}");
+            return Err(JunitError::Limit { line: *line, what: description });
         }
-        self.open.push(self.names.len());
-        self.names.push_str(text);
+        self.open_offsets.push(self.open_names.len());
+        self.open_names.push_str(text);
         loop {
-            self.blanks()?;
+            self.skip_whitespace()?;
             match self.source.peek()? {
                 Some(b'>') => {
                     self.source.next()?;
@@ -151,71 +152,71 @@ impl<R: Read> Xml<R> {
                 Some(b'/') => {
                     self.source.next()?;
                     self.expect(b'>', "/> at the end of a tag")?;
-                    self.empty = true;
+                    self.is_self_closing = true;
                     return Ok(Token::Start);
                 }
-                _ => self.attribute()?,
+                _ => self.read_attribute()?,
             }
         }
     }
 
-    fn attribute(&mut self) -> Result<(), JunitError> {
-        self.name("an attribute or the end of the tag")?;
-        let key = push(&mut self.tag.text, &self.piece);
-        self.tag.key = key.end - local(&self.tag.text[key.clone()]).len()..key.end;
-        self.blanks()?;
+    fn read_attribute(&mut self) -> Result<(), JunitError> {
+        self.read_name("an attribute or the end of the tag")?;
+        let key = push(&mut self.tag.text, &self.scratch);
+        self.tag.key = key.end - local_name(&self.tag.text[key.clone()]).len()..key.end;
+        self.skip_whitespace()?;
         if self.source.peek()? != Some(b'=') {
-            return Err(self.in_tag("an attribute without ="));
+            return Err(self.tag_error("an attribute without ="));
         }
         self.source.next()?;
-        self.blanks()?;
+        self.skip_whitespace()?;
         match self.source.next()? {
             Some(quote @ (b'"' | b'\'')) => {
-                let begin = self.tag.text.len();
-                self.text(Until::Quote(quote))?;
-                self.tag.attributes.push((self.tag.key.clone(), begin..self.tag.text.len()));
+                let start = self.tag.text.len();
+                self.read_text(TextTerminator::Quote(quote))?;
+                self.tag.attributes.push((self.tag.key.clone(), start..self.tag.text.len()));
                 Ok(())
             }
-            _ => Err(self.in_tag("a value without quotes")),
+            _ => Err(self.tag_error("a value without quotes")),
         }
     }
 
-    fn end_tag(&mut self) -> Result<Token, JunitError> {
-        self.name("the name of an element after </")?;
-        let expected = self.open.last().map(|begin| &self.names[*begin..]);
-        if expected.map(str::as_bytes) != Some(&self.piece[..]) {
-            let found = String::from_utf8_lossy(&self.piece);
+    fn read_end_tag(&mut self) -> Result<Token, JunitError> {
+        self.read_name("the name of an element after </")?;
+        let expected = self.open_offsets.last().map(|start| &self.open_names[*start..]);
+        if expected.map(str::as_bytes) != Some(&self.scratch[..]) {
+            let actual = String::from_utf8_lossy(&self.scratch);
             let message = match expected {
-                Some(name) => format!("expected </{name}>, found </{found}>"),
-                None => format!("</{found}> does not end any element"),
+                Some(name) => format!("expected </{name}>, found </{actual}>"),
+                None => format!("</{actual}> does not end any element"),
             };
             return Err(self.error(message));
         }
-        self.blanks()?;
+        self.skip_whitespace()?;
         self.expect(b'>', "> at the end of a tag")?;
-        self.close();
+        self.close_element();
         Ok(Token::End)
     }
 
-    /// Reads a name into `piece`.
-    pub(super) fn name(&mut self, expected: &str) -> Result<(), JunitError> {
-        let Self { source, piece, tag, .. } = self;
-        piece.clear();
-        let is = |byte: u8| {
+    /// Reads a name into `scratch`.
+    pub(super) fn read_name(&mut self, expected: &str) -> Result<(), JunitError> {
+        let Self { source, scratch, tag, .. } = self;
+        scratch.clear();
+        let is_name_byte = |byte: u8| {
             byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b':' | b'.' | b'-' | 0x80..)
         };
-        source.run(is, |bytes| keep(piece, bytes, tag.line))?;
-        let colons = piece.iter().filter(|byte| **byte == b':').count();
-        if is_name(piece) && colons <= 1 {
+        source.consume_while(is_name_byte, |bytes| append_checked(scratch, bytes, tag.line))?;
+        let colons = scratch.iter().filter(|byte| **byte == b':').count();
+        if is_xml_name(scratch) && colons <= 1 {
             return Ok(());
         }
-        if self.piece.is_empty() && self.source.peek()?.is_none() {
-            return Err(self.cut_off());
+        if self.scratch.is_empty() && self.source.peek()?.is_none() {
+            return Err(self.unexpected_eof());
         }
         Err(self.error(format!("expected {expected}")))
     }
 
-    pub(super) fn blanks(&mut self) -> Result<(), JunitError> {
+    pub(super) fn skip_whitespace(&mut self) -> Result<(), JunitError> {
         while let Some(b' ' | b'\t' | b'\r' | b'\n') = self.source.peek()? {
             self.source.next()?;
         }
@@ -223,20 +224,20 @@ impl<R: Read> Xml<R> {
     }
 
     pub(super) fn expect(&mut self, byte: u8, expected: &str) -> Result<(), JunitError> {
-        match self.byte()? {
-            found if found == byte => Ok(()),
+        match self.read_byte()? {
+            actual if actual == byte => Ok(()),
             _ => Err(self.error(format!("expected {expected}"))),
         }
     }
 
     /// The next byte. It is an error if there is none.
-    pub(super) fn byte(&mut self) -> Result<u8, JunitError> {
-        self.source.next()?.ok_or_else(|| self.cut_off())
+    pub(super) fn read_byte(&mut self) -> Result<u8, JunitError> {
+        self.source.next()?.ok_or_else(|| self.unexpected_eof())
     }
 
     /// Refuses a piece that is too long.
-    pub(super) fn bounded(&self, length: usize) -> Result<(), JunitError> {
-        bounded(length, self.tag.line)
+    pub(super) fn check_length(&self, length: usize) -> Result<(), JunitError> {
+        check_length(length, self.tag.line)
     }
 
     pub(super) fn error(&self, message: String) -> JunitError {
@@ -244,18 +245,18 @@ impl<R: Read> Xml<R> {
     }
 
     /// An error in the value that is being read.
-    pub(super) fn in_value(&self, wrong: &str) -> JunitError {
+    pub(super) fn value_error(&self, problem: &str) -> JunitError {
         let key = &self.tag.text[self.tag.key.clone()];
-        self.error(format!("in the attribute {key}, {wrong}"))
+        self.error(format!("in the attribute {key}, {problem}"))
     }
 
-    fn in_tag(&self, wrong: &str) -> JunitError {
-        let message = format!("in the tag <{}>, {wrong}", self.tag.full_name());
+    fn tag_error(&self, problem: &str) -> JunitError {
+        let message = format!("in the tag <{}>, {problem}", self.tag.full_name());
         JunitError::Xml { line: self.source.line(), message }
     }
 
     /// The error for a file that ends between tags, while this many elements are open.
-    pub(super) fn ends_early(&self, depth: usize) -> JunitError {
+    pub(super) fn eof_between_tags(&self, depth: usize) -> JunitError {
         self.error(match depth {
             0 => "no element, expected <testsuites>".to_owned(),
             depth => format!("the file ends while {depth} elements are open"),
@@ -263,38 +264,38 @@ impl<R: Read> Xml<R> {
     }
 
     /// The error for a file that ends too early.
-    pub(super) fn cut_off(&self) -> JunitError {
+    pub(super) fn unexpected_eof(&self) -> JunitError {
         self.error("the file ends within a tag or section".to_owned())
     }
 }
 
 /// Adds bytes that are known to be UTF-8, and returns their range.
-fn push(text: &mut String, piece: &[u8]) -> Range<usize> {
-    let begin = text.len();
-    text.push_str(&String::from_utf8_lossy(piece));
-    begin..text.len()
+fn push(text: &mut String, bytes: &[u8]) -> Range<usize> {
+    let start = text.len();
+    text.push_str(&String::from_utf8_lossy(bytes));
+    start..text.len()
 }
 
 /// Adds bytes to a piece, up to a limit.
-fn keep(piece: &mut Vec<u8>, bytes: &[u8], line: u64) -> Result<(), JunitError> {
-    piece.extend_from_slice(bytes);
-    bounded(piece.len(), line)
+fn append_checked(buffer: &mut Vec<u8>, bytes: &[u8], line: u64) -> Result<(), JunitError> {
+    buffer.extend_from_slice(bytes);
+    check_length(buffer.len(), line)
 }
 
-fn bounded(length: usize, line: u64) -> Result<(), JunitError> {
-    if length as u64 <= XML_PIECE {
+fn check_length(length: usize, line: u64) -> Result<(), JunitError> {
+    if length as u64 <= MAX_XML_TAG_BYTES {
         return Ok(());
     }
-    Err(JunitError::Limit { line, what: format!("a tag of more than {XML_PIECE} bytes") })
+    Err(JunitError::Limit { line, what: format!("a tag of more than {MAX_XML_TAG_BYTES} bytes") })
 }
 
 // === impl Tag ===
 
 impl Tag {
     /// Adds bytes to the value that is being read. They must be complete characters.
-    pub(super) fn keep(&mut self, bytes: &[u8]) -> Result<(), JunitError> {
+    pub(super) fn append_value(&mut self, bytes: &[u8]) -> Result<(), JunitError> {
         self.text.push_str(std::str::from_utf8(bytes).unwrap_or_default());
-        bounded(self.text.len(), self.line)
+        check_length(self.text.len(), self.line)
     }
 
     fn full_name(&self) -> &str {
@@ -303,7 +304,7 @@ impl Tag {
 
     /// The name without its prefix.
     pub(super) fn name(&self) -> &str {
-        local(self.full_name())
+        local_name(self.full_name())
     }
 
     /// The attributes, without their prefixes, and their values.
@@ -315,13 +316,13 @@ impl Tag {
     }
 
     /// The value of an attribute: the last one if there are several, and empty if there is none.
-    pub(super) fn text(&self, name: &str) -> &str {
-        let found = self.attributes().rfind(|(key, _)| *key == name);
-        found.map_or("", |(_, value)| value)
+    pub(super) fn attribute(&self, name: &str) -> &str {
+        let attribute = self.attributes().rfind(|(key, _)| *key == name);
+        attribute.map_or("", |(_, value)| value)
     }
 }
 
-fn local(name: &str) -> &str {
+fn local_name(name: &str) -> &str {
     match name.split_once(':') {
         Some((prefix, local)) if !prefix.is_empty() && !local.is_empty() => local,
         _ => name,

@@ -2,10 +2,10 @@
 
 use std::io::{self, BufRead, BufReader, Read};
 
-use crate::limits::LINE;
+use crate::limits::MAX_LINE_BYTES;
 
 /// Bytes read at a time.
-const BUFFER: usize = 128 << 10;
+const BUFFER_BYTES: usize = 128 << 10;
 
 /// Returns one line after the other. Long lines are cut off.
 pub(super) struct Lines<R> {
@@ -16,13 +16,13 @@ pub(super) struct Lines<R> {
 
 impl<R: Read> Lines<R> {
     pub(super) fn new(input: R) -> Self {
-        let input = BufReader::with_capacity(BUFFER, input);
+        let input = BufReader::with_capacity(BUFFER_BYTES, input);
         Self { input, line: Vec::new(), number: 0 }
     }
 
     /// The encoding, if the first bytes show that it is not UTF-8. On Windows, shells redirect output as
     /// UTF-16.
-    pub(super) fn other_encoding(&mut self) -> io::Result<Option<&'static str>> {
+    pub(super) fn detect_utf16(&mut self) -> io::Result<Option<&'static str>> {
         Ok(match self.input.fill_buf()? {
             [0xff, 0xfe, ..] => Some("UTF-16 (little endian)"),
             [0xfe, 0xff, ..] => Some("UTF-16 (big endian)"),
@@ -33,7 +33,7 @@ impl<R: Read> Lines<R> {
     /// The next line and its number, from 1.
     pub(super) fn next_line(&mut self) -> io::Result<Option<(u64, &[u8])>> {
         self.line.clear();
-        let mut any = false;
+        let mut read_any = false;
         loop {
             let available = match self.input.fill_buf() {
                 Ok(available) => available,
@@ -41,16 +41,16 @@ impl<R: Read> Lines<R> {
                 Err(error) => return Err(error),
             };
             if available.is_empty() {
-                if !any {
+                if !read_any {
                     return Ok(None);
                 }
                 break;
             }
-            any = true;
+            read_any = true;
             let end = memchr::memchr(b'\n', available);
             let part = &available[..end.unwrap_or(available.len())];
-            let room = LINE.saturating_sub(self.line.len());
-            self.line.extend_from_slice(&part[..part.len().min(room)]);
+            let remaining_bytes = MAX_LINE_BYTES.saturating_sub(self.line.len());
+            self.line.extend_from_slice(&part[..part.len().min(remaining_bytes)]);
             let used = part.len() + usize::from(end.is_some());
             self.input.consume(used);
             if end.is_some() {
@@ -58,48 +58,48 @@ impl<R: Read> Lines<R> {
             }
         }
         self.number += 1;
-        unstyle(&mut self.line);
-        Ok(Some((self.number, without_time(&self.line))))
+        strip_terminal_codes(&mut self.line);
+        Ok(Some((self.number, without_timestamp(&self.line))))
     }
 }
 
 /// Removes a carriage return and the escape sequences of colours.
-fn unstyle(line: &mut Vec<u8>) {
+fn strip_terminal_codes(line: &mut Vec<u8>) {
     if line.last() == Some(&b'\r') {
         line.pop();
     }
     if memchr::memchr(0x1b, line).is_none() {
         return;
     }
-    let mut kept = 0;
-    let mut at = 0;
-    while at < line.len() {
-        if line[at] == 0x1b && line.get(at + 1) == Some(&b'[') {
+    let mut write_pos = 0;
+    let mut read_pos = 0;
+    while read_pos < line.len() {
+        if line[read_pos] == 0x1b && line.get(read_pos + 1) == Some(&b'[') {
             // Parameters up to the letter that ends the sequence.
-            let rest = &line[at + 2..];
+            let rest = &line[read_pos + 2..];
             let end = rest.iter().position(|byte| (0x40..=0x7e).contains(byte));
-            at += 2 + end.map_or(rest.len(), |end| end + 1);
+            read_pos += 2 + end.map_or(rest.len(), |end| end + 1);
         } else {
-            line[kept] = line[at];
-            kept += 1;
-            at += 1;
+            line[write_pos] = line[read_pos];
+            write_pos += 1;
+            read_pos += 1;
         }
     }
-    line.truncate(kept);
+    line.truncate(write_pos);
 }
 
 /// The line without a time before it, such as `2026-01-01T00:00:00.123456789Z `.
-fn without_time(line: &[u8]) -> &[u8] {
-    let shape = b"0000-00-00T00:00:00";
-    if !line.first().is_some_and(u8::is_ascii_digit) || line.len() < shape.len() {
+fn without_timestamp(line: &[u8]) -> &[u8] {
+    let pattern = b"0000-00-00T00:00:00";
+    if !line.first().is_some_and(u8::is_ascii_digit) || line.len() < pattern.len() {
         return line;
     }
-    let (time, rest) = line.split_at(shape.len());
-    let fits = time.iter().zip(shape).all(|(byte, like)| match like {
+    let (time, rest) = line.split_at(pattern.len());
+    let is_timestamp = time.iter().zip(pattern).all(|(byte, expected)| match expected {
         b'0' => byte.is_ascii_digit(),
-        _ => byte == like,
+        _ => byte == expected,
     });
-    if !fits {
+    if !is_timestamp {
         return line;
     }
     let zone = rest.iter().position(|byte| *byte == b' ');
@@ -115,7 +115,7 @@ fn without_time(line: &[u8]) -> &[u8] {
 mod tests {
     use super::*;
 
-    fn all(bytes: &[u8]) -> Vec<(u64, String)> {
+    fn read_lines(bytes: &[u8]) -> Vec<(u64, String)> {
         let mut lines = Lines::new(bytes);
         let mut out = Vec::new();
         while let Some((number, line)) = lines.next_line().unwrap() {
@@ -128,7 +128,7 @@ mod tests {
     fn additions_by_other_programs_are_removed() {
         let text = b"plain\n\r\n\x1b[38;5;10mgreen\x1b[0m\r\n2026-01-01T00:00:00.5Z timed\n\
                      2026-01-01T00:00:00+01:00 zoned\n2026-01-01 T kept\n2026-01-01T00:00:00x kept\nlast";
-        let lines: Vec<String> = all(text).into_iter().map(|(_, line)| line).collect();
+        let lines: Vec<String> = read_lines(text).into_iter().map(|(_, line)| line).collect();
         assert_eq!(
             lines,
             [
@@ -142,16 +142,16 @@ mod tests {
                 "last"
             ]
         );
-        assert_eq!(all(b"a\n\nb\n").last(), Some(&(3, "b".to_owned())));
-        assert_eq!(all(b"\x1b[31"), [(1, String::new())]);
+        assert_eq!(read_lines(b"a\n\nb\n").last(), Some(&(3, "b".to_owned())));
+        assert_eq!(read_lines(b"\x1b[31"), [(1, String::new())]);
     }
 
     #[test]
     fn long_lines_are_cut_off() {
-        let mut text = vec![b'x'; 3 * LINE];
+        let mut text = vec![b'x'; 3 * MAX_LINE_BYTES];
         text.extend_from_slice(b"\nnext\n");
-        let lines = all(&text);
-        assert_eq!(lines[0].1.len(), LINE);
+        let lines = read_lines(&text);
+        assert_eq!(lines[0].1.len(), MAX_LINE_BYTES);
         assert_eq!(lines[1], (2, "next".to_owned()));
     }
 }

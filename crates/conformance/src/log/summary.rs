@@ -49,7 +49,7 @@ impl Counts {
     /// Reads `402 Passed | 0 Failed | ...`; `None` if it is something else.
     fn read(text: &str) -> Option<Self> {
         let mut counts = Self::default();
-        let mut seen = 0;
+        let mut parsed_fields = 0;
         for part in text.trim().split(" | ") {
             let (number, word) = part.trim().split_once(' ')?;
             let number = number.parse().ok()?;
@@ -63,9 +63,9 @@ impl Counts {
                 _ => return None,
             };
             *count = number;
-            seen += 1;
+            parsed_fields += 1;
         }
-        (seen >= 2).then_some(counts)
+        (parsed_fields >= 2).then_some(counts)
     }
 }
 

@@ -6,14 +6,14 @@ use std::io::{self, Write};
 use multibeam_text::{Column, Table};
 use serde_json::{Value, json};
 
-use super::paint::{Paint, Role, printable};
+use super::paint::{Paint, TextStyle, printable};
 use crate::Minor;
 use crate::catalog::diff::Diff;
 use crate::catalog::stats::{Counts, Stats};
-use crate::catalog::{Catalog, Origin, Outdated, Test};
+use crate::catalog::{Catalog, Origin, OutdatedLists, Test};
 
 /// The number of the JSON formats.
-const FORMAT: u32 = 1;
+const FORMAT_VERSION: u32 = 1;
 
 /// Prints the qualifying releases as JSON. `outdated` is what the built-in lists lack, if the releases come
 /// from them.
@@ -23,9 +23,12 @@ const FORMAT: u32 = 1;
 pub fn releases_json(
     out: &mut impl Write,
     qualifying: &BTreeSet<Minor>,
-    outdated: Option<&Outdated>,
+    outdated: Option<&OutdatedLists>,
 ) -> io::Result<()> {
-    json_line(out, &json!({"format": FORMAT, "qualifying": qualifying, "outdated": outdated}))
+    write_json(
+        out,
+        &json!({"format": FORMAT_VERSION, "qualifying": qualifying, "outdated": outdated}),
+    )
 }
 
 /// Prints a list with one test on each line, and the release that promoted it.
@@ -33,14 +36,14 @@ pub fn releases_json(
 /// # Errors
 /// If the output cannot be written.
 pub fn list_text(out: &mut impl Write, catalog: &Catalog) -> io::Result<()> {
-    catalog.tests().try_for_each(|test| test_line(out, test))
+    catalog.tests().try_for_each(|test| write_test_line(out, test))
 }
 
-fn test_line(out: &mut impl Write, test: &Test) -> io::Result<()> {
-    writeln!(out, "{:<7} {}", promoted(test), printable(&test.text))
+fn write_test_line(out: &mut impl Write, test: &Test) -> io::Result<()> {
+    writeln!(out, "{:<7} {}", promotion_release(test), printable(&test.text))
 }
 
-fn promoted(test: &Test) -> String {
+fn promotion_release(test: &Test) -> String {
     test.promoted().map_or_else(|| "-".to_owned(), |minor| minor.to_string())
 }
 
@@ -51,7 +54,7 @@ fn promoted(test: &Test) -> String {
 pub fn list_json(
     out: &mut impl Write,
     catalog: &Catalog,
-    outdated: Option<&Outdated>,
+    outdated: Option<&OutdatedLists>,
 ) -> io::Result<()> {
     let test = |test: &Test| {
         json!({
@@ -62,7 +65,10 @@ pub fn list_json(
     };
     let tests: Vec<Value> = catalog.tests().map(test).collect();
     let from = &catalog.origin;
-    json_line(out, &json!({"format": FORMAT, "from": from, "outdated": outdated, "tests": tests}))
+    write_json(
+        out,
+        &json!({"format": FORMAT_VERSION, "from": from, "outdated": outdated, "tests": tests}),
+    )
 }
 
 /// Prints the differences between two lists, by SIG.
@@ -92,18 +98,18 @@ pub fn diff_text(
     sigs.dedup();
     for sig in sigs {
         let title = if sig.is_empty() { "no SIG" } else { sig };
-        writeln!(out, "\n{}", paint.paint(Role::Strong, title))?;
+        writeln!(out, "\n{}", paint.paint(TextStyle::Strong, title))?;
         for (role, mark, changes) in
-            [(Role::Good, "+", &diff.added), (Role::Bad, "-", &diff.removed)]
+            [(TextStyle::Good, "+", &diff.added), (TextStyle::Bad, "-", &diff.removed)]
         {
             let mark = paint.paint(role, mark);
             for change in changes.iter().filter(|change| change.sig == sig) {
                 write!(out, "  {mark} ")?;
-                test_line(out, &change.test)?;
+                write_test_line(out, &change.test)?;
             }
         }
         for change in diff.renamed.iter().filter(|change| change.sig == sig) {
-            let mark = paint.paint(Role::Warn, "~");
+            let mark = paint.paint(TextStyle::Warn, "~");
             let kind = if change.white_space_only { " (white space only)" } else { "" };
             writeln!(out, "  {mark} {}{kind}", printable(&change.from))?;
             writeln!(out, "    {}", printable(&change.to))?;
@@ -120,16 +126,17 @@ pub fn diff_json(
     out: &mut impl Write,
     from: &Origin,
     to: &Origin,
-    outdated: Option<&Outdated>,
+    outdated: Option<&OutdatedLists>,
     diff: &Diff,
 ) -> io::Result<()> {
-    let mut document = json!({"format": FORMAT, "from": from, "to": to, "outdated": outdated});
+    let mut document =
+        json!({"format": FORMAT_VERSION, "from": from, "to": to, "outdated": outdated});
     if let (Value::Object(document), Ok(Value::Object(diff))) =
         (&mut document, serde_json::to_value(diff))
     {
         document.extend(diff);
     }
-    json_line(out, &document)
+    write_json(out, &document)
 }
 
 /// Prints the counts of a list.
@@ -146,11 +153,11 @@ pub fn stats_text(
     let head = [Column::left("").at_least(21)].into_iter().chain(counts.map(Column::right));
     let mut table = Table::new(head.chain([Column::right("Serial").at_least(7)]));
     for (sig, counts) in &stats.sigs {
-        table.row(row(if sig.is_empty() { "no SIG" } else { sig }, counts));
+        table.row(counts_row(if sig.is_empty() { "no SIG" } else { sig }, counts));
     }
-    table.row(row("all", &stats.all));
+    table.row(counts_row("all", &stats.all));
     let lines = table.lines();
-    writeln!(out, "{}\n{}", paint.paint(Role::Strong, &lines[0]), lines[1..].join("\n"))?;
+    writeln!(out, "{}\n{}", paint.paint(TextStyle::Strong, &lines[0]), lines[1..].join("\n"))?;
     writeln!(
         out,
         "\n{}; minutes are for a single process, from earlier runs if there are any, or else from the built-in table",
@@ -158,10 +165,17 @@ pub fn stats_text(
     )
 }
 
-fn row(name: &str, of: &Counts) -> impl Iterator<Item = String> {
-    let tests = [of.tests, of.serial, of.slow, of.disruptive, of.linux_only, of.node];
-    let minutes =
-        [of.seconds, of.serial_seconds].map(|seconds| format!("{:.1}", seconds as f64 / 60.0));
+fn counts_row(name: &str, counts: &Counts) -> impl Iterator<Item = String> {
+    let tests = [
+        counts.tests,
+        counts.serial,
+        counts.slow,
+        counts.disruptive,
+        counts.linux_only,
+        counts.node,
+    ];
+    let minutes = [counts.seconds, counts.serial_seconds]
+        .map(|seconds| format!("{:.1}", seconds as f64 / 60.0));
     [name.to_owned()].into_iter().chain(tests.map(|count| count.to_string())).chain(minutes)
 }
 
@@ -172,18 +186,18 @@ fn row(name: &str, of: &Counts) -> impl Iterator<Item = String> {
 pub fn stats_json(
     out: &mut impl Write,
     origin: &Origin,
-    outdated: Option<&Outdated>,
+    outdated: Option<&OutdatedLists>,
     stats: &Stats,
 ) -> io::Result<()> {
     let sigs: serde_json::Map<String, Value> =
         stats.sigs.iter().map(|(sig, counts)| (sig.clone(), json!(counts))).collect();
     let document = json!({
-        "format": FORMAT, "from": origin, "outdated": outdated, "all": stats.all, "sigs": sigs,
+        "format": FORMAT_VERSION, "from": origin, "outdated": outdated, "all": stats.all, "sigs": sigs,
     });
-    json_line(out, &document)
+    write_json(out, &document)
 }
 
-fn json_line(out: &mut impl Write, value: &Value) -> io::Result<()> {
+fn write_json(out: &mut impl Write, value: &Value) -> io::Result<()> {
     serde_json::to_writer_pretty(&mut *out, value)?;
     writeln!(out)
 }

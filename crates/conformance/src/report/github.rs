@@ -4,51 +4,51 @@ use std::io::{self, Write};
 
 use multibeam_model::github;
 
-use super::outdated;
+use super::outdated_warning;
 use super::paint::printable;
 use crate::rules::{Level, Status};
-use crate::verify::Checked;
+use crate::verify::VerificationReport;
 
-pub(super) fn write(out: &mut impl Write, all: &[Checked]) -> io::Result<()> {
-    if let Some(outdated) = outdated(all) {
-        writeln!(out, "::warning title=outdated::{}", data(&outdated.to_string()))?;
+pub(super) fn write(out: &mut impl Write, verifications: &[VerificationReport]) -> io::Result<()> {
+    if let Some(outdated) = outdated_warning(verifications) {
+        writeln!(out, "::warning title=outdated::{}", escape_data(&outdated.to_string()))?;
     }
-    for checked in all {
-        for outcome in &checked.outcomes {
-            let level = if outcome.counts(checked.strict) { Level::Error } else { Level::Warning };
+    for report in verifications {
+        for outcome in &report.outcomes {
+            let level = if outcome.counts(report.strict) { Level::Error } else { Level::Warning };
             let info = outcome.rule.info();
             if let Status::CouldNotTell(reason) = &outcome.status {
                 writeln!(
                     out,
                     "::error title={}::could not tell: {}",
-                    property(info.id),
-                    data(reason)
+                    escape_property(info.id),
+                    escape_data(reason)
                 )?;
             }
             for finding in outcome.findings() {
-                let mut place = String::new();
+                let mut location = String::new();
                 if let Some(file) = &finding.file {
-                    place = format!("file={},", property(file));
+                    location = format!("file={},", escape_property(file));
                 }
                 if let Some(line) = finding.line {
-                    place.push_str(&format!("line={line},"));
+                    location.push_str(&format!("line={line},"));
                 }
-                let text = data(&format!("{} (hint: {})", finding.message, info.advice));
-                writeln!(out, "::{level} {place}title={}::{text}", property(info.id))?;
+                let text = escape_data(&format!("{} (hint: {})", finding.message, info.advice));
+                writeln!(out, "::{level} {location}title={}::{text}", escape_property(info.id))?;
             }
         }
         // The verdict comes first, because a line that begins with `::` would be a command.
-        let line = format!("{}: {}", checked.verdict, checked.place);
+        let line = format!("{}: {}", report.verdict, report.place);
         writeln!(out, "{}", github::no_command(&printable(&line)))?;
     }
     Ok(())
 }
 
-fn data(text: &str) -> String {
+fn escape_data(text: &str) -> String {
     printable(&github::data(text))
 }
 
-fn property(text: &str) -> String {
+fn escape_property(text: &str) -> String {
     printable(&github::property(text))
 }
 
@@ -58,7 +58,7 @@ mod tests {
 
     #[test]
     fn control_characters_are_escaped() {
-        assert_eq!(data("a\n\u{1b}[2J"), "a%0A\\u{1b}[2J");
-        assert_eq!(property("a:\u{1b}"), "a%3A\\u{1b}");
+        assert_eq!(escape_data("a\n\u{1b}[2J"), "a%0A\\u{1b}[2J");
+        assert_eq!(escape_property("a:\u{1b}"), "a%3A\\u{1b}");
     }
 }

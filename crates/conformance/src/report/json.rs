@@ -4,21 +4,21 @@ use std::io::{self, Write};
 
 use serde::Serialize;
 
-use super::{not_checked, outdated, verdict};
-use crate::catalog::{Origin, Outdated};
+use super::{outdated_warning, unchecked_rules_by_reason, verdict};
+use crate::catalog::{Origin, OutdatedLists};
 use crate::request::Claim;
 use crate::rules::{Finding, Info, Rule, Status};
-use crate::verify::{Checked, Verdict};
+use crate::verify::{Verdict, VerificationReport};
 
 /// The number of this format.
-const FORMAT: u32 = 1;
+const FORMAT_VERSION: u32 = 1;
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Document<'a> {
     format: u32,
     verdict: Verdict,
-    outdated: Option<&'a Outdated>,
+    outdated: Option<&'a OutdatedLists>,
     places: Vec<EvidenceJson<'a>>,
 }
 
@@ -34,76 +34,78 @@ struct EvidenceJson<'a> {
     required: usize,
     passed: Option<usize>,
     strict: bool,
-    findings: Vec<Found<'a>>,
-    could_not_tell: Vec<Open<'a>>,
-    not_checked: Vec<Open<'a>>,
+    findings: Vec<FindingJson<'a>>,
+    could_not_tell: Vec<UndecidedRulesJson<'a>>,
+    not_checked: Vec<UndecidedRulesJson<'a>>,
 }
 
 #[derive(Serialize)]
-struct Found<'a> {
+struct FindingJson<'a> {
     rule: Rule,
     #[serde(flatten)]
     finding: &'a Finding,
     #[serde(flatten)]
-    info: Brief,
+    info: RuleInfoJson,
 }
 
 /// The parts of a rule's description that are printed with a finding.
 #[derive(Serialize)]
-struct Brief {
+struct RuleInfoJson {
     level: crate::rules::Level,
     origin: crate::rules::Origin,
     advice: &'static str,
 }
 
 #[derive(Serialize)]
-struct Open<'a> {
+struct UndecidedRulesJson<'a> {
     reason: &'a str,
     rules: Vec<Rule>,
 }
 
 /// The results for some places, as the object that [`Format::Json`](super::Format::Json) prints.
-pub fn document(all: &[Checked]) -> impl Serialize + '_ {
+pub fn document(verifications: &[VerificationReport]) -> impl Serialize + '_ {
     Document {
-        format: FORMAT,
-        verdict: verdict(all),
-        outdated: outdated(all),
-        places: all.iter().map(place).collect(),
+        format: FORMAT_VERSION,
+        verdict: verdict(verifications),
+        outdated: outdated_warning(verifications),
+        places: verifications.iter().map(evidence_json).collect(),
     }
 }
 
-pub(super) fn write(out: &mut impl Write, all: &[Checked]) -> io::Result<()> {
-    serde_json::to_writer_pretty(&mut *out, &document(all))?;
+pub(super) fn write(out: &mut impl Write, verifications: &[VerificationReport]) -> io::Result<()> {
+    serde_json::to_writer_pretty(&mut *out, &document(verifications))?;
     writeln!(out)
 }
 
-fn place(checked: &Checked) -> EvidenceJson<'_> {
-    let findings = checked.outcomes.iter().flat_map(|outcome| {
+fn evidence_json(report: &VerificationReport) -> EvidenceJson<'_> {
+    let findings = report.outcomes.iter().flat_map(|outcome| {
         let rule = outcome.rule;
         let Info { level, origin, advice, .. } = *rule.info();
-        let info = move || Brief { level, origin, advice };
-        outcome.findings().iter().map(move |finding| Found { rule, finding, info: info() })
+        let info = move || RuleInfoJson { level, origin, advice };
+        outcome.findings().iter().map(move |finding| FindingJson { rule, finding, info: info() })
     });
-    let could_not_tell = checked.outcomes.iter().filter_map(|outcome| match &outcome.status {
-        Status::CouldNotTell(reason) => Some(Open { reason, rules: vec![outcome.rule] }),
+    let could_not_tell = report.outcomes.iter().filter_map(|outcome| match &outcome.status {
+        Status::CouldNotTell(reason) => {
+            Some(UndecidedRulesJson { reason, rules: vec![outcome.rule] })
+        }
         _ => None,
     });
-    let not_checked = not_checked(&checked.outcomes);
+    let not_checked = unchecked_rules_by_reason(&report.outcomes);
     EvidenceJson {
-        place: &checked.place,
-        verdict: checked.verdict,
-        submission: checked.submission,
-        product: checked.product.as_deref(),
-        claim: checked.claim,
-        required_from: checked.origin.as_ref(),
-        required: checked.required,
-        passed: checked.passed,
-        strict: checked.strict,
+        place: &report.place,
+        verdict: report.verdict,
+        submission: report.submission,
+        product: report.product.as_deref(),
+        claim: report.claim,
+        required_from: report.origin.as_ref(),
+        required: report.required,
+        passed: report.passed,
+        strict: report.strict,
         findings: findings.collect(),
         could_not_tell: could_not_tell.collect(),
         not_checked: not_checked
             .into_iter()
-            .map(|(reason, rules)| Open { reason, rules })
+            .map(|(reason, rules)| UndecidedRulesJson { reason, rules })
             .collect(),
     }
 }

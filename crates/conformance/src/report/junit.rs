@@ -6,41 +6,41 @@ use multibeam_text::junit::{self, Case, Suite};
 
 use super::paint::printable;
 use crate::rules::{Finding, Outcome, Status};
-use crate::verify::Checked;
+use crate::verify::VerificationReport;
 
-pub(super) fn write(out: &mut impl Write, all: &[Checked]) -> io::Result<()> {
-    out.write_all(junit::write(&all.iter().map(suite).collect::<Vec<_>>()).as_bytes())
+pub(super) fn write(out: &mut impl Write, verifications: &[VerificationReport]) -> io::Result<()> {
+    out.write_all(junit::write(&verifications.iter().map(suite).collect::<Vec<_>>()).as_bytes())
 }
 
-fn suite(checked: &Checked) -> Suite {
+fn suite(report: &VerificationReport) -> Suite {
     let outdated =
-        checked.outdated.iter().map(|outdated| ("outdated".to_owned(), outdated.to_string()));
-    let cases = checked.outcomes.iter().map(|outcome| case(outcome, checked)).collect();
-    Suite { name: printable(&checked.place), properties: outdated.collect(), cases }
+        report.outdated.iter().map(|outdated| ("outdated".to_owned(), outdated.to_string()));
+    let cases = report.outcomes.iter().map(|outcome| case(outcome, report)).collect();
+    Suite { name: printable(&report.place), properties: outdated.collect(), cases }
 }
 
-fn case(outcome: &Outcome, checked: &Checked) -> Case {
+fn case(outcome: &Outcome, report: &VerificationReport) -> Case {
     let info = outcome.rule.info();
     let name = format!("{}: {}", info.id, info.title);
-    let mut case = Case { name, classname: printable(&checked.place), ..Case::default() };
+    let mut case = Case { name, classname: printable(&report.place), ..Case::default() };
     if let Status::NotChecked(reason) | Status::CouldNotTell(reason) = &outcome.status {
         (case.outcome, case.message) = (junit::Outcome::Skipped, reason.to_string());
     } else if !outcome.findings().is_empty() {
-        let lines: Vec<String> = outcome.findings().iter().map(line).collect();
+        let lines: Vec<String> = outcome.findings().iter().map(format_finding).collect();
         case.text = format!("{}\nhint: {}", lines.join("\n"), info.advice);
         // A finding that does not change the verdict must not fail the CI job.
-        if outcome.counts(checked.strict) {
+        if outcome.counts(report.strict) {
             case.outcome = junit::Outcome::Failed;
         }
     }
     case
 }
 
-fn line(finding: &Finding) -> String {
-    let place = match (&finding.file, finding.line) {
+fn format_finding(finding: &Finding) -> String {
+    let location = match (&finding.file, finding.line) {
         (Some(file), Some(line)) => format!("{file}:{line}: "),
         (Some(file), None) => format!("{file}: "),
         (None, _) => String::new(),
     };
-    printable(&format!("{place}{}", finding.message))
+    printable(&format!("{location}{}", finding.message))
 }

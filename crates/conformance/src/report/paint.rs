@@ -11,7 +11,7 @@ pub struct Paint {
 
 /// The meaning of a piece of text, which decides its colour.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Role {
+pub(super) enum TextStyle {
     Good,
     Bad,
     Warn,
@@ -24,17 +24,17 @@ impl Paint {
     pub const PLAIN: Self = Self { color: false };
 
     /// A piece of text in its colour.
-    pub(super) fn paint(self, role: Role, text: &str) -> String {
+    pub(super) fn paint(self, role: TextStyle, text: &str) -> String {
         let text = printable(text);
         if !self.color || text.is_empty() {
             return text;
         }
         let code = match role {
-            Role::Good => "32",
-            Role::Bad => "1;31",
-            Role::Warn => "33",
-            Role::Strong => "1",
-            Role::Quiet => "2",
+            TextStyle::Good => "32",
+            TextStyle::Bad => "1;31",
+            TextStyle::Warn => "33",
+            TextStyle::Strong => "1",
+            TextStyle::Quiet => "2",
         };
         format!("\x1b[{code}m{text}\x1b[0m")
     }
@@ -47,9 +47,9 @@ mod tests {
     #[test]
     fn hostile_text_is_escaped() {
         assert_eq!(
-            Paint { color: true }.paint(Role::Good, "x\x1b[0m"),
+            Paint { color: true }.paint(TextStyle::Good, "x\x1b[0m"),
             "\x1b[32mx\\u{1b}[0m\x1b[0m"
         );
-        assert_eq!(Paint::PLAIN.paint(Role::Bad, "x"), "x");
+        assert_eq!(Paint::PLAIN.paint(TextStyle::Bad, "x"), "x");
     }
 }

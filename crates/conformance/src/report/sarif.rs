@@ -4,24 +4,24 @@ use std::io::{self, Write};
 
 use serde_json::{Value, json};
 
-use super::outdated;
+use super::outdated_warning;
 use crate::rules::{Finding, Level, Outcome, Rule, Status};
-use crate::verify::Checked;
+use crate::verify::VerificationReport;
 
-pub(super) fn write(out: &mut impl Write, all: &[Checked]) -> io::Result<()> {
-    let rules: Vec<Value> = Rule::ALL.iter().map(|rule| described(*rule)).collect();
-    let results: Vec<Value> = all
+pub(super) fn write(out: &mut impl Write, verifications: &[VerificationReport]) -> io::Result<()> {
+    let rules: Vec<Value> = Rule::ALL.iter().map(|rule| rule_descriptor(*rule)).collect();
+    let results: Vec<Value> = verifications
         .iter()
-        .flat_map(|checked| {
-            let of = |outcome| results(outcome, checked);
-            checked.outcomes.iter().flat_map(of).collect::<Vec<_>>()
+        .flat_map(|report| {
+            let results_of = |outcome| results(outcome, report);
+            report.outcomes.iter().flat_map(results_of).collect::<Vec<_>>()
         })
         .collect();
-    let notifications = outdated(all)
+    let notifications = outdated_warning(verifications)
         .map(|outdated| json!({"level": "warning", "message": {"text": outdated.to_string()}}));
-    let open = all.iter().flat_map(|checked| checked.outcomes.iter().filter_map(|outcome| {
+    let undecided = verifications.iter().flat_map(|report| report.outcomes.iter().filter_map(|outcome| {
         let Status::CouldNotTell(reason) = &outcome.status else { return None };
-        let text = format!("{}: could not tell: {reason}", checked.place);
+        let text = format!("{}: could not tell: {reason}", report.place);
         Some(json!({"level": "error", "message": {"text": text}, "associatedRule": {"id": outcome.rule.info().id}}))
     }));
     let document = json!({
@@ -35,7 +35,7 @@ pub(super) fn write(out: &mut impl Write, all: &[Checked]) -> io::Result<()> {
             }},
             "invocations": [{
                 "executionSuccessful": true,
-                "toolExecutionNotifications": Vec::from_iter(notifications.into_iter().chain(open)),
+                "toolExecutionNotifications": Vec::from_iter(notifications.into_iter().chain(undecided)),
             }],
             "results": results,
         }],
@@ -44,7 +44,7 @@ pub(super) fn write(out: &mut impl Write, all: &[Checked]) -> io::Result<()> {
     writeln!(out)
 }
 
-fn described(rule: Rule) -> Value {
+fn rule_descriptor(rule: Rule) -> Value {
     let info = rule.info();
     json!({
         "id": info.id,
@@ -54,9 +54,9 @@ fn described(rule: Rule) -> Value {
     })
 }
 
-fn results(outcome: &Outcome, checked: &Checked) -> Vec<Value> {
+fn results(outcome: &Outcome, report: &VerificationReport) -> Vec<Value> {
     let rule = outcome.rule;
-    let level = if outcome.counts(checked.strict) { Level::Error } else { Level::Warning };
+    let level = if outcome.counts(report.strict) { Level::Error } else { Level::Warning };
     let result = |finding: &Finding| {
         let mut result = json!({
             "ruleId": rule.info().id,
@@ -64,7 +64,7 @@ fn results(outcome: &Outcome, checked: &Checked) -> Vec<Value> {
             "message": {"text": format!("{} (hint: {})", finding.message, rule.info().advice)},
         });
         // Results without a location are not shown, so a finding without a file gets the place itself.
-        let file = finding.file.as_deref().unwrap_or(&checked.place);
+        let file = finding.file.as_deref().unwrap_or(&report.place);
         let mut location = json!({"artifactLocation": {"uri": uri(file)}});
         if let Some(line) = finding.line {
             location["region"] = json!({"startLine": line});

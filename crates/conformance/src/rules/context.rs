@@ -2,76 +2,81 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::catalog::{Catalog, Required, Test};
-use crate::evidence::{Evidence, Kind};
+use crate::catalog::{Catalog, RequiredTests, Test};
+use crate::evidence::{Evidence, EvidenceKind};
 use crate::junit::Case;
 use crate::request::Request;
 use crate::{Minor, Release};
 
 /// Why rules that only apply to submissions are not checked.
-pub(crate) const RESULTS_ONLY: &str = "these are results, not a submission";
+pub(crate) const NOT_A_SUBMISSION_REASON: &str = "these are results, not a submission";
 
 /// The evidence, the request, and what follows from both.
-pub(crate) struct Context<'a> {
+pub(crate) struct RuleContext<'a> {
     pub(crate) evidence: &'a Evidence,
     pub(crate) request: &'a Request,
     /// The release that the results are claimed for, with the patch release of their suite.
     release: Option<Release>,
     /// The tests of that release.
-    pub(crate) list: Option<&'a Required>,
+    pub(crate) test_list: Option<&'a RequiredTests>,
     /// The newest known release.
-    pub(crate) newest: Minor,
+    pub(crate) newest_release: Minor,
     /// The conformance cases of the JUnit file, by the name that the bot compares.
     pub(crate) cases: BTreeMap<String, Vec<&'a Case>>,
 }
 
-impl<'a> Context<'a> {
+impl<'a> RuleContext<'a> {
     pub(crate) fn new(
         evidence: &'a Evidence,
         request: &'a Request,
         release: Option<Release>,
-        list: Option<&'a Required>,
+        list: Option<&'a RequiredTests>,
         newest: Minor,
     ) -> Self {
         let mut cases: BTreeMap<String, Vec<&Case>> = BTreeMap::new();
-        if let Some((_, junit)) = evidence.read_junit() {
+        if let Some((_, junit)) = evidence.parsed_junit() {
             for case in junit.cases.iter().filter(|case| case.is_conformance()) {
                 cases.entry(case.required_name()).or_default().push(case);
             }
         }
-        Self { evidence, request, release, list, newest, cases }
+        Self { evidence, request, release, test_list: list, newest_release: newest, cases }
     }
 
     /// Whether the place claims to be a complete submission.
     pub(crate) fn is_submission(&self) -> bool {
-        self.evidence.kind == Kind::Submission
+        self.evidence.kind == EvidenceKind::Submission
     }
 
     /// Why a rule for submissions is not checked: `reason`, if this is a submission.
-    pub(crate) fn without<'r>(&self, reason: &'r str) -> &'r str {
-        if self.is_submission() { reason } else { RESULTS_ONLY }
+    pub(crate) fn skip_reason<'r>(&self, reason: &'r str) -> &'r str {
+        if self.is_submission() { reason } else { NOT_A_SUBMISSION_REASON }
     }
 
     /// The claimed release.
-    pub(crate) fn minor(&self) -> Option<Minor> {
+    pub(crate) fn claimed_minor(&self) -> Option<Minor> {
         self.release.map(|release| release.minor)
     }
 
     /// The tests that must have passed; `None` if there is no list of them. If no release is claimed, all
     /// tests of the list are required.
-    pub(crate) fn required(&self) -> Option<impl Iterator<Item = &'a Test>> {
-        let catalog = &self.list?.catalog;
-        let required = catalog.required(self.minor());
+    pub(crate) fn required_tests(&self) -> Option<impl Iterator<Item = &'a Test>> {
+        let catalog = &self.test_list?.catalog;
+        let required = catalog.required(self.claimed_minor());
         Some(required.filter(move |test| self.dropped_by(catalog, test).is_none()))
     }
 
     /// Tests that did not run although the suite's patch release may have required them. Each comes with the later
     /// patch release that dropped it.
-    pub(crate) fn dropped(&self) -> impl Iterator<Item = (&'a Test, Release)> {
-        let tests = self.list.into_iter().flat_map(move |Required { catalog, .. }| {
-            catalog.tests().filter_map(move |test| Some((test, self.dropped_by(catalog, test)?)))
-        });
-        tests.filter(|(_, by)| self.release.is_none_or(|own| own < *by))
+    pub(crate) fn missing_dropped_tests(&self) -> impl Iterator<Item = (&'a Test, Release)> {
+        let tests =
+            self.test_list.into_iter().flat_map(move |RequiredTests { catalog, .. }| {
+                catalog
+                    .tests()
+                    .filter_map(move |test| Some((test, self.dropped_by(catalog, test)?)))
+            });
+        tests.filter(|(_, dropped_in)| {
+            self.release.is_none_or(|suite_release| suite_release < *dropped_in)
+        })
     }
 
     /// The patch release that has dropped a test, so that the bot does not require it. If the test ran, it counts.
@@ -85,7 +90,7 @@ impl<'a> Context<'a> {
     }
 
     /// The texts of the conformance tests that ran and passed.
-    pub(crate) fn passed(&self) -> BTreeSet<&str> {
+    pub(crate) fn passed_tests(&self) -> BTreeSet<&str> {
         let passed = |cases: &[&Case]| {
             cases.iter().any(|case| case.state.ran())
                 && cases.iter().all(|case| !case.state.is_failure())

@@ -48,7 +48,7 @@ impl Outcome {
     #[must_use]
     pub fn findings(&self) -> &[Finding] {
         match &self.status {
-            Status::Broken(found) => found,
+            Status::Broken(findings) => findings,
             Status::Holds | Status::NotChecked(_) | Status::CouldNotTell(_) => &[],
         }
     }
@@ -56,31 +56,31 @@ impl Outcome {
 
 /// Collects the outcomes.
 #[derive(Default)]
-pub(super) struct Sink(Vec<Outcome>);
+pub(super) struct OutcomeSink(Vec<Outcome>);
 
-// === impl Sink ===
+// === impl OutcomeSink ===
 
-impl Sink {
+impl OutcomeSink {
     pub(super) fn add(&mut self, rule: Rule, status: Status) {
         self.0.push(Outcome { rule, status });
     }
 
     /// Checks a rule, which is kept if there are no findings.
     pub(super) fn check(&mut self, rule: Rule, check: impl FnOnce(&mut Vec<Finding>)) {
-        let mut found = Vec::new();
-        check(&mut found);
-        self.add(rule, if found.is_empty() { Status::Holds } else { Status::Broken(found) });
+        let mut findings = Vec::new();
+        check(&mut findings);
+        self.add(rule, if findings.is_empty() { Status::Holds } else { Status::Broken(findings) });
     }
 
     /// Records that rules are not checked, and why.
-    pub(super) fn not_checked(&mut self, rules: &[Rule], reason: &str) {
+    pub(super) fn mark_not_checked(&mut self, rules: &[Rule], reason: &str) {
         for rule in rules {
             self.add(*rule, Status::NotChecked(reason.to_owned()));
         }
     }
 
     /// Records that a rule could not be checked, and that there is no verdict without it.
-    pub(super) fn could_not_tell(&mut self, rule: Rule, reason: &str) {
+    pub(super) fn mark_inconclusive(&mut self, rule: Rule, reason: &str) {
         self.add(rule, Status::CouldNotTell(reason.to_owned()));
     }
 

@@ -2,23 +2,23 @@
 
 use std::collections::BTreeSet;
 
-use super::context::Context;
-use super::outcome::{Finding, Sink};
+use super::context::RuleContext;
+use super::outcome::{Finding, OutcomeSink};
 use super::table::Rule;
 use crate::product::{
     Field, FieldValue, OPTIONAL, Product, REQUIRED, TYPES, has_host, is_email, is_url,
-    other_graphic, other_scheme,
+    non_http_scheme, non_vector_extension,
 };
-use crate::request::{Online, UrlAnswer};
+use crate::request::{LinkResponses, UrlAnswer};
 
 /// The fields with a URL.
-const URLS: [&str; 4] = ["website_url", "repo_url", "documentation_url", "product_logo_url"];
+const URL_FIELDS: [&str; 4] = ["website_url", "repo_url", "documentation_url", "product_logo_url"];
 
 /// The fields whose URLs must lead to web pages.
-const PAGES: [&str; 3] = ["website_url", "repo_url", "documentation_url"];
+const WEB_PAGE_FIELDS: [&str; 3] = ["website_url", "repo_url", "documentation_url"];
 
 /// Rules that need the content of the file.
-const WITHIN: [Rule; 9] = [
+const CONTENT_RULES: [Rule; 9] = [
     Rule::ProductScalars,
     Rule::ProductFields,
     Rule::ProductBlank,
@@ -31,141 +31,157 @@ const WITHIN: [Rule; 9] = [
 ];
 
 /// Rules that need answers from web servers.
-const ONLINE: [Rule; 2] = [Rule::ProductContentType, Rule::ProductReachable];
+const ONLINE_RULES: [Rule; 2] = [Rule::ProductContentType, Rule::ProductReachable];
 
-pub(super) fn check(context: &Context<'_>, sink: &mut Sink) {
-    let Some((name, read)) = &context.evidence.product else {
-        return without(sink, context.without("there is no PRODUCT.yaml"));
+pub(super) fn check(context: &RuleContext<'_>, sink: &mut OutcomeSink) {
+    let Some((name, parsed)) = &context.evidence.product else {
+        return skip_all_rules(sink, context.skip_reason("there is no PRODUCT.yaml"));
     };
-    let empty = context.evidence.files.iter().any(|file| file.name == *name && file.size == 0);
-    if empty {
-        return without(sink, "PRODUCT.yaml is empty");
+    let is_empty = context.evidence.files.iter().any(|file| file.name == *name && file.size == 0);
+    if is_empty {
+        return skip_all_rules(sink, "PRODUCT.yaml is empty");
     }
     let file = context.path(name);
-    match read {
+    match parsed {
         Ok(product) => {
             sink.check(Rule::ProductMapping, |_| {});
-            fields(product, &file, sink);
-            values(product, &file, sink);
-            online(context, product, &file, sink);
+            check_fields(product, &file, sink);
+            check_values(product, &file, sink);
+            responses(context, product, &file, sink);
         }
         Err(error) => {
-            sink.check(Rule::ProductMapping, |found| {
-                found.push(Finding::at(file, None, error.to_string()));
+            sink.check(Rule::ProductMapping, |findings| {
+                findings.push(Finding::at(file, None, error.to_string()));
             });
-            sink.not_checked(&WITHIN, "PRODUCT.yaml is unreadable");
-            sink.not_checked(&ONLINE, "PRODUCT.yaml is unreadable");
+            sink.mark_not_checked(&CONTENT_RULES, "PRODUCT.yaml is unreadable");
+            sink.mark_not_checked(&ONLINE_RULES, "PRODUCT.yaml is unreadable");
         }
     }
 }
 
-fn without(sink: &mut Sink, reason: &str) {
-    sink.not_checked(&[Rule::ProductMapping], reason);
-    sink.not_checked(&WITHIN, reason);
-    sink.not_checked(&ONLINE, reason);
+fn skip_all_rules(sink: &mut OutcomeSink, reason: &str) {
+    sink.mark_not_checked(&[Rule::ProductMapping], reason);
+    sink.mark_not_checked(&CONTENT_RULES, reason);
+    sink.mark_not_checked(&ONLINE_RULES, reason);
 }
 
-fn fields(product: &Product, file: &str, sink: &mut Sink) {
-    sink.check(Rule::ProductScalars, |found| {
-        for field in product.counting().iter().filter(|field| field.value == FieldValue::Nested) {
-            found.push(at(file, field, "a list or mapping, expected a string"));
+fn check_fields(product: &Product, file: &str, sink: &mut OutcomeSink) {
+    sink.check(Rule::ProductScalars, |findings| {
+        for field in
+            product.effective_fields().iter().filter(|field| field.value == FieldValue::Nested)
+        {
+            findings.push(field_finding(file, field, "a list or mapping, expected a string"));
         }
     });
-    sink.check(Rule::ProductFields, |found| {
+    sink.check(Rule::ProductFields, |findings| {
         for name in REQUIRED {
             match product.field(name) {
                 None => {
                     let message = format!("the field {name} is missing");
-                    found.push(Finding::at(file.to_owned(), None, message));
+                    findings.push(Finding::at(file.to_owned(), None, message));
                 }
                 Some(field) if field.value == FieldValue::Null => {
-                    found.push(at(file, field, "has no value"));
+                    findings.push(field_finding(file, field, "has no value"));
                 }
                 Some(_) => {}
             }
         }
     });
-    sink.check(Rule::ProductBlank, |found| {
+    sink.check(Rule::ProductBlank, |findings| {
         for field in REQUIRED.iter().filter_map(|name| product.field(name)) {
             if field.text().is_some_and(|text| text.trim().is_empty()) {
-                found.push(at(file, field, "is blank"));
+                findings.push(field_finding(file, field, "is blank"));
             }
         }
     });
-    sink.check(Rule::ProductQuoted, |found| {
+    sink.check(Rule::ProductQuoted, |findings| {
         for field in &product.fields {
             if let FieldValue::Text { text, retyped: true } = &field.value {
-                found.push(at(file, field, format!("without quotes, {text} is not a string")));
+                findings.push(field_finding(
+                    file,
+                    field,
+                    format!("without quotes, {text} is not a string"),
+                ));
             }
         }
     });
-    sink.check(Rule::ProductKnown, |found| {
+    sink.check(Rule::ProductKnown, |findings| {
         let mut names = BTreeSet::new();
         for field in &product.fields {
-            let known = REQUIRED.iter().chain(&OPTIONAL).any(|name| *name == field.name);
-            let again = !names.insert(&field.name);
-            if !known {
-                found.push(at(file, field, "is not a known field"));
-            } else if again {
-                found.push(at(file, field, "occurs twice"));
+            let is_known = REQUIRED.iter().chain(&OPTIONAL).any(|name| *name == field.name);
+            let is_duplicate = !names.insert(&field.name);
+            if !is_known {
+                findings.push(field_finding(file, field, "is not a known field"));
+            } else if is_duplicate {
+                findings.push(field_finding(file, field, "occurs twice"));
             }
         }
     });
 }
 
-fn values(product: &Product, file: &str, sink: &mut Sink) {
-    sink.check(Rule::ProductUrls, |found| {
-        for (field, text) in URLS.iter().filter_map(|name| filled(product, name)) {
+fn check_values(product: &Product, file: &str, sink: &mut OutcomeSink) {
+    sink.check(Rule::ProductUrls, |findings| {
+        for (field, text) in URL_FIELDS.iter().filter_map(|name| non_empty_field(product, name)) {
             if !is_url(text) {
-                found.push(at(file, field, format!("{text:?} is not a URL")));
+                findings.push(field_finding(file, field, format!("{text:?} is not a URL")));
             }
         }
     });
-    sink.check(Rule::ProductEmail, |found| {
-        if let Some((field, text)) = filled(product, "contact_email_address")
+    sink.check(Rule::ProductEmail, |findings| {
+        if let Some((field, text)) = non_empty_field(product, "contact_email_address")
             && !is_email(text)
         {
-            found.push(at(file, field, format!("{text:?} is not an e-mail address")));
+            findings.push(field_finding(file, field, format!("{text:?} is not an e-mail address")));
         }
     });
-    sink.check(Rule::ProductType, |found| {
-        if let Some((field, text)) = filled(product, "type")
+    sink.check(Rule::ProductType, |findings| {
+        if let Some((field, text)) = non_empty_field(product, "type")
             && !TYPES.contains(&text)
         {
-            found.push(at(file, field, format!("{text:?} is not one of {}", TYPES.join(", "))));
+            findings.push(field_finding(
+                file,
+                field,
+                format!("{text:?} is not one of {}", TYPES.join(", ")),
+            ));
         }
     });
-    sink.check(Rule::ProductLogo, |found| {
-        if let Some((field, text)) = filled(product, "product_logo_url")
-            && let Some(ending) = other_graphic(text)
+    sink.check(Rule::ProductLogo, |findings| {
+        if let Some((field, text)) = non_empty_field(product, "product_logo_url")
+            && let Some(extension) = non_vector_extension(text)
         {
-            found.push(at(file, field, format!("a .{ending} file, expected .svg, .ai, or .eps")));
+            findings.push(field_finding(
+                file,
+                field,
+                format!("a .{extension} file, expected .svg, .ai, or .eps"),
+            ));
         }
     });
 }
 
-fn online(context: &Context<'_>, product: &Product, file: &str, sink: &mut Sink) {
-    let elsewhere = elsewhere(product, file);
+fn responses(context: &RuleContext<'_>, product: &Product, file: &str, sink: &mut OutcomeSink) {
+    let offline_findings = non_web_url_findings(product, file);
     let Some(online) = &context.request.online else {
         let reason = "this needs the network (--online)";
-        sink.not_checked(&[Rule::ProductContentType], reason);
-        return if elsewhere.is_empty() {
-            sink.not_checked(&[Rule::ProductReachable], reason)
+        sink.mark_not_checked(&[Rule::ProductContentType], reason);
+        return if offline_findings.is_empty() {
+            sink.mark_not_checked(&[Rule::ProductReachable], reason)
         } else {
-            sink.check(Rule::ProductReachable, |found| *found = elsewhere)
+            sink.check(Rule::ProductReachable, |findings| *findings = offline_findings)
         };
     };
-    content_types(online, product, file, sink);
-    sink.check(Rule::ProductReachable, |found| {
-        *found = elsewhere;
-        for (field, text, answer) in answers(online, product, &URLS) {
-            let wrong = match answer {
+    check_content_types(online, product, file, sink);
+    sink.check(Rule::ProductReachable, |findings| {
+        *findings = offline_findings;
+        for (field, text, answer) in field_responses(online, product, &URL_FIELDS) {
+            let problem = match answer {
                 // Reported above: another scheme than http, or a URL without a server.
-                UrlAnswer::Failed(_) if other_scheme(text).is_some() || !has_host(text) => continue,
+                UrlAnswer::Failed(_) if non_http_scheme(text).is_some() || !has_host(text) => {
+                    continue;
+                }
                 UrlAnswer::Failed(why) => format!("cannot be reached: {why}"),
                 // The content type has been reported already.
-                UrlAnswer::Refused { kind, .. }
-                    if is_other(kind) && PAGES.contains(&&*field.name) =>
+                UrlAnswer::Refused { kind: content_type, .. }
+                    if is_non_html(content_type) && WEB_PAGE_FIELDS.contains(&&*field.name) =>
                 {
                     continue;
                 }
@@ -173,82 +189,92 @@ fn online(context: &Context<'_>, product: &Product, file: &str, sink: &mut Sink)
                     format!("{why}: the bot also requests what follows the #")
                 }
                 UrlAnswer::Refused { why, .. } => format!("cannot be reached: {why}"),
-                UrlAnswer::ContentType(kind) if kind.is_empty() => {
+                UrlAnswer::ContentType(content_type) if content_type.is_empty() => {
                     "is served without a content type".to_owned()
                 }
                 UrlAnswer::ContentType(_) => continue,
             };
-            found.push(at(file, field, wrong));
+            findings.push(field_finding(file, field, problem));
         }
     });
 }
 
 /// URLs that do not lead to a web server. This needs no network.
-fn elsewhere(product: &Product, file: &str) -> Vec<Finding> {
-    let found = URLS.iter().filter_map(|name| {
-        let (field, text) = filled(product, name)?;
-        let wrong = match other_scheme(text) {
+fn non_web_url_findings(product: &Product, file: &str) -> Vec<Finding> {
+    let findings = URL_FIELDS.iter().filter_map(|name| {
+        let (field, text) = non_empty_field(product, name)?;
+        let problem = match non_http_scheme(text) {
             Some(scheme) => format!("the scheme is {scheme}, expected http or https"),
             None if has_host(text) || !is_url(text) => return None,
             None => format!("{text:?} does not name a server"),
         };
-        Some(at(file, field, wrong))
+        Some(field_finding(file, field, problem))
     });
-    found.collect()
+    findings.collect()
 }
 
-fn content_types(online: &Online, product: &Product, file: &str, sink: &mut Sink) {
-    let mut others = Vec::new();
+fn check_content_types(
+    responses: &LinkResponses,
+    product: &Product,
+    file: &str,
+    sink: &mut OutcomeSink,
+) {
+    let mut non_html = Vec::new();
     let mut unanswered = Vec::new();
-    for (field, _, answer) in answers(online, product, &PAGES) {
+    for (field, _, answer) in field_responses(responses, product, &WEB_PAGE_FIELDS) {
         match answer {
             UrlAnswer::Failed(_) => unanswered.push(field.name.as_str()),
             // The bot checks only the type, whatever the status, and accepts an answer without one.
-            UrlAnswer::ContentType(kind) | UrlAnswer::Refused { kind, .. } => {
-                if is_other(kind) {
-                    others.push(at(file, field, format!("is served as {kind:?}")));
+            UrlAnswer::ContentType(content_type)
+            | UrlAnswer::Refused { kind: content_type, .. } => {
+                if is_non_html(content_type) {
+                    non_html.push(field_finding(
+                        file,
+                        field,
+                        format!("is served as {content_type:?}"),
+                    ));
                 }
             }
         }
     }
     let rule = Rule::ProductContentType;
-    if others.is_empty() && !unanswered.is_empty() {
+    if non_html.is_empty() && !unanswered.is_empty() {
         let reason = format!("no server answered for {}", unanswered.join(", "));
-        return sink.not_checked(&[rule], &reason);
+        return sink.mark_not_checked(&[rule], &reason);
     }
-    sink.check(rule, |found| *found = others);
+    sink.check(rule, |findings| *findings = non_html);
 }
 
 /// Whether there is a content type, and it is not that of a web page.
-fn is_other(kind: &str) -> bool {
-    !kind.is_empty() && !kind.contains("text/html")
+fn is_non_html(content_type: &str) -> bool {
+    !content_type.is_empty() && !content_type.contains("text/html")
 }
 
 /// Fields with a URL, and the answer of its server.
-fn answers<'a>(
-    online: &'a Online,
+fn field_responses<'a>(
+    responses: &'a LinkResponses,
     product: &'a Product,
     names: &'a [&str],
 ) -> impl Iterator<Item = (&'a Field, &'a str, &'a UrlAnswer)> {
     names.iter().filter_map(|name| {
-        let (field, text) = filled(product, name)?;
-        Some((field, text, online.answers.get(text)?))
+        let (field, text) = non_empty_field(product, name)?;
+        Some((field, text, responses.answers.get(text)?))
     })
 }
 
 /// All URLs of a PRODUCT.yaml.
-pub(crate) fn urls(product: &Product) -> impl Iterator<Item = &str> {
-    URLS.iter().filter_map(|name| filled(product, name)).map(|(_, text)| text)
+pub(crate) fn product_urls(product: &Product) -> impl Iterator<Item = &str> {
+    URL_FIELDS.iter().filter_map(|name| non_empty_field(product, name)).map(|(_, text)| text)
 }
 
 /// A field and its text, unless it is empty.
-fn filled<'a>(product: &'a Product, name: &str) -> Option<(&'a Field, &'a str)> {
+fn non_empty_field<'a>(product: &'a Product, name: &str) -> Option<(&'a Field, &'a str)> {
     let field = product.field(name)?;
     let text = field.text()?;
     (!text.is_empty()).then_some((field, text))
 }
 
-fn at(file: &str, field: &Field, message: impl AsRef<str>) -> Finding {
+fn field_finding(file: &str, field: &Field, message: impl AsRef<str>) -> Finding {
     let message = format!("{}: {}", field.name, message.as_ref());
     Finding::at(file.to_owned(), field.line, message)
 }

@@ -2,65 +2,68 @@
 
 use std::collections::BTreeSet;
 
-use super::context::Context;
-use super::outcome::{Finding, Sink};
+use super::context::RuleContext;
+use super::outcome::{Finding, OutcomeSink};
 use super::table::Rule;
 use crate::Minor;
 
 /// What every title must contain, in upper or lower case. The bot ignores pull requests without it.
-const PHRASE: &str = "conformance results for";
+const TITLE_PHRASE: &str = "conformance results for";
 
-pub(super) fn check(context: &Context<'_>, sink: &mut Sink) {
-    titles(context, sink);
-    products(context, sink);
+pub(super) fn check(context: &RuleContext<'_>, sink: &mut OutcomeSink) {
+    check_title(context, sink);
+    check_single_product(context, sink);
     match context.request.pull_request.commits {
         None => {
-            let reason = context.without("the number of commits was not given");
-            sink.not_checked(&[Rule::PrOneCommit], reason);
+            let reason = context.skip_reason("the number of commits was not given");
+            sink.mark_not_checked(&[Rule::PrOneCommit], reason);
         }
-        Some(commits) => sink.check(Rule::PrOneCommit, |found| {
+        Some(commits) => sink.check(Rule::PrOneCommit, |findings| {
             if commits != 1 {
-                found.push(Finding::general(format!("{commits} commits, expected one")));
+                findings.push(Finding::general(format!("{commits} commits, expected one")));
             }
         }),
     }
 }
 
-fn titles(context: &Context<'_>, sink: &mut Sink) {
-    let rest = [Rule::PrTitleFormat, Rule::PrTitleVersion];
+fn check_title(context: &RuleContext<'_>, sink: &mut OutcomeSink) {
+    let content_rules = [Rule::PrTitleFormat, Rule::PrTitleVersion];
     let Some(title) = context.request.pull_request.title.as_deref() else {
-        let reason = context.without("no pull request title was given");
-        sink.not_checked(&[Rule::PrTitle], reason);
-        return sink.not_checked(&rest, reason);
+        let reason = context.skip_reason("no pull request title was given");
+        sink.mark_not_checked(&[Rule::PrTitle], reason);
+        return sink.mark_not_checked(&content_rules, reason);
     };
-    sink.check(Rule::PrTitle, |found| {
+    sink.check(Rule::PrTitle, |findings| {
         if title.is_empty() {
-            found.push(Finding::general("the title is empty"));
+            findings.push(Finding::general("the title is empty"));
         }
     });
     if title.is_empty() {
-        return sink.not_checked(&rest, "the title is empty");
+        return sink.mark_not_checked(&content_rules, "the title is empty");
     }
-    let named = release_in_title(title);
-    sink.check(Rule::PrTitleFormat, |found| {
-        if named.is_none() {
+    let title_release = release_in_title(title);
+    sink.check(Rule::PrTitleFormat, |findings| {
+        if title_release.is_none() {
             let message = format!("the title {title:?} does not name a release and a product");
-            found.push(Finding::general(message));
+            findings.push(Finding::general(message));
         }
-        if !title.to_lowercase().contains(PHRASE) {
+        if !title.to_lowercase().contains(TITLE_PHRASE) {
             let message = format!(
                 "the title {title:?} does not say \"Conformance results for\", so the bot ignores it"
             );
-            found.push(Finding::general(message));
+            findings.push(Finding::general(message));
         }
     });
-    match (named, context.minor()) {
-        (None, _) => sink.not_checked(&rest[1..], "the title does not name a release"),
-        (_, None) => sink.not_checked(&rest[1..], "the claimed release is unknown"),
-        (Some(named), Some(claimed)) => sink.check(Rule::PrTitleVersion, |found| {
-            if named != claimed {
-                let message = format!("the title says {named}, but the directory {claimed}");
-                found.push(Finding::general(message));
+    match (title_release, context.claimed_minor()) {
+        (None, _) => {
+            sink.mark_not_checked(&content_rules[1..], "the title does not name a release")
+        }
+        (_, None) => sink.mark_not_checked(&content_rules[1..], "the claimed release is unknown"),
+        (Some(title_release), Some(claimed)) => sink.check(Rule::PrTitleVersion, |findings| {
+            if title_release != claimed {
+                let message =
+                    format!("the title says {title_release}, but the directory {claimed}");
+                findings.push(Finding::general(message));
             }
         }),
     }
@@ -77,22 +80,22 @@ fn release_in_title(title: &str) -> Option<Minor> {
 }
 
 /// Checks that the pull request changes files in only one directory.
-fn products(context: &Context<'_>, sink: &mut Sink) {
+fn check_single_product(context: &RuleContext<'_>, sink: &mut OutcomeSink) {
     let Some(files) = &context.request.pull_request.files else {
-        let reason = context.without("the list of changed files was not given");
-        return sink.not_checked(&[Rule::PrOneProduct], reason);
+        let reason = context.skip_reason("the list of changed files was not given");
+        return sink.mark_not_checked(&[Rule::PrOneProduct], reason);
     };
-    sink.check(Rule::PrOneProduct, |found| {
+    sink.check(Rule::PrOneProduct, |findings| {
         let directory =
             |file: &String| file.rsplit_once('/').map_or(".", |(dir, _)| dir).to_owned();
         let directories: BTreeSet<String> = files.iter().map(directory).collect();
         if directories.is_empty() {
             let message = "it changes no files, expected those of one directory vX.Y/PRODUCT";
-            found.push(Finding::general(message));
+            findings.push(Finding::general(message));
         } else if directories.len() > 1 {
             let list: Vec<String> = directories.into_iter().collect();
             let message = format!("{} directories, expected one: {}", list.len(), list.join(", "));
-            found.push(Finding::general(message));
+            findings.push(Finding::general(message));
         }
     });
 }

@@ -2,25 +2,25 @@
 
 use std::collections::BTreeSet;
 
-use super::context::Context;
-use super::outcome::{Finding, Sink, Status};
+use super::context::RuleContext;
+use super::outcome::{Finding, OutcomeSink, Status};
 use super::table::Rule;
 use crate::Minor;
 use crate::request::Request;
 
 /// The newest release qualifies, and this many before it.
-const BEFORE: u16 = 2;
+const QUALIFYING_OLDER_RELEASES: u16 = 2;
 
 /// The releases that can be certified if the given one is the newest: it and the two before it.
 #[must_use]
 pub fn qualifying_with(latest: Minor) -> BTreeSet<Minor> {
-    (0..=BEFORE).map(|count| latest.back(count)).collect()
+    (0..=QUALIFYING_OLDER_RELEASES).map(|count| latest.back(count)).collect()
 }
 
 /// Whether a release can be certified. `newest` is the newest known release, for a request that names none.
 #[doc(hidden)]
 #[must_use]
-pub fn qualification(claimed: Minor, request: &Request, newest: Minor) -> Status {
+pub fn check_release_qualifies(claimed: Minor, request: &Request, newest: Minor) -> Status {
     let mut qualifying = request.qualifying.clone();
     if qualifying.is_empty() {
         qualifying = qualifying_with(request.latest.unwrap_or(newest));
@@ -40,10 +40,11 @@ pub fn qualification(claimed: Minor, request: &Request, newest: Minor) -> Status
     Status::Broken(vec![Finding::general(message)])
 }
 
-pub(super) fn check(context: &Context<'_>, sink: &mut Sink) {
+pub(super) fn check(context: &RuleContext<'_>, sink: &mut OutcomeSink) {
     let unknown = "the claimed release is unknown; set it with --release vX.Y";
-    let status = context.minor().map_or(Status::CouldNotTell(unknown.to_owned()), |claimed| {
-        qualification(claimed, context.request, context.newest)
-    });
+    let status =
+        context.claimed_minor().map_or(Status::CouldNotTell(unknown.to_owned()), |claimed| {
+            check_release_qualifies(claimed, context.request, context.newest_release)
+        });
     sink.add(Rule::ReleaseSupported, status);
 }

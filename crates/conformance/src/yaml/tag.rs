@@ -7,10 +7,10 @@ use base64::engine::{GeneralPurpose, GeneralPurposeConfig};
 use super::{Value, YamlError};
 
 /// The prefix of YAML's own tags.
-const OWN: &str = "tag:yaml.org,2002:";
+const STANDARD_TAG_PREFIX: &str = "tag:yaml.org,2002:";
 
 /// The key of a mapping that is merged into the one around it.
-pub(crate) const MERGE: &str = "<<";
+pub(crate) const MERGE_KEY: &str = "<<";
 
 /// Words for true and false.
 const BOOLEANS: [&str; 8] = ["y", "yes", "on", "true", "n", "no", "off", "false"];
@@ -22,14 +22,14 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 );
 
 /// Reads a scalar; `implicit` means that it has neither a tag nor quotes.
-pub(super) fn scalar(
+pub(super) fn resolve_scalar(
     tag: Option<&str>,
     text: String,
     implicit: bool,
     line: u64,
 ) -> Result<Value, YamlError> {
     let invalid = |message| YamlError { line, message };
-    let Some(kind) = tag.and_then(|tag| tag.strip_prefix(OWN)) else {
+    let Some(kind) = tag.and_then(|tag| tag.strip_prefix(STANDARD_TAG_PREFIX)) else {
         // Unknown tags have no meaning.
         return Ok(Value::Scalar { text, plain: implicit && tag.is_none() });
     };
@@ -37,9 +37,9 @@ pub(super) fn scalar(
         "null" => is_null(&text),
         "bool" => is_boolean(&text),
         "int" => is_number(&text) && !text.contains('.'),
-        "float" => is_number(&text) || is_infinite(&text),
+        "float" => is_number(&text) || is_non_finite(&text),
         // With this tag the key `<<` merges, just as without a tag.
-        "merge" => return Ok(Value::Scalar { plain: text == MERGE, text }),
+        "merge" => return Ok(Value::Scalar { plain: text == MERGE_KEY, text }),
         "binary" => {
             let lines: String = text.lines().collect();
             let bytes = BASE64
@@ -64,11 +64,11 @@ pub(crate) fn is_null(text: &str) -> bool {
 
 /// Whether a plain text is a boolean: in lower case, in upper case, or capitalised.
 pub(crate) fn is_boolean(text: &str) -> bool {
-    is_word(text, &BOOLEANS)
+    matches_keyword(text, &BOOLEANS)
 }
 
 /// Whether a plain text is infinity or "not a number".
-pub(crate) fn is_infinite(text: &str) -> bool {
+pub(crate) fn is_non_finite(text: &str) -> bool {
     let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
     matches!(text, ".nan" | ".NaN" | ".NAN") || matches!(unsigned, ".inf" | ".Inf" | ".INF")
 }
@@ -87,7 +87,7 @@ pub(crate) fn is_number(text: &str) -> bool {
 }
 
 /// Whether a plain text is a whole number that fits into 64 bits only without a sign.
-pub(crate) fn is_large(text: &str) -> bool {
+pub(crate) fn fits_only_u64(text: &str) -> bool {
     let digits = text.replace('_', "");
     let number = match digits.strip_prefix("0x") {
         Some(digits) => u64::from_str_radix(digits, 16),
@@ -96,8 +96,8 @@ pub(crate) fn is_large(text: &str) -> bool {
     !digits.starts_with('+') && number.is_ok_and(|number| i64::try_from(number).is_err())
 }
 
-fn is_word(text: &str, words: &[&str]) -> bool {
-    words.iter().any(|word| {
+fn matches_keyword(text: &str, keywords: &[&str]) -> bool {
+    keywords.iter().any(|word| {
         let (first, rest) = word.split_at(1);
         text == *word
             || text == word.to_ascii_uppercase()

@@ -27,7 +27,7 @@ fn complete() -> Submission {
 }
 
 #[test]
-fn a_good_submission_is_verified_and_keeps_every_rule() {
+fn a_valid_submission_is_verified_and_satisfies_every_rule() {
     let checked = complete().verify();
     assert_eq!(found(&checked), [""; 0]);
     assert_eq!(checked.verdict, Verdict::Verified);
@@ -53,11 +53,11 @@ fn each_mistake_breaks_exactly_its_rule() {
             Level::Error => Verdict::NotVerified,
             Level::Warning => Verdict::Verified,
         };
-        let found = found(&checked);
+        let findings = found(&checked);
         let first = checked.outcomes.iter().flat_map(|outcome| outcome.findings()).next();
         let said = first.is_some_and(|finding| finding.message.starts_with(message));
         if broken(&checked) != [*rule] || !said || checked.verdict != verdict {
-            wrong.push(format!("{rule}, {what}: {}: {found:#?}", checked.verdict));
+            wrong.push(format!("{rule}, {what}: {}: {findings:#?}", checked.verdict));
         }
         assert_eq!(checked.outcomes.len(), Rule::ALL.len(), "{what}");
         // In strict mode, warnings count as well.
@@ -74,7 +74,7 @@ fn every_rule_has_a_case() {
 }
 
 #[test]
-fn the_page_about_certification_has_every_rule_in_its_row() {
+fn the_certification_docs_have_a_row_for_every_rule() {
     let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/certification.md");
     let page = std::fs::read_to_string(page).unwrap();
     let row = |begin: &str| page.lines().find(|line| line.starts_with(begin)).unwrap();
@@ -97,7 +97,7 @@ fn the_page_about_certification_has_every_rule_in_its_row() {
 }
 
 #[test]
-fn what_was_not_given_is_not_checked_and_does_not_change_the_verdict() {
+fn rules_without_input_are_skipped_and_do_not_change_the_verdict() {
     let checked = Submission::good().verify();
     assert_eq!(checked.verdict, Verdict::Verified);
     let open = checked.outcomes.iter().filter(|o| matches!(o.status, Status::NotChecked(_)));
@@ -132,15 +132,17 @@ fn urls_without_an_answer_are_not_checked() {
     );
     let answers = &mut submission.request.online.as_mut().unwrap().answers;
     answers.insert("ftp://yoyo.dyne".into(), UrlAnswer::Failed("no such scheme".into()));
-    let Status::Broken(found) = of(&submission, Rule::ProductReachable) else { panic!("it holds") };
-    assert_eq!(found.len(), 1);
-    assert!(found[0].message.contains("the scheme is ftp"), "{}", found[0].message);
+    let Status::Broken(findings) = of(&submission, Rule::ProductReachable) else {
+        panic!("it holds")
+    };
+    assert_eq!(findings.len(), 1);
+    assert!(findings[0].message.contains("the scheme is ftp"), "{}", findings[0].message);
 }
 
 #[test]
 fn a_pull_request_without_files_is_reported() {
     let mut submission = Submission::good();
     submission.request.pull_request.files = Some(Vec::new());
-    let found = found(&submission.verify());
-    assert!(found.iter().any(|line| line.contains("it changes no files")), "{found:?}");
+    let findings = found(&submission.verify());
+    assert!(findings.iter().any(|line| line.contains("it changes no files")), "{findings:?}");
 }

@@ -1,9 +1,9 @@
 //! What happens when the ledger refuses a decision, or when a decision has no effect.
 
-use multibeam_model::attachment::Subject;
+use multibeam_model::attachment::AttachmentSubject;
 use multibeam_model::command::{Report, SuiteNode};
-use multibeam_model::event::What;
-use multibeam_model::measurement::{Measurement, Took};
+use multibeam_model::event::EventKind;
+use multibeam_model::measurement::{Measurement, SpecTiming};
 use multibeam_model::outcome::Verdict;
 use multibeam_model::{
     AttemptId, ClusterId, GroupId, LossCause, ProcessId, ProcessNumber, SessionId, SpecIndex,
@@ -14,8 +14,8 @@ use multibeam_sched::Input;
 use tokio::task::JoinSet;
 
 use super::*;
-use crate::attachments::Content;
-use crate::effects::Effects;
+use crate::attachments::UncompressedAttachment;
+use crate::effects::EffectSender;
 use crate::fake::FakeLedger;
 
 const TARGET: TargetId = TargetId(0);
@@ -55,7 +55,7 @@ fn end_target(verdict: Verdict) -> Effect {
     let at = Timestamp(9);
     Effect {
         decisions: vec![Decision::EndTarget { target: TARGET, verdict, cause: None, at }],
-        events: vec![What::TargetEnded { target: TARGET, verdict, cause: None }],
+        events: vec![EventKind::TargetEnded { target: TARGET, verdict, cause: None }],
         ..Effect::default()
     }
 }
@@ -63,30 +63,30 @@ fn end_target(verdict: Verdict) -> Effect {
 fn end_run(verdict: Verdict) -> Effect {
     Effect {
         decisions: vec![Decision::EndRun { at: Timestamp(9) }],
-        events: vec![What::RunEnded { verdict }],
+        events: vec![EventKind::RunEnded { verdict }],
         ..Effect::default()
     }
 }
 
 /// A run with an open session, whose committer waits for effects.
-struct Bench {
+struct Fixture {
     ledger: FakeLedger,
-    effects: Effects,
-    hub: mpsc::Receiver<ToHub>,
+    effects: EffectSender,
+    hub: mpsc::Receiver<HubMessage>,
     _tasks: TaskGroup,
     _committers: JoinSet<()>,
 }
 
-impl Bench {
+impl Fixture {
     fn new() -> Self {
         let tasks = TaskGroup::new();
         let ledger = FakeLedger::default();
-        let client = Ledger::of_service(ledger.serve_at(&tasks.spawner()));
+        let client = Ledger::for_service(ledger.serve_at(&tasks.spawner()));
         let (to, received) = mpsc::unbounded_channel();
         let (inbox, hub) = mpsc::channel(8);
         let mut committers = JoinSet::new();
         let committer = committers.spawn(run(client, "r".into(), EPOCH, received, inbox));
-        let effects = Effects::new(to, committer);
+        let effects = EffectSender::new(to, committer);
         let bench = Self { ledger, effects, hub, _tasks: tasks, _committers: committers };
         let (coordinator, at) = ("c".to_owned(), Timestamp(1));
         bench.ledger.apply(&Command::Claim { coordinator, at, take_over: false });
@@ -112,9 +112,9 @@ impl Bench {
         self.effects.send(Effect { decisions, ..Effect::default() });
     }
 
-    async fn performed(&mut self) -> Performed {
+    async fn performed(&mut self) -> CommitOutcome {
         match self.hub.recv().await {
-            Some(ToHub::Performed { performed, .. }) => performed,
+            Some(HubMessage::Committed { outcome: performed, .. }) => performed,
             other => panic!("{other:?}"),
         }
     }
@@ -122,7 +122,7 @@ impl Bench {
 
 #[tokio::test]
 async fn a_failed_step_of_a_lost_attempt_fails_its_target() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     let Decision::HandOut { attempt, process, worker, .. } = hand_out(attempt(0, 1)) else {
         unreachable!()
     };
@@ -131,12 +131,12 @@ async fn a_failed_step_of_a_lost_attempt_fails_its_target() {
     bench.decide(lose(attempt));
     bench.effects.send(end_target(Verdict::Passed));
     let events = bench.performed().await.events;
-    assert!(matches!(events[..], [What::TargetEnded { verdict: Verdict::Failed, .. }]));
+    assert!(matches!(events[..], [EventKind::TargetEnded { verdict: Verdict::Failed, .. }]));
 }
 
 #[tokio::test]
 async fn an_unreported_failure_counts_if_its_loss_is_void() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     for (group, state) in [(0, SpecState::Failed), (1, SpecState::Passed)] {
         bench.decide(hand_out(attempt(group, 1)));
         assert_eq!(bench.change(report(attempt(group, 1), state)), Reply::Sealed);
@@ -144,19 +144,19 @@ async fn an_unreported_failure_counts_if_its_loss_is_void() {
     bench.want(vec![lose(attempt(0, 1)), Decision::Return { attempt: attempt(1, 1) }]);
     let performed = bench.performed().await;
     let sealed = |group, failed| Input::LossVoided { attempt: attempt(group, 1), failed };
-    assert_eq!(performed.answers, [sealed(0, true), sealed(1, false)]);
-    assert!(performed.ended.is_empty());
+    assert_eq!(performed.scheduler_inputs, [sealed(0, true), sealed(1, false)]);
+    assert!(performed.ended_attempts.is_empty());
 }
 
 #[tokio::test]
 async fn a_seal_comes_before_the_hand_outs_that_were_refused_because_of_it() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     bench.decide(hand_out(attempt(0, 1)));
     bench.change(report(attempt(0, 1), SpecState::Failed));
     bench.want(vec![hand_out(attempt(0, 2))]);
     let refused = vec![(attempt(0, 2), Refusal::GroupDone)];
     assert_eq!(
-        bench.performed().await.answers,
+        bench.performed().await.scheduler_inputs,
         [
             Input::LossVoided { attempt: attempt(0, 1), failed: true },
             Input::CommitRefused { refused },
@@ -165,14 +165,14 @@ async fn a_seal_comes_before_the_hand_outs_that_were_refused_because_of_it() {
 }
 
 #[tokio::test]
-async fn the_ledger_is_asked_only_if_it_knows_more() {
-    let mut bench = Bench::new();
+async fn the_run_record_is_read_only_if_the_ledger_has_unreported_results() {
+    let mut bench = Fixture::new();
     bench.want(vec![hand_out(attempt(0, 1)), lose(attempt(0, 1)), hand_out(attempt(0, 7))]);
     let wrong = Refusal::WrongNumber { expected: 2 };
     let refused = vec![(attempt(0, 7), wrong)];
     let taken = Input::EndsTaken { attempts: vec![attempt(0, 1)] };
-    assert_eq!(bench.performed().await.answers, [taken, Input::CommitRefused { refused }]);
-    assert_eq!(bench.ledger.reads(), 0);
+    assert_eq!(bench.performed().await.scheduler_inputs, [taken, Input::CommitRefused { refused }]);
+    assert_eq!(bench.ledger.run_read_count(), 0);
 }
 
 #[tokio::test]
@@ -183,7 +183,7 @@ async fn a_verdict_is_no_better_than_what_the_ledger_has() {
         (suite_node(SpecState::Failed), false, Verdict::Failed),
         (suite_node(SpecState::Failed), true, Verdict::Passed),
     ] {
-        let mut bench = Bench::new();
+        let mut bench = Fixture::new();
         bench.decide(hand_out(attempt(0, 1)));
         bench.change(change);
         // Whether the session was lost is known only with this in the ledger.
@@ -195,49 +195,55 @@ async fn a_verdict_is_no_better_than_what_the_ledger_has() {
             events.extend(bench.performed().await.events);
         }
         let (target, cause, verdict) = (TARGET, None, expected);
-        let shown = [What::TargetEnded { target, verdict, cause }, What::RunEnded { verdict }];
+        let shown =
+            [EventKind::TargetEnded { target, verdict, cause }, EventKind::RunEnded { verdict }];
         assert_eq!(events, shown);
         let record = bench.ledger.record(&"r".into());
         let end = record.targets[&TARGET].end.as_ref().map(|end| end.verdict);
         assert_eq!(end, Some(expected));
-        assert_eq!(bench.ledger.reads(), 1, "one read serves both verdicts");
+        assert_eq!(bench.ledger.run_read_count(), 1, "one read serves both verdicts");
     }
 }
 
 #[tokio::test]
-async fn a_verdict_that_is_worse_already_stays() {
-    let mut bench = Bench::new();
+async fn a_verdict_worse_than_the_ledgers_is_kept() {
+    let mut bench = Fixture::new();
     bench.decide(hand_out(attempt(0, 1)));
     bench.change(report(attempt(0, 1), SpecState::Failed));
     bench.effects.send(end_target(Verdict::Incomplete));
     let verdict = Verdict::Incomplete;
-    let ended = What::TargetEnded { target: TARGET, verdict, cause: None };
+    let ended = EventKind::TargetEnded { target: TARGET, verdict, cause: None };
     assert_eq!(bench.performed().await.events, [ended]);
 }
 
 #[tokio::test]
 async fn durations_are_recorded_before_the_end_of_a_target_and_delay_nothing() {
     for old in [false, true] {
-        let mut bench = Bench::new();
+        let mut bench = Fixture::new();
         if old {
-            bench.ledger.be_old();
+            bench.ledger.simulate_old_version();
         }
-        let took = Took { spec: "a".to_owned(), millis: 5 };
+        let took = SpecTiming { spec: "a".to_owned(), millis: 5 };
         let measurement = Measurement { durations: vec![took], ..Measurement::default() };
         let records = vec![Command::Learn(measurement)];
         bench.effects.send(Effect { records, ..end_target(Verdict::Passed) });
-        let ended = What::TargetEnded { target: TARGET, verdict: Verdict::Passed, cause: None };
+        let ended =
+            EventKind::TargetEnded { target: TARGET, verdict: Verdict::Passed, cause: None };
         assert_eq!(bench.performed().await.events, [ended]);
-        assert_eq!(bench.ledger.remembers(), usize::from(!old));
+        assert_eq!(bench.ledger.specs_in_history(), usize::from(!old));
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_timeline_is_stored_after_an_outage_of_minutes() {
-    let mut bench = Bench::new();
-    bench.ledger.be_away_for(50);
-    let plan = Content { subject: Subject::Plan, version: 0, bytes: b"{}".to_vec() };
+    let mut bench = Fixture::new();
+    bench.ledger.fail_next_proposals(50);
+    let plan = UncompressedAttachment {
+        subject: AttachmentSubject::Plan,
+        version: 0,
+        bytes: b"{}".to_vec(),
+    };
     bench.effects.send(Effect { attachments: vec![plan], ..Effect::default() });
     bench.performed().await;
-    assert_eq!(bench.ledger.attachments(), 1);
+    assert_eq!(bench.ledger.attachment_count(), 1);
 }

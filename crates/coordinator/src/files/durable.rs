@@ -2,99 +2,125 @@
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
-use multibeam_model::attachment::{Attachment, CLUSTER_JSON, LOST_JSON, LeftOut, Share, Subject};
-use multibeam_model::remark::{Remark, Told};
+use multibeam_model::attachment::{
+    Attachment, AttachmentSubject, CLUSTER_JSON, LOST_FILES_JSON, OmittedFiles, QuotaCategory,
+};
+use multibeam_model::remark::{Remark, WorkerNotice};
 use multibeam_model::{RunId, TargetId};
 use multibeam_proto::coordinator::v1::TargetFile;
 use tonic::Status;
 
 use super::folder::SUITE_FILES;
-use crate::attachments::{Content, Stored, from_json, unpack, unreadable};
+use crate::attachments::{
+    AttachOutcome, UncompressedAttachment, attachment_read_error, decompress_attachment,
+    parse_json_attachment,
+};
 use crate::election::Hub;
-use crate::messages::ToHub;
+use crate::messages::HubMessage;
 
 /// How many of the files that are left out are named.
-const MAX_NAMED: usize = 20;
+const MAX_LISTED_PATHS: usize = 20;
 
 /// The files of a target that only this coordinator has.
 #[derive(Debug)]
-pub(super) struct Held {
+pub(super) struct LocalOnlyFiles {
     pub(super) holder: u64,
-    left_out: LeftOut,
+    omitted: OmittedFiles,
 }
 
-impl Held {
+impl LocalOnlyFiles {
     pub(super) fn new() -> Self {
-        Self { holder: crate::service::random_seed().cast_unsigned(), left_out: LeftOut::default() }
+        Self {
+            holder: crate::service::random_seed().cast_unsigned(),
+            omitted: OmittedFiles::default(),
+        }
     }
 
     /// Counts a file. The result tells the next coordinator what it lacks.
-    pub(super) fn add(&mut self, target: TargetId, file: &TargetFile) -> Content {
+    pub(super) fn add(&mut self, target: TargetId, file: &TargetFile) -> UncompressedAttachment {
         let paths = vec![file.path.clone()];
-        add_up(&mut self.left_out, LeftOut { files: 1, bytes: file.data.len() as u64, paths });
-        Content {
-            subject: Subject::LeftOut { target, holder: self.holder },
-            version: self.left_out.files,
-            bytes: serde_json::to_vec(&self.left_out).unwrap_or_default(),
+        merge_into(
+            &mut self.omitted,
+            OmittedFiles { files: 1, bytes: file.data.len() as u64, paths },
+        );
+        UncompressedAttachment {
+            subject: AttachmentSubject::LeftOut { target, holder: self.holder },
+            version: self.omitted.files,
+            bytes: serde_json::to_vec(&self.omitted).unwrap_or_default(),
         }
     }
 }
 
-fn add_up(sum: &mut LeftOut, more: LeftOut) {
+fn merge_into(sum: &mut OmittedFiles, more: OmittedFiles) {
     sum.files += more.files;
     sum.bytes += more.bytes;
     sum.paths.extend(more.paths);
-    sum.paths.truncate(MAX_NAMED);
+    sum.paths.truncate(MAX_LISTED_PATHS);
 }
 
 /// Offers a file to the ledger, and returns whether it is there. Watchers hear of a lack of room.
-pub(super) async fn store(hub: &Hub, run: &RunId, target: TargetId, file: &TargetFile) -> bool {
-    let (share, what) = match file.path.split_once('/') {
-        Some((SUITE_FILES, _)) => (Share::SuiteFiles, "files of suites"),
-        _ if file.path == CLUSTER_JSON => (Share::Evidence, "descriptions of clusters"),
-        _ if file.path.ends_with("/evidence.json") => (Share::Causes, "causes of failures"),
-        _ => (Share::Evidence, "objects and logs of failures"),
+pub(super) async fn store_in_ledger(
+    hub: &Hub,
+    run: &RunId,
+    target: TargetId,
+    file: &TargetFile,
+) -> bool {
+    let (quota, description) = match file.path.split_once('/') {
+        Some((SUITE_FILES, _)) => (QuotaCategory::SuiteFiles, "files of suites"),
+        _ if file.path == CLUSTER_JSON => (QuotaCategory::Evidence, "descriptions of clusters"),
+        _ if file.path.ends_with("/evidence.json") => (QuotaCategory::Causes, "causes of failures"),
+        _ => (QuotaCategory::Evidence, "objects and logs of failures"),
     };
     let bytes = [file.path.as_bytes(), b"\n", &file.data].concat();
     let mut hasher = DefaultHasher::new();
     bytes.hash(&mut hasher);
-    let subject = Subject::File { target, share, id: hasher.finish() };
-    let stored = hub.ledger.try_attach(run, Content { subject, version: 0, bytes }).await;
-    if let (Stored::NoRoom, Ok(active)) = (stored, hub.active()) {
+    let subject = AttachmentSubject::File { target, share: quota, id: hasher.finish() };
+    let outcome =
+        hub.ledger.try_attach(run, UncompressedAttachment { subject, version: 0, bytes }).await;
+    if let (AttachOutcome::NoSpace, Ok(active)) = (outcome, hub.active()) {
         let message = format!(
-            "the ledger has no space for some {what} ({} MiB for each run, compressed): they will be lost when the coordinator restarts (hint: `multibeam results` fetches them)",
-            share.room() >> 20
+            "the ledger has no space for some {description} ({} MiB for each run, compressed): they will be lost when the coordinator restarts (hint: `multibeam results` fetches them)",
+            quota.quota_bytes() >> 20
         );
-        let told = Told::Remark(Remark::Warning { message });
-        let _ = active.tell(ToHub::Told { run: run.clone(), target, told }).await;
+        let notice = WorkerNotice::Remark(Remark::Warning { message });
+        let _ = active.send(HubMessage::Notice { run: run.clone(), target, notice }).await;
     }
-    stored == Stored::Yes
+    outcome == AttachOutcome::Stored
 }
 
-/// The files among the attachments of a target. If other coordinators than `own` have held some,
+/// The files among the attachments of a target. If other coordinators than `local_holder` have held some,
 /// the last file says which.
-pub(super) fn files(
+pub(super) fn files_from_attachments(
     attachments: &[Attachment],
-    own: Option<u64>,
+    local_holder: Option<u64>,
 ) -> impl Iterator<Item = Result<TargetFile, Status>> {
-    let kept = attachments.iter().filter(|one| matches!(one.subject, Subject::File { .. }));
-    kept.map(file).chain(lost(attachments, own).transpose())
+    let stored_files = attachments
+        .iter()
+        .filter(|attachment| matches!(attachment.subject, AttachmentSubject::File { .. }));
+    stored_files.map(decode_file).chain(lost_files_report(attachments, local_holder).transpose())
 }
 
-fn file(attachment: &Attachment) -> Result<TargetFile, Status> {
-    let mut bytes = bytes::Bytes::from(unpack(attachment)?);
-    let end = bytes.iter().position(|byte| *byte == b'\n').ok_or_else(|| unreadable("no path"))?;
+fn decode_file(attachment: &Attachment) -> Result<TargetFile, Status> {
+    let mut bytes = bytes::Bytes::from(decompress_attachment(attachment)?);
+    let end = bytes
+        .iter()
+        .position(|byte| *byte == b'\n')
+        .ok_or_else(|| attachment_read_error("no path"))?;
     let data = bytes.split_off(end + 1);
     Ok(TargetFile { path: String::from_utf8_lossy(&bytes[..end]).into_owned(), data })
 }
 
-fn lost(attachments: &[Attachment], own: Option<u64>) -> Result<Option<TargetFile>, Status> {
-    let mut lost = LeftOut::default();
+fn lost_files_report(
+    attachments: &[Attachment],
+    local_holder: Option<u64>,
+) -> Result<Option<TargetFile>, Status> {
+    let mut lost = OmittedFiles::default();
     for attachment in attachments {
-        if matches!(attachment.subject, Subject::LeftOut { holder, .. } if Some(holder) != own) {
-            add_up(&mut lost, from_json(attachment)?);
+        if matches!(attachment.subject, AttachmentSubject::LeftOut { holder, .. } if Some(holder) != local_holder)
+        {
+            merge_into(&mut lost, parse_json_attachment(attachment)?);
         }
     }
-    let data = serde_json::to_vec(&lost).map_err(unreadable)?.into();
-    Ok((lost.files > 0).then(|| TargetFile { path: LOST_JSON.to_owned(), data }))
+    let data = serde_json::to_vec(&lost).map_err(attachment_read_error)?.into();
+    Ok((lost.files > 0).then(|| TargetFile { path: LOST_FILES_JSON.to_owned(), data }))
 }

@@ -13,26 +13,26 @@ use multibeam_rt::walk::files_below;
 pub const SUITE_FILES: &str = "files";
 
 /// The folders of a target that take files.
-pub(super) const FOLDERS: [&str; 2] = [SUITE_FILES, "evidence"];
+pub(super) const SUBDIRECTORIES: [&str; 2] = [SUITE_FILES, "evidence"];
 
 /// The most bytes in each of these folders.
-const FOLDER_BYTES: u64 = 1 << 30;
+const MAX_BYTES_PER_SUBDIRECTORY: u64 = 1 << 30;
 
 /// The most files in each folder of a target.
-const FOLDER_FILES: usize = 20_000;
+const MAX_FILES_PER_SUBDIRECTORY: usize = 20_000;
 
 /// The longest path, in bytes.
-const PATH_BYTES: usize = 1024;
+const MAX_PATH_BYTES: usize = 1024;
 
 /// The most names in a path. Readers of results refuse deep trees.
-const PATH_DEPTH: usize = 12;
+const MAX_PATH_DEPTH: usize = 12;
 
 /// Why a file was not added.
 #[derive(Debug, thiserror::Error)]
 pub enum AddError {
     /// The file's path is not allowed.
     #[error(
-        "expected a plain path of at most {PATH_DEPTH} names below files/ or evidence/, got {path:?}"
+        "expected a plain path of at most {MAX_PATH_DEPTH} names below files/ or evidence/, got {path:?}"
     )]
     Path {
         /// The beginning of the path.
@@ -53,7 +53,7 @@ pub enum AddError {
 #[derive(Debug)]
 pub struct TargetFolder {
     directory: PathBuf,
-    /// The files and bytes in each of [`FOLDERS`].
+    /// The files and bytes in each of [`SUBDIRECTORIES`].
     used: [(usize, u64); 2],
 }
 
@@ -61,9 +61,10 @@ impl TargetFolder {
     /// The directory at this path. What is there already counts for the limits.
     #[must_use]
     pub fn at(directory: PathBuf) -> Self {
-        let used = FOLDERS.map(|folder| {
-            let folder = directory.join(folder);
-            let sizes = files_below(&folder).flat_map(|path| fs::metadata(folder.join(path)));
+        let used = SUBDIRECTORIES.map(|subdirectory| {
+            let subdirectory = directory.join(subdirectory);
+            let sizes =
+                files_below(&subdirectory).flat_map(|path| fs::metadata(subdirectory.join(path)));
             sizes.fold((0, 0), |(files, bytes), size| (files + 1, bytes + size.len()))
         });
         Self { directory, used }
@@ -73,11 +74,11 @@ impl TargetFolder {
         &self.directory
     }
 
-    pub(super) fn bytes(&self) -> u64 {
+    pub(super) fn total_bytes(&self) -> u64 {
         self.used.iter().map(|(_, bytes)| bytes).sum()
     }
 
-    pub(super) fn files(&self) -> usize {
+    pub(super) fn file_count(&self) -> usize {
         self.used.iter().map(|(files, _)| files).sum()
     }
 
@@ -86,48 +87,51 @@ impl TargetFolder {
     /// # Errors
     /// See [`AddError`].
     pub fn add(&mut self, path: &str, data: &[u8]) -> Result<(), AddError> {
-        let refused = || AddError::Path { path: path.chars().take(200).collect() };
-        let (files, bytes) = &mut self.used[folder_of(path).ok_or_else(refused)?];
-        let (wanted, size) = (self.directory.join(path), data.len() as u64);
-        let mut place = wanted.clone();
+        let invalid_path = || AddError::Path { path: path.chars().take(200).collect() };
+        let (files, bytes) = &mut self.used[subdirectory_index(path).ok_or_else(invalid_path)?];
+        let (requested, size) = (self.directory.join(path), data.len() as u64);
+        let mut destination = requested.clone();
         for number in 2.. {
-            let Ok(there) = fs::symlink_metadata(&place) else { break };
-            if there.is_file() && there.len() == size && fs::read(&place)? == data {
+            let Ok(existing) = fs::symlink_metadata(&destination) else { break };
+            if existing.is_file() && existing.len() == size && fs::read(&destination)? == data {
                 return Ok(());
             }
-            let end = wanted.extension().map(|end| format!(".{}", end.to_string_lossy()));
-            place = wanted.with_extension(format!("{number}{}", end.unwrap_or_default()));
+            let extension =
+                requested.extension().map(|extension| format!(".{}", extension.to_string_lossy()));
+            destination =
+                requested.with_extension(format!("{number}{}", extension.unwrap_or_default()));
         }
         if data.len() > MAX_FILE_BYTES {
             return Err(AddError::TooLarge);
-        } else if *files >= FOLDER_FILES || *bytes + size > FOLDER_BYTES {
+        } else if *files >= MAX_FILES_PER_SUBDIRECTORY || *bytes + size > MAX_BYTES_PER_SUBDIRECTORY
+        {
             return Err(AddError::Full);
         }
-        fs::create_dir_all(place.parent().unwrap_or(&self.directory))?;
+        fs::create_dir_all(destination.parent().unwrap_or(&self.directory))?;
         let mut file = tempfile::Builder::new()
             .permissions(fs::Permissions::from_mode(0o666))
             .tempfile_in(&self.directory)?;
         file.write_all(data)?;
-        file.persist(&place).map_err(io::Error::from)?;
+        file.persist(&destination).map_err(io::Error::from)?;
         (*files, *bytes) = (*files + 1, *bytes + size);
         Ok(())
     }
 }
 
 /// Whether a file would be added to a directory with room for it.
-pub(super) fn is_allowed(path: &str, data: &[u8]) -> bool {
-    folder_of(path).is_some() && data.len() <= MAX_FILE_BYTES
+pub(super) fn is_acceptable_file(path: &str, data: &[u8]) -> bool {
+    subdirectory_index(path).is_some() && data.len() <= MAX_FILE_BYTES
 }
 
-/// The place in [`FOLDERS`] of the folder that a path is in; `None` if the path is not allowed.
-fn folder_of(path: &str) -> Option<usize> {
+/// The place in [`SUBDIRECTORIES`] of the folder that a path is in; `None` if the path is not allowed.
+fn subdirectory_index(path: &str) -> Option<usize> {
     let is_plain = |name: &str| !matches!(name, "" | "." | "..");
-    let is_allowed = path.len() <= PATH_BYTES
-        && path.split('/').count() <= PATH_DEPTH
+    let is_allowed = path.len() <= MAX_PATH_BYTES
+        && path.split('/').count() <= MAX_PATH_DEPTH
         && path.split('/').all(is_plain)
         && !path.contains(|c: char| c.is_control() || c == '\\');
-    let (folder, _) = path.split_once('/').filter(|_| is_allowed)?;
-    FOLDERS.iter().position(|known| *known == folder)
+    let (subdirectory, _) = path.split_once('/').filter(|_| is_allowed)?;
+    SUBDIRECTORIES.iter().position(|candidate| *candidate == subdirectory)
 }
 
 #[cfg(test)]
@@ -135,14 +139,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_path_leaves_its_folder() {
+    fn no_path_escapes_its_directory() {
         let root = tempfile::tempdir().unwrap();
-        let mut folder = TargetFolder::at(root.path().join("target"));
-        let (long, deep) = (format!("files/{}", "x".repeat(PATH_BYTES)), "files/".repeat(12) + "x");
+        let mut subdirectory = TargetFolder::at(root.path().join("target"));
+        let (long, deep) =
+            (format!("files/{}", "x".repeat(MAX_PATH_BYTES)), "files/".repeat(12) + "x");
         let paths = ["", "files", "files/", "e2e.log", "/files/a", "files/../e2e.log", "other/a"];
         for path in paths.into_iter().chain(["files//a", "files/a\n", "files/..\\a", &long, &deep])
         {
-            assert!(matches!(folder.add(path, b"x"), Err(AddError::Path { .. })), "{path}");
+            assert!(matches!(subdirectory.add(path, b"x"), Err(AddError::Path { .. })), "{path}");
         }
         assert_eq!(files_below(root.path()).count(), 0);
     }
@@ -150,9 +155,9 @@ mod tests {
     #[test]
     fn a_file_is_kept_once_and_replaces_no_other() {
         let root = tempfile::tempdir().unwrap();
-        let mut folder = TargetFolder::at(root.path().to_owned());
+        let mut subdirectory = TargetFolder::at(root.path().to_owned());
         for data in ["one", "two", "one", "two", "three"] {
-            folder.add("files/pod/logs.txt", data.as_bytes()).unwrap();
+            subdirectory.add("files/pod/logs.txt", data.as_bytes()).unwrap();
         }
         let read =
             |name: &str| fs::read_to_string(root.path().join("files/pod").join(name)).unwrap();
@@ -161,12 +166,15 @@ mod tests {
     }
 
     #[test]
-    fn a_full_folder_stays_full_after_a_restart_and_leaves_room_in_the_other() {
+    fn a_full_subdirectory_stays_full_after_a_restart_and_does_not_block_the_other() {
         let root = tempfile::tempdir().unwrap();
         fs::create_dir(root.path().join("files")).unwrap();
-        fs::File::create(root.path().join("files/large")).unwrap().set_len(FOLDER_BYTES).unwrap();
-        let mut folder = TargetFolder::at(root.path().to_owned());
-        assert!(matches!(folder.add("files/a", b"x"), Err(AddError::Full)));
-        folder.add("evidence/a", b"x").unwrap();
+        fs::File::create(root.path().join("files/large"))
+            .unwrap()
+            .set_len(MAX_BYTES_PER_SUBDIRECTORY)
+            .unwrap();
+        let mut subdirectory = TargetFolder::at(root.path().to_owned());
+        assert!(matches!(subdirectory.add("files/a", b"x"), Err(AddError::Full)));
+        subdirectory.add("evidence/a", b"x").unwrap();
     }
 }

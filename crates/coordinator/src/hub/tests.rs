@@ -10,7 +10,7 @@ use std::sync::Arc;
 use multibeam_model::inventory::ListedProcess;
 use multibeam_model::link::{Hello, ORDER_FORMAT, ProcessOrder, WorkerMessage};
 use multibeam_model::record::{CatalogRecord, PayloadRef, RunRecord, TargetRecord};
-use multibeam_model::remark::{Remark, Waiting};
+use multibeam_model::remark::{Remark, SpecWait};
 use multibeam_model::run::{ClusterSpec, ImageSource, Limits, RunSpec, SuiteSpec, TargetSpec};
 use multibeam_model::{
     AttemptId, GroupId, ProcessId, ProcessNumber, SessionId, TargetId, Timestamp, WorkerId,
@@ -20,21 +20,21 @@ use multibeam_proto::coordinator::v1::coordinator_server::Coordinator as _;
 use multibeam_rt::access::Peer;
 use multibeam_rt::identity::{Identity, Role};
 use multibeam_rt::tasks::TaskGroup;
-use multibeam_sched::{Recovered, Takeover};
+use multibeam_sched::{RecoveredRun, Takeover};
 use tokio::sync::oneshot;
 use tonic::Code;
 use tonic::transport::Endpoint;
 
 use super::*;
-use crate::election::{CONFIRMED, Hub};
-use crate::run::Watched;
+use crate::election::{CONFIRMATION_VALIDITY, Hub};
+use crate::run::RunSubscription;
 use crate::service::CoordinatorService;
 
 /// A hub whose ledger never answers.
-fn hub() -> Task {
+fn hub() -> HubTask {
     let nowhere = Endpoint::from_static("http://127.0.0.1:1").connect_lazy();
     let (inbox, _) = mpsc::channel(8);
-    Task::new(
+    HubTask::new(
         Ledger::new(nowhere.into()),
         &ActiveHub { epoch: Epoch(1), inbox },
         None,
@@ -58,22 +58,25 @@ fn a_hello(cluster: &str) -> Hello {
     }
 }
 
-fn connect(hub: &mut Task, name: &str, cluster: &str) {
+fn connect(hub: &mut HubTask, name: &str, cluster: &str) {
     let (sender, _) = mpsc::channel(64);
     let hello = Hello { worker: worker(name), ..a_hello(cluster) };
-    hub.handle(ToHub::Connected { hello, stream: 1, sender });
+    hub.handle(HubMessage::Connected { hello, stream: 1, sender });
 }
 
 /// Connects a worker, and returns the messages to it.
-fn listen(hub: &mut Task, name: &str) -> mpsc::Receiver<Result<wire::CoordinatorMessage, Status>> {
+fn listen(
+    hub: &mut HubTask,
+    name: &str,
+) -> mpsc::Receiver<Result<wire::CoordinatorMessage, Status>> {
     let (sender, stream) = mpsc::channel(64);
     let hello = Hello { worker: worker(name), ..a_hello("a") };
-    hub.handle(ToHub::Connected { hello, stream: 1, sender });
+    hub.handle(HubMessage::Connected { hello, stream: 1, sender });
     stream
 }
 
-fn say(hub: &mut Task, name: &str, number: u64, message: WorkerMessage) {
-    hub.handle(ToHub::Said { worker: worker(name), number, acknowledged: 0, message });
+fn say(hub: &mut HubTask, name: &str, number: u64, message: WorkerMessage) {
+    hub.handle(HubMessage::FromWorker { worker: worker(name), number, acknowledged: 0, message });
 }
 
 fn sent(
@@ -94,7 +97,7 @@ fn a_process() -> ListedProcess {
 #[tokio::test]
 async fn leases_are_granted_only_while_the_ledger_confirms_the_coordinator() {
     let (confirmed, receiver) = watch::channel(Instant::now());
-    let mut hub = Task { confirmed: Some(receiver), ..hub() };
+    let mut hub = HubTask { role_confirmed_at: Some(receiver), ..hub() };
     let mut stream = listen(&mut hub, "w");
     let welcome = CoordinatorMessage::Welcome { epoch: Epoch(1) };
     assert_eq!(sent(&mut stream), [welcome]);
@@ -102,7 +105,7 @@ async fn leases_are_granted_only_while_the_ledger_confirms_the_coordinator() {
     let granted = || [CoordinatorMessage::HeartbeatAck { sent_at: Moment(7) }];
     say(&mut hub, "w", 0, beat());
     assert_eq!(sent(&mut stream), granted());
-    confirmed.send_replace(Instant::now().checked_sub(CONFIRMED).unwrap());
+    confirmed.send_replace(Instant::now().checked_sub(CONFIRMATION_VALIDITY).unwrap());
     say(&mut hub, "w", 0, beat());
     assert_eq!(sent(&mut stream), []);
     confirmed.send_replace(Instant::now());
@@ -116,7 +119,7 @@ async fn an_order_that_a_worker_does_not_understand_is_not_sent() {
     let mut stream = listen(&mut hub, "new");
     let (sender, mut older) = mpsc::channel(64);
     let hello = Hello { worker: worker("old"), format: 0, ..a_hello("a") };
-    hub.handle(ToHub::Connected { hello, stream: 1, sender });
+    hub.handle(HubMessage::Connected { hello, stream: 1, sender });
     let (target, group) = (TargetId(0), GroupId(3));
     let attempt = AttemptId { target, group, number: 1 };
     let process = a_process().process;
@@ -157,13 +160,13 @@ async fn a_worker_that_knows_a_newer_coordinator_is_refused() {
     assert_eq!(stream.try_recv().unwrap().unwrap_err().code(), Code::Unavailable);
 }
 
-fn ready(hub: &mut Task, name: &str, number: u64, ready: bool) {
+fn ready(hub: &mut HubTask, name: &str, number: u64, ready: bool) {
     let message = WorkerMessage::ClusterReady { ready, detail: "refused".into() };
-    hub.handle(ToHub::Said { worker: worker(name), number, acknowledged: 0, message });
+    hub.handle(HubMessage::FromWorker { worker: worker(name), number, acknowledged: 0, message });
 }
 
 /// A run of one target on these clusters.
-fn a_run(run: &str, clusters: &[&str]) -> Begin {
+fn a_run(run: &str, clusters: &[&str]) -> RunSetup {
     let suite = SuiteSpec {
         binary: "/suite".into(),
         args: Vec::new(),
@@ -203,28 +206,28 @@ fn a_run(run: &str, clusters: &[&str]) -> Begin {
         matrix_junit: false,
         pods: None,
     };
-    Begin {
+    RunSetup {
         known_failures: Default::default(),
-        expected: Default::default(),
+        expected_durations: Default::default(),
         run: RunId(run.into()),
         spec,
         seed: 1,
-        created: Timestamp(1),
-        resumed: None,
+        created_at: Timestamp(1),
+        resumed_at: None,
         recovered: None,
-        past: None,
-        admitted: BTreeMap::new(),
-        holder: "h".into(),
+        prior_record: None,
+        stored_catalogs: BTreeMap::new(),
+        lock_holder: "h".into(),
     }
 }
 
-fn begin(hub: &mut Task, run: &str, clusters: &[&str]) {
+fn begin(hub: &mut HubTask, run: &str, clusters: &[&str]) {
     begin_as(hub, a_run(run, clusters));
 }
 
-fn begin_as(hub: &mut Task, begin: Begin) {
+fn begin_as(hub: &mut HubTask, begin: RunSetup) {
     let (reply, mut answer) = oneshot::channel();
-    hub.handle(ToHub::Begin(Box::new(begin), reply));
+    hub.handle(HubMessage::StartRun(Box::new(begin), reply));
     assert!(answer.try_recv().unwrap().is_ok());
 }
 
@@ -247,19 +250,19 @@ fn a_past(digest: &str) -> RunRecord {
     }
 }
 
-fn watch(hub: &mut Task, run: &str) -> Watched {
+fn watch(hub: &mut HubTask, run: &str) -> RunSubscription {
     let (reply, mut answer) = oneshot::channel();
-    hub.handle(ToHub::Watch { run: RunId(run.into()), reply });
+    hub.handle(HubMessage::Watch { run: RunId(run.into()), reply });
     answer.try_recv().unwrap().unwrap()
 }
 
 /// Whether each cluster is unready, as the run's watchers see it.
-fn unready(hub: &mut Task, run: &str) -> Vec<bool> {
+fn unready(hub: &mut HubTask, run: &str) -> Vec<bool> {
     watch(hub, run).status.clusters.iter().map(|cluster| cluster.unready).collect()
 }
 
 #[tokio::test]
-async fn a_run_knows_from_its_beginning_which_clusters_do_not_answer() {
+async fn a_new_run_knows_which_clusters_are_unreachable() {
     let mut hub = hub();
     for (name, cluster) in [("a-1", "a"), ("a-2", "a"), ("b-1", "b")] {
         connect(&mut hub, name, cluster);
@@ -281,9 +284,13 @@ async fn a_warning_of_workers_is_shown_once_and_no_note_without_its_spec() {
     let process = ProcessId { session: SessionId(1), number: ProcessNumber(1), incarnation: 1 };
     let attempt = AttemptId { target, group: GroupId(0), number: 1 };
     let warning = Remark::Warning { message: "blind".into() };
-    let note = Remark::Waiting(Waiting { process, attempt, note: "a pod".into() });
+    let note = Remark::Waiting(SpecWait { process, attempt, note: "a pod".into() });
     for remark in [warning.clone(), note, warning] {
-        hub.handle(ToHub::Told { run: run.clone(), target, told: Told::Remark(remark) });
+        hub.handle(HubMessage::Notice {
+            run: run.clone(),
+            target,
+            notice: WorkerNotice::Remark(remark),
+        });
     }
     let status = watch(&mut hub, "r").status;
     assert_eq!((status.warnings, status.waiting), (vec!["blind".to_owned()], Vec::new()));
@@ -349,8 +356,8 @@ async fn a_cancelled_run_that_is_taken_over_waits_for_no_cluster() {
             cancelled,
             resumed: false,
         };
-        let recovered = Recovered { takeover: Some(takeover), ..Recovered::default() };
-        Begin { recovered: Some(recovered), ..a_run(run, &["a"]) }
+        let recovered = RecoveredRun { takeover: Some(takeover), ..RecoveredRun::default() };
+        RunSetup { recovered: Some(recovered), ..a_run(run, &["a"]) }
     };
     hub.take_over(vec![taken("r2", Some(false)), taken("r3", None)]);
     assert!(hub.runs[&RunId::from("r2")].is_over());
@@ -361,20 +368,20 @@ async fn a_cancelled_run_that_is_taken_over_waits_for_no_cluster() {
 async fn a_worker_sends_catalogs_of_what_its_own_cluster_serves() {
     let tasks = TaskGroup::new();
     let (inbox, messages) = mpsc::channel(8);
-    let task = Task { inbox: inbox.clone(), ..hub() };
+    let task = HubTask { inbox: inbox.clone(), ..hub() };
     let (ledger, spawner) = (task.ledger.clone(), tasks.spawner());
     let active = ActiveHub { epoch: task.epoch, inbox };
-    let until = Until { fenced: std::future::pending(), shutdown: std::future::pending() };
+    let until = StopSignals { fenced: std::future::pending(), shutdown: std::future::pending() };
     spawner.spawn("hub", task.run(messages, until));
     let hub = Hub::from_active(active, ledger, spawner);
     let run = Box::new(a_run("r", &["a", "b"]));
-    assert!(hub.ask(|reply| ToHub::Begin(run, reply)).await.unwrap().is_ok());
+    assert!(hub.ask(|reply| HubMessage::StartRun(run, reply)).await.unwrap().is_ok());
 
     let service = CoordinatorService::new(hub, "h".into());
     let worker = |name: &str| Peer::Certified(Identity { role: Role::Worker, name: name.into() });
     let code = async |peer: Peer, run: &str, target| {
         let run = RunId(run.into());
-        let sent = service.may_send(Some(peer), &run, TargetId(target), "catalog");
+        let sent = service.authorize_upload(Some(peer), &run, TargetId(target), "catalog");
         sent.await.map_err(|status| status.code())
     };
     assert_eq!(code(worker("b"), "r", 0).await, Ok(()));

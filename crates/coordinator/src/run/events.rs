@@ -3,74 +3,83 @@
 use std::time::Duration;
 
 use multibeam_ginkgo::catalog::SpecIndex;
-use multibeam_ginkgo::compat::Fate;
-use multibeam_history::is_worth_learning;
-use multibeam_model::event::What;
-use multibeam_model::link::ProcessNews;
+use multibeam_ginkgo::compat::SpecDisposition;
+use multibeam_history::should_record_duration;
+use multibeam_model::event::EventKind;
+use multibeam_model::link::ProcessEvent;
 use multibeam_model::{AttemptId, ClusterId, ProcessId, SpecState};
 
 use super::ActiveRun;
-use super::skips::Done;
-use crate::plan::specs_of;
+use super::skips::FinishedSpec;
+use crate::plan::specs_of_group;
 
 impl ActiveRun {
     /// How long an attempt should take.
-    pub(super) fn expected_of(&self, attempt: AttemptId) -> Duration {
+    pub(super) fn expected_duration(&self, attempt: AttemptId) -> Duration {
         let Some(catalog) = self.catalog_of(attempt.target) else { return Duration::ZERO };
-        let specs = specs_of(catalog, attempt.group).iter();
+        let specs = specs_of_group(catalog, attempt.group).iter();
         let selected = specs.filter(|spec| catalog.spec(**spec).is_selected());
-        let durations = self.expected.in_target(attempt.target);
-        selected.map(|spec| durations.expect(&catalog.full_text(*spec))).sum()
+        let durations = self.expected_durations.for_target(attempt.target);
+        selected.map(|spec| durations.expected_duration(&catalog.full_text(*spec))).sum()
     }
 
     /// Shows what a worker's news says about specs and suite nodes.
-    pub(super) fn show_news(&mut self, process: ProcessId, news: &ProcessNews) {
+    pub(super) fn show_process_update(&mut self, process: ProcessId, update: &ProcessEvent) {
         let Some((target, cluster)) = self.sessions.get(&process.session).copied() else { return };
-        match news {
-            ProcessNews::Started { attempt } => self.spec_started(process, cluster, *attempt, 0),
-            ProcessNews::SpecDone { attempt, spec, state, run_time_us, message } => {
+        match update {
+            ProcessEvent::Started { attempt } => {
+                self.show_spec_started(process, cluster, *attempt, 0)
+            }
+            ProcessEvent::SpecDone { attempt, spec, state, run_time_us, message } => {
                 let Some(catalog) = self.catalog_of(target) else { return };
                 let spec = SpecIndex(spec.0);
                 if catalog.specs.get(spec.0 as usize).is_none() {
                     return;
                 }
                 let text = catalog.full_text(spec);
-                let specs = specs_of(catalog, attempt.group);
-                let next = specs.iter().position(|other| *other == spec).map_or(0, |at| at + 1);
+                let specs = specs_of_group(catalog, attempt.group);
+                let next =
+                    specs.iter().position(|other| *other == spec).map_or(0, |index| index + 1);
                 let selected = catalog.spec(spec).is_selected();
-                let took = Duration::from_micros(*run_time_us);
-                if selected && is_worth_learning(&text, *state, took) {
-                    self.measurements.add(*attempt, spec, took);
+                let run_time = Duration::from_micros(*run_time_us);
+                if selected && should_record_duration(&text, *state, run_time) {
+                    self.measurements.add(*attempt, spec, run_time);
                 }
-                let is_own_skip = selected
+                let skipped_itself = selected
                     && *state == SpecState::Skipped
-                    && Fate::from_skip(message) != Fate::HeldBack;
-                let event = What::SpecDone {
+                    && SpecDisposition::from_skip_message(message) != SpecDisposition::HeldBack;
+                let event = EventKind::SpecDone {
                     attempt: *attempt,
                     process,
                     cluster,
-                    expected: self.expected.in_target(target).expect(&text),
+                    expected: self.expected_durations.for_target(target).expected_duration(&text),
                     spec: text,
                     state: *state,
-                    run_time: took,
+                    run_time,
                     message: message.clone(),
                     selected,
                 };
                 let spec = multibeam_model::SpecIndex(spec.0);
-                self.show_done(Done { attempt: *attempt, spec, is_own_skip, event });
+                self.show_finished_spec(FinishedSpec {
+                    attempt: *attempt,
+                    spec,
+                    skipped_itself,
+                    event,
+                });
                 // After an unselected spec of an Ordered container, the next one has already been shown.
                 if selected {
-                    self.spec_started(process, cluster, *attempt, next);
+                    self.show_spec_started(process, cluster, *attempt, next);
                 }
             }
             // Otherwise the ledger is about to say whether the seal counts, and what it has of the attempt.
-            ProcessNews::Sealed { attempt, .. }
-                if !self.unconfirmed.has(*attempt) && !self.scheduler.lacks_reports(*attempt) =>
+            ProcessEvent::Sealed { attempt, .. }
+                if !self.unconfirmed.contains(*attempt)
+                    && !self.scheduler.lacks_reports(*attempt) =>
             {
-                self.show_seal(*attempt);
+                self.show_attempt_completed(*attempt);
             }
-            ProcessNews::SuiteNodeDone { node, state, message }
-                if state.is_failure() && self.scheduler.excuses(process) =>
+            ProcessEvent::SuiteNodeDone { node, state, message }
+                if state.is_failure() && self.scheduler.ignores_node_failures(process) =>
             {
                 self.warn_once(format!(
                     "a {node} of target {} on cluster {} does not count, because Multibeam interrupted the suite or started it again: {}",
@@ -79,22 +88,24 @@ impl ActiveRun {
                     message.lines().next().unwrap_or_default()
                 ));
             }
-            ProcessNews::SuiteNodeDone { node, state, message } => {
-                self.show(What::SuiteNodeDone {
+            ProcessEvent::SuiteNodeDone { node, state, message } => {
+                self.publish(EventKind::SuiteNodeDone {
                     session: process.session,
                     node: node.clone(),
                     state: *state,
                     message: message.clone(),
                 });
             }
-            ProcessNews::OutputCut(cut) => self.output_cut(process, target, cluster, cut),
+            ProcessEvent::OutputCut(cut) => {
+                self.warn_of_truncated_output(process, target, cluster, cut)
+            }
             _ => {}
         }
     }
 
     /// Shows that the next selected spec of an attempt is running: the first one from this index in its
     /// group.
-    fn spec_started(
+    fn show_spec_started(
         &mut self,
         process: ProcessId,
         cluster: ClusterId,
@@ -102,10 +113,10 @@ impl ActiveRun {
         from: usize,
     ) {
         let Some(catalog) = self.catalog_of(attempt.target) else { return };
-        let mut specs = specs_of(catalog, attempt.group).iter().skip(from);
+        let mut specs = specs_of_group(catalog, attempt.group).iter().skip(from);
         let next = specs.find(|spec| catalog.spec(**spec).is_selected());
         if let Some(spec) = next.map(|spec| catalog.full_text(*spec)) {
-            self.show(What::SpecStarted { attempt, process, cluster, spec });
+            self.publish(EventKind::SpecStarted { attempt, process, cluster, spec });
         }
     }
 }

@@ -7,12 +7,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use multibeam_forecast::{Bar, Course, Environment, Scenario, Throughput, rest_at};
+use multibeam_forecast::{
+    Environment, GroupExecution, Scenario, SimulatedRun, Throughput,
+    remaining_times_with_throughput,
+};
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::command::Command;
-use multibeam_model::event::What;
+use multibeam_model::event::EventKind;
 use multibeam_model::load::{HostId, Load};
-use multibeam_model::plan::{Planned, TargetPlan};
+use multibeam_model::plan::{InitialForecast, TargetPlan};
 use multibeam_model::timeline::{PlannedSpan, Timeline};
 use multibeam_model::{ClusterId, Moment, TargetId};
 use multibeam_rt::background::Priority;
@@ -20,34 +23,36 @@ use multibeam_sched::Scheduler;
 
 use super::ActiveRun;
 use crate::effects::Effect;
-use crate::plan::{containers, is_mostly_guessed, specs_of, target_hints, target_spread};
+use crate::plan::{
+    container_numbers, is_mostly_guessed, specs_of_group, target_hints, target_spread,
+};
 
 /// How often the rest of a run is forecast.
-const EVERY: Duration = Duration::from_secs(5);
+const MIN_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The pause after a simulation is at least this many times as long as it took, so they use 1 % of a CPU. The range of
 /// the plan has another 1 % of the run's expected time, and needs no pause.
-const PAUSE: u32 = 100;
+const PAUSE_FACTOR: u32 = 100;
 
 /// Up to this length, the pause between two forecasts of the rest is twice as long as that.
-const SHORT_PAUSE: Duration = Duration::from_secs(15);
+const MAX_DOUBLED_PAUSE: Duration = Duration::from_secs(15);
 
 /// With this many groups, a forecast takes seconds.
-const MANY: usize = 50_000;
+const LARGE_RUN_GROUPS: usize = 50_000;
 
 /// A forecast to make.
 #[derive(Debug)]
-pub(crate) enum Request {
+pub(crate) enum ForecastRequest {
     /// When each group should run. This is one simulation, so that short runs have it too.
-    Course(Arc<Scenario>, Environment),
+    Schedule(Arc<Scenario>, Environment),
     /// How long the whole run should take, with a range. This is many simulations.
-    Plan(Arc<Scenario>, Environment, Course),
+    Plan(Arc<Scenario>, Environment, SimulatedRun),
     /// For the rest of the run.
-    Rest {
+    Remaining {
         /// Its current state.
         scheduler: Box<Scheduler>,
         /// The run as it was planned.
-        scene: Arc<Scenario>,
+        scenario: Arc<Scenario>,
         throughput: Throughput,
         /// The targets to show it for.
         targets: BTreeSet<TargetId>,
@@ -60,67 +65,71 @@ pub(crate) enum Request {
 #[derive(Debug)]
 pub(crate) enum Forecast {
     /// When each group should run.
-    Course(Course),
+    Schedule(SimulatedRun),
     /// How long each target should take.
-    Plan(BTreeMap<TargetId, Planned>),
+    Plan(BTreeMap<TargetId, InitialForecast>),
     /// How long each target will still take.
-    Rest(BTreeMap<TargetId, Duration>),
+    Remaining(BTreeMap<TargetId, Duration>),
 }
 
 /// The forecasts of one run.
 #[derive(Debug)]
 pub(super) struct Forecasts {
-    scene: Arc<Scenario>,
+    scenario: Arc<Scenario>,
     environment: Environment,
     /// The next of the forecasts that are made once, for the run from its beginning.
-    once: Option<Once>,
+    next_initial: Option<InitialForecastStage>,
     /// When each group should run.
-    bars: Vec<Bar>,
+    schedule: Vec<GroupExecution>,
     /// The targets whose durations are mostly guesses.
-    guessed: BTreeSet<TargetId>,
+    guessed_targets: BTreeSet<TargetId>,
     throughput: Throughput,
-    under_way: bool,
+    in_progress: bool,
     /// When the next forecast of the rest is due.
-    next: Moment,
+    next_due: Moment,
 }
 
 /// The forecasts that are made once, in their order.
 #[derive(Debug)]
-enum Once {
-    Course,
-    Plan(Course),
+enum InitialForecastStage {
+    Schedule,
+    Plan(SimulatedRun),
 }
 
-// === impl Request ===
+// === impl ForecastRequest ===
 
-impl Request {
+impl ForecastRequest {
     /// How much CPU time it leaves to the work that people and workers wait for.
     pub(crate) fn priority(&self) -> Priority {
         match self {
-            Self::Course(scene, _) | Self::Plan(scene, ..) | Self::Rest { scene, .. }
-                if scene.groups() >= MANY =>
+            Self::Schedule(scenario, _)
+            | Self::Plan(scenario, ..)
+            | Self::Remaining { scenario, .. }
+                if scenario.groups() >= LARGE_RUN_GROUPS =>
             {
                 Priority::Leftovers
             }
             // The user waits for these, while the start of the run keeps the host busy.
-            Self::Course(..) | Self::Plan(..) => Priority::Tenth,
-            Self::Rest { .. } => Priority::SmallShare,
+            Self::Schedule(..) | Self::Plan(..) => Priority::Tenth,
+            Self::Remaining { .. } => Priority::SmallShare,
         }
     }
 
     /// Makes the forecast, which may take seconds. It is empty if the run cannot be forecast.
-    pub(crate) fn play(self) -> Forecast {
+    pub(crate) fn simulate(self) -> Forecast {
         match self {
-            Self::Course(scene, environment) => {
-                Forecast::Course(environment.planned_course(&scene).unwrap_or_default())
+            Self::Schedule(scenario, environment) => {
+                Forecast::Schedule(environment.expected_run(&scenario).unwrap_or_default())
             }
-            Self::Plan(scene, environment, course) => {
-                Forecast::Plan(environment.planned_like(&scene, &course).unwrap_or_default())
-            }
-            Self::Rest { scheduler, scene, throughput, targets, now } => {
-                let mut left = rest_at(&throughput, &scheduler, &scene, now).unwrap_or_default();
-                left.retain(|target, _| targets.contains(target));
-                Forecast::Rest(left)
+            Self::Plan(scenario, environment, schedule) => Forecast::Plan(
+                environment.initial_forecasts_from(&scenario, &schedule).unwrap_or_default(),
+            ),
+            Self::Remaining { scheduler, scenario, throughput, targets, now } => {
+                let mut remaining =
+                    remaining_times_with_throughput(&throughput, &scheduler, &scenario, now)
+                        .unwrap_or_default();
+                remaining.retain(|target, _| targets.contains(target));
+                Forecast::Remaining(remaining)
             }
         }
     }
@@ -131,55 +140,69 @@ impl Request {
 impl Forecasts {
     /// For a run whose targets have no plan yet. If an earlier coordinator began the run, there is no first forecast:
     /// only a part of the run is left.
-    pub(super) fn new(scene: Scenario, environment: Environment, recovered: bool) -> Self {
-        let (scene, next) = (Arc::new(scene), Moment::default());
-        let once = (!recovered).then_some(Once::Course);
+    pub(super) fn new(scenario: Scenario, environment: Environment, recovered: bool) -> Self {
+        let (scenario, next_due) = (Arc::new(scenario), Moment::default());
+        let next_initial = (!recovered).then_some(InitialForecastStage::Schedule);
         Self {
-            scene,
+            scenario,
             environment,
-            once,
-            bars: Vec::new(),
-            guessed: BTreeSet::new(),
+            next_initial,
+            schedule: Vec::new(),
+            guessed_targets: BTreeSet::new(),
             throughput: Throughput::default(),
-            under_way: false,
-            next,
+            in_progress: false,
+            next_due,
         }
     }
 
     /// Takes the next of the forecasts that are made once.
-    fn next_once(&mut self) -> Option<Request> {
-        let (once, scene) = (self.once.take()?, Arc::clone(&self.scene));
-        Some(match once {
-            Once::Course => Request::Course(scene, self.environment.clone()),
-            Once::Plan(course) => Request::Plan(scene, self.environment.clone(), course),
+    fn take_initial_request(&mut self) -> Option<ForecastRequest> {
+        let (initial, scenario) = (self.next_initial.take()?, Arc::clone(&self.scenario));
+        Some(match initial {
+            InitialForecastStage::Schedule => {
+                ForecastRequest::Schedule(scenario, self.environment.clone())
+            }
+            InitialForecastStage::Plan(schedule) => {
+                ForecastRequest::Plan(scenario, self.environment.clone(), schedule)
+            }
         })
     }
 
     /// Takes a forecast that took so much CPU time, and sets what follows it. Returns what there is to show.
-    fn done(&mut self, forecast: Forecast, took: Duration, now: Moment) -> Option<Forecast> {
-        let pause = took * PAUSE;
+    fn on_finished(
+        &mut self,
+        forecast: Forecast,
+        cpu_time: Duration,
+        now: Moment,
+    ) -> Option<Forecast> {
+        let pause = cpu_time * PAUSE_FACTOR;
         match forecast {
-            Forecast::Course(course) => {
-                self.next = now + pause;
-                self.bars.clone_from(&course.bars);
-                if !course.ends.keys().all(|id| self.guessed.contains(id)) {
-                    self.once = Some(Once::Plan(course));
+            Forecast::Schedule(schedule) => {
+                self.next_due = now + pause;
+                self.schedule.clone_from(&schedule.bars);
+                if !schedule.ends.keys().all(|id| self.guessed_targets.contains(id)) {
+                    self.next_initial = Some(InitialForecastStage::Plan(schedule));
                     return None;
                 }
                 // Guesses need no range.
-                let planned = |(id, end)| (id, Planned { expected: end, low: end, high: end });
-                return Some(Forecast::Plan(course.ends.into_iter().map(planned).collect()));
+                let planned =
+                    |(id, end)| (id, InitialForecast { expected: end, low: end, high: end });
+                return Some(Forecast::Plan(schedule.ends.into_iter().map(planned).collect()));
             }
             Forecast::Plan(_) => {}
-            Forecast::Rest(_) => self.next = now + (pause * 2).clamp(EVERY, SHORT_PAUSE).max(pause),
+            Forecast::Remaining(_) => {
+                self.next_due = now + (pause * 2).clamp(MIN_INTERVAL, MAX_DOUBLED_PAUSE).max(pause)
+            }
         }
         Some(forecast)
     }
 
     /// Replaces what is assumed of a cluster with `processes: auto`. A plan does not expect trouble to last.
-    pub(super) fn measured(&mut self, cluster: ClusterId, load: Load) {
-        let Load { processes, room, .. } = load;
-        self.environment.loads.insert(cluster, Load { processes, room, ..Load::default() });
+    pub(super) fn set_load(&mut self, cluster: ClusterId, load: Load) {
+        let Load { processes, room: capacity, .. } = load;
+        self.environment
+            .loads
+            .insert(cluster, Load { processes, room: capacity, ..Load::default() });
     }
 
     /// Notes on which host the nodes of a cluster are.
@@ -188,13 +211,13 @@ impl Forecasts {
     }
 
     /// Adds the plan of a target.
-    pub(super) fn prepared(
+    pub(super) fn set_target_plan(
         &mut self,
         plan: &TargetPlan,
         spread: BTreeMap<multibeam_model::GroupId, f64>,
     ) {
-        let scene = Arc::make_mut(&mut self.scene);
-        if let Some(target) = scene.targets.get_mut(plan.target.0 as usize) {
+        let scenario = Arc::make_mut(&mut self.scenario);
+        if let Some(target) = scenario.targets.get_mut(plan.target.0 as usize) {
             target.plan = plan.clone();
             target.spread = spread;
         }
@@ -205,95 +228,109 @@ impl Forecasts {
 
 impl ActiveRun {
     /// Takes the plan of a target into account.
-    pub(super) fn expect_target(&mut self, catalog: &Catalog, plan: &TargetPlan) {
-        let durations = self.expected.in_target(plan.target);
-        self.forecasts.prepared(plan, target_spread(catalog, durations));
-        self.forecasts.guessed.extend(is_mostly_guessed(catalog, durations).then_some(plan.target));
+    pub(super) fn register_target_plan(&mut self, catalog: &Catalog, plan: &TargetPlan) {
+        let durations = self.expected_durations.for_target(plan.target);
+        self.forecasts.set_target_plan(plan, target_spread(catalog, durations));
+        self.forecasts
+            .guessed_targets
+            .extend(is_mostly_guessed(catalog, durations).then_some(plan.target));
         let hints = target_hints(catalog, durations);
         self.scheduler.set_hints(plan.target, hints.clone());
-        self.scheduler.set_containers(plan.target, containers(catalog, plan));
+        self.scheduler.set_containers(plan.target, container_numbers(catalog, plan));
         self.forecasts.environment.hints.insert(plan.target, hints);
     }
 
     /// The first forecast, and when things went wrong.
     pub(crate) fn timeline(&self) -> Timeline {
         let millis = |time: Duration| u32::try_from(time.as_millis()).unwrap_or(u32::MAX);
-        let planned = self.forecasts.bars.iter().filter_map(|bar| {
-            let catalog = self.catalog_of(bar.target)?;
-            let specs = specs_of(catalog, bar.group).iter();
+        let planned = self.forecasts.schedule.iter().filter_map(|execution| {
+            let catalog = self.catalog_of(execution.target)?;
+            let specs = specs_of_group(catalog, execution.group).iter();
             let selected = specs.filter(|spec| catalog.spec(**spec).is_selected());
             Some(PlannedSpan {
-                target: self.spec.targets.get(bar.target.0 as usize)?.name.clone(),
-                cluster: self.cluster_name(bar.cluster).to_owned(),
-                process: bar.process.number.0,
+                target: self.spec.targets.get(execution.target.0 as usize)?.name.clone(),
+                cluster: self.cluster_name(execution.cluster).to_owned(),
+                process: execution.process.number.0,
                 specs: selected.map(|spec| catalog.full_text(*spec)).collect(),
-                from_ms: millis(bar.from),
-                to_ms: millis(bar.to),
+                from_ms: millis(execution.from),
+                to_ms: millis(execution.to),
             })
         });
-        Timeline { planned: planned.collect(), ..self.recorder.timeline().clone() }
+        Timeline { planned: planned.collect(), ..self.timeline_recorder.timeline().clone() }
     }
 
-    /// The forecast to make now, if one is due. The caller has to call [`ActiveRun::forecast_done`] when it
+    /// The forecast to make now, if one is due. The caller has to call [`ActiveRun::on_forecast_done`] when it
     /// is done.
-    pub(crate) fn next_forecast(&mut self, now: Moment) -> Option<Request> {
-        if self.queued || self.is_over() || self.forecasts.under_way {
+    pub(crate) fn next_forecast(&mut self, now: Moment) -> Option<ForecastRequest> {
+        if self.queued || self.is_over() || self.forecasts.in_progress {
             return None;
         }
-        let known = |target: &super::Target| target.catalog.is_some() || target.refused;
-        let once = self.targets.iter().all(known).then(|| self.forecasts.next_once()).flatten();
-        let request = once.or_else(|| self.next_rest(now))?;
-        self.forecasts.under_way = true;
+        let is_prepared_or_refused =
+            |target: &super::Target| target.catalog.is_some() || target.is_refused;
+        let initial = self
+            .targets
+            .iter()
+            .all(is_prepared_or_refused)
+            .then(|| self.forecasts.take_initial_request())
+            .flatten();
+        let request = initial.or_else(|| self.next_remaining_forecast(now))?;
+        self.forecasts.in_progress = true;
         Some(request)
     }
 
-    fn next_rest(&mut self, now: Moment) -> Option<Request> {
-        let Forecasts { next, guessed, .. } = &self.forecasts;
+    fn next_remaining_forecast(&mut self, now: Moment) -> Option<ForecastRequest> {
+        let Forecasts { next_due, guessed_targets: guessed, .. } = &self.forecasts;
         // Guesses say nothing about the time left before some specs have ended.
         let shown = (0..).map(TargetId).zip(&self.status.targets);
-        let shown =
-            shown.filter(|(id, of)| of.prepared && (!guessed.contains(id) || of.has_sample()));
+        let shown = shown.filter(|(id, status)| {
+            status.prepared && (!guessed.contains(id) || status.has_enough_samples())
+        });
         let targets = BTreeSet::from_iter(shown.map(|(id, _)| id));
-        if now < *next || targets.is_empty() {
+        if now < *next_due || targets.is_empty() {
             return None;
         }
         let scheduler = Box::new(self.scheduler.clone());
         for target in self.target_ids() {
             self.forecasts.throughput.measure(&scheduler, target, now);
         }
-        let (scene, throughput) =
-            (Arc::clone(&self.forecasts.scene), self.forecasts.throughput.clone());
-        Some(Request::Rest { scheduler, scene, throughput, targets, now })
+        let (scenario, throughput) =
+            (Arc::clone(&self.forecasts.scenario), self.forecasts.throughput.clone());
+        Some(ForecastRequest::Remaining { scheduler, scenario, throughput, targets, now })
     }
 
     /// Takes a forecast and the CPU time that it took; `None` if it failed.
-    pub(crate) fn forecast_done(&mut self, forecast: Option<(Forecast, Duration)>, now: Moment) {
-        self.forecasts.under_way = false;
-        let (forecast, took) =
-            forecast.unwrap_or((Forecast::Rest(BTreeMap::new()), Duration::ZERO));
+    pub(crate) fn on_forecast_done(&mut self, forecast: Option<(Forecast, Duration)>, now: Moment) {
+        self.forecasts.in_progress = false;
+        let (forecast, cpu_time) =
+            forecast.unwrap_or((Forecast::Remaining(BTreeMap::new()), Duration::ZERO));
         // No event may follow the end of the run.
-        match self.forecasts.done(forecast, took, now).filter(|_| !self.has_shown_end()) {
+        match self
+            .forecasts
+            .on_finished(forecast, cpu_time, now)
+            .filter(|_| !self.has_published_end())
+        {
             Some(Forecast::Plan(targets)) => self.show_plan(targets),
-            Some(Forecast::Rest(targets)) => {
-                for (target, left) in targets {
-                    self.show(What::Outlook { target, left });
+            Some(Forecast::Remaining(targets)) => {
+                for (target, remaining) in targets {
+                    self.publish(EventKind::Outlook { target, left: remaining });
                 }
             }
-            Some(Forecast::Course(_)) | None => {}
+            Some(Forecast::Schedule(_)) | None => {}
         }
     }
 
-    fn show_plan(&mut self, mut targets: BTreeMap<TargetId, Planned>) {
+    fn show_plan(&mut self, mut targets: BTreeMap<TargetId, InitialForecast>) {
         // A refused target has no plan, and no forecast.
         targets.retain(|id, _| self.catalog_of(*id).is_some());
         for (id, planned) in &mut targets {
-            *planned = planned.guessed(self.forecasts.guessed.contains(id));
+            *planned = planned.with_guess_flag(self.forecasts.guessed_targets.contains(id));
         }
-        let run = |target, planned| Command::Plan { run: self.id.clone(), target, planned };
-        let records = targets.iter().map(|(id, planned)| run(*id, *planned)).collect();
-        self.effect(Effect { records, ..Effect::default() });
+        let plan_command =
+            |target, planned| Command::Plan { run: self.id.clone(), target, planned };
+        let records = targets.iter().map(|(id, planned)| plan_command(*id, *planned)).collect();
+        self.queue_effect(Effect { records, ..Effect::default() });
         for (target, planned) in targets {
-            self.show(What::TargetPlanned { target, planned });
+            self.publish(EventKind::TargetPlanned { target, planned });
         }
     }
 }
@@ -307,7 +344,7 @@ mod tests {
 
     use super::*;
 
-    fn scene_of(groups: u32) -> Scenario {
+    fn scenario_with_groups(groups: u32) -> Scenario {
         let group = |id| GroupPlan {
             id: GroupId(id),
             serial: false,
@@ -330,56 +367,60 @@ mod tests {
     }
 
     /// Makes the forecasts that are made once, each in 10 ms. Returns what each has to show.
-    fn make_once(forecasts: &mut Forecasts) -> Vec<Option<Forecast>> {
+    fn run_initial_forecasts(forecasts: &mut Forecasts) -> Vec<Option<Forecast>> {
         let next = || {
-            let forecast = forecasts.next_once()?.play();
-            Some(forecasts.done(forecast, Duration::from_millis(10), at(0)))
+            let forecast = forecasts.take_initial_request()?.simulate();
+            Some(forecasts.on_finished(forecast, Duration::from_millis(10), at(0)))
         };
         std::iter::from_fn(next).collect()
     }
 
     #[test]
     fn the_timeline_does_not_wait_for_the_range() {
-        let mut forecasts = Forecasts::new(scene_of(3), Environment::default(), false);
-        let course = forecasts.next_once().unwrap().play();
-        assert!(forecasts.done(course, Duration::ZERO, at(0)).is_none());
-        assert_eq!(forecasts.bars.len(), 3);
-        let made = make_once(&mut forecasts);
+        let mut forecasts = Forecasts::new(scenario_with_groups(3), Environment::default(), false);
+        let schedule = forecasts.take_initial_request().unwrap().simulate();
+        assert!(forecasts.on_finished(schedule, Duration::ZERO, at(0)).is_none());
+        assert_eq!(forecasts.schedule.len(), 3);
+        let made = run_initial_forecasts(&mut forecasts);
         let [Some(Forecast::Plan(targets))] = &made[..] else { panic!("{made:?}") };
         assert!(targets[&TargetId(0)].low < targets[&TargetId(0)].high);
-        let mut recovered = Forecasts::new(scene_of(3), Environment::default(), true);
-        assert!(recovered.next_once().is_none(), "only a part is left");
+        let mut recovered = Forecasts::new(scenario_with_groups(3), Environment::default(), true);
+        assert!(recovered.take_initial_request().is_none(), "only a part is left");
     }
 
     #[test]
     fn guesses_are_simulated_once() {
-        let mut forecasts = Forecasts::new(scene_of(3), Environment::default(), false);
-        forecasts.guessed.insert(TargetId(0));
-        let made = make_once(&mut forecasts);
+        let mut forecasts = Forecasts::new(scenario_with_groups(3), Environment::default(), false);
+        forecasts.guessed_targets.insert(TargetId(0));
+        let made = run_initial_forecasts(&mut forecasts);
         assert!(matches!(&made[..], [Some(Forecast::Plan(of))] if of.len() == 1), "{made:?}");
     }
 
     #[test]
-    fn each_simulation_is_paid_for_with_a_pause_but_the_range_delays_no_time_left() {
-        let mut forecasts = Forecasts::new(scene_of(3), Environment::default(), false);
-        assert_eq!(make_once(&mut forecasts).len(), 2);
-        forecasts.done(Forecast::Plan(BTreeMap::new()), Duration::from_secs(1), at(0));
-        assert_eq!(forecasts.next, at(1));
+    fn every_forecast_except_the_range_is_followed_by_a_pause() {
+        let mut forecasts = Forecasts::new(scenario_with_groups(3), Environment::default(), false);
+        assert_eq!(run_initial_forecasts(&mut forecasts).len(), 2);
+        forecasts.on_finished(Forecast::Plan(BTreeMap::new()), Duration::from_secs(1), at(0));
+        assert_eq!(forecasts.next_due, at(1));
         let next = [1, 50, 100, 2_000].map(|millis| {
-            forecasts.done(Forecast::Rest(BTreeMap::new()), Duration::from_millis(millis), at(0));
-            forecasts.next
+            forecasts.on_finished(
+                Forecast::Remaining(BTreeMap::new()),
+                Duration::from_millis(millis),
+                at(0),
+            );
+            forecasts.next_due
         });
         assert_eq!(next, [5, 10, 15, 200].map(at));
     }
 
     #[test]
-    fn only_forecasts_that_take_seconds_get_the_leftovers() {
+    fn only_forecasts_of_large_runs_get_the_lowest_priority() {
         let priorities = |groups| {
-            let scene = Arc::new(scene_of(groups));
-            let scheduler = Box::new(Scheduler::new(scene.shape(), None));
+            let scenario = Arc::new(scenario_with_groups(groups));
+            let scheduler = Box::new(Scheduler::new(scenario.shape(), None));
             let (throughput, targets, now) = Default::default();
-            let course = Request::Course(Arc::clone(&scene), Environment::default());
-            [course, Request::Rest { scheduler, scene, throughput, targets, now }]
+            let schedule = ForecastRequest::Schedule(Arc::clone(&scenario), Environment::default());
+            [schedule, ForecastRequest::Remaining { scheduler, scenario, throughput, targets, now }]
                 .map(|request| request.priority())
         };
         assert_eq!(priorities(5_000), [Priority::Tenth, Priority::SmallShare]);

@@ -3,48 +3,50 @@
 
 use multibeam_ginkgo::catalog::SpecIndex;
 use multibeam_model::command::Command;
-use multibeam_model::event::What;
+use multibeam_model::event::EventKind;
 use multibeam_model::incident::{Incident, OutputCut};
 use multibeam_model::{ClusterId, ProcessId, TargetId};
 
 use super::ActiveRun;
 use crate::effects::Effect;
-use crate::plan::{limit, specs_of};
+use crate::plan::{spec_timeout, specs_of_group};
 
 impl ActiveRun {
     /// Warns that a part of the output of a process is not kept. Watchers see this when it begins; the amount
     /// is only known at the end.
-    pub(super) fn output_cut(
+    pub(super) fn warn_of_truncated_output(
         &mut self,
         process: ProcessId,
         target: TargetId,
         cluster: ClusterId,
         cut: &OutputCut,
     ) {
-        self.record(Incident::OutputCut { process, cut: cut.clone() });
-        let why = match cut.error.as_str() {
+        self.record_incident(Incident::OutputCut { process, cut: cut.clone() });
+        let reason = match cut.error.as_str() {
             "" => format!("it is longer than {} bytes (limits.spoolLimit)", self.spec.limits.spool),
             error => error.to_owned(),
         };
         let (target, cluster) = (self.target_name(target), self.cluster_name(cluster));
         self.warn_once(format!(
-            "output of process {process} of target {target} on cluster {cluster} is cut off: {why}"
+            "output of process {process} of target {target} on cluster {cluster} is cut off: {reason}"
         ));
     }
 
     /// Says why a spec is about to be interrupted. Its report does not: the suite only knows that it was
     /// interrupted.
-    pub(super) fn warn_of_hung(&mut self, process: ProcessId) {
+    pub(super) fn warn_of_spec_timeout(&mut self, process: ProcessId) {
         let Some(session) = self.status.sessions.get(&process.session) else { return };
         let Some(running) = session.running.iter().find(|spec| spec.process == process) else {
             return;
         };
         let attempt = running.attempt;
         let Some(catalog) = self.catalog_of(attempt.target) else { return };
-        let specs = specs_of(catalog, attempt.group);
-        let Some(limit) = limit(catalog, specs, &self.spec.limits.spec_timeouts) else { return };
-        let is_it = |spec: &&SpecIndex| catalog.full_text(**spec) == running.spec;
-        let incident = specs.iter().find(is_it).map(|spec| Incident::OverLimit {
+        let specs = specs_of_group(catalog, attempt.group);
+        let Some(limit) = spec_timeout(catalog, specs, &self.spec.limits.spec_timeouts) else {
+            return;
+        };
+        let is_running_spec = |spec: &&SpecIndex| catalog.full_text(**spec) == running.spec;
+        let incident = specs.iter().find(is_running_spec).map(|spec| Incident::OverLimit {
             attempt,
             spec: multibeam_model::SpecIndex(spec.0),
             limit_ms: u64::try_from(limit.as_millis()).unwrap_or(u64::MAX),
@@ -55,13 +57,13 @@ impl ActiveRun {
             running.spec
         );
         if let Some(incident) = incident {
-            self.record(incident);
+            self.record_incident(incident);
         }
-        self.show(What::Warning { message });
+        self.publish(EventKind::Warning { message });
     }
 
-    pub(super) fn record(&self, incident: Incident) {
+    pub(super) fn record_incident(&self, incident: Incident) {
         let records = vec![Command::Note { run: self.id.clone(), incident }];
-        self.effect(Effect { records, ..Effect::default() });
+        self.queue_effect(Effect { records, ..Effect::default() });
     }
 }

@@ -4,39 +4,39 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
-use multibeam_model::measurement::{Measurement, Took};
+use multibeam_model::measurement::{Measurement, SpecTiming};
 use multibeam_model::run::TargetSpec;
 use multibeam_model::{AttemptId, RunId, TargetId, Timestamp, idle_waits};
 
 /// The durations of a run.
 #[derive(Debug, Default)]
-pub(super) struct Measurements {
+pub(super) struct SpecDurationCollector {
     /// The durations of attempts that may still be lost.
-    open: BTreeMap<AttemptId, Vec<(SpecIndex, Duration)>>,
+    unsealed: BTreeMap<AttemptId, Vec<(SpecIndex, Duration)>>,
     sealed: BTreeMap<TargetId, Vec<(SpecIndex, Duration)>>,
 }
 
-// === impl Measurements ===
+// === impl SpecDurationCollector ===
 
-impl Measurements {
+impl SpecDurationCollector {
     /// Adds a spec that has ended.
-    pub(super) fn add(&mut self, attempt: AttemptId, spec: SpecIndex, took: Duration) {
-        self.open.entry(attempt).or_default().push((spec, took));
+    pub(super) fn add(&mut self, attempt: AttemptId, spec: SpecIndex, duration: Duration) {
+        self.unsealed.entry(attempt).or_default().push((spec, duration));
     }
 
     /// Records that an attempt was sealed: it counts.
-    pub(super) fn sealed(&mut self, attempt: AttemptId) {
-        let durations = self.open.remove(&attempt).unwrap_or_default();
+    pub(super) fn on_sealed(&mut self, attempt: AttemptId) {
+        let durations = self.unsealed.remove(&attempt).unwrap_or_default();
         self.sealed.entry(attempt.target).or_default().extend(durations);
     }
 
     /// Records that an attempt was lost: it never counts.
-    pub(super) fn lost(&mut self, attempt: AttemptId) {
-        self.open.remove(&attempt);
+    pub(super) fn on_lost(&mut self, attempt: AttemptId) {
+        self.unsealed.remove(&attempt);
     }
 
     /// All durations of a target, which has ended.
-    pub(super) fn take(
+    pub(super) fn take_for_target(
         &mut self,
         run: &RunId,
         id: TargetId,
@@ -44,25 +44,25 @@ impl Measurements {
         catalog: &Catalog,
         at: Timestamp,
     ) -> Measurement {
-        self.open.retain(|attempt, _| attempt.target != id);
+        self.unsealed.retain(|attempt, _| attempt.target != id);
         let sealed = self.sealed.remove(&id).unwrap_or_default();
         // The history cannot tell specs of the same text apart, so each of them gets their mean.
         let mut by_text: BTreeMap<String, (Duration, u32)> = BTreeMap::new();
-        for (spec, took) in sealed {
+        for (spec, duration) in sealed {
             let (sum, count) = by_text.entry(catalog.full_text(spec)).or_default();
-            *sum += took;
+            *sum += duration;
             *count += 1;
         }
         if idle_waits::are_skipped(&target.suite) {
-            by_text.retain(|spec, _| !idle_waits::has_wait(spec));
+            by_text.retain(|spec, _| !idle_waits::has_idle_wait(spec));
         }
-        let took = |(spec, (sum, count)): (String, (Duration, u32))| {
+        let duration = |(spec, (sum, count)): (String, (Duration, u32))| {
             let millis = u32::try_from((sum / count).as_millis()).unwrap_or(u32::MAX);
-            Took { spec, millis }
+            SpecTiming { spec, millis }
         };
-        let mut durations: Vec<Took> = by_text.into_iter().map(took).collect();
+        let mut durations: Vec<SpecTiming> = by_text.into_iter().map(duration).collect();
         // If there is no room for all, the long ones are more useful.
-        durations.sort_by_key(|took| std::cmp::Reverse(took.millis));
+        durations.sort_by_key(|duration| std::cmp::Reverse(duration.millis));
         let source = format!("{run}/{}", target.name);
         Measurement { source, at, labels: target.labels.clone(), durations }
     }

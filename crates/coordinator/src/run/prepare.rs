@@ -6,8 +6,10 @@ use std::time::Duration;
 use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
 use multibeam_model::command::Decision;
 use multibeam_model::compat::Round;
-use multibeam_model::event::{What, Work};
-use multibeam_model::link::{ClusterIdentity, CoordinatorMessage, Prepare, PrepareError, Prepared};
+use multibeam_model::event::{EventKind, Work};
+use multibeam_model::link::{
+    ClusterIdentity, CoordinatorMessage, DiscoverySummary, Prepare, PrepareError,
+};
 use multibeam_model::load::AUTO;
 use multibeam_model::plan::TargetPlan;
 use multibeam_model::run::TargetSpec;
@@ -16,18 +18,18 @@ use multibeam_text::release::Minor;
 use multibeam_text::version::ClusterVersion;
 
 use super::ActiveRun;
-use super::suite::Found;
-use crate::catalog::SentCatalog;
-use crate::clock::wall;
+use super::suite::SuiteDigests;
+use crate::catalog::ReceivedCatalog;
+use crate::clock::wall_time;
 use crate::effects::Effect;
-use crate::plan::{is_mostly_guessed, specs_of};
+use crate::plan::{is_mostly_guessed, specs_of_group};
 
 /// About how many processes `auto` keeps busy, for the first estimate.
 const AUTO_PROCESSES: u32 = 20;
 
 /// Why a target cannot run on its clusters.
 #[derive(Debug, thiserror::Error)]
-enum WrongCluster {
+enum ClusterMismatch {
     #[error(
         "clusters {first} and {name} are the same (its kube-system namespace has the UID {uid}) (hint: name it once)"
     )]
@@ -46,88 +48,91 @@ impl ActiveRun {
     /// Asks a worker to discover the targets that its cluster serves.
     pub(super) fn ask_to_prepare(&mut self, worker: &WorkerId, cluster: ClusterId) {
         let served = (0u32..).zip(self.spec.targets.iter().zip(&self.targets));
-        let served = served.filter(|(_, (_, state))| !state.over);
-        let served = served.map(|(place, (target, _))| (place, target));
+        let served = served.filter(|(_, (_, state))| !state.already_ended);
+        let served = served.map(|(index, (target, _))| (index, target));
         let served = served.filter(|(_, target)| target.clusters.contains(&cluster.0));
-        let orders = served.map(|(place, target)| self.prepare_order(TargetId(place), target));
+        let orders = served.map(|(index, target)| self.prepare_order(TargetId(index), target));
         let sends: Vec<_> = orders.map(|order| (worker.clone(), order)).collect();
-        self.sends.extend(sends);
+        self.outgoing_messages.extend(sends);
     }
 
     fn prepare_order(&self, id: TargetId, target: &TargetSpec) -> CoordinatorMessage {
         CoordinatorMessage::Prepare(Box::new(Prepare {
             run: self.id.clone(),
             target: id,
-            target_name: Round::read(self.spec.mode.as_ref(), &target.name).target.to_owned(),
+            target_name: Round::parse(self.spec.mode.as_ref(), &target.name).target.to_owned(),
             suite: target.suite.clone(),
             seed: self.seed,
             certified: self.spec.certified,
             limits: self.spec.limits.clone(),
-            holder: self.holder.clone(),
+            holder: self.lock_holder.clone(),
         }))
     }
 
     /// Handles a worker's answer to the request to prepare a target.
-    pub(crate) fn prepared(
+    pub(crate) fn on_prepared(
         &mut self,
         worker: &WorkerId,
         target: TargetId,
-        result: Result<Prepared, PrepareError>,
+        result: Result<DiscoverySummary, PrepareError>,
         now: Moment,
     ) {
         let Some(cluster) = self.workers.get(worker).copied() else { return };
         let prepared = match result {
             Ok(prepared) => prepared,
             Err(PrepareError { message, .. }) => {
-                self.ask_another_for_catalog(target, worker);
-                return self.is_unable(target, worker, cluster, message, now);
+                self.reassign_catalog_request(target, worker);
+                return self.on_prepare_failed(target, worker, cluster, message, now);
             }
         };
         // This refuses the whole target, because it is not known which of two clusters is wrong.
-        if let Err(reason) = self.identify(target, worker, cluster, prepared.cluster.as_ref()) {
+        if let Err(reason) =
+            self.check_cluster_identity(target, worker, cluster, prepared.cluster.as_ref())
+        {
             return self.refuse_target(target, reason.to_string(), now);
         }
         let Some(state) = self.target_mut(target) else { return };
-        state.unable.remove(worker);
-        let found = Found { suite: prepared.suite_digest, catalog: prepared.catalog_digest };
-        state.answers.insert(worker.clone(), found);
-        self.settle_suite(target, now);
+        state.prepare_errors.remove(worker);
+        let digests =
+            SuiteDigests { suite: prepared.suite_digest, catalog: prepared.catalog_digest };
+        state.pending_suites.insert(worker.clone(), digests);
+        self.try_choose_suite_binary(target, now);
     }
 
     /// Checks that a cluster differs from the others of the run, and has the version of the others of its
     /// target.
-    fn identify(
+    fn check_cluster_identity(
         &mut self,
         target: TargetId,
         worker: &WorkerId,
         cluster: ClusterId,
         identity: Option<&ClusterIdentity>,
-    ) -> Result<(), WrongCluster> {
+    ) -> Result<(), ClusterMismatch> {
         let Some(identity) = identity else { return Ok(()) };
-        let first = *self.identities.entry(identity.uid.clone()).or_insert(cluster);
+        let first = *self.clusters_by_uid.entry(identity.uid.clone()).or_insert(cluster);
         let name = self.cluster_name(cluster).to_owned();
         if first != cluster {
             let first = self.cluster_name(first).to_owned();
-            return Err(WrongCluster::Duplicate { first, name, uid: identity.uid.clone() });
+            return Err(ClusterMismatch::Duplicate { first, name, uid: identity.uid.clone() });
         }
         let Some(state) = self.target_mut(target) else { return Ok(()) };
         let name = format!("cluster {name} (worker {worker})");
-        let found = ClusterVersion::parse(&identity.git_version);
-        let (first, version) = state.version.get_or_insert((name.clone(), found.clone()));
-        if *version == found {
+        let reported = ClusterVersion::parse(&identity.git_version);
+        let (first, version) = state.version.get_or_insert((name.clone(), reported.clone()));
+        if *version == reported {
             return Ok(());
         }
-        let text = format!("{name} runs {found}, but {first} runs {version}");
-        if !found.is_other_build_of(version) {
-            return Err(WrongCluster::MixedVersions(text));
+        let text = format!("{name} runs {reported}, but {first} runs {version}");
+        if !reported.is_other_build_of(version) {
+            return Err(ClusterMismatch::MixedVersions(text));
         }
-        let is_new = state.other_builds.insert(found);
+        let is_new = state.other_builds.insert(reported);
         if self.spec.certified {
-            return Err(WrongCluster::MixedBuilds(text));
+            return Err(ClusterMismatch::MixedBuilds(text));
         } else if is_new {
             let message =
                 format!("{text}; they share the specs, so each spec tests only one of the builds");
-            self.show(What::Warning { message });
+            self.publish(EventKind::Warning { message });
         }
         Ok(())
     }
@@ -142,10 +147,10 @@ impl ActiveRun {
     }
 
     /// Takes the catalog that a worker has sent.
-    pub(crate) fn catalog(&mut self, target: TargetId, sent: SentCatalog, now: Moment) {
-        let SentCatalog { digest, bytes, catalog, turns } = sent;
-        let wanted = self.target_mut(target).and_then(|target| target.first.clone());
-        if wanted.is_none_or(|(_, wanted)| wanted.catalog != digest)
+    pub(crate) fn on_catalog(&mut self, target: TargetId, received: ReceivedCatalog, now: Moment) {
+        let ReceivedCatalog { digest, bytes, catalog, priority_order } = received;
+        let chosen = self.target_mut(target).and_then(|target| target.chosen_suite.clone());
+        if chosen.is_none_or(|(_, chosen)| chosen.catalog != digest)
             || self.catalog_of(target).is_some()
         {
             return;
@@ -157,93 +162,101 @@ impl ActiveRun {
                 return self.refuse_target(target, reason, now);
             }
         };
-        if let Err(reason) = self.supports(target, &catalog) {
+        if let Err(reason) = self.check_suite_version(target, &catalog) {
             return self.refuse_target(target, reason.to_string(), now);
         }
         if self.spec.certified {
-            self.warn_of_own_settings(target, &catalog);
+            self.warn_of_hardcoded_settings(target, &catalog);
         }
-        let decision = Decision::AdmitCatalog { target, digest, catalog: bytes, at: wall() };
-        self.effect(Effect { decisions: vec![decision], ..Effect::default() });
-        self.set_turns(target, &catalog, turns);
-        self.admit(target, catalog, now);
+        let decision = Decision::AdmitCatalog { target, digest, catalog: bytes, at: wall_time() };
+        self.queue_effect(Effect { decisions: vec![decision], ..Effect::default() });
+        self.set_priority_order(target, &catalog, priority_order);
+        self.schedule_target(target, catalog, now);
     }
 
     /// Tells the scheduler which groups begin first. If a target runs one spec at a time, no order is faster than
     /// another, so it keeps that of Ginkgo.
-    pub(super) fn set_turns(
+    pub(super) fn set_priority_order(
         &mut self,
         target: TargetId,
         catalog: &Catalog,
-        mut turns: BTreeMap<GroupId, u32>,
+        mut priority_order: BTreeMap<GroupId, u32>,
     ) {
         let clusters = self.spec.targets.get(target.0 as usize).map(|target| target.clusters.len());
         if clusters == Some(1) && self.spec.limits.concurrency.per_cluster == Some(1) {
-            turns = catalog.selected_groups().map(|group| (GroupId(group.0), group.0)).collect();
+            priority_order =
+                catalog.selected_groups().map(|group| (GroupId(group.0), group.0)).collect();
         }
-        self.scheduler.set_turns(target, turns);
+        self.scheduler.set_priorities(target, priority_order);
     }
 
     /// Warns of settings in the suite's own code. In a certified run, only arguments should change what it
     /// does.
-    fn warn_of_own_settings(&mut self, target: TargetId, catalog: &Catalog) {
+    fn warn_of_hardcoded_settings(&mut self, target: TargetId, catalog: &Catalog) {
         let name = self.target_name(target);
         let warnings = catalog.own_settings.iter().map(|setting| {
             format!("the suite of target {name} {setting}: this is set in its own code, not by an argument")
         });
         for message in warnings.collect::<Vec<_>>() {
-            self.show(What::Warning { message });
+            self.publish(EventKind::Warning { message });
         }
     }
 
     /// Warns if disruptive specs may run beside others, as they do under `ginkgo`.
-    pub(super) fn warn_of_disruptive_neighbours(&mut self, catalog: &Catalog, plan: &TargetPlan) {
-        let shared = || plan.groups.iter().filter(|group| !group.takes_cluster());
-        let specs = shared().flat_map(|group| specs_of(catalog, group.id));
+    pub(super) fn warn_of_concurrent_disruptive_specs(
+        &mut self,
+        catalog: &Catalog,
+        plan: &TargetPlan,
+    ) {
+        let parallel_groups = || plan.groups.iter().filter(|group| !group.takes_cluster());
+        let specs = parallel_groups().flat_map(|group| specs_of_group(catalog, group.id));
         let specs = specs.filter(|spec| catalog.spec(**spec).is_selected());
         let disruptive = specs.filter(|spec| catalog.takes_cluster(**spec)).count();
-        let is_alone = shared().count() == 1 || self.spec.limits.concurrency.per_cluster == Some(1);
-        if disruptive > 0 && !is_alone {
+        let runs_one_at_a_time =
+            parallel_groups().count() == 1 || self.spec.limits.concurrency.per_cluster == Some(1);
+        if disruptive > 0 && !runs_one_at_a_time {
             let message = format!(
                 "[Disruptive] specs ({disruptive} selected) may run beside others, and make them fail (hint: `multibeam run` runs them alone)"
             );
-            self.show(What::Warning { message });
+            self.publish(EventKind::Warning { message });
         }
     }
 
     /// Asks another worker for the catalogs that a lost worker should have sent.
-    pub(super) fn ask_another_for_catalogs(&mut self, gone: &WorkerId) {
+    pub(super) fn reassign_catalog_requests(&mut self, failed_worker: &WorkerId) {
         for target in self.target_ids() {
-            self.ask_another_for_catalog(target, gone);
+            self.reassign_catalog_request(target, failed_worker);
         }
     }
 
-    /// Asks another worker for a target's catalog, because `gone` was lost or could not send it.
-    fn ask_another_for_catalog(&mut self, id: TargetId, gone: &WorkerId) {
+    /// Asks another worker for a target's catalog, because `failed_worker` was lost or could not send it.
+    fn reassign_catalog_request(&mut self, id: TargetId, failed_worker: &WorkerId) {
         let Some(target) = self.targets.get_mut(id.0 as usize) else { return };
-        target.ready.remove(gone);
-        target.answers.remove(gone);
-        target.mismatched.remove(gone);
-        target.unable.remove(gone);
-        let Some((first, ..)) = target.first.as_mut().filter(|_| target.catalog.is_none()) else {
+        target.prepared_workers.remove(failed_worker);
+        target.pending_suites.remove(failed_worker);
+        target.mismatched_workers.remove(failed_worker);
+        target.prepare_errors.remove(failed_worker);
+        let Some((source, ..)) = target.chosen_suite.as_mut().filter(|_| target.catalog.is_none())
+        else {
             return;
         };
-        if first != gone {
+        if source != failed_worker {
             return;
         }
-        match target.ready.first() {
+        match target.prepared_workers.first() {
             Some(next) => {
-                *first = next.clone();
-                let ask = CoordinatorMessage::SendCatalog { run: self.id.clone(), target: id };
-                self.sends.push((next.clone(), ask));
+                *source = next.clone();
+                let request = CoordinatorMessage::SendCatalog { run: self.id.clone(), target: id };
+                self.outgoing_messages.push((next.clone(), request));
             }
             // The suite is decided again by the next workers, so those that were refused get another chance.
             None => {
-                target.first = None;
-                let mismatched = std::mem::take(&mut target.mismatched);
+                target.chosen_suite = None;
+                let mismatched = std::mem::take(&mut target.mismatched_workers);
                 if let Some(spec) = self.spec.targets.get(id.0 as usize) {
                     let order = self.prepare_order(id, spec);
-                    self.sends.extend(mismatched.into_iter().map(|worker| (worker, order.clone())));
+                    self.outgoing_messages
+                        .extend(mismatched.into_iter().map(|worker| (worker, order.clone())));
                 }
             }
         }
@@ -251,73 +264,78 @@ impl ActiveRun {
 
     /// Checks whether the suite was built for the clusters' version. For a certified run the minor versions
     /// must be equal.
-    fn supports(&mut self, target: TargetId, catalog: &Catalog) -> Result<(), WrongCluster> {
+    fn check_suite_version(
+        &mut self,
+        target: TargetId,
+        catalog: &Catalog,
+    ) -> Result<(), ClusterMismatch> {
         let Some(suite) = catalog.suite_version.as_deref() else { return Ok(()) };
         let cluster = self.target_mut(target).and_then(|target| target.version.clone());
         let cluster = cluster.map(|(_, version)| version);
-        let Some(cluster) = cluster.filter(|cluster| cluster.served() != Minor::parse(suite))
+        let Some(cluster) =
+            cluster.filter(|cluster| cluster.served_release() != Minor::parse(suite))
         else {
             return Ok(());
         };
         let text = format!("the suite is of {suite}, but the clusters run {cluster}");
         if self.spec.certified {
-            return Err(WrongCluster::Uncertifiable(text));
+            return Err(ClusterMismatch::Uncertifiable(text));
         }
-        self.show(What::Warning { message: text });
+        self.publish(EventKind::Warning { message: text });
         Ok(())
     }
 
-    pub(super) fn prepared_event(
+    pub(super) fn target_prepared_event(
         &self,
         target: TargetId,
         catalog: &Catalog,
         plan: &TargetPlan,
-    ) -> What {
+    ) -> EventKind {
         let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
         let recovered = self.recovered.as_ref().and_then(|r| r.targets.get(&target));
-        let (done, open): (Vec<_>, Vec<_>) = plan.groups.iter().partition(|group| {
+        let (done, unfinished): (Vec<_>, Vec<_>) = plan.groups.iter().partition(|group| {
             recovered
                 .and_then(|recovered| recovered.groups.get(&group.id))
                 .is_some_and(|group| group.sealed.is_some() || group.given_up.is_some())
         });
-        let has_time =
-            !open.is_empty() && !is_mostly_guessed(catalog, self.expected.in_target(target));
-        let expected = if has_time { self.expect(target, plan) } else { Duration::ZERO };
+        let has_estimate = !unfinished.is_empty()
+            && !is_mostly_guessed(catalog, self.expected_durations.for_target(target));
+        let expected = if has_estimate { self.min_duration(target, plan) } else { Duration::ZERO };
         let mut work = Work::default();
-        for group in open {
+        for group in unfinished {
             *work.part_mut(group.serial) += group.expected;
         }
-        let done = done.into_iter().flat_map(|group| specs_of(catalog, group.id));
-        let alone = (0..count(catalog.specs.len()))
+        let done = done.into_iter().flat_map(|group| specs_of_group(catalog, group.id));
+        let exclusive_specs = (0..count(catalog.specs.len()))
             .map(SpecIndex)
             .filter(|spec| catalog.spec(*spec).is_selected() && catalog.takes_cluster(*spec));
-        What::TargetPrepared {
+        EventKind::TargetPrepared {
             target,
             selected: count(catalog.selected_specs()),
             total: count(catalog.specs.len()),
-            serial: count(alone.count()),
+            serial: count(exclusive_specs.count()),
             done: count(done.filter(|spec| catalog.spec(**spec).is_selected()).count()),
             expected,
             work,
-            since: self.at_work_since(target),
+            since: self.target_start_time(target),
         }
     }
 
     /// When the time of a target began to count: when its catalog was stored, or at the last resume.
-    pub(crate) fn at_work_since(&self, target: TargetId) -> Timestamp {
-        let Some(state) = self.targets.get(target.0 as usize) else { return wall() };
-        let resumed = self.resumed.filter(|_| !state.over);
-        let admitted = state.admitted.as_ref().map(|admitted| admitted.at);
-        admitted.map_or_else(wall, |at| resumed.map_or(at, |resumed| resumed.max(at)))
+    pub(crate) fn target_start_time(&self, target: TargetId) -> Timestamp {
+        let Some(state) = self.targets.get(target.0 as usize) else { return wall_time() };
+        let resumed = self.resumed_at.filter(|_| !state.already_ended);
+        let stored = state.stored_catalog.as_ref().map(|stored| stored.at);
+        stored.map_or_else(wall_time, |at| resumed.map_or(at, |resumed| resumed.max(at)))
     }
 
     /// How long the target takes if every cluster is busy to the end. This is a lower bound, which is soon
     /// corrected by the measured pace.
-    fn expect(&self, target: TargetId, plan: &TargetPlan) -> Duration {
-        let of =
+    fn min_duration(&self, target: TargetId, plan: &TargetPlan) -> Duration {
+        let groups =
             |serial: bool| plan.groups.iter().filter(move |group| group.takes_cluster() == serial);
-        let parallel: Duration = of(false).map(|group| group.expected).sum();
-        let serial: Duration = of(true).map(|group| group.expected).sum();
+        let parallel: Duration = groups(false).map(|group| group.expected).sum();
+        let serial: Duration = groups(true).map(|group| group.expected).sum();
         let clusters = &self.spec.targets[target.0 as usize].clusters;
         let slots = clusters.iter().map(|cluster| {
             let cluster = &self.spec.clusters[*cluster as usize];
@@ -328,7 +346,7 @@ impl ActiveRun {
         });
         let slots = slots.fold(0u32, u32::saturating_add);
         let longest = plan.groups.iter().map(|group| group.expected).max().unwrap_or_default();
-        let share = u32::try_from(clusters.len()).unwrap_or(1).max(1);
-        (parallel / slots.max(1) + serial / share).max(longest)
+        let cluster_count = u32::try_from(clusters.len()).unwrap_or(1).max(1);
+        (parallel / slots.max(1) + serial / cluster_count).max(longest)
     }
 }

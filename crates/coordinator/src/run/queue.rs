@@ -1,6 +1,6 @@
 //! Runs take turns on clusters: a run waits until all that it needs are free, and frees each when it is done there.
 
-use multibeam_model::event::What;
+use multibeam_model::event::EventKind;
 use multibeam_model::{ClusterId, Moment, RunId, WorkerId};
 use multibeam_sched::Input;
 
@@ -9,25 +9,32 @@ use super::ActiveRun;
 impl ActiveRun {
     /// Shows watchers which run it waits for, and for the workers of which clusters that one waits, unless they
     /// already know.
-    pub(crate) fn wait_for(&mut self, run: &RunId, cluster: &str, absent: &str) {
+    pub(crate) fn report_queued_behind(
+        &mut self,
+        run: &RunId,
+        cluster: &str,
+        clusters_without_workers: &str,
+    ) {
         let Some(cluster) = self.cluster_named(cluster) else { return };
         let shown = self.status.queued.as_ref();
         if shown.is_none_or(|shown| shown.behind != run.0 || shown.cluster != cluster) {
-            self.show(What::Queued { behind: run.clone(), cluster });
+            self.publish(EventKind::Queued { behind: run.clone(), cluster });
         }
-        if !absent.is_empty() {
-            self.warn_once(format!("run {run}, which comes first, has no worker for {absent}"));
+        if !clusters_without_workers.is_empty() {
+            self.warn_once(format!(
+                "run {run}, which comes first, has no worker for {clusters_without_workers}"
+            ));
         }
     }
 
     /// The run that this one waits for, if any.
-    pub(crate) fn waits_for(&self) -> Option<RunId> {
+    pub(crate) fn blocking_run(&self) -> Option<RunId> {
         let queue = self.status.queued.as_ref().filter(|_| self.queued)?;
         Some(RunId(queue.behind.clone()))
     }
 
     /// Whether a target that has not ended uses a cluster, or it is being cleaned up.
-    pub(super) fn needs(&self, cluster: ClusterId) -> bool {
+    pub(super) fn needs_cluster(&self, cluster: ClusterId) -> bool {
         let mut targets = self.status.targets.iter();
         targets.any(|target| target.verdict.is_none() && target.clusters.contains(&cluster))
             || self.scheduler.is_cleaning(cluster)
@@ -37,21 +44,23 @@ impl ActiveRun {
     pub(crate) fn needed_clusters(&self) -> impl Iterator<Item = &str> {
         let clusters = (0..).map(ClusterId).zip(self.cluster_names());
         // Its workers have to hear that first.
-        let is_taken =
-            move |id: ClusterId| self.needs(id) || self.workers.values().any(|of| *of == id);
+        let is_taken = move |id: ClusterId| {
+            self.needs_cluster(id)
+                || self.workers.values().any(|worker_cluster| *worker_cluster == id)
+        };
         clusters.filter(move |(id, _)| is_taken(*id)).map(|(_, name)| name)
     }
 
     /// Takes the workers of the clusters that the run is done with.
     pub(crate) fn take_spare_workers(&mut self, now: Moment) -> Vec<WorkerId> {
         let mut spare = self.workers.clone();
-        spare.retain(|_, cluster| !self.is_over() && !self.needs(*cluster));
+        spare.retain(|_, cluster| !self.is_over() && !self.needs_cluster(*cluster));
         for (worker, &cluster) in &spare {
             self.workers.remove(worker);
-            self.unready.remove(worker);
-            self.forget_silence(worker);
-            self.schedule(Input::WorkerStopped { worker: worker.clone() }, now);
-            self.schedule(Input::ClusterReady { cluster, ready: true }, now);
+            self.unready_workers.remove(worker);
+            self.stop_tracking_heartbeats(worker);
+            self.feed_scheduler(Input::WorkerStopped { worker: worker.clone() }, now);
+            self.feed_scheduler(Input::ClusterReady { cluster, ready: true }, now);
         }
         spare.into_keys().collect()
     }
@@ -60,7 +69,7 @@ impl ActiveRun {
     pub(super) fn dequeue(&mut self) {
         self.queued = false;
         if self.status.queued.is_some() {
-            self.show(What::Dequeued);
+            self.publish(EventKind::Dequeued);
         }
     }
 }

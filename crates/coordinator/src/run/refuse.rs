@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use multibeam_model::event::What;
+use multibeam_model::event::EventKind;
 use multibeam_model::incident::Incident;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::{Cause, ClusterId, Moment, TargetId, WorkerId};
@@ -13,7 +13,7 @@ use super::ActiveRun;
 
 impl ActiveRun {
     /// Notes that a worker cannot prepare a target. The others of its cluster continue without it.
-    pub(super) fn is_unable(
+    pub(super) fn on_prepare_failed(
         &mut self,
         target: TargetId,
         worker: &WorkerId,
@@ -22,42 +22,44 @@ impl ActiveRun {
         now: Moment,
     ) {
         let Some(state) = self.target_mut(target) else { return };
-        state.unable.insert(worker.clone(), reason.clone());
-        self.note_refusal(target, worker, cluster, reason.clone());
-        match self.without_able(target, cluster) {
+        state.prepare_errors.insert(worker.clone(), reason.clone());
+        self.record_worker_refusal(target, worker, cluster, reason.clone());
+        match self.cluster_prepare_error(target, cluster) {
             Some(_) => self.refuse_cluster(target, cluster, reason, now),
             None => self.warn_of_refusal(&format!("worker {worker}"), target, &reason),
         }
-        self.settle_suite(target, now);
+        self.try_choose_suite_binary(target, now);
     }
 
     /// Refuses clusters whose workers all failed to prepare a target. This is checked when all workers should
     /// have connected, and whenever one has left.
-    pub(super) fn refuse_clusters(&mut self, now: Moment) {
+    pub(super) fn exclude_clusters_without_usable_workers(&mut self, now: Moment) {
         let clusters: BTreeSet<ClusterId> = self.workers.values().copied().collect();
         for target in self.target_ids() {
             for cluster in &clusters {
-                if let Some(reason) = self.without_able(target, *cluster) {
+                if let Some(reason) = self.cluster_prepare_error(target, *cluster) {
                     self.refuse_cluster(target, *cluster, reason, now);
                 }
             }
-            self.refuse_hopeless(target, now);
+            self.refuse_target_if_unservable(target, now);
         }
     }
 
     /// Why no worker of a cluster can prepare a target: the reason that the last one gave. `None` if one can,
     /// or if some are still expected.
-    fn without_able(&self, target: TargetId, cluster: ClusterId) -> Option<String> {
-        if self.silent.awaits(&[cluster.0]) {
+    fn cluster_prepare_error(&self, target: TargetId, cluster: ClusterId) -> Option<String> {
+        if self.silent_workers.expects_reconnect_in(&[cluster.0]) {
             return None;
         }
-        let unable = &self.targets.get(target.0 as usize)?.unable;
-        let there = self.workers.iter().filter(|(_, of)| **of == cluster);
-        let reasons: Option<Vec<&String>> = there.map(|(worker, _)| unable.get(worker)).collect();
+        let errors = &self.targets.get(target.0 as usize)?.prepare_errors;
+        let in_cluster =
+            self.workers.iter().filter(|(_, worker_cluster)| **worker_cluster == cluster);
+        let reasons: Option<Vec<&String>> =
+            in_cluster.map(|(worker, _)| errors.get(worker)).collect();
         let reasons = reasons?;
         let expected = self.spec.clusters.get(cluster.0 as usize)?.workers as usize;
-        let all_there = self.workers_due.is_none() || reasons.len() >= expected;
-        reasons.last().filter(|_| all_there).map(|reason| (*reason).clone())
+        let all_connected = self.connect_deadline.is_none() || reasons.len() >= expected;
+        reasons.last().filter(|_| all_connected).map(|reason| (*reason).clone())
     }
 
     fn refuse_cluster(
@@ -68,16 +70,21 @@ impl ActiveRun {
         now: Moment,
     ) {
         let Some(state) = self.target_mut(target) else { return };
-        if !state.out.insert(cluster) {
+        if !state.refused_clusters.insert(cluster) {
             return;
         }
-        let out = state.out.len();
+        let refused_count = state.refused_clusters.len();
         // Without another cluster the target ends, and its cause has the reason.
-        if self.spec.targets.get(target.0 as usize).is_some_and(|spec| out < spec.clusters.len()) {
+        if self
+            .spec
+            .targets
+            .get(target.0 as usize)
+            .is_some_and(|spec| refused_count < spec.clusters.len())
+        {
             let name = self.cluster_name(cluster).to_owned();
             self.warn_of_refusal(&format!("cluster {name}"), target, &reason);
         }
-        self.schedule(Input::ClusterRefused { target, cluster, reason }, now);
+        self.feed_scheduler(Input::ClusterRefused { target, cluster, reason }, now);
     }
 
     /// Refuses a worker whose suite is not that of the target. The others continue without it. If all workers
@@ -90,36 +97,44 @@ impl ActiveRun {
         now: Moment,
     ) {
         if let Some(cluster) = self.workers.get(worker).copied() {
-            self.note_refusal(target, worker, cluster, reason.clone());
+            self.record_worker_refusal(target, worker, cluster, reason.clone());
         }
         self.warn_of_refusal(&format!("worker {worker}"), target, &reason);
         let Some(state) = self.target_mut(target) else { return };
-        state.mismatched.insert(worker.clone());
-        self.refuse_hopeless(target, now);
+        state.mismatched_workers.insert(worker.clone());
+        self.refuse_target_if_unservable(target, now);
     }
 
     /// Refuses a target if all its workers are there and none has its suite.
-    fn refuse_hopeless(&mut self, target: TargetId, now: Moment) {
+    fn refuse_target_if_unservable(&mut self, target: TargetId, now: Moment) {
         let Some(clusters) = self.spec.targets.get(target.0 as usize).map(|spec| &spec.clusters)
         else {
             return;
         };
         let serving: Vec<(&WorkerId, &ClusterId)> =
             self.workers.iter().filter(|(_, cluster)| clusters.contains(&cluster.0)).collect();
-        let is_complete = |cluster: &u32| {
-            let there = serving.iter().filter(|(_, serves)| serves.0 == *cluster).count();
+        let has_all_workers = |cluster: &u32| {
+            let connected =
+                serving.iter().filter(|(_, worker_cluster)| worker_cluster.0 == *cluster).count();
             let expected = self.spec.clusters.get(*cluster as usize).map_or(1, |spec| spec.workers);
-            there > 0 && (self.workers_due.is_none() || there >= expected as usize)
+            connected > 0 && (self.connect_deadline.is_none() || connected >= expected as usize)
         };
         // Workers with processes of an earlier coordinator may come back.
-        let complete = clusters.iter().all(is_complete) && !self.silent.awaits(clusters);
-        let Some(state) = self.targets.get(target.0 as usize).filter(|state| !state.refused) else {
+        let all_connected = clusters.iter().all(has_all_workers)
+            && !self.silent_workers.expects_reconnect_in(clusters);
+        let Some(state) = self.targets.get(target.0 as usize).filter(|state| !state.is_refused)
+        else {
             return;
         };
-        let is_no_use =
-            |worker| state.mismatched.contains(worker) || state.unable.contains_key(worker);
-        let none_of_use = serving.iter().all(|(worker, _)| is_no_use(*worker));
-        if state.mismatched.is_empty() || state.first.is_some() || !complete || !none_of_use {
+        let is_unusable = |worker| {
+            state.mismatched_workers.contains(worker) || state.prepare_errors.contains_key(worker)
+        };
+        let all_unusable = serving.iter().all(|(worker, _)| is_unusable(*worker));
+        if state.mismatched_workers.is_empty()
+            || state.chosen_suite.is_some()
+            || !all_connected
+            || !all_unusable
+        {
             return;
         }
         let refused = self.status.targets.get(target.0 as usize).map(|target| &target.refused);
@@ -129,56 +144,64 @@ impl ActiveRun {
     }
 
     /// Shows and records that a worker cannot serve a target.
-    pub(super) fn note_refusal(
+    pub(super) fn record_worker_refusal(
         &mut self,
         target: TargetId,
         worker: &WorkerId,
         cluster: ClusterId,
         reason: String,
     ) {
-        self.scheduler.note_refusal(target, worker);
-        let (who, why) = (worker.0.clone(), reason.clone());
-        self.show(What::WorkerRefused { worker: who, cluster, target, reason: why });
+        self.scheduler.note_worker_refusal(target, worker);
+        let (worker_name, shown_reason) = (worker.0.clone(), reason.clone());
+        self.publish(EventKind::WorkerRefused {
+            worker: worker_name,
+            cluster,
+            target,
+            reason: shown_reason,
+        });
         let (worker, reason) = (worker.clone(), Some(reason));
-        self.record(Incident::WorkerRefused { target, worker, cluster, reason });
+        self.record_incident(Incident::WorkerRefused { target, worker, cluster, reason });
     }
 
     /// Notes that a worker may serve a target, and shows and records it if the worker was refused before.
-    pub(super) fn no_longer_refused(&mut self, target: TargetId, worker: &WorkerId) {
+    pub(super) fn clear_worker_refusal(&mut self, target: TargetId, worker: &WorkerId) {
         let status = self.status.targets.get(target.0 as usize);
         let mut refused = status.into_iter().flat_map(|status| &status.refused);
         // Only the ledger knows which workers an earlier coordinator has refused.
-        let known = refused.any(|refusal| refusal.worker == worker.0);
-        let Some(cluster) =
-            self.workers.get(worker).copied().filter(|_| known || self.past.is_some())
+        let was_refused = refused.any(|refusal| refusal.worker == worker.0);
+        let Some(cluster) = self
+            .workers
+            .get(worker)
+            .copied()
+            .filter(|_| was_refused || self.prior_record.is_some())
         else {
             return;
         };
         if let Some(state) = self.target_mut(target) {
-            state.mismatched.remove(worker);
-            if state.set_aside.contains(&cluster) {
+            state.mismatched_workers.remove(worker);
+            if state.unhealthy_clusters.contains(&cluster) {
                 return;
             }
         }
-        if known {
-            self.show(What::WorkerAccepted { worker: worker.0.clone(), target });
+        if was_refused {
+            self.publish(EventKind::WorkerAccepted { worker: worker.0.clone(), target });
         }
         let (worker, reason) = (worker.clone(), None);
-        self.record(Incident::WorkerRefused { target, worker, cluster, reason });
+        self.record_incident(Incident::WorkerRefused { target, worker, cluster, reason });
     }
 
-    fn warn_of_refusal(&mut self, who: &str, target: TargetId, reason: &str) {
+    fn warn_of_refusal(&mut self, subject: &str, target: TargetId, reason: &str) {
         let Some(target) = self.spec.targets.get(target.0 as usize) else { return };
-        let message = format!("{who} cannot serve target {}: {reason}", target.name);
-        self.show(What::Warning { message });
+        let message = format!("{subject} cannot serve target {}: {reason}", target.name);
+        self.publish(EventKind::Warning { message });
     }
 
     pub(super) fn refuse_target(&mut self, target: TargetId, reason: String, now: Moment) {
         if let Some(state) = self.target_mut(target) {
-            state.refused = true;
+            state.is_refused = true;
         }
         let cause = Cause::Refused(reason);
         let verdict = Verdict::Environment;
-        self.schedule(Input::TargetRefused { target, cause, verdict }, now);
+        self.feed_scheduler(Input::TargetRefused { target, cause, verdict }, now);
     }
 }

@@ -4,37 +4,40 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use multibeam_ginkgo::catalog::Catalog;
-use multibeam_model::event::{Event, What};
+use multibeam_model::event::{Event, EventKind};
 use multibeam_model::inventory::ListedProcess;
-use multibeam_model::link::ProcessNews;
+use multibeam_model::link::ProcessEvent;
 use multibeam_model::plan::TargetPlan;
 use multibeam_model::record::AttemptRecord;
 use multibeam_model::{AttemptId, Moment, ProcessId, SpecState, TargetId, WorkerId};
 use multibeam_sched::Input;
 
 use super::ActiveRun;
-use crate::plan::{plan_in_run, specs_of};
+use crate::plan::{plan_in_run, specs_of_group};
 
 impl ActiveRun {
     /// Restores the state before a resume or a takeover from the ledger, for watchers and the scheduler.
-    pub(super) fn restore(&mut self, now: Moment) {
-        let past = self.past.clone();
-        if let Some(past) = &past {
-            self.scheduler.recall_unfinished(past);
+    pub(super) fn restore_from_ledger(&mut self, now: Moment) {
+        let prior_record = self.prior_record.clone();
+        if let Some(prior_record) = &prior_record {
+            self.scheduler.restore_unfinished_suites(prior_record);
         }
-        let targets = past.iter().flat_map(|record| &record.targets);
+        let targets = prior_record.iter().flat_map(|record| &record.targets);
         for (&target, end) in targets.filter_map(|(id, target)| Some((id, target.end.as_ref()?))) {
-            if let Some(Ok(catalog)) = self.admitted.remove(&target).map(|sent| sent.catalog) {
-                self.learn_target(target, catalog);
+            if let Some(Ok(catalog)) =
+                self.stored_catalogs.remove(&target).map(|stored| stored.catalog)
+            {
+                self.plan_target(target, catalog);
             }
-            let what = What::TargetEnded { target, verdict: end.verdict, cause: end.cause.clone() };
-            self.show_event(Event { at: end.at, what });
+            let kind =
+                EventKind::TargetEnded { target, verdict: end.verdict, cause: end.cause.clone() };
+            self.publish_timestamped(Event { at: end.at, what: kind });
         }
-        for (target, sent) in std::mem::take(&mut self.admitted) {
-            match sent.catalog {
+        for (target, stored) in std::mem::take(&mut self.stored_catalogs) {
+            match stored.catalog {
                 Ok(catalog) => {
-                    self.set_turns(target, &catalog, sent.turns);
-                    self.admit(target, catalog, now);
+                    self.set_priority_order(target, &catalog, stored.priority_order);
+                    self.schedule_target(target, catalog, now);
                 }
                 Err(error) => {
                     let reason = format!("the suite's catalog cannot be read: {error}");
@@ -45,85 +48,90 @@ impl ActiveRun {
     }
 
     /// Prepares a target whose catalog is in the ledger.
-    pub(super) fn admit(&mut self, target: TargetId, catalog: Catalog, now: Moment) {
-        self.watch_clusters(target, &catalog);
-        let plan = self.learn_target(target, catalog);
-        self.schedule(Input::TargetPrepared(plan), now);
+    pub(super) fn schedule_target(&mut self, target: TargetId, catalog: Catalog, now: Moment) {
+        self.monitor_cluster_health(target, &catalog);
+        let plan = self.plan_target(target, catalog);
+        self.feed_scheduler(Input::TargetPrepared(plan), now);
     }
 
     /// Shows which specs a target has, and how many of them are done, and returns its plan.
-    fn learn_target(&mut self, target: TargetId, catalog: Catalog) -> TargetPlan {
-        let durations = self.expected.in_target(target);
+    fn plan_target(&mut self, target: TargetId, catalog: Catalog) -> TargetPlan {
+        let durations = self.expected_durations.for_target(target);
         let plan = plan_in_run(&self.spec, target, &catalog, durations);
-        self.warn_of_disruptive_neighbours(&catalog, &plan);
-        self.expect_target(&catalog, &plan);
-        let prepared = self.prepared_event(target, &catalog, &plan);
-        self.show(prepared);
+        self.warn_of_concurrent_disruptive_specs(&catalog, &plan);
+        self.register_target_plan(&catalog, &plan);
+        let prepared = self.target_prepared_event(target, &catalog, &plan);
+        self.publish(prepared);
         if let Some(state) = self.target_mut(target) {
             state.catalog = Some(Arc::new(catalog));
         }
-        if let Some(past) = self.past.clone() {
-            self.show_counted(target, &past);
+        if let Some(prior_record) = self.prior_record.clone() {
+            self.show_ledger_counts(target, &prior_record);
         }
         plan
     }
 
     /// Adopts the processes of this run from a worker's inventory.
-    pub(crate) fn adopt(&mut self, worker: &WorkerId, processes: Vec<ListedProcess>, now: Moment) {
+    pub(crate) fn adopt_processes(
+        &mut self,
+        worker: &WorkerId,
+        processes: Vec<ListedProcess>,
+        now: Moment,
+    ) {
         if !self.workers.contains_key(worker) {
             return;
         }
         let alive = processes.iter().filter(|process| !process.has_ended()).count();
         tracing::info!(run = %self.id, %worker, alive, "adopting the processes of a worker");
         for process in &processes {
-            for news in &process.news {
-                self.replay(process.process, news);
+            for update in &process.news {
+                self.replay(process.process, update);
             }
             for running in &process.running {
-                let started = ProcessNews::Started { attempt: running.attempt };
-                self.show_news(process.process, &started);
+                let started = ProcessEvent::Started { attempt: running.attempt };
+                self.show_process_update(process.process, &started);
             }
         }
-        self.schedule(Input::Adopt { worker: worker.clone(), processes }, now);
+        self.feed_scheduler(Input::Adopt { worker: worker.clone(), processes }, now);
     }
 
     /// Shows earlier news of a process. Only what the ledger did not have at the takeover is new to watchers.
-    fn replay(&mut self, process: ProcessId, news: &ProcessNews) {
-        match news {
+    fn replay(&mut self, process: ProcessId, update: &ProcessEvent) {
+        match update {
             // Where reports matter to the scheduler, it asks the ledger for them.
-            ProcessNews::Sealed { attempt, failed }
+            ProcessEvent::Sealed { attempt, failed }
                 if !self.was_sealed(*attempt) && !self.scheduler.lacks_reports(*attempt) =>
             {
-                self.show_unheard(process, *attempt, *failed);
+                self.show_missed_attempt(process, *attempt, *failed);
             }
-            ProcessNews::SuiteNodeDone { .. } | ProcessNews::OutputCut(_) => {
-                self.show_news(process, news);
+            ProcessEvent::SuiteNodeDone { .. } | ProcessEvent::OutputCut(_) => {
+                self.show_process_update(process, update);
             }
             _ => {}
         }
     }
 
     fn was_sealed(&self, attempt: AttemptId) -> bool {
-        let past = self.past.as_ref().and_then(|record| record.attempt(attempt));
-        past.is_some_and(AttemptRecord::is_result)
+        let prior_record = self.prior_record.as_ref().and_then(|record| record.attempt(attempt));
+        prior_record.is_some_and(AttemptRecord::is_result)
     }
 
     /// Shows the specs of an attempt that was sealed while no coordinator was active. The report says which
     /// of them failed, and how.
-    fn show_unheard(&mut self, process: ProcessId, attempt: AttemptId, failed: bool) {
+    fn show_missed_attempt(&mut self, process: ProcessId, attempt: AttemptId, failed: bool) {
         let Some((_, cluster)) = self.sessions.get(&process.session).copied() else { return };
         let Some(catalog) = self.catalog_of(attempt.target) else { return };
         let state = if failed { SpecState::Failed } else { SpecState::Passed };
-        let durations = self.expected.in_target(attempt.target);
-        let done: Vec<What> = specs_of(catalog, attempt.group)
+        let durations = self.expected_durations.for_target(attempt.target);
+        let events: Vec<EventKind> = specs_of_group(catalog, attempt.group)
             .iter()
             .map(|spec| {
                 let text = catalog.full_text(*spec);
-                What::SpecDone {
+                EventKind::SpecDone {
                     attempt,
                     process,
                     cluster,
-                    expected: durations.expect(&text),
+                    expected: durations.expected_duration(&text),
                     spec: text,
                     state,
                     run_time: Duration::ZERO,
@@ -132,9 +140,9 @@ impl ActiveRun {
                 }
             })
             .collect();
-        for what in done {
-            self.show(what);
+        for event in events {
+            self.publish(event);
         }
-        self.show(What::AttemptSealed { attempt });
+        self.publish(EventKind::AttemptSealed { attempt });
     }
 }

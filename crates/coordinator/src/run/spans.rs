@@ -22,7 +22,7 @@ pub(super) struct Spans {
 }
 
 impl Spans {
-    pub(super) fn begin(id: &RunId, spec: &RunSpec, resumed: bool) -> Self {
+    pub(super) fn start(id: &RunId, spec: &RunSpec, resumed: bool) -> Self {
         let run = info_span!(
             target: TARGET,
             parent: None,
@@ -32,7 +32,7 @@ impl Spans {
             resumed,
             verdict = Empty,
         );
-        let target = |place: u32, name: &str| {
+        let target = |index: u32, name: &str| {
             let span = info_span!(
                 target: TARGET,
                 parent: &run,
@@ -41,23 +41,27 @@ impl Spans {
                 target = name,
                 verdict = Empty,
             );
-            (TargetId(place), span)
+            (TargetId(index), span)
         };
         let targets =
-            (0..).zip(&spec.targets).map(|(place, spec)| target(place, &spec.name)).collect();
+            (0..).zip(&spec.targets).map(|(index, spec)| target(index, &spec.name)).collect();
         Self { run, targets, sessions: BTreeMap::new(), attempts: BTreeMap::new() }
     }
 
     /// The span of the whole run, for what belongs to none of its parts.
-    pub(super) fn run(&self) -> &Span {
+    pub(super) fn root(&self) -> &Span {
         &self.run
     }
 
     /// Opens and closes spans for what a decision begins and ends. The span of an attempt ends only with the
     /// ledger's reply.
-    pub(super) fn decided(&mut self, decision: &Decision, cluster: impl Fn(ClusterId) -> String) {
+    pub(super) fn on_decision(
+        &mut self,
+        decision: &Decision,
+        cluster_name: impl Fn(ClusterId) -> String,
+    ) {
         match decision {
-            Decision::OpenSession { session, target, cluster: of } => {
+            Decision::OpenSession { session, target, cluster: cluster_id } => {
                 let parent = self.targets.get(target).unwrap_or(&self.run);
                 let span = info_span!(
                     target: TARGET,
@@ -68,7 +72,7 @@ impl Spans {
                     lost = Empty,
                 );
                 if !span.is_disabled() {
-                    span.record("cluster", cluster(*of));
+                    span.record("cluster", cluster_name(*cluster_id));
                 }
                 self.sessions.insert(*session, span);
             }
@@ -78,13 +82,13 @@ impl Spans {
                 }
             }
             Decision::HandOut { attempt, process, worker, .. } => {
-                self.handed_out(*attempt, *process, worker);
+                self.open_attempt_span(*attempt, *process, worker);
             }
             _ => {}
         }
     }
 
-    fn handed_out(&mut self, attempt: AttemptId, process: ProcessId, worker: &WorkerId) {
+    fn open_attempt_span(&mut self, attempt: AttemptId, process: ProcessId, worker: &WorkerId) {
         let parent = self.sessions.get(&process.session).unwrap_or(&self.run);
         let span = debug_span!(
             target: TARGET,
@@ -106,14 +110,14 @@ impl Spans {
     }
 
     /// Adds the name of the first spec of an attempt.
-    pub(super) fn started(&self, attempt: AttemptId, spec: impl FnOnce() -> String) {
+    pub(super) fn on_attempt_started(&self, attempt: AttemptId, spec: impl FnOnce() -> String) {
         if let Some(span) = self.attempts.get(&attempt) {
             span.record("spec", spec());
         }
     }
 
     /// Records that the ledger has sealed an attempt.
-    pub(super) fn sealed(&mut self, attempt: AttemptId, failed: bool) {
+    pub(super) fn on_attempt_sealed(&mut self, attempt: AttemptId, failed: bool) {
         if let Some(span) = self.attempts.remove(&attempt) {
             span.record("outcome", if failed { "failed" } else { "passed" });
             if failed {
@@ -123,15 +127,15 @@ impl Spans {
     }
 
     /// Records that the ledger has refused an assignment.
-    pub(super) fn refused(&mut self, attempt: AttemptId, why: &Refusal) {
+    pub(super) fn on_assignment_refused(&mut self, attempt: AttemptId, refusal: &Refusal) {
         if let Some(span) = self.attempts.remove(&attempt) {
             span.record("outcome", "refused");
-            span.record("cause", display(why));
+            span.record("cause", display(refusal));
         }
     }
 
     /// The loss or return of an attempt took effect in the ledger.
-    pub(super) fn ended(&mut self, decision: &Decision) {
+    pub(super) fn on_attempt_ended(&mut self, decision: &Decision) {
         match decision {
             Decision::Lose { attempt, cause } => {
                 if let Some(span) = self.attempts.remove(attempt) {
@@ -149,14 +153,14 @@ impl Spans {
         }
     }
 
-    pub(super) fn target_ended(&mut self, target: TargetId, verdict: Verdict) {
+    pub(super) fn on_target_ended(&mut self, target: TargetId, verdict: Verdict) {
         if let Some(span) = self.targets.remove(&target) {
             span.record("verdict", display(verdict));
         }
     }
 
     /// Closes all open spans, the run's last.
-    pub(super) fn run_ended(&mut self, verdict: Verdict) {
+    pub(super) fn on_run_ended(&mut self, verdict: Verdict) {
         self.attempts.clear();
         self.sessions.clear();
         self.targets.clear();
@@ -165,14 +169,14 @@ impl Spans {
 
     /// The trace contexts for a message; none if traces are not exported.
     pub(super) fn contexts(&self, message: &CoordinatorMessage) -> Vec<String> {
-        let one = |span: Option<&Span>| span.and_then(to_text).into_iter().collect();
+        let context_of = |span: Option<&Span>| span.and_then(to_text).into_iter().collect();
         match message {
-            CoordinatorMessage::Prepare(prepare) => one(self.targets.get(&prepare.target)),
-            CoordinatorMessage::SendCatalog { target, .. } => one(self.targets.get(target)),
-            CoordinatorMessage::CleanUp { .. } => one(Some(&self.run)),
+            CoordinatorMessage::Prepare(prepare) => context_of(self.targets.get(&prepare.target)),
+            CoordinatorMessage::SendCatalog { target, .. } => context_of(self.targets.get(target)),
+            CoordinatorMessage::CleanUp { .. } => context_of(Some(&self.run)),
             CoordinatorMessage::Process { process, order, .. } => match order {
-                ProcessOrder::Start(_) => one(self.sessions.get(&process.session)),
-                ProcessOrder::HandOut { attempt } => one(self.attempts.get(attempt)),
+                ProcessOrder::Start(_) => context_of(self.sessions.get(&process.session)),
+                ProcessOrder::HandOut { attempt } => context_of(self.attempts.get(attempt)),
                 ProcessOrder::SerialPhase { attempts } if !self.attempts.is_empty() => {
                     let context = |attempt| self.attempts.get(attempt).and_then(to_text);
                     attempts.iter().map(|attempt| context(attempt).unwrap_or_default()).collect()

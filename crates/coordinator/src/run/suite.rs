@@ -12,7 +12,7 @@ use super::{ActiveRun, Target};
 
 /// The digests of what a worker has.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Found {
+pub(super) struct SuiteDigests {
     /// The suite's binary.
     pub(super) suite: String,
     /// The catalog: the specs that the suite lists.
@@ -21,18 +21,18 @@ pub(super) struct Found {
 
 /// What the answers of the workers say about the suite of a target.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Choice {
+enum SuiteVote {
     /// The target's suite is the one that this worker has.
-    Of(WorkerId),
+    Winner(WorkerId),
     /// More workers have to answer first.
-    Open,
+    Undecided,
     /// Two suites have the same number of workers.
     Tie(WorkerId, WorkerId),
 }
 
 /// How a worker's suite differs from that of its target. Digests are shortened.
 #[derive(Debug, thiserror::Error)]
-enum WrongSuite {
+enum SuiteMismatch {
     #[error(
         "its suite has changed since the run started: the binary (SHA-256 {0}) or its list of specs differs \
          (hint: restore the original binary and arguments, or start a new run)"
@@ -56,43 +56,47 @@ enum WrongSuite {
 
 impl ActiveRun {
     /// Decides which suite a target has, if enough workers have answered.
-    pub(super) fn settle_suite(&mut self, id: TargetId, now: Moment) {
-        let voters = self.voters(id);
+    pub(super) fn try_choose_suite_binary(&mut self, id: TargetId, now: Moment) {
+        let voters = self.voter_count(id);
         let run = self.id.clone();
         let expected =
             self.spec.targets.get(id.0 as usize).and_then(|spec| spec.suite_digest.clone());
-        let Some(target) = self.target_mut(id).filter(|target| !target.refused) else { return };
-        if target.first.is_none() {
-            let answers = target.answers.iter();
-            let known = expected.is_some() || target.admitted.is_some();
-            let first = if known {
+        let Some(target) = self.target_mut(id).filter(|target| !target.is_refused) else { return };
+        if target.chosen_suite.is_none() {
+            let answers = target.pending_suites.iter();
+            let is_pinned = expected.is_some() || target.stored_catalog.is_some();
+            let chosen = if is_pinned {
                 answers
-                    .filter(|(_, found)| target.wants(expected.as_deref(), found).is_ok())
+                    .filter(|(_, digests)| {
+                        target.check_pinned_suite(expected.as_deref(), digests).is_ok()
+                    })
                     .map(|(worker, _)| worker.clone())
                     .next()
             } else {
-                match choose(&target.answers, voters) {
-                    Choice::Of(worker) => Some(worker),
-                    Choice::Open => return,
-                    Choice::Tie(one, other) => {
-                        let reason = explain_tie(&target.answers, &one, &other);
+                match tally_votes(&target.pending_suites, voters) {
+                    SuiteVote::Winner(worker) => Some(worker),
+                    SuiteVote::Undecided => return,
+                    SuiteVote::Tie(left, right) => {
+                        let reason = explain_tie(&target.pending_suites, &left, &right);
                         return self.refuse_target(id, reason, now);
                     }
                 }
             };
-            if let Some(found) = first.as_ref().and_then(|first| target.answers.get(first)) {
-                target.first = first.clone().map(|first| (first, found.clone()));
+            if let Some(digests) =
+                chosen.as_ref().and_then(|chosen| target.pending_suites.get(chosen))
+            {
+                target.chosen_suite = chosen.clone().map(|chosen| (chosen, digests.clone()));
                 // After a takeover, the catalog is already known.
                 if target.catalog.is_none() {
-                    let ask = CoordinatorMessage::SendCatalog { run, target: id };
-                    self.sends.extend(first.map(|first| (first, ask)));
+                    let request = CoordinatorMessage::SendCatalog { run, target: id };
+                    self.outgoing_messages.extend(chosen.map(|chosen| (chosen, request)));
                 }
             }
         }
         let Some(target) = self.target_mut(id) else { return };
-        for (worker, found) in std::mem::take(&mut target.answers) {
+        for (worker, digests) in std::mem::take(&mut target.pending_suites) {
             let Some(target) = self.target_mut(id) else { return };
-            match target.agrees(expected.as_deref(), &found) {
+            match target.check_suite(expected.as_deref(), &digests) {
                 Ok(()) => self.accept_worker(id, &worker, now),
                 Err(reason) => self.refuse_worker(id, &worker, reason.to_string(), now),
             }
@@ -102,44 +106,48 @@ impl ActiveRun {
     /// Whether it is known which suite a target has.
     #[cfg(test)]
     pub(crate) fn has_suite(&self, id: TargetId) -> bool {
-        self.targets[id.0 as usize].first.is_some()
+        self.targets[id.0 as usize].chosen_suite.is_some()
     }
 
     /// Decides the suite of each target for which enough workers have answered. Called when fewer answers are expected
     /// than before.
-    pub(super) fn settle_suites(&mut self, now: Moment) {
-        self.target_ids().for_each(|target| self.settle_suite(target, now));
+    pub(super) fn try_choose_suite_binaries(&mut self, now: Moment) {
+        self.target_ids().for_each(|target| self.try_choose_suite_binary(target, now));
     }
 
     fn accept_worker(&mut self, id: TargetId, worker: &WorkerId, now: Moment) {
         let Some(target) = self.target_mut(id) else { return };
-        target.ready.insert(worker.clone());
-        self.no_longer_refused(id, worker);
-        self.schedule(Input::WorkerPrepared { worker: worker.clone(), target: id }, now);
+        target.prepared_workers.insert(worker.clone());
+        self.clear_worker_refusal(id, worker);
+        self.feed_scheduler(Input::WorkerPrepared { worker: worker.clone(), target: id }, now);
     }
 
     /// How many workers have a vote, including those that are still expected.
-    fn voters(&self, id: TargetId) -> usize {
+    fn voter_count(&self, id: TargetId) -> usize {
         let Some((spec, target)) =
             self.spec.targets.get(id.0 as usize).zip(self.targets.get(id.0 as usize))
         else {
             return 0;
         };
-        let of_cluster = |cluster: &u32| {
-            let there = self.workers.iter().filter(|(_, of)| **of == ClusterId(*cluster));
-            let there: Vec<_> = there.map(|(worker, _)| worker).collect();
+        let voters_in_cluster = |cluster: &u32| {
+            let connected = self
+                .workers
+                .iter()
+                .filter(|(_, worker_cluster)| **worker_cluster == ClusterId(*cluster));
+            let connected: Vec<_> = connected.map(|(worker, _)| worker).collect();
             // A worker that cannot reach its cluster may not answer for a long time.
-            let able = there.iter().filter(|worker| {
-                !target.unable.contains_key(**worker) && !self.unready.contains(**worker)
+            let eligible = connected.iter().filter(|worker| {
+                !target.prepare_errors.contains_key(**worker)
+                    && !self.unready_workers.contains(**worker)
             });
             let expected = self.spec.clusters.get(*cluster as usize).map_or(0, |spec| spec.workers);
-            let coming = match self.workers_due {
-                Some(_) => (expected as usize).saturating_sub(there.len()),
+            let still_expected = match self.connect_deadline {
+                Some(_) => (expected as usize).saturating_sub(connected.len()),
                 None => 0,
             };
-            able.count() + coming
+            eligible.count() + still_expected
         };
-        spec.clusters.iter().map(of_cluster).sum()
+        spec.clusters.iter().map(voters_in_cluster).sum()
     }
 }
 
@@ -147,30 +155,42 @@ impl ActiveRun {
 
 impl Target {
     /// Checks a worker's suite against the one that the run began with or that the run file names.
-    fn wants(&self, expected: Option<&str>, found: &Found) -> Result<(), WrongSuite> {
-        let suite = short(&found.suite).to_owned();
-        if self.admitted.as_ref().is_some_and(|admitted| admitted.digest != found.catalog) {
-            return Err(WrongSuite::Changed(suite));
+    fn check_pinned_suite(
+        &self,
+        expected: Option<&str>,
+        digests: &SuiteDigests,
+    ) -> Result<(), SuiteMismatch> {
+        let suite = short_digest(&digests.suite).to_owned();
+        if self.stored_catalog.as_ref().is_some_and(|stored| stored.digest != digests.catalog) {
+            return Err(SuiteMismatch::Changed(suite));
         }
-        match expected.filter(|expected| *expected != found.suite && self.admitted.is_none()) {
+        match expected
+            .filter(|expected| *expected != digests.suite && self.stored_catalog.is_none())
+        {
             Some(expected) => {
-                Err(WrongSuite::NotRequested { suite, expected: short(expected).into() })
+                Err(SuiteMismatch::NotRequested { suite, expected: short_digest(expected).into() })
             }
             None => Ok(()),
         }
     }
 
     /// Checks whether a worker has the suite of this target and found the same specs in it.
-    fn agrees(&self, expected: Option<&str>, found: &Found) -> Result<(), WrongSuite> {
-        self.wants(expected, found)?;
-        match &self.first {
-            Some((first, known)) if known.suite != found.suite => Err(WrongSuite::OtherBinary {
-                suite: short(&found.suite).into(),
-                first: first.clone(),
-                known: short(&known.suite).into(),
-            }),
-            Some((first, known)) if known.catalog != found.catalog => {
-                Err(WrongSuite::OtherSpecs(first.clone()))
+    fn check_suite(
+        &self,
+        expected: Option<&str>,
+        digests: &SuiteDigests,
+    ) -> Result<(), SuiteMismatch> {
+        self.check_pinned_suite(expected, digests)?;
+        match &self.chosen_suite {
+            Some((first, chosen)) if chosen.suite != digests.suite => {
+                Err(SuiteMismatch::OtherBinary {
+                    suite: short_digest(&digests.suite).into(),
+                    first: first.clone(),
+                    known: short_digest(&chosen.suite).into(),
+                })
+            }
+            Some((first, chosen)) if chosen.catalog != digests.catalog => {
+                Err(SuiteMismatch::OtherSpecs(first.clone()))
             }
             _ => Ok(()),
         }
@@ -179,41 +199,47 @@ impl Target {
 
 /// The suite that more than half of the workers have, or, once all have answered, the one that most of them
 /// have.
-fn choose(answers: &BTreeMap<WorkerId, Found>, voters: usize) -> Choice {
-    let count = |of: &Found| answers.values().filter(|found| *found == of).count();
-    let ranked = answers.iter().map(|(worker, found)| (count(found), worker, found));
-    let Some((most, worker, found)) = ranked.clone().min_by_key(|(count, ..)| usize::MAX - count)
+fn tally_votes(answers: &BTreeMap<WorkerId, SuiteDigests>, voters: usize) -> SuiteVote {
+    let count =
+        |candidate: &SuiteDigests| answers.values().filter(|digests| *digests == candidate).count();
+    let ranked = answers.iter().map(|(worker, digests)| (count(digests), worker, digests));
+    let Some((top_count, worker, digests)) =
+        ranked.clone().min_by_key(|(count, ..)| usize::MAX - count)
     else {
-        return Choice::Open;
+        return SuiteVote::Undecided;
     };
-    if most * 2 > voters {
-        return Choice::Of(worker.clone());
+    if top_count * 2 > voters {
+        return SuiteVote::Winner(worker.clone());
     }
     if answers.len() < voters {
-        return Choice::Open;
+        return SuiteVote::Undecided;
     }
-    let mut others = ranked.filter(|(count, _, other)| *count == most && *other != found);
+    let mut others = ranked.filter(|(count, _, other)| *count == top_count && *other != digests);
     match others.next() {
-        Some((_, other, _)) => Choice::Tie(worker.clone(), other.clone()),
-        None => Choice::Of(worker.clone()),
+        Some((_, other, _)) => SuiteVote::Tie(worker.clone(), other.clone()),
+        None => SuiteVote::Winner(worker.clone()),
     }
 }
 
-fn explain_tie(answers: &BTreeMap<WorkerId, Found>, one: &WorkerId, other: &WorkerId) -> String {
-    let digest = |worker| answers.get(worker).map_or("", |found| short(&found.suite));
-    if digest(one) == digest(other) {
+fn explain_tie(
+    answers: &BTreeMap<WorkerId, SuiteDigests>,
+    first: &WorkerId,
+    second: &WorkerId,
+) -> String {
+    let digest = |worker| answers.get(worker).map_or("", |digests| short_digest(&digests.suite));
+    if digest(first) == digest(second) {
         return format!(
-            "the suite lists other specs on worker {other} than on worker {one}, and most of the workers decide (hint: do arguments or environment differ?)"
+            "the suite lists other specs on worker {second} than on worker {first}, and most of the workers decide (hint: do arguments or environment differ?)"
         );
     }
     format!(
-        "its workers have different suites, and nothing says which one is meant: that of worker {one} has the SHA-256 {}, that of worker {other} has {} (hint: give all the same binary, or set suite.sha256 in the run file)",
-        digest(one),
-        digest(other)
+        "its workers have different suites, and nothing says which one is meant: that of worker {first} has the SHA-256 {}, that of worker {second} has {} (hint: give all the same binary, or set suite.sha256 in the run file)",
+        digest(first),
+        digest(second)
     )
 }
 
-fn short(digest: &str) -> &str {
+fn short_digest(digest: &str) -> &str {
     digest.get(..12).unwrap_or(digest)
 }
 
@@ -222,30 +248,31 @@ mod tests {
     use super::*;
 
     /// Workers by name, and the one suite that each has.
-    fn answers(of: &[(&str, &str)]) -> BTreeMap<WorkerId, Found> {
-        let found = |suite: &str| Found { suite: suite.to_owned(), catalog: suite.to_owned() };
-        of.iter().map(|(worker, suite)| (WorkerId::from(*worker), found(suite))).collect()
+    fn answers(pairs: &[(&str, &str)]) -> BTreeMap<WorkerId, SuiteDigests> {
+        let digests =
+            |suite: &str| SuiteDigests { suite: suite.to_owned(), catalog: suite.to_owned() };
+        pairs.iter().map(|(worker, suite)| (WorkerId::from(*worker), digests(suite))).collect()
     }
 
     #[test]
-    fn most_of_the_workers_decide() {
-        let of = |worker: &str| Choice::Of(WorkerId::from(worker));
+    fn the_majority_of_workers_decides() {
+        let of = |worker: &str| SuiteVote::Winner(WorkerId::from(worker));
         let cases = [
             // No answer, the only worker, one of two, and both.
-            (&[][..], 1, Choice::Open),
+            (&[][..], 1, SuiteVote::Undecided),
             (&[("a", "x")], 1, of("a")),
-            (&[("a", "x")], 2, Choice::Open),
+            (&[("a", "x")], 2, SuiteVote::Undecided),
             (&[("a", "x"), ("b", "x")], 2, of("a")),
             // The first one has another suite than the rest.
-            (&[("a", "x"), ("b", "y")], 3, Choice::Open),
+            (&[("a", "x"), ("b", "y")], 3, SuiteVote::Undecided),
             (&[("a", "x"), ("b", "y"), ("c", "y")], 3, of("b")),
-            (&[("a", "x"), ("b", "y"), ("c", "y")], 9, Choice::Open),
+            (&[("a", "x"), ("b", "y"), ("c", "y")], 9, SuiteVote::Undecided),
             // Not more than half, but more than any other suite.
             (&[("a", "x"), ("b", "y"), ("c", "y"), ("d", "z")], 4, of("b")),
-            (&[("a", "x"), ("b", "y")], 2, Choice::Tie("a".into(), "b".into())),
+            (&[("a", "x"), ("b", "y")], 2, SuiteVote::Tie("a".into(), "b".into())),
         ];
-        for (found, voters, expected) in cases {
-            assert_eq!(choose(&answers(found), voters), expected, "{found:?} of {voters}");
+        for (digests, voters, expected) in cases {
+            assert_eq!(tally_votes(&answers(digests), voters), expected, "{digests:?} of {voters}");
         }
     }
     #[test]

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use multibeam_model::command::Decision;
-use multibeam_model::event::What;
+use multibeam_model::event::EventKind;
 use multibeam_model::record::RunRecord;
 use multibeam_model::{AttemptId, LossCause, Moment};
 use multibeam_sched::Input;
@@ -14,7 +14,7 @@ use super::ActiveRun;
 /// Attempts that were lost or returned, until the ledger has answered. A loss is shown only when it is
 /// confirmed.
 #[derive(Debug, Default)]
-pub(super) struct Unconfirmed(BTreeMap<AttemptId, Option<Loss>>);
+pub(super) struct UnconfirmedAttempts(BTreeMap<AttemptId, Option<Loss>>);
 
 #[derive(Debug)]
 struct Loss {
@@ -22,11 +22,11 @@ struct Loss {
     given_up: bool,
 }
 
-// === impl Unconfirmed ===
+// === impl UnconfirmedAttempts ===
 
-impl Unconfirmed {
+impl UnconfirmedAttempts {
     /// Notes decisions that are on their way to the ledger.
-    pub(super) fn decided(&mut self, decisions: &[Decision]) {
+    pub(super) fn track_decisions(&mut self, decisions: &[Decision]) {
         for decision in decisions {
             if let Decision::Lose { attempt, .. } | Decision::Return { attempt } = decision {
                 self.0.entry(*attempt).or_default();
@@ -35,11 +35,11 @@ impl Unconfirmed {
     }
 
     /// Notes why one of them was lost, to show that when it is confirmed.
-    pub(super) fn lost(&mut self, attempt: AttemptId, cause: LossCause, given_up: bool) {
+    pub(super) fn set_loss_cause(&mut self, attempt: AttemptId, cause: LossCause, given_up: bool) {
         self.0.insert(attempt, Some(Loss { cause, given_up }));
     }
 
-    pub(super) fn has(&self, attempt: AttemptId) -> bool {
+    pub(super) fn contains(&self, attempt: AttemptId) -> bool {
         self.0.contains_key(&attempt)
     }
 }
@@ -49,54 +49,59 @@ impl Unconfirmed {
 impl ActiveRun {
     /// Handles effects that are in the ledger: their events can be shown, and the replies go to the
     /// scheduler. `record` is the ledger's record of the run, if it was read.
-    pub(crate) fn performed(
+    pub(crate) fn on_committed(
         &mut self,
-        events: Vec<What>,
-        answers: Vec<Input>,
+        events: Vec<EventKind>,
+        inputs: Vec<Input>,
         record: Option<&RunRecord>,
         now: Moment,
     ) {
-        for what in events {
-            if let What::TargetEnded { target, .. } = &what
+        for event in events {
+            if let EventKind::TargetEnded { target, .. } = &event
                 && let Some(record) = record
             {
-                self.show_counted(*target, record);
+                self.show_ledger_counts(*target, record);
             }
-            self.show(what);
+            self.publish(event);
         }
-        for input in answers {
+        for input in inputs {
             match &input {
-                Input::EndsTaken { attempts } => attempts.iter().for_each(|id| self.confirmed(*id)),
+                Input::EndsTaken { attempts } => {
+                    attempts.iter().for_each(|id| self.show_confirmed_loss(*id))
+                }
                 Input::LossVoided { attempt, failed } => {
-                    self.spans.sealed(*attempt, *failed);
+                    self.spans.on_attempt_sealed(*attempt, *failed);
                     let is_new = self.unconfirmed.0.remove(attempt).is_some();
-                    if let Some(found) = record.and_then(|record| record.attempt(*attempt)) {
-                        self.scheduler.note_record(*attempt, found);
+                    if let Some(attempt_record) = record.and_then(|record| record.attempt(*attempt))
+                    {
+                        self.scheduler.note_attempt_record(*attempt, attempt_record);
                         if is_new {
-                            self.show_sealed(*attempt, found);
+                            self.show_attempt_from_ledger(*attempt, attempt_record);
                         }
                     }
-                    self.measurements.sealed(*attempt);
+                    self.measurements.on_sealed(*attempt);
                 }
                 Input::CommitRefused { refused } => {
-                    refused.iter().for_each(|(attempt, why)| self.spans.refused(*attempt, why));
+                    refused.iter().for_each(|(attempt, refusal)| {
+                        self.spans.on_assignment_refused(*attempt, refusal)
+                    });
                 }
                 _ => {}
             }
-            self.schedule(input, now);
+            self.feed_scheduler(input, now);
         }
     }
 
     /// Shows a loss that the ledger has confirmed.
-    fn confirmed(&mut self, attempt: AttemptId) {
-        self.show_failures(attempt);
+    fn show_confirmed_loss(&mut self, attempt: AttemptId) {
+        self.show_deferred_failures(attempt);
         let Some(Loss { cause, given_up }) = self.unconfirmed.0.remove(&attempt).flatten() else {
             return;
         };
-        self.measurements.lost(attempt);
+        self.measurements.on_lost(attempt);
         let summary = cause.summary();
         tracing::warn!(run = %self.id, %attempt, cause = summary, given_up, "attempt lost");
-        let spec = self.first_spec(attempt);
-        self.show(What::AttemptLost { attempt, spec, cause, given_up });
+        let spec = self.first_spec_name(attempt);
+        self.publish(EventKind::AttemptLost { attempt, spec, cause, given_up });
     }
 }

@@ -1,14 +1,14 @@
 //! Passes what happens in a run on to its watchers, the log, and its trace.
 
 use multibeam_model::command::Decision;
-use multibeam_model::event::{Event, What};
-use multibeam_model::link::{CoordinatorMessage, ProcessNews};
-use multibeam_model::remark::{Remark, Waiting};
+use multibeam_model::event::{Event, EventKind};
+use multibeam_model::link::{CoordinatorMessage, ProcessEvent};
+use multibeam_model::remark::{Remark, SpecWait};
 use multibeam_model::{AttemptId, TargetId};
 
 use super::ActiveRun;
-use crate::clock::{event, wall};
-use crate::plan::specs_of;
+use crate::clock::{timestamped_event, wall_time};
+use crate::plan::specs_of_group;
 
 /// The number of a run's warnings from which further warnings of workers are dropped.
 const MAX_WARNINGS: usize = 200;
@@ -18,7 +18,7 @@ impl ActiveRun {
     pub(crate) fn show_remark(&mut self, target: TargetId, remark: Remark, is_cause: bool) {
         let status = &self.status;
         match remark {
-            _ if self.has_shown_end() => {}
+            _ if self.has_published_end() => {}
             Remark::Warning { message } if status.warnings.len() < MAX_WARNINGS => {
                 self.warn_once(message);
             }
@@ -33,10 +33,10 @@ impl ActiveRun {
                 // Under overload every pod is slow, so one such note on a spec is enough.
                 let is_repeat = !is_cause
                     && !wait.note.is_empty()
-                    && self.noted.insert(wait.process, since) == Some(since);
+                    && self.last_noted_spec.insert(wait.process, since) == Some(since);
                 let session = self.sessions.get(&wait.process.session);
-                if !(is_repeat && session.is_some_and(|of| self.scheduler.is_overloaded(of.1))) {
-                    self.show(What::SpecWaiting(wait));
+                if !(is_repeat && session.is_some_and(|ids| self.scheduler.is_overloaded(ids.1))) {
+                    self.publish(EventKind::SpecWaiting(wait));
                 }
             }
         }
@@ -44,71 +44,77 @@ impl ActiveRun {
 
     /// Whether a spec has run a quarter longer than expected, and a minute more: on a busy cluster, short specs take
     /// several times as long as usual.
-    fn is_late(&self, Waiting { process, attempt, .. }: &Waiting) -> bool {
+    fn is_late(&self, SpecWait { process, attempt, .. }: &SpecWait) -> bool {
         self.status.running(*process, *attempt).is_some_and(|running| {
-            let limit = self.expected.in_target(attempt.target).expect(&running.spec) * 5 / 4
-                + std::time::Duration::from_secs(60);
-            u128::try_from(wall().0 - running.since.0).is_ok_and(|ran| ran > limit.as_nanos())
+            let limit =
+                self.expected_durations.for_target(attempt.target).expected_duration(&running.spec)
+                    * 5
+                    / 4
+                    + std::time::Duration::from_secs(60);
+            u128::try_from(wall_time().0 - running.since.0)
+                .is_ok_and(|elapsed| elapsed > limit.as_nanos())
         })
     }
 
     /// Shows a warning, unless watchers know it.
     pub(super) fn warn_once(&mut self, message: String) {
         if !self.status.warnings.contains(&message) {
-            self.show(What::Warning { message });
+            self.publish(EventKind::Warning { message });
         }
     }
 
     /// Shows all watchers something that happens now.
-    pub(super) fn show(&mut self, what: What) {
-        self.show_event(event(what));
+    pub(super) fn publish(&mut self, kind: EventKind) {
+        self.publish_timestamped(timestamped_event(kind));
     }
 
     /// Shows all watchers an event.
-    pub(super) fn show_event(&mut self, event: Event) {
+    pub(super) fn publish_timestamped(&mut self, event: Event) {
         match &event.what {
-            What::TargetEnded { target, verdict, .. } => {
+            EventKind::TargetEnded { target, verdict, .. } => {
                 tracing::info!(run = %self.id, %target, %verdict, "target ended");
-                self.spans.target_ended(*target, *verdict);
+                self.spans.on_target_ended(*target, *verdict);
             }
-            What::RunEnded { verdict } => {
+            EventKind::RunEnded { verdict } => {
                 tracing::info!(run = %self.id, %verdict, "run ended");
-                self.spans.run_ended(*verdict);
+                self.spans.on_run_ended(*verdict);
             }
             _ => {}
         }
         self.status.apply(&event);
-        self.recorder.apply(&event);
+        self.timeline_recorder.apply(&event);
         // There may be no watcher.
         let _ = self.events.send(event);
     }
 
     /// The trace contexts of a message.
-    pub(crate) fn contexts(&self, message: &CoordinatorMessage) -> Vec<String> {
+    pub(crate) fn trace_contexts(&self, message: &CoordinatorMessage) -> Vec<String> {
         self.spans.contexts(message)
     }
 
     /// Closes the spans of attempts whose loss or return is in the ledger.
-    pub(crate) fn trace_ended(&mut self, decisions: &[Decision]) {
+    pub(crate) fn close_attempt_spans(&mut self, decisions: &[Decision]) {
         for decision in decisions {
-            self.spans.ended(decision);
+            self.spans.on_attempt_ended(decision);
         }
     }
 
-    pub(super) fn trace(&mut self, news: &ProcessNews) {
-        match news {
-            ProcessNews::Started { attempt } => {
-                self.spans.started(*attempt, || self.first_spec(*attempt));
+    pub(super) fn trace_process_update(&mut self, update: &ProcessEvent) {
+        match update {
+            ProcessEvent::Started { attempt } => {
+                self.spans.on_attempt_started(*attempt, || self.first_spec_name(*attempt));
             }
-            ProcessNews::Sealed { attempt, failed } => self.spans.sealed(*attempt, *failed),
+            ProcessEvent::Sealed { attempt, failed } => {
+                self.spans.on_attempt_sealed(*attempt, *failed)
+            }
             _ => {}
         }
     }
 
     /// The name of the first selected spec of an attempt's group.
-    pub(super) fn first_spec(&self, attempt: AttemptId) -> String {
+    pub(super) fn first_spec_name(&self, attempt: AttemptId) -> String {
         let Some(catalog) = self.catalog_of(attempt.target) else { return String::new() };
-        let specs = specs_of(catalog, attempt.group);
+        let specs = specs_of_group(catalog, attempt.group);
         let first = specs.iter().find(|spec| catalog.spec(**spec).is_selected());
         first.map(|spec| catalog.full_text(*spec)).unwrap_or_default()
     }

@@ -3,136 +3,149 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use multibeam_model::event::What;
+use multibeam_model::event::EventKind;
 use multibeam_model::link::{CoordinatorMessage, Hello};
 use multibeam_model::load::Load;
-use multibeam_model::remark::Finding;
+use multibeam_model::remark::ClusterFinding;
 use multibeam_model::status::waiting_for;
 use multibeam_model::{ClusterId, Moment, TargetId, WorkerId};
 use multibeam_sched::Input;
 
 use super::ActiveRun;
 use crate::effects::Effect;
-use crate::workers::Farewell;
+use crate::workers::ShutdownAck;
 
 impl ActiveRun {
-    /// Records that a worker has joined. `unready` is the last answer of its cluster, if the cluster is not ready.
-    pub(crate) fn worker_joined(&mut self, hello: &Hello, unready: Option<&str>, now: Moment) {
+    /// Records that a worker has joined. `unready_reason` is the last answer of its cluster, if the cluster is not ready.
+    pub(crate) fn on_worker_joined(
+        &mut self,
+        hello: &Hello,
+        unready_reason: Option<&str>,
+        now: Moment,
+    ) {
         let cluster = self.cluster_named(&hello.cluster);
         let Some(cluster) = cluster.filter(|_| !self.queued && !self.is_over()) else { return };
-        if !self.needs(cluster) {
+        if !self.needs_cluster(cluster) {
             // An earlier coordinator may have ended before it said so.
             let forget = CoordinatorMessage::Forget { run: self.id.clone() };
-            return self.sends.push((hello.worker.clone(), forget));
+            return self.outgoing_messages.push((hello.worker.clone(), forget));
         }
         self.workers.insert(hello.worker.clone(), cluster);
-        self.show(What::WorkerJoined {
+        self.publish(EventKind::WorkerJoined {
             worker: hello.worker.0.clone(),
             cluster,
             slots: hello.slots,
         });
-        if let Some(detail) = unready {
-            self.cluster_ready(&hello.worker, false, detail, now);
+        if let Some(detail) = unready_reason {
+            self.on_cluster_readiness_changed(&hello.worker, false, detail, now);
         }
         let joined =
             Input::WorkerJoined { worker: hello.worker.clone(), cluster, slots: hello.slots };
-        self.schedule(joined, now);
+        self.feed_scheduler(joined, now);
         self.ask_to_prepare(&hello.worker, cluster);
     }
 
     /// A worker with `processes: auto` has sent a reading.
-    pub(crate) fn measured(&mut self, worker: &WorkerId, load: Load, now: Moment) {
+    pub(crate) fn on_load_measured(&mut self, worker: &WorkerId, load: Load, now: Moment) {
         let Some(cluster) = self.workers.get(worker).copied() else { return };
-        self.forecasts.measured(cluster, load);
+        self.forecasts.set_load(cluster, load);
         let mut out = Vec::new();
         self.scheduler.observe(now, worker.clone(), load, &mut out);
-        self.perform_all(out);
+        self.execute_scheduler_outputs(out);
     }
 
     /// A worker has found out something about its cluster.
-    pub(crate) fn found(&mut self, target: TargetId, name: &str, finding: Finding, now: Moment) {
-        let cluster = self.cluster_named(name);
+    pub(crate) fn on_finding(
+        &mut self,
+        target: TargetId,
+        cluster_name: &str,
+        finding: ClusterFinding,
+        now: Moment,
+    ) {
+        let cluster = self.cluster_named(cluster_name);
         let Some(cluster) = cluster.filter(|_| !self.queued && !self.is_over()) else { return };
-        if let Finding::Host(host) = &finding {
+        if let ClusterFinding::Host(host) = &finding {
             self.forecasts.set_host(cluster, host.clone());
         }
         self.scheduler.note_finding(target, cluster, finding);
-        self.schedule(Input::Tick, now);
+        self.feed_scheduler(Input::Tick, now);
     }
 
     /// Kills the processes of workers that are shutting down.
     pub(crate) fn cut_teardown_short(&mut self, now: Moment) {
         self.scheduler.cut_teardown_short();
-        self.schedule(Input::Tick, now);
+        self.feed_scheduler(Input::Tick, now);
     }
 
     /// The names of the clusters that the run needs, and that have no worker although it is overdue.
-    pub(crate) fn absent_clusters(&self) -> Vec<&str> {
+    pub(crate) fn clusters_without_workers(&self) -> Vec<&str> {
         let present: BTreeSet<ClusterId> = self.workers.values().copied().collect();
         (0..)
             .zip(self.cluster_names())
-            .filter(|(place, _)| !present.contains(&ClusterId(*place)))
-            .filter(|(place, _)| self.needs(ClusterId(*place)) && self.workers_due.is_none())
+            .filter(|(index, _)| !present.contains(&ClusterId(*index)))
+            .filter(|(index, _)| {
+                self.needs_cluster(ClusterId(*index)) && self.connect_deadline.is_none()
+            })
             .map(|(_, name)| name)
             .collect()
     }
 
     /// Warns of clusters without a worker. A run may have to wait for them for a long time.
     pub(super) fn warn_of_missing_workers(&mut self) {
-        let absent = self.absent_clusters();
+        let absent = self.clusters_without_workers();
         if !absent.is_empty() {
-            self.show(What::Warning { message: waiting_for(&absent) });
+            self.publish(EventKind::Warning { message: waiting_for(&absent) });
         }
     }
 
     /// Gives up a worker that was silent for so long that none of its processes can be alive.
-    pub(crate) fn worker_lost(&mut self, worker: &WorkerId, reason: &str, now: Moment) {
-        self.worker_gone(worker, reason, None, now);
+    pub(crate) fn on_worker_lost(&mut self, worker: &WorkerId, reason: &str, now: Moment) {
+        self.remove_worker(worker, reason, None, now);
     }
 
     /// Records that a worker has shut down cleanly. It may come back until this time.
-    pub(crate) fn worker_stopped(&mut self, worker: &WorkerId, until: Moment, now: Moment) {
-        self.worker_gone(worker, "it was stopped", Some(until), now);
+    pub(crate) fn on_worker_stopped(&mut self, worker: &WorkerId, until: Moment, now: Moment) {
+        self.remove_worker(worker, "it was stopped", Some(until), now);
     }
 
     /// Holds back the answer to a worker that leaves until the ledger has the attempts that it gave back. The
     /// coordinator may end right after its workers, and a resumed run counts attempts that are still live as lost.
-    pub(crate) fn hold_back(&self, farewell: &Arc<Farewell>) {
-        if !self.queued && !self.is_over() && self.cluster_named(farewell.cluster()).is_some() {
-            self.effect(Effect { farewell: Some(Arc::clone(farewell)), ..Effect::default() });
+    pub(crate) fn delay_shutdown_ack(&self, ack: &Arc<ShutdownAck>) {
+        if !self.queued && !self.is_over() && self.cluster_named(ack.cluster()).is_some() {
+            self.queue_effect(Effect { shutdown_ack: Some(Arc::clone(ack)), ..Effect::default() });
         }
     }
 
-    fn worker_gone(
+    fn remove_worker(
         &mut self,
         worker: &WorkerId,
         reason: &str,
-        successor: Option<Moment>,
+        restart_deadline: Option<Moment>,
         now: Moment,
     ) {
         let Some(cluster) = self.workers.remove(worker) else { return };
-        self.forget_silence(worker);
-        if let Some(until) = successor {
-            self.await_successor(worker, cluster, until, now);
+        self.stop_tracking_heartbeats(worker);
+        if let Some(until) = restart_deadline {
+            self.expect_worker_restart(worker, cluster, until, now);
         }
         let reason = reason.to_owned();
-        self.show(What::WorkerLeft { worker: worker.0.clone(), cluster, reason });
-        self.ask_another_for_catalogs(worker);
-        self.refuse_clusters(now);
-        self.settle_suites(now);
-        if self.unready.remove(worker) {
+        self.publish(EventKind::WorkerLeft { worker: worker.0.clone(), cluster, reason });
+        self.reassign_catalog_requests(worker);
+        self.exclude_clusters_without_usable_workers(now);
+        self.try_choose_suite_binaries(now);
+        if self.unready_workers.remove(worker) {
             // The other workers may be able to reach the cluster.
-            self.readiness(cluster, "", now);
+            self.update_readiness(cluster, "", now);
         }
         let worker = worker.clone();
-        let gone = match successor {
+        let input = match restart_deadline {
             Some(_) => Input::WorkerStopped { worker },
             None => Input::WorkerLost { worker },
         };
-        self.schedule(gone, now);
+        self.feed_scheduler(input, now);
     }
 
-    pub(crate) fn cluster_ready(
+    pub(crate) fn on_cluster_readiness_changed(
         &mut self,
         worker: &WorkerId,
         ready: bool,
@@ -141,23 +154,24 @@ impl ActiveRun {
     ) {
         let Some(cluster) = self.workers.get(worker).copied() else { return };
         if ready {
-            self.unready.remove(worker);
+            self.unready_workers.remove(worker);
         } else {
-            self.unready.insert(worker.clone());
+            self.unready_workers.insert(worker.clone());
         }
-        self.readiness(cluster, detail, now);
-        self.settle_suites(now);
+        self.update_readiness(cluster, detail, now);
+        self.try_choose_suite_binaries(now);
     }
 
     /// A cluster is ready if all its workers can reach it, because any of them may be assigned a group.
-    fn readiness(&mut self, cluster: ClusterId, detail: &str, now: Moment) {
-        let ready = !self.unready.iter().any(|worker| self.workers.get(worker) == Some(&cluster));
+    fn update_readiness(&mut self, cluster: ClusterId, detail: &str, now: Moment) {
+        let ready =
+            !self.unready_workers.iter().any(|worker| self.workers.get(worker) == Some(&cluster));
         // An outage that a disruptive spec causes is no news, and neither is its end.
         if !ready && self.scheduler.is_disrupted(cluster) {
-            self.disrupted.insert(cluster);
-        } else if !(self.disrupted.remove(&cluster) && ready) {
-            self.show(What::ClusterReady { cluster, ready, detail: detail.to_owned() });
+            self.disrupted_clusters.insert(cluster);
+        } else if !(self.disrupted_clusters.remove(&cluster) && ready) {
+            self.publish(EventKind::ClusterReady { cluster, ready, detail: detail.to_owned() });
         }
-        self.schedule(Input::ClusterReady { cluster, ready }, now);
+        self.feed_scheduler(Input::ClusterReady { cluster, ready }, now);
     }
 }

@@ -7,9 +7,9 @@ use multibeam_model::command::{Change, Command};
 use multibeam_proto::coordinator::v1::{CancelRequest, CancelResponse};
 use tonic::Status;
 
-use super::{CoordinatorService, expect};
-use crate::clock::wall;
-use crate::messages::ToHub;
+use super::{CoordinatorService, check_replies};
+use crate::clock::wall_time;
+use crate::messages::HubMessage;
 
 /// How long a forced cancellation waits for the ledger before it continues without it.
 const LEDGER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -25,30 +25,36 @@ impl CoordinatorService {
         if self.has_ended(&run).await? {
             return Ok(CancelResponse { has_ended: true });
         }
-        let cancel =
-            Command::Run { run: run.clone(), change: Change::Cancel { by, force, at: wall() } };
-        let accepted = async { expect(self.hub.ledger.propose(&[cancel]).await?) };
+        let cancel = Command::Run {
+            run: run.clone(),
+            change: Change::Cancel { by, force, at: wall_time() },
+        };
+        let accepted = async { check_replies(self.hub.ledger.propose(&[cancel]).await?) };
         if !force {
-            self.with_ledger(accepted).await?;
+            self.fail_on_ledger_outage(accepted).await?;
         } else if let Ok(accepted) = tokio::time::timeout(LEDGER_TIMEOUT, accepted).await {
             accepted?;
         } else {
             // Without the ledger nothing can be decided, but the processes can be killed.
-            self.hub.active()?.tell(ToHub::Abandon { run: run.clone() }).await?;
+            self.hub.active()?.send(HubMessage::Abandon { run: run.clone() }).await?;
             return Err(Status::unavailable(format!(
                 "the ledger cannot be reached; the processes are killed, and the run stays open (hint: `multibeam run --resume {run}` continues it)"
             )));
         }
-        self.hub.active()?.tell(ToHub::Cancel { run, force }).await?;
+        self.hub.active()?.send(HubMessage::Cancel { run, force }).await?;
         Ok(CancelResponse::default())
     }
 
     /// Whether a run has ended. The ledger is not asked about one that is in progress, so that it can be killed
     /// while the ledger is away.
     async fn has_ended(&self, run: &RunId) -> Result<bool, Status> {
-        match self.hub.ask(|reply| ToHub::Watch { run: run.clone(), reply }).await? {
-            Some(watched) => Ok(watched.status.verdict.is_some()),
-            None => Ok(self.with_ledger(self.hub.ledger.record(run)).await?.ended.is_some()),
+        match self.hub.ask(|reply| HubMessage::Watch { run: run.clone(), reply }).await? {
+            Some(subscription) => Ok(subscription.status.verdict.is_some()),
+            None => Ok(self
+                .fail_on_ledger_outage(self.hub.ledger.read_run_record(run))
+                .await?
+                .ended
+                .is_some()),
         }
     }
 }

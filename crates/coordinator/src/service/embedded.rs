@@ -8,7 +8,7 @@ use multibeam_model::run::{RunSpec, SuiteSpec};
 use tokio::sync::watch;
 
 use super::CoordinatorService;
-use crate::messages::ToHub;
+use crate::messages::HubMessage;
 
 impl CoordinatorService {
     /// This service, for a coordinator that need not wait for suite processes of an earlier one, because none can be
@@ -20,8 +20,8 @@ impl CoordinatorService {
 
     /// This service, with additional durations that are not in its ledger.
     #[must_use]
-    pub fn remembering(self, known: History) -> Self {
-        Self { known: Arc::new(known), ..self }
+    pub fn remembering(self, history: History) -> Self {
+        Self { extra_history: Arc::new(history), ..self }
     }
 
     /// This service, for a coordinator of one run whose secrets are stored encrypted. Workers get these suites, one for
@@ -44,17 +44,17 @@ impl CoordinatorService {
     pub async fn cut_teardown_short(&self, run: RunId) {
         if let Ok(hub) = self.hub.active() {
             // Without a hub, the processes end with their lease.
-            let _ = hub.tell(ToHub::CutTeardownShort { run }).await;
+            let _ = hub.send(HubMessage::CutTeardownShort { run }).await;
         }
     }
 
     /// Stops all time limits whenever the ledger waits for its disk, because suite processes then wait for the ledger.
     #[doc(hidden)]
-    pub async fn follow_stalls(self, mut stalls: watch::Receiver<bool>) {
+    pub async fn pause_timeouts_on_stalls(self, mut stalls: watch::Receiver<bool>) {
         while let (Ok(()), Ok(hub)) = (stalls.changed().await, self.hub.active()) {
             let is_stalled = *stalls.borrow();
             // Without a hub, nothing has a time limit.
-            let _ = hub.tell(ToHub::LedgerStalls(is_stalled)).await;
+            let _ = hub.send(HubMessage::LedgerStalled(is_stalled)).await;
         }
     }
 
@@ -62,7 +62,7 @@ impl CoordinatorService {
     /// even if it is complete.
     #[doc(hidden)]
     #[must_use]
-    pub fn finishing(self, finishes: bool) -> Self {
-        Self { finishes, ..self }
+    pub fn resume_complete_runs(self, is_allowed: bool) -> Self {
+        Self { resumes_complete_runs: is_allowed, ..self }
     }
 }

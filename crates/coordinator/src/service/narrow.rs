@@ -10,8 +10,8 @@ use tokio::task::spawn_blocking;
 use tonic::Status;
 
 use super::CoordinatorService;
-use crate::catalog::{SentCatalog, read_admission};
-use crate::messages::ToHub;
+use crate::catalog::{ReceivedCatalog, decode_catalog_message};
+use crate::messages::HubMessage;
 
 /// Leaves specs out of a target, before its catalog goes into the ledger. Workers keep their own catalogs, and get no
 /// group that is not selected any more. So only whole groups may be left out.
@@ -33,7 +33,7 @@ impl CoordinatorService {
     /// This service, for a coordinator of one run, which runs only a part of the selected specs.
     #[must_use]
     pub fn narrowing(self, narrow: Option<Arc<dyn Narrow>>) -> Self {
-        Self { narrow, ..self }
+        Self { spec_filter: narrow, ..self }
     }
 
     /// Reads a catalog that a worker has sent, and narrows it. Its digest stays, because workers are compared by it.
@@ -43,31 +43,33 @@ impl CoordinatorService {
         target: TargetId,
         digest: String,
         bytes: Vec<u8>,
-    ) -> Result<SentCatalog, Status> {
-        let read = match self.narrow.clone() {
-            None => spawn_blocking(move || SentCatalog::read(digest, bytes)),
-            Some(by) => {
+    ) -> Result<ReceivedCatalog, Status> {
+        let task = match self.spec_filter.clone() {
+            None => spawn_blocking(move || ReceivedCatalog::read(digest, bytes)),
+            Some(filter) => {
                 let version = self
                     .hub
-                    .ask(|reply| ToHub::ClusterVersion { run: run.clone(), target, reply })
+                    .ask(|reply| HubMessage::ClusterVersion { run: run.clone(), target, reply })
                     .await?;
                 spawn_blocking(move || {
-                    let narrowed = read_admission(&bytes).and_then(|whole| {
-                        let plain = by.narrow(target, version, &whole).map_err(io::Error::other)?;
-                        zstd::bulk::compress(&plain, 3)
+                    let narrowed = decode_catalog_message(&bytes).and_then(|full_catalog| {
+                        let encoded = filter
+                            .narrow(target, version, &full_catalog)
+                            .map_err(io::Error::other)?;
+                        zstd::bulk::compress(&encoded, 3)
                     });
                     match narrowed {
-                        Ok(bytes) => SentCatalog::read(digest, bytes),
-                        Err(why) => SentCatalog {
+                        Ok(bytes) => ReceivedCatalog::read(digest, bytes),
+                        Err(cause) => ReceivedCatalog {
                             digest,
                             bytes,
-                            catalog: Err(why),
-                            turns: Default::default(),
+                            catalog: Err(cause),
+                            priority_order: Default::default(),
                         },
                     }
                 })
             }
         };
-        read.await.map_err(|error| Status::internal(error.to_string()))
+        task.await.map_err(|error| Status::internal(error.to_string()))
     }
 }

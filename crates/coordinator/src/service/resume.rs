@@ -6,86 +6,91 @@ use multibeam_model::command::{Change, Command, Decision};
 use multibeam_model::outcome::Verdict;
 use multibeam_model::record::{RunRecord, TargetEnd};
 use multibeam_model::{LossCause, RunId};
-use multibeam_sched::Recovered;
+use multibeam_sched::RecoveredRun;
 use tonic::Status;
 
-use super::{CoordinatorService, expect};
-use crate::clock::wall;
+use super::{CoordinatorService, check_replies};
+use crate::clock::wall_time;
 use crate::compat;
-use crate::expected::Expected;
-use crate::messages::ToHub;
-use crate::run::Begin;
+use crate::expected_durations::ExpectedDurations;
+use crate::messages::HubMessage;
+use crate::run::RunSetup;
 use crate::spec::{read_known_failures, read_spec};
-use crate::survivors::Survivors;
-use crate::takeover::admitted;
+use crate::survivors::SurvivingProcesses;
+use crate::takeover::load_catalogs;
 
 impl CoordinatorService {
     /// Resumes a run.
     pub(super) async fn resume(&self, run: RunId, force: bool) -> Result<RunId, Status> {
-        self.not_under_way(&run).await?;
-        let mut record = self.hub.ledger.record(&run).await?;
-        resumable(&record, force, self.finishes)?;
+        self.ensure_not_running(&run).await?;
+        let mut record = self.hub.ledger.read_run_record(&run).await?;
+        ensure_resumable(&record, force, self.resumes_complete_runs)?;
         if self.has_predecessors {
-            let patience = read_spec(&record.spec)?.limits.patience();
-            let survivors = Survivors::from_record(&record, patience);
-            self.hub.ask(|reply| ToHub::AwaitSurvivors { survivors, reply }).await?;
+            let timeout = read_spec(&record.spec)?.limits.worker_loss_timeout();
+            let survivors = SurvivingProcesses::from_record(&record, timeout);
+            self.hub.ask(|reply| HubMessage::AwaitSurvivors { survivors, reply }).await?;
             // Things may have changed meanwhile.
-            self.not_under_way(&run).await?;
-            record = self.hub.ledger.record(&run).await?;
-            resumable(&record, force, self.finishes)?;
+            self.ensure_not_running(&run).await?;
+            record = self.hub.ledger.read_run_record(&run).await?;
+            ensure_resumable(&record, force, self.resumes_complete_runs)?;
         }
         // Slow things come first: once the ledger has resumed the run, it has to begin at once.
         let mut spec = self.with_secrets(read_spec(&record.spec)?);
-        let expected = Expected::load(&self.hub.ledger, &self.known, &spec).await;
-        let mut admitted = admitted(&self.hub.ledger, &record, |_| true).await?;
-        compat::ask_versions(&mut spec, &admitted);
+        let expected_durations =
+            ExpectedDurations::load(&self.hub.ledger, &self.extra_history, &spec).await;
+        let mut catalogs = load_catalogs(&self.hub.ledger, &record, |_| true).await?;
+        compat::enable_version_queries(&mut spec, &catalogs);
         // For all other targets, discovery runs again, because their suites may have changed.
-        admitted.retain(|id, _| record.targets[id].end.as_ref().is_some_and(is_complete));
+        catalogs.retain(|id, _| record.targets[id].end.as_ref().is_some_and(is_complete));
         let epoch = self.hub.active()?.epoch;
-        let decide = |decision| Command::Run {
+        let to_command = |decision| Command::Run {
             run: run.clone(),
             change: Change::Decide { epoch, decision },
         };
         let queued = record.queued();
-        let lost = record.live().map(|(attempt, live)| {
+        let end_live_attempts = record.live().map(|(attempt, live)| {
             let worker = live.worker.0.clone();
-            decide(if queued.contains(&attempt) {
+            to_command(if queued.contains(&attempt) {
                 // It never began, so it does not count as one of the group's attempts.
                 Decision::Return { attempt }
             } else {
                 Decision::Lose { attempt, cause: LossCause::WorkerLost { worker } }
             })
         });
-        let open = record.sessions.iter().filter(|(_, session)| session.closed.is_none());
+        let open_sessions = record.sessions.iter().filter(|(_, session)| session.closed.is_none());
         // The suite nodes of a lost session do not count, and a failure has to.
-        let closed = open.map(|(id, _)| {
-            decide(Decision::CloseSession { session: *id, lost: !record.has_own_failure(*id) })
+        let close_sessions = open_sessions.map(|(id, _)| {
+            to_command(Decision::CloseSession {
+                session: *id,
+                lost: !record.has_counted_failure(*id),
+            })
         });
-        let again = decide(Decision::Resume { at: wall() });
-        let commands: Vec<Command> = lost.chain(closed).chain([again]).collect();
-        let stored = async { expect(self.hub.ledger.propose(&commands).await?) };
-        self.with_ledger(stored).await?;
-        let record = self.hub.ledger.record(&run).await?;
-        self.begin(Begin {
+        let resume_command = to_command(Decision::Resume { at: wall_time() });
+        let commands: Vec<Command> =
+            end_live_attempts.chain(close_sessions).chain([resume_command]).collect();
+        let stored = async { check_replies(self.hub.ledger.propose(&commands).await?) };
+        self.fail_on_ledger_outage(stored).await?;
+        let record = self.hub.ledger.read_run_record(&run).await?;
+        self.start_run(RunSetup {
             run: run.clone(),
             spec,
-            expected,
+            expected_durations,
             known_failures: read_known_failures(&record.spec),
             seed: record.seed,
-            created: record.created,
-            resumed: record.resumed.last().copied(),
-            recovered: Some(Recovered::from_record(&record)),
-            admitted,
-            past: Some(Arc::new(record)),
-            holder: self.host.clone(),
+            created_at: record.created,
+            resumed_at: record.resumed.last().copied(),
+            recovered: Some(RecoveredRun::from_record(&record)),
+            stored_catalogs: catalogs,
+            prior_record: Some(Arc::new(record)),
+            lock_holder: self.host.clone(),
         })
         .await?;
         Ok(run)
     }
 
-    async fn not_under_way(&self, run: &RunId) -> Result<(), Status> {
-        let here = self.hub.ask(|reply| ToHub::Watch { run: run.clone(), reply }).await?;
-        if here.is_some_and(|watched| watched.status.verdict.is_none()) {
+    async fn ensure_not_running(&self, run: &RunId) -> Result<(), Status> {
+        let current = self.hub.ask(|reply| HubMessage::Watch { run: run.clone(), reply }).await?;
+        if current.is_some_and(|subscription| subscription.status.verdict.is_none()) {
             Err(Status::already_exists(format!(
                 "run {run} is in progress (hint: `multibeam attach {run}` follows it)"
             )))
@@ -95,7 +100,7 @@ impl CoordinatorService {
     }
 }
 
-fn resumable(record: &RunRecord, force: bool, finishes: bool) -> Result<(), Status> {
+fn ensure_resumable(record: &RunRecord, force: bool, allow_complete: bool) -> Result<(), Status> {
     let refuse = |text: String| Err(Status::failed_precondition(text));
     if record.cancelled.is_some() && !force {
         return refuse(format!(
@@ -105,7 +110,7 @@ fn resumable(record: &RunRecord, force: bool, finishes: bool) -> Result<(), Stat
     }
     let spec = read_spec(&record.spec)?;
     let ended = record.targets.values().filter_map(|target| target.end.as_ref());
-    if !finishes
+    if !allow_complete
         && record.ended.is_some()
         && ended.filter(|end| is_complete(end)).count() == spec.targets.len()
     {

@@ -1,21 +1,22 @@
 //! Following a run.
 
 use multibeam_model::RunId;
-use multibeam_model::event::What;
+use multibeam_model::event::EventKind;
 use multibeam_proto::coordinator::v1 as wire;
 use multibeam_proto::coordinator::v1::watch_response::Update;
 use tokio::sync::{broadcast, mpsc};
 use tonic::Status;
 
-use super::{CoordinatorService, json};
-use crate::messages::ToHub;
-use crate::run::Watched;
+use super::{CoordinatorService, to_json_bytes};
+use crate::messages::HubMessage;
+use crate::run::RunSubscription;
 
 impl CoordinatorService {
     /// A run's status, and what comes after it.
-    pub(super) async fn watched(&self, run: &RunId) -> Result<Watched, Status> {
-        let watched = self.hub.ask(|reply| ToHub::Watch { run: run.clone(), reply }).await?;
-        watched.ok_or_else(|| {
+    pub(super) async fn subscribe(&self, run: &RunId) -> Result<RunSubscription, Status> {
+        let subscription =
+            self.hub.ask(|reply| HubMessage::Watch { run: run.clone(), reply }).await?;
+        subscription.ok_or_else(|| {
             Status::not_found(format!(
                 "run {run} is not running (hint: `multibeam runs` lists all runs)"
             ))
@@ -23,28 +24,32 @@ impl CoordinatorService {
     }
 
     /// Sends events to a watcher until the run has ended.
-    pub(super) async fn stream(
+    pub(super) async fn stream_events(
         &self,
         run: RunId,
-        watched: Watched,
-        to: &mpsc::Sender<Result<wire::WatchResponse, Status>>,
+        subscription: RunSubscription,
+        sender: &mpsc::Sender<Result<wire::WatchResponse, Status>>,
     ) -> Result<(), Status> {
-        let gone = |_: mpsc::error::SendError<_>| Status::cancelled("the watcher has disconnected");
-        let Watched { status, mut events } = watched;
-        let mut over = status.verdict.is_some();
-        let snapshot = Update::SnapshotJson(json(&status)?);
-        to.send(Ok(wire::WatchResponse { update: Some(snapshot) })).await.map_err(gone)?;
-        while !over {
+        let disconnected =
+            |_: mpsc::error::SendError<_>| Status::cancelled("the watcher has disconnected");
+        let RunSubscription { status, mut events } = subscription;
+        let mut has_ended = status.verdict.is_some();
+        let snapshot = Update::SnapshotJson(to_json_bytes(&status)?);
+        sender
+            .send(Ok(wire::WatchResponse { update: Some(snapshot) }))
+            .await
+            .map_err(disconnected)?;
+        while !has_ended {
             let update = match events.recv().await {
                 Ok(event) => {
-                    over = matches!(event.what, What::RunEnded { .. });
-                    Update::EventJson(json(&event)?)
+                    has_ended = matches!(event.what, EventKind::RunEnded { .. });
+                    Update::EventJson(to_json_bytes(&event)?)
                 }
                 Err(broadcast::error::RecvError::Lagged(_)) => {
-                    let again = self.watched(&run).await?;
-                    over = again.status.verdict.is_some();
-                    events = again.events;
-                    Update::SnapshotJson(json(&again.status)?)
+                    let resubscribed = self.subscribe(&run).await?;
+                    has_ended = resubscribed.status.verdict.is_some();
+                    events = resubscribed.events;
+                    Update::SnapshotJson(to_json_bytes(&resubscribed.status)?)
                 }
                 Err(broadcast::error::RecvError::Closed) => {
                     return Err(Status::aborted(format!(
@@ -52,7 +57,10 @@ impl CoordinatorService {
                     )));
                 }
             };
-            to.send(Ok(wire::WatchResponse { update: Some(update) })).await.map_err(gone)?;
+            sender
+                .send(Ok(wire::WatchResponse { update: Some(update) }))
+                .await
+                .map_err(disconnected)?;
         }
         Ok(())
     }

@@ -95,8 +95,8 @@ fn connect(workers: &mut Workers, name: &str, now: Moment) {
 fn are_gone(record: &RunRecord, workers: &Workers, now: Moment) -> bool {
     let (reply, mut answer) = oneshot::channel();
     let mut pending = PendingResumes::default();
-    pending.add(Survivors::from_record(record, SURVIVOR_TIMEOUT), reply);
-    pending.resolve(now, workers);
+    pending.add(SurvivingProcesses::from_record(record, SURVIVOR_TIMEOUT), reply);
+    pending.release_ready(now, workers);
     answer.try_recv().is_ok()
 }
 
@@ -107,7 +107,7 @@ fn without_open_sessions_there_are_no_survivors() {
 }
 
 #[test]
-fn processes_of_a_worker_that_does_not_come_live_until_its_lease_is_over() {
+fn processes_of_a_worker_that_never_reconnects_live_until_its_lease_expires() {
     let left = record(&[(1, true)], &[(1, "a", AttemptState::Live)]);
     let workers = Workers::default();
     assert!(!are_gone(&left, &workers, at(0)));
@@ -120,7 +120,7 @@ fn a_worker_that_comes_back_is_waited_for_until_its_inventory_comes() {
     let left = record(&[(1, true)], &[(1, "a", AttemptState::Live)]);
     let mut workers = Workers::default();
     connect(&mut workers, "a", at(2));
-    workers.heard(&worker("a"), 0, 0, at(9));
+    workers.accept_message(&worker("a"), 0, 0, at(9));
     assert!(!are_gone(&left, &workers, at(19)), "its lease was renewed");
     workers.set_inventory(&worker("a"), &[]);
     assert!(are_gone(&left, &workers, at(9)));
@@ -132,7 +132,7 @@ fn a_worker_that_falls_silent_again_has_another_lease() {
     let mut workers = Workers::default();
     connect(&mut workers, "a", at(5));
     // Given up early, because of the limits of another run.
-    assert_eq!(workers.expire(Duration::from_secs(1), at(7)).len(), 1);
+    assert_eq!(workers.remove_expired(Duration::from_secs(1), at(7)).len(), 1);
     assert!(!are_gone(&left, &workers, at(15)));
     assert!(are_gone(&left, &workers, at(16)));
 }
@@ -176,6 +176,6 @@ fn processes_that_this_coordinator_started_count_as_well() {
     let start = CoordinatorMessage::Process { run: run.clone(), process: process(1), order };
     workers.send(&worker("a"), start, Vec::new());
     assert!(!are_gone(&left, &workers, at(1)));
-    workers.ended(&worker("a"), &run, process(1));
+    workers.remove_process(&worker("a"), &run, process(1));
     assert!(are_gone(&left, &workers, at(1)));
 }

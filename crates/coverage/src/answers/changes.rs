@@ -6,7 +6,7 @@ use multibeam_conformance::Minor;
 use serde::Serialize;
 
 use super::Coverage;
-use crate::store::{Store, StoreError, release};
+use crate::store::{Store, StoreError, decode_release};
 
 /// An operation that tests use in only one of two runs or releases.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -32,7 +32,7 @@ pub fn changes(before: &[Coverage], after: &[Coverage]) -> Vec<Change> {
         }
     }
     let change = |(operation, sides): (&str, [Option<&Coverage>; 2])| {
-        let uses = |of: fn(&Coverage) -> bool| sides.map(|side| side.is_some_and(of));
+        let uses = |is_used: fn(&Coverage) -> bool| sides.map(|side| side.is_some_and(is_used));
         let differ = |[before, after]: [bool; 2]| (before != after).then_some(after);
         let conformance = differ(uses(|side| side.conformance));
         let gained = conformance.or_else(|| differ(uses(|side| side.tested)))?;
@@ -48,14 +48,17 @@ pub fn changes(before: &[Coverage], after: &[Coverage]) -> Vec<Change> {
 
 /// The stable operations that a release added, and that need a conformance test.
 #[must_use]
-pub fn new(coverage: &[Coverage], release: Minor) -> Vec<&Coverage> {
+pub fn new_operations(coverage: &[Coverage], release: Minor) -> Vec<&Coverage> {
     coverage.iter().filter(|row| row.since == release && row.is_eligible()).collect()
 }
 
 /// New operations that fail the gate: they need a conformance test now, and have none.
 #[must_use]
 pub fn gate(coverage: &[Coverage], release: Minor) -> Vec<&Coverage> {
-    new(coverage, release).into_iter().filter(|row| !row.conformance && !row.pending).collect()
+    new_operations(coverage, release)
+        .into_iter()
+        .filter(|row| !row.conformance && !row.pending)
+        .collect()
 }
 
 /// What a release did for the conformance tests of stable operations.
@@ -92,14 +95,14 @@ impl Store {
     /// # Errors
     /// When the store cannot be read.
     pub fn progress(&self) -> Result<Vec<Progress>, StoreError> {
-        let mut read = self.database().prepare(
+        let mut statement = self.database().prepare(
             "select r.release as number, p.* from progress p join releases r on r.name = p.release order by 1",
         )?;
-        let rows = read.query_map([], |row| {
+        let rows = statement.query_map([], |row| {
             let mut figures = Progress {
                 covered_later: 0,
                 old_debt: 0,
-                release: release(row.get("number")?),
+                release: decode_release(row.get("number")?),
                 new: row.get("new_endpoints")?,
                 covered: row.get("new_endpoints_covered_by_new_tests")?,
                 covered_by_old_tests: row.get("new_endpoints_covered_by_old_tests")?,
@@ -109,9 +112,9 @@ impl Store {
                 total: row.get("total_endpoints")?,
                 total_tested: row.get("total_tested_endpoints")?,
             };
-            let open = figures.new - figures.covered - figures.covered_by_old_tests;
-            figures.covered_later = open - figures.still_untested;
-            figures.old_debt = figures.total - figures.total_tested - open;
+            let uncovered_at_release = figures.new - figures.covered - figures.covered_by_old_tests;
+            figures.covered_later = uncovered_at_release - figures.still_untested;
+            figures.old_debt = figures.total - figures.total_tested - uncovered_at_release;
             Ok(figures)
         })?;
         Ok(rows.collect::<Result<_, _>>()?)

@@ -4,11 +4,11 @@ use rusqlite::params;
 use serde::Serialize;
 
 use super::Scope;
-use crate::store::{Store, StoreError, number};
+use crate::store::{Store, StoreError, encode_release};
 
 /// Requests for an operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Touch {
+pub struct OperationUsage {
     /// The test, or an empty text outside of tests.
     pub test: String,
     /// The operation.
@@ -22,7 +22,7 @@ pub struct Touch {
 
 /// How requests for an operation are found.
 #[derive(Clone, Copy, Debug)]
-pub enum Used<'a> {
+pub enum UsageFilter<'a> {
     /// By the operation.
     Operation(&'a str),
     /// By a part of the test's text.
@@ -34,7 +34,7 @@ pub enum Used<'a> {
 /// Requests without an operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Unmatched {
+pub struct UnmatchedRequests {
     /// Their verb and path, with placeholders for names.
     pub request: String,
     /// Why there is no operation.
@@ -52,13 +52,19 @@ impl Store {
     ///
     /// # Errors
     /// When the store cannot be read, or has no such operation.
-    pub fn touches(&self, scope: &Scope, used: Used<'_>) -> Result<Vec<Touch>, StoreError> {
-        let (operation, test) = match used {
-            Used::Operation(operation) => (Some(self.known(scope, operation)?), None),
-            Used::Test(test) => (None, Some(test)),
-            Used::Any => (None, None),
+    pub fn operation_usage(
+        &self,
+        scope: &Scope,
+        filter: UsageFilter<'_>,
+    ) -> Result<Vec<OperationUsage>, StoreError> {
+        let (operation, test) = match filter {
+            UsageFilter::Operation(operation) => {
+                (Some(self.resolve_operation(scope, operation)?), None)
+            }
+            UsageFilter::Test(test) => (None, Some(test)),
+            UsageFilter::Any => (None, None),
         };
-        let mut read = self.database().prepare(
+        let mut statement = self.database().prepare(
             "select coalesce(t.test, ''), o.endpoint, sum(h.requests),
                case when h.spec = a.spec then null when a.is_test then 'its process'
                  else substr(a.useragent, 1, instr(a.useragent || '/', '/') - 1) end as helper
@@ -69,28 +75,31 @@ impl Store {
                and (?3 is null or o.endpoint = ?3) and (?4 is null or instr(lower(t.test), lower(?4)) > 0)
              group by t.id, o.id, helper order by 1, 2, 4",
         )?;
-        let rows =
-            read.query_map(params![number(scope.release), scope.run, operation, test], |row| {
+        let rows = statement.query_map(
+            params![encode_release(scope.release), scope.run, operation, test],
+            |row| {
                 let (test, operation) = (row.get(0)?, row.get(1)?);
-                Ok(Touch { test, operation, requests: row.get(2)?, by: row.get(3)? })
-            })?;
+                Ok(OperationUsage { test, operation, requests: row.get(2)?, by: row.get(3)? })
+            },
+        )?;
         Ok(rows.collect::<Result<_, _>>()?)
     }
 
     /// The name of an operation as it is written, whatever its case.
-    fn known(&self, scope: &Scope, name: &str) -> Result<String, StoreError> {
-        let mut read = self.database().prepare(
+    fn resolve_operation(&self, scope: &Scope, name: &str) -> Result<String, StoreError> {
+        let mut statement = self.database().prepare(
             "select o.endpoint from served s join operations o on o.id = s.operation
              where s.release = ?1 and instr(lower(o.endpoint), lower(?2)) > 0
              order by lower(o.endpoint) != lower(?2), length(o.endpoint), 1 limit 6",
         )?;
-        let rows = read.query_map(params![number(scope.release), name], |row| row.get(0))?;
-        let found: Vec<String> = rows.collect::<Result<_, _>>()?;
-        match found.first() {
-            Some(first) if first.eq_ignore_ascii_case(name) || found.len() == 1 => {
+        let rows =
+            statement.query_map(params![encode_release(scope.release), name], |row| row.get(0))?;
+        let candidates: Vec<String> = rows.collect::<Result<_, _>>()?;
+        match candidates.first() {
+            Some(first) if first.eq_ignore_ascii_case(name) || candidates.len() == 1 => {
                 Ok(first.clone())
             }
-            _ => Err(StoreError::Operation(name.to_owned(), scope.release, found)),
+            _ => Err(StoreError::Operation(name.to_owned(), scope.release, candidates)),
         }
     }
 
@@ -98,8 +107,8 @@ impl Store {
     ///
     /// # Errors
     /// When the store cannot be read.
-    pub fn unmatched(&self, scope: &Scope) -> Result<Vec<Unmatched>, StoreError> {
-        let mut read = self.database().prepare(
+    pub fn unmatched(&self, scope: &Scope) -> Result<Vec<UnmatchedRequests>, StoreError> {
+        let mut statement = self.database().prepare(
             "select coalesce(m.request, h.verb || ' ' || o.path), coalesce(m.reason, 'not in this release'),
                sum(h.requests), min(a.useragent), count(distinct nullif(a.spec, 0))
              from hits h join runs u on u.id = h.run join agents a on a.id = h.agent
@@ -108,15 +117,16 @@ impl Store {
              where u.release = ?1 and (?2 is null or instr(u.name || '/', ?2 || '/') = 1) and s.operation is null
              group by 1, 2 order by 3 desc, 1",
         )?;
-        let rows = read.query_map(params![number(scope.release), scope.run], |row| {
-            Ok(Unmatched {
-                request: row.get(0)?,
-                reason: row.get(1)?,
-                requests: row.get(2)?,
-                user_agent: row.get(3)?,
-                tests: row.get(4)?,
-            })
-        })?;
+        let rows =
+            statement.query_map(params![encode_release(scope.release), scope.run], |row| {
+                Ok(UnmatchedRequests {
+                    request: row.get(0)?,
+                    reason: row.get(1)?,
+                    requests: row.get(2)?,
+                    user_agent: row.get(3)?,
+                    tests: row.get(4)?,
+                })
+            })?;
         Ok(rows.collect::<Result<_, _>>()?)
     }
 }

@@ -81,9 +81,9 @@ pub fn summary(scope: Scope, coverage: &[Coverage]) -> Summary {
         for row in coverage.iter().filter(|row| row.is_stable()) {
             parts.entry(name(row)).or_default().push(row);
         }
-        let part = |(name, of): (&str, Vec<&Coverage>)| Part {
+        let part = |(name, rows): (&str, Vec<&Coverage>)| Part {
             name: if name.is_empty() { "(discovery)" } else { name }.to_owned(),
-            counts: Counts::of(of),
+            counts: Counts::of(rows),
         };
         parts.into_iter().map(part).collect()
     };

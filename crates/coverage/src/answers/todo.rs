@@ -4,30 +4,34 @@ use super::Coverage;
 
 /// Describes the request that is missing, for somebody who writes a test.
 #[must_use]
-pub fn todo(of: &Coverage) -> String {
-    let kind = match of.kind.as_str() {
-        "" => return format!("ask for {}", of.path),
+pub fn suggest_test(operation: &Coverage) -> String {
+    let kind = match operation.kind.as_str() {
+        "" => return format!("ask for {}", operation.path),
         kind => with_article(kind),
     };
-    let parts: Vec<&str> = of.path.rsplit('/').collect();
-    let is_namespaced = of.path.contains("/namespaces/{namespace}/");
+    let parts: Vec<&str> = operation.path.rsplit('/').collect();
+    let is_namespaced = operation.path.contains("/namespaces/{namespace}/");
     // What comes after the name of an object is a part of it.
     let part = match parts[..] {
         [part, "{name}", ..] if part != "proxy" => Some(part),
         _ => None,
     };
-    let owner = parts.iter().skip_while(|part| **part != "{name}").nth(1);
-    let owner = owner.map(|owner| owner.trim_end_matches('s')).unwrap_or_default();
-    match (of.action.as_str(), part) {
+    let parent_resource = parts.iter().skip_while(|part| **part != "{name}").nth(1);
+    let parent_resource = parent_resource
+        .map(|parent_resource| parent_resource.trim_end_matches('s'))
+        .unwrap_or_default();
+    match (operation.action.as_str(), part) {
         ("connect", _) => {
-            let what = of.path.split("{name}/").nth(1).unwrap_or_default();
-            format!("send a {} request to `{what}` of a {owner}", of.method)
+            let subpath = operation.path.split("{name}/").nth(1).unwrap_or_default();
+            format!("send a {} request to `{subpath}` of a {parent_resource}", operation.method)
         }
-        (_, Some("scale")) => format!("send a {} request to `scale` of a {owner}", of.method),
+        (_, Some("scale")) => {
+            format!("send a {} request to `scale` of a {parent_resource}", operation.method)
+        }
         ("get", Some(part)) => format!("create {kind}, and read its {part}"),
         ("put", Some(part)) => format!("create {kind}, and replace its {part}"),
         ("patch", Some(part)) => format!("create {kind}, and patch its {part}"),
-        ("post", Some(part)) => format!("post {kind} to `{part}` of a {owner}"),
+        ("post", Some(part)) => format!("post {kind} to `{part}` of a {parent_resource}"),
         ("get", None) => format!("create {kind}, and read it by its name"),
         ("put", None) => format!("create {kind}, and replace it"),
         ("patch", None) => format!("create {kind}, and patch it"),
@@ -35,11 +39,11 @@ pub fn todo(of: &Coverage) -> String {
         ("deletecollection", _) => {
             format!("create {kind} with a label, and delete all that have the label in one request")
         }
-        ("list", _) if is_namespaced => format!("list {} objects in a namespace", of.kind),
-        ("list", _) if of.operation.ends_with("ForAllNamespaces") => {
-            format!("list {} objects in all namespaces", of.kind)
+        ("list", _) if is_namespaced => format!("list {} objects in a namespace", operation.kind),
+        ("list", _) if operation.operation.ends_with("ForAllNamespaces") => {
+            format!("list {} objects in all namespaces", operation.kind)
         }
-        ("list", _) => format!("list {} objects", of.kind),
+        ("list", _) => format!("list {} objects", operation.kind),
         _ => format!("create {kind}"),
     }
 }
@@ -61,7 +65,8 @@ mod tests {
         let store = Store::empty().unwrap();
         let scope = store.scope(Some(Minor::new(1, 36)), None).unwrap();
         let all = store.coverage(&scope).unwrap();
-        let of = |name: &str| todo(all.iter().find(|row| row.operation == name).expect(name));
+        let of =
+            |name: &str| suggest_test(all.iter().find(|row| row.operation == name).expect(name));
         for (name, expected) in [
             ("getAppsAPIGroup", "ask for /apis/apps/"),
             ("readCoreV1NamespacedPod", "create a Pod, and read it by its name"),

@@ -9,40 +9,41 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::sync_channel;
 use std::thread;
 
-use multibeam_conformance::limits::HEADERS;
+use multibeam_conformance::limits::MAX_ENTRY_HEADER_BYTES;
 use multibeam_files::walk_tar;
 use zip::ZipArchive;
 
-use super::open::{Input, open};
+use super::open::{BoxedReader, open_decoded};
 
 /// How many archives may be inside one another.
-const DEPTH: usize = 3;
+const MAX_NESTING: usize = 3;
 
 /// What the beginning of a log has, in one of its forms.
-const SIGNS: [&str; 4] = ["\"audit.k8s.io/", "\"auditID", "\"AuditId\"", "\"protoPayload\""];
+const AUDIT_MARKERS: [&str; 4] =
+    ["\"audit.k8s.io/", "\"auditID", "\"AuditId\"", "\"protoPayload\""];
 
 /// A file, or a part of an archive.
-pub(crate) enum Found {
+pub(crate) enum LogCandidate {
     /// A log, unpacked.
-    Log(Input),
+    Log(BoxedReader),
     /// Something else.
     Other,
     /// An archive that cannot be read to its end.
     Broken(io::Error),
 }
 
-type Visit<'v, E> = dyn FnMut(&Path, Found) -> Result<(), E> + 'v;
+type LogVisitor<'v, E> = dyn FnMut(&Path, LogCandidate) -> Result<(), E> + 'v;
 
 /// Takes a file of an archive with its name.
-type Give<'g> = dyn FnMut(&Path, &mut dyn Read) -> io::Result<()> + 'g;
+type MemberCallback<'g> = dyn FnMut(&Path, &mut dyn Read) -> io::Result<()> + 'g;
 
 /// Whether a file looks like an audit log, or is an archive.
-pub(crate) fn is_log(path: &Path) -> bool {
+pub(crate) fn is_log_or_archive(path: &Path) -> bool {
     File::open(path).is_ok_and(|file| {
         if is_zip(&file) {
             return ZipArchive::new(BufReader::new(file)).is_ok();
         }
-        open(Box::new(file)).is_ok_and(|(begin, _)| is_tar(&begin) || has_events(&begin))
+        open_decoded(Box::new(file)).is_ok_and(|(head, _)| is_tar(&head) || has_events(&head))
     })
 }
 
@@ -50,16 +51,19 @@ pub(crate) fn is_log(path: &Path) -> bool {
 ///
 /// # Errors
 /// When it cannot be opened. The second result is what `visit` fails with.
-pub(crate) fn each_log<E>(path: &Path, visit: &mut Visit<'_, E>) -> io::Result<Result<(), E>> {
+pub(crate) fn for_each_log<E>(
+    path: &Path,
+    visit: &mut LogVisitor<'_, E>,
+) -> io::Result<Result<(), E>> {
     let file = File::open(path)?;
     if is_zip(&file) {
-        return Ok(members(path, 1, visit, |give| zip_files(file, give)));
+        return Ok(visit_members(path, 1, visit, |on_member| for_each_zip_file(file, on_member)));
     }
-    let (begin, input) = open(Box::new(file))?;
-    if is_tar(&begin) {
-        return Ok(members(path, 1, visit, |give| tar_files(input, give)));
+    let (head, input) = open_decoded(Box::new(file))?;
+    if is_tar(&head) {
+        return Ok(visit_members(path, 1, visit, |on_member| for_each_tar_file(input, on_member)));
     }
-    Ok(visit(path, Found::Log(input)))
+    Ok(visit(path, LogCandidate::Log(input)))
 }
 
 /// False for a pipe: a zip archive is read from its end.
@@ -68,57 +72,57 @@ fn is_zip(file: &File) -> bool {
     file.read_exact_at(&mut magic, 0).is_ok() && magic == *b"PK\x03\x04"
 }
 
-fn is_tar(begin: &[u8]) -> bool {
+fn is_tar(head: &[u8]) -> bool {
     // No text has a zero byte, and every header of tar has.
-    begin.get(257..262) == Some(b"ustar") && begin[..257].contains(&0)
+    head.get(257..262) == Some(b"ustar") && head[..257].contains(&0)
 }
 
-fn has_events(begin: &[u8]) -> bool {
-    SIGNS.iter().any(|sign| memchr::memmem::find(begin, sign.as_bytes()).is_some())
+fn has_events(head: &[u8]) -> bool {
+    AUDIT_MARKERS.iter().any(|marker| memchr::memmem::find(head, marker.as_bytes()).is_some())
 }
 
-fn tar_files(mut input: Input, give: &mut Give<'_>) -> io::Result<()> {
-    walk_tar(&mut input, HEADERS, |entry| {
+fn for_each_tar_file(mut input: BoxedReader, on_member: &mut MemberCallback<'_>) -> io::Result<()> {
+    walk_tar(&mut input, MAX_ENTRY_HEADER_BYTES, |entry| {
         let path = Path::new(OsStr::from_bytes(entry.path));
-        if entry.kind.is_file() && entry.size > 0 { give(path, entry.content) } else { Ok(()) }
+        if entry.kind.is_file() && entry.size > 0 { on_member(path, entry.content) } else { Ok(()) }
     })?;
-    to_checksum(&mut input)
+    drain(&mut input)
 }
 
 /// Reads the rest of a stream, because its checksum is only compared at its end.
-fn to_checksum(rest: &mut dyn Read) -> io::Result<()> {
+fn drain(rest: &mut dyn Read) -> io::Result<()> {
     io::copy(rest, &mut io::sink()).map(drop)
 }
 
-fn zip_files(file: File, give: &mut Give<'_>) -> io::Result<()> {
+fn for_each_zip_file(file: File, on_member: &mut MemberCallback<'_>) -> io::Result<()> {
     let invalid = |error| io::Error::new(io::ErrorKind::InvalidData, error);
     let mut archive = ZipArchive::new(BufReader::new(file)).map_err(invalid)?;
     for index in 0..archive.len() {
         let mut entry = archive.by_index(index).map_err(invalid)?;
         if entry.is_file() && entry.size() > 0 {
-            give(&PathBuf::from(entry.name()), &mut entry)?;
+            on_member(&PathBuf::from(entry.name()), &mut entry)?;
             // Damage can make a log look like something else.
-            to_checksum(&mut entry)?;
+            drain(&mut entry)?;
         }
     }
     Ok(())
 }
 
-/// Visits the files that `list` gives. Readers of archives cannot leave their thread, so `list` gets one of its own,
+/// Visits the files that `list_members` gives. Readers of archives cannot leave their thread, so `list_members` gets one of its own,
 /// and each file comes through a pipe.
-fn members<E>(
+fn visit_members<E>(
     archive: &Path,
     depth: usize,
-    visit: &mut Visit<'_, E>,
-    list: impl FnOnce(&mut Give<'_>) -> io::Result<()> + Send,
+    visit: &mut LogVisitor<'_, E>,
+    list_members: impl FnOnce(&mut MemberCallback<'_>) -> io::Result<()> + Send,
 ) -> Result<(), E> {
     thread::scope(|scope| {
-        let (send, files) = sync_channel(0);
+        let (sender, files) = sync_channel(0);
         let lister = scope.spawn(move || {
-            list(&mut |name, content| {
+            list_members(&mut |name, content| {
                 let (reader, mut writer) = io::pipe()?;
                 let path = archive.join(name.strip_prefix("/").unwrap_or(name));
-                send.send((path, reader)).map_err(|_| io::ErrorKind::BrokenPipe)?;
+                sender.send((path, reader)).map_err(|_| io::ErrorKind::BrokenPipe)?;
                 match io::copy(&mut BufReader::with_capacity(1 << 16, content), &mut writer) {
                     // It is no log.
                     Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
@@ -127,21 +131,32 @@ fn members<E>(
             })
         });
         for (path, reader) in files {
-            match open(Box::new(reader)) {
-                Ok((begin, _)) if is_tar(&begin) && depth == DEPTH => {
-                    let why = format!("expected at most {DEPTH} archives inside one another");
-                    visit(&path, Found::Broken(io::Error::new(io::ErrorKind::InvalidData, why)))
+            match open_decoded(Box::new(reader)) {
+                Ok((head, _)) if is_tar(&head) && depth == MAX_NESTING => {
+                    let message =
+                        format!("expected at most {MAX_NESTING} archives inside one another");
+                    visit(
+                        &path,
+                        LogCandidate::Broken(io::Error::new(io::ErrorKind::InvalidData, message)),
+                    )
                 }
-                Ok((begin, input)) if is_tar(&begin) => nested(&path, depth + 1, input, visit),
-                Ok((begin, input)) if has_events(&begin) => visit(&path, Found::Log(input)),
-                _ => visit(&path, Found::Other),
+                Ok((head, input)) if is_tar(&head) => {
+                    visit_nested_tar(&path, depth + 1, input, visit)
+                }
+                Ok((head, input)) if has_events(&head) => visit(&path, LogCandidate::Log(input)),
+                _ => visit(&path, LogCandidate::Other),
             }?;
         }
         let listed = lister.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-        listed.or_else(|error| visit(archive, Found::Broken(error)))
+        listed.or_else(|error| visit(archive, LogCandidate::Broken(error)))
     })
 }
 
-fn nested<E>(path: &Path, depth: usize, input: Input, visit: &mut Visit<'_, E>) -> Result<(), E> {
-    members(path, depth, visit, |give| tar_files(input, give))
+fn visit_nested_tar<E>(
+    path: &Path,
+    depth: usize,
+    input: BoxedReader,
+    visit: &mut LogVisitor<'_, E>,
+) -> Result<(), E> {
+    visit_members(path, depth, visit, |on_member| for_each_tar_file(input, on_member))
 }

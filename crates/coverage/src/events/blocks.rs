@@ -3,79 +3,79 @@
 use std::io::{self, Read};
 
 /// How much a block has, unless a line is longer.
-const BLOCK: usize = 1 << 20;
+const BLOCK_BYTES: usize = 1 << 20;
 
 /// The longest line that is read. Only events with the bodies of large lists are longer.
-const LINE: usize = 32 << 20;
+const MAX_LINE_BYTES: usize = 32 << 20;
 
 /// A file with a longer line than this is no log, and may never end.
-const ENDLESS: usize = 1 << 30;
+const MAX_SKIPPED_LINE_BYTES: usize = 1 << 30;
 
 /// Some lines.
 #[derive(Debug, Default)]
 pub(super) struct Block {
     pub(super) text: Vec<u8>,
     /// How many lines were left out before it, because they are too long.
-    pub(super) too_long: u64,
+    pub(super) skipped_lines: u64,
 }
 
 impl Block {
     /// Whether the block has a line that is much longer than usual blocks.
     pub(super) fn is_large(&self) -> bool {
-        self.text.len() > 4 * BLOCK
+        self.text.len() > 4 * BLOCK_BYTES
     }
 }
 
 /// A log in blocks.
 #[derive(Debug)]
-pub(super) struct Blocks<R> {
+pub(super) struct BlockReader<R> {
     input: R,
     /// The beginning of a line.
-    rest: Vec<u8>,
-    is_over: bool,
+    partial_line: Vec<u8>,
+    is_finished: bool,
 }
 
-impl<R: Read> Blocks<R> {
+impl<R: Read> BlockReader<R> {
     pub(super) fn new(input: R) -> Self {
-        Self { input, rest: Vec::new(), is_over: false }
+        Self { input, partial_line: Vec::new(), is_finished: false }
     }
 
     /// The next block. After an error, whatever came before it is in one more block.
     pub(super) fn next(&mut self) -> Result<Option<Block>, io::Error> {
         let mut block = Block::default();
-        let mut text = std::mem::take(&mut self.rest);
-        while !self.is_over {
+        let mut text = std::mem::take(&mut self.partial_line);
+        while !self.is_finished {
             let searched = text.len();
-            text.reserve(BLOCK);
-            let read = match (&mut self.input).take(BLOCK as u64).read_to_end(&mut text) {
+            text.reserve(BLOCK_BYTES);
+            let read = match (&mut self.input).take(BLOCK_BYTES as u64).read_to_end(&mut text) {
                 Ok(read) => read,
                 Err(error) => {
-                    (self.is_over, self.rest) = (true, text);
+                    (self.is_finished, self.partial_line) = (true, text);
                     return Err(error);
                 }
             };
-            self.is_over = read == 0;
+            self.is_finished = read == 0;
             if let Some(end) = memchr::memrchr(b'\n', &text[searched..]) {
-                self.rest = text.split_off(searched + end + 1);
+                self.partial_line = text.split_off(searched + end + 1);
                 block.text = text;
                 return Ok(Some(block));
             }
-            if text.len() > LINE {
-                block.too_long += 1;
-                text = self.skip_line().inspect_err(|_| self.is_over = true)?;
+            if text.len() > MAX_LINE_BYTES {
+                block.skipped_lines += 1;
+                text = self.skip_line().inspect_err(|_| self.is_finished = true)?;
             }
         }
         block.text = text;
-        Ok((!block.text.is_empty() || block.too_long > 0).then_some(block))
+        Ok((!block.text.is_empty() || block.skipped_lines > 0).then_some(block))
     }
 
     /// Reads to the end of a line, and returns the beginning of the next one.
     fn skip_line(&mut self) -> io::Result<Vec<u8>> {
-        let mut text = Vec::with_capacity(BLOCK);
-        for _ in 0..ENDLESS / BLOCK {
+        let mut text = Vec::with_capacity(BLOCK_BYTES);
+        for _ in 0..MAX_SKIPPED_LINE_BYTES / BLOCK_BYTES {
             text.clear();
-            if (&mut self.input).take(BLOCK as u64).read_to_end(&mut text)? == 0 {
-                self.is_over = true;
+            if (&mut self.input).take(BLOCK_BYTES as u64).read_to_end(&mut text)? == 0 {
+                self.is_finished = true;
                 return Ok(text);
             }
             if let Some(end) = memchr::memchr(b'\n', &text) {
@@ -94,30 +94,33 @@ mod tests {
     use super::*;
 
     fn blocks(input: impl Read) -> Vec<(usize, u64)> {
-        let mut blocks = Blocks::new(input);
-        let mut found = Vec::new();
+        let mut blocks = BlockReader::new(input);
+        let mut counts = Vec::new();
         while let Some(block) = blocks.next().unwrap() {
-            found.push((block.text.iter().filter(|byte| **byte == b'\n').count(), block.too_long));
+            counts.push((
+                block.text.iter().filter(|byte| **byte == b'\n').count(),
+                block.skipped_lines,
+            ));
         }
-        found
+        counts
     }
 
     #[test]
     fn lines_stay_whole() {
-        let line = format!("{}\n", "x".repeat(BLOCK / 3));
+        let line = format!("{}\n", "x".repeat(BLOCK_BYTES / 3));
         assert_eq!(blocks(line.repeat(7).as_bytes()).iter().map(|block| block.0).sum::<usize>(), 7);
         assert_eq!(blocks(&b"a\nb"[..]), [(1, 0), (0, 0)]);
         assert!(blocks(&b""[..]).is_empty());
-        let long = "x".repeat(3 * BLOCK);
+        let long = "x".repeat(3 * BLOCK_BYTES);
         assert_eq!(blocks(format!("{long}\na\n").as_bytes()), [(2, 0)]);
     }
 
     #[test]
-    fn a_line_without_an_end_takes_no_memory() {
-        let endless = io::repeat(b'x').take(LINE as u64 * 3);
+    fn an_overlong_line_is_skipped_without_buffering_it() {
+        let endless = io::repeat(b'x').take(MAX_LINE_BYTES as u64 * 3);
         assert_eq!(blocks(endless.chain(&b"\na\n"[..])), [(1, 1)]);
-        let endless = io::repeat(b'x').take(LINE as u64 * 3);
+        let endless = io::repeat(b'x').take(MAX_LINE_BYTES as u64 * 3);
         assert_eq!(blocks(endless), [(0, 1)]);
-        Blocks::new(io::repeat(0)).next().unwrap_err();
+        BlockReader::new(io::repeat(0)).next().unwrap_err();
     }
 }

@@ -2,33 +2,33 @@
 
 use std::io::{self, Read};
 
-use super::wrapped::LISTS;
+use super::wrapped::LIST_KEYS;
 
 /// How much is read at a time.
-const CHUNK: usize = 64 << 10;
+const CHUNK_BYTES: usize = 64 << 10;
 
 /// What a scanner of JSON has to remember.
 #[derive(Clone, Copy, Debug, Default)]
-struct State {
+struct ScanState {
     depth: usize,
-    is_text: bool,
+    in_string: bool,
     is_escaped: bool,
 }
 
-impl State {
+impl ScanState {
     /// Moves over a byte.
     fn step(&mut self, byte: u8) {
-        if self.is_text {
+        if self.in_string {
             match byte {
                 _ if self.is_escaped => self.is_escaped = false,
                 b'\\' => self.is_escaped = true,
-                b'"' => self.is_text = false,
+                b'"' => self.in_string = false,
                 _ => {}
             }
             return;
         }
         match byte {
-            b'"' => self.is_text = true,
+            b'"' => self.in_string = true,
             b'{' | b'[' => self.depth += 1,
             b'}' | b']' => self.depth = self.depth.saturating_sub(1),
             _ => {}
@@ -37,18 +37,18 @@ impl State {
 }
 
 /// How deep events are in a text that begins like this: in a list, in an array, or at the top.
-pub(super) fn depth(begin: &[u8]) -> usize {
+pub(super) fn event_depth(head: &[u8]) -> usize {
     // A line of another log may begin with a bracket as well.
-    let array = begin.trim_ascii_start().strip_prefix(b"[");
+    let array = head.trim_ascii_start().strip_prefix(b"[");
     if array.is_some_and(|rest| rest.trim_ascii_start().starts_with(b"{")) {
         return 1;
     }
-    let mut state = State::default();
-    for (at, byte) in begin.iter().enumerate() {
-        if *byte == b'[' && state.depth == 1 && !state.is_text {
-            let before = begin[..at].trim_ascii_end();
+    let mut state = ScanState::default();
+    for (at, byte) in head.iter().enumerate() {
+        if *byte == b'[' && state.depth == 1 && !state.in_string {
+            let before = head[..at].trim_ascii_end();
             let key = before.strip_suffix(b":").unwrap_or(before).trim_ascii_end();
-            if LISTS.iter().any(|list| key.ends_with(format!("\"{list}\"").as_bytes())) {
+            if LIST_KEYS.iter().any(|list| key.ends_with(format!("\"{list}\"").as_bytes())) {
                 return 2;
             }
         }
@@ -59,26 +59,26 @@ pub(super) fn depth(begin: &[u8]) -> usize {
 
 /// A reader that gives each object at a certain depth as a line, and leaves out all around them.
 #[derive(Debug)]
-pub(super) struct Elements<R> {
+pub(super) struct JsonLinesReader<R> {
     input: R,
     depth: usize,
-    state: State,
+    state: ScanState,
     chunk: Vec<u8>,
     ready: Vec<u8>,
-    given: usize,
+    consumed: usize,
 }
 
-impl<R: Read> Elements<R> {
+impl<R: Read> JsonLinesReader<R> {
     pub(super) fn new(input: R, depth: usize) -> Self {
-        let (chunk, ready) = (vec![0; CHUNK], Vec::new());
-        Self { input, depth, state: State::default(), chunk, ready, given: 0 }
+        let (chunk, ready) = (vec![0; CHUNK_BYTES], Vec::new());
+        Self { input, depth, state: ScanState::default(), chunk, ready, consumed: 0 }
     }
 
     /// Fills `ready` from one chunk. Returns whether there was one.
     fn fill(&mut self) -> io::Result<bool> {
         let read = self.input.read(&mut self.chunk)?;
         self.ready.clear();
-        self.given = 0;
+        self.consumed = 0;
         for byte in &self.chunk[..read] {
             let before = self.state.depth;
             self.state.step(*byte);
@@ -95,15 +95,15 @@ impl<R: Read> Elements<R> {
     }
 }
 
-impl<R: Read> Read for Elements<R> {
+impl<R: Read> Read for JsonLinesReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        while self.given == self.ready.len() {
+        while self.consumed == self.ready.len() {
             if !self.fill()? {
                 return Ok(0);
             }
         }
-        let read = (&self.ready[self.given..]).read(buffer)?;
-        self.given += read;
+        let read = (&self.ready[self.consumed..]).read(buffer)?;
+        self.consumed += read;
         Ok(read)
     }
 }
@@ -114,8 +114,8 @@ mod tests {
 
     fn lines(text: &str) -> Vec<String> {
         let mut out = String::new();
-        let depth = depth(text.as_bytes());
-        Elements::new(text.as_bytes(), depth).read_to_string(&mut out).unwrap();
+        let depth = event_depth(text.as_bytes());
+        JsonLinesReader::new(text.as_bytes(), depth).read_to_string(&mut out).unwrap();
         out.lines().map(|line| line.replace(' ', "")).collect()
     }
 

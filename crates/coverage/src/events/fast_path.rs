@@ -9,68 +9,68 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 
-use super::record::{ObjectRef, Record, Status, User};
+use super::record::{AuditRecord, ObjectRef, Status, User};
 
 /// How many values of a key are remembered.
-const RECENT: usize = 16;
+const CACHE_SIZE: usize = 16;
 
 /// What recent lines had.
 #[derive(Default)]
-pub(crate) struct FastPath<'a> {
-    users: Recent<'a, User<'a>>,
-    addresses: Recent<'a, &'a RawValue>,
-    statuses: Recent<'a, Status>,
-    annotations: Recent<'a, IgnoredAny>,
+pub(crate) struct FastEventParser<'a> {
+    users: ValueCache<'a, User<'a>>,
+    addresses: ValueCache<'a, &'a RawValue>,
+    statuses: ValueCache<'a, Status>,
+    annotations: ValueCache<'a, IgnoredAny>,
 }
 
 /// Values as they were written, and what they mean; the latest first.
-type Recent<'a, T> = Vec<(&'a str, T)>;
+type ValueCache<'a, T> = Vec<(&'a str, T)>;
 
 /// The rest of a line.
-struct Rest<'a>(&'a str);
+struct LineCursor<'a>(&'a str);
 
-impl<'a> FastPath<'a> {
+impl<'a> FastEventParser<'a> {
     /// The event in a line, if it has the usual form.
-    pub(super) fn read(&mut self, line: &'a str) -> Option<Record<'a>> {
-        let (mut rest, mut record) = (Rest(line), Record::default());
-        record.api_version = rest.text(r#"{"kind":"Event","apiVersion":"#)?;
-        rest.text(r#","level":"#)?;
-        record.audit_id = rest.text(r#","auditID":"#)?;
-        rest.text(r#","stage":"#)?;
-        record.request_uri = rest.text(r#","requestURI":"#)?;
-        record.verb = rest.text(r#","verb":"#)?;
-        record.user = rest.repeated(r#","user":"#, &mut self.users);
-        record.source_ips = rest.repeated(r#","sourceIPs":"#, &mut self.addresses);
-        record.user_agent = rest.text(r#","userAgent":"#).unwrap_or_default();
-        if let Some(resource) = rest.text(r#","objectRef":{"resource":"#) {
-            rest.text(r#","namespace":"#);
-            let name = rest.text(r#","name":"#).unwrap_or_default();
-            rest.text(r#","uid":"#);
-            rest.text(r#","apiGroup":"#);
-            rest.text(r#","apiVersion":"#);
-            rest.text(r#","resourceVersion":"#);
-            let subresource = rest.text(r#","subresource":"#).unwrap_or_default();
-            rest.0 = rest.0.strip_prefix('}')?;
+    pub(super) fn read(&mut self, line: &'a str) -> Option<AuditRecord<'a>> {
+        let (mut cursor, mut record) = (LineCursor(line), AuditRecord::default());
+        record.api_version = cursor.text(r#"{"kind":"Event","apiVersion":"#)?;
+        cursor.text(r#","level":"#)?;
+        record.audit_id = cursor.text(r#","auditID":"#)?;
+        cursor.text(r#","stage":"#)?;
+        record.request_uri = cursor.text(r#","requestURI":"#)?;
+        record.verb = cursor.text(r#","verb":"#)?;
+        record.user = cursor.cached(r#","user":"#, &mut self.users);
+        record.source_ips = cursor.cached(r#","sourceIPs":"#, &mut self.addresses);
+        record.user_agent = cursor.text(r#","userAgent":"#).unwrap_or_default();
+        if let Some(resource) = cursor.text(r#","objectRef":{"resource":"#) {
+            cursor.text(r#","namespace":"#);
+            let name = cursor.text(r#","name":"#).unwrap_or_default();
+            cursor.text(r#","uid":"#);
+            cursor.text(r#","apiGroup":"#);
+            cursor.text(r#","apiVersion":"#);
+            cursor.text(r#","resourceVersion":"#);
+            let subresource = cursor.text(r#","subresource":"#).unwrap_or_default();
+            cursor.0 = cursor.0.strip_prefix('}')?;
             record.object_ref = Some(ObjectRef { resource, subresource, name });
         }
-        record.response_status = rest.repeated(r#","responseStatus":"#, &mut self.statuses);
-        rest.value::<IgnoredAny>(r#","requestObject":"#);
-        rest.value::<IgnoredAny>(r#","responseObject":"#);
-        record.request_received_timestamp = rest.text(r#","requestReceivedTimestamp":"#)?;
-        rest.text(r#","stageTimestamp":"#);
-        rest.repeated(r#","annotations":"#, &mut self.annotations);
-        (rest.0 == "}").then_some(record)
+        record.response_status = cursor.cached(r#","responseStatus":"#, &mut self.statuses);
+        cursor.value::<IgnoredAny>(r#","requestObject":"#);
+        cursor.value::<IgnoredAny>(r#","responseObject":"#);
+        record.request_received_timestamp = cursor.text(r#","requestReceivedTimestamp":"#)?;
+        cursor.text(r#","stageTimestamp":"#);
+        cursor.cached(r#","annotations":"#, &mut self.annotations);
+        (cursor.0 == "}").then_some(record)
     }
 }
 
 /// Each of these moves over a key and its value, or does not move at all. They are inlined, so that keys are compared
 /// as constants.
-impl<'a> Rest<'a> {
+impl<'a> LineCursor<'a> {
     #[inline(always)]
     fn value<T: Deserialize<'a>>(&mut self, key: &str) -> Option<(&'a str, T)> {
-        let (written, value) = first(self.0.strip_prefix(key)?)?;
-        self.0 = &self.0[key.len() + written.len()..];
-        Some((written, value))
+        let (raw, value) = parse_leading_value(self.0.strip_prefix(key)?)?;
+        self.0 = &self.0[key.len() + raw.len()..];
+        Some((raw, value))
     }
 
     #[inline(always)]
@@ -85,27 +85,27 @@ impl<'a> Rest<'a> {
     }
 
     #[inline(always)]
-    fn repeated<T: Deserialize<'a> + Clone>(
+    fn cached<T: Deserialize<'a> + Clone>(
         &mut self,
         key: &str,
-        recent: &mut Recent<'a, T>,
+        recent: &mut ValueCache<'a, T>,
     ) -> Option<T> {
         let text = self.0.strip_prefix(key)?;
-        match recent.iter().position(|(written, _)| text.starts_with(written)) {
+        match recent.iter().position(|(raw, _)| text.starts_with(raw)) {
             Some(at) => recent[..=at].rotate_right(1),
             None => {
-                recent.truncate(RECENT - 1);
-                recent.insert(0, first(text)?);
+                recent.truncate(CACHE_SIZE - 1);
+                recent.insert(0, parse_leading_value(text)?);
             }
         }
-        let (written, value) = &recent[0];
-        self.0 = &text[written.len()..];
+        let (raw, value) = &recent[0];
+        self.0 = &text[raw.len()..];
         Some(value.clone())
     }
 }
 
 /// The JSON value that a text begins with: as it is written, and what it means.
-fn first<'a, T: Deserialize<'a>>(text: &'a str) -> Option<(&'a str, T)> {
+fn parse_leading_value<'a, T: Deserialize<'a>>(text: &'a str) -> Option<(&'a str, T)> {
     let mut values = serde_json::Deserializer::from_str(text).into_iter();
     let value = values.next()?.ok()?;
     Some((text.get(..values.byte_offset())?, value))
@@ -125,7 +125,7 @@ mod tests {
 
     #[test]
     fn it_agrees_with_the_general_parser_on_damaged_lines() {
-        assert!(FastPath::default().read(LINE).is_some());
+        assert!(FastEventParser::default().read(LINE).is_some());
         let mut lines = Vec::new();
         for at in 0..LINE.len() {
             let (before, after) = LINE.split_at(at);
@@ -133,10 +133,10 @@ mod tests {
                 lines.extend([after, &after[1..], ""].map(|after| format!("{before}{put}{after}")));
             }
         }
-        let mut fast_path = FastPath::default();
+        let mut fast_path = FastEventParser::default();
         for line in &lines {
             let Some(found) = fast_path.read(line) else { continue };
-            let general: Record<'_> = serde_json::from_str(line).expect(line);
+            let general: AuditRecord<'_> = serde_json::from_str(line).expect(line);
             assert_eq!(format!("{found:?}"), format!("{general:?}"), "{line}");
         }
     }

@@ -4,27 +4,27 @@ use std::borrow::Cow;
 
 use serde_json::json;
 
-use super::fast_path::FastPath;
-use super::record::{Problem, Record};
-use super::wrapped::{start_of_object, within_line};
-use crate::request::harmless;
+use super::fast_path::FastEventParser;
+use super::record::{AuditRecord, Problem};
+use super::wrapped::{extract_events, start_of_object};
+use crate::request::redact_uri;
 
 /// The lines of a text. The last one needs no end.
-pub(crate) fn split(mut text: &[u8]) -> impl Iterator<Item = &[u8]> {
+pub(crate) fn split_lines(mut text: &[u8]) -> impl Iterator<Item = &[u8]> {
     std::iter::from_fn(move || {
         let end = memchr::memchr(b'\n', text).map_or(text.len(), |at| at + 1);
         text.split_off(..end).filter(|line| !line.is_empty())
     })
 }
 
-/// Calls `take` with the event in a line, or with each one that is wrapped in it.
+/// Calls `on_event` with the event in a line, or with each one that is wrapped in it.
 ///
 /// # Errors
 /// When there is anything else. The other events of a list are still taken.
-pub(crate) fn events<'a>(
+pub(crate) fn for_each_event<'a>(
     line: &'a [u8],
-    fast_path: &mut FastPath<'a>,
-    mut take: impl FnMut(&Record<'_>),
+    fast_path: &mut FastEventParser<'a>,
+    mut on_event: impl FnMut(&AuditRecord<'_>),
 ) -> Result<(), Problem> {
     let line = line.trim_ascii();
     if line.is_empty() {
@@ -32,14 +32,14 @@ pub(crate) fn events<'a>(
     }
     // Checking the whole line at once is faster than checking each of its texts.
     let line = str::from_utf8(line).map_or_else(|_| String::from_utf8_lossy(line), Into::into);
-    let quick = match line {
+    let fast_record = match line {
         Cow::Borrowed(line) if line.starts_with('{') => fast_path.read(line),
         Cow::Borrowed(line) => start_of_object(line).and_then(|at| fast_path.read(&line[at..])),
         Cow::Owned(_) => None,
     };
-    match quick.or_else(|| serde_json::from_str(&line).ok()).filter(Record::is_event) {
-        Some(record) => take(&record),
-        None => within_line(&line, &mut take)?,
+    match fast_record.or_else(|| serde_json::from_str(&line).ok()).filter(AuditRecord::is_event) {
+        Some(record) => on_event(&record),
+        None => extract_events(&line, &mut on_event)?,
     }
     Ok(())
 }
@@ -49,16 +49,16 @@ pub(crate) fn events<'a>(
 ///
 /// # Errors
 /// When it is neither an event nor a list with some. An empty list is fine.
-pub fn reduce(body: &[u8]) -> Result<String, Problem> {
+pub fn redact_to_log_lines(body: &[u8]) -> Result<String, Problem> {
     let mut lines = String::new();
-    let found = events(body, &mut FastPath::default(), |record| {
+    let result = for_each_event(body, &mut FastEventParser::default(), |record| {
         let addresses =
             record.source_ips.map(|list| serde_json::from_str::<Vec<String>>(list.get()));
         let mut event = json!({
             "apiVersion": "audit.k8s.io/v1",
             "auditID": record.audit_id,
             "verb": record.verb,
-            "requestURI": harmless(&record.request_uri),
+            "requestURI": redact_uri(&record.request_uri),
             "user": {"username": record.username()},
             "sourceIPs": addresses.and_then(Result::ok),
             "userAgent": record.user_agent,
@@ -70,7 +70,7 @@ pub fn reduce(body: &[u8]) -> Result<String, Problem> {
         }
         lines += &format!("{event}\n");
     });
-    match found {
+    match result {
         Err(problem) if lines.is_empty() => Err(problem),
         _ => Ok(lines),
     }

@@ -6,63 +6,63 @@ use encoding_rs_io::DecodeReaderBytes;
 use multibeam_files::{Gzip, read_head};
 
 /// How much of the beginning of a log decides its form.
-pub(super) const BEGIN: usize = 64 << 10;
+pub(super) const HEAD_BYTES: usize = 64 << 10;
 
 /// Any reader.
-pub(crate) type Input = Box<dyn Read + Send>;
+pub(crate) type BoxedReader = Box<dyn Read + Send>;
 
 /// Opens a log, whatever it is compressed with, as UTF-8. Also returns its beginning.
-pub(super) fn open(input: Input) -> io::Result<(Vec<u8>, Input)> {
-    let (start, input) = begin(unpack(input)?)?;
+pub(super) fn open_decoded(input: BoxedReader) -> io::Result<(Vec<u8>, BoxedReader)> {
+    let (start, input) = peek_head(decompress(input)?)?;
     match start[..] {
         // Windows writes these marks.
         [0xef, 0xbb, 0xbf, ..] | [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => {
-            begin(Box::new(DecodeReaderBytes::new(input)))
+            peek_head(Box::new(DecodeReaderBytes::new(input)))
         }
         _ => Ok((start, input)),
     }
 }
 
 /// Unpacks a log if it is packed.
-pub(super) fn unpack(mut input: Input) -> io::Result<Input> {
+pub(super) fn decompress(mut input: BoxedReader) -> io::Result<BoxedReader> {
     let magic = read_head(&mut input, 4)?;
     let kind = <[u8; 4]>::try_from(magic.as_slice()).unwrap_or_default();
-    let whole = BufReader::with_capacity(BEGIN, io::Cursor::new(magic).chain(input));
-    let other = |name: &str| {
-        let why = format!("expected gzip or zstd, found {name} (hint: unpack it first)");
-        Err(io::Error::new(io::ErrorKind::InvalidData, why))
+    let stream = BufReader::with_capacity(HEAD_BYTES, io::Cursor::new(magic).chain(input));
+    let unsupported = |name: &str| {
+        let message = format!("expected gzip or zstd, found {name} (hint: unpack it first)");
+        Err(io::Error::new(io::ErrorKind::InvalidData, message))
     };
     match kind {
-        [0x1f, 0x8b, ..] => Ok(Box::new(Gzip::new(whole))),
+        [0x1f, 0x8b, ..] => Ok(Box::new(Gzip::new(stream))),
         // The second is a frame that can be skipped. pzstd begins with one.
         [0x28, 0xb5, 0x2f, 0xfd] | [0x50..=0x5f, 0x2a, 0x4d, 0x18] => {
-            Ok(Box::new(zstd::Decoder::with_buffer(whole)?))
+            Ok(Box::new(zstd::Decoder::with_buffer(stream)?))
         }
-        [0xfd, b'7', b'z', b'X'] => other("xz"),
-        [b'B', b'Z', b'h', _] => other("bzip2"),
-        [b'P', b'K', 3, 4] => other("zip"),
-        _ => Ok(Box::new(whole)),
+        [0xfd, b'7', b'z', b'X'] => unsupported("xz"),
+        [b'B', b'Z', b'h', _] => unsupported("bzip2"),
+        [b'P', b'K', 3, 4] => unsupported("zip"),
+        _ => Ok(Box::new(stream)),
     }
 }
 
 /// Reads the beginning, and gives back a reader of the whole.
-pub(super) fn begin(mut input: Input) -> io::Result<(Vec<u8>, Input)> {
-    let mut begin = Vec::new();
-    let ended = Read::by_ref(&mut input).take(BEGIN as u64).read_to_end(&mut begin);
-    let again = io::Cursor::new(begin.clone());
-    let whole: Input = match ended {
-        Ok(_) => Box::new(again.chain(input)),
+pub(super) fn peek_head(mut input: BoxedReader) -> io::Result<(Vec<u8>, BoxedReader)> {
+    let mut head = Vec::new();
+    let read_result = Read::by_ref(&mut input).take(HEAD_BYTES as u64).read_to_end(&mut head);
+    let replay = io::Cursor::new(head.clone());
+    let stream: BoxedReader = match read_result {
+        Ok(_) => Box::new(replay.chain(input)),
         // A file that is cut this early may still have events.
-        Err(error) if !begin.is_empty() => Box::new(again.chain(Broken(Some(error)))),
+        Err(error) if !head.is_empty() => Box::new(replay.chain(DeferredError(Some(error)))),
         Err(error) => return Err(error),
     };
-    Ok((begin, whole))
+    Ok((head, stream))
 }
 
 /// Fails as another reader did.
-struct Broken(Option<io::Error>);
+struct DeferredError(Option<io::Error>);
 
-impl Read for Broken {
+impl Read for DeferredError {
     fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
         self.0.take().map_or(Ok(0), Err)
     }

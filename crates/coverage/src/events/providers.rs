@@ -52,7 +52,7 @@ pub(super) fn from_google(fields: &Fields<'_>) -> Option<Value> {
     let (method, verb) = payload.method_name.rsplit_once('.').filter(|_| is_kubernetes)?;
     let (uri, object) = match method {
         "io.k8s" => (format!("/{}", payload.resource_name.trim_start_matches('/')), Value::Null),
-        _ => resource(method, verb, &payload.resource_name)?,
+        _ => resource_uri_and_object(method, verb, &payload.resource_name)?,
     };
     let id = field(fields, "operation").map(|operation: Operation| operation.id);
     Some(json!({
@@ -69,7 +69,7 @@ pub(super) fn from_google(fields: &Fields<'_>) -> Option<Value> {
 }
 
 /// The URI and the object of a request for a resource. `None` if method and name do not fit together.
-fn resource(method: &str, verb: &str, name: &str) -> Option<(String, Value)> {
+fn resource_uri_and_object(method: &str, verb: &str, name: &str) -> Option<(String, Value)> {
     let parts: Vec<&str> = name.split('/').collect();
     let [group, version, rest @ ..] = parts.as_slice() else { return None };
     let (_, kind) = method.rsplit_once(&format!(".{version}."))?;
@@ -81,19 +81,19 @@ fn resource(method: &str, verb: &str, name: &str) -> Option<(String, Value)> {
         }
         _ => (None, rest),
     };
-    let named = rest.strip_prefix(&[resource])?;
+    let after_resource = rest.strip_prefix(&[resource])?;
     let mut uri = if *group == "core" { vec!["", "api"] } else { vec!["", "apis", group] };
     uri.push(version);
     uri.extend(namespace.into_iter().flat_map(|name| ["namespaces", name]));
     uri.push(resource);
     if !subresource.is_empty() {
-        uri.extend([*named.first()?, subresource]);
+        uri.extend([*after_resource.first()?, subresource]);
         // After other subresources comes the name of what is created.
-        uri.extend(named.iter().skip(2).filter(|_| subresource == "proxy"));
+        uri.extend(after_resource.iter().skip(2).filter(|_| subresource == "proxy"));
     } else if !matches!(verb, "create" | "list" | "watch" | "deletecollection") {
-        uri.push(named.first()?);
+        uri.push(after_resource.first()?);
     }
-    let name = named.first().unwrap_or(&"");
+    let name = after_resource.first().unwrap_or(&"");
     Some((uri.join("/"), json!({"resource": resource, "subresource": subresource, "name": name})))
 }
 

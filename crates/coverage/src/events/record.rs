@@ -34,7 +34,7 @@ impl fmt::Display for Problem {
 /// An audit event.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-pub(crate) struct Record<'a> {
+pub(crate) struct AuditRecord<'a> {
     #[serde(borrow)]
     pub(crate) api_version: Cow<'a, str>,
     #[serde(borrow, rename = "auditID")]
@@ -83,7 +83,7 @@ pub(crate) struct ObjectRef<'a> {
     pub(crate) name: Cow<'a, str>,
 }
 
-impl Record<'_> {
+impl AuditRecord<'_> {
     /// Whether this is an audit event, and not one of the other things that logs contain.
     pub(crate) fn is_event(&self) -> bool {
         // The items of a list do not repeat its version.
@@ -102,7 +102,7 @@ impl Record<'_> {
     }
 
     /// The namespace of the service account that sent the request, as pods do.
-    pub(crate) fn account(&self) -> Option<&str> {
+    pub(crate) fn service_account_namespace(&self) -> Option<&str> {
         Some(self.username().strip_prefix("system:serviceaccount:")?.split_once(':')?.0)
     }
 
@@ -122,7 +122,7 @@ impl Record<'_> {
 
     /// A number for the request. All events of a request have the same, and others practically never. Clients can
     /// choose the audit id, so the time belongs to it.
-    pub(crate) fn identity(&self) -> u64 {
+    pub(crate) fn identity_hash(&self) -> u64 {
         // FNV-1a, with the last steps of MurmurHash3 to spread it over all bits. The numbers are stored.
         let bytes = self.audit_id.bytes().chain(self.request_received_timestamp.bytes());
         let mut hash = bytes.fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
@@ -151,7 +151,7 @@ mod tests {
             "requestURI":"/api/v1/namespaces","userAgent":"e2e.test \"x\"","unknown":[{}],"requestObject":{"data":"secret"},
             "objectRef":{"resource":"namespaces","name":"pods-1"},"responseStatus":{"metadata":{},"code":201},
             "requestReceivedTimestamp":"2026-12-18T17:39:43.549373Z"}"#;
-        let record: Record<'_> = serde_json::from_str(text).unwrap();
+        let record: AuditRecord<'_> = serde_json::from_str(text).unwrap();
         assert!(record.is_event());
         assert_eq!(record.user_agent, "e2e.test \"x\"");
         assert_eq!(record.created_namespace(), Some("pods-1"));
@@ -160,14 +160,14 @@ mod tests {
     }
 
     #[test]
-    fn identities_are_stored_and_stay_what_they_are() {
+    fn identity_hashes_are_stable() {
         let of = |id: &'static str, time: &'static str| {
-            Record {
+            AuditRecord {
                 audit_id: id.into(),
                 request_received_timestamp: time.into(),
-                ..Record::default()
+                ..AuditRecord::default()
             }
-            .identity()
+            .identity_hash()
         };
         assert_eq!(of("a", "2026-12-18T17:39:43.549373Z"), 0xcfe7_64b3_9f15_0ece);
         assert_ne!(of("a", "1"), of("a", "2"));

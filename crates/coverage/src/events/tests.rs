@@ -3,7 +3,7 @@ use std::io::Write as _;
 
 use multibeam_conformance::Minor;
 
-use super::open::{open, unpack};
+use super::open::{decompress, open_decoded};
 use super::*;
 use crate::matching::Router;
 use crate::operations::built_in;
@@ -22,11 +22,11 @@ fn found(bytes: &[u8]) -> (u64, Vec<(u64, Problem)>, bool) {
     fs::write(&path, bytes).unwrap();
     let router = Router::new(&built_in(Minor::new(1, 36)));
     let (mut events, mut lines, mut problems) = (0, 0, Vec::new());
-    let Ok((_, input)) = open(Box::new(fs::File::open(&path).unwrap())) else {
+    let Ok((_, input)) = open_decoded(Box::new(fs::File::open(&path).unwrap())) else {
         return (0, Vec::new(), false);
     };
-    let look = |text: &[u8], too_long| digest(&router, None, text, too_long);
-    let ended = read::<_, ()>(input, look, |digest| {
+    let look = |text: &[u8], too_long| summarize_block(&router, None, text, too_long);
+    let ended = parse_log_in_parallel::<_, ()>(input, look, |digest| {
         events += digest.events;
         problems.extend(digest.problems.iter().map(|(line, problem)| (lines + line, *problem)));
         lines += digest.lines;
@@ -42,7 +42,7 @@ fn gzip(text: &str) -> Vec<u8> {
 }
 
 #[test]
-fn all_forms_of_a_log_say_the_same() {
+fn all_log_formats_give_the_same_result() {
     let events: Vec<String> = (0..5000).map(event).collect();
     let lines = events.concat();
     let list = format!("{{\"kind\":\"EventList\",\"items\":[{}]}}", events.join(","));
@@ -79,12 +79,12 @@ fn logs_are_read_as_windows_and_pzstd_write_them() {
             assert_eq!(found(&bytes), (2, vec![], true), "{:?}", &bytes[..4]);
         }
     }
-    let error = unpack(Box::new(&b"\xfd7zXZ\0"[..])).err().unwrap();
+    let error = decompress(Box::new(&b"\xfd7zXZ\0"[..])).err().unwrap();
     assert!(error.to_string().contains("found xz"), "{error}");
 }
 
 #[test]
-fn broken_lines_are_named_and_the_rest_counts() {
+fn broken_lines_are_reported_and_the_rest_is_counted() {
     let other = "{\"kind\":\"Event\",\"apiVersion\":\"v1\"}\n";
     let [first, second, third] = [1, 2, 3].map(event);
     let text = format!("{first}I1218 a log line\n{other}{second}\n{}", &third[..50]);
@@ -101,7 +101,7 @@ fn broken_lines_are_named_and_the_rest_counts() {
 }
 
 #[test]
-fn a_cut_archive_gives_what_it_has() {
+fn a_truncated_archive_yields_its_readable_events() {
     let text: String = (0..50_000).map(event).collect();
     let whole = gzip(&text);
     let (events, problems, ended) = found(&whole[..whole.len() / 2]);

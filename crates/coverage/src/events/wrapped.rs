@@ -6,29 +6,29 @@ use serde_json::error::Category;
 use serde_json::value::RawValue;
 
 use super::providers::{Fields, from_azure, from_google};
-use super::record::{Problem, Record};
+use super::record::{AuditRecord, Problem};
 
 /// The keys of lists: of webhooks, of CloudWatch and its subscriptions and queries, of Azure's Event Hubs, and of
 /// Google's API.
-pub(super) const LISTS: [&str; 6] =
+pub(super) const LIST_KEYS: [&str; 6] =
     ["items", "events", "logEvents", "results", "records", "entries"];
 
 /// The keys of one event, as an object or as text: in Azure's storage accounts and Log Analytics, in CloudWatch, in
 /// Docker's and Fluent Bit's files, and in Google's entries for other clusters than GKE's.
-const WRAPPERS: [&str; 7] =
+const WRAPPER_KEYS: [&str; 7] =
     ["properties", "log_s", "message", "@message", "log", "jsonPayload", "textPayload"];
 
 /// How many wrappers may be around an event.
-const DEPTH: usize = 8;
+const MAX_NESTING: usize = 8;
 
-type Take<'t> = dyn FnMut(&Record<'_>) + 't;
+type EventCallback<'t> = dyn FnMut(&AuditRecord<'_>) + 't;
 
 /// Takes the events of a line. There may be text before, between, and after its JSON, such as the name of a node.
 ///
 /// # Errors
 /// The first thing that is no event. The others are still taken.
-pub(super) fn within_line(line: &str, take: &mut Take<'_>) -> Result<(), Problem> {
-    text(line, DEPTH, take)
+pub(super) fn extract_events(line: &str, on_event: &mut EventCallback<'_>) -> Result<(), Problem> {
+    extract_from_text(line, MAX_NESTING, on_event)
 }
 
 /// Where the first object with a key begins.
@@ -37,24 +37,36 @@ pub(super) fn start_of_object(text: &str) -> Option<usize> {
     braces.find(|at| text[at + 1..].trim_start().starts_with('"'))
 }
 
-fn text(mut rest: &str, depth: usize, take: &mut Take<'_>) -> Result<(), Problem> {
-    let whole = match serde_json::from_str(rest) {
-        Ok(json) => return value(json, depth, take),
-        Err(error) => problem(&error),
+fn extract_from_text(
+    mut rest: &str,
+    remaining_depth: usize,
+    on_event: &mut EventCallback<'_>,
+) -> Result<(), Problem> {
+    let whole_text_problem = match serde_json::from_str(rest) {
+        Ok(json) => return extract_from_value(json, remaining_depth, on_event),
+        Err(error) => classify_error(&error),
     };
-    let mut found = None;
+    let mut combined = None;
     while let Some(at) = start_of_object(rest) {
         let mut values = serde_json::Deserializer::from_str(&rest[at..]).into_iter();
         let Some(json) = values.next() else { break };
-        let taken = value(json.map_err(|error| problem(&error))?, depth, take);
-        found = Some(found.unwrap_or(Ok(())).and(taken));
+        let result = extract_from_value(
+            json.map_err(|error| classify_error(&error))?,
+            remaining_depth,
+            on_event,
+        );
+        combined = Some(combined.unwrap_or(Ok(())).and(result));
         rest = &rest[at + values.byte_offset()..];
     }
     // A list that is cut between two of its events has lost the others.
-    if whole == Problem::Cut { Err(whole) } else { found.unwrap_or(Err(whole)) }
+    if whole_text_problem == Problem::Cut {
+        Err(whole_text_problem)
+    } else {
+        combined.unwrap_or(Err(whole_text_problem))
+    }
 }
 
-fn problem(error: &serde_json::Error) -> Problem {
+fn classify_error(error: &serde_json::Error) -> Problem {
     match error.classify() {
         Category::Eof => Problem::Cut,
         Category::Data => Problem::Other,
@@ -62,37 +74,62 @@ fn problem(error: &serde_json::Error) -> Problem {
     }
 }
 
-fn value(json: &RawValue, depth: usize, take: &mut Take<'_>) -> Result<(), Problem> {
-    let (json, depth) = (json.get(), depth.checked_sub(1).ok_or(Problem::Other)?);
-    let other = |error| problem(&error);
+fn extract_from_value(
+    json: &RawValue,
+    remaining_depth: usize,
+    on_event: &mut EventCallback<'_>,
+) -> Result<(), Problem> {
+    let (json, remaining_depth) =
+        (json.get(), remaining_depth.checked_sub(1).ok_or(Problem::Other)?);
+    let to_problem = |error| classify_error(&error);
     match json.as_bytes().first() {
-        Some(b'"') => text(&serde_json::from_str::<String>(json).map_err(other)?, depth, take),
+        Some(b'"') => extract_from_text(
+            &serde_json::from_str::<String>(json).map_err(to_problem)?,
+            remaining_depth,
+            on_event,
+        ),
         Some(b'[') => {
-            let items: Vec<&RawValue> = serde_json::from_str(json).map_err(other)?;
-            items.into_iter().map(|item| value(item, depth, take)).fold(Ok(()), Result::and)
+            let items: Vec<&RawValue> = serde_json::from_str(json).map_err(to_problem)?;
+            items
+                .into_iter()
+                .map(|item| extract_from_value(item, remaining_depth, on_event))
+                .fold(Ok(()), Result::and)
         }
-        _ => event(json, take).or_else(|_| {
-            let fields: BTreeMap<String, &RawValue> = serde_json::from_str(json).map_err(other)?;
-            object(&fields, depth, take)
+        _ => emit_event(json, on_event).or_else(|_| {
+            let fields: BTreeMap<String, &RawValue> =
+                serde_json::from_str(json).map_err(to_problem)?;
+            extract_from_object(&fields, remaining_depth, on_event)
         }),
     }
 }
 
-fn event(json: &str, take: &mut Take<'_>) -> Result<(), Problem> {
-    let record = serde_json::from_str(json).ok().filter(Record::is_event);
-    record.map(|record| take(&record)).ok_or(Problem::Other)
+fn emit_event(json: &str, on_event: &mut EventCallback<'_>) -> Result<(), Problem> {
+    let record = serde_json::from_str(json).ok().filter(AuditRecord::is_event);
+    record.map(|record| on_event(&record)).ok_or(Problem::Other)
 }
 
-fn object(fields: &Fields<'_>, depth: usize, take: &mut Take<'_>) -> Result<(), Problem> {
+fn extract_from_object(
+    fields: &Fields<'_>,
+    remaining_depth: usize,
+    on_event: &mut EventCallback<'_>,
+) -> Result<(), Problem> {
     if let Some(converted) = from_google(fields).or_else(|| from_azure(fields)) {
-        return event(&converted.to_string(), take);
+        return emit_event(&converted.to_string(), on_event);
     }
     // A row of CloudWatch Logs Insights is a list of its fields.
     if let (Some(name), Some(content)) = (fields.get("field"), fields.get("value")) {
-        return if name.get() == "\"@message\"" { value(content, depth, take) } else { Ok(()) };
+        return if name.get() == "\"@message\"" {
+            extract_from_value(content, remaining_depth, on_event)
+        } else {
+            Ok(())
+        };
     }
-    let is_of_audit =
+    let may_hold_events =
         fields.get("apiVersion").is_none_or(|version| version.get().contains("audit.k8s.io"));
-    let inner = LISTS.iter().chain(&WRAPPERS).find_map(|key| fields.get(*key));
-    value(inner.filter(|_| is_of_audit).ok_or(Problem::Other)?, depth, take)
+    let inner = LIST_KEYS.iter().chain(&WRAPPER_KEYS).find_map(|key| fields.get(*key));
+    extract_from_value(
+        inner.filter(|_| may_hold_events).ok_or(Problem::Other)?,
+        remaining_depth,
+        on_event,
+    )
 }

@@ -18,7 +18,7 @@ const TABLE: &str = include_str!("../../data/operations.tsv");
 
 /// A built-in operation, and the releases that have it.
 #[derive(Debug)]
-pub struct Known {
+pub struct BuiltInOperation {
     /// The operation.
     pub operation: Operation,
     /// The releases, the oldest first.
@@ -27,39 +27,39 @@ pub struct Known {
 
 /// The operations of all releases that are built in.
 #[must_use]
-pub fn known() -> Vec<Known> {
-    TABLE.lines().skip(1).flat_map(row).collect()
+pub fn all_built_in() -> Vec<BuiltInOperation> {
+    TABLE.lines().skip(1).flat_map(parse_row).collect()
 }
 
 /// The operations of a release; none if it is not built in.
 #[must_use]
 pub fn built_in(release: Minor) -> Vec<Operation> {
-    let mut all = known();
-    all.retain(|known| known.releases.contains(&release));
-    all.into_iter().map(|known| known.operation).collect()
+    let mut entries = all_built_in();
+    entries.retain(|entry| entry.releases.contains(&release));
+    entries.into_iter().map(|entry| entry.operation).collect()
 }
 
 /// The releases that are built in, the oldest first.
 #[must_use]
 pub fn releases() -> Vec<Minor> {
-    let all = TABLE.lines().skip(1).filter_map(|line| line.split('\t').nth(1));
-    all.flat_map(span).collect::<BTreeSet<_>>().into_iter().collect()
+    let release_cells = TABLE.lines().skip(1).filter_map(|line| line.split('\t').nth(1));
+    release_cells.flat_map(parse_release_ranges).collect::<BTreeSet<_>>().into_iter().collect()
 }
 
-fn row(line: &'static str) -> Vec<Known> {
+fn parse_row(line: &'static str) -> Vec<BuiltInOperation> {
     let mut cells = line.split('\t');
     let mut cell = || cells.next().unwrap_or_default();
-    let (path, releases, kind, names) = (cell(), span(cell()), cell(), cell());
-    let known = names.split(' ').filter_map(|name| {
+    let (path, releases, kind, names) = (cell(), parse_release_ranges(cell()), cell(), cell());
+    let entries = names.split(' ').filter_map(|name| {
         let (method, name) = name.split_once('=')?;
         let operation = operation(Method::named(method)?, name, path, kind);
-        Some(Known { operation, releases: releases.clone() })
+        Some(BuiltInOperation { operation, releases: releases.clone() })
     });
-    known.collect()
+    entries.collect()
 }
 
 /// The releases in a list such as `1.25-1.27,1.31`.
-pub(super) fn span(text: &str) -> Vec<Minor> {
+pub(super) fn parse_release_ranges(text: &str) -> Vec<Minor> {
     let ranges = text.split(',').filter_map(|range| {
         let (from, to) = range.split_once('-').unwrap_or((range, range));
         Some((Minor::parse(from)?, Minor::parse(to)?))
@@ -168,11 +168,11 @@ mod tests {
     }
 
     #[test]
-    fn what_the_table_leaves_out_follows_from_the_path() {
+    fn fields_that_the_table_omits_are_derived_from_the_path() {
         let all = built_in(Minor::new(1, 36));
         let of = |name: &str| {
-            let found = all.iter().find(|operation| operation.name == name).expect(name);
-            format!("{} {} {}", found.category, found.object.join("/"), found.action)
+            let actual = all.iter().find(|operation| operation.name == name).expect(name);
+            format!("{} {} {}", actual.category, actual.object.join("/"), actual.action)
         };
         for (name, expected) in [
             ("listCoreV1NamespacedPod", "core /v1/Pod list"),

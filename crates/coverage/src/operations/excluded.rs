@@ -2,7 +2,7 @@
 
 use multibeam_conformance::Minor;
 
-use super::built_in::span;
+use super::built_in::parse_release_ranges;
 
 /// Tab-separated columns: operation, list, the releases whose list has it, reason, link.
 ///
@@ -13,7 +13,7 @@ const TABLE: &str = include_str!("../../data/not-eligible.tsv");
 
 /// An operation that needs no conformance test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Excluded {
+pub struct ExcludedOperation {
     /// Its name.
     pub operation: &'static str,
     /// Whether it will need one, but not yet.
@@ -27,20 +27,24 @@ pub struct Excluded {
 /// The operations that need no conformance test in a release. Not every release has a list of its own: others use
 /// the next newer one, or else the newest.
 #[must_use]
-pub fn excluded(release: Minor) -> Vec<Excluded> {
-    let Some(list) = list_for(release) else { return Vec::new() };
-    let of_list = rows().filter_map(|row| match row[..] {
-        [operation, kind, releases, reason, link] if span(releases).contains(&list) => {
-            Some(Excluded { operation, pending: kind == "pending", reason, link })
+pub fn excluded(release: Minor) -> Vec<ExcludedOperation> {
+    let Some(list) = exclusion_list_release(release) else { return Vec::new() };
+    let entries = rows().filter_map(|row| match row[..] {
+        [operation, kind, releases, reason, link]
+            if parse_release_ranges(releases).contains(&list) =>
+        {
+            Some(ExcludedOperation { operation, pending: kind == "pending", reason, link })
         }
         _ => None,
     });
-    of_list.collect()
+    entries.collect()
 }
 
 /// The release whose list is used for this one.
-pub(crate) fn list_for(release: Minor) -> Option<Minor> {
-    let lists = || rows().flat_map(|row| row.get(2).map(|cell| span(cell)).unwrap_or_default());
+pub(crate) fn exclusion_list_release(release: Minor) -> Option<Minor> {
+    let lists = || {
+        rows().flat_map(|row| row.get(2).map(|cell| parse_release_ranges(cell)).unwrap_or_default())
+    };
     lists().filter(|list| *list >= release).min().or_else(|| lists().max())
 }
 

@@ -9,10 +9,10 @@ use serde::de::{Error as _, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
-use super::{Method, Operation, group_version, known};
+use super::{Method, Operation, all_built_in, group_version};
 
 /// Definitions of Kubernetes' own objects begin with one of these.
-const OWN: [&str; 3] = [
+const BUILT_IN_TYPE_PREFIXES: [&str; 3] = [
     "#/definitions/io.k8s.api.",
     "#/definitions/io.k8s.kube-aggregator.",
     "#/definitions/io.k8s.apiextensions-apiserver.",
@@ -22,10 +22,10 @@ const OWN: [&str; 3] = [
 const MAX_PATHS: usize = 50_000;
 
 /// How long a path may be.
-const PATH_BYTES: usize = 1 << 10;
+const MAX_PATH_BYTES: usize = 1 << 10;
 
 /// How much a description may say about one path. Kubernetes says up to 20 kB.
-const ENTRY_BYTES: usize = 1 << 20;
+const MAX_ENTRY_BYTES: usize = 1 << 20;
 
 /// What an OpenAPI description says about operations.
 #[derive(Debug)]
@@ -68,7 +68,7 @@ struct Document {
 struct Paths {
     operations: Vec<Operation>,
     /// The groups with objects that Kubernetes defines.
-    defined: BTreeSet<String>,
+    built_in_groups: BTreeSet<String>,
 }
 
 #[derive(Default, Deserialize)]
@@ -136,10 +136,11 @@ impl Description {
             return Err(DescriptionError::Version(version));
         }
         let release = Minor::parse(document.info.version.trim_start_matches("release-"));
-        let Paths { mut operations, defined: mut own } = document.paths;
-        own.extend(known().iter().map(|known| group(&known.operation.path).to_owned()));
+        let Paths { mut operations, mut built_in_groups } = document.paths;
+        built_in_groups
+            .extend(all_built_in().iter().map(|entry| group(&entry.operation.path).to_owned()));
         for operation in &mut operations {
-            operation.custom = !own.contains(group(&operation.path));
+            operation.custom = !built_in_groups.contains(group(&operation.path));
         }
         if operations.is_empty() {
             Err(DescriptionError::Empty)
@@ -150,7 +151,7 @@ impl Description {
 }
 
 impl Path {
-    fn all(self) -> impl Iterator<Item = (Method, Option<Entry>)> {
+    fn by_method(self) -> impl Iterator<Item = (Method, Option<Entry>)> {
         let Self { get, post, put, patch, delete, head, options } = self;
         Method::ALL.into_iter().zip([get, post, put, patch, delete, head, options])
     }
@@ -172,10 +173,12 @@ impl<'de> Visitor<'de> for Paths {
     fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<Self, A::Error> {
         let mut paths = BTreeMap::new();
         while let Some((path, text)) = map.next_entry::<String, &RawValue>()? {
-            if paths.len() == MAX_PATHS || path.len() > PATH_BYTES || text.get().len() > ENTRY_BYTES
+            if paths.len() == MAX_PATHS
+                || path.len() > MAX_PATH_BYTES
+                || text.get().len() > MAX_ENTRY_BYTES
             {
                 return Err(A::Error::custom(format_args!(
-                    "expected at most {MAX_PATHS} paths of {PATH_BYTES} bytes, with {ENTRY_BYTES} bytes about each"
+                    "expected at most {MAX_PATHS} paths of {MAX_PATH_BYTES} bytes, with {MAX_ENTRY_BYTES} bytes about each"
                 )));
             }
             paths.insert(path, text);
@@ -183,11 +186,11 @@ impl<'de> Visitor<'de> for Paths {
         for (path, text) in paths {
             let entries: Path = serde_json::from_str(text.get()).map_err(A::Error::custom)?;
             for (method, entry) in
-                entries.all().filter_map(|(method, entry)| Some((method, entry?)))
+                entries.by_method().filter_map(|(method, entry)| Some((method, entry?)))
             {
                 // The scale of a custom resource is an object of Kubernetes.
-                if entry.is_own() && !path.ends_with("/scale") {
-                    self.defined.insert(group(&path).to_owned());
+                if entry.returns_built_in_type() && !path.ends_with("/scale") {
+                    self.built_in_groups.insert(group(&path).to_owned());
                 }
                 if !entry.name.is_empty() {
                     self.operations.push(operation(method, &path, entry));
@@ -200,12 +203,12 @@ impl<'de> Visitor<'de> for Paths {
 
 impl Entry {
     /// Whether the operation answers with an object that Kubernetes defines.
-    fn is_own(&self) -> bool {
+    fn returns_built_in_type(&self) -> bool {
         let mut objects = self
             .responses
             .values()
             .filter_map(|response| response.schema.as_ref()?.reference.as_deref());
-        objects.any(|object| OWN.iter().any(|own| object.starts_with(own)))
+        objects.any(|object| BUILT_IN_TYPE_PREFIXES.iter().any(|prefix| object.starts_with(prefix)))
     }
 }
 
@@ -255,8 +258,8 @@ mod tests {
 
     #[test]
     fn custom_resources_of_a_cluster_are_told_apart() {
-        let found = Description::parse(CLUSTER.as_bytes()).unwrap();
-        assert_eq!(found.release, Some(Minor::new(1, 36)));
+        let parsed = Description::parse(CLUSTER.as_bytes()).unwrap();
+        assert_eq!(parsed.release, Some(Minor::new(1, 36)));
         let of = |operation: &Operation| {
             (
                 operation.name.clone(),
@@ -273,8 +276,8 @@ mod tests {
         ];
         let expected =
             expected.map(|(name, tag, custom, old)| (name.to_owned(), tag.to_owned(), custom, old));
-        assert_eq!(found.operations.iter().map(of).collect::<Vec<_>>(), expected);
-        assert_eq!(found.operations[0].object, ["", "v1", "Pod"].map(str::to_owned));
+        assert_eq!(parsed.operations.iter().map(of).collect::<Vec<_>>(), expected);
+        assert_eq!(parsed.operations[0].object, ["", "v1", "Pod"].map(str::to_owned));
     }
 
     #[test]
@@ -287,8 +290,9 @@ mod tests {
     #[test]
     fn a_description_has_limits() {
         let many: Vec<String> = (0..=MAX_PATHS).map(|n| format!("\"/{n}\":{{}}")).collect();
-        let long = format!("\"/a\":{{\"get\":{{\"tags\":[{}\"\"]}}}}", "\"\",".repeat(ENTRY_BYTES));
-        for paths in [many.join(","), long, format!("\"{}\":{{}}", "/a".repeat(PATH_BYTES))] {
+        let long =
+            format!("\"/a\":{{\"get\":{{\"tags\":[{}\"\"]}}}}", "\"\",".repeat(MAX_ENTRY_BYTES));
+        for paths in [many.join(","), long, format!("\"{}\":{{}}", "/a".repeat(MAX_PATH_BYTES))] {
             let error = Description::parse(format!("{{\"paths\":{{{paths}}}}}").as_bytes());
             assert!(format!("{error:?}").contains("expected at most 50000 paths"), "{error:?}");
         }

@@ -14,25 +14,26 @@ const STATES: [(State, &str); 5] = [
 ];
 
 /// The colour of an operation, and what it means.
-pub(super) fn state(of: &Coverage) -> (State, &'static str) {
-    let reasons = [of.conformance, of.tested, of.credited, of.is_eligible()];
+pub(super) fn state_and_legend(coverage: &Coverage) -> (State, &'static str) {
+    let reasons =
+        [coverage.conformance, coverage.tested, coverage.credited, coverage.is_eligible()];
     STATES[reasons.iter().position(|holds| *holds).unwrap_or(reasons.len())]
 }
 
 /// The map of sorted operations, and its figures as a table. Each operation leads to its row.
-pub(super) fn map(own: &[&Coverage]) -> Markup {
+pub(super) fn render_map(sorted_operations: &[&Coverage]) -> Markup {
     let mut rows = 0..;
     html! {
-        p.key { @for (state, word) in STATES { (badge(state, word)) " " } }
+        p.key { @for (state, legend) in STATES { (badge(state, legend)) " " } }
         div.map role="group" aria-label="Operations by level and group" {
-            @for level in own.chunk_by(|a, b| a.level == b.level) {
+            @for level in sorted_operations.chunk_by(|a, b| a.level == b.level) {
                 div.level {
-                    (head(&level[0].level, level))
+                    (group_button(&level[0].level, level))
                     div {
                         @for part in level.chunk_by(|a, b| a.category == b.category) {
                             div.part {
-                                (head(&part[0].category, part))
-                                div { @for (covered, row) in part.iter().zip(&mut rows) { (operation(covered, row)) } }
+                                (group_button(&part[0].category, part))
+                                div { @for (covered, row) in part.iter().zip(&mut rows) { (operation_link(covered, row)) } }
                             }
                         }
                     }
@@ -40,37 +41,37 @@ pub(super) fn map(own: &[&Coverage]) -> Markup {
             }
         }
         p #pointed .muted {}
-        (more("The same figures as a table", &figures(own)))
+        (more("The same figures as a table", &counts_table(sorted_operations)))
     }
 }
 
-fn head(name: &str, within: &[&Coverage]) -> Markup {
-    let Counts { operations, tested, conformance, .. } = Counts::of(within.iter().copied());
+fn group_button(name: &str, members: &[&Coverage]) -> Markup {
+    let Counts { operations, tested, conformance, .. } = Counts::of(members.iter().copied());
     let name = visible(name);
     let title =
         format!("{name}: {tested} of {operations} tested, {conformance} by conformance tests");
     html! { button type="button" tabindex="-1" title=(title) { span { (name) } } }
 }
 
-fn operation(covered: &Coverage, row: usize) -> Markup {
-    let ((state, word), name) = (state(covered), visible(&covered.operation));
-    html! { a class=(state.class()) href={ "#o" (row) } tabindex="-1" title={ (name) ": " (word) } { span { (name) } } }
+fn operation_link(covered: &Coverage, row: usize) -> Markup {
+    let ((state, legend), name) = (state_and_legend(covered), visible(&covered.operation));
+    html! { a class=(state.class()) href={ "#o" (row) } tabindex="-1" title={ (name) ": " (legend) } { span { (name) } } }
 }
 
-fn figures(own: &[&Coverage]) -> Markup {
+fn counts_table(sorted_operations: &[&Coverage]) -> Markup {
     let mut columns = vec![Column::Text("Level and group"), Column::Number("operations")];
-    columns.extend(STATES.map(|(_, word)| Column::Number(word)));
-    let row = |name: &str, within: &[&Coverage]| {
+    columns.extend(STATES.map(|(_, legend)| Column::Number(legend)));
+    let row = |name: &str, members: &[&Coverage]| {
         html! {
             tr {
-                th scope="row" { (within[0].level) ", " (visible(name)) }
-                td.number { (within.len()) }
-                @for (_, word) in STATES { td.number { (within.iter().filter(|row| state(row).1 == word).count()) } }
+                th scope="row" { (members[0].level) ", " (visible(name)) }
+                td.number { (members.len()) }
+                @for (_, legend) in STATES { td.number { (members.iter().filter(|row| state_and_legend(row).1 == legend).count()) } }
             }
         }
     };
     let rows = html! {
-        @for level in own.chunk_by(|a, b| a.level == b.level) {
+        @for level in sorted_operations.chunk_by(|a, b| a.level == b.level) {
             (row("all groups", level))
             @for part in level.chunk_by(|a, b| a.category == b.category) { (row(&part[0].category, part)) }
         }

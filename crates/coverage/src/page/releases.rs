@@ -5,10 +5,10 @@ use multibeam_pages::{Column, Markup, State, badge, html, table};
 use crate::answers::Progress;
 
 /// The height of the highest column, in pixels.
-const HEIGHT: i64 = 180;
+const MAX_COLUMN_HEIGHT: i64 = 180;
 
 /// The room for a line of text above and below the columns.
-const LINE: i64 = 22;
+const LABEL_HEIGHT: i64 = 22;
 
 /// The parts of a column, from the bottom.
 const PARTS: [(State, &str); 4] = [
@@ -19,42 +19,47 @@ const PARTS: [(State, &str); 4] = [
 ];
 
 /// The chart and the table.
-pub(super) fn releases(progress: &[Progress]) -> Markup {
-    html! { @if !progress.is_empty() { (chart(progress)) (figures(progress)) } }
+pub(super) fn render_release_progress(progress: &[Progress]) -> Markup {
+    html! { @if !progress.is_empty() { (chart(progress)) (progress_table(progress)) } }
 }
 
 /// The sizes of the [`PARTS`].
 fn parts(row: &Progress) -> [i64; 4] {
-    let now = row.covered + row.covered_by_old_tests + row.old_debt_paid;
-    [row.total_tested - now, now, row.old_debt, row.covered_later + row.still_untested]
+    let newly_covered = row.covered + row.covered_by_old_tests + row.old_debt_paid;
+    [
+        row.total_tested - newly_covered,
+        newly_covered,
+        row.old_debt,
+        row.covered_later + row.still_untested,
+    ]
 }
 
 fn chart(progress: &[Progress]) -> Markup {
-    let most = progress.iter().map(|release| release.total).fold(1, i64::max);
-    let top = |sum: i64| LINE + HEIGHT - sum * HEIGHT / most;
+    let max_total = progress.iter().map(|release| release.total).fold(1, i64::max);
+    let top = |sum: i64| LABEL_HEIGHT + MAX_COLUMN_HEIGHT - sum * MAX_COLUMN_HEIGHT / max_total;
     html! {
         p { "A release counts as covering an operation if it promoted a conformance test that uses it in the logs." }
-        p.key { @for (state, word) in PARTS { (badge(state, word)) " " } }
+        p.key { @for (state, legend) in PARTS { (badge(state, legend)) " " } }
         div.progress role="img" aria-label="Covered operations by release. The table below has the figures." {
             @for row in progress {
-                svg height=(HEIGHT + 2 * LINE) {
+                svg height=(MAX_COLUMN_HEIGHT + 2 * LABEL_HEIGHT) {
                     @let sizes = parts(row);
-                    @for (at, (state, word)) in PARTS.iter().enumerate() {
+                    @for (at, (state, legend)) in PARTS.iter().enumerate() {
                         @let below: i64 = sizes[..at].iter().sum();
                         @let y = top(below + sizes[at]);
                         rect class=(state.class()) width="100%" y=(y) height=(top(below) - y) {
-                            title { (row.release) ", " (word) ": " (sizes[at]) }
+                            title { (row.release) ", " (legend) ": " (sizes[at]) }
                         }
                     }
                     text x="50%" y=(top(row.total) - 6) { (100 * row.total_tested / row.total.max(1)) "%" }
-                    text x="50%" y=(HEIGHT + 2 * LINE - 5) { (row.release) }
+                    text x="50%" y=(MAX_COLUMN_HEIGHT + 2 * LABEL_HEIGHT - 5) { (row.release) }
                 }
             }
         }
     }
 }
 
-fn figures(progress: &[Progress]) -> Markup {
+fn progress_table(progress: &[Progress]) -> Markup {
     let columns = [
         Column::Text("Release"),
         Column::Number("New"),

@@ -6,18 +6,20 @@ use std::path::{Path, PathBuf};
 use multibeam_conformance::Minor;
 use rusqlite::{OptionalExtension as _, Transaction, params};
 
-use super::api::{add_borrowed, router};
-use super::files::{Files, files, seems_a_log, with_rotated};
-use super::seen::Seen;
-use super::tally::Tally;
-use super::{Store, StoreError, number, release};
-use crate::events::{Digest, Found, Problem, digest, each_log, read};
+use super::api::{add_release_with_borrowed_operations, load_router};
+use super::files::{LogFiles, find_log_files, has_log_name, with_rotated_files};
+use super::seen::SeenRequests;
+use super::tally::RequestTally;
+use super::{Store, StoreError, decode_release, encode_release};
+use crate::events::{
+    BlockSummary, LogCandidate, Problem, for_each_log, parse_log_in_parallel, summarize_block,
+};
 use crate::matching::Router;
-use crate::schedule::{Aligned, Schedule, Survey};
+use crate::schedule::{AlignedSchedule, ProcessActivity, Schedule};
 use crate::spec;
 
 /// How many lines without an event are named.
-const NAMED: usize = 5;
+const MAX_REPORTED_LINES: usize = 5;
 
 /// Audit logs that belong together: of one cluster, or of one job.
 #[derive(Clone, Debug)]
@@ -32,7 +34,7 @@ pub struct Log {
 
 /// What was added.
 #[derive(Debug, Default)]
-pub struct Added {
+pub struct ImportSummary {
     /// The audit events in the logs.
     pub events: u64,
     /// The requests in the logs that the store did not have.
@@ -46,7 +48,7 @@ pub struct Added {
     /// How many there were in all.
     pub problems: u64,
     /// Files that could not be read to their end.
-    pub cut: Vec<Trouble>,
+    pub cut: Vec<TruncatedFile>,
     /// Files in directories and archives that are named like audit logs, but do not begin like one.
     pub skipped: Vec<PathBuf>,
     /// The release that the control plane names in the log, if that is another than was given.
@@ -57,7 +59,7 @@ pub struct Added {
 
 /// A file that could not be read to its end.
 #[derive(Debug)]
-pub struct Trouble {
+pub struct TruncatedFile {
     /// Which.
     pub path: PathBuf,
     /// What happened.
@@ -65,20 +67,20 @@ pub struct Trouble {
 }
 
 /// What a log says about its release: the best witness so far.
-type Witness = Option<(u8, Minor)>;
+type ReleaseHint = Option<(u8, Minor)>;
 
 /// A change that adds logs.
-struct Adding<'s> {
-    change: Transaction<'s>,
-    run: i64,
+struct LogImport<'s> {
+    transaction: Transaction<'s>,
+    run_id: i64,
     /// The ids behind the answers of the router.
-    operations: Vec<i64>,
-    added: Added,
-    seen: Seen,
-    tally: Tally,
-    witness: Witness,
+    operation_ids: Vec<i64>,
+    summary: ImportSummary,
+    seen: SeenRequests,
+    tally: RequestTally,
+    release_hint: ReleaseHint,
     /// When the first and the last request arrived.
-    times: Option<[String; 2]>,
+    time_range: Option<[String; 2]>,
 }
 
 impl Store {
@@ -86,50 +88,56 @@ impl Store {
     ///
     /// # Errors
     /// When there is no log, its release is unknown, or the store cannot be written.
-    pub fn add(&mut self, log: &Log) -> Result<Added, StoreError> {
-        self.add_files(log, &files(&log.paths)?, None)
+    pub fn add(&mut self, log: &Log) -> Result<ImportSummary, StoreError> {
+        self.add_files(log, &find_log_files(&log.paths)?, None)
     }
 
     /// Adds only the requests of a run, also from the files that its logs were rotated to.
     ///
     /// # Errors
     /// As [`Store::add`].
-    pub fn add_run(&mut self, log: &Log, schedule: Schedule) -> Result<Added, StoreError> {
-        let paths: Vec<PathBuf> = log.paths.iter().flat_map(|path| with_rotated(path)).collect();
-        let files = files(&paths)?;
-        let mut survey = Survey::default();
+    pub fn add_run(&mut self, log: &Log, schedule: Schedule) -> Result<ImportSummary, StoreError> {
+        let paths: Vec<PathBuf> =
+            log.paths.iter().flat_map(|path| with_rotated_files(path)).collect();
+        let files = find_log_files(&paths)?;
+        let mut activity = ProcessActivity::default();
         for path in &files.logs {
             // What is cut or skipped is reported when it is counted.
-            each_file(path, |_, found| {
-                let Found::Log(input) = found else { return Ok(()) };
-                let take = |found| {
-                    survey.add(found);
+            each_file(path, |_, item| {
+                let LogCandidate::Log(input) = item else { return Ok(()) };
+                let merge = |item| {
+                    activity.add(item);
                     Ok(())
                 };
-                read(input, |text, _| schedule.survey(text), take).map(drop)
+                parse_log_in_parallel(input, |text, _| schedule.scan_activity(text), merge)
+                    .map(drop)
             })?;
         }
-        self.add_files(log, &files, Some(&schedule.align(survey)))
+        self.add_files(log, &files, Some(&schedule.align(activity)))
     }
 
     /// Adds whole lines of a log. Its paths only name it in errors.
     ///
     /// # Errors
     /// As [`Store::add`].
-    pub fn add_lines(&mut self, log: &Log, lines: &[u8]) -> Result<Added, StoreError> {
-        self.add_by(log, |router, adding| adding.take(digest(router, None, lines, 0)))
+    pub fn add_lines(&mut self, log: &Log, lines: &[u8]) -> Result<ImportSummary, StoreError> {
+        self.import_with(log, |router, import| {
+            import.add_block(summarize_block(router, None, lines, 0))
+        })
     }
 
     fn add_files(
         &mut self,
         log: &Log,
-        files: &Files,
-        schedule: Option<&Aligned>,
-    ) -> Result<Added, StoreError> {
-        self.add_by(log, |router, adding| {
-            adding.added.skipped.clone_from(&files.skipped);
+        files: &LogFiles,
+        schedule: Option<&AlignedSchedule>,
+    ) -> Result<ImportSummary, StoreError> {
+        self.import_with(log, |router, import| {
+            import.summary.skipped.clone_from(&files.skipped);
             files.logs.iter().try_for_each(|path| {
-                each_file(path, |path, found| adding.file(path, found, router, schedule))
+                each_file(path, |path, candidate| {
+                    import.add_file(path, candidate, router, schedule)
+                })
             })
         })
     }
@@ -141,225 +149,259 @@ impl Store {
     /// When there is no such run, or the store cannot be written.
     pub fn remove(&mut self, run: &str) -> Result<Vec<String>, StoreError> {
         self.scope(None, Some(run))?;
-        let change = self.change()?;
-        let named = "runs where instr(name || '/', ?1 || '/') = 1";
+        let transaction = self.write_transaction()?;
+        let matching_runs = "runs where instr(name || '/', ?1 || '/') = 1";
         // Runs that were converted from format 1 share rows. Those are forgotten for all of them, or else the log could
         // not be added again.
-        let own =
-            format!("select minute, requests from seen where run in (select id from {named})");
-        change.execute(&format!("delete from seen where (minute, requests) in ({own})"), [run])?;
+        let seen_rows = format!(
+            "select minute, requests from seen where run in (select id from {matching_runs})"
+        );
+        transaction.execute(
+            &format!("delete from seen where (minute, requests) in ({seen_rows})"),
+            [run],
+        )?;
         for table in ["hits", "owners"] {
-            let delete = format!("delete from {table} where run in (select id from {named})");
-            change.execute(&delete, [run])?;
+            let delete =
+                format!("delete from {table} where run in (select id from {matching_runs})");
+            transaction.execute(&delete, [run])?;
         }
-        let names = change
-            .prepare(&format!("delete from {named} returning name"))?
+        let names = transaction
+            .prepare(&format!("delete from {matching_runs} returning name"))?
             .query_map([run], |row| row.get(0))?
             .collect::<Result<_, _>>()?;
-        change.commit()?;
+        transaction.commit()?;
         Ok(names)
     }
 
-    fn add_by(
+    fn import_with(
         &mut self,
         log: &Log,
-        fill: impl FnOnce(&Router, &mut Adding<'_>) -> Result<(), StoreError>,
-    ) -> Result<Added, StoreError> {
-        let (operations, router) = router(&self.database)?;
-        let may_borrow = self.may_borrow;
-        let change = self.change()?;
-        let (run, known) = run(&change, &log.run)?;
-        let (added, tally, witness, times) = Default::default();
-        let seen = Seen::new(run);
-        let mut adding = Adding { change, run, operations, added, seen, tally, witness, times };
-        fill(&router, &mut adding)?;
-        let added = adding.end(log, known, may_borrow)?;
-        if added.requests > 0 {
-            self.keep();
+        fill: impl FnOnce(&Router, &mut LogImport<'_>) -> Result<(), StoreError>,
+    ) -> Result<ImportSummary, StoreError> {
+        let (operations, router) = load_router(&self.database)?;
+        let may_borrow_operations = self.may_borrow_operations;
+        let transaction = self.write_transaction()?;
+        let (run, previous_release) = find_or_create_run(&transaction, &log.run)?;
+        let (summary, tally, release_hint, times) = Default::default();
+        let seen = SeenRequests::new(run);
+        let mut import = LogImport {
+            transaction,
+            run_id: run,
+            operation_ids: operations,
+            summary,
+            seen,
+            tally,
+            release_hint,
+            time_range: times,
+        };
+        fill(&router, &mut import)?;
+        let summary = import.finish(log, previous_release, may_borrow_operations)?;
+        if summary.requests > 0 {
+            self.mark_used();
         }
-        Ok(added)
+        Ok(summary)
     }
 }
 
 /// Whether what came before an error may be wrong, unlike with a file that is only cut. The decoders of gzip, zstd,
 /// zip, and tar have no kind of error for that.
-fn is_altered(error: &io::Error) -> bool {
+fn is_corruption(error: &io::Error) -> bool {
     let text = error.to_string().to_lowercase();
     text.contains("checksum") || text.contains("corrupt")
 }
 
-impl Adding<'_> {
-    fn file(
+impl LogImport<'_> {
+    fn add_file(
         &mut self,
         path: &Path,
-        found: Found,
+        candidate: LogCandidate,
         router: &Router,
-        schedule: Option<&Aligned>,
+        schedule: Option<&AlignedSchedule>,
     ) -> Result<(), StoreError> {
-        let error = match found {
-            Found::Log(input) => {
+        let error = match candidate {
+            LogCandidate::Log(input) => {
                 let mut line = 1;
-                self.added.files += 1;
-                let look = |text: &[u8], too_long| digest(router, schedule, text, too_long);
-                let ended = read(input, look, |digest| {
-                    self.added.note(path, line, &digest);
-                    line += digest.lines;
-                    self.take(digest)
+                self.summary.files += 1;
+                let parse = |text: &[u8], skipped_lines| {
+                    summarize_block(router, schedule, text, skipped_lines)
+                };
+                let read_result = parse_log_in_parallel(input, parse, |block| {
+                    self.summary.record_problems(path, line, &block);
+                    line += block.lines;
+                    self.add_block(block)
                 });
-                ended?.err()
+                read_result?.err()
             }
-            Found::Other => {
-                self.added.skipped.extend(seems_a_log(path).then(|| path.to_owned()));
+            LogCandidate::Other => {
+                self.summary.skipped.extend(has_log_name(path).then(|| path.to_owned()));
                 None
             }
-            Found::Broken(error) => Some(error),
+            LogCandidate::Broken(error) => Some(error),
         };
         let path = path.to_owned();
         match error {
-            Some(error) if is_altered(&error) => {
+            Some(error) if is_corruption(&error) => {
                 let source = io::Error::new(io::ErrorKind::InvalidData, error);
                 return Err(StoreError::Read { path, source });
             }
-            error => self.added.cut.extend(error.map(|error| Trouble { path, error })),
+            error => self.summary.cut.extend(error.map(|error| TruncatedFile { path, error })),
         }
         Ok(())
     }
 
-    fn take(&mut self, mut digest: Digest) -> Result<(), StoreError> {
-        self.added.events += digest.events;
-        self.added.problems += digest.problems.len() as u64;
-        testify(&mut self.witness, &digest);
-        let times = self.times.take().into_iter().chain(digest.times.take());
-        self.times =
-            times.reduce(|[begins, ends], [first, last]| [begins.min(first), ends.max(last)]);
-        self.tally.add(&self.change, &mut self.seen, digest)?;
+    fn add_block(&mut self, mut block: BlockSummary) -> Result<(), StoreError> {
+        self.summary.events += block.events;
+        self.summary.problems += block.problems.len() as u64;
+        update_release_hint(&mut self.release_hint, &block);
+        let times = self.time_range.take().into_iter().chain(block.time_range.take());
+        self.time_range = times
+            .reduce(|[earliest, latest], [first, last]| [earliest.min(first), latest.max(last)]);
+        self.tally.add(&self.transaction, &mut self.seen, block)?;
         if self.tally.is_full() {
-            self.tally.save(&self.change, self.run, &self.operations)?;
+            self.tally.save(&self.transaction, self.run_id, &self.operation_ids)?;
         }
         Ok(())
     }
 
-    /// Stores all that was counted. `known` is the release of the earlier logs of the run.
-    fn end(
+    /// Stores all that was counted. `previous_release` is the release of the earlier logs of the run.
+    fn finish(
         mut self,
         log: &Log,
-        known: Option<Minor>,
-        may_borrow: bool,
-    ) -> Result<Added, StoreError> {
-        if self.added.events == 0 {
-            let is_refused = |cut: &Trouble| cut.error.kind() == io::ErrorKind::InvalidData;
-            if let Some(Trouble { path, error }) = self.added.cut.into_iter().find(is_refused) {
+        previous_release: Option<Minor>,
+        may_borrow_operations: bool,
+    ) -> Result<ImportSummary, StoreError> {
+        if self.summary.events == 0 {
+            let is_refused = |cut: &TruncatedFile| cut.error.kind() == io::ErrorKind::InvalidData;
+            if let Some(TruncatedFile { path, error }) =
+                self.summary.cut.into_iter().find(is_refused)
+            {
                 return Err(StoreError::Read { path, source: error });
             }
             let paths =
-                if self.added.skipped.is_empty() { &log.paths } else { &self.added.skipped };
-            return Err(StoreError::Empty(shown(paths)));
+                if self.summary.skipped.is_empty() { &log.paths } else { &self.summary.skipped };
+            return Err(StoreError::Empty(display_paths(paths)));
         }
-        let found = log.release.or(self.witness.map(|(_, release)| release)).or(known);
-        let found = found.ok_or_else(|| StoreError::Release(shown(&log.paths)))?;
-        let differs =
-            |(weight, release): &(u8, Minor)| *weight >= spec::CONTROL_PLANE && *release != found;
-        let added = Added {
+        let log_release =
+            log.release.or(self.release_hint.map(|(_, release)| release)).or(previous_release);
+        let log_release =
+            log_release.ok_or_else(|| StoreError::Release(display_paths(&log.paths)))?;
+        let differs = |(weight, release): &(u8, Minor)| {
+            *weight >= spec::CONTROL_PLANE_WEIGHT && *release != log_release
+        };
+        let summary = ImportSummary {
             requests: self.tally.requests,
-            release: Some(found),
-            other_release: self.witness.filter(differs).map(|(_, release)| release),
-            had_run: known.is_some(),
-            ..self.added
+            release: Some(log_release),
+            other_release: self.release_hint.filter(differs).map(|(_, release)| release),
+            had_run: previous_release.is_some(),
+            ..self.summary
         };
         // The answer to a request that is known can still tell who owns a namespace.
-        let tells_owners =
-            known == Some(found) && self.tally.save_owners(&self.change, self.run)?;
-        if added.requests == 0 && !tells_owners {
-            return Ok(added);
+        let owners_changed = previous_release == Some(log_release)
+            && self.tally.save_namespace_owners(&self.transaction, self.run_id)?;
+        if summary.requests == 0 && !owners_changed {
+            return Ok(summary);
         }
-        if let Some(known) = known.filter(|known| *known != found) {
+        if let Some(previous_release) =
+            previous_release.filter(|previous_release| *previous_release != log_release)
+        {
             return Err(StoreError::Mixed {
                 run: log.run.clone(),
-                known: known.to_string(),
-                found,
+                known: previous_release.to_string(),
+                found: log_release,
             });
         }
-        self.tally.save(&self.change, self.run, &self.operations)?;
-        self.seen.save(&self.change)?;
-        if added.requests > 0 {
-            need_operations(&self.change, found, may_borrow)?;
-            settle(&self.change, self.run, found, added.requests, self.times.unwrap_or_default())?;
+        self.tally.save(&self.transaction, self.run_id, &self.operation_ids)?;
+        self.seen.save(&self.transaction)?;
+        if summary.requests > 0 {
+            ensure_operations(&self.transaction, log_release, may_borrow_operations)?;
+            update_run(
+                &self.transaction,
+                self.run_id,
+                log_release,
+                summary.requests,
+                self.time_range.unwrap_or_default(),
+            )?;
         }
-        self.change.commit()?;
-        Ok(added)
+        self.transaction.commit()?;
+        Ok(summary)
     }
 }
 
 /// Visits a log, or what an archive has.
 fn each_file(
     path: &Path,
-    mut visit: impl FnMut(&Path, Found) -> Result<(), StoreError>,
+    mut visit: impl FnMut(&Path, LogCandidate) -> Result<(), StoreError>,
 ) -> Result<(), StoreError> {
-    each_log(path, &mut visit)
+    for_each_log(path, &mut visit)
         .map_err(|source| StoreError::Read { path: path.to_owned(), source })?
 }
 
-impl Added {
-    fn note(&mut self, path: &Path, line: u64, digest: &Digest) {
-        let room = NAMED.saturating_sub(self.lines.len());
-        let named = digest.problems.iter().take(room);
-        self.lines.extend(named.map(|(at, problem)| (path.to_owned(), line + at, *problem)));
+impl ImportSummary {
+    fn record_problems(&mut self, path: &Path, line: u64, block: &BlockSummary) {
+        let remaining = MAX_REPORTED_LINES.saturating_sub(self.lines.len());
+        let reported = block.problems.iter().take(remaining);
+        self.lines.extend(reported.map(|(at, problem)| (path.to_owned(), line + at, *problem)));
     }
 }
 
 /// Looks for programs that name the release of the API server.
-fn testify(witness: &mut Witness, digest: &Digest) {
-    for agent in digest.names.texts() {
-        let Some((weight, version)) = spec::release(agent) else { continue };
+fn update_release_hint(release_hint: &mut ReleaseHint, block: &BlockSummary) {
+    for agent in block.interner.texts() {
+        let Some((weight, version)) = spec::weighted_version(agent) else { continue };
         if let Some(release) = Minor::parse(version)
-            && witness.is_none_or(|known| known < (weight, release))
+            && release_hint.is_none_or(|best| best < (weight, release))
         {
-            *witness = Some((weight, release));
+            *release_hint = Some((weight, release));
         }
     }
 }
 
-fn shown(paths: &[PathBuf]) -> String {
+fn display_paths(paths: &[PathBuf]) -> String {
     paths.iter().map(|path| path.display().to_string()).collect::<Vec<_>>().join(", ")
 }
 
 /// The id and the release of a run. A new one has no release yet.
-fn run(change: &Transaction<'_>, name: &str) -> rusqlite::Result<(i64, Option<Minor>)> {
-    let known = "select id, release from runs where name = ?";
-    let known =
-        change.query_row(known, [name], |row| Ok((row.get(0)?, Some(release(row.get(1)?)))));
-    if let Some(known) = known.optional()? {
-        return Ok(known);
+fn find_or_create_run(
+    transaction: &Transaction<'_>,
+    name: &str,
+) -> rusqlite::Result<(i64, Option<Minor>)> {
+    let existing = "select id, release from runs where name = ?";
+    let existing = transaction
+        .query_row(existing, [name], |row| Ok((row.get(0)?, Some(decode_release(row.get(1)?)))));
+    if let Some(existing) = existing.optional()? {
+        return Ok(existing);
     }
-    change.execute("insert into runs values (null, ?, 0, 0, '', '')", [name])?;
-    Ok((change.last_insert_rowid(), None))
+    transaction.execute("insert into runs values (null, ?, 0, 0, '', '')", [name])?;
+    Ok((transaction.last_insert_rowid(), None))
 }
 
 /// Checks that the store has operations for a release.
-fn need_operations(
-    change: &Transaction<'_>,
-    of: Minor,
-    may_borrow: bool,
+fn ensure_operations(
+    transaction: &Transaction<'_>,
+    log_release: Minor,
+    may_borrow_operations: bool,
 ) -> Result<(), StoreError> {
     let served = "select exists (select 1 from served where release = ?)";
-    let is_known: bool = change.query_row(served, [number(of)], |row| row.get(0))?;
-    (is_known || may_borrow && add_borrowed(change, of)?)
-        .then_some(())
-        .ok_or(StoreError::Operations(of))
+    let is_known: bool =
+        transaction.query_row(served, [encode_release(log_release)], |row| row.get(0))?;
+    (is_known
+        || may_borrow_operations && add_release_with_borrowed_operations(transaction, log_release)?)
+    .then_some(())
+    .ok_or(StoreError::Operations(log_release))
 }
 
 /// Completes the row of a run.
-fn settle(
-    change: &Transaction<'_>,
+fn update_run(
+    transaction: &Transaction<'_>,
     run: i64,
-    found: Minor,
+    log_release: Minor,
     requests: u64,
-    [begins, ends]: [String; 2],
+    [earliest, latest]: [String; 2],
 ) -> Result<(), StoreError> {
-    change.execute(
+    transaction.execute(
         "update runs set release = ?2, requests = requests + ?3,
            begins = case when begins = '' then ?4 else min(begins, ?4) end, ends = max(ends, ?5) where id = ?1",
-        params![run, number(found), requests, begins, ends],
+        params![run, encode_release(log_release), requests, earliest, latest],
     )?;
     Ok(())
 }

@@ -6,82 +6,90 @@ use multibeam_conformance::Minor;
 use multibeam_conformance::catalog::Catalog;
 use rusqlite::{Connection, params};
 
-use super::age::{borrow, give_back, lender};
-use super::{Store, StoreError, number};
+use super::fallback::{borrow_from_previous, borrowed_from, remove_borrowed};
+use super::{Store, StoreError, encode_release};
 use crate::matching::Router;
-use crate::operations::{Levels, Method, Operation, built_in, excluded, known, releases};
+use crate::operations::{Levels, Method, Operation, all_built_in, built_in, excluded, releases};
 
 /// Adds what is built in, for releases that the store does not know yet.
 pub(super) fn add_built_in(database: &Connection) -> rusqlite::Result<()> {
-    let there: BTreeSet<i64> = database
+    let stored_releases: BTreeSet<i64> = database
         .prepare("select release from releases")?
         .query_map([], |row| row.get(0))?
         .collect::<Result<_, _>>()?;
     let (mut missing, mut had_borrowed) = (Vec::new(), false);
     for release in releases() {
-        let has_borrowed = lender(database, release)?.is_some();
-        missing.extend((has_borrowed || !there.contains(&number(release))).then_some(release));
+        let has_borrowed = borrowed_from(database, release)?.is_some();
+        missing.extend(
+            (has_borrowed || !stored_releases.contains(&encode_release(release)))
+                .then_some(release),
+        );
         had_borrowed |= has_borrowed;
     }
     if missing.is_empty() {
         return Ok(());
     }
-    let all = known();
+    let built_in_operations = all_built_in();
     for release in missing {
-        let of_release = all.iter().filter(|known| known.releases.contains(&release));
-        give_back(database, release)?;
-        add(database, release, of_release.map(|known| &known.operation))?;
+        let entries = built_in_operations.iter().filter(|entry| entry.releases.contains(&release));
+        remove_borrowed(database, release)?;
+        add_release(database, release, entries.map(|entry| &entry.operation))?;
     }
     if had_borrowed {
         match_again(database)?;
     }
-    add_tests(database)
+    replace_conformance_tests(database)
 }
 
 /// Adds a release with the operations of the last one before it. Returns whether there is one.
-pub(super) fn add_borrowed(database: &Connection, release: Minor) -> rusqlite::Result<bool> {
-    add(database, release, [].into_iter())?;
-    borrow(database, release)
+pub(super) fn add_release_with_borrowed_operations(
+    database: &Connection,
+    release: Minor,
+) -> rusqlite::Result<bool> {
+    add_release(database, release, [].into_iter())?;
+    borrow_from_previous(database, release)
 }
 
 /// Replaces the conformance tests by those that are built in.
-pub(super) fn add_tests(database: &Connection) -> rusqlite::Result<()> {
+pub(super) fn replace_conformance_tests(database: &Connection) -> rusqlite::Result<()> {
     database.execute("delete from conformance_tests", [])?;
-    let mut write = database.prepare(
+    let mut insert = database.prepare(
         "insert into conformance_tests values (?1, ?2, ?3, ?4, ?4)
          on conflict do update set release = ?2, promoted = ?3, listed = ?4",
     )?;
     for release in Catalog::built_in_minors() {
         for test in Catalog::built_in(release).iter().flat_map(Catalog::tests) {
-            let promoted = test.promoted().map(number);
-            write.execute(params![test.text, test.release, promoted, number(release)])?;
+            let promoted = test.promoted().map(encode_release);
+            insert.execute(params![test.text, test.release, promoted, encode_release(release)])?;
         }
     }
     Ok(())
 }
 
 /// Adds a release with its operations. Those that the store has for it stay.
-fn add<'a>(
+fn add_release<'a>(
     database: &Connection,
     release: Minor,
     operations: impl Iterator<Item = &'a Operation> + Clone,
 ) -> rusqlite::Result<()> {
-    let id = number(release);
-    database
-        .execute("insert or replace into releases values (?, ?)", params![id, name(release)])?;
+    let id = encode_release(release);
+    database.execute(
+        "insert or replace into releases values (?, ?)",
+        params![id, apisnoop_name(release)],
+    )?;
     database.execute("delete from exclusions where release = ?", [id])?;
     let levels = Levels::of(operations.clone().map(|operation| operation.path.as_str()));
-    let mut write = database.prepare(
+    let mut insert = database.prepare(
         "insert into operations (method, path, endpoint, category, k8s_group, k8s_version, k8s_kind, k8s_action,
            deprecated, custom, description) values (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
          on conflict (path, method) do update set custom = excluded.custom,
            description = case excluded.description when '' then description else excluded.description end
          returning id",
     )?;
-    let mut serve = database.prepare("insert or replace into served values (?, ?, ?)")?;
+    let mut insert_served = database.prepare("insert or replace into served values (?, ?, ?)")?;
     for served in operations {
         let [group, version, kind] = &served.object;
-        let operation: i64 = write.query_row(
+        let operation: i64 = insert.query_row(
             params![
                 served.method.name(),
                 served.path,
@@ -97,37 +105,37 @@ fn add<'a>(
             ],
             |row| row.get(0),
         )?;
-        serve.execute(params![id, operation, levels.level(&served.path).to_string()])?;
+        insert_served.execute(params![id, operation, levels.level(&served.path).to_string()])?;
     }
-    let mut write = database.prepare("insert into exclusions values (?, ?, ?, ?, ?)")?;
+    let mut insert = database.prepare("insert into exclusions values (?, ?, ?, ?, ?)")?;
     for entry in excluded(release) {
-        write.execute(params![id, entry.operation, entry.pending, entry.reason, entry.link])?;
+        insert.execute(params![id, entry.operation, entry.pending, entry.reason, entry.link])?;
     }
     Ok(())
 }
 
 /// The name of a release in the views, as APISnoop writes it.
-fn name(release: Minor) -> String {
+fn apisnoop_name(release: Minor) -> String {
     format!("{}.{}.0", release.major, release.minor)
 }
 
 /// A router for the operations of all releases, and their ids. Whether the release of a log has an operation is
 /// decided when answers are read.
-pub(super) fn router(database: &Connection) -> rusqlite::Result<(Vec<i64>, Router)> {
+pub(super) fn load_router(database: &Connection) -> rusqlite::Result<(Vec<i64>, Router)> {
     let mut rows = database.prepare("select id, method, path from operations order by id")?;
     let rows = rows.query_map([], |row| Ok((row.get(0)?, row.get(1)?, row.get(2)?)))?;
     let rows = rows.collect::<Result<Vec<(i64, String, String)>, _>>()?;
-    let known: Vec<_> = rows
+    let routes: Vec<_> = rows
         .iter()
         .filter_map(|(id, method, path)| Some((*id, Method::named(method)?, path.as_str())))
         .collect();
-    let router = Router::from_routes(known.iter().map(|(_, method, path)| (*method, *path)));
-    Ok((known.iter().map(|(id, ..)| *id).collect(), router))
+    let router = Router::from_routes(routes.iter().map(|(_, method, path)| (*method, *path)));
+    Ok((routes.iter().map(|(id, ..)| *id).collect(), router))
 }
 
 /// Gives requests that had no operation the one that the store has now.
 fn match_again(database: &Connection) -> rusqlite::Result<()> {
-    let (operations, router) = router(database)?;
+    let (operations, router) = load_router(database)?;
     let misses: Vec<(i64, String, String)> = database
         .prepare("select miss, verb, path from hits where operation = 0 group by miss")?
         .query_map([], |row| Ok((row.get(0)?, row.get(1)?, row.get(2)?)))?
@@ -151,13 +159,17 @@ impl Store {
     ///
     /// # Errors
     /// When the store cannot be written.
-    pub fn describe(&mut self, release: Minor, operations: &[Operation]) -> Result<(), StoreError> {
-        let change = self.change()?;
-        give_back(&change, release)?;
-        add(&change, release, built_in(release).iter().chain(operations))?;
-        match_again(&change)?;
-        change.commit()?;
-        self.keep();
+    pub fn add_operations(
+        &mut self,
+        release: Minor,
+        operations: &[Operation],
+    ) -> Result<(), StoreError> {
+        let transaction = self.write_transaction()?;
+        remove_borrowed(&transaction, release)?;
+        add_release(&transaction, release, built_in(release).iter().chain(operations))?;
+        match_again(&transaction)?;
+        transaction.commit()?;
+        self.mark_used();
         Ok(())
     }
 }

@@ -4,11 +4,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::StoreError;
-use crate::events::is_log;
+use crate::events::is_log_or_archive;
 
 /// The files at some paths.
 #[derive(Debug, Default)]
-pub(super) struct Files {
+pub(super) struct LogFiles {
     /// In directories, these are all that look like audit logs, and archives.
     pub(super) logs: Vec<PathBuf>,
     /// Files in directories that are named like audit logs, but do not begin like one.
@@ -16,25 +16,27 @@ pub(super) struct Files {
 }
 
 /// Finds the files at some paths.
-pub(super) fn files(paths: &[PathBuf]) -> Result<Files, StoreError> {
-    let mut files = Files::default();
-    let mut open: Vec<PathBuf> = paths.iter().rev().cloned().collect();
-    while let Some(path) = open.pop() {
-        let failed = |source| StoreError::Read { path: path.clone(), source };
-        if fs::metadata(&path).map_err(failed)?.is_dir() {
-            let mut inside = Vec::new();
-            for entry in fs::read_dir(&path).map_err(failed)? {
-                let entry = entry.map_err(failed)?;
+pub(super) fn find_log_files(paths: &[PathBuf]) -> Result<LogFiles, StoreError> {
+    let mut files = LogFiles::default();
+    let mut pending: Vec<PathBuf> = paths.iter().rev().cloned().collect();
+    while let Some(path) = pending.pop() {
+        let read_error = |source| StoreError::Read { path: path.clone(), source };
+        if fs::metadata(&path).map_err(read_error)?.is_dir() {
+            let mut children = Vec::new();
+            for entry in fs::read_dir(&path).map_err(read_error)? {
+                let entry = entry.map_err(read_error)?;
                 let path = entry.path();
                 // Links to directories are not followed: they may lead to one above.
-                if entry.file_type().map_err(failed)?.is_dir() || path.is_file() && is_log(&path) {
-                    inside.push(path);
-                } else if has_content(&path) && seems_a_log(&path) {
+                if entry.file_type().map_err(read_error)?.is_dir()
+                    || path.is_file() && is_log_or_archive(&path)
+                {
+                    children.push(path);
+                } else if has_content(&path) && has_log_name(&path) {
                     files.skipped.push(path);
                 }
             }
-            inside.sort();
-            open.extend(inside.into_iter().rev());
+            children.sort();
+            pending.extend(children.into_iter().rev());
         } else {
             files.logs.push(path);
         }
@@ -48,32 +50,37 @@ fn has_content(path: &Path) -> bool {
 }
 
 /// Whether a file has the name of an audit log, or of an archive with some.
-pub(super) fn seems_a_log(path: &Path) -> bool {
+pub(super) fn has_log_name(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
-    let endings = [".log", ".json", ".csv", ".tar", ".zip", ".xz", ".bz2", ".7z"];
+    let extensions = [".log", ".json", ".csv", ".tar", ".zip", ".xz", ".bz2", ".7z"];
     name.contains("audit")
         && !name.contains("policy")
-        && endings.iter().any(|ending| name.contains(ending))
+        && extensions.iter().any(|extension| name.contains(extension))
 }
 
 /// The files that a log was rotated to, and then the log itself. API servers put the time before its ending
 /// (`audit-2026-12-18T17-39-43.549.log`), and logrotate puts a number after it (`audit.log.1`).
-pub(super) fn with_rotated(log: &Path) -> Vec<PathBuf> {
+pub(super) fn with_rotated_files(log: &Path) -> Vec<PathBuf> {
     let [name, stem] =
         [log.file_name(), log.file_stem()].map(|part| part.unwrap_or_default().to_string_lossy());
     let is_rotated = |path: &PathBuf| {
         let other = path.file_name().unwrap_or_default().to_string_lossy();
-        let goes_on = |begin: &str, form: &str| {
-            let rest = other.strip_prefix(begin).unwrap_or_default();
-            rest.replace(|c: char| c.is_ascii_digit(), "0").starts_with(form)
+        let continues_with = |prefix: &str, pattern: &str| {
+            let rest = other.strip_prefix(prefix).unwrap_or_default();
+            rest.replace(|c: char| c.is_ascii_digit(), "0").starts_with(pattern)
         };
-        let is_numbered = name.ends_with(".log") && (goes_on(&name, ".0") || goes_on(&name, "-0"));
-        (is_numbered || goes_on(&stem, "-0000-00-00T")) && path.is_file()
+        let is_numbered =
+            name.ends_with(".log") && (continues_with(&name, ".0") || continues_with(&name, "-0"));
+        (is_numbered || continues_with(&stem, "-0000-00-00T")) && path.is_file()
     };
-    let beside =
-        log.parent().and_then(|folder| fs::read_dir(folder).ok()).into_iter().flatten().flatten();
-    let mut found: Vec<PathBuf> = beside.map(|entry| entry.path()).filter(is_rotated).collect();
-    found.sort();
-    found.push(log.to_owned());
-    found
+    let siblings = log
+        .parent()
+        .and_then(|directory| fs::read_dir(directory).ok())
+        .into_iter()
+        .flatten()
+        .flatten();
+    let mut paths: Vec<PathBuf> = siblings.map(|entry| entry.path()).filter(is_rotated).collect();
+    paths.sort();
+    paths.push(log.to_owned());
+    paths
 }

@@ -9,13 +9,13 @@ use std::hash::{BuildHasherDefault, Hasher};
 use rusqlite::{Connection, params};
 
 /// When this many requests have come into memory, minutes that are no longer in use leave it.
-const TURN: usize = 1 << 20;
+const EVICTION_INTERVAL: usize = 1 << 20;
 
 /// The numbers of requests are spread evenly, so they need no other hash.
 #[derive(Debug, Default)]
-struct Same(u64);
+struct IdentityHasher(u64);
 
-impl Hasher for Same {
+impl Hasher for IdentityHasher {
     fn finish(&self) -> u64 {
         self.0
     }
@@ -30,27 +30,27 @@ impl Hasher for Same {
 }
 
 #[derive(Debug, Default)]
-struct Minute {
-    requests: HashSet<u64, BuildHasherDefault<Same>>,
+struct MinuteBucket {
+    requests: HashSet<u64, BuildHasherDefault<IdentityHasher>>,
     /// The requests that the database still lacks, in its encoding.
-    new: Vec<u8>,
+    unsaved: Vec<u8>,
     is_used: bool,
 }
 
 /// The requests that were counted.
 #[derive(Debug)]
-pub(super) struct Seen {
+pub(super) struct SeenRequests {
     /// The run that new requests belong to.
     run: i64,
-    minutes: BTreeMap<i64, Minute>,
+    minutes: BTreeMap<i64, MinuteBucket>,
     /// How many requests have come into memory since the last turn.
-    new: usize,
+    since_eviction: usize,
 }
 
-impl Seen {
+impl SeenRequests {
     /// Prepares to add requests to a run. The requests of all other runs are known as well.
     pub(super) fn new(run: i64) -> Self {
-        Self { run, minutes: BTreeMap::new(), new: 0 }
+        Self { run, minutes: BTreeMap::new(), since_eviction: 0 }
     }
 
     /// Adds a request. Returns whether it is new.
@@ -60,22 +60,22 @@ impl Seen {
         minute: i64,
         request: u64,
     ) -> rusqlite::Result<bool> {
-        let known = match self.minutes.get_mut(&minute) {
-            Some(known) => known,
+        let bucket = match self.minutes.get_mut(&minute) {
+            Some(bucket) => bucket,
             None => {
                 let loaded = load(database, minute)?;
                 // Two very full minutes must not push each other out again and again.
-                self.new += loaded.requests.len().min(TURN / 4);
+                self.since_eviction += loaded.requests.len().min(EVICTION_INTERVAL / 4);
                 self.minutes.entry(minute).or_insert(loaded)
             }
         };
-        known.is_used = true;
-        let is_new = known.requests.insert(request);
+        bucket.is_used = true;
+        let is_new = bucket.requests.insert(request);
         if is_new {
-            known.new.extend(request.to_le_bytes());
-            self.new += 1;
+            bucket.unsaved.extend(request.to_le_bytes());
+            self.since_eviction += 1;
         }
-        if self.new >= TURN {
+        if self.since_eviction >= EVICTION_INTERVAL {
             self.save(database)?;
         }
         Ok(is_new)
@@ -83,26 +83,26 @@ impl Seen {
 
     /// Writes what is new, and forgets minutes that were not used since the last time.
     pub(super) fn save(&mut self, database: &Connection) -> rusqlite::Result<()> {
-        self.new = 0;
+        self.since_eviction = 0;
         let mut write = database.prepare("insert into seen values (?, ?, ?)")?;
-        for (minute, known) in &mut self.minutes {
-            if !known.new.is_empty() {
-                write.execute(params![minute, self.run, std::mem::take(&mut known.new)])?;
+        for (minute, bucket) in &mut self.minutes {
+            if !bucket.unsaved.is_empty() {
+                write.execute(params![minute, self.run, std::mem::take(&mut bucket.unsaved)])?;
             }
         }
-        self.minutes.retain(|_, known| std::mem::take(&mut known.is_used));
+        self.minutes.retain(|_, bucket| std::mem::take(&mut bucket.is_used));
         Ok(())
     }
 }
 
-fn load(database: &Connection, minute: i64) -> rusqlite::Result<Minute> {
+fn load(database: &Connection, minute: i64) -> rusqlite::Result<MinuteBucket> {
     let mut read = database.prepare("select requests from seen where minute = ?")?;
     let rows: Vec<Vec<u8>> =
         read.query_map([minute], |row| row.get(0))?.collect::<Result<_, _>>()?;
     let numbers = rows.iter().flat_map(|bytes| bytes.as_chunks::<8>().0);
-    Ok(Minute {
+    Ok(MinuteBucket {
         requests: numbers.map(|bytes| u64::from_le_bytes(*bytes)).collect(),
-        ..Minute::default()
+        ..MinuteBucket::default()
     })
 }
 
@@ -111,13 +111,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn minutes_leave_the_memory_also_if_nothing_is_new() {
+    fn minutes_are_evicted_even_if_no_request_is_new() {
         let database = Connection::open_in_memory().unwrap();
         database.execute_batch(super::super::TABLES).unwrap();
         for is_new in [true, false] {
-            let mut seen = Seen::new(1);
-            for request in 0..3 * TURN as u64 {
-                let minute = (request / (TURN as u64 / 8)).cast_signed();
+            let mut seen = SeenRequests::new(1);
+            for request in 0..3 * EVICTION_INTERVAL as u64 {
+                let minute = (request / (EVICTION_INTERVAL as u64 / 8)).cast_signed();
                 let request = request.wrapping_mul(0x9e37_79b9_7f4a_7c15);
                 assert_eq!(seen.add(&database, minute, request).unwrap(), is_new);
                 assert!(seen.minutes.len() < 20);

@@ -52,21 +52,21 @@ impl Store {
     /// # Errors
     /// When it is not valid, or wants to change something.
     pub fn query(&self, query: &str) -> Result<Answer, StoreError> {
-        answer(&self.database, query).map_err(|error| StoreError::Query(error.to_string()))
+        run_query(&self.database, query).map_err(|error| StoreError::Query(error.to_string()))
     }
 }
 
-fn answer(database: &Connection, query: &str) -> rusqlite::Result<Answer> {
+fn run_query(database: &Connection, query: &str) -> rusqlite::Result<Answer> {
     let mut statement = database.prepare(query)?;
     let mut columns: Vec<String> = Vec::new();
     for name in statement.column_names() {
         let mut names = [name.to_owned()].into_iter().chain((2..).map(|n| format!("{name}:{n}")));
-        let free = names.find(|name| !columns.contains(name));
-        columns.extend(free);
+        let unique = names.find(|name| !columns.contains(name));
+        columns.extend(unique);
     }
-    let mut found = statement.query([])?;
+    let mut cursor = statement.query([])?;
     let mut rows = Vec::new();
-    while let Some(row) = found.next()? {
+    while let Some(row) = cursor.next()? {
         let cells = (0..columns.len()).map(|index| row.get_ref(index).map(cell));
         rows.push(cells.collect::<Result<_, _>>()?);
     }

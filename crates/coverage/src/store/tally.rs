@@ -2,9 +2,9 @@
 
 use rusqlite::{Connection, OptionalExtension as _, Statement, params};
 
-use super::seen::Seen;
-use crate::events::{Digest, Example, Key};
-use crate::names::{Map, Names};
+use super::seen::SeenRequests;
+use crate::events::{BlockSummary, ExampleRequest, RequestKey};
+use crate::names::{Interner, Map};
 use crate::spec;
 
 /// How many different texts or counts are kept in memory.
@@ -12,46 +12,47 @@ const MAX_IN_MEMORY: usize = 100_000;
 
 /// Requests that were counted, but not yet stored.
 #[derive(Debug, Default)]
-pub(super) struct Tally {
-    names: Names,
-    counts: Map<Key, (u64, Example)>,
+pub(super) struct RequestTally {
+    interner: Interner,
+    counts: Map<RequestKey, (u64, ExampleRequest)>,
     /// The spec that created a namespace, by the numbers of their texts; 0 if others have as well.
-    owners: Map<u32, u32>,
+    namespace_owners: Map<u32, u32>,
     /// New requests in all.
     pub(super) requests: u64,
 }
 
-impl Tally {
+impl RequestTally {
     /// Adds the requests of some lines that were not seen before.
     pub(super) fn add(
         &mut self,
         database: &Connection,
-        seen: &mut Seen,
-        digest: Digest,
+        seen: &mut SeenRequests,
+        block: BlockSummary,
     ) -> rusqlite::Result<()> {
-        let names: Vec<u32> = digest.names.texts().map(|text| self.names.number(text)).collect();
-        let name = |number: u32| names[number as usize];
-        let mut counts = vec![0; digest.keys.len()];
-        for request in &digest.requests {
-            if seen.add(database, request.minute, request.identity)? {
-                counts[request.key] += 1;
+        let names: Vec<u32> =
+            block.interner.texts().map(|text| self.interner.intern(text)).collect();
+        let remap = |number: u32| names[number as usize];
+        let mut counts = vec![0; block.keys.len()];
+        for request in &block.requests {
+            if seen.add(database, request.minute, request.identity_hash)? {
+                counts[request.key_index] += 1;
             }
         }
-        for ((key, example), count) in digest.keys.into_iter().zip(counts) {
+        for ((key, example), count) in block.keys.into_iter().zip(counts) {
             if count > 0 {
-                let key = Key {
-                    agent: name(key.agent),
-                    namespaces: key.namespaces.map(name),
-                    scheduled: name(key.scheduled),
-                    target: key.target.map_err(|(miss, request)| (miss, name(request))),
+                let key = RequestKey {
+                    agent: remap(key.agent),
+                    namespaces: key.namespaces.map(remap),
+                    scheduled_spec: remap(key.scheduled_spec),
+                    operation: key.operation.map_err(|(miss, request)| (miss, remap(request))),
                 };
                 self.counts.entry(key).or_insert((0, example)).0 += count;
                 self.requests += count;
             }
         }
-        for (namespace, creator) in digest.created {
-            let owner = self.owners.entry(name(namespace)).or_insert(name(creator));
-            if *owner != name(creator) {
+        for (namespace, creator) in block.created_namespaces {
+            let owner = self.namespace_owners.entry(remap(namespace)).or_insert(remap(creator));
+            if *owner != remap(creator) {
                 *owner = 0;
             }
         }
@@ -60,7 +61,7 @@ impl Tally {
 
     /// Whether it is time to store the counts.
     pub(super) fn is_full(&self) -> bool {
-        self.names.len() > MAX_IN_MEMORY || self.counts.len() > MAX_IN_MEMORY
+        self.interner.len() > MAX_IN_MEMORY || self.counts.len() > MAX_IN_MEMORY
     }
 
     /// Stores the counts for a run, and begins anew. `operations` are the ids behind the answers of the router.
@@ -70,79 +71,84 @@ impl Tally {
         run: i64,
         operations: &[i64],
     ) -> rusqlite::Result<()> {
-        let mut ids = Ids::new(database)?;
-        self.save_owners(database, run)?;
-        let owners = self.owners(database, run)?;
+        let mut ids = RowIds::new(database)?;
+        self.save_namespace_owners(database, run)?;
+        let owners = self.load_namespace_owners(database, run)?;
         let mut agents = Map::default();
         let mut write = database.prepare(
             "insert into hits values (?, ?, ?, ?, ?, ?, ?, ?, ?)
              on conflict do update set requests = requests + excluded.requests",
         )?;
         for (key, (count, example)) in self.counts.drain() {
-            let text = self.names.text(key.agent);
+            let text = self.interner.text(key.agent);
             let (agent, spec) = match agents.get(&key.agent) {
-                Some(known) => *known,
+                Some(cached) => *cached,
                 None => *agents.entry(key.agent).or_insert(ids.agent(text)?),
             };
             let owner =
                 key.namespaces.iter().map(|namespace| owners[namespace]).find(|owner| *owner != 0);
-            let spec = match (spec, key.scheduled) {
+            let spec = match (spec, key.scheduled_spec) {
                 (0, 0) => owner.unwrap_or_default(),
-                (0, scheduled) => ids.spec(self.names.text(scheduled))?,
+                (0, scheduled) => ids.spec(self.interner.text(scheduled))?,
                 _ => spec,
             };
-            let (operation, miss) = match key.target {
+            let (operation, miss) = match key.operation {
                 Ok(index) => (operations[index], 0),
-                Err((miss, request)) => (0, ids.miss(self.names.text(request), miss.reason())?),
+                Err((miss, request)) => (0, ids.miss(self.interner.text(request), miss.reason())?),
             };
-            let Example { audit_id, verb, path } = example;
+            let ExampleRequest { audit_id, verb, path } = example;
             write
                 .execute(params![run, agent, operation, miss, spec, count, audit_id, verb, path])?;
         }
-        self.names = Names::default();
+        self.interner = Interner::default();
         Ok(())
     }
 
     /// Stores who created which namespace. Returns whether any of that is news.
-    pub(super) fn save_owners(
+    pub(super) fn save_namespace_owners(
         &mut self,
         database: &Connection,
         run: i64,
     ) -> rusqlite::Result<bool> {
-        let (mut ids, mut changed) = (Ids::new(database)?, 0);
+        let (mut ids, mut changed) = (RowIds::new(database)?, 0);
         let mut write = database.prepare(
             "insert into owners values (?, ?, ?)
              on conflict do update set spec = 0 where spec not in (0, excluded.spec)",
         )?;
-        for (namespace, owner) in self.owners.drain() {
-            let spec = if owner == 0 { 0 } else { ids.spec(self.names.text(owner))? };
-            changed += write.execute(params![run, self.names.text(namespace), spec])?;
+        for (namespace, owner) in self.namespace_owners.drain() {
+            let spec = if owner == 0 { 0 } else { ids.spec(self.interner.text(owner))? };
+            changed += write.execute(params![run, self.interner.text(namespace), spec])?;
         }
         Ok(changed > 0)
     }
 
     /// For each namespace in the counts, the spec that owns it, or 0. Earlier logs of the run may have told that.
-    fn owners(&self, database: &Connection, run: i64) -> rusqlite::Result<Map<u32, i64>> {
+    fn load_namespace_owners(
+        &self,
+        database: &Connection,
+        run: i64,
+    ) -> rusqlite::Result<Map<u32, i64>> {
         let mut read =
             database.prepare("select spec from owners where run = ? and namespace = ?")?;
         let namespaces = self.counts.keys().flat_map(|key| key.namespaces);
         let mut owners: Map<u32, i64> = namespaces.map(|namespace| (namespace, 0)).collect();
         for (namespace, owner) in &mut owners {
-            let found = read.query_row(params![run, self.names.text(*namespace)], |row| row.get(0));
-            *owner = found.optional()?.unwrap_or_default();
+            let stored =
+                read.query_row(params![run, self.interner.text(*namespace)], |row| row.get(0));
+            *owner = stored.optional()?.unwrap_or_default();
         }
         Ok(owners)
     }
 }
 
 /// Gives texts their ids.
-struct Ids<'d> {
+struct RowIds<'d> {
     agents: Statement<'d>,
     specs: Statement<'d>,
     misses: Statement<'d>,
 }
 
-impl<'d> Ids<'d> {
+impl<'d> RowIds<'d> {
     fn new(database: &'d Connection) -> rusqlite::Result<Self> {
         // Without an update, a row that is there already would not be returned.
         let agents = "insert into agents (useragent, is_test, spec) values (?, ?, ?)
@@ -160,9 +166,10 @@ impl<'d> Ids<'d> {
 
     /// The ids of a user agent and of its spec.
     fn agent(&mut self, text: &str) -> rusqlite::Result<(i64, i64)> {
-        let spec = spec::spec(text).map_or(Ok(0), |text| self.spec(text))?;
-        let id =
-            self.agents.query_row(params![text, spec::is_test(text), spec], |row| row.get(0))?;
+        let spec = spec::spec_in_agent(text).map_or(Ok(0), |text| self.spec(text))?;
+        let id = self
+            .agents
+            .query_row(params![text, spec::is_suite_agent(text), spec], |row| row.get(0))?;
         Ok((id, spec))
     }
 

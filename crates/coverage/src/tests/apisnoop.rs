@@ -31,7 +31,7 @@ fn the_answer_differs_only_where_apisnoop_is_wrong() {
     }
     let described = Description::parse(json!({"paths": paths}).to_string().as_bytes()).unwrap();
     let mut store = Store::empty().unwrap();
-    store.describe(Minor::new(1, 22), &described.operations).unwrap();
+    store.add_operations(Minor::new(1, 22), &described.operations).unwrap();
     store
         .add_lines(&Log { paths: Vec::new(), run: "x".to_owned(), release: None }, lines.as_bytes())
         .unwrap();
@@ -42,14 +42,14 @@ fn the_answer_differs_only_where_apisnoop_is_wrong() {
 
     let mut differ = Vec::new();
     for [operation, _, level, _, used] in rows {
-        let found = all.iter().find(|row| row.operation == operation).expect(operation);
+        let actual = all.iter().find(|row| row.operation == operation).expect(operation);
         assert_eq!(
-            [found.tested, found.conformance],
+            [actual.tested, actual.conformance],
             [used != "none", used == "conformance"],
             "{operation}"
         );
-        if found.level != level {
-            differ.push((operation, found.level.as_str()));
+        if actual.level != level {
+            differ.push((operation, actual.level.as_str()));
         }
     }
     let expected = [

@@ -4,9 +4,9 @@ use std::fs;
 
 use multibeam_conformance::Minor;
 
-use crate::answers::{Answer, Used};
+use crate::answers::{Answer, UsageFilter};
 use crate::operations::{Description, built_in};
-use crate::store::{Log, Outdated, Store, StoreError};
+use crate::store::{Log, ReleaseFallback, Store, StoreError};
 use crate::tests::store::{event, events, log, store, suite};
 
 /// A store as format 1 wrote it, with the log of [`events`] as `night`.
@@ -37,7 +37,7 @@ fn a_removed_run_can_be_added_again_and_others_stay() {
 }
 
 #[test]
-fn a_release_that_the_log_contradicts_is_named() {
+fn a_release_that_the_log_contradicts_is_reported() {
     let (_directory, file, mut store) = store(&events());
     let mut add = |release| store.add(&Log { release, ..log(&file, "x") }).unwrap().other_release;
     assert_eq!(add(Some(Minor::new(1, 35))), Some(Minor::new(1, 36)));
@@ -52,16 +52,19 @@ fn a_description_adds_to_a_release_and_to_its_earlier_logs() {
     for (group, name) in [("example.com", "listThing"), ("example.org", "listOther")] {
         let path = format!("/apis/{group}/v1/namespaces/{{namespace}}/things");
         let text = serde_json::json!({"paths": {path: {"get": {"operationId": name}}}});
-        let found = Description::parse(text.to_string().as_bytes()).unwrap();
-        store.describe(scope.release, &found.operations).unwrap();
+        let parsed = Description::parse(text.to_string().as_bytes()).unwrap();
+        store.add_operations(scope.release, &parsed.operations).unwrap();
     }
     assert_eq!(store.coverage(&scope).unwrap().len(), before + 2, "nothing is dropped");
-    assert_eq!(store.touches(&scope, Used::Operation("listThing")).unwrap()[0].requests, 1);
+    assert_eq!(
+        store.operation_usage(&scope, UsageFilter::Operation("listThing")).unwrap()[0].requests,
+        1
+    );
     assert_eq!(store.unmatched(&scope).unwrap().len(), 1);
 
     let next = Minor::new(1, 99);
     for operations in built_in(scope.release).chunks(600) {
-        store.describe(next, operations).unwrap();
+        store.add_operations(next, operations).unwrap();
     }
     assert_eq!(store.coverage(&store.scope(Some(next), None).unwrap()).unwrap().len(), before);
 }
@@ -134,7 +137,9 @@ fn a_new_release_borrows_operations_until_it_is_described() {
     assert_eq!(store.add(&log(&file, "new")).unwrap().requests, 2);
     let newest = *crate::operations::releases().last().unwrap();
     let outdated = store.outdated(release).unwrap();
-    assert!(matches!(outdated, Some(Outdated::Operations { earlier, .. }) if earlier == newest));
+    assert!(
+        matches!(outdated, Some(ReleaseFallback::Operations { earlier, .. }) if earlier == newest)
+    );
     assert!(store.check_earlier(release).is_err(), "nobody knows what is new");
     let tested = |store: &Store| {
         let all = store.coverage(&store.scope(Some(release), None).unwrap()).unwrap();
@@ -146,9 +151,11 @@ fn a_new_release_borrows_operations_until_it_is_described() {
     assert_eq!(tested(&store).1, ["listCoreV1PodForAllNamespaces"]);
 
     let text = r#"{"paths": {"/api/v1/things": {"get": {"operationId": "listThing"}}}}"#;
-    store.describe(release, &Description::parse(text.as_bytes()).unwrap().operations).unwrap();
+    store
+        .add_operations(release, &Description::parse(text.as_bytes()).unwrap().operations)
+        .unwrap();
     assert_eq!(tested(&store), (1, vec!["listThing".to_owned()]));
-    assert!(matches!(store.outdated(release).unwrap(), Some(Outdated::Exceptions { .. })));
+    assert!(matches!(store.outdated(release).unwrap(), Some(ReleaseFallback::Exceptions { .. })));
     store.check_earlier(release).unwrap();
     assert_eq!(store.outdated(Minor::new(1, 36)).unwrap(), None);
 }

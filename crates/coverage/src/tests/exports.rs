@@ -6,17 +6,17 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::answers::{Cell, Used};
+use crate::answers::{Cell, UsageFilter};
 use crate::events::Problem;
-use crate::store::{Added, Store};
+use crate::store::{ImportSummary, Store};
 use crate::tests::store::{event, events, log, suite};
 
-fn add(path: &Path) -> (Added, Store) {
+fn add(path: &Path) -> (ImportSummary, Store) {
     let mut store = Store::empty().unwrap();
     (store.add(&log(path, "x")).unwrap(), store)
 }
 
-fn add_bytes(bytes: &[u8]) -> (Added, Store) {
+fn add_bytes(bytes: &[u8]) -> (ImportSummary, Store) {
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&file, bytes).unwrap();
     add(file.path())
@@ -24,7 +24,10 @@ fn add_bytes(bytes: &[u8]) -> (Added, Store) {
 
 /// Who used what, also through helpers.
 fn answers(store: &Store) -> String {
-    format!("{:?}", store.touches(&store.scope(None, None).unwrap(), Used::Any).unwrap())
+    format!(
+        "{:?}",
+        store.operation_usage(&store.scope(None, None).unwrap(), UsageFilter::Any).unwrap()
+    )
 }
 
 /// A row of the table AKSAudit.
@@ -38,7 +41,7 @@ fn row(event: &str, object: fn(&Value) -> Value) -> Value {
 }
 
 #[test]
-fn slow_all_exports_say_what_the_log_says() {
+fn slow_all_export_formats_match_the_plain_log() {
     // Forms differ for logs that end within what is looked at first, and for longer ones.
     for more in [0, 500] {
         let mut all = events();
@@ -93,7 +96,7 @@ fn slow_all_exports_say_what_the_log_says() {
 }
 
 #[test]
-fn what_is_no_event_in_an_export_is_named() {
+fn non_events_in_an_export_are_reported() {
     let good = &events()[0];
     let lines = [
         format!("node {}", good.trim_end()),

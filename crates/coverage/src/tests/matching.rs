@@ -3,7 +3,7 @@
 use multibeam_conformance::Minor;
 use proptest::prelude::*;
 
-use crate::events::reduce;
+use crate::events::redact_to_log_lines;
 use crate::matching::{Miss, Router};
 use crate::operations::{Method, Operation, built_in, releases};
 
@@ -15,12 +15,12 @@ const REQUESTS: &str = include_str!("requests.tsv");
 fn reduced(uri: &str) -> String {
     let event = serde_json::json!({"auditID": "1", "requestURI": uri}).to_string();
     let event: serde_json::Value =
-        serde_json::from_str(&reduce(event.as_bytes()).unwrap()).unwrap();
+        serde_json::from_str(&redact_to_log_lines(event.as_bytes()).unwrap()).unwrap();
     event["requestURI"].as_str().unwrap().to_owned()
 }
 
 #[test]
-fn requests_get_the_answer_of_the_api_server() {
+fn requests_are_routed_as_by_the_api_server() {
     let operations = built_in(Minor::new(1, 36));
     let router = Router::new(&operations);
     let mut wrong = Vec::new();
@@ -28,10 +28,10 @@ fn requests_get_the_answer_of_the_api_server() {
         let [verb, uri, expected] = line.split('\t').collect::<Vec<_>>()[..] else {
             panic!("{line}")
         };
-        let found = router.find(verb, uri).map_or("", |index| operations[index].name.as_str());
+        let matched = router.find(verb, uri).map_or("", |index| operations[index].name.as_str());
         assert_eq!(router.find(verb, &reduced(uri)), router.find(verb, uri), "{uri}");
-        if found != expected {
-            wrong.push(format!("{verb} {uri}: {found}, expected {expected}"));
+        if matched != expected {
+            wrong.push(format!("{verb} {uri}: {matched}, expected {expected}"));
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
@@ -121,10 +121,10 @@ proptest! {
                 if operation.method == Method::Head {
                     uri += if operation.path.ends_with("{path}") { "/HEAD" } else { "?method=HEAD" };
                 }
-                let found = router.find(verb(operation), &uri);
-                let name = found.map(|found| operations[found].name.as_str());
-                prop_assert_eq!(found, Ok(index), "{} {}: {:?}", release, uri, name);
-                prop_assert_eq!(router.find(verb(operation), &reduced(&uri)), found, "{}", uri);
+                let actual = router.find(verb(operation), &uri);
+                let name = actual.map(|actual| operations[actual].name.as_str());
+                prop_assert_eq!(actual, Ok(index), "{} {}: {:?}", release, uri, name);
+                prop_assert_eq!(router.find(verb(operation), &reduced(&uri)), actual, "{}", uri);
             }
         }
     }

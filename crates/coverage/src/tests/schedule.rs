@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::json;
 
 use crate::answers::Cell;
-use crate::schedule::{Schedule, Turn};
+use crate::schedule::{Schedule, SpecExecution};
 use crate::store::{Log, Store};
 
 const SECOND: i64 = 1_000_000_000;
@@ -33,7 +33,7 @@ const REQUESTS: [(i64, &str, &str, &str, Option<&str>); 17] = [
 ];
 
 fn schedule() -> Schedule {
-    let turn = |spec: Option<&str>, process, seconds: [i64; 2]| Turn {
+    let turn = |spec: Option<&str>, process, seconds: [i64; 2]| SpecExecution {
         spec: spec.map(str::to_owned),
         process: [0, process],
         period: seconds.map(|second| second * SECOND),
@@ -83,7 +83,7 @@ fn credited(schedule: Schedule, ahead: i64) -> Vec<Option<String>> {
 }
 
 #[test]
-fn requests_are_credited_where_it_is_certain_whatever_the_clocks_say() {
+fn only_unambiguous_requests_are_credited_for_any_clock_skew() {
     for ahead in [0, 15, -15, 3600] {
         assert_eq!(
             credited(schedule(), ahead),
@@ -94,7 +94,7 @@ fn requests_are_credited_where_it_is_certain_whatever_the_clocks_say() {
 }
 
 #[test]
-fn no_spec_is_known_to_be_alone_where_one_was_lost() {
+fn no_spec_counts_as_running_alone_in_a_session_with_a_lost_spec() {
     let mut expected = REQUESTS.map(|request| request.4.map(str::to_owned));
     expected[10] = Some(String::new());
     assert_eq!(credited(Schedule { with_losses: [0].into(), ..schedule() }, 0), expected);

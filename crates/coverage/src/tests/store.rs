@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 
 use multibeam_conformance::Minor;
 
-use crate::answers::{Cell, Used, changes, gate, summary};
-use crate::events::{Problem, reduce};
-use crate::live::{Live, News};
+use crate::answers::{Cell, UsageFilter, changes, gate, summary};
+use crate::events::{Problem, redact_to_log_lines};
+use crate::live::{CoverageUpdate, LiveCoverage};
 use crate::store::{Log, Store, StoreError};
 
 const RELEASE: Minor = Minor::new(1, 36);
@@ -68,7 +68,7 @@ pub(crate) fn store(events: &[String]) -> (tempfile::TempDir, PathBuf, Store) {
 }
 
 #[test]
-fn requests_of_helpers_count_apart() {
+fn requests_of_helpers_are_counted_separately() {
     let (_directory, _, store) = store(&events());
     let scope = store.scope(None, None).unwrap();
     assert_eq!(scope.release, RELEASE);
@@ -93,7 +93,7 @@ fn requests_of_helpers_count_apart() {
     assert_eq!((stable.operations, stable.tested, stable.conformance), (664, 4, 3));
     assert_eq!((stable.tested_with_helpers, stable.conformance_with_helpers), (6, 4));
 
-    let touches = store.touches(&scope, Used::Test("kubectl SHOULD")).unwrap();
+    let touches = store.operation_usage(&scope, UsageFilter::Test("kubectl SHOULD")).unwrap();
     let by: Vec<_> = touches
         .iter()
         .map(|touch| (touch.operation.as_str(), touch.by.as_deref(), touch.requests))
@@ -101,8 +101,17 @@ fn requests_of_helpers_count_apart() {
     let kubectl = ("createCoreV1NamespacedConfigMap", Some("kubectl"), 1);
     assert_eq!(by, [("createCoreV1Namespace", None, 1), kubectl]);
     assert!(touches.iter().all(|touch| touch.test == OTHER), "{touches:?}");
-    assert_eq!(store.touches(&scope, Used::Operation("createcorev1namespace")).unwrap().len(), 2);
-    let error = store.touches(&scope, Used::Operation("NamespacedPodE")).unwrap_err().to_string();
+    assert_eq!(
+        store
+            .operation_usage(&scope, UsageFilter::Operation("createcorev1namespace"))
+            .unwrap()
+            .len(),
+        2
+    );
+    let error = store
+        .operation_usage(&scope, UsageFilter::Operation("NamespacedPodE"))
+        .unwrap_err()
+        .to_string();
     assert!(error.contains("createCoreV1NamespacedPodEviction"), "{error}");
 
     let unmatched = store.unmatched(&scope).unwrap();
@@ -201,15 +210,15 @@ fn the_gate_asks_for_tests_of_new_operations() {
 fn a_new_test_can_be_watched() {
     let (_directory, _, store) = store(&events());
     let coverage = store.coverage(&store.scope(None, None).unwrap()).unwrap();
-    let mut live = Live::new(coverage, "live-test");
+    let mut live = LiveCoverage::new(coverage, "live-test");
     let mine = |id, verb, uri| event(id, "live-test/v1", verb, uri, "");
     let old = "/api/v1/namespaces/a/pods";
     let first = mine(1, "create", old) + &mine(2, "list", old) + &event(3, "x", "list", "/api", "");
-    let told = |news: Vec<News>| -> Vec<String> {
+    let told = |news: Vec<CoverageUpdate>| -> Vec<String> {
         let text = |item| match item {
-            News::Uses(item) => format!("{} {}", item.operation, item.tested),
-            News::Unmatched(request, _) => request,
-            News::Deprecated(name) => format!("{name} is deprecated"),
+            CoverageUpdate::Uses(item) => format!("{} {}", item.operation, item.tested),
+            CoverageUpdate::Unmatched(request, _) => request,
+            CoverageUpdate::Deprecated(name) => format!("{name} is deprecated"),
         };
         news.into_iter().map(text).collect()
     };
@@ -225,7 +234,7 @@ fn a_new_test_can_be_watched() {
 }
 
 #[test]
-fn all_documented_relations_answer() {
+fn all_documented_relations_can_be_queried() {
     let (directory, _, store) = store(&events());
     drop(store);
     let store = Store::open_for_queries(&directory.path().join("coverage.db")).unwrap();
@@ -261,26 +270,29 @@ fn all_documented_relations_answer() {
 }
 
 #[test]
-fn lists_of_a_webhook_say_the_same_as_a_log() {
+fn webhook_lists_give_the_same_coverage_as_a_log() {
     let mut hooked = Store::empty().unwrap();
     for event in events() {
         let item = event.replace("\"kind\":\"Event\",\"apiVersion\":\"audit.k8s.io/v1\",", "");
         // A request and its answer may come in different lists.
         for item in [item.replace("\"code\":201", ""), item] {
             let list = format!("{{\"apiVersion\":\"audit.k8s.io/v1\",\"items\":[7,{item}]}}");
-            let lines = reduce(list.as_bytes()).unwrap();
+            let lines = redact_to_log_lines(list.as_bytes()).unwrap();
             assert!(!lines.contains("hunter2"), "{lines}");
             hooked.add_lines(&log(Path::new("webhook"), "night"), lines.as_bytes()).unwrap();
         }
     }
     let all = "select * from audit_event order by audit_id";
     assert_eq!(hooked.query(all).unwrap(), store(&events()).2.query(all).unwrap());
-    assert_eq!(reduce(br#"{"apiVersion":"audit.k8s.io/v1","items":[]}"#), Ok(String::new()));
-    assert_eq!(reduce(br#"{"apiVersion":"v1","items":[{}]}"#), Err(Problem::Other));
+    assert_eq!(
+        redact_to_log_lines(br#"{"apiVersion":"audit.k8s.io/v1","items":[]}"#),
+        Ok(String::new())
+    );
+    assert_eq!(redact_to_log_lines(br#"{"apiVersion":"v1","items":[{}]}"#), Err(Problem::Other));
 }
 
 #[test]
-fn who_made_a_store_does_not_take_it_from_others() {
+fn the_creator_does_not_delete_a_store_that_others_use() {
     let (directory, file, _) = store(&events());
     for is_first in [true, false] {
         let path = directory.path().join(format!("{is_first}.db"));
@@ -294,7 +306,7 @@ fn who_made_a_store_does_not_take_it_from_others() {
 }
 
 #[test]
-fn many_make_one_store_at_once() {
+fn a_store_can_be_created_concurrently() {
     let directory = tempfile::tempdir().unwrap();
     let path = &directory.path().join("coverage.db");
     let start = &std::sync::Barrier::new(4);

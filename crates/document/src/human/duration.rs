@@ -38,14 +38,14 @@ impl HumanDuration {
 
 impl fmt::Display for HumanDuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut rest = u64::try_from(self.0.as_millis()).unwrap_or(u64::MAX);
-        if rest == 0 {
+        let mut remaining_millis = u64::try_from(self.0.as_millis()).unwrap_or(u64::MAX);
+        if remaining_millis == 0 {
             return f.write_str("0s");
         }
         for (unit, millis) in UNITS {
-            if rest >= millis {
-                write!(f, "{}{unit}", rest / millis)?;
-                rest %= millis;
+            if remaining_millis >= millis {
+                write!(f, "{}{unit}", remaining_millis / millis)?;
+                remaining_millis %= millis;
             }
         }
         Ok(())
@@ -57,18 +57,19 @@ impl FromStr for HumanDuration {
 
     fn from_str(text: &str) -> Result<Self, ParseDurationError> {
         let fail = |hint: String| Err(ParseDurationError { hint });
-        let mut rest = text;
-        let mut next = 0;
+        let mut unparsed = text;
+        let mut next_unit = 0;
         let mut millis = 0_u64;
-        while !rest.is_empty() {
-            let digits = rest.len() - rest.trim_start_matches(|c: char| c.is_ascii_digit()).len();
+        while !unparsed.is_empty() {
+            let digits =
+                unparsed.len() - unparsed.trim_start_matches(|c: char| c.is_ascii_digit()).len();
             if digits == 0 {
                 return fail("write numbers with units, such as 90s, 5m, or 1h30m".into());
             }
             if digits > MAX_DIGITS {
                 return fail(format!("numbers have at most {MAX_DIGITS} digits"));
             }
-            let (number, tail) = rest.split_at(digits);
+            let (number, tail) = unparsed.split_at(digits);
             let length = tail.len() - tail.trim_start_matches(|c: char| c.is_alphabetic()).len();
             let (unit, tail) = tail.split_at(length);
             let number: u64 = number.parse().expect("at most nine ASCII digits");
@@ -83,14 +84,14 @@ impl FromStr for HumanDuration {
                     _ => "the units are h, m, s, and ms".into(),
                 });
             };
-            if index < next {
+            if index < next_unit {
                 return fail("write each unit once, the largest first: 1h30m".into());
             }
-            next = index + 1;
+            next_unit = index + 1;
             millis += number * UNITS[index].1;
-            rest = tail;
+            unparsed = tail;
         }
-        if next == 0 {
+        if next_unit == 0 {
             return fail("write a number with a unit, such as 90s".into());
         }
         Ok(HumanDuration(Duration::from_millis(millis)))

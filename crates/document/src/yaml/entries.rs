@@ -2,11 +2,11 @@
 
 use super::node::{Entry, Kind, Node, Spanned};
 use crate::diagnostic::{Code, Sink};
-use crate::place::Span;
+use crate::position::Span;
 use crate::render::quote;
 
 /// The key that copies the entries of another mapping, from YAML 1.1.
-pub(super) const MERGE: &str = "<<";
+pub(super) const MERGE_KEY: &str = "<<";
 
 /// Adds an entry; a second one of the same key is reported and dropped.
 pub(super) fn insert(
@@ -29,21 +29,21 @@ pub(super) fn insert(
 }
 
 /// `<<: *anchor` or `<<: [*a, *b]`: copies the entries whose keys do not exist yet.
-pub(super) fn merge(entries: &mut Vec<Entry>, at: Span, node: Node, sink: &mut Sink<'_>) {
+pub(super) fn merge(entries: &mut Vec<Entry>, key_span: Span, node: Node, sink: &mut Sink<'_>) {
     let sources = match node.kind {
         Kind::List(items) => items,
         kind => vec![Node { kind, span: node.span }],
     };
     for source in sources {
-        let Kind::Map(from) = source.kind else {
+        let Kind::Map(source_entries) = source.kind else {
             let message = format!(
                 "\"<<\" takes a mapping or a list of mappings, found {}",
                 source.describe()
             );
-            sink.error(Code::WrongType, at, message, None);
+            sink.error(Code::WrongType, key_span, message, None);
             continue;
         };
-        for entry in from {
+        for entry in source_entries {
             if !entries.iter().any(|e| e.key.value == entry.key.value) {
                 entries.push(Entry { merged: true, ..entry });
             }

@@ -1,11 +1,11 @@
 //! Hints for the error messages of the YAML scanner.
 
 /// What an editor, or copying from a web page, has put into a line: its offset in bytes, its name, and a hint.
-pub(super) fn stray(line: &str) -> Option<(usize, &'static str, &'static str)> {
+pub(super) fn find_stray_character(line: &str) -> Option<(usize, &'static str, &'static str)> {
     let indent = &line[..line.len() - line.trim_start_matches([' ', '\t', '\u{a0}']).len()];
-    if let Some(at) = indent.find('\t') {
+    if let Some(offset) = indent.find('\t') {
         return Some((
-            at,
+            offset,
             "a tab in the indentation",
             "YAML is indented with spaces; replace the tab",
         ));
@@ -13,14 +13,17 @@ pub(super) fn stray(line: &str) -> Option<(usize, &'static str, &'static str)> {
     if line.starts_with("```") {
         return Some((0, "a code fence of Markdown", "remove this line"));
     }
-    let after_key = line.find(':').map(|at| at + 1).filter(|at| line[*at..].starts_with('\u{a0}'));
-    let at = indent.find('\u{a0}').or(after_key)?;
-    Some((at, "a no-break space", "replace it with an ordinary space"))
+    let after_key = line
+        .find(':')
+        .map(|offset| offset + 1)
+        .filter(|offset| line[*offset..].starts_with('\u{a0}'));
+    let offset = indent.find('\u{a0}').or(after_key)?;
+    Some((offset, "a no-break space", "replace it with an ordinary space"))
 }
 
 /// The usual cause of an error message.
-pub(super) fn syntax_hint(info: &str) -> Option<&'static str> {
-    let has = |part: &str| info.contains(part);
+pub(super) fn syntax_hint(scanner_message: &str) -> Option<&'static str> {
+    let has = |part: &str| scanner_message.contains(part);
     if has("unknown anchor") {
         Some("an alias such as *name needs an anchor &name before it")
     } else if has("escape") {

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use saphyr_parser::{Event, Parser, ScalarStyle, Span as RawSpan, Tag};
 
-use super::entries::{MERGE, insert, merge};
-use super::hint::{stray, syntax_hint};
+use super::entries::{MERGE_KEY, insert, merge};
+use super::hint::{find_stray_character, syntax_hint};
 use super::node::{Entry, Kind, Node, Spanned};
-use crate::bounds::{MAX_DEPTH, MAX_ENTRIES, MAX_NODES, MAX_STRING_BYTES, NODE_BYTES};
+use crate::bounds::{MAX_DEPTH, MAX_ENTRIES, MAX_NODES, MAX_STRING_BYTES, STRING_BYTES_PER_NODE};
 use crate::diagnostic::{Code, Sink};
 use crate::format::Format;
-use crate::place::{Pos, Span};
+use crate::position::{Pos, Span};
 use crate::render::quote;
 
 /// Reads one YAML document. Returns `None` if the text is not YAML, has no content, or exceeds a
@@ -22,7 +22,7 @@ pub fn load(format: &Format, text: &str, sink: &mut Sink<'_>) -> Option<Node> {
         sink,
         stack: Vec::new(),
         anchors: BTreeMap::new(),
-        nodes: 0,
+        node_count: 0,
         root: None,
     };
     match loader.run() {
@@ -41,7 +41,7 @@ struct Loader<'t, 's, 'l> {
     stack: Vec<Frame>,
     /// Complete nodes with an anchor: the node, how many nodes it contains, and how deep it is.
     anchors: BTreeMap<usize, (Node, usize, usize)>,
-    nodes: usize,
+    node_count: usize,
     root: Option<Node>,
 }
 
@@ -62,10 +62,11 @@ impl Loader<'_, '_, '_> {
         let text = self.text;
         for event in Parser::new_from_str(text) {
             let (event, raw) = match event {
-                Ok(found) => found,
+                Ok(parsed) => parsed,
                 Err(error) => {
-                    let at = Span::at(error.marker().line().max(1), error.marker().col() + 1);
-                    self.syntax(at, error.info());
+                    let error_span =
+                        Span::at(error.marker().line().max(1), error.marker().col() + 1);
+                    self.report_syntax_error(error_span, error.info());
                     return Err(Stop);
                 }
             };
@@ -82,18 +83,18 @@ impl Loader<'_, '_, '_> {
                         return Err(Stop);
                     }
                 }
-                Event::Alias(id) => self.alias(id, span)?,
+                Event::Alias(id) => self.expand_alias(id, span)?,
                 Event::Scalar(value, style, anchor, tag) => {
                     let node = self.scalar(value.into_owned(), style, tag.as_deref(), span)?;
-                    self.done(node, anchor)?;
+                    self.add_node(node, anchor)?;
                 }
                 Event::SequenceStart(anchor, tag) => {
-                    self.open(span, anchor, false, tag.as_deref())?
+                    self.start_collection(span, anchor, false, tag.as_deref())?
                 }
                 Event::MappingStart(anchor, tag) => {
-                    self.open(span, anchor, true, tag.as_deref())?
+                    self.start_collection(span, anchor, true, tag.as_deref())?
                 }
-                Event::SequenceEnd | Event::MappingEnd => self.close(span)?,
+                Event::SequenceEnd | Event::MappingEnd => self.end_collection(span)?,
                 Event::Nothing | Event::StreamStart | Event::StreamEnd | Event::DocumentEnd => {}
             }
         }
@@ -105,30 +106,31 @@ impl Loader<'_, '_, '_> {
         Span { start: pos(raw.start), end: pos(raw.end) }
     }
 
-    fn syntax(&mut self, at: Span, info: &str) {
+    fn report_syntax_error(&mut self, span: Span, info: &str) {
         // The scanner often notices these only a line later.
-        let near = at.start.line;
-        let stray = (near.saturating_sub(1)..=near).filter(|n| *n > 0).find_map(|number| {
-            let line = self.text.lines().nth(number - 1)?;
-            let (byte, what, hint) = stray(line)?;
-            Some((Span::at(number, line[..byte].chars().count() + 1), what, hint))
-        });
+        let error_line = span.start.line;
+        let stray =
+            (error_line.saturating_sub(1)..=error_line).filter(|n| *n > 0).find_map(|number| {
+                let line = self.text.lines().nth(number - 1)?;
+                let (byte, description, hint) = find_stray_character(line)?;
+                Some((Span::at(number, line[..byte].chars().count() + 1), description, hint))
+            });
         match stray {
-            Some((at, what, hint)) => {
-                self.sink.error(Code::Syntax, at, what, Some(hint.to_owned()))
+            Some((span, description, hint)) => {
+                self.sink.error(Code::Syntax, span, description, Some(hint.to_owned()))
             }
             None => self.sink.error(
                 Code::Syntax,
-                at,
+                span,
                 format!("not valid YAML: {}", info.trim_end_matches('.')),
                 syntax_hint(info).map(str::to_owned),
             ),
         }
     }
 
-    fn count(&mut self, nodes: usize, span: Span) -> Result<(), Stop> {
-        self.nodes += nodes;
-        if self.nodes <= MAX_NODES {
+    fn count_nodes(&mut self, nodes: usize, span: Span) -> Result<(), Stop> {
+        self.node_count += nodes;
+        if self.node_count <= MAX_NODES {
             return Ok(());
         }
         let message = format!("more than {MAX_NODES} YAML nodes after expanding aliases");
@@ -144,8 +146,8 @@ impl Loader<'_, '_, '_> {
         tag: Option<&Tag>,
         span: Span,
     ) -> Result<Node, Stop> {
-        self.count(weight(&text), span)?;
-        let string = self.tag(tag, span)?;
+        self.count_nodes(weight(&text), span)?;
+        let is_tagged_as_string = self.check_tag(tag, span)?;
         if text.len() > MAX_STRING_BYTES {
             let message =
                 format!("a string of {} bytes; at most {MAX_STRING_BYTES} are allowed", text.len());
@@ -158,35 +160,38 @@ impl Loader<'_, '_, '_> {
             self.sink.error(Code::BadValue, span, message, Some(hint));
         }
         let plain = style == ScalarStyle::Plain;
-        let verbatim = self.verbatim(&text, style, span);
-        Ok(Node { kind: Kind::Scalar { text, plain: plain && !string, verbatim }, span })
+        let verbatim = self.verbatim_offset(&text, style, span);
+        Ok(Node {
+            kind: Kind::Scalar { text, plain: plain && !is_tagged_as_string, verbatim },
+            span,
+        })
     }
 
     /// How many columns after the start of the span the text begins, if the file has exactly this text.
-    fn verbatim(&self, text: &str, style: ScalarStyle, span: Span) -> Option<usize> {
+    fn verbatim_offset(&self, text: &str, style: ScalarStyle, span: Span) -> Option<usize> {
         let offset = match style {
             ScalarStyle::Plain => 0,
             ScalarStyle::SingleQuoted | ScalarStyle::DoubleQuoted => 1,
             ScalarStyle::Literal | ScalarStyle::Folded => return None,
         };
-        let single = span.start.line == span.end.line;
+        let is_single_line = span.start.line == span.end.line;
         let width = span.end.column.saturating_sub(span.start.column);
         // Escapes are always longer than what they stand for.
-        (single && width == text.chars().count() + 2 * offset).then_some(offset)
+        (is_single_line && width == text.chars().count() + 2 * offset).then_some(offset)
     }
 
     /// Whether the tag makes a plain scalar a string.
-    fn tag(&mut self, tag: Option<&Tag>, span: Span) -> Result<bool, Stop> {
+    fn check_tag(&mut self, tag: Option<&Tag>, span: Span) -> Result<bool, Stop> {
         let Some(tag) = tag else { return Ok(false) };
         if tag.is_yaml_core_schema() && tag.suffix == "str" {
             return Ok(true);
         }
-        let known = ["int", "float", "bool", "null", "seq", "map"];
+        let core_tags = ["int", "float", "bool", "null", "seq", "map"];
         // "!" alone means that the type is not guessed: the value is a string.
-        let bare = tag.handle == "!" && tag.suffix.is_empty()
+        let is_bare = tag.handle == "!" && tag.suffix.is_empty()
             || tag.handle.is_empty() && tag.suffix == "!";
-        let core = tag.is_yaml_core_schema() && known.contains(&tag.suffix.as_str());
-        if !bare && !core {
+        let is_core = tag.is_yaml_core_schema() && core_tags.contains(&tag.suffix.as_str());
+        if !is_bare && !is_core {
             let message = format!(
                 "YAML tag {} is not supported",
                 quote(&format!("{}{}", tag.handle, tag.suffix))
@@ -198,19 +203,19 @@ impl Loader<'_, '_, '_> {
             self.sink.error(Code::Syntax, span, message, Some(hint));
             return Err(Stop);
         }
-        Ok(bare)
+        Ok(is_bare)
     }
 
-    fn open(
+    fn start_collection(
         &mut self,
         span: Span,
         anchor: usize,
         is_map: bool,
         tag: Option<&Tag>,
     ) -> Result<(), Stop> {
-        self.count(1, span)?;
-        self.tag(tag, span)?;
-        self.depth(1, span)?;
+        self.count_nodes(1, span)?;
+        self.check_tag(tag, span)?;
+        self.check_depth(1, span)?;
         self.stack.push(Frame {
             start: span,
             anchor,
@@ -222,8 +227,8 @@ impl Loader<'_, '_, '_> {
         Ok(())
     }
 
-    fn depth(&mut self, more: usize, span: Span) -> Result<(), Stop> {
-        if self.stack.len() + more <= MAX_DEPTH {
+    fn check_depth(&mut self, extra_levels: usize, span: Span) -> Result<(), Stop> {
+        if self.stack.len() + extra_levels <= MAX_DEPTH {
             return Ok(());
         }
         let message = format!("lists and mappings nested more than {MAX_DEPTH} levels deep");
@@ -231,27 +236,27 @@ impl Loader<'_, '_, '_> {
         Err(Stop)
     }
 
-    fn close(&mut self, end: Span) -> Result<(), Stop> {
+    fn end_collection(&mut self, end: Span) -> Result<(), Stop> {
         let frame = self.stack.pop().expect("the parser balances starts and ends");
         // A block collection ends where the next thing begins; its first line is what to show.
         let span = Span { start: frame.start.start, end: end.end };
         let kind = if frame.is_map { Kind::Map(frame.entries) } else { Kind::List(frame.items) };
-        self.done(Node { kind, span }, frame.anchor)
+        self.add_node(Node { kind, span }, frame.anchor)
     }
 
-    fn alias(&mut self, id: usize, span: Span) -> Result<(), Stop> {
+    fn expand_alias(&mut self, id: usize, span: Span) -> Result<(), Stop> {
         let Some((node, nodes, depth)) = self.anchors.get(&id).cloned() else {
             let message = "an alias refers to a node that contains it";
             self.sink.error(Code::Syntax, span, message, None);
             return Err(Stop);
         };
-        self.count(nodes, span)?;
-        self.depth(depth, span)?;
-        self.done(node, 0)
+        self.count_nodes(nodes, span)?;
+        self.check_depth(depth, span)?;
+        self.add_node(node, 0)
     }
 
     /// Adds a complete node to the list or mapping that is being read, or makes it the root.
-    fn done(&mut self, node: Node, anchor: usize) -> Result<(), Stop> {
+    fn add_node(&mut self, node: Node, anchor: usize) -> Result<(), Stop> {
         if anchor > 0 {
             let (nodes, depth) = measure(&node);
             self.anchors.insert(anchor, (node.clone(), nodes, depth));
@@ -287,7 +292,7 @@ impl Loader<'_, '_, '_> {
                 frame.key = Some(key);
             }
             Some(None) => {}
-            Some(Some(key)) if key.value == MERGE => {
+            Some(Some(key)) if key.value == MERGE_KEY => {
                 merge(&mut frame.entries, key.span, node, self.sink)
             }
             Some(Some(key)) => insert(&mut frame.entries, key, node, self.sink),
@@ -304,12 +309,12 @@ fn measure(node: &Node) -> (usize, usize) {
         Kind::Map(entries) => entries.iter().map(|e| (weight(&e.key.value), &e.value)).collect(),
     };
     children.into_iter().fold((1, 1), |(nodes, depth), (key, child)| {
-        let (more, below) = measure(child);
-        (nodes + key + more, depth.max(below + 1))
+        let (child_nodes, child_depth) = measure(child);
+        (nodes + key + child_nodes, depth.max(child_depth + 1))
     })
 }
 
 /// For how many nodes a string counts.
 fn weight(text: &str) -> usize {
-    1 + text.len() / NODE_BYTES
+    1 + text.len() / STRING_BYTES_PER_NODE
 }

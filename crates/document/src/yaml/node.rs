@@ -1,6 +1,6 @@
 //! The tree. Scalars keep their text as it was written, so that `1.30` stays `1.30`.
 
-use crate::place::{Pos, Span};
+use crate::position::{Pos, Span};
 
 /// A value and where it was written.
 #[derive(Debug, Clone)]

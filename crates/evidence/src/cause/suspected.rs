@@ -1,34 +1,51 @@
 //! Which suspicion of a probe a failure fits. It has to fit as well as it would a proven fault.
 
-use multibeam_probe::Probed;
+use multibeam_probe::ProbeDiagnosis;
 use multibeam_probe::needs::Checkup;
 
-use super::{Failed, Fit, Proven, Seen, WAITED, needed, probed};
+use super::{
+    FailureObservations, MatchStrength, ProvenCause, ReportedFailure, TIMEOUT_MESSAGE,
+    probe_faults, requirements,
+};
 use crate::record::Evidence;
 
 /// The likely cause of a failure.
-pub(super) fn cause(failed: Failed<'_>, seen: Seen<'_>) -> Option<Proven> {
-    let suspicions = seen.suspicions?;
-    let deadline = u64::try_from(failed.at.0.saturating_add(probed::SOON) / 1_000_000).ok()?;
+pub(super) fn find_likely_cause(
+    failure: ReportedFailure<'_>,
+    observed: FailureObservations<'_>,
+) -> Option<ProvenCause> {
+    let suspicions = observed.suspicions?;
+    let deadline =
+        u64::try_from(failure.at.0.saturating_add(probe_faults::MAX_PROBE_DELAY) / 1_000_000)
+            .ok()?;
     let (times, faults): (Vec<_>, _) =
-        suspicions.raised_by(&suspicions.faults, deadline).into_iter().unzip();
+        suspicions.suspected_as_of(&suspicions.faults, deadline).into_iter().unzip();
     let at = times.into_iter().max().unwrap_or_default();
-    let name = &seen.cluster.cluster;
-    let probes = vec![Probed { at, faults, doubts: Vec::new() }];
+    let name = &observed.cluster.cluster;
+    let probes = vec![ProbeDiagnosis { at, faults, doubts: Vec::new() }];
     let cluster = &Evidence { cluster: name.clone(), probes, ..Evidence::default() };
-    let unmet = suspicions.raised_by(&suspicions.unmet, deadline).into_iter();
+    let unmet = suspicions.suspected_as_of(&suspicions.unmet, deadline).into_iter();
     let checkups = &Vec::from_iter(unmet.map(|(at, unmet)| Checkup {
         at,
         unmet: vec![unmet],
         ..Checkup::default()
     }));
-    let found = probed::cause(failed, WAITED.is_match(failed.message), seen.spec, cluster)
-        .or_else(|| {
-            needed::cause(failed, Seen { cluster, checkups, unmet: &[], ..seen }, Fit::Needed)
-        })?;
-    Some(Proven {
-        key: format!("suspected on {name}: {}", found.key),
-        title: format!("Likely cause on {name}: {}", found.title),
-        ..found
+    let likely = probe_faults::find_cause(
+        failure,
+        TIMEOUT_MESSAGE.is_match(failure.message),
+        observed.spec,
+        cluster,
+    )
+    .or_else(|| {
+        requirements::find_cause(
+            failure,
+            FailureObservations { cluster, checkups, unmet: &[], ..observed },
+            MatchStrength::Dependency,
+        )
+    })?;
+    Some(ProvenCause {
+        key: format!("suspected on {name}: {}", likely.key),
+        title: format!("Likely cause on {name}: {}", likely.title),
+        ..likely
     })
 }

@@ -1,10 +1,10 @@
 //! What counts as the cause of a failure, and what only happened at the same time.
 
-use multibeam_probe::needs::{OWN_PODS, Unmet};
+use multibeam_probe::needs::{OWN_PODS_NEED_ID, UnmetNeed};
 use serde_json::{Value, from_value, json};
 
 use crate::SECOND;
-use crate::cause::{Failed, Seen, cause, explain};
+use crate::cause::{FailureObservations, ReportedFailure, cause, explain_failure};
 use crate::tests::at;
 
 const TIMEOUT: &str = "timed out waiting for the condition";
@@ -16,7 +16,7 @@ fn title(name: &str, message: &str, obstacles: Value, cluster: Value) -> String 
         "pods": [{"name": "web", "node": "a", "state": "Running"}],
         "services": [{"name": "web", "type": "ClusterIP", "endpoints": 1}],
     });
-    let failed = Failed { message, log: "", at: at(200) };
+    let failed = ReportedFailure { message, log: "", at: at(200) };
     cause(failed, &from_value(spec).unwrap(), &from_value(cluster).unwrap())
         .map(|cause| cause.title)
         .unwrap_or_default()
@@ -87,7 +87,7 @@ fn explained(name: &str, state: &str, message: &str, log: &str) -> String {
 /// The same for any suite, with the needs that the spec's objects show to be unmet.
 fn explained_in(
     is_kubernetes: bool,
-    unmet: &[Unmet],
+    unmet: &[UnmetNeed],
     name: &str,
     state: &str,
     message: &str,
@@ -95,9 +95,21 @@ fn explained_in(
 ) -> String {
     let spec = json!({"name": name, "pods": [{"name": "web", "node": "a", "state": state}]});
     let (spec, cluster) = (from_value(spec).unwrap(), from_value(json!({})).unwrap());
-    let seen = Seen { spec: &spec, cluster: &cluster, unmet, checkups: &[], suspicions: None };
-    let found = explain(name, Failed { message, log, at: at(200) }, &[], Some(seen), is_kubernetes);
-    found.map(|cause| cause.title).unwrap_or_default()
+    let seen = FailureObservations {
+        spec: &spec,
+        cluster: &cluster,
+        unmet,
+        checkups: &[],
+        suspicions: None,
+    };
+    let explanation = explain_failure(
+        name,
+        ReportedFailure { message, log, at: at(200) },
+        &[],
+        Some(seen),
+        is_kubernetes,
+    );
+    explanation.map(|cause| cause.title).unwrap_or_default()
 }
 
 #[test]
@@ -128,25 +140,26 @@ fn only_a_refusal_of_the_suite_itself_is_blamed_on_its_credentials() {
 }
 
 #[test]
-fn what_may_be_a_bug_of_the_program_under_test_is_a_cause_only_for_kubernetes() {
+fn a_possible_bug_in_the_software_under_test_is_a_cause_only_for_kubernetes() {
     for id in ["programs-complete", "memory", "containers-configured", "objects-observed"] {
         let of = |is_kubernetes| {
-            explained_in(is_kubernetes, &[Unmet::new(id, "x")], "x", "Failed", TIMEOUT, "")
+            explained_in(is_kubernetes, &[UnmetNeed::new(id, "x")], "x", "Failed", TIMEOUT, "")
         };
         assert!(!of(true).is_empty() && of(false).is_empty(), "{id}");
     }
 }
 
 #[test]
-fn a_full_node_is_no_cause_while_our_own_pods_were_there() {
-    let unmet = [Unmet::new("node-full", "pod web: OutOfpods"), Unmet::new(OWN_PODS, "")];
+fn a_full_node_is_not_a_cause_while_probe_pods_were_running() {
+    let unmet =
+        [UnmetNeed::new("node-full", "pod web: OutOfpods"), UnmetNeed::new(OWN_PODS_NEED_ID, "")];
     let of = |unmet| explained_in(true, unmet, "x", "Failed", TIMEOUT, "");
     assert!(of(&unmet[..1]).starts_with("A node had no pod capacity"));
     assert_eq!([of(&unmet), of(&unmet[1..])], ["", ""]);
 }
 
 #[test]
-fn an_api_server_that_is_away_during_a_disruptive_spec_is_no_cause() {
+fn an_api_server_outage_during_a_disruptive_spec_is_not_a_cause() {
     let message = r#"Get "https://192.0.2.1/api/v1/pods": dial tcp 192.0.2.1:443: connect: connection refused"#;
     assert_eq!(explained("x", "Running", message, ""), "The API server could not be reached");
     assert_eq!(explained("x [Disruptive]", "Running", message, ""), "");

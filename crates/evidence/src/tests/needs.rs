@@ -3,9 +3,9 @@
 use serde_json::{Value, json};
 
 use crate::SECOND;
-use crate::cause::{Failed, Seen, explain};
-use crate::objects::{unmet_in, unmet_in_pods};
-use crate::record::Record;
+use crate::cause::{FailureObservations, ReportedFailure, explain_failure};
+use crate::objects::{unmet_requirement_in_object, unmet_requirements_in_pods};
+use crate::record::EvidenceFile;
 use crate::store::Resource;
 use crate::tests::{at, pod, snapshot, store};
 
@@ -16,7 +16,7 @@ const HOST_PORT: &str = "[sig-network] HostPort validates that there is no confl
 fn shown(kind: &str, mut metadata: Value, status: Value) -> String {
     metadata["name"] = json!("a");
     let object = json!({"kind": kind, "metadata": metadata, "status": status});
-    let unmet = unmet_in(&object, "2026-01-01T00:00:30Z", "mark");
+    let unmet = unmet_requirement_in_object(&object, "2026-01-01T00:00:30Z", "mark");
     unmet.map(|unmet| format!("{}; {}", unmet.need().unwrap().id, unmet.proof)).unwrap_or_default()
 }
 
@@ -38,7 +38,7 @@ fn a_deleted_object_counts_after_a_while_unless_its_spec_holds_it() {
 }
 
 #[test]
-fn a_controller_has_a_while_to_look_at_a_change() {
+fn a_controller_gets_time_to_observe_a_change() {
     let set = |time, observed| {
         shown(
             "ReplicaSet",
@@ -65,15 +65,15 @@ fn a_restriction_counts_only_if_another_program_has_made_it() {
 fn title(name: &str, message: &str, checkups: &[Value]) -> String {
     let spec = json!({"name": name, "from": 100 * SECOND, "namespaces": ["own"], "pods": [{"name": "web", "node": "a", "state": "Running"}]});
     let file = json!({"format": 1, "spec": spec, "checkups": checkups});
-    let Record { evidence, needs } = Record::read(file.to_string().as_bytes()).unwrap();
-    let seen = Seen {
+    let EvidenceFile { evidence, needs } = EvidenceFile::read(file.to_string().as_bytes()).unwrap();
+    let seen = FailureObservations {
         spec: evidence.spec.as_ref().unwrap(),
         cluster: &evidence,
         unmet: &[],
         checkups: &needs.checkups,
         suspicions: needs.suspicions.as_ref(),
     };
-    explain(name, Failed { message, log: "", at: at(200) }, &[], Some(seen), true)
+    explain_failure(name, ReportedFailure { message, log: "", at: at(200) }, &[], Some(seen), true)
         .map(|cause| cause.title)
         .unwrap_or_default()
 }
@@ -83,7 +83,7 @@ fn unmet(second: u64, id: &str, nodes: &[&str]) -> Value {
 }
 
 #[test]
-fn a_need_counts_for_the_specs_that_have_it_on_their_nodes() {
+fn an_unmet_requirement_counts_for_dependent_specs_on_affected_nodes() {
     let of = |name, message, id, node| title(name, message, &[unmet(50, id, &[node])]);
     assert_eq!(of(HOST_PORT, "no", "host-ports", "a"), "Host ports do not lead to their pods");
     assert_eq!(of(HOST_PORT, "no", "host-ports", "b"), "");
@@ -93,7 +93,7 @@ fn a_need_counts_for_the_specs_that_have_it_on_their_nodes() {
 }
 
 #[test]
-fn a_need_is_unmet_until_a_checkup_finds_it_met() {
+fn a_requirement_is_unmet_until_a_check_finds_it_met() {
     let has_cause = |checkups: &[Value]| !title(HOST_PORT, "no", checkups).is_empty();
     let broken = |second| unmet(second, "host-ports", &[]);
     let met = |second: u64| json!({"at": second * 1_000, "met": ["host-ports"]});
@@ -114,11 +114,19 @@ fn a_suspicion_of_that_time_is_the_likely_cause_of_the_specs_that_it_fits() {
             "follows": [], "followKinds": [], "specs": "", "advice": "", "isMinor": false});
         let suspicions = json!({"since": since * 1_000, "at": 999_000, "faults": [fault], "unmet": [{"kind": "host-ports"}]});
         let file = json!({"format": 1, "cluster": "west", "spec": spec, "suspicions": suspicions});
-        let Record { evidence, needs } = &Record::read(file.to_string().as_bytes()).unwrap();
+        let EvidenceFile { evidence, needs } =
+            &EvidenceFile::read(file.to_string().as_bytes()).unwrap();
         let (spec, suspicions) = (evidence.spec.as_ref().unwrap(), needs.suspicions.as_ref());
-        let seen = Seen { spec, cluster: evidence, unmet: &[], checkups: &[], suspicions };
+        let seen =
+            FailureObservations { spec, cluster: evidence, unmet: &[], checkups: &[], suspicions };
         let message = "client rate limiter Wait returned an error: context deadline exceeded";
-        let cause = explain(name, Failed { message, log: "", at: at(200) }, &[], Some(seen), true);
+        let cause = explain_failure(
+            name,
+            ReportedFailure { message, log: "", at: at(200) },
+            &[],
+            Some(seen),
+            true,
+        );
         cause.map(|cause| cause.title).unwrap_or_default()
     };
     let dns = "[sig-network] DNS should provide DNS for services";
@@ -151,7 +159,7 @@ fn a_change_by_admission_is_no_cause_by_itself() {
 }
 
 #[test]
-fn a_refusal_is_a_cause_unless_a_right_is_missing_or_the_spec_means_it() {
+fn a_rejection_is_a_cause_unless_a_permission_is_missing_or_the_spec_provokes_it() {
     let refusal = r#"pods "a" is forbidden: a reason that nobody has heard of"#;
     assert_eq!(
         title("a spec", refusal, &[]),
@@ -165,16 +173,16 @@ fn a_refusal_is_a_cause_unless_a_right_is_missing_or_the_spec_means_it() {
 fn a_refusal_in_the_log_counts_only_if_the_spec_met_it_again_and_again() {
     let has_cause = |times| {
         let log = "admission webhook \"a\" denied the request\n".repeat(times);
-        let seen = Seen {
+        let seen = FailureObservations {
             spec: &Default::default(),
             cluster: &Default::default(),
             unmet: &[],
             checkups: &[],
             suspicions: None,
         };
-        explain(
+        explain_failure(
             "a spec",
-            Failed { message: "gave up", log: &log, at: at(1) },
+            ReportedFailure { message: "gave up", log: &log, at: at(1) },
             &[],
             Some(seen),
             true,
@@ -189,7 +197,7 @@ fn shown_by_pod(spec: Value, status: Value, age: i64) -> String {
     let (mut store, mut pod) = (store(), pod("own", "web", status));
     pod["spec"] = spec;
     store.put(Resource::Pods, pod, at(0));
-    unmet_in_pods(&snapshot(&store, 0, age))
+    unmet_requirements_in_pods(&snapshot(&store, 0, age))
         .iter()
         .map(|unmet| unmet.need().unwrap().id.as_str())
         .collect()
@@ -207,7 +215,7 @@ fn preemption_is_missing_only_if_the_scheduler_has_not_tried_it() {
 }
 
 #[test]
-fn an_eviction_counts_if_it_is_overdue_or_the_spec_did_not_mean_it() {
+fn an_eviction_counts_if_it_is_overdue_or_unintended() {
     let spec = || json!({"tolerations": [{"key": "kubernetes.io/e2e-evict-taint-key", "tolerationSeconds": 5}]});
     assert_eq!(shown_by_pod(spec(), json!({}), 20), "");
     assert_eq!(shown_by_pod(spec(), json!({}), 110), "taint-evictions");

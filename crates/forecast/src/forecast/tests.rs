@@ -5,8 +5,8 @@ use multibeam_model::run::Concurrency;
 use multibeam_sched::Hints;
 
 use super::*;
-use crate::play::play;
-use crate::scene::TargetScenario;
+use crate::scenario::TargetScenario;
+use crate::simulation::simulate;
 
 fn scene(clusters: &[&[u32]], groups: &[(bool, u64)]) -> Scenario {
     let group = |(id, (serial, secs)): (u32, &(bool, u64))| GroupPlan {
@@ -33,7 +33,7 @@ fn scene(clusters: &[&[u32]], groups: &[(bool, u64)]) -> Scenario {
 }
 
 #[test]
-fn the_path_leads_from_the_longest_process_to_the_serial_groups() {
+fn the_critical_path_leads_from_the_longest_process_to_the_serial_groups() {
     let scene = scene(&[&[2]], &[(false, 50), (false, 20), (false, 20), (true, 10)]);
     let forecast = forecast(&scene).expect("it can run");
     let target = &forecast.targets[0];
@@ -51,8 +51,11 @@ fn no_target_is_expected_to_beat_its_limit() {
     let groups = [&[(false, 10); 40][..], &[(true, 10); 5]].concat();
     let limit = |clusters: &[&[u32]]| {
         let scene = scene(clusters, &groups);
-        let limit = limit_of(&scene, TargetId(0));
-        assert!(limit <= play(&scene, &Takes::new()).expect("it ends").end(), "{clusters:?}");
+        let limit = target_lower_bound(&scene, TargetId(0));
+        assert!(
+            limit <= simulate(&scene, &ActualDurations::new()).expect("it ends").end(),
+            "{clusters:?}"
+        );
         limit.as_secs()
     };
     assert_eq!(limit(&[&[8], &[1]]), 50, "the small cluster runs all serial groups");
@@ -118,7 +121,7 @@ fn begins(
         hints: BTreeMap::from([(TargetId(0), Hints { guessed, ..Hints::default() })]),
         ..Environment::default()
     };
-    let course = environment.planned_course(&scene).unwrap();
+    let course = environment.expected_run(&scene).unwrap();
     let mut begins: Vec<u64> = course.bars.iter().map(|bar| bar.from.as_secs()).collect();
     begins.sort_unstable();
     begins
@@ -154,7 +157,7 @@ fn processes_start_slowly_beside_many_specs_of_unknown_load() {
 
 #[test]
 fn large_and_short_runs_get_fewer_simulations() {
-    let count = |groups, secs| samples(groups, Duration::from_secs(secs));
+    let count = |groups, secs| sample_count(groups, Duration::from_secs(secs));
     assert_eq!([count(446, 700), count(2_000, 7_000), count(5_000, 7_000)], [20, 5, 0]);
     assert_eq!([count(10, 0), count(446, 30), count(446, 10)], [10, 6, 0]);
 }
@@ -163,13 +166,13 @@ fn large_and_short_runs_get_fewer_simulations() {
 fn a_rough_simulation_of_a_large_run_is_close_to_the_exact_one() {
     let groups = Vec::from_iter((0..2_000).map(|id| (id % 20 == 0, 1 + id * 7 % 30)));
     let scene = Scenario { costs: Costs::default(), ..scene(&[&[8], &[8]], &groups) };
-    let exact = play(&scene, &Takes::new()).unwrap().end();
+    let exact = simulate(&scene, &ActualDurations::new()).unwrap().end();
     let planned = planned(&scene).unwrap()[&TargetId(0)];
     assert!(planned.expected.abs_diff(exact) < exact / 20, "{planned:?}, {exact:?}");
 }
 
 #[test]
-fn a_question_about_a_target_is_simulated_with_its_neighbours_only() {
+fn a_what_if_simulates_only_related_targets() {
     let mut scene = scene(&[&[1], &[1], &[1], &[1]], &[(false, 10)]);
     let on = |clusters: &[u32]| TargetScenario {
         clusters: clusters.iter().copied().map(ClusterId).collect(),
@@ -179,7 +182,7 @@ fn a_question_about_a_target_is_simulated_with_its_neighbours_only() {
     let hosts = [1, 2].map(|id| (ClusterId(id), HostId("shared".to_owned()))).into();
     let environment = Environment { hosts, ..Environment::default() };
     let groups = |id| {
-        let around = environment.around(&scene, TargetId(id));
+        let around = environment.restrict_to_related(&scene, TargetId(id));
         Vec::from_iter(around.targets.iter().map(|target| target.plan.groups.len()))
     };
     assert_eq!([groups(0), groups(1)], [[1, 0, 1, 1], [0, 1, 0, 0]]);

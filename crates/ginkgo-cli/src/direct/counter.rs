@@ -10,77 +10,85 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// A group that takes less time than this keeps its place in Ginkgo's order.
-pub(super) const MIN_LONG: Duration = Duration::from_millis(25);
+pub(super) const MIN_LONG_GROUP_TIME: Duration = Duration::from_millis(25);
 
-/// A group is long if it takes at least 1/`PARTS` of the work of a process.
-const PARTS: u32 = 50;
+/// A group is long if it takes at least 1/`LONG_GROUP_DIVISOR` of the work of a process.
+const LONG_GROUP_DIVISOR: u32 = 50;
 
 #[derive(Debug, Default)]
-pub(super) struct Counter {
+pub(super) struct GroupCounter {
     processes: usize,
     /// The long groups that are still to run, the longest first.
-    long: Vec<u32>,
+    long_groups: Vec<u32>,
     /// The last of the short groups. It is the first guess, because its report soon proves that those before it exist.
-    scout: Option<u32>,
+    last_short_group: Option<u32>,
     /// Every index below this one is handed out.
     next_in_order: u32,
     /// The indexes that were handed out ahead of their turn.
-    early: BTreeSet<u32>,
+    assigned_early: BTreeSet<u32>,
     /// The suite has at least this many groups.
-    proven: u32,
+    min_group_count: u32,
     /// The last index of each process.
-    current: BTreeMap<usize, u32>,
+    index_by_process: BTreeMap<usize, u32>,
 }
 
-impl Counter {
+impl GroupCounter {
     /// A counter for groups with these expected durations. Without any, it counts from zero as Ginkgo does.
     pub(super) fn new(expected: &[Duration], processes: usize) -> Self {
-        let all = expected.iter().fold(Duration::ZERO, |sum, took| sum.saturating_add(*took));
-        let limit = (all / PARTS / processes as u32).max(MIN_LONG);
+        let total =
+            expected.iter().fold(Duration::ZERO, |sum, duration| sum.saturating_add(*duration));
+        let threshold = (total / LONG_GROUP_DIVISOR / processes as u32).max(MIN_LONG_GROUP_TIME);
         let (mut long, short): (Vec<u32>, Vec<u32>) =
-            (0..expected.len() as u32).partition(|index| expected[*index as usize] >= limit);
+            (0..expected.len() as u32).partition(|index| expected[*index as usize] >= threshold);
         long.sort_by_key(|index| Reverse(expected[*index as usize]));
-        let scout = short.last().copied().filter(|_| !long.is_empty());
-        Self { processes, long, scout, ..Self::default() }
+        let last_short_group = short.last().copied().filter(|_| !long.is_empty());
+        Self { processes, long_groups: long, last_short_group, ..Self::default() }
     }
 
     /// The next index for a process.
     pub(super) fn next(&mut self, process: usize) -> u32 {
-        self.current.remove(&process);
+        self.index_by_process.remove(&process);
         let index = self.next_early().unwrap_or(self.next_in_order);
-        self.long.retain(|long| *long != index);
-        self.early.insert(index);
-        while self.early.remove(&self.next_in_order) {
+        self.long_groups.retain(|long| *long != index);
+        self.assigned_early.insert(index);
+        while self.assigned_early.remove(&self.next_in_order) {
             self.next_in_order += 1;
         }
-        self.current.insert(process, index);
+        self.index_by_process.insert(process, index);
         index
     }
 
     /// Notes that a process has reported a spec, which proves that its group exists. Returns the group's index.
-    pub(super) fn confirm(&mut self, process: usize) -> Option<u32> {
-        let index = *self.current.get(&process)?;
-        self.proven = self.proven.max(index + 1);
+    pub(super) fn confirm_current_group(&mut self, process: usize) -> Option<u32> {
+        let index = *self.index_by_process.get(&process)?;
+        self.min_group_count = self.min_group_count.max(index + 1);
         Some(index)
     }
 
     /// Falls back to Ginkgo's order, as a process will not ask again. If long groups are left, a guess was wrong or the run
     /// fails.
     pub(super) fn stop_guessing(&mut self) {
-        self.long.clear();
-        self.scout = None;
+        self.long_groups.clear();
+        self.last_short_group = None;
     }
 
     fn next_early(&self) -> Option<u32> {
-        let guesses = self.current.values().filter(|index| **index >= self.proven).count();
+        let guesses =
+            self.index_by_process.values().filter(|index| **index >= self.min_group_count).count();
         let mut may_guess = guesses + 1 < self.processes;
-        if let Some(scout) = self.scout.filter(|scout| *scout >= self.proven) {
-            if may_guess && scout >= self.next_in_order && !self.early.contains(&scout) {
-                return Some(scout);
+        if let Some(last_short_group) = self
+            .last_short_group
+            .filter(|last_short_group| *last_short_group >= self.min_group_count)
+        {
+            if may_guess
+                && last_short_group >= self.next_in_order
+                && !self.assigned_early.contains(&last_short_group)
+            {
+                return Some(last_short_group);
             }
             may_guess = false;
         }
-        self.long.iter().copied().find(|index| may_guess || *index < self.proven)
+        self.long_groups.iter().copied().find(|index| may_guess || *index < self.min_group_count)
     }
 }
 
@@ -91,19 +99,24 @@ mod tests {
     use super::*;
 
     /// Plays a run in virtual time. Returns the groups that ran, and when the last one ended.
-    fn play(expected: &[u64], real: &[u64], processes: usize, is_told: bool) -> (Vec<u32>, u64) {
+    fn simulate(
+        expected: &[u64],
+        real: &[u64],
+        processes: usize,
+        reports_exits: bool,
+    ) -> (Vec<u32>, u64) {
         let expected = Vec::from_iter(expected.iter().map(|ms| Duration::from_millis(*ms)));
-        let mut counter = Counter::new(&expected, processes);
+        let mut counter = GroupCounter::new(&expected, processes);
         let mut free = BTreeSet::from_iter((0..processes).map(|process| (0, process)));
         let (mut ran, mut end) = (Vec::new(), 0);
         while let Some((now, process)) = free.pop_first() {
             end = now;
-            counter.confirm(process);
+            counter.confirm_current_group(process);
             let index = counter.next(process);
-            if let Some(took) = real.get(index as usize) {
+            if let Some(duration) = real.get(index as usize) {
                 ran.push(index);
-                free.insert((now + took, process));
-            } else if is_told {
+                free.insert((now + duration, process));
+            } else if reports_exits {
                 counter.stop_guessing();
             }
         }
@@ -115,8 +128,8 @@ mod tests {
         for place in [50, 99, 100] {
             let mut groups = vec![10; 101];
             groups[place] = 1000;
-            assert!(play(&[], &groups, 2, true).1 >= 1250);
-            assert!(play(&groups, &groups, 2, true).1 <= 1020, "{place}");
+            assert!(simulate(&[], &groups, 2, true).1 >= 1250);
+            assert!(simulate(&groups, &groups, 2, true).1 <= 1020, "{place}");
         }
     }
 
@@ -128,7 +141,7 @@ mod tests {
             processes in 2..6usize,
             is_told: bool,
         ) {
-            let (mut ran, _) = play(&expected, &real, processes, is_told);
+            let (mut ran, _) = simulate(&expected, &real, processes, is_told);
             ran.sort_unstable();
             prop_assert_eq!(ran, Vec::from_iter(0..real.len() as u32));
         }

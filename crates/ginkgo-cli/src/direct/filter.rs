@@ -10,21 +10,21 @@ use multibeam_ginkgo::argv::given::take;
 use multibeam_model::secrets::Redactor;
 use multibeam_redact::{Cleaner, Masks};
 use multibeam_runner::Error;
-use multibeam_runner::files::write_whole;
-use multibeam_text::ci::as_text;
+use multibeam_runner::files::write_creating_dirs;
+use multibeam_text::ci::escape_ci_commands;
 use multibeam_text::without_colours;
 
-use crate::suite::{OTHER_REPORTS, Suite};
-use crate::surroundings::has_no_color_variable;
+use crate::context::has_no_color_variable;
+use crate::suite::{GINKGO_ONLY_REPORT_FLAGS, SuiteInvocation};
 
 /// The results of Go's `testing`. Scripts look for them, and the most that a runner does with them is to fold its log.
-const GO_RESULTS: [&str; 3] = ["--- PASS: ", "--- FAIL: ", "--- SKIP: "];
+const GO_RESULT_PREFIXES: [&str; 3] = ["--- PASS: ", "--- FAIL: ", "--- SKIP: "];
 
 /// The commands that Ginkgo prints with `--github-output`.
 const GITHUB_COMMANDS: [&str; 4] = ["::group::", "::endgroup::", "::error file=", "::notice file="];
 
 #[derive(Clone, Default)]
-pub(super) struct Filter {
+pub(super) struct OutputFilter {
     pub(super) redactor: Redactor,
     has_github_output: bool,
     removes_colours: bool,
@@ -32,8 +32,8 @@ pub(super) struct Filter {
     masks: Arc<Mutex<Masks>>,
 }
 
-impl Filter {
-    pub(super) fn new(suite: &Suite<'_>) -> Self {
+impl OutputFilter {
+    pub(super) fn new(suite: &SuiteInvocation<'_>) -> Self {
         let has_github_output = suite.has_switch(&["ginkgo.github-output"]);
         Self {
             redactor: Redactor::from_arguments(&suite.args),
@@ -48,7 +48,7 @@ impl Filter {
     }
 
     /// The HTML of a page without the values that the suite has asked to hide. In tags, ordinary words stay.
-    pub(super) fn page(&self, html: String) -> String {
+    pub(super) fn redact_html(&self, html: String) -> String {
         let redactor = Redactor::default().with_declared(self.masks().values());
         let cleaner = Cleaner::new(&redactor);
         let clean = |piece: &str| match piece.split_at(piece.find('<').unwrap_or(piece.len())) {
@@ -59,42 +59,43 @@ impl Filter {
     }
 
     /// Output of the suite, ready to be printed. The bytes stay as they are unless something has to go.
-    pub(super) fn output<'a>(&self, bytes: &'a [u8]) -> Cow<'a, [u8]> {
+    pub(super) fn sanitize<'a>(&self, bytes: &'a [u8]) -> Cow<'a, [u8]> {
         let text = String::from_utf8_lossy(bytes);
         self.masks().read_text(bytes);
         let shown = if self.removes_colours { without_colours(&text) } else { Cow::from(&*text) };
         let mut safe = String::with_capacity(text.len());
         for line in self.redactor.redact(&shown).split_inclusive('\n') {
-            let (allowed, rest) = line.split_at(self.allowed_start(line));
-            safe.extend([allowed, &as_text(rest)]);
+            let (allowed, rest) = line.split_at(self.allowed_prefix_length(line));
+            safe.extend([allowed, &escape_ci_commands(rest)]);
         }
         if safe == text { bytes.into() } else { safe.into_bytes().into() }
     }
 
     /// How many bytes at the start of a line are a command of Go or Ginkgo.
-    fn allowed_start(&self, line: &str) -> usize {
+    fn allowed_prefix_length(&self, line: &str) -> usize {
         let commands = GITHUB_COMMANDS.iter().filter(|_| self.has_github_output);
-        let rest =
-            commands.chain(&GO_RESULTS).find_map(|start| line.trim_start().strip_prefix(start));
+        let rest = commands
+            .chain(&GO_RESULT_PREFIXES)
+            .find_map(|prefix| line.trim_start().strip_prefix(prefix));
         rest.map_or(0, |rest| line.len() - rest.len())
     }
 
     /// Takes the secrets out of the report files that the arguments of the suite have asked for.
-    pub(super) fn clean_reports(&self, suite: &Suite<'_>) -> Result<(), Error> {
-        for name in take(&mut suite.args.clone(), &OTHER_REPORTS) {
-            self.clean_file(&suite.package.directory.join(name), "txt")?;
+    pub(super) fn redact_reports(&self, suite: &SuiteInvocation<'_>) -> Result<(), Error> {
+        for name in take(&mut suite.args.clone(), &GINKGO_ONLY_REPORT_FLAGS) {
+            self.redact_file(&suite.package.directory.join(name), "txt")?;
         }
-        let reports = suite.reports();
-        reports.iter().try_for_each(|(format, path)| self.clean_file(path, format.extension()))
+        let reports = suite.report_paths();
+        reports.iter().try_for_each(|(format, path)| self.redact_file(path, format.extension()))
     }
 
     /// Takes the secrets out of one file. `extension` names its format.
-    fn clean_file(&self, path: &Path, extension: &str) -> Result<(), Error> {
+    fn redact_file(&self, path: &Path, extension: &str) -> Result<(), Error> {
         let cleaner = Cleaner::new(&self.redactor);
         if cleaner.is_idle() || !path.is_file() {
             return Ok(());
         }
-        write_whole(path, |out| {
+        write_creating_dirs(path, |out| {
             let copied =
                 cleaner.copy_file(&format!("report.{extension}"), File::open(path)?, out)?;
             Ok(copied.map_err(io::Error::other)?)
@@ -110,10 +111,10 @@ mod tests {
     fn only_the_commands_of_go_and_ginkgo_stay() {
         let printed = b"--- FAIL: T ##[a]\n  ::group::x\n::add-path::y\n";
         for (has_github_output, group) in [(true, "::group"), (false, r"\::group")] {
-            let filter = Filter { has_github_output, ..Filter::default() };
+            let filter = OutputFilter { has_github_output, ..OutputFilter::default() };
             let expected = format!("--- FAIL: T #\\u0023[a]\n  {group}::x\n\\::add-path::y\n");
-            assert_eq!(filter.output(printed), expected.as_bytes());
-            assert_eq!(*filter.output(b"caf\xe9"), *b"caf\xe9");
+            assert_eq!(filter.sanitize(printed), expected.as_bytes());
+            assert_eq!(*filter.sanitize(b"caf\xe9"), *b"caf\xe9");
         }
     }
 }

@@ -8,9 +8,9 @@ use multibeam_ginkgo::argv::given::duration;
 use tokio::io::AsyncReadExt as _;
 use tokio::net::unix::pipe;
 
-use super::filter::Filter;
-use crate::suite::NO_TESTS;
-use crate::surroundings::Surroundings;
+use super::filter::OutputFilter;
+use crate::context::GinkgoCliContext;
+use crate::suite::NO_TESTS_WARNING;
 
 /// How long the start of a line waits for its end, so that the filter sees the whole line.
 const LINE_TIMEOUT: Duration = Duration::from_millis(50);
@@ -31,24 +31,24 @@ const MAX_PIPE_BYTES: u64 = 1 << 20;
 const MAX_LINE_BYTES: usize = 64 << 20;
 
 /// Ends a colour.
-const RESET: &str = "\x1b[0m";
+const COLOUR_RESET: &str = "\x1b[0m";
 
 /// The output of the process on its way to the console.
 #[derive(Default)]
-pub(super) struct Output {
-    filter: Filter,
+pub(super) struct OutputForwarder {
+    filter: OutputFilter,
     /// What is read and not printed yet.
-    waiting: Vec<u8>,
+    pending: Vec<u8>,
     /// The end of what was printed.
     tail: Vec<u8>,
     /// Whether the console has shown Ginkgo's banner.
-    has_begun: bool,
+    has_started: bool,
     has_succeeded: bool,
     has_warned_of_no_tests: bool,
 }
 
-impl Output {
-    pub(super) fn new(filter: Filter) -> Self {
+impl OutputForwarder {
+    pub(super) fn new(filter: OutputFilter) -> Self {
         Self { filter, ..Self::default() }
     }
 
@@ -57,8 +57,8 @@ impl Output {
     }
 
     /// Whether a suite has begun, and has not said that it succeeded.
-    pub(super) fn lacks_success(&self) -> bool {
-        self.has_begun && !self.has_succeeded
+    pub(super) fn started_without_success_message(&self) -> bool {
+        self.has_started && !self.has_succeeded
     }
 
     /// Whether Go had no test to run. After a suite has succeeded, such words were only the output of a spec.
@@ -67,31 +67,31 @@ impl Output {
     }
 
     /// Prints output until the pipe is closed. Nothing is lost if the future is dropped.
-    pub(super) async fn follow(
+    pub(super) async fn forward_until_closed(
         &mut self,
         pipe: &mut pipe::Receiver,
-        around: &mut Surroundings<'_>,
+        context: &mut GinkgoCliContext<'_>,
     ) {
-        let mut line_began = Instant::now();
+        let mut line_started_at = Instant::now();
         loop {
-            self.waiting.reserve(64 << 10);
-            let has_partial_line = !self.waiting.is_empty();
+            self.pending.reserve(64 << 10);
+            let has_partial_line = !self.pending.is_empty();
             let read = tokio::select! {
                 biased;
-                () = tokio::time::sleep_until((line_began + LINE_TIMEOUT).into()), if has_partial_line && self.may_cut_line() => {
-                    self.print(self.waiting.len(), around);
+                () = tokio::time::sleep_until((line_started_at + LINE_TIMEOUT).into()), if has_partial_line && self.can_flush_partial_line() => {
+                    self.print(self.pending.len(), context);
                     continue;
                 }
-                read = pipe.read_buf(&mut self.waiting) => read,
+                read = pipe.read_buf(&mut self.pending) => read,
             };
             let Ok(length @ 1..) = read else { return };
             let after_line_end =
-                self.waiting.iter().rev().take(length).position(|byte| *byte == b'\n');
-            if let Some(rest) = after_line_end {
-                self.print(self.waiting.len() - rest, around);
+                self.pending.iter().rev().take(length).position(|byte| *byte == b'\n');
+            if let Some(partial_line_length) = after_line_end {
+                self.print(self.pending.len() - partial_line_length, context);
             }
             if after_line_end.is_some() || !has_partial_line {
-                line_began = Instant::now();
+                line_started_at = Instant::now();
             }
             if length < 1024 {
                 tokio::time::sleep(READ_PAUSE).await;
@@ -100,41 +100,41 @@ impl Output {
     }
 
     /// Prints the rest when the process has ended. It does not wait: a program that is left may keep the pipe open.
-    pub(super) fn finish(&mut self, pipe: pipe::Receiver, around: &mut Surroundings<'_>) {
+    pub(super) fn finish(&mut self, pipe: pipe::Receiver, context: &mut GinkgoCliContext<'_>) {
         let pipe = pipe.into_nonblocking_fd().map(std::fs::File::from);
         // What was read before an error is kept.
-        let _ = pipe.and_then(|pipe| pipe.take(MAX_PIPE_BYTES).read_to_end(&mut self.waiting));
-        self.print(self.waiting.len(), around);
+        let _ = pipe.and_then(|pipe| pipe.take(MAX_PIPE_BYTES).read_to_end(&mut self.pending));
+        self.print(self.pending.len(), context);
     }
 
     /// Whether the start of a line can be printed without cutting through a secret, or a request to hide one.
-    fn may_cut_line(&self) -> bool {
+    fn can_flush_partial_line(&self) -> bool {
         let may_have_mask = || {
             [b"::a", b"::A", b"##[", b"##v"]
                 .iter()
-                .any(|start| memchr::memmem::find(&self.waiting, *start).is_some())
+                .any(|start| memchr::memmem::find(&self.pending, *start).is_some())
         };
-        let ends_with_mark =
-            ["•", RESET].iter().any(|mark| self.waiting.ends_with(mark.as_bytes()));
-        (self.filter.redactor.secrets().is_empty() || ends_with_mark) && !may_have_mask()
-            || self.waiting.len() > MAX_LINE_BYTES
+        let ends_with_progress_mark =
+            ["•", COLOUR_RESET].iter().any(|mark| self.pending.ends_with(mark.as_bytes()));
+        (self.filter.redactor.secrets().is_empty() || ends_with_progress_mark) && !may_have_mask()
+            || self.pending.len() > MAX_LINE_BYTES
     }
 
     /// Prints the first `length` of the waiting bytes, and notes what they say about the suite.
-    fn print(&mut self, length: usize, around: &mut Surroundings<'_>) {
-        let text = self.filter.output(&self.waiting[..length]);
-        around.print(&text);
+    fn print(&mut self, length: usize, context: &mut GinkgoCliContext<'_>) {
+        let text = self.filter.sanitize(&self.pending[..length]);
+        context.print(&text);
         self.tail.extend_from_slice(&text);
         // The words may have begun in the text before.
-        let new =
+        let recent =
             String::from_utf8_lossy(&self.tail[self.tail.len().saturating_sub(text.len() + 64)..]);
-        self.has_begun = self.has_begun || has_banner(&new);
-        self.has_succeeded = self.has_succeeded || self.has_begun && has_success(&new);
-        self.has_warned_of_no_tests |= new.contains(NO_TESTS);
+        self.has_started = self.has_started || has_banner(&recent);
+        self.has_succeeded = self.has_succeeded || self.has_started && has_success_message(&recent);
+        self.has_warned_of_no_tests |= recent.contains(NO_TESTS_WARNING);
         if self.tail.len() > 2 * TAIL_BYTES {
             self.tail.drain(..self.tail.len() - TAIL_BYTES);
         }
-        self.waiting.drain(..length);
+        self.pending.drain(..length);
     }
 }
 
@@ -145,13 +145,13 @@ fn has_banner(text: &str) -> bool {
         before.is_some_and(|before| before.trim_end_matches(char::is_numeric).ends_with(" - "))
     };
     text.contains("Random Seed: ")
-        || text.match_indices(" specs ").any(|(at, _)| has_counts(&text[..at]))
+        || text.match_indices(" specs ").any(|(index, _)| has_counts(&text[..index]))
 }
 
 /// Whether a text has `SUCCESS! -- `, the same with a reason, or the `SUCCESS! 1.5s ` of `--succinct`.
-fn has_success(text: &str) -> bool {
+fn has_success_message(text: &str) -> bool {
     let mut words = text.split("SUCCESS!").skip(1).filter_map(|after| {
-        Some(after.trim_start_matches(RESET).strip_prefix(' ')?.split_once(' ')?.0)
+        Some(after.trim_start_matches(COLOUR_RESET).strip_prefix(' ')?.split_once(' ')?.0)
     });
     words.any(|word| word == "--" || word == "-" || word.ends_with('s') && duration(word).is_some())
 }
@@ -161,7 +161,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_ginkgos_own_words_count() {
+    fn only_ginkgos_own_messages_are_recognized() {
         assert!(has_banner("[7] S - 3/14 specs •") && !has_banner("3 specs are left"));
         for text in [
             "SUCCESS!\x1b[0m -- 1",
@@ -170,8 +170,8 @@ mod tests {
             " SUCCESS! 1m2.5s ",
             " SUCCESS! 90ns ",
         ] {
-            assert!(has_success(text), "{text}");
+            assert!(has_success_message(text), "{text}");
         }
-        assert!(!has_success("login SUCCESS!\nSUCCESS! 3 users "));
+        assert!(!has_success_message("login SUCCESS!\nSUCCESS! 3 users "));
     }
 }

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures::stream::FuturesUnordered;
 use futures::{StreamExt as _, TryStreamExt as _};
-use multibeam_files::Waiting;
+use multibeam_files::BlockingWriter;
 use multibeam_ginkgo::argv::given::take;
 use multibeam_ginkgo::protocol::rpc::{Call, Codec, NewerFields};
 use multibeam_ginkgo::protocol::{Answer, Message, MessageError, Peer, Request, carries_report};
@@ -28,18 +28,18 @@ use tokio::process::Command;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 
-use super::filter::Filter;
-use super::memory::Memory;
+use super::filter::OutputFilter;
 use super::output::LATE_OUTPUT_TIMEOUT;
-use super::session::{Exit, Outcome, Session};
-use super::single::whole_suite;
-use crate::binary::stamped_test;
-use crate::children::Children;
-use crate::suite::{Ended, NO_TESTS, Suite, take_console};
-use crate::surroundings::{Surroundings, palette};
+use super::session::{ProcessExit, Session, SessionResult};
+use super::single::single_entry_report;
+use super::suite_cache::SuiteCache;
+use crate::binary::read_stamped_entrypoint;
+use crate::children::ChildProcesses;
+use crate::context::{GinkgoCliContext, palette_from_args};
+use crate::suite::{NO_TESTS_WARNING, SuiteExit, SuiteInvocation, take_console_settings};
 
 /// How often the console is brought up to date.
-const REFRESH: Duration = Duration::from_millis(25);
+const REFRESH_INTERVAL: Duration = Duration::from_millis(25);
 
 /// The report of a spec is cut beyond this size, and that of a whole process beyond a quarter of it.
 const MAX_REPORT_BYTES: usize = 2 << 30;
@@ -48,102 +48,128 @@ const MAX_REPORT_BYTES: usize = 2 << 30;
 const MAX_OUTPUT_BYTES: usize = 1 << 20;
 
 /// The file with the durations of the last run.
-const TIMINGS: &str = "timings.json";
+const TIMINGS_FILE: &str = "timings.json";
 
 /// What the console and the connections of all processes share.
-struct Shared {
+struct ServerState {
     session: Mutex<Session>,
     /// Tells waiting requests that a process has got further.
     progress: watch::Sender<()>,
-    filter: Filter,
+    filter: OutputFilter,
 }
 
-impl Shared {
+impl ServerState {
     fn session(&self) -> MutexGuard<'_, Session> {
         self.session.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Runs a suite. As under `ginkgo`, its process 1 writes the report files.
-pub(crate) async fn run(suite: &Suite<'_>, around: &mut Surroundings<'_>) -> Result<Ended, Error> {
-    let began = Instant::now();
-    let filter = Filter::new(suite);
-    let memory = Memory::new(suite, &filter, &around.notices);
-    let settings = take_console(&mut suite.args.clone())?;
-    let session =
-        Session::new(suite.processes, settings, palette(&suite.args), memory.load(TIMINGS));
+pub(crate) async fn run(
+    suite: &SuiteInvocation<'_>,
+    context: &mut GinkgoCliContext<'_>,
+) -> Result<SuiteExit, Error> {
+    let started_at = Instant::now();
+    let filter = OutputFilter::new(suite);
+    let cache = SuiteCache::new(suite, &filter, &context.notices);
+    let settings = take_console_settings(&mut suite.args.clone())?;
+    let session = Session::new(
+        suite.processes,
+        settings,
+        palette_from_args(&suite.args),
+        cache.load(TIMINGS_FILE),
+    );
     let progress = watch::Sender::new(());
     let shared =
-        Arc::new(Shared { session: Mutex::new(session), progress, filter: filter.clone() });
-    let exits = run_processes(suite, &shared, around).await?;
-    let outcome = shared.session().finish().or_fail(ErrorKind::Environment)?;
-    around.print(shared.session().take_text());
+        Arc::new(ServerState { session: Mutex::new(session), progress, filter: filter.clone() });
+    let exits = run_processes(suite, &shared, context).await?;
+    let session_result = shared.session().finish().or_fail(ErrorKind::Environment)?;
+    context.print(shared.session().take_console_output());
 
-    let has_succeeded = outcome.as_ref().map(|outcome| outcome.report.suite().suite_succeeded);
+    let has_succeeded =
+        session_result.as_ref().map(|session_result| session_result.report.suite().suite_succeeded);
     print_outputs(&exits, has_succeeded, &shared.filter);
-    let failed = exits.iter().find(|exit| !exit.ended().has_passed);
-    if let Some(Outcome { report, dialect, lacks_files, losses, timings }) = &outcome {
-        print_error(losses.as_bytes());
-        for (format, path) in suite.reports().iter().filter(|_| *lacks_files) {
+    let failed_exit = exits.iter().find(|exit| !exit.outcome().has_passed);
+    if let Some(SessionResult {
+        report,
+        dialect,
+        needs_report_files,
+        lost_process_messages,
+        timings,
+    }) = &session_result
+    {
+        print_error(lost_process_messages.as_bytes());
+        for (format, path) in suite.report_paths().iter().filter(|_| *needs_report_files) {
             format.write(path, report, *dialect)?;
         }
-        shared.filter.clean_reports(suite)?;
-        timings.iter().for_each(|timings| memory.save(TIMINGS, timings));
+        shared.filter.redact_reports(suite)?;
+        timings.iter().for_each(|timings| cache.save(TIMINGS_FILE, timings));
     }
-    match (failed.filter(|_| has_succeeded != Some(false)), &outcome) {
-        (Some(exit), _) => memory
-            .page_from(&whole_suite(false, exit.status, &exit.output, began.elapsed()), around),
-        (None, Some(outcome)) => memory.page_from(&outcome.report, around),
+    match (failed_exit.filter(|_| has_succeeded != Some(false)), &session_result) {
+        (Some(exit), _) => cache.write_and_announce_html(
+            &single_entry_report(false, exit.status, &exit.output, started_at.elapsed()),
+            context,
+        ),
+        (None, Some(session_result)) => {
+            cache.write_and_announce_html(&session_result.report, context)
+        }
         (None, None) => {}
     }
-    Ok(Ended {
-        has_passed: failed.is_none() && has_succeeded != Some(false),
-        is_focused: exits.iter().any(|exit| exit.ended().is_focused),
+    Ok(SuiteExit {
+        has_passed: failed_exit.is_none() && has_succeeded != Some(false),
+        is_focused: exits.iter().any(|exit| exit.outcome().is_focused),
         has_no_tests: exits.iter().any(|exit| exit.has_no_tests),
     })
 }
 
 /// The coverage profiles that the processes of a suite write.
-pub(crate) fn profiles(suite: &Suite<'_>) -> Vec<PathBuf> {
-    let profile =
-        |number: u32| Some(suite.profile.as_ref()?.with_added_extension(number.to_string()));
+pub(crate) fn coverage_profile_paths(suite: &SuiteInvocation<'_>) -> Vec<PathBuf> {
+    let profile = |number: u32| {
+        Some(suite.coverage_profile.as_ref()?.with_added_extension(number.to_string()))
+    };
     (1..=suite.processes).filter_map(profile).collect()
 }
 
 /// Starts the processes, and shows their console until all have ended.
 async fn run_processes(
-    suite: &Suite<'_>,
-    shared: &Arc<Shared>,
-    around: &mut Surroundings<'_>,
-) -> Result<Vec<Exit>, Error> {
-    let (mut commands, mut ends) = (Vec::new(), Vec::new());
+    suite: &SuiteInvocation<'_>,
+    shared: &Arc<ServerState>,
+    context: &mut GinkgoCliContext<'_>,
+) -> Result<Vec<ProcessExit>, Error> {
+    let (mut commands, mut output_pipes) = (Vec::new(), Vec::new());
     let listener =
         TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.or_fail(ErrorKind::Environment)?;
     let host = listener.local_addr().or_fail(ErrorKind::Environment)?;
     let only_specs = only_specs_argument(suite);
     for number in 1..=suite.processes {
-        let prepared = prepare(suite, number, host, only_specs.clone().filter(|_| number > 1));
+        let prepared =
+            prepare_command(suite, number, host, only_specs.clone().filter(|_| number > 1));
         let (command, output) = prepared.or_fail(ErrorKind::Environment)?;
         commands.push(command);
-        ends.push(output);
+        output_pipes.push(output);
     }
     let (mut server, mut processes, mut statuses) = (JoinSet::new(), Vec::new(), Vec::new());
-    let mut children = Children::start(commands, around.interrupts.clone())?;
-    let mut expected = BTreeMap::new();
-    for (index, (pid, output)) in children.pids().zip(ends).enumerate() {
+    let mut children = ChildProcesses::start(commands, context.interrupts.clone())?;
+    let mut awaited_processes = BTreeMap::new();
+    for (index, (pid, output)) in children.pids().zip(output_pipes).enumerate() {
         let (sender, status) = watch::channel(None);
         statuses.push(sender);
         let (shared, pid) = (Arc::clone(shared), pid.as_raw());
-        let process =
-            Process { index, pid, shared, peer: Peer::default(), errors: ErrorPipe::default() };
-        let (sender, arrival) = oneshot::channel();
-        expected.insert(index as i64 + 1, sender);
-        processes.push(process.attend(arrival, output, status));
+        let process = ProcessHandler {
+            index,
+            pid,
+            shared,
+            peer: Peer::default(),
+            stderr_pipe: ErrorPipe::default(),
+        };
+        let (sender, new_client) = oneshot::channel();
+        awaited_processes.insert(index as i64 + 1, sender);
+        processes.push(process.serve_until_exit(new_client, output, status));
     }
     // One task serves all processes, so that no call has to wake a second thread.
     server.spawn(FuturesUnordered::from_iter(processes).try_collect());
-    server.spawn(async { Err(receive(listener, expected).await) });
-    let mut refresh = tokio::time::interval(REFRESH);
+    server.spawn(async { Err(route_connections(listener, awaited_processes).await) });
+    let mut refresh = tokio::time::interval(REFRESH_INTERVAL);
     loop {
         tokio::select! {
             exit = children.next_exit() => {
@@ -152,24 +178,24 @@ async fn run_processes(
             }
             Some(exits) = server.join_next() => return exits.or_fail(ErrorKind::Environment)?,
             _ = refresh.tick() => {
-                let text = shared.session().take_text();
-                around.print(text);
+                let text = shared.session().take_console_output();
+                context.print(text);
             }
         }
     }
 }
 
 /// The command of a process, and the pipe with its output.
-fn prepare(
-    suite: &Suite<'_>,
+fn prepare_command(
+    suite: &SuiteInvocation<'_>,
     number: u32,
     host: SocketAddr,
-    more: Option<String>,
+    extra_arg: Option<String>,
 ) -> io::Result<(Command, pipe::Receiver)> {
     let (reader, writer) = io::pipe()?;
-    let mut own = vec![format!("--ginkgo.parallel.host={host}")];
-    own.extend(suite.profile_argument(&format!(".{number}")).into_iter().chain(more));
-    let mut command = suite.command(number, own);
+    let mut process_args = vec![format!("--ginkgo.parallel.host={host}")];
+    process_args.extend(suite.profile_argument(&format!(".{number}")).into_iter().chain(extra_arg));
+    let mut command = suite.command(number, process_args);
     command.stdout(writer.try_clone()?).stderr(writer);
     if std::env::var_os("GINKGO_PARALLEL_PROTOCOL").is_some_and(|protocol| protocol == "HTTP") {
         command.env_remove("GINKGO_PARALLEL_PROTOCOL");
@@ -178,22 +204,24 @@ fn prepare(
 }
 
 /// A connection, and the call with which its process begins the suite.
-struct Arrival(Connection, Call, Bytes);
+struct NewClient(Connection, Call, Bytes);
 
 /// Hands each connection to the process with its number. All have one port, because suites take it as the name of their
 /// run. This ends only with an error.
-async fn receive(
+async fn route_connections(
     listener: TcpListener,
-    mut expected: BTreeMap<i64, oneshot::Sender<Arrival>>,
+    mut awaited_processes: BTreeMap<i64, oneshot::Sender<NewClient>>,
 ) -> Error {
     let mut clients = Connection::clients(listener).map(identify).buffer_unordered(usize::MAX);
-    while !expected.is_empty() {
+    while !awaited_processes.is_empty() {
         match clients.next().await {
-            Some(Ok(Some((number, arrival)))) => {
+            Some(Ok(Some((number, new_client)))) => {
                 // The process may have ended.
-                let _ = expected.remove(&number).map(|process| process.send(arrival).is_ok());
+                let _ = awaited_processes
+                    .remove(&number)
+                    .map(|process| process.send(new_client).is_ok());
             }
-            Some(Err(error)) => return unknown_protocol(error),
+            Some(Err(error)) => return unknown_protocol_error(error),
             _ => {}
         }
     }
@@ -202,14 +230,14 @@ async fn receive(
 }
 
 /// Waits until a client tells its number. Before that, it only asks whether it has to abort.
-async fn identify(client: TcpStream) -> Result<Option<(i64, Arrival)>, MessageError> {
+async fn identify(client: TcpStream) -> Result<Option<(i64, NewClient)>, MessageError> {
     let mut connection = Connection::new(client, Codec::new(MAX_REPORT_BYTES, NewerFields::Always));
     while let Some((call, body)) = connection.next_call().await? {
         let message = Peer::default().read(call.method, call.path, body.bytes.clone())?;
         if let Message::Request(Request::SuiteWillBegin(suite)) = message {
             return Ok(Some((
                 suite.header.suite_config.parallel_process,
-                Arrival(connection, call, body.bytes),
+                NewClient(connection, call, body.bytes),
             )));
         }
         connection.answer(call, Answer::Ok).await?;
@@ -218,107 +246,111 @@ async fn identify(client: TcpStream) -> Result<Option<(i64, Arrival)>, MessageEr
 }
 
 /// The argument that leaves the plain Go tests of a package to process 1, where the project's `ginkgo` would do so.
-fn only_specs_argument(suite: &Suite<'_>) -> Option<String> {
+fn only_specs_argument(suite: &SuiteInvocation<'_>) -> Option<String> {
     let filters =
         take(&mut suite.args.clone(), &["test.run", "test.skip", "test.bench", "test.fuzz"]);
-    let wants_all =
+    let runs_go_tests_everywhere =
         std::env::var_os("GINKGO_RUN_GO_TESTS_ON_ALL_PROCS").is_some_and(|value| !value.is_empty());
-    let find = || {
+    let find_entrypoint = || {
         if suite.package.binary.is_some() {
-            stamped_test(suite.binary)
+            read_stamped_entrypoint(suite.binary)
         } else {
-            suite.package.test_with_specs()
+            suite.package.entrypoint_test()
         }
     };
-    let test = (filters.is_empty() && !wants_all).then(find)??;
+    let test = (filters.is_empty() && !runs_go_tests_everywhere).then(find_entrypoint)??;
     Some(format!("--test.run=^{test}$"))
 }
 
 /// Prints on standard error what processes have printed outside of their reports, if the console lacks something of it.
 /// `has_succeeded` is the verdict of the reports, or `None` if there are none.
-fn print_outputs(exits: &[Exit], has_succeeded: Option<bool>, filter: &Filter) {
+fn print_outputs(exits: &[ProcessExit], has_succeeded: Option<bool>, filter: &OutputFilter) {
     let mut shown = Vec::new();
-    for exit @ Exit { status, output, .. } in exits {
-        let is_unexplained = has_succeeded != Some(false) && !exit.ended().has_passed;
-        let has_news = ["deprecated Ginkgo functionality", "WARNING: DATA RACE"]
+    for exit @ ProcessExit { status, output, .. } in exits {
+        let is_unexplained = has_succeeded != Some(false) && !exit.outcome().has_passed;
+        let has_warning = ["deprecated Ginkgo functionality", "WARNING: DATA RACE"]
             .iter()
-            .any(|words| output.contains(words));
-        if (is_unexplained || has_news || has_succeeded.is_none()) && !shown.contains(&output) {
+            .any(|warning| output.contains(warning));
+        if (is_unexplained || has_warning || has_succeeded.is_none()) && !shown.contains(&output) {
             shown.push(output);
             let title = is_unexplained
                 .then(|| format!("A parallel process failed outside of its specs ({status}):\n"));
             let text = title.unwrap_or_default() + output;
-            print_error(&filter.output(text.as_bytes()));
+            print_error(&filter.sanitize(text.as_bytes()));
         }
     }
 }
 
 fn print_error(text: &[u8]) {
     // Only the reader of the console matters.
-    let _ = Waiting(io::stderr()).write_all(text);
+    let _ = BlockingWriter(io::stderr()).write_all(text);
 }
 
 /// The server's side of one process.
-struct Process {
+struct ProcessHandler {
     index: usize,
     pid: i32,
-    shared: Arc<Shared>,
+    shared: Arc<ServerState>,
     peer: Peer,
-    errors: ErrorPipe,
+    stderr_pipe: ErrorPipe,
 }
 
-impl Process {
+impl ProcessHandler {
     /// Serves the process until it has ended and all its calls are read.
-    async fn attend(
+    async fn serve_until_exit(
         mut self,
-        arrival: oneshot::Receiver<Arrival>,
+        new_client: oneshot::Receiver<NewClient>,
         mut pipe: pipe::Receiver,
         mut status: watch::Receiver<Option<ExitStatus>>,
-    ) -> Result<Exit, Error> {
-        let mut printed = Printed::default();
-        let (status, has_begun) = {
-            let mut served = std::pin::pin!(async {
-                let has_begun = tokio::select! {
-                    Ok(arrival) = arrival => self.serve(arrival).await.map(|()| true)?,
+    ) -> Result<ProcessExit, Error> {
+        let mut uncaptured = UncapturedOutput::default();
+        let (status, has_started) = {
+            let mut serving = std::pin::pin!(async {
+                let has_started = tokio::select! {
+                    Ok(new_client) = new_client => self.serve(new_client).await.map(|()| true)?,
                     _ = status.changed() => false,
                 };
                 let status =
                     *status.wait_for(Option::is_some).await.or_fail(ErrorKind::Environment)?;
-                Ok::<_, Error>((status, has_begun))
+                Ok::<_, Error>((status, has_started))
             });
             tokio::select! {
-                served = &mut served => served?,
-                () = printed.read(&mut pipe) => served.await?,
+                serving = &mut serving => serving?,
+                () = uncaptured.read(&mut pipe) => serving.await?,
             }
         };
-        let _ = tokio::time::timeout(LATE_OUTPUT_TIMEOUT, printed.read(&mut pipe)).await;
-        let has_no_tests = printed.has_warned_of_no_tests && !has_begun;
-        let output = String::from_utf8_lossy(&printed.tail).into_owned() + &self.errors.take_rest();
+        let _ = tokio::time::timeout(LATE_OUTPUT_TIMEOUT, uncaptured.read(&mut pipe)).await;
+        let has_no_tests = uncaptured.has_warned_of_no_tests && !has_started;
+        let output = String::from_utf8_lossy(&uncaptured.tail).into_owned()
+            + &self.stderr_pipe.take_unread();
         self.shared.filter.masks().read_text(output.as_bytes());
-        let exit = Exit {
+        let exit = ProcessExit {
             status: status.expect("it was waited for"),
             output: self.shared.filter.redactor.redact(&output).into_owned(),
             has_no_tests,
             time: GoTime::from_unix_nanos(clock::now().0),
         };
-        self.shared.session().exited(self.index, exit.clone()).or_fail(ErrorKind::Environment)?;
+        self.shared.session().on_exit(self.index, exit.clone()).or_fail(ErrorKind::Environment)?;
         self.shared.progress.send_replace(());
         Ok(exit)
     }
 
     /// Answers calls. One that comes too early is held, which is faster than letting the process ask every 50 ms.
-    async fn serve(&mut self, Arrival(mut connection, call, body): Arrival) -> Result<(), Error> {
-        let (mut progress, mut held) = (self.shared.progress.subscribe(), None);
+    async fn serve(
+        &mut self,
+        NewClient(mut connection, call, body): NewClient,
+    ) -> Result<(), Error> {
+        let (mut progress, mut held_call) = (self.shared.progress.subscribe(), None);
         connection.codec.omit_specs(true);
-        connection.answer(call, self.answer(call, body)?).await.map_err(unknown_protocol)?;
+        connection.answer(call, self.answer(call, body)?).await.map_err(unknown_protocol_error)?;
         loop {
             let (call, body) = tokio::select! {
-                next = connection.next_call() => match next.map_err(unknown_protocol)? {
+                next = connection.next_call() => match next.map_err(unknown_protocol_error)? {
                     Some((call, body)) => (call, body.bytes),
                     None => return Ok(()),
                 },
-                Some(call) = async { let call = held?; progress.changed().await.ok().map(|()| call) } => {
-                    held = None;
+                Some(call) = async { let call = held_call?; progress.changed().await.ok().map(|()| call) } => {
+                    held_call = None;
                     (call, Bytes::new())
                 }
             };
@@ -329,8 +361,8 @@ impl Process {
                 connection.codec.omit_specs(false);
             }
             match self.answer(call, body)? {
-                Answer::TooEarly => held = Some(call),
-                answer => connection.answer(call, answer).await.map_err(unknown_protocol)?,
+                Answer::TooEarly => held_call = Some(call),
+                answer => connection.answer(call, answer).await.map_err(unknown_protocol_error)?,
             }
         }
     }
@@ -339,7 +371,7 @@ impl Process {
         let filter = &self.shared.filter;
         let cleaner = Cleaner::new(&filter.redactor);
         let body = match call.path {
-            "/emit-output" => filter.output(&body).into_owned().into(),
+            "/emit-output" => filter.sanitize(&body).into_owned().into(),
             path if carries_report(path) => {
                 filter.masks().read_report(&body);
                 if cleaner.is_idle() { body } else { cleaner.report(&body).into_owned().into() }
@@ -347,14 +379,14 @@ impl Process {
             _ => body,
         };
         let message =
-            self.peer.read(call.method, call.path, body.clone()).map_err(unknown_protocol)?;
+            self.peer.read(call.method, call.path, body.clone()).map_err(unknown_protocol_error)?;
         let Message::Request(request) = message else {
-            self.shared.session().will_run(self.index, body);
+            self.shared.session().on_spec_will_run(self.index, body);
             return Ok(Answer::Ok);
         };
         if matches!(request, Request::ShouldAbort) {
             // Ginkgo asks before each node.
-            self.errors.follow(self.pid);
+            self.stderr_pipe.attach_to(self.pid);
         }
         let is_progress = !request.is_polled() && !matches!(request, Request::DidRun(_));
         let answer = self.shared.session().answer(self.index, request);
@@ -365,24 +397,26 @@ impl Process {
     }
 }
 
-fn unknown_protocol(error: MessageError) -> Error {
-    let why = error.explain(None);
-    Error::input(format!("a suite process cannot continue: {why}"))
+fn unknown_protocol_error(error: MessageError) -> Error {
+    let reason = error.explain(None);
+    Error::input(format!("a suite process cannot continue: {reason}"))
 }
 
 /// What a process prints outside of its reports.
 #[derive(Default)]
-struct Printed {
+struct UncapturedOutput {
     tail: Vec<u8>,
     has_warned_of_no_tests: bool,
 }
 
-impl Printed {
+impl UncapturedOutput {
     /// Reads until the pipe is closed. Nothing is lost if the future is dropped.
     async fn read(&mut self, pipe: &mut pipe::Receiver) {
         while let Ok(length @ 1..) = pipe.read_buf(&mut self.tail).await {
-            let new = &self.tail[self.tail.len().saturating_sub(length + NO_TESTS.len())..];
-            self.has_warned_of_no_tests |= memchr::memmem::find(new, NO_TESTS.as_bytes()).is_some();
+            let recent =
+                &self.tail[self.tail.len().saturating_sub(length + NO_TESTS_WARNING.len())..];
+            self.has_warned_of_no_tests |=
+                memchr::memmem::find(recent, NO_TESTS_WARNING.as_bytes()).is_some();
             if self.tail.len() > 2 * MAX_OUTPUT_BYTES {
                 self.tail.drain(..self.tail.len() - MAX_OUTPUT_BYTES);
             }

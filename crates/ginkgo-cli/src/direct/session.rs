@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::process::ExitStatus;
 
 use bytes::Bytes;
-use multibeam_ginkgo::order::Timings;
+use multibeam_ginkgo::order::GroupTimings;
 use multibeam_ginkgo::probe::{ListedSpec, ProbeOutcome};
-use multibeam_ginkgo::protocol::{Answer, NO_GROUP, Request, SpecReport, SuiteReport};
+use multibeam_ginkgo::protocol::{Answer, NO_MORE_GROUPS, Request, SpecReport, SuiteReport};
 use multibeam_ginkgo::render::console::Console;
 use multibeam_ginkgo::render::{
     Dialect, MemorySource, Palette, RenderError, ReportSource as _, Settings,
@@ -15,18 +15,18 @@ use multibeam_ginkgo::report::{
     FailedProcess, GoTime, Report, ReportError, Substitute, SuiteHeader,
 };
 use multibeam_ginkgo::spec::SpecState;
-use multibeam_text::ci::as_text;
-use multibeam_worker::internal::{shorten, split_at_crash};
+use multibeam_text::ci::escape_ci_commands;
+use multibeam_worker::internal::{shorten_crash_output, split_at_crash};
 use serde_json::value::RawValue;
 
-use super::counter::{Counter, MIN_LONG};
-use crate::suite::Ended;
+use super::counter::{GroupCounter, MIN_LONG_GROUP_TIME};
+use crate::suite::SuiteExit;
 
 /// Ginkgo's words for processes that do not agree.
-const DIFFERENT_TREES: &str = "Parallel processes built different spec trees";
+const DIFFERENT_TREES_MESSAGE: &str = "Parallel processes built different spec trees";
 
 /// Ginkgo's words for a lost process, before 2.37.
-const TIMED_OUT: &str = "Ginkgo timed out waiting for all parallel procs to report back";
+const TIMED_OUT_MESSAGE: &str = "Ginkgo timed out waiting for all parallel procs to report back";
 
 /// A process has sent a report that cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -39,7 +39,7 @@ pub(super) enum SessionError {
 
 /// How a process has ended.
 #[derive(Clone, Debug)]
-pub(super) struct Exit {
+pub(super) struct ProcessExit {
     pub(super) status: ExitStatus,
     /// The end of what it has printed outside of its reports.
     pub(super) output: String,
@@ -48,21 +48,21 @@ pub(super) struct Exit {
     pub(super) time: GoTime,
 }
 
-impl Exit {
-    pub(super) fn ended(&self) -> Ended {
-        Ended::from_process(self.status, self.has_no_tests)
+impl ProcessExit {
+    pub(super) fn outcome(&self) -> SuiteExit {
+        SuiteExit::from_process(self.status, self.has_no_tests)
     }
 }
 
 #[derive(Debug, Default)]
 struct Process {
-    has_begun: bool,
+    has_started: bool,
     /// The spec reports so far. They are needed if the final report of the process has none, or never comes.
     specs: Vec<Bytes>,
     /// The spec or suite node that it runs. Ginkgo announces that since 2.37.
     running: Option<Bytes>,
     report: Option<Report>,
-    exit: Option<Exit>,
+    exit: Option<ProcessExit>,
 }
 
 impl Process {
@@ -73,15 +73,15 @@ impl Process {
 }
 
 /// What all processes have reported.
-pub(super) struct Outcome {
+pub(super) struct SessionResult {
     pub(super) report: MemorySource,
     pub(super) dialect: Dialect,
     /// Whether process 1 could not write true report files.
-    pub(super) lacks_files: bool,
+    pub(super) needs_report_files: bool,
     /// Ginkgo's lines about processes that have ended without a report.
-    pub(super) losses: String,
+    pub(super) lost_process_messages: String,
     /// The timings for the next run, if there is anything new to remember.
-    pub(super) timings: Option<Timings>,
+    pub(super) timings: Option<GroupTimings>,
 }
 
 /// One parallel run. Processes are named by their index, which is one less than their number.
@@ -90,21 +90,21 @@ pub(super) struct Session {
     processes: Vec<Process>,
     settings: Settings,
     palette: Palette,
-    earlier: Timings,
+    earlier_timings: GroupTimings,
     /// The first report of the first process that began, and the console that it has opened.
-    begun: Option<(SuiteReport, Console)>,
+    started_suite: Option<(SuiteReport, Console)>,
     /// Text that is ready to be printed.
-    text: Vec<u8>,
-    counter: Counter,
+    pending_output: Vec<u8>,
+    counter: GroupCounter,
     /// The specs of each group, and those that ran after all groups.
     groups: BTreeMap<u32, Vec<ListedSpec>>,
     serial: Option<Vec<ListedSpec>>,
-    report_before_suite: Option<Answer>,
-    before_suite: Option<Answer>,
+    report_before_suite_answer: Option<Answer>,
+    before_suite_answer: Option<Answer>,
     is_aborted: bool,
     has_different_trees: bool,
     /// The numbers of the processes that have ended without a report.
-    lost: Vec<u32>,
+    lost_processes: Vec<u32>,
 }
 
 impl Session {
@@ -112,10 +112,10 @@ impl Session {
         processes: u32,
         settings: Settings,
         palette: Palette,
-        earlier: Timings,
+        earlier_timings: GroupTimings,
     ) -> Self {
         let processes = (0..processes).map(|_| Process::default()).collect();
-        Self { processes, settings, palette, earlier, ..Self::default() }
+        Self { processes, settings, palette, earlier_timings, ..Self::default() }
     }
 
     /// Answers a request. After [`Answer::TooEarly`], ask again when another process has got further.
@@ -125,39 +125,45 @@ impl Session {
         request: Request,
     ) -> Result<Answer, SessionError> {
         let others_have_ended = || self.processes[1..].iter().all(|other| other.report.is_some());
-        let unknown =
+        let unavailable =
             if self.processes[0].exit.is_some() { Answer::Gone } else { Answer::TooEarly };
         match request {
             Request::ShouldAbort if self.is_aborted => return Ok(Answer::Gone),
             Request::Up | Request::ShouldAbort => {}
             Request::Abort => self.is_aborted = true,
-            Request::SuiteWillBegin(suite) => self.begin(index, suite)?,
+            Request::SuiteWillBegin(suite) => self.on_suite_will_begin(index, suite)?,
             Request::Counter => return Ok(self.next_group(index)),
-            Request::DidRun(spec) => self.did_run(index, spec)?,
+            Request::DidRun(spec) => self.on_did_run(index, spec)?,
             Request::SuiteDidEnd(suite) => {
                 self.counter.stop_guessing();
                 let (process, mut report) =
                     (&mut self.processes[index], Report::parse(&suite.raw)?);
-                let kept = process.take_specs();
+                let streamed_specs = process.take_specs();
                 if report.specs.is_empty() {
-                    report.specs = kept;
+                    report.specs = streamed_specs;
                 }
                 process.report = Some(report);
             }
             Request::EmitOutput(output) => {
                 // What the console has so far comes first.
-                self.text = self.take_text();
-                self.text.extend_from_slice(&output);
+                self.pending_output = self.take_console_output();
+                self.pending_output.extend_from_slice(&output);
             }
-            Request::ProgressReport(report) => self.show(|console| console.progress(&report))?,
+            Request::ProgressReport(report) => {
+                self.with_console(|console| console.add_progress_report(&report))?
+            }
             Request::ReportBeforeSuiteCompleted(state) => {
-                self.report_before_suite = Some(Answer::state(state))
+                self.report_before_suite_answer = Some(Answer::state(state))
             }
             Request::ReportBeforeSuiteState => {
-                return Ok(self.report_before_suite.clone().unwrap_or(unknown));
+                return Ok(self.report_before_suite_answer.clone().unwrap_or(unavailable));
             }
-            Request::BeforeSuiteCompleted(outcome) => self.before_suite = Some(outcome.answer()),
-            Request::BeforeSuiteState => return Ok(self.before_suite.clone().unwrap_or(unknown)),
+            Request::BeforeSuiteCompleted(outcome) => {
+                self.before_suite_answer = Some(outcome.answer())
+            }
+            Request::BeforeSuiteState => {
+                return Ok(self.before_suite_answer.clone().unwrap_or(unavailable));
+            }
             Request::HaveNonprimaryProcsFinished => {
                 self.counter.stop_guessing();
                 self.serial.get_or_insert_default();
@@ -170,36 +176,36 @@ impl Session {
             }
             Request::AggregatedNonprimaryProcsReport => {
                 let reports = self.processes[1..].iter().filter_map(|other| other.report.clone());
-                return Ok(Answer::Json(sum(reports).to_json()?.into()));
+                return Ok(Answer::Json(merge_reports(reports).to_json()?.into()));
             }
         }
         Ok(Answer::Ok)
     }
 
     /// Notes the spec or suite node that a process announces.
-    pub(super) fn will_run(&mut self, index: usize, spec: Bytes) {
+    pub(super) fn on_spec_will_run(&mut self, index: usize, spec: Bytes) {
         self.processes[index].running = Some(spec);
     }
 
     /// Notes the end of a process. All its requests must have been handled.
-    pub(super) fn exited(&mut self, index: usize, exit: Exit) -> Result<(), SessionError> {
+    pub(super) fn on_exit(&mut self, index: usize, exit: ProcessExit) -> Result<(), SessionError> {
         self.counter.stop_guessing();
         self.processes[index].exit = Some(exit);
         self.report_lost_processes()
     }
 
     /// Takes what the console has to show.
-    pub(super) fn take_text(&mut self) -> Vec<u8> {
-        if let Some((_, console)) = &mut self.begun {
-            self.text.extend(console.take(as_text).into_bytes());
+    pub(super) fn take_console_output(&mut self) -> Vec<u8> {
+        if let Some((_, console)) = &mut self.started_suite {
+            self.pending_output.extend(console.take(escape_ci_commands).into_bytes());
         }
-        std::mem::take(&mut self.text)
+        std::mem::take(&mut self.pending_output)
     }
 
     /// Ends the console when all processes are gone. `None` if none of them has begun a suite.
-    pub(super) fn finish(&mut self) -> Result<Option<Outcome>, SessionError> {
-        let Some((suite, console)) = &mut self.begun else { return Ok(None) };
-        let run = ProbeOutcome {
+    pub(super) fn finish(&mut self) -> Result<Option<SessionResult>, SessionError> {
+        let Some((suite, console)) = &mut self.started_suite else { return Ok(None) };
+        let observed_specs = ProbeOutcome {
             parallel: std::mem::take(&mut self.groups).into_values().collect(),
             serial: self.serial.take().unwrap_or_default(),
             suite: suite.clone(),
@@ -207,83 +213,101 @@ impl Session {
         let reports =
             Vec::from_iter(self.processes.iter_mut().filter_map(|process| process.report.take()));
         let total = reports.iter().map(|report| report.suite.pre_run_stats.total_specs).max();
-        let (reported, total) = (run.specs().count() as i64, total.unwrap_or_default());
-        let mut report = sum(reports);
-        let own_reason = if self.has_different_trees {
-            Some(DIFFERENT_TREES.to_owned())
+        let (reported, total) = (observed_specs.specs().count() as i64, total.unwrap_or_default());
+        let mut report = merge_reports(reports);
+        let failure_reason = if self.has_different_trees {
+            Some(DIFFERENT_TREES_MESSAGE.to_owned())
         } else {
             let has_gaps = report.suite.suite_succeeded && reported < total;
             has_gaps.then(|| format!("The processes reported only {reported} of {total} specs"))
         };
-        let lacks_files = self.lost.contains(&1) || own_reason.is_some();
-        report.suite.suite_succeeded &= own_reason.is_none();
-        report.suite.special_suite_failure_reasons.extend(own_reason);
+        let needs_report_files = self.lost_processes.contains(&1) || failure_reason.is_some();
+        report.suite.suite_succeeded &= failure_reason.is_none();
+        report.suite.special_suite_failure_reasons.extend(failure_reason);
         let report = MemorySource::try_from(report)?;
         console.end(&report)?;
 
         let is_long = |group: &Vec<ListedSpec>| {
             group.iter().map(|spec| i128::from(spec.header.run_time)).sum::<i128>()
-                >= MIN_LONG.as_nanos().cast_signed()
+                >= MIN_LONG_GROUP_TIME.as_nanos().cast_signed()
         };
         // After an interrupt or an abort, the durations say little.
-        let is_useful = reported == total
+        let has_useful_timings = reported == total
             && !self.is_aborted
             && report.suite().special_suite_failure_reasons.is_empty()
-            && run.parallel.iter().any(is_long);
-        let timings = is_useful.then(|| Timings::from_run(&run, &self.earlier));
-        let losses = if suite.spec_identities().is_empty() && !self.lost.is_empty() {
-            format!("\n{TIMED_OUT}\n")
+            && observed_specs.parallel.iter().any(is_long);
+        let timings = has_useful_timings
+            .then(|| GroupTimings::from_run(&observed_specs, &self.earlier_timings));
+        let lost_process_messages = if suite.spec_identities().is_empty()
+            && !self.lost_processes.is_empty()
+        {
+            format!("\n{TIMED_OUT_MESSAGE}\n")
         } else {
             let line = |number| {
                 format!("\nGinkgo parallel process {number} exited before reporting its results.\n")
             };
-            self.lost.iter().map(line).collect()
+            self.lost_processes.iter().map(line).collect()
         };
-        Ok(Some(Outcome { report, dialect: dialect(suite), losses, lacks_files, timings }))
+        Ok(Some(SessionResult {
+            report,
+            dialect: dialect(suite),
+            lost_process_messages,
+            needs_report_files,
+            timings,
+        }))
     }
 
-    fn begin(&mut self, index: usize, suite: SuiteReport) -> Result<(), SessionError> {
-        self.processes[index].has_begun = true;
-        if let Some((first, _)) = &self.begun {
+    fn on_suite_will_begin(
+        &mut self,
+        index: usize,
+        suite: SuiteReport,
+    ) -> Result<(), SessionError> {
+        self.processes[index].has_started = true;
+        if let Some((first, _)) = &self.started_suite {
             self.has_different_trees |= first.spec_identities() != suite.spec_identities();
             return Ok(());
         }
-        self.counter = Counter::new(&self.earlier.expected(&suite.header), self.processes.len());
+        self.counter = GroupCounter::new(
+            &self.earlier_timings.expected_durations(&suite.header),
+            self.processes.len(),
+        );
         let header = SuiteHeader::parse(&suite.raw)?;
         let console = Console::with_palette(&header, dialect(&suite), self.settings, self.palette)?;
-        self.begun = Some((suite, console));
+        self.started_suite = Some((suite, console));
         self.report_lost_processes()
     }
 
     fn next_group(&mut self, index: usize) -> Answer {
         // Since Ginkgo 2.37, processes name their specs, and none runs before all have been compared.
-        let compares =
-            self.begun.as_ref().is_some_and(|(suite, _)| !suite.spec_identities().is_empty());
-        let is_starting = |process: &Process| !process.has_begun && process.exit.is_none();
-        if compares && self.processes.iter().any(is_starting) {
+        let compares_spec_trees = self
+            .started_suite
+            .as_ref()
+            .is_some_and(|(suite, _)| !suite.spec_identities().is_empty());
+        let is_starting = |process: &Process| !process.has_started && process.exit.is_none();
+        if compares_spec_trees && self.processes.iter().any(is_starting) {
             Answer::TooEarly
         } else if self.has_different_trees {
             // This keeps process 1 from its serial specs.
             self.is_aborted = true;
-            Answer::counter(NO_GROUP)
+            Answer::counter(NO_MORE_GROUPS)
         } else {
             Answer::counter(self.counter.next(index))
         }
     }
 
-    fn did_run(
+    fn on_did_run(
         &mut self,
         index: usize,
         SpecReport { header, raw }: SpecReport,
     ) -> Result<(), SessionError> {
-        self.show(|console| console.spec(&raw))?;
+        self.with_console(|console| console.spec(&raw))?;
         self.processes[index].running = None;
         self.processes[index].specs.push(raw);
         if header.is_spec() {
             let spec = ListedSpec { header, raw: Bytes::new(), selected: true, questions: 0 };
             if let Some(serial) = self.serial.as_mut().filter(|_| index == 0) {
                 serial.push(spec);
-            } else if let Some(group) = self.counter.confirm(index) {
+            } else if let Some(group) = self.counter.confirm_current_group(index) {
                 self.groups.entry(group).or_default().push(spec);
             }
         }
@@ -292,10 +316,10 @@ impl Session {
 
     /// Makes the final report for each process that has ended without one. It has the specs so far, and one failure.
     fn report_lost_processes(&mut self) -> Result<(), SessionError> {
-        let Some((suite, console)) = &mut self.begun else { return Ok(()) };
+        let Some((suite, console)) = &mut self.started_suite else { return Ok(()) };
         for (number, process) in (1..).zip(&mut self.processes) {
             let (Some(exit), None) = (&process.exit, &process.report) else { continue };
-            self.lost.push(number);
+            self.lost_processes.push(number);
             self.counter.stop_guessing();
             let reason = format!(
                 "Parallel process {number} exited before reporting its results ({})",
@@ -313,22 +337,22 @@ impl Session {
         Ok(())
     }
 
-    fn show(
+    fn with_console(
         &mut self,
         add: impl FnOnce(&mut Console) -> Result<(), RenderError>,
     ) -> Result<(), RenderError> {
-        self.begun.as_mut().map_or(Ok(()), |(_, console)| add(console))
+        self.started_suite.as_mut().map_or(Ok(()), |(_, console)| add(console))
     }
 }
 
 /// The report of the spec that a lost process was `running`, or else of the process itself.
 fn failure_report(
     number: u32,
-    exit: &Exit,
+    exit: &ProcessExit,
     reason: &str,
     running: Option<&[u8]>,
 ) -> Result<Vec<u8>, ReportError> {
-    let output = shorten(&exit.output);
+    let output = shorten_crash_output(&exit.output);
     let (printed, panic) = split_at_crash(&output);
     let (message, output) =
         (format!("{reason}\n{panic}").trim_end().to_owned(), printed.to_owned());
@@ -346,9 +370,9 @@ fn dialect(suite: &SuiteReport) -> Dialect {
     Dialect::new(suite.header.ginkgo.effective())
 }
 
-fn sum(reports: impl IntoIterator<Item = Report>) -> Report {
+fn merge_reports(reports: impl IntoIterator<Item = Report>) -> Report {
     let mut reports = reports.into_iter();
-    let mut sum = reports.next().unwrap_or_default();
-    reports.for_each(|report| sum.add(report));
-    sum
+    let mut merged = reports.next().unwrap_or_default();
+    reports.for_each(|report| merged.add(report));
+    merged
 }

@@ -11,66 +11,77 @@ use multibeam_ginkgo::spec::SpecState;
 use multibeam_model::outcome::Verdict;
 use multibeam_runner::error::OrFail as _;
 use multibeam_runner::{Error, ErrorKind, clock};
-use multibeam_worker::internal::shorten;
+use multibeam_worker::internal::shorten_crash_output;
 use tokio::net::unix::pipe;
 
-use super::filter::Filter;
-use super::memory::Memory;
-use super::output::{LATE_OUTPUT_TIMEOUT, Output};
-use crate::children::Children;
-use crate::suite::{Ended, Suite};
-use crate::surroundings::Surroundings;
+use super::filter::OutputFilter;
+use super::output::{LATE_OUTPUT_TIMEOUT, OutputForwarder};
+use super::suite_cache::SuiteCache;
+use crate::children::ChildProcesses;
+use crate::context::GinkgoCliContext;
+use crate::suite::{SuiteExit, SuiteInvocation};
 
 /// Runs a binary that gets no page: a dry run, or a package without specs.
-pub(crate) async fn run_without_page(
-    suite: &Suite<'_>,
-    around: &mut Surroundings<'_>,
-) -> Result<Ended, Error> {
-    let (status, output) = run_process(suite, &Filter::new(suite), around).await?;
-    Ok(Ended::from_process(status, output.has_no_tests()))
+pub(crate) async fn run_without_html_report(
+    suite: &SuiteInvocation<'_>,
+    context: &mut GinkgoCliContext<'_>,
+) -> Result<SuiteExit, Error> {
+    let (status, output) = run_process(suite, &OutputFilter::new(suite), context).await?;
+    Ok(SuiteExit::from_process(status, output.has_no_tests()))
 }
 
 /// Runs a suite, and makes its page from its report. Without a report, the page shows the suite as a whole.
-pub(crate) async fn run(suite: &Suite<'_>, around: &mut Surroundings<'_>) -> Result<Ended, Error> {
-    let filter = Filter::new(suite);
-    let memory = Memory::new(suite, &filter, &around.notices);
-    let report = suite.reports().into_iter().next();
-    let earlier = report.as_ref().and_then(|(_, path)| modified(path));
-    let began = Instant::now();
-    let (status, output) = run_process(suite, &filter, around).await?;
-    let (mut ended, took) = (Ended::from_process(status, output.has_no_tests()), began.elapsed());
+pub(crate) async fn run(
+    suite: &SuiteInvocation<'_>,
+    context: &mut GinkgoCliContext<'_>,
+) -> Result<SuiteExit, Error> {
+    let filter = OutputFilter::new(suite);
+    let cache = SuiteCache::new(suite, &filter, &context.notices);
+    let report = suite.report_paths().into_iter().next();
+    let modified_before = report.as_ref().and_then(|(_, path)| modification_time(path));
+    let started_at = Instant::now();
+    let (status, output) = run_process(suite, &filter, context).await?;
+    let (mut outcome, elapsed) =
+        (SuiteExit::from_process(status, output.has_no_tests()), started_at.elapsed());
 
-    let report = report.filter(|(_, path)| path.is_file() && modified(path) != earlier);
-    let verdict = report.and_then(|(_, path)| memory.page_from_file(&path).ok()?);
+    let report =
+        report.filter(|(_, path)| path.is_file() && modification_time(path) != modified_before);
+    let verdict = report.and_then(|(_, path)| cache.write_html_from_file(&path).ok()?);
     // The exit status is not enough, because a spec may call `os.Exit(0)`.
-    if ended.has_passed && output.lacks_success() && verdict != Some(Verdict::Passed) {
-        around.say(format_args!(
+    if outcome.has_passed
+        && output.started_without_success_message()
+        && verdict != Some(Verdict::Passed)
+    {
+        context.print_line(format_args!(
             "\nThe suite has not succeeded, although its process ended with {status}"
         ));
-        ended = Ended::default();
+        outcome = SuiteExit::default();
     }
-    if verdict.is_some_and(|verdict| ended.has_passed || verdict != Verdict::Passed) {
-        memory.announce_page(around);
+    if verdict.is_some_and(|verdict| outcome.has_passed || verdict != Verdict::Passed) {
+        cache.announce_html_report(context);
     } else {
-        memory.page_from(&whole_suite(ended.has_passed, status, &output.tail(), took), around);
+        cache.write_and_announce_html(
+            &single_entry_report(outcome.has_passed, status, &output.tail(), elapsed),
+            context,
+        );
     }
-    Ok(ended)
+    Ok(outcome)
 }
 
-fn modified(path: &Path) -> Option<SystemTime> {
+fn modification_time(path: &Path) -> Option<SystemTime> {
     path.metadata().and_then(|file| file.modified()).ok()
 }
 
 /// A report with one entry for all of a process, for a run whose own report is missing or does not show its failure.
-pub(super) fn whole_suite(
+pub(super) fn single_entry_report(
     has_passed: bool,
     status: ExitStatus,
     output: &str,
-    took: Duration,
+    elapsed: Duration,
 ) -> MemorySource {
     let end_time = GoTime::from_unix_nanos(clock::now().0);
-    let start_time = end_time.plus(-i64::try_from(took.as_nanos()).unwrap_or_default());
-    let output = shorten(&multibeam_text::without_colours(output));
+    let start_time = end_time.plus(-i64::try_from(elapsed.as_nanos()).unwrap_or_default());
+    let output = shorten_crash_output(&multibeam_text::without_colours(output));
     let (state, message) = if has_passed {
         (SpecState::Passed, String::new())
     } else {
@@ -85,24 +96,26 @@ pub(super) fn whole_suite(
 
 /// Runs the process, and prints its output as it comes.
 async fn run_process(
-    suite: &Suite<'_>,
-    filter: &Filter,
-    around: &mut Surroundings<'_>,
-) -> Result<(ExitStatus, Output), Error> {
+    suite: &SuiteInvocation<'_>,
+    filter: &OutputFilter,
+    context: &mut GinkgoCliContext<'_>,
+) -> Result<(ExitStatus, OutputForwarder), Error> {
     let mut command = suite.command(1, suite.profile_argument("").into_iter().collect());
     let pipe = io::pipe().and_then(|(reader, writer)| {
         command.stdout(writer.try_clone()?).stderr(writer);
         pipe::Receiver::from_owned_fd(reader.into())
     });
     let mut pipe = pipe.or_fail(ErrorKind::Environment)?;
-    let mut children = Children::start([command], around.interrupts.clone())?;
-    let mut output = Output::new(filter.clone());
+    let mut children = ChildProcesses::start([command], context.interrupts.clone())?;
+    let mut output = OutputForwarder::new(filter.clone());
     let (_, status) = tokio::select! {
         exit = children.next_exit() => exit?,
-        () = output.follow(&mut pipe, around) => children.next_exit().await?,
+        () = output.forward_until_closed(&mut pipe, context) => children.next_exit().await?,
     };
-    let _ = tokio::time::timeout(LATE_OUTPUT_TIMEOUT, output.follow(&mut pipe, around)).await;
-    output.finish(pipe, around);
-    filter.clean_reports(suite)?;
+    let _ =
+        tokio::time::timeout(LATE_OUTPUT_TIMEOUT, output.forward_until_closed(&mut pipe, context))
+            .await;
+    output.finish(pipe, context);
+    filter.redact_reports(suite)?;
     Ok((status, output))
 }

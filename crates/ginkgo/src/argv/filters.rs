@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use serde::Serialize;
 
-use super::{SELECTING, SuiteOptions, flag};
+use super::{FILTER_FLAGS, SuiteOptions, parse_flag};
 use crate::report::SuiteConfig;
 
 /// The filters that decide which specs run, with those that the suite adds itself. All processes of a run get
@@ -41,9 +41,10 @@ impl SuiteOptions {
     /// Whether specs are selected by a focus or a skip, and by nothing else.
     #[doc(hidden)]
     #[must_use]
-    pub fn selects_by_text(&self) -> bool {
-        let selects = |word: &String| flag(word).is_some_and(|(name, _)| SELECTING.contains(&name));
+    pub fn selects_only_by_text(&self) -> bool {
+        let is_filter_flag =
+            |arg: &String| parse_flag(arg).is_some_and(|(name, _)| FILTER_FLAGS.contains(&name));
         let has_patterns = !self.focus.is_empty() || !self.skip.is_empty();
-        has_patterns && self.label_filter.is_none() && !self.args.iter().any(selects)
+        has_patterns && self.label_filter.is_none() && !self.args.iter().any(is_filter_flag)
     }
 }

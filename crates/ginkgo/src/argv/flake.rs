@@ -1,14 +1,14 @@
 //! Finds Ginkgo's flake attempts in the arguments of a suite.
 
-use super::flag;
+use super::parse_flag;
 
 /// How often Ginkgo can run a failing spec, according to the arguments of the suite. The default is 1.
 #[must_use]
 pub fn flake_attempts(args: &[String]) -> u32 {
     let mut attempts = 1;
-    for (at, word) in args.iter().enumerate() {
-        if let Some(("ginkgo.flake-attempts" | "ginkgo.flakeAttempts", value)) = flag(word) {
-            let value = value.or_else(|| args.get(at + 1).map(String::as_str));
+    for (index, arg) in args.iter().enumerate() {
+        if let Some(("ginkgo.flake-attempts" | "ginkgo.flakeAttempts", value)) = parse_flag(arg) {
+            let value = value.or_else(|| args.get(index + 1).map(String::as_str));
             attempts = value.and_then(|value| value.parse().ok()).unwrap_or(1);
         }
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::flag;
+use super::parse_flag;
 
 /// The file with the complete JSON report in the report directory of Kubernetes' suite.
 pub const COMPLETE_JSON: &str = "ginkgo/report.json";
@@ -16,12 +16,12 @@ pub const REPORT_FLAGS: [&str; 2] = ["ginkgo.json-report", "ginkgo.junit-report"
 
 /// Removes the flags with these names, and gives their values in order.
 pub fn take(args: &mut Vec<String>, names: &[&str]) -> Vec<String> {
-    let (mut values, mut words) = (Vec::new(), std::mem::take(args).into_iter());
-    while let Some(word) = words.next() {
-        match flag(&word).filter(|(name, _)| names.contains(name)) {
+    let (mut values, mut remaining_args) = (Vec::new(), std::mem::take(args).into_iter());
+    while let Some(arg) = remaining_args.next() {
+        match parse_flag(&arg).filter(|(name, _)| names.contains(name)) {
             Some((_, Some(value))) => values.push(value.to_owned()),
-            Some((_, None)) => values.push(words.next().unwrap_or_default()),
-            None => args.push(word),
+            Some((_, None)) => values.push(remaining_args.next().unwrap_or_default()),
+            None => args.push(arg),
         }
     }
     values
@@ -29,14 +29,14 @@ pub fn take(args: &mut Vec<String>, names: &[&str]) -> Vec<String> {
 
 /// Removes the boolean flags with these names, and gives the value of the last one. Those with other values stay.
 pub fn take_switch(args: &mut Vec<String>, names: &[&str]) -> Option<bool> {
-    let mut last = None;
-    args.retain(|word| {
-        let found = flag(word).filter(|(name, _)| names.contains(name));
-        let value = found.and_then(|(_, value)| value.map_or(Some(true), boolean));
-        last = value.or(last);
+    let mut last_value = None;
+    args.retain(|arg| {
+        let matching_flag = parse_flag(arg).filter(|(name, _)| names.contains(name));
+        let value = matching_flag.and_then(|(_, value)| value.map_or(Some(true), boolean));
+        last_value = value.or(last_value);
         value.is_none()
     });
-    last
+    last_value
 }
 
 /// The value of the last flag with this name.
@@ -47,19 +47,19 @@ pub fn value_of(args: &[String], name: &str) -> Option<String> {
 
 /// Replaces values of flags. `replace` gets the name and the value.
 pub fn replace_values(args: &mut [String], mut replace: impl FnMut(&str, &str) -> Option<String>) {
-    let mut open = None;
-    for word in args {
-        let new = match (flag(word), open.take()) {
+    let mut flag_awaiting_value = None;
+    for arg in args {
+        let replacement = match (parse_flag(arg), flag_awaiting_value.take()) {
             (Some((name, None)), _) => {
-                open = Some(name.to_owned());
+                flag_awaiting_value = Some(name.to_owned());
                 None
             }
             (Some((name, Some(value))), _) => replace(name, value)
-                .map(|new| format!("{}{new}", &word[..word.len() - value.len()])),
-            (None, name) => name.and_then(|name| replace(&name, word)),
+                .map(|replacement| format!("{}{replacement}", &arg[..arg.len() - value.len()])),
+            (None, name) => name.and_then(|name| replace(&name, arg)),
         };
-        if let Some(new) = new {
-            *word = new;
+        if let Some(replacement) = replacement {
+            *arg = replacement;
         }
     }
 }
@@ -90,12 +90,12 @@ pub fn boolean(text: &str) -> Option<bool> {
 #[must_use]
 pub fn duration(text: &str) -> Option<Duration> {
     let is_digit = |c: char| c.is_ascii_digit() || c == '.';
-    let (mut rest, mut sum) = (text.strip_prefix('+').unwrap_or(text), Duration::ZERO);
-    if rest == "0" {
-        return Some(sum);
+    let (mut unparsed, mut total) = (text.strip_prefix('+').unwrap_or(text), Duration::ZERO);
+    if unparsed == "0" {
+        return Some(total);
     }
     loop {
-        let (number, after) = rest.split_at(rest.find(|c| !is_digit(c))?);
+        let (number, after) = unparsed.split_at(unparsed.find(|c| !is_digit(c))?);
         let (unit, after) = after.split_at(after.find(is_digit).unwrap_or(after.len()));
         let unit = match unit {
             "ns" => 1e-9,
@@ -107,11 +107,11 @@ pub fn duration(text: &str) -> Option<Duration> {
             _ => return None,
         };
         let part = Duration::try_from_secs_f64(number.parse::<f64>().ok()? * unit).ok()?;
-        sum = sum.checked_add(part).filter(|sum| i64::try_from(sum.as_nanos()).is_ok())?;
+        total = total.checked_add(part).filter(|total| i64::try_from(total.as_nanos()).is_ok())?;
         if after.is_empty() {
-            return Some(sum);
+            return Some(total);
         }
-        rest = after;
+        unparsed = after;
     }
 }
 
@@ -119,22 +119,22 @@ pub fn duration(text: &str) -> Option<Duration> {
 mod tests {
     use super::*;
 
-    fn words(line: &str) -> Vec<String> {
+    fn split_args(line: &str) -> Vec<String> {
         line.split(' ').map(str::to_owned).collect()
     }
 
     #[test]
     fn flags_are_taken_in_every_spelling() {
-        let mut args = words("-a=1 --keep x --a 2 -b= -ab=3 -s --s=false -s=maybe");
+        let mut args = split_args("-a=1 --keep x --a 2 -b= -ab=3 -s --s=false -s=maybe");
         assert_eq!(take(&mut args, &["a", "b"]), ["1", "2", ""]);
         assert_eq!(take_switch(&mut args, &["s"]), Some(false));
-        assert_eq!(args, words("--keep x -ab=3 -s=maybe"));
+        assert_eq!(args, split_args("--keep x -ab=3 -s=maybe"));
         replace_values(&mut args, |name, value| (name != "s").then(|| format!("{name}:{value}")));
-        assert_eq!(args, words("--keep keep:x -ab=ab:3 -s=maybe"));
+        assert_eq!(args, split_args("--keep keep:x -ab=ab:3 -s=maybe"));
     }
 
     #[test]
-    fn durations_are_those_of_go() {
+    fn durations_are_parsed_as_in_go() {
         for (text, millis) in [("0", 0), ("1h30m", 5_400_000), ("1.5s", 1500), (".5m250ms", 30_250)]
         {
             assert_eq!(duration(text), Some(Duration::from_millis(millis)), "{text}");

@@ -1,9 +1,9 @@
 //! Regular expressions that match the texts of specs literally.
 
-use super::{ArgvError, MAX_ARGUMENT, too_long};
+use super::{ArgvError, MAX_ARGUMENT, too_long_error};
 
 /// The most texts in one pattern. Go refuses patterns that are nested 1,000 deep, and each text may add two levels.
-const MAX_TEXTS: usize = 400;
+const MAX_TEXTS_PER_PATTERN: usize = 400;
 
 /// Patterns for `--ginkgo.skip` that match exactly the specs with these texts (those that filters match).
 ///
@@ -17,23 +17,23 @@ pub fn skip_exactly<'a>(
     texts: impl IntoIterator<Item = &'a str>,
 ) -> Result<Vec<String>, ArgvError> {
     let suite = quote_meta(suite_description);
-    let room = MAX_ARGUMENT.saturating_sub(format!("--ginkgo.skip=^{suite} (?:)$").len());
+    let max_length = MAX_ARGUMENT.saturating_sub(format!("--ginkgo.skip=^{suite} (?:)$").len());
     let mut texts = texts.into_iter().map(quote_meta).peekable();
     let mut patterns = Vec::new();
     while let Some(first) = texts.next() {
-        if first.len() > room {
-            return Err(too_long(&format!("^{suite} {first}$")));
+        if first.len() > max_length {
+            return Err(too_long_error(&format!("^{suite} {first}$")));
         }
-        let (mut length, mut together) = (first.len(), vec![first]);
-        while together.len() < MAX_TEXTS
-            && let Some(text) = texts.next_if(|text| length + 1 + text.len() <= room)
+        let (mut length, mut alternatives) = (first.len(), vec![first]);
+        while alternatives.len() < MAX_TEXTS_PER_PATTERN
+            && let Some(text) = texts.next_if(|text| length + 1 + text.len() <= max_length)
         {
             length += 1 + text.len();
-            together.push(text);
+            alternatives.push(text);
         }
-        patterns.push(match &together[..] {
+        patterns.push(match &alternatives[..] {
             [only] => format!("^{suite} {only}$"),
-            _ => format!("^{suite} (?:{})$", together.join("|")),
+            _ => format!("^{suite} (?:{})$", alternatives.join("|")),
         });
     }
     Ok(patterns)

@@ -2,12 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
-use super::{SuiteOptions, flag};
+use super::{SuiteOptions, parse_flag};
 
-const COVER: &str = "test.coverprofile";
+const COVER_PROFILE_FLAG: &str = "test.coverprofile";
 
-const FILES: [&str; 7] = [
-    COVER,
+const PROFILE_FILE_FLAGS: [&str; 7] = [
+    COVER_PROFILE_FLAG,
     "test.blockprofile",
     "test.cpuprofile",
     "test.memprofile",
@@ -19,38 +19,38 @@ const FILES: [&str; 7] = [
 impl SuiteOptions {
     /// The flags that name a profile.
     #[doc(hidden)]
-    pub const PROFILE_FLAGS: [&str; 7] = FILES;
+    pub const PROFILE_FLAGS: [&str; 7] = PROFILE_FILE_FLAGS;
 
     /// The same options, but with `suffix` at the end of the name of each profile.
     #[must_use]
     pub fn with_own_profiles(&self, suffix: &str) -> Self {
-        let mut own = self.clone();
-        for (at, name, value) in values(&self.args) {
-            if FILES.contains(&name) && is_file(value) {
-                own.args[at].push_str(suffix);
+        let mut options = self.clone();
+        for (index, name, value) in flag_values(&self.args) {
+            if PROFILE_FILE_FLAGS.contains(&name) && is_file(value) {
+                options.args[index].push_str(suffix);
             }
         }
-        own
+        options
     }
 
     /// Where the coverage profile belongs, if one is wanted. A relative path starts in the suite's working
     /// directory.
     #[must_use]
     pub fn cover_profile(&self) -> Option<PathBuf> {
-        let last = |wanted: &str| {
-            let values = values(&self.args).filter(|(_, name, _)| *name == wanted);
+        let last_value = |flag_name: &str| {
+            let values = flag_values(&self.args).filter(|(_, name, _)| *name == flag_name);
             values.last().map(|(.., value)| value)
         };
-        let profile = last(COVER).filter(|value| is_file(value))?;
-        Some(Path::new(last("test.outputdir").unwrap_or_default()).join(profile))
+        let profile = last_value(COVER_PROFILE_FLAG).filter(|value| is_file(value))?;
+        Some(Path::new(last_value("test.outputdir").unwrap_or_default()).join(profile))
     }
 }
 
 /// Each flag with what would be its value, and the position of the argument that ends with that.
-fn values(args: &[String]) -> impl Iterator<Item = (usize, &str, &str)> {
-    args.iter().enumerate().filter_map(|(at, word)| match flag(word)? {
-        (name, Some(value)) => Some((at, name, value)),
-        (name, None) => Some((at + 1, name, args.get(at + 1)?.as_str())),
+fn flag_values(args: &[String]) -> impl Iterator<Item = (usize, &str, &str)> {
+    args.iter().enumerate().filter_map(|(index, arg)| match parse_flag(arg)? {
+        (name, Some(value)) => Some((index, name, value)),
+        (name, None) => Some((index + 1, name, args.get(index + 1)?.as_str())),
     })
 }
 

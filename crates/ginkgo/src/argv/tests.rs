@@ -102,7 +102,7 @@ fn discovery_leaves_out_flags_that_write_or_send_something() {
 }
 
 #[test]
-fn effective_arguments_are_those_that_decide_about_specs() {
+fn effective_arguments_are_those_that_affect_spec_selection() {
     let mut options = options(&["--provider=local"]);
     options.skip = vec!["a".into()];
     assert_eq!(options.effective(9), ["--ginkgo.seed=9", "--ginkgo.skip=a", "--provider=local"]);
@@ -121,7 +121,7 @@ fn a_plain_probe_does_not_have_the_users_filters() {
 }
 
 #[test]
-fn flags_of_ours_are_refused() {
+fn reserved_flags_are_rejected() {
     for arg in ["--ginkgo.seed=1", "-ginkgo.parallel.total", "--ginkgo.timeout=1h"] {
         assert!(matches!(options(&[arg]).check(), Err(ArgvError::Owned { .. })), "{arg}");
     }

@@ -9,7 +9,7 @@ use super::{Catalog, Placement, SpecIndex};
 pub const KUBERNETES_SUITE: &str = "Kubernetes e2e suite";
 
 /// Parts of the names of the conformance specs that bind pods to a node without the scheduler.
-const BIND_PODS: [&str; 2] = ["HostPort validates", "Should recreate evicted statefulset"];
+const POD_BINDING_SPECS: [&str; 2] = ["HostPort validates", "Should recreate evicted statefulset"];
 
 impl Catalog {
     /// Whether the suite is Kubernetes' own, whatever its file is called.
@@ -30,8 +30,9 @@ impl Catalog {
         if texts.iter().any(|text| is_disruptive(text)) {
             return Some(BuiltInLimit::Disruptive);
         }
-        let binds = texts.iter().any(|text| BIND_PODS.iter().any(|part| text.contains(part)));
-        binds.then_some(BuiltInLimit::BindsPods)
+        let binds_pods =
+            texts.iter().any(|text| POD_BINDING_SPECS.iter().any(|part| text.contains(part)));
+        binds_pods.then_some(BuiltInLimit::BindsPods)
     }
 
     /// Whether a spec has its cluster to itself: it is serial, or in a disruptive group of Kubernetes' suite.

@@ -6,9 +6,9 @@ use crate::probe::{ListedSpec, Probe};
 use crate::protocol::Request;
 
 /// A spec of the test suite: container, text, and state in the dry run.
-type Made = (&'static str, String, &'static str);
+type SpecFixture = (&'static str, String, &'static str);
 
-fn report(spec: &Made, state: &str) -> String {
+fn report(spec: &SpecFixture, state: &str) -> String {
     let (container, text, _) = spec;
     serde_json::json!({
         "ContainerHierarchyTexts": [container], "LeafNodeType": "It", "LeafNodeText": text,
@@ -18,7 +18,7 @@ fn report(spec: &Made, state: &str) -> String {
     .to_string()
 }
 
-fn dry_run(specs: &[Made]) -> DryRun {
+fn dry_run(specs: &[SpecFixture]) -> DryRun {
     let reports: Vec<String> = specs.iter().map(|spec| report(spec, spec.2)).collect();
     let file = format!(
         r#"[{{"SuiteDescription":"s","SuiteConfig":{{"RandomizeAllSpecs":true,"SkipStrings":["x"]}},"SpecReports":[{}]}}]"#,
@@ -27,7 +27,7 @@ fn dry_run(specs: &[Made]) -> DryRun {
     DryRun::parse(&Bytes::from(file)).unwrap()
 }
 
-fn probe(groups: &[Vec<Made>], serial: &[Made]) -> ProbeOutcome {
+fn probe(groups: &[Vec<SpecFixture>], serial: &[SpecFixture]) -> ProbeOutcome {
     let mut probe = Probe::plain();
     let mut post = |path: &str, body: String| {
         let method = if body.is_empty() { "GET" } else { "POST" };
@@ -48,7 +48,7 @@ fn probe(groups: &[Vec<Made>], serial: &[Made]) -> ProbeOutcome {
 fn join(dry_run: &DryRun, probe: &ProbeOutcome) -> Result<Catalog, CatalogError> {
     let mut lasting = Neighbours::of(dry_run.specs.iter().map(|spec| &spec.header));
     lasting.intersect(&Neighbours::of(probe.serial.iter().map(|listed| &listed.header)));
-    Catalog::join(Discovered {
+    Catalog::join(CatalogInputs {
         suite_digest: "00".into(),
         arguments: vec!["--a".into()],
         seed: 1,
@@ -62,7 +62,7 @@ fn join(dry_run: &DryRun, probe: &ProbeOutcome) -> Result<Catalog, CatalogError>
     })
 }
 
-fn made(container: &'static str, text: &str, state: &'static str) -> Made {
+fn made(container: &'static str, text: &str, state: &'static str) -> SpecFixture {
     (container, text.to_owned(), state)
 }
 
@@ -92,7 +92,7 @@ fn joins_and_survives_storage() {
 }
 
 #[test]
-fn a_serial_spec_is_not_skipped_for_the_sake_of_its_twin() {
+fn a_serial_spec_is_not_skipped_because_another_has_the_same_text() {
     let (twin, between) = (made("A", "twin", "passed"), made("B", "b", "passed"));
     let specs = [twin.clone(), between, twin];
     let catalog = join(&dry_run(&specs), &probe(&[], &specs)).unwrap();
@@ -172,9 +172,9 @@ proptest! {
     ) {
         // Neighbours with the same container number form a group. There are few texts, so many specs are
         // equal.
-        let mut specs: Vec<Made> = Vec::new();
-        let mut groups: Vec<Vec<Made>> = Vec::new();
-        let mut serial: Vec<Made> = Vec::new();
+        let mut specs: Vec<SpecFixture> = Vec::new();
+        let mut groups: Vec<Vec<SpecFixture>> = Vec::new();
+        let mut serial: Vec<SpecFixture> = Vec::new();
         for (container, text, is_serial) in suite {
             let prefix = if is_serial { "serial" } else { "parallel" };
             let spec = made(["A", "B", "C", "D"][container], &format!("{prefix} {text}"), "passed");

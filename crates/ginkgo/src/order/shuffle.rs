@@ -3,10 +3,10 @@
 
 mod state;
 
-use self::state::STATE;
+use self::state::INITIAL_STATE;
 
 /// Words of the generator's state.
-const LENGTH: usize = 607;
+const STATE_LENGTH: usize = 607;
 
 /// The distance between the two words that are added.
 const TAP: usize = 273;
@@ -14,13 +14,13 @@ const TAP: usize = 273;
 const PRIME: i64 = (1 << 31) - 1;
 
 /// An additive lagged Fibonacci generator.
-struct Source {
-    words: [u64; LENGTH],
+struct GoRng {
+    words: [u64; STATE_LENGTH],
     tap: usize,
     feed: usize,
 }
 
-impl Source {
+impl GoRng {
     fn new(seed: i64) -> Self {
         let mut seed = match seed.rem_euclid(PRIME) {
             0 => 89_482_311,
@@ -34,14 +34,14 @@ impl Source {
         for _ in 0..20 {
             next();
         }
-        let words = STATE.map(|word| word ^ (next() << 40) ^ (next() << 20) ^ next());
-        Self { words, tap: 0, feed: LENGTH - TAP }
+        let words = INITIAL_STATE.map(|word| word ^ (next() << 40) ^ (next() << 20) ^ next());
+        Self { words, tap: 0, feed: STATE_LENGTH - TAP }
     }
 
     /// The next 31 bits.
     fn draw(&mut self) -> u32 {
-        let back = |at: usize| at.checked_sub(1).unwrap_or(LENGTH - 1);
-        (self.tap, self.feed) = (back(self.tap), back(self.feed));
+        let step_back = |index: usize| index.checked_sub(1).unwrap_or(STATE_LENGTH - 1);
+        (self.tap, self.feed) = (step_back(self.tap), step_back(self.feed));
         let sum = self.words[self.feed].wrapping_add(self.words[self.tap]);
         self.words[self.feed] = sum;
         u32::try_from(sum << 1 >> 33).expect("31 bits are left")
@@ -52,10 +52,10 @@ impl Source {
         if end.is_power_of_two() {
             return self.draw() & (end - 1);
         }
-        let whole = (1 << 31) - (1 << 31) % end;
+        let unbiased_limit = (1 << 31) - (1 << 31) % end;
         loop {
             let drawn = self.draw();
-            if drawn < whole {
+            if drawn < unbiased_limit {
                 return drawn % end;
             }
         }
@@ -65,12 +65,12 @@ impl Source {
 /// The numbers below `length` in the order that `seed` gives.
 #[must_use]
 pub fn permutation(seed: i64, length: usize) -> Vec<usize> {
-    let mut source = Source::new(seed);
+    let mut rng = GoRng::new(seed);
     let mut order = vec![0; length];
     for (next, end) in (0..length).zip(1..) {
-        let place = source.below(end) as usize;
-        order[next] = order[place];
-        order[place] = next;
+        let swap_index = rng.below(end) as usize;
+        order[next] = order[swap_index];
+        order[swap_index] = next;
     }
     order
 }

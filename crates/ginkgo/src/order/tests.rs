@@ -5,52 +5,52 @@ use serde_json::json;
 use super::*;
 use crate::conclude::{Conclusion, MAX_PROBES, conclude};
 use crate::protocol::Request;
-use crate::serial::Lasting;
+use crate::serial::StablePairSearch;
 
 /// An execution group of a test suite.
 #[derive(Debug, Clone)]
-struct Made {
+struct GroupFixture {
     serial: bool,
     priority: i64,
     specs: Vec<SpecHeader>,
 }
 
 /// The groups of a container, sorted as in Ginkgo: a single one if it is Ordered.
-fn container(line: u32, specs: &[bool], ordered: bool) -> Vec<Made> {
-    let place = |line| CodeLocation { file: "f.go".into(), line };
-    let made = (1..).zip(specs).map(|(number, serial)| Made {
+fn container(line: u32, specs: &[bool], ordered: bool) -> Vec<GroupFixture> {
+    let location = |line| CodeLocation { file: "f.go".into(), line };
+    let groups = (1..).zip(specs).map(|(number, serial)| GroupFixture {
         serial: *serial,
         priority: 0,
         specs: vec![SpecHeader {
             container_hierarchy_texts: vec![format!("container {line}")],
-            container_hierarchy_locations: vec![place(line)],
+            container_hierarchy_locations: vec![location(line)],
             leaf_node_text: format!("spec {number}"),
-            leaf_node_location: place(line + number),
+            leaf_node_location: location(line + number),
             leaf_node_labels: if *serial { vec!["Serial".into()] } else { Vec::new() },
             leaf_node_type: "It".into(),
             ..SpecHeader::default()
         }],
     });
-    let made: Vec<Made> = made.collect();
-    match (ordered, made.first()) {
+    let groups: Vec<GroupFixture> = groups.collect();
+    match (ordered, groups.first()) {
         (true, Some(first)) => {
-            let specs = made.iter().flat_map(|made| made.specs.clone()).collect();
-            vec![Made { specs, ..first.clone() }]
+            let specs = groups.iter().flat_map(|groups| groups.specs.clone()).collect();
+            vec![GroupFixture { specs, ..first.clone() }]
         }
-        _ => made,
+        _ => groups,
     }
 }
 
 /// The groups in Ginkgo's order.
-fn shuffled(suite: &[Made], seed: i64) -> Vec<Made> {
+fn shuffled(suite: &[GroupFixture], seed: i64) -> Vec<GroupFixture> {
     let order = permutation(seed, suite.len());
-    let mut shuffled: Vec<Made> = order.into_iter().map(|at| suite[at].clone()).collect();
+    let mut shuffled: Vec<GroupFixture> = order.into_iter().map(|at| suite[at].clone()).collect();
     shuffled.sort_by_key(|made| Reverse(made.priority));
     shuffled
 }
 
-fn probe(order: &[Made], seed: i64) -> ProbeOutcome {
-    let listed = |made: &Made| -> Vec<ListedSpec> {
+fn probe(order: &[GroupFixture], seed: i64) -> ProbeOutcome {
+    let listed = |made: &GroupFixture| -> Vec<ListedSpec> {
         let listed = |header: &SpecHeader| {
             let header = SpecHeader { spec_priority: made.priority, ..header.clone() };
             ListedSpec { header, raw: Bytes::new(), selected: true, questions: 1 }
@@ -76,14 +76,17 @@ fn texts<'a>(specs: impl IntoIterator<Item = &'a SpecHeader>) -> Vec<String> {
 }
 
 /// The conclusion from as many probes as are needed.
-fn find(suite: &[Made], first: i64) -> Result<(Vec<ProbeOutcome>, Conclusion), Gap> {
+fn find(
+    suite: &[GroupFixture],
+    first: i64,
+) -> Result<(Vec<ProbeOutcome>, Conclusion), OrderInferenceError> {
     let mut probes = Vec::new();
     loop {
         let seed = first + i64::try_from(probes.len()).unwrap();
         probes.push(probe(&shuffled(suite, seed), seed));
         match conclude(first, &probes) {
             Ok(found) => return Ok((probes, found)),
-            Err(Gap::Open) => assert!(probes.len() < MAX_PROBES),
+            Err(OrderInferenceError::Open) => assert!(probes.len() < MAX_PROBES),
             Err(gap) => return Err(gap),
         }
     }
@@ -107,7 +110,7 @@ proptest! {
             }
             container(line * 100, &specs, ordered)
         });
-        let suite: Vec<Made> = containers.collect();
+        let suite: Vec<GroupFixture> = containers.collect();
         let seed = i64::from(seed);
         let order = |seed| shuffled(&suite, seed).into_iter().flat_map(|made| made.specs);
         let expected: Vec<SpecHeader> = order(seed).collect();
@@ -121,7 +124,7 @@ proptest! {
         let serial: Vec<&SpecHeader> = serial.collect();
         let mut lasting = Neighbours::of(serial.iter().copied());
         lasting.intersect(&Neighbours::of(&expected));
-        let mut lasting = Lasting::new(lasting);
+        let mut lasting = StablePairSearch::new(lasting);
         while let Some(number) = lasting.next().filter(|_| serial.len() > 1) {
             let further: Vec<SpecHeader> = order(seed + number).collect();
             lasting.look_at(&Neighbours::of(&further));
@@ -154,27 +157,29 @@ fn if_the_rules_do_not_explain_an_order_it_is_used_as_reported() {
     }
     let hide = |listed: &mut ListedSpec| listed.header.spec_priority = 0;
     let mut probes = Vec::new();
-    let found = loop {
+    let conclusion = loop {
         let seed = 5 + i64::try_from(probes.len()).unwrap();
         let mut probe = probe(&shuffled(&suite, seed), seed);
         probe.parallel.iter_mut().flatten().chain(&mut probe.serial).for_each(hide);
         probes.push(probe);
         match conclude(5, &probes) {
-            Err(Gap::Open) => assert!(probes.len() < MAX_PROBES),
-            found => break found.unwrap(),
+            Err(OrderInferenceError::Open) => assert!(probes.len() < MAX_PROBES),
+            conclusion => break conclusion.unwrap(),
         }
     };
-    assert_eq!(found.alone, Vec::from_iter(0..22));
-    let groups =
-        crate::serial::groups(probes[0].serial.iter().map(|spec| &spec.header), &found.lasting);
+    assert_eq!(conclusion.alone, Vec::from_iter(0..22));
+    let groups = crate::serial::groups(
+        probes[0].serial.iter().map(|spec| &spec.header),
+        &conclusion.lasting,
+    );
     let mut sizes: Vec<usize> = groups.iter().map(Vec::len).collect();
     sizes.sort_unstable();
     assert_eq!(sizes, [1, 1, 1, 1, 1, 1, 1, 1, 1, 4]);
 }
 
 #[test]
-fn choices_begin_with_the_smallest() {
-    let all: Vec<Vec<usize>> = choices(3).collect();
+fn subsets_are_listed_smallest_first() {
+    let all: Vec<Vec<usize>> = index_subsets(3).collect();
     let expected: [&[usize]; 8] = [&[], &[0], &[1], &[2], &[0, 1], &[0, 2], &[1, 2], &[0, 1, 2]];
     assert_eq!(all, expected);
 }

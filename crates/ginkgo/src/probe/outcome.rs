@@ -1,6 +1,6 @@
 //! What can be read from the result of a probe.
 
-use super::{FEW_SPECS, ListedSpec, ProbeOutcome};
+use super::{HASTY_MAX_SPECS, ListedSpec, ProbeOutcome};
 
 impl ProbeOutcome {
     /// All specs: the parallel groups, then the serial list.
@@ -10,7 +10,7 @@ impl ProbeOutcome {
 
     /// Whether a hasty probe differs from a quiet one for this suite.
     pub fn is_of_few_specs(&self) -> bool {
-        self.suite.header.pre_run_stats.total_specs <= FEW_SPECS
+        self.suite.header.pre_run_stats.total_specs <= HASTY_MAX_SPECS
     }
 
     /// Sets [`ListedSpec::selected`] again: for a selected spec, there is one request more than in the baseline,
@@ -24,7 +24,8 @@ impl ProbeOutcome {
 
     /// Whether [`ListedSpec::selected`] is right. Selected specs are never missed, so if their number is right,
     /// they are the right ones.
-    pub fn tells_selection(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_selection_reliable(&self) -> bool {
         let selected = self.specs().filter(|listed| listed.selected).count();
         selected == self.suite.header.pre_run_stats.specs_that_will_run as usize
     }

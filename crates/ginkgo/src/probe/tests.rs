@@ -37,7 +37,7 @@ fn index(answer: &Answer) -> usize {
 fn after_interrupts(mut probe: Probe, selected: usize) -> Probe {
     assert_eq!(answer(&mut probe, Request::Up), Answer::Ok);
     assert_eq!(probe.handle(will_begin(selected, true), false).unwrap(), Step::Hold);
-    for _ in 1..INTERRUPTS {
+    for _ in 1..INTERRUPT_COUNT {
         let step = probe.handle(post("/progress-report", "{}".into()), false).unwrap();
         assert_eq!(step, Step::Interrupt(Answer::Ok));
     }
@@ -56,7 +56,7 @@ fn play(
     serial: &[String],
     repeat: bool,
 ) -> ProbeOutcome {
-    let skips = probe.kind == Kind::Baseline;
+    let skips = probe.kind == ProbeKind::Baseline;
     let spec = |probe: &mut Probe, text: &str| {
         for reports in [false, true] {
             if reports || text.contains('a') && !skips {
@@ -99,20 +99,20 @@ proptest! {
         serial.push("a".to_owned());
         let selected = groups.iter().flatten().chain(&serial).filter(|text| text.contains('a')).count();
         let quiet = after_interrupts(Probe::quiet(), selected);
-        let mut found = play(quiet, captures, &groups, &serial, repeat);
+        let mut discovered = play(quiet, captures, &groups, &serial, repeat);
         if !captures {
             let baseline = after_interrupts(Probe::baseline(), 0);
-            found.select_against(&play(baseline, captures, &groups, &serial, repeat));
+            discovered.select_against(&play(baseline, captures, &groups, &serial, repeat));
         }
         let texts = |listed: &[ListedSpec]| -> Vec<String> {
             listed.iter().map(|listed| listed.header.leaf_node_text.clone()).collect()
         };
-        let parallel: Vec<_> = found.parallel.iter().map(|group| texts(group)).collect();
+        let parallel: Vec<_> = discovered.parallel.iter().map(|group| texts(group)).collect();
         prop_assert_eq!(parallel, groups);
-        prop_assert_eq!(texts(&found.serial), serial);
-        prop_assert_eq!(&found.suite.header.suite_description, "s");
-        prop_assert!(found.tells_selection());
-        for listed in found.specs() {
+        prop_assert_eq!(texts(&discovered.serial), serial);
+        prop_assert_eq!(&discovered.suite.header.suite_description, "s");
+        prop_assert!(discovered.is_selection_reliable());
+        for listed in discovered.specs() {
             prop_assert_eq!(listed.selected, listed.header.leaf_node_text.contains('a'));
         }
     }
@@ -157,9 +157,9 @@ fn a_spec_that_runs_is_an_error() {
 }
 
 #[test]
-fn a_suite_that_is_slow_to_begin_is_not_told_to_stop_before_that() {
+fn a_slow_suite_is_not_told_to_stop_before_it_starts() {
     let mut probe = Probe::quiet();
     assert_eq!(answer(&mut probe, Request::ShouldAbort), Answer::Ok);
     let probe = after_interrupts(probe, 1);
-    assert_eq!((probe.questions, probe.asked), (0, false));
+    assert_eq!((probe.abort_polls, probe.polled_uncaptured), (0, false));
 }

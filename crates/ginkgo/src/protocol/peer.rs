@@ -7,7 +7,7 @@ use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
 use thiserror::Error;
 
-use super::{Answer, ProtocolError, Request, json};
+use super::{Answer, ProtocolError, Request, parse_json};
 use crate::render::Dialect;
 use crate::version::Version;
 
@@ -101,7 +101,7 @@ impl Peer {
         if (method, path) == ("POST", "/spec-will-run") {
             return Ok(Message::Notice);
         }
-        let form = || MessageError::Form { path: path.to_owned() };
+        let malformed = || MessageError::Form { path: path.to_owned() };
         let request = match Request::parse(method, path, body) {
             Ok(request) => request,
             // Before the suite has begun, it could be the first report under another name.
@@ -113,14 +113,14 @@ impl Peer {
             Err(ProtocolError::UnknownEndpoint { method, path }) => {
                 return Err(MessageError::Endpoint { method, path });
             }
-            Err(ProtocolError::Body { .. }) => return Err(form()),
+            Err(ProtocolError::Body { .. }) => return Err(malformed()),
         };
         // Every key is optional for the parser, so any object would pass for an empty report.
         match &request {
             Request::SuiteWillBegin(suite) | Request::SuiteDidEnd(suite)
                 if !is_suite_report(&suite.raw) =>
             {
-                return Err(form());
+                return Err(malformed());
             }
             Request::SuiteWillBegin(suite) => {
                 let is_wrapped = suite.identities.is_some();
@@ -128,15 +128,15 @@ impl Peer {
             }
             Request::SuiteDidEnd(suite) => {
                 let mut reasons = suite.header.special_suite_failure_reasons.iter();
-                let is_counter = |reason: &String| {
+                let is_counter_error = |reason: &String| {
                     reason.starts_with("Failed to iterate over specs:\njson: cannot unmarshal")
                 };
-                if reasons.any(is_counter) {
+                if reasons.any(is_counter_error) {
                     return Err(MessageError::Counter);
                 }
             }
             Request::DidRun(report) if report.header.leaf_node_type.is_empty() => {
-                return Err(form());
+                return Err(malformed());
             }
             _ => {}
         }
@@ -173,15 +173,17 @@ fn is_suite_report(raw: &[u8]) -> bool {
 }
 
 /// The report in a message to `/suite-will-begin`, and the identities of all specs if it has them.
-pub(super) fn unwrap(body: Bytes) -> Result<(Bytes, Option<Vec<String>>), ProtocolError> {
+pub(super) fn unwrap_first_report(
+    body: Bytes,
+) -> Result<(Bytes, Option<Vec<String>>), ProtocolError> {
     #[derive(Deserialize)]
     #[serde(rename_all = "PascalCase")]
-    struct Wrapped<'a> {
+    struct ReportEnvelope<'a> {
         #[serde(borrow)]
         report: Option<&'a RawValue>,
         spec_identities: Option<Vec<String>>,
     }
-    let Wrapped { report, spec_identities } = json("/suite-will-begin", &body)?;
+    let ReportEnvelope { report, spec_identities } = parse_json("/suite-will-begin", &body)?;
     Ok(match report {
         Some(report) => {
             (body.slice_ref(report.get().as_bytes()), Some(spec_identities.unwrap_or_default()))
@@ -218,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn only_unknown_messages_that_cannot_matter_are_passed_over() {
+    fn only_harmless_unknown_messages_are_ignored() {
         let mut peer = Peer::Since2_37;
         assert!(matches!(post(&mut peer, "/spec-will-run", "{}"), Ok(Message::Notice)));
         assert!(matches!(post(&mut peer, "/new", "{}"), Ok(Message::UnknownNotice)));

@@ -13,22 +13,24 @@ use std::collections::BTreeSet;
 use bytes::{Buf as _, Bytes, BytesMut};
 use thiserror::Error;
 
-use self::gob::{BOOL, BYTES, INT, Kind, Reader, STRING, TypeId, Types, UINT, Writer};
+use self::gob::{
+    BOOL, BYTES, GobReader, GobWriter, INT, STRING, TypeId, TypeKind, TypeRegistry, UINT,
+};
 use self::to_json::JsonWriter;
-use super::{Answer, Body, MessageError, Peer, Received};
+use super::{Answer, Body, MessageError, Peer, ReceivedBody};
 
 /// What a client sends first.
-pub const CONNECT: &[u8] = b"CONNECT / HTTP/1.0\n\n";
+pub const CONNECT_REQUEST: &[u8] = b"CONNECT / HTTP/1.0\n\n";
 
-/// The answer to [`CONNECT`]. Only gob follows.
-pub const CONNECTED: &[u8] = b"HTTP/1.0 200 Connected to Go RPC\n\n";
+/// The answer to [`CONNECT_REQUEST`]. Only gob follows.
+pub const CONNECT_RESPONSE: &[u8] = b"HTTP/1.0 200 Connected to Go RPC\n\n";
 
 /// The largest message. It is in memory as a whole, as in the process that has sent it.
 const MAX_MESSAGE_BYTES: usize = 3 << 30;
 
 /// The ids of the types that only answers have. Clients count theirs from 64.
-const RESPONSE: TypeId = 1 << 30;
-const BEFORE_SUITE: TypeId = RESPONSE + 1;
+const RESPONSE_TYPE: TypeId = 1 << 30;
+const BEFORE_SUITE_TYPE: TypeId = RESPONSE_TYPE + 1;
 
 /// Each method of Ginkgo's server, with the same endpoint in HTTP.
 const METHODS: [(&str, &str, &str); 15] = [
@@ -95,11 +97,11 @@ pub struct Call {
 /// Reads the calls of one connection, and writes their answers.
 #[derive(Debug)]
 pub struct Codec {
-    types: Types,
+    types: TypeRegistry,
     /// The types that answers have defined.
-    sent: BTreeSet<TypeId>,
+    sent_types: BTreeSet<TypeId>,
     /// A call whose argument has not arrived yet.
-    begun: Option<Call>,
+    pending_call: Option<Call>,
     body_limit: usize,
     newer_fields: NewerFields,
     omits_specs: bool,
@@ -109,18 +111,18 @@ impl Codec {
     /// A codec whose JSON is cut at `body_limit` bytes, as by [`Body`].
     #[must_use]
     pub fn new(body_limit: usize, newer_fields: NewerFields) -> Self {
-        let mut types = Types::default();
+        let mut types = TypeRegistry::default();
         // A `Response` with no field set also stands for an answer without content: any struct fits Ginkgo's `Void`.
         for (id, name, fields) in [
-            (RESPONSE, "Response", [("Seq", UINT), ("Error", STRING)]),
-            (BEFORE_SUITE, "BeforeSuiteState", [("Data", BYTES), ("State", UINT)]),
+            (RESPONSE_TYPE, "Response", [("Seq", UINT), ("Error", STRING)]),
+            (BEFORE_SUITE_TYPE, "BeforeSuiteState", [("Data", BYTES), ("State", UINT)]),
         ] {
             types.define(id, &gob::define_struct(id, name, &fields)).expect("it is a valid struct");
         }
         Self {
             types,
-            sent: BTreeSet::new(),
-            begun: None,
+            sent_types: BTreeSet::new(),
+            pending_call: None,
             body_limit,
             newer_fields,
             omits_specs: false,
@@ -136,17 +138,17 @@ impl Codec {
     ///
     /// # Errors
     /// [`RpcError`].
-    pub fn read(&mut self, input: &mut BytesMut) -> Result<Option<(Call, Received)>, RpcError> {
+    pub fn read(&mut self, input: &mut BytesMut) -> Result<Option<(Call, ReceivedBody)>, RpcError> {
         while let Some(message) = next_message(input)? {
-            let mut reader = Reader(&message);
+            let mut reader = GobReader(&message);
             let id = reader.int()?;
             if id < 0 {
                 self.types.define(id.saturating_neg(), reader.0)?;
-            } else if self.types.get(id).is_ok_and(|known| known.name == "Request") {
+            } else if self.types.get(id).is_ok_and(|gob_type| gob_type.name == "Request") {
                 // If the client could not encode the argument of a call, the next call follows at once.
-                self.begun = Some(read_call(reader)?);
+                self.pending_call = Some(read_call(reader)?);
             } else {
-                let call = self.begun.take().ok_or(RpcError::Malformed)?;
+                let call = self.pending_call.take().ok_or(RpcError::Malformed)?;
                 return self.read_argument(call, id, reader).map(Some);
             }
         }
@@ -157,8 +159,8 @@ impl Codec {
         &self,
         call: Call,
         id: TypeId,
-        mut reader: Reader<'_>,
-    ) -> Result<(Call, Received), RpcError> {
+        mut reader: GobReader<'_>,
+    ) -> Result<(Call, ReceivedBody), RpcError> {
         let mut body = Body::new(call.path, self.body_limit, 0)?;
         if call.method == "GET" {
             return Ok((call, body.finish()));
@@ -183,7 +185,7 @@ impl Codec {
     /// [`RpcError::Malformed`] if the answer does not fit the types of the process.
     pub fn answer(&mut self, call: Call, answer: Answer) -> Result<Vec<u8>, RpcError> {
         let value = |id, json: &str| ("", id, Bytes::copy_from_slice(json.as_bytes()));
-        let void = |error| (error, RESPONSE, Bytes::from_static(b"{}"));
+        let void = |error| (error, RESPONSE_TYPE, Bytes::from_static(b"{}"));
         let (error, id, json) = match (call.path, answer) {
             ("/abort", answer) if call.method == "GET" => {
                 value(BOOL, if answer == Answer::Gone { "true" } else { "false" })
@@ -194,15 +196,15 @@ impl Codec {
             (_, Answer::Ok) => void(""),
             ("/counter", answer) => ("", INT, Peer::Since2_37.counter(answer).into_body()),
             ("/report-before-suite-state", Answer::Json(json)) => ("", UINT, json),
-            ("/before-suite-state", Answer::Json(json)) => ("", BEFORE_SUITE, json),
+            ("/before-suite-state", Answer::Json(json)) => ("", BEFORE_SUITE_TYPE, json),
             (_, Answer::Json(json)) => {
                 ("", self.types.find_struct("Report").ok_or(RpcError::Malformed)?.0, json)
             }
         };
-        let (mut out, mut response, mut content) = <(Writer, Writer, Writer)>::default();
-        if self.sent.is_empty() || self.is_struct(id) && id != RESPONSE {
-            for (id, known) in self.types.iter().filter(|(id, _)| self.sent.insert(*id)) {
-                out.message(-id, &known.definition);
+        let (mut out, mut response, mut content) = <(GobWriter, GobWriter, GobWriter)>::default();
+        if self.sent_types.is_empty() || self.is_struct(id) && id != RESPONSE_TYPE {
+            for (id, gob_type) in self.types.iter().filter(|(id, _)| self.sent_types.insert(*id)) {
+                out.message(-id, &gob_type.definition);
             }
         }
         response.uint(1).uint(call.sequence).uint(1).bytes(error.as_bytes()).uint(0);
@@ -210,13 +212,13 @@ impl Codec {
             content.uint(0);
         }
         let json = serde_json::from_slice(&json).map_err(|_| RpcError::Malformed)?;
-        from_json::write(&mut content, &self.types, id, "State", json)?;
-        out.message(RESPONSE, &response.0).message(id, &content.0);
+        from_json::write_gob(&mut content, &self.types, id, "State", json)?;
+        out.message(RESPONSE_TYPE, &response.0).message(id, &content.0);
         Ok(out.0)
     }
 
     fn is_struct(&self, id: TypeId) -> bool {
-        self.types.get(id).is_ok_and(|known| matches!(known.kind, Kind::Struct(_)))
+        self.types.get(id).is_ok_and(|gob_type| matches!(gob_type.kind, TypeKind::Struct(_)))
     }
 
     fn has_newer_fields(&self) -> bool {
@@ -233,7 +235,7 @@ impl Codec {
 
 /// Takes a message out of `input`, if all of it has arrived.
 fn next_message(input: &mut BytesMut) -> Result<Option<BytesMut>, RpcError> {
-    let mut reader = Reader(input);
+    let mut reader = GobReader(input);
     let length = match reader.uint() {
         Ok(length) => usize::try_from(length).unwrap_or(usize::MAX),
         // A number has at most nine bytes.
@@ -251,7 +253,7 @@ fn next_message(input: &mut BytesMut) -> Result<Option<BytesMut>, RpcError> {
 }
 
 /// Reads an `rpc.Request`.
-fn read_call(mut reader: Reader<'_>) -> Result<Call, RpcError> {
+fn read_call(mut reader: GobReader<'_>) -> Result<Call, RpcError> {
     let (mut name, mut sequence) = (&b""[..], 0);
     reader.each_field(|index, reader| {
         match index {
@@ -260,7 +262,7 @@ fn read_call(mut reader: Reader<'_>) -> Result<Call, RpcError> {
         }
         Ok(())
     })?;
-    let Some((_, method, path)) = METHODS.iter().find(|(known, ..)| known.as_bytes() == name)
+    let Some((_, method, path)) = METHODS.iter().find(|(rpc_name, ..)| rpc_name.as_bytes() == name)
     else {
         let path = name[..name.len().min(100)].escape_ascii().to_string();
         return Err(MessageError::Endpoint { method: "a call of".to_owned(), path }.into());

@@ -8,10 +8,10 @@ mod live;
 use std::io::{BufWriter, Write};
 
 pub use self::live::Console;
-use super::location::{self, ShownLocation, component_list};
-use super::palette::highlight;
+use super::location::{self, ShownLocation, format_component_constraints};
+use super::palette::state_style;
 use super::printer::Printer;
-use super::timeline::{self, Detail, Moment};
+use super::timeline::{self, TimelineDetail, TimelineItem};
 use super::{
     Dialect, Palette, RenderError, ReportSource, Settings, Verbosity, failure, order, source,
 };
@@ -29,16 +29,16 @@ pub fn write<S: ReportSource + ?Sized>(
     out: &mut impl Write,
 ) -> Result<(), RenderError> {
     let settings = Settings { verbosity: Verbosity::Verbose, ..Settings::default() };
-    let mut out = Printer::new(BufWriter::new(out)).with(settings);
+    let mut out = Printer::new(BufWriter::new(out)).with_settings(settings);
     print_header(&mut out, source.suite(), dialect)?;
     let mut failures = Vec::new();
     for index in order::log_order(source) {
-        let spec = source::load(source, index)?;
+        let spec = source::load_spec_report(source, index)?;
         print_spec(&mut out, &spec, dialect)?;
         // Rendered now, so that the report does not have to be loaded again for the summary.
-        failures.extend(summary_line(&spec, dialect, out.palette));
+        failures.extend(failure_summary_line(&spec, dialect, out.palette));
     }
-    print_end(&mut out, &failures, source)?;
+    print_suite_result(&mut out, &failures, source)?;
     out.into_inner().flush()?;
     Ok(())
 }
@@ -49,40 +49,44 @@ fn print_header<W: Write>(
     dialect: Dialect,
 ) -> Result<(), RenderError> {
     let banner = format!("Running Suite: {} - {}", suite.suite_description, suite.suite_path);
-    out.block(0, &banner)?;
+    out.write_block(0, &banner)?;
     // The lines below the banner: a title, and a list. Only the list counts for the width of the line of `=`.
     let mut lines = Vec::new();
     if !suite.suite_labels.is_empty() {
         lines.push(("", suite.suite_labels.join(", ")));
     }
-    if dialect.constraints() && !suite.suite_sem_ver_constraints.is_empty() {
+    if dialect.has_semver_constraints() && !suite.suite_sem_ver_constraints.is_empty() {
         lines.push(("", suite.suite_sem_ver_constraints.join(", ")));
     }
-    if dialect.component_constraints() && !suite.suite_component_sem_ver_constraints.is_empty() {
-        lines.push(("Components: ", component_list(suite.components())));
+    if dialect.has_component_constraints() && !suite.suite_component_sem_ver_constraints.is_empty()
+    {
+        lines.push(("Components: ", format_component_constraints(suite.component_constraints())));
     }
     let mut width = banner.len();
     for (title, list) in lines {
-        out.block(0, out.palette.paint("coral", format_args!("[{title}{list}]")) + " ")?;
+        out.write_block(0, out.palette.paint("coral", format_args!("[{title}{list}]")) + " ")?;
         width = width.max(list.len() + 2);
     }
-    out.block(0, "=".repeat(width))?;
-    let all =
+    out.write_block(0, "=".repeat(width))?;
+    let shuffle_note =
         if suite.suite_config.randomize_all_specs { " - will randomize all specs" } else { "" };
     let palette = out.palette;
     let bold = |number: i64| palette.paint("bold", number);
-    out.block(0, format!("Random Seed: {}{all}", bold(suite.suite_config.random_seed)))?;
-    out.run_on(0, "\n")?;
+    out.write_block(
+        0,
+        format!("Random Seed: {}{shuffle_note}", bold(suite.suite_config.random_seed)),
+    )?;
+    out.write_inline(0, "\n")?;
     let stats = &suite.pre_run_stats;
     let will_run = format!(
         "Will run {} of {} specs",
         bold(stats.specs_that_will_run),
         bold(stats.total_specs)
     );
-    out.block(0, will_run)?;
+    out.write_block(0, will_run)?;
     let total = suite.suite_config.parallel_total;
     if total > 1 {
-        out.block(0, format!("Running in parallel across {} processes", bold(total)))?;
+        out.write_block(0, format!("Running in parallel across {} processes", bold(total)))?;
     }
     Ok(())
 }
@@ -100,21 +104,21 @@ fn print_spec<W: Write>(
     let (verbose, very_verbose) =
         (verbosity >= Verbosity::Verbose, verbosity == Verbosity::VeryVerbose);
     let detail = match (very_verbose, node_events) {
-        (true, _) => Detail::VeryVerbose,
-        (_, true) => Detail::WithNodeEvents,
-        _ => Detail::Verbose,
+        (true, _) => TimelineDetail::VeryVerbose,
+        (_, true) => TimelineDetail::WithNodeEvents,
+        _ => TimelineDetail::Verbose,
     };
-    let mut moments = timeline::moments(spec, detail);
-    moments
-        .retain(|moment| !matches!(moment, Moment::Entry(entry) if entry.visibility == EntryVisibility::Never));
+    let mut items = timeline::items(spec, detail);
+    items
+        .retain(|item| !matches!(item, TimelineItem::Entry(entry) if entry.visibility == EntryVisibility::Never));
     let with_timeline = (verbose || failed)
-        && (shows_timeline(spec, &moments) || (very_verbose && !moments.is_empty()));
+        && (shows_timeline(spec, &items) || (very_verbose && !items.is_empty()));
     let entries = spec.report_entries.iter();
     let entries: Vec<_> = entries
         .filter(|entry| !with_timeline && entry.visibility == EntryVisibility::Always)
         .collect();
     let with_output = !spec.captured_std_out_err.is_empty();
-    let skip_message = skipped && !spec.failure.message.is_empty();
+    let has_skip_message = skipped && !spec.failure.message.is_empty();
     let with_content = very_verbose
         || with_timeline
         || with_output
@@ -127,36 +131,38 @@ fn print_spec<W: Write>(
     let mut heading = heading(spec, verbosity);
     // A heading that is more than one sign says something by itself.
     if !with_content && heading.chars().count() == 1 {
-        out.run_on(0, out.palette.paint(highlight(spec.state), heading))?;
-        return Ok(out.run_on(0, if force_newlines { "\n" } else { "" })?);
+        out.write_inline(0, out.palette.paint(state_style(spec.state), heading))?;
+        return Ok(out.write_inline(0, if force_newlines { "\n" } else { "" })?);
     }
-    if spec.state != SpecState::Pending && (!skipped || skip_message) {
+    if spec.state != SpecState::Pending && (!skipped || has_skip_message) {
         heading.push_str(&format!(" [{:.3} seconds]", duration::seconds(spec.run_time)));
     }
     out.delimiter(0)?;
-    out.styled_block(0, highlight(spec.state), heading)?;
-    let place = if very_verbose { ShownLocation::Each } else { ShownLocation::Node };
-    out.block(0, location::block(spec, place, dialect, out.palette))?;
+    out.styled_block(0, state_style(spec.state), heading)?;
+    let shown_location = if very_verbose { ShownLocation::Each } else { ShownLocation::Node };
+    out.write_block(0, location::format_spec_block(spec, shown_location, dialect, out.palette))?;
     if with_output {
-        section(out, "Captured StdOut/StdErr Output", |out| {
-            out.block(1, &spec.captured_std_out_err)
+        print_section(out, "Captured StdOut/StdErr Output", |out| {
+            out.write_block(1, &spec.captured_std_out_err)
         })?;
     }
     if !entries.is_empty() {
-        section(out, "Report Entries", |out| {
+        print_section(out, "Report Entries", |out| {
             entries.iter().try_for_each(|entry| timeline::print_entry(out, 1, entry))
         })?;
     }
     if with_timeline {
-        section(out, "Timeline", |out| timeline::print(out, 1, spec, &moments, detail, dialect))?;
+        print_section(out, "Timeline", |out| {
+            timeline::print(out, 1, spec, &items, detail, dialect)
+        })?;
     }
     if !spec.failure.is_zero() && !very_verbose {
-        out.block(0, "\n")?;
-        failure::full(out, 1, spec.state, &spec.failure, true)?;
+        out.write_block(0, "\n")?;
+        failure::print_full(out, 1, spec.state, &spec.failure, true)?;
         if !spec.additional_failures.is_empty() {
             let hint = "\nThere were {{bold}}{{red}}additional failures{{/}} detected.  \
                         To view them in detail run {{bold}}ginkgo -vv{{/}}";
-            out.block(1, &*out.palette.apply(hint))?;
+            out.write_block(1, &*out.palette.expand_tags(hint))?;
         }
     }
     out.delimiter(0)?;
@@ -164,13 +170,13 @@ fn print_spec<W: Write>(
 }
 
 /// Whether the timeline has more than the failure at the end of the block.
-fn shows_timeline(spec: &SpecReport, moments: &[Moment<'_>]) -> bool {
+fn shows_timeline(spec: &SpecReport, items: &[TimelineItem<'_>]) -> bool {
     if !spec.captured_ginkgo_writer_output.is_empty() {
         return true;
     }
-    match moments {
-        [] | [Moment::Failure(_)] => false,
-        [Moment::Failure(failure), _] => failure.additional_failure.is_none(),
+    match items {
+        [] | [TimelineItem::Failure(_)] => false,
+        [TimelineItem::Failure(failure), _] => failure.additional_failure.is_none(),
         _ => true,
     }
 }
@@ -194,7 +200,7 @@ fn heading(spec: &SpecReport, verbosity: Verbosity) -> String {
             _ => "S".to_owned(),
         },
         state => {
-            let mut heading = format!("{node} [{}]", failure::shouted(state));
+            let mut heading = format!("{node} [{}]", failure::state_label(state));
             if spec.max_must_pass_repeatedly > 1 {
                 heading.push_str(&format!(" DURING REPETITION #{}", spec.num_attempts));
             }
@@ -203,16 +209,16 @@ fn heading(spec: &SpecReport, verbosity: Verbosity) -> String {
     }
 }
 
-fn section<W: Write>(
+fn print_section<W: Write>(
     out: &mut Printer<W>,
     title: &str,
     body: impl FnOnce(&mut Printer<W>) -> std::io::Result<()>,
 ) -> Result<(), RenderError> {
-    out.block(0, "\n")?;
+    out.write_block(0, "\n")?;
     if out.settings.github_output {
-        out.command(1, &format!("::group::{title}"))?;
+        out.github_command(1, &format!("::group::{title}"))?;
         body(out)?;
-        return Ok(out.command(1, "::endgroup::")?);
+        return Ok(out.github_command(1, "::endgroup::")?);
     }
     out.styled_block(1, "gray", format_args!("{title} >>"))?;
     body(out)?;
@@ -220,9 +226,9 @@ fn section<W: Write>(
 }
 
 /// The entry of a failed spec in the summary.
-fn summary_line(spec: &SpecReport, dialect: Dialect, palette: Palette) -> Option<String> {
-    let block = || location::block(spec, ShownLocation::Failure, dialect, palette);
-    let heading = || palette.paint(highlight(spec.state), summary_heading(spec.state));
+fn failure_summary_line(spec: &SpecReport, dialect: Dialect, palette: Palette) -> Option<String> {
+    let block = || location::format_spec_block(spec, ShownLocation::Failure, dialect, palette);
+    let heading = || palette.paint(state_style(spec.state), summary_heading(spec.state));
     spec.state.is_failure().then(|| format!("{} {}", heading(), block()))
 }
 
@@ -240,16 +246,16 @@ fn print_summary<W: Write>(out: &mut Printer<W>, failures: &[String]) -> Result<
     if failures.is_empty() {
         return Ok(());
     }
-    out.block(0, "\n")?;
+    out.write_block(0, "\n")?;
     let noun = if failures.len() == 1 { "Failure" } else { "Failures" };
     out.styled_block(0, "red bold", format_args!("Summarizing {} {noun}:", failures.len()))?;
     for failure in failures {
-        out.block(1, failure)?;
+        out.write_block(1, failure)?;
     }
     Ok(())
 }
 
-fn print_end<W: Write, S: ReportSource + ?Sized>(
+fn print_suite_result<W: Write, S: ReportSource + ?Sized>(
     out: &mut Printer<W>,
     failures: &[String],
     source: &S,
@@ -263,7 +269,7 @@ fn print_end<W: Write, S: ReportSource + ?Sized>(
     let failed = specs().filter(|summary| summary.state.is_failure()).count();
     let seconds = duration::seconds(suite.run_time);
     let total = suite.pre_run_stats.total_specs;
-    out.block(0, "\n")?;
+    out.write_block(0, "\n")?;
     let palette = out.palette;
     let (style, status) =
         if suite.suite_succeeded { ("green bold", "SUCCESS!") } else { ("red bold", "FAIL!") };
@@ -273,9 +279,9 @@ fn print_end<W: Write, S: ReportSource + ?Sized>(
         format_args!("Ran {} of {total} Specs in {seconds:.3} seconds", passed + failed),
     )?;
     match suite.special_suite_failure_reasons.as_slice() {
-        [] => out.run_on(0, palette.paint(style, status) + " -- ")?,
+        [] => out.write_inline(0, palette.paint(style, status) + " -- ")?,
         [reason] => {
-            out.run_on(0, palette.paint(style, format_args!("{status} - {reason}")) + " -- ")?
+            out.write_inline(0, palette.paint(style, format_args!("{status} - {reason}")) + " -- ")?
         }
         reasons => out.styled_line(0, style, format_args!("{status} - {}", reasons.join(", ")))?,
     }
@@ -300,7 +306,7 @@ fn print_end<W: Write, S: ReportSource + ?Sized>(
         Some(("yellow bold", with_state(SpecState::Pending), "Pending")),
         Some(("cyan bold", with_state(SpecState::Skipped), "Skipped")),
     ];
-    let paint = |(style, count, word)| palette.paint(style, format_args!("{count} {word}"));
+    let paint = |(style, count, label)| palette.paint(style, format_args!("{count} {label}"));
     let counts = Vec::from_iter(counts.into_iter().flatten().map(paint));
-    Ok(out.run_on(0, counts.join(" | ") + "\n")?)
+    Ok(out.write_inline(0, counts.join(" | ") + "\n")?)
 }

@@ -32,31 +32,31 @@ impl Dialect {
     }
 
     /// Whether there is a JUnit property FailOnEmpty.
-    pub(super) fn fail_on_empty(self) -> bool {
-        self.since(2, 18)
+    pub(super) fn has_fail_on_empty(self) -> bool {
+        self.is_at_least(2, 18)
     }
 
     /// Whether suites and specs have semantic version constraints.
-    pub(super) fn constraints(self) -> bool {
-        self.since(2, 24)
+    pub(super) fn has_semver_constraints(self) -> bool {
+        self.is_at_least(2, 24)
     }
 
     /// Whether there are semantic version constraints for components.
-    pub(super) fn component_constraints(self) -> bool {
-        self.since(2, 28)
+    pub(super) fn has_component_constraints(self) -> bool {
+        self.is_at_least(2, 28)
     }
 
     /// Whether a very verbose timeline repeats the writer output in progress reports.
-    pub(super) fn progress_with_output(self) -> bool {
-        self.since(2, 30)
+    pub(super) fn has_output_in_progress_reports(self) -> bool {
+        self.is_at_least(2, 30)
     }
 
     /// Whether JUnit cases have report entries as properties.
-    pub(super) fn entry_properties(self) -> bool {
-        self.since(2, 33)
+    pub(super) fn has_entry_properties(self) -> bool {
+        self.is_at_least(2, 33)
     }
 
-    fn since(self, major: u32, minor: u32) -> bool {
+    fn is_at_least(self, major: u32, minor: u32) -> bool {
         self.version >= Version::new(major, minor, 0)
     }
 }

@@ -2,76 +2,77 @@
 
 use std::io::{self, Write};
 
-use super::palette::highlight;
+use super::palette::state_style;
 use super::printer::Printer;
 use super::progress;
 use crate::report::Failure;
 use crate::spec::SpecState;
 
 /// The word for a state in upper case, which is printed in brackets.
-pub(super) fn shouted(state: SpecState) -> String {
+pub(super) fn state_label(state: SpecState) -> String {
     state.as_str().to_uppercase()
 }
 
 /// Prints a single line with state, node, location, and time.
-pub(super) fn short<W: Write>(
+pub(super) fn print_short<W: Write>(
     out: &mut Printer<W>,
-    levels: usize,
+    indent: usize,
     state: SpecState,
     failure: &Failure,
 ) -> io::Result<()> {
     let line = format!(
         "{} in [{}] - {} {}",
-        out.palette.paint(highlight(state), format_args!("[{}]", shouted(state))),
+        out.palette.paint(state_style(state), format_args!("[{}]", state_label(state))),
         failure.failure_node_type,
         failure.location,
         out.palette.paint("gray", format_args!("@ {}", failure.timeline_location.time.console()))
     );
-    out.block(levels, line)
+    out.write_block(indent, line)
 }
 
 /// Prints the message, the location, a panic with its stack, and what the node was doing. With
 /// `with_additional`, it also prints the next failure of the same node.
-pub(super) fn full<W: Write>(
+pub(super) fn print_full<W: Write>(
     out: &mut Printer<W>,
-    levels: usize,
+    indent: usize,
     state: SpecState,
     failure: &Failure,
     with_additional: bool,
 ) -> io::Result<()> {
-    let (palette, style) = (out.palette, highlight(state));
-    out.styled_block(levels, style, format_args!("[{}] {}", shouted(state), failure.message))?;
+    let (palette, style) = (out.palette, state_style(state));
+    out.styled_block(indent, style, format_args!("[{}] {}", state_label(state), failure.message))?;
     let (node, location) = (failure.failure_node_type, &failure.location);
     let time = failure.timeline_location.time.console();
     if out.settings.github_output {
         let level = if state == SpecState::Skipped { "notice" } else { "error" };
         let (file, line) = (&location.file_name, location.line_number);
-        out.command(levels, &format!("::{level} file={file},line={line}::{node} {time}"))?;
+        out.github_command(indent, &format!("::{level} file={file},line={line}::{node} {time}"))?;
     } else {
-        let [on, bold, gray, off] = [style, "bold", "gray", "/"].map(|name| palette.codes(name));
-        out.block(
-            levels,
+        let [state_color, bold, gray, reset] =
+            [style, "bold", "gray", "/"].map(|name| palette.escape_codes(name));
+        out.write_block(
+            indent,
             format!(
-                "{on}In {bold}[{node}]{off}{on} at: {bold}{location}{off} {gray}@ {time}{off}\n"
+                "{state_color}In {bold}[{node}]{reset}{state_color} at: {bold}{location}{reset} {gray}@ {time}{reset}\n"
             ),
         )?;
     }
     if !failure.forwarded_panic.is_empty() {
-        out.block(0, "\n")?;
-        out.styled_block(levels, style, &failure.forwarded_panic)?;
+        out.write_block(0, "\n")?;
+        out.styled_block(indent, style, &failure.forwarded_panic)?;
     }
     if out.settings.full_trace || !failure.forwarded_panic.is_empty() {
-        out.block(0, "\n")?;
-        out.styled_block(levels, style, "Full Stack Trace")?;
-        out.block(levels + 1, &location.full_stack_trace)?;
+        out.write_block(0, "\n")?;
+        out.styled_block(indent, style, "Full Stack Trace")?;
+        out.write_block(indent + 1, &location.full_stack_trace)?;
     }
     if !failure.progress_report.is_zero() {
-        out.block(0, "\n")?;
-        progress::print(out, levels, false, &failure.progress_report)?;
+        out.write_block(0, "\n")?;
+        progress::print(out, indent, false, &failure.progress_report)?;
     }
     if let Some(additional) = failure.additional_failure.as_ref().filter(|_| with_additional) {
-        out.block(0, "\n")?;
-        full(out, levels, additional.state, &additional.failure, true)?;
+        out.write_block(0, "\n")?;
+        print_full(out, indent, additional.state, &additional.failure, true)?;
     }
     Ok(())
 }

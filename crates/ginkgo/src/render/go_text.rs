@@ -20,7 +20,7 @@ pub(super) fn indented(levels: usize, text: &[u8]) -> Cow<'_, [u8]> {
 
 /// `strconv.FormatFloat(value, 'g', -1, 64)`: the fewest digits that represent the value exactly, with an
 /// exponent below 1e-4 and from 1e+06 on.
-pub(super) fn shortest(value: f64) -> String {
+pub(super) fn format_float(value: f64) -> String {
     if value == 0.0 {
         return if value.is_sign_negative() { "-0" } else { "0" }.to_owned();
     }
@@ -52,7 +52,7 @@ mod tests {
             (1e-7, "1e-07"),
             (123_456_789_012_345_680_000.0, "1.2345678901234568e+20"),
         ] {
-            assert_eq!(shortest(value), text);
+            assert_eq!(format_float(value), text);
         }
     }
 

@@ -5,16 +5,16 @@ use std::fmt::Write as _;
 
 use serde_json::Value;
 
-use super::go_text::shortest;
+use super::go_text::format_float;
 use crate::report::EntryValue;
 
 /// The value of an entry in a timeline: nothing for nil, or else the suite's own representation, or else
 /// the value itself.
-pub(super) fn representation(value: &EntryValue) -> String {
+pub(super) fn format_for_timeline(value: &EntryValue) -> String {
     match decode(value) {
         Value::Null => String::new(),
         _ if !value.representation.is_empty() => value.representation.clone(),
-        decoded => plus_v(&decoded),
+        decoded => format_like_go(&decoded),
     }
 }
 
@@ -94,20 +94,22 @@ fn quote(text: &str, out: &mut String) {
 }
 
 /// `fmt.Sprintf("%+v", value)` of a decoded value.
-fn plus_v(value: &Value) -> String {
+fn format_like_go(value: &Value) -> String {
     match value {
         Value::Null => "<nil>".to_owned(),
         Value::Bool(value) => value.to_string(),
-        Value::Number(number) => shortest(number.as_f64().unwrap_or_default()),
+        Value::Number(number) => format_float(number.as_f64().unwrap_or_default()),
         Value::String(text) => text.clone(),
         Value::Array(items) => {
-            format!("[{}]", items.iter().map(plus_v).collect::<Vec<_>>().join(" "))
+            format!("[{}]", items.iter().map(format_like_go).collect::<Vec<_>>().join(" "))
         }
         Value::Object(fields) => {
             let mut fields: Vec<_> = fields.iter().collect();
             fields.sort_by_key(|(key, _)| *key);
-            let fields: Vec<_> =
-                fields.into_iter().map(|(key, value)| format!("{key}:{}", plus_v(value))).collect();
+            let fields: Vec<_> = fields
+                .into_iter()
+                .map(|(key, value)| format!("{key}:{}", format_like_go(value)))
+                .collect();
             format!("map[{}]", fields.join(" "))
         }
     }
@@ -140,10 +142,10 @@ mod tests {
 
     #[test]
     fn the_suites_representation_comes_first() {
-        assert_eq!(representation(&value("1", "one")), "one");
-        assert_eq!(representation(&value("null", "one")), "");
+        assert_eq!(format_for_timeline(&value("1", "one")), "one");
+        assert_eq!(format_for_timeline(&value("null", "one")), "");
         assert_eq!(
-            representation(&value("{\"b\":[1,null],\"a\":1e6}", "")),
+            format_for_timeline(&value("{\"b\":[1,null],\"a\":1e6}", "")),
             "map[a:1e+06 b:[1 <nil>]]"
         );
     }

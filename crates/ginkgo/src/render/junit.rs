@@ -4,10 +4,10 @@
 
 use std::io::{BufWriter, Write};
 
-use super::location::component_list;
+use super::location::format_component_constraints;
 use super::printer::Printer;
-use super::timeline::{self, Detail};
-use super::xml::{HEADER, XmlWriter};
+use super::timeline::{self, TimelineDetail};
+use super::xml::{XML_HEADER, XmlWriter};
 use super::{Dialect, RenderError, ReportSource, failure, go_text, go_value, order, source};
 use crate::report::{SpecReport, SuiteHeader, duration};
 use crate::spec::{SpecState, full_text};
@@ -21,7 +21,7 @@ pub fn write<S: ReportSource + ?Sized>(
     dialect: Dialect,
     out: &mut impl Write,
 ) -> Result<(), RenderError> {
-    write_as(Extent::Short, source, dialect, out)
+    write_as(JunitFlavor::Kubernetes, source, dialect, out)
 }
 
 /// Writes the file of Ginkgo's `--junit-report`, which leaves nothing out and keeps the order of the report.
@@ -33,30 +33,30 @@ pub fn write_complete<S: ReportSource + ?Sized>(
     dialect: Dialect,
     out: &mut impl Write,
 ) -> Result<(), RenderError> {
-    write_as(Extent::Complete, source, dialect, out)
+    write_as(JunitFlavor::Complete, source, dialect, out)
 }
 
 /// How much a file has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Extent {
+pub(super) enum JunitFlavor {
     /// As much as Kubernetes' JUnit report has.
-    Short,
+    Kubernetes,
     /// As much as Ginkgo's own JUnit report has.
     Complete,
 }
 
 fn write_as<S: ReportSource + ?Sized>(
-    extent: Extent,
+    flavor: JunitFlavor,
     source: &S,
     dialect: Dialect,
     out: &mut impl Write,
 ) -> Result<(), RenderError> {
     let mut out = BufWriter::new(out);
-    out.write_all(HEADER.as_bytes())?;
+    out.write_all(XML_HEADER.as_bytes())?;
     let mut xml = XmlWriter::new(&mut out);
-    let counts = Counts::new(source);
-    open_root(&mut xml, &counts, duration::seconds(source.suite().run_time))?;
-    write_suite(&mut xml, source, dialect, "", extent)?;
+    let counts = CaseCounts::new(source);
+    open_testsuites_element(&mut xml, &counts, duration::seconds(source.suite().run_time))?;
+    write_suite(&mut xml, source, dialect, "", flavor)?;
     xml.close("testsuites")?;
     out.flush()?;
     Ok(())
@@ -64,7 +64,7 @@ fn write_as<S: ReportSource + ?Sized>(
 
 /// How many cases of each kind a suite has.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Counts {
+pub(super) struct CaseCounts {
     pub(super) tests: usize,
     pub(super) pending: usize,
     pub(super) skipped: usize,
@@ -73,9 +73,9 @@ pub(super) struct Counts {
 }
 
 /// Opens the root element of a file; `seconds` is the sum of the times of all suites.
-pub(super) fn open_root<W: Write>(
+pub(super) fn open_testsuites_element<W: Write>(
     xml: &mut XmlWriter<W>,
-    counts: &Counts,
+    counts: &CaseCounts,
     seconds: f64,
 ) -> Result<(), RenderError> {
     let attributes = [
@@ -83,9 +83,9 @@ pub(super) fn open_root<W: Write>(
         ("disabled", (counts.pending + counts.skipped).to_string()),
         ("errors", counts.errors.to_string()),
         ("failures", counts.failures.to_string()),
-        ("time", go_text::shortest(seconds)),
+        ("time", go_text::format_float(seconds)),
     ];
-    Ok(xml.open("testsuites", &borrowed(&attributes))?)
+    Ok(xml.open("testsuites", &as_str_pairs(&attributes))?)
 }
 
 /// Writes a `<testsuite>`, with `prefix` before the name of the suite.
@@ -94,10 +94,10 @@ pub(super) fn write_suite<W: Write, S: ReportSource + ?Sized>(
     source: &S,
     dialect: Dialect,
     prefix: &str,
-    extent: Extent,
+    flavor: JunitFlavor,
 ) -> Result<(), RenderError> {
     let suite = source.suite();
-    let counts = Counts::new(source);
+    let counts = CaseCounts::new(source);
     let attributes = [
         ("name", format!("{prefix}{}", suite.suite_description)),
         ("package", suite.suite_path.clone()),
@@ -106,23 +106,23 @@ pub(super) fn write_suite<W: Write, S: ReportSource + ?Sized>(
         ("skipped", counts.skipped.to_string()),
         ("errors", counts.errors.to_string()),
         ("failures", counts.failures.to_string()),
-        ("time", go_text::shortest(duration::seconds(suite.run_time))),
+        ("time", go_text::format_float(duration::seconds(suite.run_time))),
         ("timestamp", suite.start_time.junit()),
     ];
-    xml.open("testsuite", &borrowed(&attributes))?;
+    xml.open("testsuite", &as_str_pairs(&attributes))?;
     write_properties(xml, &suite_properties(suite, dialect))?;
-    let order = match extent {
-        Extent::Short => order::junit_order(source, dialect),
-        Extent::Complete => (0..source.len()).collect(),
+    let order = match flavor {
+        JunitFlavor::Kubernetes => order::junit_order(source, dialect),
+        JunitFlavor::Complete => (0..source.len()).collect(),
     };
     for index in order {
-        let spec = source::load(source, index)?;
-        write_case(xml, &suite.suite_description, &spec, dialect, extent)?;
+        let spec = source::load_spec_report(source, index)?;
+        write_case(xml, &suite.suite_description, &spec, dialect, flavor)?;
     }
     Ok(xml.close("testsuite")?)
 }
 
-fn borrowed<'a>(pairs: &'a [(&'a str, String)]) -> Vec<(&'a str, &'a str)> {
+fn as_str_pairs<'a>(pairs: &'a [(&'a str, String)]) -> Vec<(&'a str, &'a str)> {
     pairs.iter().map(|(name, value)| (*name, value.as_str())).collect()
 }
 
@@ -132,7 +132,7 @@ fn write_properties<W: Write, N: AsRef<str>>(
 ) -> Result<(), RenderError> {
     xml.open("properties", &[])?;
     for (name, value) in properties {
-        xml.leaf("property", &[("name", name.as_ref()), ("value", value)], b"")?;
+        xml.text_element("property", &[("name", name.as_ref()), ("value", value)], b"")?;
     }
     Ok(xml.close("properties")?)
 }
@@ -146,17 +146,17 @@ fn suite_properties(suite: &SuiteHeader, dialect: Dialect) -> Vec<(&'static str,
         ("SpecialSuiteFailureReason", suite.special_suite_failure_reasons.join(",")),
         ("SuiteLabels", bracketed(&suite.suite_labels)),
     ];
-    if dialect.constraints() {
+    if dialect.has_semver_constraints() {
         properties.push(("SuiteSemVerConstraints", bracketed(&suite.suite_sem_ver_constraints)));
     }
-    if dialect.component_constraints() {
-        let components = component_list(suite.components());
+    if dialect.has_component_constraints() {
+        let components = format_component_constraints(suite.component_constraints());
         properties.push(("SuiteComponentSemVerConstraints", format!("[{components}]")));
     }
     properties.push(("RandomSeed", config.random_seed.to_string()));
     properties.push(("RandomizeAllSpecs", config.randomize_all_specs.to_string()));
     properties.push(("LabelFilter", config.label_filter.clone()));
-    if dialect.constraints() {
+    if dialect.has_semver_constraints() {
         properties.push(("SemVerFilter", config.sem_ver_filter.clone()));
     }
     properties.push(("FocusStrings", config.focus_strings.join(",")));
@@ -164,7 +164,7 @@ fn suite_properties(suite: &SuiteHeader, dialect: Dialect) -> Vec<(&'static str,
     properties.push(("FocusFiles", config.focus_files.join(";")));
     properties.push(("SkipFiles", config.skip_files.join(";")));
     properties.push(("FailOnPending", config.fail_on_pending.to_string()));
-    if dialect.fail_on_empty() {
+    if dialect.has_fail_on_empty() {
         properties.push(("FailOnEmpty", config.fail_on_empty.to_string()));
     }
     properties.push(("FailFast", config.fail_fast.to_string()));
@@ -180,10 +180,10 @@ fn write_case<W: Write>(
     classname: &str,
     spec: &SpecReport,
     dialect: Dialect,
-    extent: Extent,
+    flavor: JunitFlavor,
 ) -> Result<(), RenderError> {
-    let name = case_name(spec, dialect, extent);
-    let time = go_text::shortest(duration::seconds(spec.run_time));
+    let name = case_name(spec, dialect, flavor);
+    let time = go_text::format_float(duration::seconds(spec.run_time));
     let state = spec.state.as_str();
     let mut attributes =
         vec![("name", name.as_str()), ("classname", classname), ("status", state), ("time", &time)];
@@ -192,20 +192,22 @@ fn write_case<W: Write>(
         attributes.push(("owner", owner));
     }
     xml.open("testcase", &attributes)?;
-    write_outcome(xml, spec, extent)?;
+    write_outcome(xml, spec, flavor)?;
     if !spec.captured_std_out_err.is_empty() {
-        xml.leaf("system-out", &[], spec.captured_std_out_err.as_bytes())?;
+        xml.text_element("system-out", &[], spec.captured_std_out_err.as_bytes())?;
     }
-    if extent == Extent::Complete || !matches!(spec.state, SpecState::Passed | SpecState::Skipped) {
+    if flavor == JunitFlavor::Complete
+        || !matches!(spec.state, SpecState::Passed | SpecState::Skipped)
+    {
         let mut printer = Printer::new(Vec::new());
-        let moments = timeline::moments(spec, Detail::VeryVerbose);
-        timeline::print(&mut printer, 0, spec, &moments, Detail::VeryVerbose, dialect)?;
+        let items = timeline::items(spec, TimelineDetail::VeryVerbose);
+        timeline::print(&mut printer, 0, spec, &items, TimelineDetail::VeryVerbose, dialect)?;
         let text = printer.into_inner();
         if !text.is_empty() {
-            xml.leaf("system-err", &[], &text)?;
+            xml.text_element("system-err", &[], &text)?;
         }
     }
-    if dialect.entry_properties() && !spec.report_entries.is_empty() {
+    if dialect.has_entry_properties() && !spec.report_entries.is_empty() {
         let entries: Vec<_> = spec
             .report_entries
             .iter()
@@ -217,7 +219,7 @@ fn write_case<W: Write>(
 }
 
 /// `[It] full text`, with constraints if the version has them.
-fn case_name(spec: &SpecReport, dialect: Dialect, extent: Extent) -> String {
+fn case_name(spec: &SpecReport, dialect: Dialect, flavor: JunitFlavor) -> String {
     let mut name = format!("[{}]", spec.leaf_node_type);
     let text = full_text(&spec.container_hierarchy_texts, &spec.leaf_node_text, dialect.version());
     if !text.is_empty() {
@@ -225,16 +227,16 @@ fn case_name(spec: &SpecReport, dialect: Dialect, extent: Extent) -> String {
         name.push_str(&text);
     }
     let labels = spec.labels();
-    if extent == Extent::Complete && !labels.is_empty() {
+    if flavor == JunitFlavor::Complete && !labels.is_empty() {
         name.push_str(&format!(" [{}]", labels.join(", ")));
     }
     let constraints = spec.sem_ver_constraints();
-    if dialect.constraints() && !constraints.is_empty() {
+    if dialect.has_semver_constraints() && !constraints.is_empty() {
         name.push_str(&format!(" [{}]", constraints.join(", ")));
     }
     let components = spec.component_sem_ver_constraints();
-    if dialect.component_constraints() && !components.is_empty() {
-        name.push_str(&format!(" [{}]", component_list(components)));
+    if dialect.has_component_constraints() && !components.is_empty() {
+        name.push_str(&format!(" [{}]", format_component_constraints(components)));
     }
     name.trim().to_owned()
 }
@@ -256,18 +258,20 @@ fn owner(spec: &SpecReport) -> &str {
 fn write_outcome<W: Write>(
     xml: &mut XmlWriter<W>,
     spec: &SpecReport,
-    extent: Extent,
+    flavor: JunitFlavor,
 ) -> Result<(), RenderError> {
-    let message = match (extent, spec.state) {
-        (Extent::Short, _) => "",
-        (Extent::Complete, SpecState::Panicked) => &spec.failure.forwarded_panic,
-        (Extent::Complete, _) => &spec.failure.message,
+    let message = match (flavor, spec.state) {
+        (JunitFlavor::Kubernetes, _) => "",
+        (JunitFlavor::Complete, SpecState::Panicked) => &spec.failure.forwarded_panic,
+        (JunitFlavor::Complete, _) => &spec.failure.message,
     };
     match outcome(spec)? {
         Outcome::Passed => Ok(()),
-        Outcome::Skipped(message) => Ok(xml.leaf("skipped", &[("message", &message)], b"")?),
+        Outcome::Skipped(message) => {
+            Ok(xml.text_element("skipped", &[("message", &message)], b"")?)
+        }
         Outcome::Failed { element, kind, text } => {
-            Ok(xml.leaf(element, &[("message", message), ("type", kind)], &text)?)
+            Ok(xml.text_element(element, &[("message", message), ("type", kind)], &text)?)
         }
     }
 }
@@ -295,7 +299,7 @@ pub enum Outcome {
 /// # Errors
 /// If the failure cannot be printed.
 pub fn case(spec: &SpecReport, dialect: Dialect) -> Result<(String, Outcome), RenderError> {
-    Ok((case_name(spec, dialect, Extent::Short), outcome(spec)?))
+    Ok((case_name(spec, dialect, JunitFlavor::Kubernetes), outcome(spec)?))
 }
 
 fn outcome(spec: &SpecReport) -> Result<Outcome, RenderError> {
@@ -318,7 +322,7 @@ fn outcome(spec: &SpecReport) -> Result<Outcome, RenderError> {
         SpecState::Panicked => ("error", "panicked"),
     };
     let mut printer = Printer::new(Vec::new());
-    failure::full(&mut printer, 0, spec.state, &spec.failure, true)?;
+    failure::print_full(&mut printer, 0, spec.state, &spec.failure, true)?;
     let mut text = printer.into_inner();
     if !spec.additional_failures.is_empty() {
         text.extend_from_slice(
@@ -329,9 +333,9 @@ fn outcome(spec: &SpecReport) -> Result<Outcome, RenderError> {
     Ok(Outcome::Failed { element, kind, text })
 }
 
-// === impl Counts ===
+// === impl CaseCounts ===
 
-impl Counts {
+impl CaseCounts {
     pub(super) fn new<S: ReportSource + ?Sized>(source: &S) -> Self {
         let mut counts = Self { tests: source.len(), ..Self::default() };
         for index in 0..source.len() {

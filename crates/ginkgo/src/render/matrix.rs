@@ -2,8 +2,8 @@
 
 use std::io::{BufWriter, Write};
 
-use super::junit::{Counts, Extent, open_root, write_suite};
-use super::xml::{HEADER, XmlWriter};
+use super::junit::{CaseCounts, JunitFlavor, open_testsuites_element, write_suite};
+use super::xml::{XML_HEADER, XmlWriter};
 use super::{Dialect, RenderError, ReportSource};
 use crate::report::duration;
 
@@ -27,19 +27,19 @@ pub fn matrix_junit<S: ReportSource + ?Sized>(
     targets: &[MatrixTarget<'_, S>],
     out: &mut impl Write,
 ) -> Result<(), RenderError> {
-    let mut counts = Counts::default();
+    let mut counts = CaseCounts::default();
     let mut seconds = 0.0;
     for target in targets {
-        counts.add(Counts::new(target.source));
+        counts.add(CaseCounts::new(target.source));
         seconds += duration::seconds(target.source.suite().run_time);
     }
     let mut out = BufWriter::new(out);
-    out.write_all(HEADER.as_bytes())?;
+    out.write_all(XML_HEADER.as_bytes())?;
     let mut xml = XmlWriter::new(&mut out);
-    open_root(&mut xml, &counts, seconds)?;
+    open_testsuites_element(&mut xml, &counts, seconds)?;
     for target in targets {
         let prefix = format!("[{}] ", target.name);
-        write_suite(&mut xml, target.source, target.dialect, &prefix, Extent::Short)?;
+        write_suite(&mut xml, target.source, target.dialect, &prefix, JunitFlavor::Kubernetes)?;
     }
     xml.close("testsuites")?;
     out.flush()?;

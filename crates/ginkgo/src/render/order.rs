@@ -16,15 +16,14 @@ pub fn log_order<S: ReportSource + ?Sized>(source: &S) -> Vec<usize> {
             (true, true) => Ordering::Equal,
             (true, false) => Ordering::Less,
             (false, true) => Ordering::Greater,
-            (false, false) => {
-                ended(&a.end_time, &a.start_time).cmp_instant(ended(&b.end_time, &b.start_time))
-            }
+            (false, false) => end_or_start(&a.end_time, &a.start_time)
+                .cmp_instant(end_or_start(&b.end_time, &b.start_time)),
         }
     });
     order
 }
 
-fn ended<'a>(end: &'a GoTime, start: &'a GoTime) -> &'a GoTime {
+fn end_or_start<'a>(end: &'a GoTime, start: &'a GoTime) -> &'a GoTime {
     if end.is_zero() { start } else { end }
 }
 

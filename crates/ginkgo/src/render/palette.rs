@@ -37,11 +37,11 @@ impl Palette {
     /// A text in some styles, such as `red bold`.
     #[must_use]
     pub fn paint(self, styles: &str, text: impl std::fmt::Display) -> String {
-        format!("{}{text}{}", self.codes(styles), self.codes("/"))
+        format!("{}{text}{}", self.escape_codes(styles), self.escape_codes("/"))
     }
 
     /// The escape sequences that turn some styles on.
-    pub(super) fn codes(self, styles: &str) -> String {
+    pub(super) fn escape_codes(self, styles: &str) -> String {
         if self == Self::Plain {
             return String::new();
         }
@@ -51,7 +51,7 @@ impl Palette {
 
     /// Replaces tags such as `{{red}}` once, from left to right. Ginkgo does that in every *format*, even if it contains
     /// text from the suite. It does not change arguments.
-    pub(super) fn apply(self, text: &str) -> Cow<'_, str> {
+    pub(super) fn expand_tags(self, text: &str) -> Cow<'_, str> {
         if !text.contains("{{") {
             return Cow::Borrowed(text);
         }
@@ -60,7 +60,7 @@ impl Palette {
             out.push_str(&rest[..start]);
             rest = &rest[start..];
             let tag = STYLES.iter().find_map(|(style, _)| {
-                Some((self.codes(style), rest[2..].strip_prefix(style)?.strip_prefix("}}")?))
+                Some((self.escape_codes(style), rest[2..].strip_prefix(style)?.strip_prefix("}}")?))
             });
             let (replacement, after) = tag.unwrap_or_else(|| ("{".to_owned(), &rest[1..]));
             out.push_str(&replacement);
@@ -71,7 +71,7 @@ impl Palette {
 }
 
 /// The style for a spec in this state.
-pub(super) fn highlight(state: SpecState) -> &'static str {
+pub(super) fn state_style(state: SpecState) -> &'static str {
     match state {
         SpecState::Passed => "green",
         SpecState::Pending => "yellow",
@@ -99,7 +99,7 @@ mod tests {
             ("{{", "{{"),
             ("{{red", "{{red"),
         ] {
-            assert_eq!(Palette::Plain.apply(text), plain);
+            assert_eq!(Palette::Plain.expand_tags(text), plain);
         }
     }
 }

@@ -17,17 +17,17 @@ pub(super) struct Printer<W> {
     pub(super) settings: Settings,
     pub(super) palette: Palette,
     /// How many bytes were written, and which of them are commands to GitHub.
-    written: usize,
-    commands: Vec<Range<usize>>,
+    bytes_written: usize,
+    github_command_ranges: Vec<Range<usize>>,
 }
 
 // === impl Printer ===
 
 impl Printer<Vec<u8>> {
     /// Takes what was written, with the places of the commands in it.
-    pub(super) fn take(&mut self) -> (Vec<u8>, Vec<Range<usize>>) {
-        self.written = 0;
-        (std::mem::take(&mut self.out), std::mem::take(&mut self.commands))
+    pub(super) fn take_output(&mut self) -> (Vec<u8>, Vec<Range<usize>>) {
+        self.bytes_written = 0;
+        (std::mem::take(&mut self.out), std::mem::take(&mut self.github_command_ranges))
     }
 }
 
@@ -40,12 +40,12 @@ impl<W: Write> Printer<W> {
             after_delimiter: false,
             settings,
             palette,
-            written,
-            commands,
+            bytes_written: written,
+            github_command_ranges: commands,
         }
     }
 
-    pub(super) fn with(self, settings: Settings) -> Self {
+    pub(super) fn with_settings(self, settings: Settings) -> Self {
         Self { settings, ..self }
     }
 
@@ -54,61 +54,61 @@ impl<W: Write> Printer<W> {
     }
 
     /// Writes text directly after the last one.
-    pub(super) fn run_on(&mut self, levels: usize, text: impl AsRef<[u8]>) -> io::Result<()> {
-        let text = indented(levels, text.as_ref());
+    pub(super) fn write_inline(&mut self, indent: usize, text: impl AsRef<[u8]>) -> io::Result<()> {
+        let text = indented(indent, text.as_ref());
         let Some(last) = text.last() else {
             return Ok(());
         };
         self.at_line_start = *last == b'\n';
         self.after_delimiter = false;
-        self.written += text.len();
+        self.bytes_written += text.len();
         self.out.write_all(&text)
     }
 
     /// Writes text on lines of its own. Does nothing for an empty text.
-    pub(super) fn block(&mut self, levels: usize, text: impl AsRef<[u8]>) -> io::Result<()> {
+    pub(super) fn write_block(&mut self, indent: usize, text: impl AsRef<[u8]>) -> io::Result<()> {
         let text = text.as_ref();
         if text.is_empty() {
             return Ok(());
         }
         self.end_line()?;
-        self.run_on(levels, text)?;
+        self.write_inline(indent, text)?;
         self.end_line()
     }
 
     /// Writes a block in some styles.
     pub(super) fn styled_block(
         &mut self,
-        levels: usize,
+        indent: usize,
         styles: &str,
         text: impl Display,
     ) -> io::Result<()> {
-        self.block(levels, self.palette.paint(styles, text))
+        self.write_block(indent, self.palette.paint(styles, text))
     }
 
     /// Continues the current line in some styles, and ends it.
     pub(super) fn styled_line(
         &mut self,
-        levels: usize,
+        indent: usize,
         styles: &str,
         text: impl Display,
     ) -> io::Result<()> {
-        self.run_on(levels, self.palette.paint(styles, text) + "\n")
+        self.write_inline(indent, self.palette.paint(styles, text) + "\n")
     }
 
     /// Writes a command to GitHub, on exactly one line.
-    pub(super) fn command(&mut self, levels: usize, text: &str) -> io::Result<()> {
+    pub(super) fn github_command(&mut self, indent: usize, text: &str) -> io::Result<()> {
         self.end_line()?;
-        let start = self.written;
-        self.block(levels, text.replace(char::is_control, " "))?;
-        self.commands.push(start..self.written);
+        let start = self.bytes_written;
+        self.write_block(indent, text.replace(char::is_control, " "))?;
+        self.github_command_ranges.push(start..self.bytes_written);
         Ok(())
     }
 
     /// Writes a line of dashes, unless there is one directly before.
-    pub(super) fn delimiter(&mut self, levels: usize) -> io::Result<()> {
+    pub(super) fn delimiter(&mut self, indent: usize) -> io::Result<()> {
         if !self.after_delimiter {
-            self.styled_block(levels, "gray", "-".repeat(30))?;
+            self.styled_block(indent, "gray", "-".repeat(30))?;
             self.after_delimiter = true;
         }
         Ok(())
@@ -117,7 +117,7 @@ impl<W: Write> Printer<W> {
     fn end_line(&mut self) -> io::Result<()> {
         if !self.at_line_start {
             self.out.write_all(b"\n")?;
-            self.written += 1;
+            self.bytes_written += 1;
             self.at_line_start = true;
         }
         Ok(())
@@ -131,12 +131,12 @@ mod tests {
     #[test]
     fn blocks_stand_alone_and_delimiters_do_not_repeat() {
         let mut printer = Printer::new(Vec::new());
-        printer.run_on(0, "a").unwrap();
-        printer.block(1, "b\nc").unwrap();
-        printer.block(0, "").unwrap();
+        printer.write_inline(0, "a").unwrap();
+        printer.write_block(1, "b\nc").unwrap();
+        printer.write_block(0, "").unwrap();
         printer.delimiter(0).unwrap();
         printer.delimiter(0).unwrap();
-        printer.block(0, "\n").unwrap();
+        printer.write_block(0, "\n").unwrap();
         printer.delimiter(0).unwrap();
         let dashes = "-".repeat(30);
         let expected = format!("a\n  b\n  c\n{dashes}\n\n{dashes}\n");

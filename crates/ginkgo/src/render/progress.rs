@@ -7,20 +7,20 @@ use super::printer::Printer;
 use crate::report::{FunctionCall, GoTime, Goroutine, NodeType, ProgressReport, duration};
 
 /// How many lines are shown at the end of a long writer output.
-const OUTPUT_LIMIT: usize = 10;
+const MAX_OUTPUT_LINES: usize = 10;
 
 /// The style of what runs at the moment.
-const CURRENT: &str = "bold orange";
+const CURRENT_STYLE: &str = "bold orange";
 
 /// Prints a progress report, and its writer output if `with_output` is set.
 pub(super) fn print<W: Write>(
     out: &mut Printer<W>,
-    levels: usize,
+    indent: usize,
     with_output: bool,
     report: &ProgressReport,
 ) -> io::Result<()> {
-    let levels = print_position(out, levels, report)?;
-    print_details(out, levels, with_output, report)
+    let indent = print_position(out, indent, report)?;
+    print_details(out, indent, with_output, report)
 }
 
 /// Prints a progress report that a process has just sent.
@@ -30,19 +30,19 @@ pub(super) fn print_live<W: Write>(
     process: u32,
 ) -> io::Result<()> {
     out.delimiter(1)?;
-    let bold = out.palette.codes("bold");
+    let bold = out.palette.escape_codes("bold");
     out.styled_line(
         1,
         "coral",
         format_args!("Progress Report for Ginkgo Process #{bold}{process}"),
     )?;
-    let levels = print_position(out, 1, report)?;
+    let indent = print_position(out, 1, report)?;
     if out.settings.github_output {
-        out.command(levels, "::group::Progress Report")?;
+        out.github_command(indent, "::group::Progress Report")?;
     }
-    print_details(out, levels, true, report)?;
+    print_details(out, indent, true, report)?;
     if out.settings.github_output {
-        out.command(levels, "::endgroup::")?;
+        out.github_command(indent, "::endgroup::")?;
     }
     out.delimiter(1)
 }
@@ -50,63 +50,67 @@ pub(super) fn print_live<W: Write>(
 /// Prints the spec, node, and step that run. Returns the indentation of the last of them.
 fn print_position<W: Write>(
     out: &mut Printer<W>,
-    mut levels: usize,
+    mut indent: usize,
     report: &ProgressReport,
 ) -> io::Result<usize> {
     let now = &report.timeline_location.time;
     if !report.message.is_empty() {
-        out.block(levels, &*out.palette.apply(&format!("{}\n", report.message)))?;
-        levels += 1;
+        out.write_block(indent, &*out.palette.expand_tags(&format!("{}\n", report.message)))?;
+        indent += 1;
     }
     if !report.leaf_node_text.is_empty() {
-        print_subject(out, levels, report)?;
-        levels += 1;
+        print_spec_name(out, indent, report)?;
+        indent += 1;
     }
     if report.current_node_type != NodeType::Invalid {
-        let node = out.palette.paint(CURRENT, format_args!("[{}]", report.current_node_type));
-        out.run_on(levels, format!("In {node}"))?;
+        let node = out.palette.paint(CURRENT_STYLE, format_args!("[{}]", report.current_node_type));
+        out.write_inline(indent, format!("In {node}"))?;
         if !report.current_node_text.is_empty() && report.current_node_type != NodeType::It {
-            out.run_on(0, format!(" {}", out.palette.paint(CURRENT, &report.current_node_text)))?;
+            out.write_inline(
+                0,
+                format!(" {}", out.palette.paint(CURRENT_STYLE, &report.current_node_text)),
+            )?;
         }
-        let runtime = since(now, &report.current_node_start_time);
-        out.run_on(0, format!(" (Node Runtime: {runtime})\n"))?;
-        out.styled_line(levels + 1, "gray", &report.current_node_location)?;
-        levels += 1;
+        let runtime = format_elapsed(now, &report.current_node_start_time);
+        out.write_inline(0, format!(" (Node Runtime: {runtime})\n"))?;
+        out.styled_line(indent + 1, "gray", &report.current_node_location)?;
+        indent += 1;
     }
     if !report.current_step_text.is_empty() {
-        let runtime = since(now, &report.current_step_start_time);
-        let step =
-            out.palette.paint(CURRENT, format_args!("[By Step] {}", report.current_step_text));
-        out.run_on(levels, format!("At {step} (Step Runtime: {runtime})\n"))?;
-        out.styled_line(levels + 1, "gray", &report.current_step_location)?;
-        levels += 1;
+        let runtime = format_elapsed(now, &report.current_step_start_time);
+        let step = out
+            .palette
+            .paint(CURRENT_STYLE, format_args!("[By Step] {}", report.current_step_text));
+        out.write_inline(indent, format!("At {step} (Step Runtime: {runtime})\n"))?;
+        out.styled_line(indent + 1, "gray", &report.current_step_location)?;
+        indent += 1;
     }
-    Ok(levels.saturating_sub(1))
+    Ok(indent.saturating_sub(1))
 }
 
 fn print_details<W: Write>(
     out: &mut Printer<W>,
-    levels: usize,
+    indent: usize,
     with_output: bool,
     report: &ProgressReport,
 ) -> io::Result<()> {
     if with_output && !report.captured_ginkgo_writer_output.is_empty() {
-        print_output(out, levels, &report.captured_ginkgo_writer_output)?;
+        print_output(out, indent, &report.captured_ginkgo_writer_output)?;
     }
-    print_goroutines(out, levels, report)
+    print_goroutines(out, indent, report)
 }
 
 /// `(Spec Runtime: 1.2s)` and the like.
-fn since(now: &GoTime, start: &GoTime) -> String {
+fn format_elapsed(now: &GoTime, start: &GoTime) -> String {
     duration::display(duration::round_to_millis(now.since(start)))
 }
 
-fn print_subject<W: Write>(
+fn print_spec_name<W: Write>(
     out: &mut Printer<W>,
-    levels: usize,
+    indent: usize,
     report: &ProgressReport,
 ) -> io::Result<()> {
-    let mut subject_levels = levels;
+    let mut name_indent = indent;
     if !report.container_hierarchy_texts.is_empty() {
         // Ginkgo joins the texts with style tags between them, and removes the tags from the result. Then
         // it uses that as a format, which removes tags a second time.
@@ -119,65 +123,65 @@ fn print_subject<W: Write>(
             joined.push_str(text);
         }
         joined.push_str("{{/}}");
-        out.run_on(levels, &*out.palette.apply(&out.palette.apply(&joined)))?;
-        out.run_on(0, " ")?;
-        subject_levels = 0;
+        out.write_inline(indent, &*out.palette.expand_tags(&out.palette.expand_tags(&joined)))?;
+        out.write_inline(0, " ")?;
+        name_indent = 0;
     }
-    let runtime = since(&report.timeline_location.time, &report.spec_start_time);
-    let subject = out.palette.paint(CURRENT, &report.leaf_node_text);
-    out.run_on(subject_levels, format!("{subject} (Spec Runtime: {runtime})\n"))?;
-    out.styled_line(levels + 1, "gray", &report.leaf_node_location)
+    let runtime = format_elapsed(&report.timeline_location.time, &report.spec_start_time);
+    let spec_name = out.palette.paint(CURRENT_STYLE, &report.leaf_node_text);
+    out.write_inline(name_indent, format!("{spec_name} (Spec Runtime: {runtime})\n"))?;
+    out.styled_line(indent + 1, "gray", &report.leaf_node_location)
 }
 
-fn print_output<W: Write>(out: &mut Printer<W>, levels: usize, text: &str) -> io::Result<()> {
-    out.run_on(0, "\n")?;
-    out.styled_block(levels, "gray", "Begin Captured GinkgoWriter Output >>")?;
+fn print_output<W: Write>(out: &mut Printer<W>, indent: usize, text: &str) -> io::Result<()> {
+    out.write_inline(0, "\n")?;
+    out.styled_block(indent, "gray", "Begin Captured GinkgoWriter Output >>")?;
     let lines: Vec<&str> = text.split('\n').collect();
-    if lines.len() <= OUTPUT_LIMIT {
-        out.block(levels + 1, text)?;
+    if lines.len() <= MAX_OUTPUT_LINES {
+        out.write_block(indent + 1, text)?;
     } else {
-        out.styled_block(levels + 1, "gray", "...")?;
-        for line in &lines[lines.len() - OUTPUT_LIMIT - 1..] {
-            out.block(levels + 1, line)?;
+        out.styled_block(indent + 1, "gray", "...")?;
+        for line in &lines[lines.len() - MAX_OUTPUT_LINES - 1..] {
+            out.write_block(indent + 1, line)?;
         }
     }
-    out.styled_block(levels, "gray", "<< End Captured GinkgoWriter Output")
+    out.styled_block(indent, "gray", "<< End Captured GinkgoWriter Output")
 }
 
 fn print_goroutines<W: Write>(
     out: &mut Printer<W>,
-    levels: usize,
+    indent: usize,
     report: &ProgressReport,
 ) -> io::Result<()> {
-    if let Some(of_spec) = report.goroutines.iter().find(|g| g.is_spec_goroutine)
-        && of_spec.id != 0
+    if let Some(spec_goroutine) = report.goroutines.iter().find(|g| g.is_spec_goroutine)
+        && spec_goroutine.id != 0
     {
-        out.run_on(0, "\n")?;
-        out.styled_line(levels, "bold underline", "Spec Goroutine")?;
-        print_stacks(out, levels, &[of_spec])?;
+        out.write_inline(0, "\n")?;
+        out.styled_line(indent, "bold underline", "Spec Goroutine")?;
+        print_stacks(out, indent, &[spec_goroutine])?;
     }
     if !report.additional_reports.is_empty() {
-        out.run_on(0, "\n")?;
-        out.styled_block(levels, "gray", "Begin Additional Progress Reports >>")?;
+        out.write_inline(0, "\n")?;
+        out.styled_block(indent, "gray", "Begin Additional Progress Reports >>")?;
         let last = report.additional_reports.len() - 1;
         for (index, additional) in report.additional_reports.iter().enumerate() {
-            out.run_on(levels + 1, &*out.palette.apply(additional))?;
+            out.write_inline(indent + 1, &*out.palette.expand_tags(additional))?;
             if index < last {
-                out.styled_block(levels + 1, "gray", "-".repeat(10))?;
+                out.styled_block(indent + 1, "gray", "-".repeat(10))?;
             }
         }
-        out.styled_block(levels, "gray", "<< End Additional Progress Reports")?;
+        out.styled_block(indent, "gray", "<< End Additional Progress Reports")?;
     }
     let others = report.goroutines.iter().filter(|g| !g.is_spec_goroutine);
-    let (of_interest, rest): (Vec<_>, Vec<_>) = others.partition(|g| g.has_highlights());
+    let (of_interest, uninteresting): (Vec<_>, Vec<_>) = others.partition(|g| g.has_highlights());
     for (style, title, goroutines) in [
         ("bold underline", "Goroutines of Interest", of_interest),
-        ("gray bold underline", "Other Goroutines", rest),
+        ("gray bold underline", "Other Goroutines", uninteresting),
     ] {
         if !goroutines.is_empty() {
-            out.run_on(0, "\n")?;
-            out.styled_line(levels, style, title)?;
-            print_stacks(out, levels, &goroutines)?;
+            out.write_inline(0, "\n")?;
+            out.styled_line(indent, style, title)?;
+            print_stacks(out, indent, &goroutines)?;
         }
     }
     Ok(())
@@ -185,32 +189,32 @@ fn print_goroutines<W: Write>(
 
 fn print_stacks<W: Write>(
     out: &mut Printer<W>,
-    levels: usize,
+    indent: usize,
     goroutines: &[&Goroutine],
 ) -> io::Result<()> {
     for (index, goroutine) in goroutines.iter().enumerate() {
         if index > 0 {
-            out.run_on(0, "\n")?;
+            out.write_inline(0, "\n")?;
         }
         let style = if goroutine.has_highlights() { "orange" } else { "gray" };
         out.styled_line(
-            levels,
+            indent,
             style,
             format_args!("goroutine {} [{}]", goroutine.id, goroutine.state),
         )?;
         for call in &goroutine.stack {
             if call.highlight {
-                out.styled_line(levels, "orange bold", format_args!("> {}", call.function))?;
+                out.styled_line(indent, "orange bold", format_args!("> {}", call.function))?;
                 out.styled_line(
-                    levels + 2,
+                    indent + 2,
                     "orange bold",
                     format_args!("{}:{}", call.filename, call.line),
                 )?;
-                print_source(out, levels + 3, call)?;
+                print_source(out, indent + 3, call)?;
             } else {
-                out.styled_line(levels + 1, "gray", &call.function)?;
+                out.styled_line(indent + 1, "gray", &call.function)?;
                 out.styled_line(
-                    levels + 2,
+                    indent + 2,
                     "gray",
                     format_args!("{}:{}", call.filename, call.line),
                 )?;
@@ -223,18 +227,24 @@ fn print_stacks<W: Write>(
 /// Prints the source around a call, without the common indentation of its lines.
 fn print_source<W: Write>(
     out: &mut Printer<W>,
-    levels: usize,
+    indent: usize,
     call: &FunctionCall,
 ) -> io::Result<()> {
-    let blanks = |line: &&String| line.len() - line.trim_start_matches([' ', '\t']).len();
-    let shared = call.source.iter().filter(|line| !line.is_empty()).map(|line| blanks(&line)).min();
-    let shared = shared.unwrap_or(0);
+    let leading_whitespace =
+        |line: &&String| line.len() - line.trim_start_matches([' ', '\t']).len();
+    let common_indent = call
+        .source
+        .iter()
+        .filter(|line| !line.is_empty())
+        .map(|line| leading_whitespace(&line))
+        .min();
+    let common_indent = common_indent.unwrap_or(0);
     for (index, line) in call.source.iter().enumerate() {
-        let line = if line.len() > shared { &line[shared..] } else { line };
+        let line = if line.len() > common_indent { &line[common_indent..] } else { line };
         if i64::try_from(index) == Ok(call.source_highlight) {
-            out.styled_line(levels, CURRENT, format_args!("> {line}"))?;
+            out.styled_line(indent, CURRENT_STYLE, format_args!("> {line}"))?;
         } else {
-            out.run_on(levels, format!("| {line}\n"))?;
+            out.write_inline(indent, format!("| {line}\n"))?;
         }
     }
     Ok(())

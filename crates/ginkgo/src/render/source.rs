@@ -35,7 +35,7 @@ pub trait ReportSource {
 }
 
 /// Loads and parses a report.
-pub(super) fn load<S: ReportSource + ?Sized>(
+pub(super) fn load_spec_report<S: ReportSource + ?Sized>(
     source: &S,
     index: usize,
 ) -> Result<SpecReport, RenderError> {

@@ -3,9 +3,9 @@
 use std::io::{self, Write};
 
 /// Go's `xml.Header`.
-pub(super) const HEADER: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
+pub(super) const XML_HEADER: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
 
-const PREFIX: &str = "  ";
+const LINE_PREFIX: &str = "  ";
 const INDENT: &str = "    ";
 
 /// Writes indented elements. An element that has only text, or nothing, stays on one line.
@@ -13,7 +13,7 @@ const INDENT: &str = "    ";
 pub(super) struct XmlWriter<W> {
     out: W,
     depth: usize,
-    begun: bool,
+    has_output: bool,
     /// Whether the innermost open element has no other elements yet.
     childless: bool,
 }
@@ -22,7 +22,7 @@ pub(super) struct XmlWriter<W> {
 
 impl<W: Write> XmlWriter<W> {
     pub(super) fn new(out: W) -> Self {
-        Self { out, depth: 0, begun: false, childless: false }
+        Self { out, depth: 0, has_output: false, childless: false }
     }
 
     pub(super) fn open(&mut self, name: &str, attributes: &[(&str, &str)]) -> io::Result<()> {
@@ -48,7 +48,7 @@ impl<W: Write> XmlWriter<W> {
     }
 
     /// Writes an element that has only text, which does not have to be valid UTF-8.
-    pub(super) fn leaf(
+    pub(super) fn text_element(
         &mut self,
         name: &str,
         attributes: &[(&str, &str)],
@@ -60,11 +60,11 @@ impl<W: Write> XmlWriter<W> {
     }
 
     fn new_line(&mut self) -> io::Result<()> {
-        if self.begun {
+        if self.has_output {
             self.out.write_all(b"\n")?;
         }
-        self.begun = true;
-        self.out.write_all(PREFIX.as_bytes())?;
+        self.has_output = true;
+        self.out.write_all(LINE_PREFIX.as_bytes())?;
         for _ in 0..self.depth {
             self.out.write_all(INDENT.as_bytes())?;
         }
@@ -76,7 +76,7 @@ impl<W: Write> XmlWriter<W> {
 /// U+FFFD, and so does every byte that is not valid UTF-8.
 fn escape(out: &mut impl Write, mut text: &[u8]) -> io::Result<()> {
     while !text.is_empty() {
-        let (valid, invalid) = match std::str::from_utf8(text) {
+        let (valid, has_invalid_byte) = match std::str::from_utf8(text) {
             Ok(valid) => (valid, false),
             Err(error) => {
                 let valid = std::str::from_utf8(&text[..error.valid_up_to()]);
@@ -85,7 +85,7 @@ fn escape(out: &mut impl Write, mut text: &[u8]) -> io::Result<()> {
         };
         escape_str(out, valid)?;
         text = &text[valid.len()..];
-        if invalid {
+        if has_invalid_byte {
             out.write_all("\u{fffd}".as_bytes())?;
             text = &text[1..];
         }
@@ -95,13 +95,13 @@ fn escape(out: &mut impl Write, mut text: &[u8]) -> io::Result<()> {
 
 fn escape_str(out: &mut impl Write, text: &str) -> io::Result<()> {
     let bytes = text.as_bytes();
-    let (mut written, mut at) = (0, 0);
-    while at < bytes.len() {
-        if !SUSPECT[usize::from(bytes[at])] {
-            at += 1;
+    let (mut written, mut index) = (0, 0);
+    while index < bytes.len() {
+        if !MAY_NEED_ESCAPE[usize::from(bytes[index])] {
+            index += 1;
             continue;
         }
-        let (reference, length) = match bytes[at] {
+        let (reference, length) = match bytes[index] {
             b'"' => ("&#34;", 1),
             b'\'' => ("&#39;", 1),
             b'&' => ("&amp;", 1),
@@ -112,23 +112,23 @@ fn escape_str(out: &mut impl Write, text: &str) -> io::Result<()> {
             b'\r' => ("&#xD;", 1),
             b'\0'..=0x1f => ("\u{fffd}", 1),
             // U+FFFE and U+FFFF. Other characters that begin with this byte are allowed.
-            _ if matches!(bytes[at + 1..], [0xbf, 0xbe | 0xbf, ..]) => ("\u{fffd}", 3),
+            _ if matches!(bytes[index + 1..], [0xbf, 0xbe | 0xbf, ..]) => ("\u{fffd}", 3),
             _ => {
-                at += 3;
+                index += 3;
                 continue;
             }
         };
-        out.write_all(&bytes[written..at])?;
+        out.write_all(&bytes[written..index])?;
         out.write_all(reference.as_bytes())?;
-        at += length;
-        written = at;
+        index += length;
+        written = index;
     }
     out.write_all(&bytes[written..])
 }
 
 /// The first bytes of characters that [`escape_str`] may have to escape. Captured output is large, and most
 /// of it needs no escaping, so a table makes the usual case fast.
-const SUSPECT: [bool; 256] = {
+const MAY_NEED_ESCAPE: [bool; 256] = {
     let mut suspect = [false; 256];
     let mut byte = 0;
     while byte < 0x20 {
@@ -153,7 +153,7 @@ mod tests {
         let mut out = Vec::new();
         let mut xml = XmlWriter::new(&mut out);
         xml.open("a", &[("k", "1\n")]).unwrap();
-        xml.leaf("b", &[], b"x").unwrap();
+        xml.text_element("b", &[], b"x").unwrap();
         xml.open("c", &[]).unwrap();
         xml.close("c").unwrap();
         xml.close("a").unwrap();

@@ -11,19 +11,21 @@ use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 use thiserror::Error;
 
+pub use crate::compat::report_cut_names::*;
+
 /// The name of the entry that says what was cut.
 pub const ENTRY: &str = "Multibeam has cut this report";
 
 /// The deepest nesting that is followed. Ginkgo's reports have less than ten levels.
-const DEPTH: usize = 64;
+const MAX_DEPTH: usize = 64;
 
 /// The field that the offsets of a timeline refer to.
-const WRITER: &str = "CapturedGinkgoWriterOutput";
+const WRITER_OUTPUT_FIELD: &str = "CapturedGinkgoWriterOutput";
 
 /// The bytes are not a report, or are too many even without long texts and lists.
 #[derive(Debug, Error, PartialEq, Eq)]
 #[error("expected a report that can be cut")]
-pub struct Uncuttable;
+pub struct TruncationError;
 
 /// Takes a report in pieces, and makes a smaller one of it.
 #[derive(Debug)]
@@ -31,45 +33,45 @@ pub struct Cutter {
     /// The size that the result stays below, in bytes.
     limit: usize,
     /// A text keeps this many bytes of its beginning, and up to twice as many of its end.
-    text_bytes: usize,
+    string_part_bytes: usize,
     /// A list that has this many bytes gets no more items.
-    list_bytes: usize,
+    max_list_bytes: usize,
     /// How many objects and lists are around a spec report.
     spec_depth: usize,
     out: Vec<u8>,
-    open: Vec<Open>,
-    text: Option<Text>,
+    open_containers: Vec<OpenContainer>,
+    string: Option<OpenString>,
     /// Where the last text is in `out`, without its quotes.
-    last_text: Range<usize>,
+    last_string: Range<usize>,
     /// What the current spec report has lost, by field.
-    cuts: BTreeMap<String, Cut>,
-    writer: Option<Gap>,
+    cuts: BTreeMap<String, RemovedAmount>,
+    removed_writer_output: Option<RemovedSpan>,
 }
 
 /// An object or list that has not ended.
 #[derive(Debug)]
-struct Open {
+struct OpenContainer {
     start: usize,
     is_list: bool,
     /// Where the last key of an object is in `out`.
     key: Range<usize>,
     /// Where the items of a full list end in `out`.
-    full_at: Option<usize>,
+    kept_items_end: Option<usize>,
 }
 
 /// A text that has not ended. It is in `out` in up to three parts: its beginning, and the two latest ones.
 #[derive(Debug, Default)]
-struct Text {
+struct OpenString {
     start: usize,
     /// Where the current part begins in `out`.
-    part: usize,
+    part_start: usize,
     /// The text's length so far, without escapes.
     length: usize,
     /// The end of the text's beginning: the place in `out`, and the length without escapes.
     head: Option<(usize, usize)>,
     /// The length without escapes up to the current part.
-    before_part: usize,
-    cut: usize,
+    length_before_part: usize,
+    removed_bytes: usize,
     escape: Escape,
 }
 
@@ -85,18 +87,18 @@ enum Escape {
 }
 
 #[derive(Debug, Default)]
-struct Cut {
+struct RemovedAmount {
     bytes: usize,
     items: usize,
 }
 
 /// What is missing in a text, in bytes without escapes.
 #[derive(Debug, Clone, Copy)]
-struct Gap {
-    at: usize,
-    cut: usize,
+struct RemovedSpan {
+    start: usize,
+    length: usize,
     /// The length of the notice that stands there instead.
-    notice: usize,
+    notice_length: usize,
 }
 
 impl Cutter {
@@ -112,44 +114,44 @@ impl Cutter {
         Self::new(limit, limit / 8192, 2)
     }
 
-    fn new(limit: usize, text_bytes: usize, spec_depth: usize) -> Self {
+    fn new(limit: usize, string_bytes: usize, spec_depth: usize) -> Self {
         // Keys, states, and times are texts as well.
-        let text_bytes = text_bytes.max(256);
+        let string_bytes = string_bytes.max(256);
         Self {
             limit,
-            text_bytes,
-            list_bytes: 8 * text_bytes,
+            string_part_bytes: string_bytes,
+            max_list_bytes: 8 * string_bytes,
             spec_depth,
             out: Vec::new(),
-            open: Vec::new(),
-            text: None,
-            last_text: 0..0,
+            open_containers: Vec::new(),
+            string: None,
+            last_string: 0..0,
             cuts: BTreeMap::new(),
-            writer: None,
+            removed_writer_output: None,
         }
     }
 
     /// Takes the next bytes.
     ///
     /// # Errors
-    /// [`Uncuttable`]. Other mistakes in the JSON are left to whoever reads the result.
-    pub fn push(&mut self, mut bytes: &[u8]) -> Result<(), Uncuttable> {
+    /// [`TruncationError`]. Other mistakes in the JSON are left to whoever reads the result.
+    pub fn push(&mut self, mut bytes: &[u8]) -> Result<(), TruncationError> {
         while let Some((&byte, rest)) = bytes.split_first() {
-            match &mut self.text {
-                Some(text) => match text.read(bytes, &mut self.out, self.text_bytes) {
+            match &mut self.string {
+                Some(string) => match string.read(bytes, &mut self.out, self.string_part_bytes) {
                     Some(rest) => {
-                        self.end_text();
+                        self.end_string();
                         bytes = rest;
                     }
                     None => bytes = &[],
                 },
                 None => {
-                    self.between_texts(byte)?;
+                    self.read_outside_string(byte)?;
                     bytes = rest;
                 }
             }
             if self.out.len() > self.limit {
-                return Err(Uncuttable);
+                return Err(TruncationError);
             }
         }
         Ok(())
@@ -161,30 +163,36 @@ impl Cutter {
         self.out
     }
 
-    fn between_texts(&mut self, byte: u8) -> Result<(), Uncuttable> {
+    fn read_outside_string(&mut self, byte: u8) -> Result<(), TruncationError> {
         match byte {
             b'"' => {
                 let start = self.out.len() + 1;
-                self.text = Some(Text { start, part: start, ..Text::default() });
+                self.string =
+                    Some(OpenString { start, part_start: start, ..OpenString::default() });
             }
-            b'{' | b'[' if self.open.len() == DEPTH => return Err(Uncuttable),
+            b'{' | b'[' if self.open_containers.len() == MAX_DEPTH => return Err(TruncationError),
             b'{' | b'[' => {
-                if self.open.len() == self.spec_depth {
+                if self.open_containers.len() == self.spec_depth {
                     self.cuts.clear();
                 }
                 let (start, is_list) = (self.out.len(), byte == b'[');
-                self.open.push(Open { start, is_list, key: 0..0, full_at: None });
+                self.open_containers.push(OpenContainer {
+                    start,
+                    is_list,
+                    key: 0..0,
+                    kept_items_end: None,
+                });
             }
             b':' => {
-                let object = self.open.last_mut().filter(|open| !open.is_list);
-                object.ok_or(Uncuttable)?.key = self.last_text.clone();
+                let object = self.open_containers.last_mut().filter(|open| !open.is_list);
+                object.ok_or(TruncationError)?.key = self.last_string.clone();
             }
             b',' => self.end_item(),
             b'}' | b']' => {
                 self.end_item();
-                let closed = self.open.pop().ok_or(Uncuttable)?;
+                let closed = self.open_containers.pop().ok_or(TruncationError)?;
                 self.out.push(byte);
-                if self.open.len() == self.spec_depth && !self.cuts.is_empty() {
+                if self.open_containers.len() == self.spec_depth && !self.cuts.is_empty() {
                     self.end_spec(closed.start)?;
                 }
                 return Ok(());
@@ -197,49 +205,59 @@ impl Cutter {
 
     /// Drops the item that has ended if its list was full before it.
     fn end_item(&mut self) {
-        let is_of_specs = self.open.len() == self.spec_depth;
-        let most = if is_of_specs { self.limit / 2 } else { self.list_bytes };
-        let Some(list) = self.open.last_mut().filter(|open| open.is_list) else { return };
-        match list.full_at {
+        let is_spec_list = self.open_containers.len() == self.spec_depth;
+        let max_bytes = if is_spec_list { self.limit / 2 } else { self.max_list_bytes };
+        let Some(list) = self.open_containers.last_mut().filter(|open| open.is_list) else {
+            return;
+        };
+        match list.kept_items_end {
             Some(end) => {
                 self.out.truncate(end);
-                self.cuts.entry(self.field()).or_default().items += 1;
+                self.cuts.entry(self.field_path()).or_default().items += 1;
             }
-            None if self.out.len() - list.start >= most => list.full_at = Some(self.out.len()),
+            None if self.out.len() - list.start >= max_bytes => {
+                list.kept_items_end = Some(self.out.len())
+            }
             None => {}
         }
     }
 
-    fn end_text(&mut self) {
-        let Some(text) = self.text.take() else { return };
-        if let Some((place, at)) = text.head.filter(|_| text.cut > 0) {
-            let notice = format!("\\n[multibeam: {} bytes are cut here]\\n", text.cut);
-            self.out.splice(place..place, notice.bytes());
-            let field = self.field();
-            if field == WRITER {
+    fn end_string(&mut self) {
+        let Some(string) = self.string.take() else { return };
+        if let Some((head_end, head_length)) = string.head.filter(|_| string.removed_bytes > 0) {
+            let notice = format!("\\n[multibeam: {} bytes are cut here]\\n", string.removed_bytes);
+            self.out.splice(head_end..head_end, notice.bytes());
+            let field = self.field_path();
+            if field == WRITER_OUTPUT_FIELD {
                 // Each of its two line breaks is written with two bytes.
-                self.writer = Some(Gap { at, cut: text.cut, notice: notice.len() - 2 });
+                self.removed_writer_output = Some(RemovedSpan {
+                    start: head_length,
+                    length: string.removed_bytes,
+                    notice_length: notice.len() - 2,
+                });
             }
-            self.cuts.entry(field).or_default().bytes += text.cut;
+            self.cuts.entry(field).or_default().bytes += string.removed_bytes;
         }
-        self.last_text = text.start..self.out.len();
+        self.last_string = string.start..self.out.len();
         self.out.push(b'"');
     }
 
     /// The keys that lead to the current value within its spec report, such as `Failure.Message`.
-    fn field(&self) -> String {
-        let objects = self.open.iter().skip(self.spec_depth).filter(|open| !open.is_list);
+    fn field_path(&self) -> String {
+        let objects =
+            self.open_containers.iter().skip(self.spec_depth).filter(|open| !open.is_list);
         let keys = objects.filter_map(|object| self.out.get(object.key.clone()));
         keys.map(String::from_utf8_lossy).collect::<Vec<_>>().join(".")
     }
 
     /// Makes a spec report that has lost something consistent again, and adds the entry that says so.
-    fn end_spec(&mut self, start: usize) -> Result<(), Uncuttable> {
-        let mut spec: Value = serde_json::from_slice(&self.out[start..]).map_err(|_| Uncuttable)?;
-        repair(&mut spec, self.writer.take());
+    fn end_spec(&mut self, start: usize) -> Result<(), TruncationError> {
+        let mut spec: Value =
+            serde_json::from_slice(&self.out[start..]).map_err(|_| TruncationError)?;
+        repair(&mut spec, self.removed_writer_output.take());
         let text = self.describe_cuts();
         let time = &spec["EndTime"];
-        let offset = spec[WRITER].as_str().map_or(0, str::len);
+        let offset = spec[WRITER_OUTPUT_FIELD].as_str().map_or(0, str::len);
         let entry = json!({
             "Visibility": "always",
             "Location": {"CustomMessage": "outside of the suite"},
@@ -248,18 +266,18 @@ impl Cutter {
             "Name": ENTRY,
             "Value": {"AsJSON": json!(text).to_string(), "Representation": text},
         });
-        let fields = spec.as_object_mut().ok_or(Uncuttable)?;
+        let fields = spec.as_object_mut().ok_or(TruncationError)?;
         match fields.entry("ReportEntries").or_insert(Value::Null) {
             Value::Array(entries) => entries.push(entry),
-            none => *none = json!([entry]),
+            missing_entries => *missing_entries = json!([entry]),
         }
         self.out.truncate(start);
-        serde_json::to_writer(&mut self.out, &spec).map_err(|_| Uncuttable)
+        serde_json::to_writer(&mut self.out, &spec).map_err(|_| TruncationError)
     }
 
     fn describe_cuts(&mut self) -> String {
         let mut text = format!("The report was larger than {} MiB. Left out:", self.limit >> 20);
-        for (field, Cut { bytes, items }) in std::mem::take(&mut self.cuts) {
+        for (field, RemovedAmount { bytes, items }) in std::mem::take(&mut self.cuts) {
             if bytes > 0 {
                 text.push_str(&format!("\n{bytes} bytes in the middle of {field}"));
             }
@@ -271,23 +289,30 @@ impl Cutter {
     }
 }
 
-impl Text {
+impl OpenString {
     /// Reads up to the closing quote, and returns what follows that, if it is among the bytes.
-    fn read<'a>(&mut self, bytes: &'a [u8], out: &mut Vec<u8>, most: usize) -> Option<&'a [u8]> {
+    fn read<'a>(
+        &mut self,
+        bytes: &'a [u8],
+        out: &mut Vec<u8>,
+        max_part_bytes: usize,
+    ) -> Option<&'a [u8]> {
         // This loop sees every byte of a report, so it calls nothing for most of them.
-        let (mut at, mut copied, mut written) = (0, 0, out.len() - self.part);
-        while at < bytes.len() {
-            let byte = bytes[at];
+        let (mut index, mut copied, mut written) = (0, 0, out.len() - self.part_start);
+        while index < bytes.len() {
+            let byte = bytes[index];
             self.escape = match self.escape {
                 Escape::None if byte == b'"' => break,
                 Escape::None => {
                     let begins_character = byte & 0xC0 != 0x80;
                     // Bytes that are not UTF-8 must not keep a part from ending.
-                    let part = written + at - copied;
-                    if part >= most && (begins_character || part >= most + 4) {
-                        out.extend_from_slice(&bytes[copied..at]);
+                    let part_length = written + index - copied;
+                    if part_length >= max_part_bytes
+                        && (begins_character || part_length >= max_part_bytes + 4)
+                    {
+                        out.extend_from_slice(&bytes[copied..index]);
                         self.next_part(out);
-                        (copied, written) = (at, 0);
+                        (copied, written) = (index, 0);
                     }
                     self.length += 1;
                     if byte == b'\\' { Escape::Backslash } else { Escape::None }
@@ -305,45 +330,54 @@ impl Text {
                     }
                 }
             };
-            at += 1;
+            index += 1;
         }
-        out.extend_from_slice(&bytes[copied..at]);
-        bytes.get(at + 1..)
+        out.extend_from_slice(&bytes[copied..index]);
+        bytes.get(index + 1..)
     }
 
     /// Begins a part, and drops the one before the part that has ended, unless that is the beginning.
     fn next_part(&mut self, out: &mut Vec<u8>) {
-        let (place, length) = *self.head.get_or_insert((out.len(), self.length));
-        if self.part > place {
-            out.drain(place..self.part);
-            self.cut = self.before_part - length;
+        let (head_end, length) = *self.head.get_or_insert((out.len(), self.length));
+        if self.part_start > head_end {
+            out.drain(head_end..self.part_start);
+            self.removed_bytes = self.length_before_part - length;
         }
-        (self.part, self.before_part) = (out.len(), self.length);
+        (self.part_start, self.length_before_part) = (out.len(), self.length);
     }
 }
 
 /// Moves the moments of the timeline to where their output is now. And the value of an entry is JSON within a
 /// text: if that was cut, Ginkgo could not read the report.
-fn repair(value: &mut Value, writer: Option<Gap>) {
+fn repair(value: &mut Value, removed_writer_output: Option<RemovedSpan>) {
     match value {
-        Value::Array(items) => items.iter_mut().for_each(|item| repair(item, writer)),
+        Value::Array(items) => {
+            items.iter_mut().for_each(|item| repair(item, removed_writer_output))
+        }
         Value::Object(fields) => {
             for (key, value) in fields {
-                match (key.as_str(), &*value, writer) {
+                match (key.as_str(), &*value, removed_writer_output) {
                     ("AsJSON", Value::String(text), _)
                         if serde_json::from_str::<IgnoredAny>(text).is_err() =>
                     {
                         *value = value.to_string().into();
                     }
-                    ("Offset", Value::Number(offset), Some(Gap { at, cut, notice })) => {
+                    (
+                        "Offset",
+                        Value::Number(offset),
+                        Some(RemovedSpan { start, length, notice_length }),
+                    ) => {
                         let offset =
                             offset.as_u64().and_then(|offset| usize::try_from(offset).ok());
-                        if let Some(offset) = offset.filter(|offset| *offset > at) {
-                            *value =
-                                offset.saturating_sub(cut).max(at).saturating_add(notice).into();
+                        if let Some(offset) = offset.filter(|offset| *offset > start) {
+                            *value = offset
+                                .saturating_sub(length)
+                                .max(start)
+                                .saturating_add(notice_length)
+                                .into();
                         }
                     }
-                    _ => repair(value, writer),
+                    _ => repair(value, removed_writer_output),
                 }
             }
         }

@@ -11,14 +11,14 @@ pub fn seconds(nanos: i64) -> f64 {
 /// Rounds to the nearest millisecond, with halves away from zero. The result is limited to the range of an
 /// `i64`.
 pub fn round_to_millis(nanos: i64) -> i64 {
-    let rest = (nanos % MILLISECOND).abs();
-    let down = if nanos < 0 { nanos + rest } else { nanos - rest };
-    if rest * 2 < MILLISECOND {
-        down
+    let remainder = (nanos % MILLISECOND).abs();
+    let truncated = if nanos < 0 { nanos + remainder } else { nanos - remainder };
+    if remainder * 2 < MILLISECOND {
+        truncated
     } else if nanos < 0 {
-        down.saturating_sub(MILLISECOND)
+        truncated.saturating_sub(MILLISECOND)
     } else {
-        down.saturating_add(MILLISECOND)
+        truncated.saturating_add(MILLISECOND)
     }
 }
 
@@ -29,15 +29,16 @@ pub fn display(nanos: i64) -> String {
     let body = match total {
         0 => return "0s".to_owned(),
         1..1_000 => format!("{total}ns"),
-        1_000..1_000_000 => format!("{}µs", with_fraction(total, 1_000)),
-        1_000_000..1_000_000_000 => format!("{}ms", with_fraction(total, 1_000_000)),
+        1_000..1_000_000 => format!("{}µs", format_quotient(total, 1_000)),
+        1_000_000..1_000_000_000 => format!("{}ms", format_quotient(total, 1_000_000)),
         _ => {
             let minutes = total / (60 * SECOND.unsigned_abs());
-            let rest = with_fraction(total % (60 * SECOND.unsigned_abs()), SECOND.unsigned_abs());
+            let seconds_text =
+                format_quotient(total % (60 * SECOND.unsigned_abs()), SECOND.unsigned_abs());
             match (minutes / 60, minutes % 60) {
-                (0, 0) => format!("{rest}s"),
-                (0, minutes) => format!("{minutes}m{rest}s"),
-                (hours, minutes) => format!("{hours}h{minutes}m{rest}s"),
+                (0, 0) => format!("{seconds_text}s"),
+                (0, minutes) => format!("{minutes}m{seconds_text}s"),
+                (hours, minutes) => format!("{hours}h{minutes}m{seconds_text}s"),
             }
         }
     };
@@ -45,13 +46,13 @@ pub fn display(nanos: i64) -> String {
 }
 
 /// `value / unit` with all digits, but without trailing zeros; `unit` is a power of ten.
-fn with_fraction(value: u64, unit: u64) -> String {
-    let (whole, rest) = (value / unit, value % unit);
-    if rest == 0 {
+fn format_quotient(value: u64, unit: u64) -> String {
+    let (whole, remainder) = (value / unit, value % unit);
+    if remainder == 0 {
         return whole.to_string();
     }
     let digits = unit.ilog10() as usize;
-    format!("{whole}.{}", format!("{rest:0digits$}").trim_end_matches('0'))
+    format!("{whole}.{}", format!("{remainder:0digits$}").trim_end_matches('0'))
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use serde::{Deserialize, Deserializer};
 
 /// Declares an enumeration with a word for each value. As in Ginkgo's own decoder, an unknown word becomes
 /// the first value.
-macro_rules! words {
+macro_rules! string_enum {
     ($(#[$meta:meta])* $name:ident { $(#[$zero_meta:meta])* $zero:ident = $zero_word:literal,
         $($(#[$value_meta:meta])* $value:ident = $word:literal,)* }) => {
         $(#[$meta])*
@@ -53,7 +53,7 @@ macro_rules! words {
     };
 }
 
-words! {
+string_enum! {
     /// `types.NodeType`: the kind of node that a report, failure, or event is about.
     NodeType {
         /// Go's zero value.
@@ -125,7 +125,7 @@ impl NodeType {
     }
 }
 
-words! {
+string_enum! {
     /// `types.FailureNodeContext`: where the failed node is, relative to the spec.
     FailureContext {
         /// No failure.
@@ -139,7 +139,7 @@ words! {
     }
 }
 
-words! {
+string_enum! {
     /// `types.ReportEntryVisibility`: when the console shows an entry.
     EntryVisibility {
         /// Always.
@@ -151,7 +151,7 @@ words! {
     }
 }
 
-words! {
+string_enum! {
     /// `types.SpecEventType`: what happened within a spec.
     SpecEventType {
         /// Go's zero value.

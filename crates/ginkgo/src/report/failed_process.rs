@@ -29,15 +29,15 @@ impl FailedProcess {
     /// The type of node in the report. Ginkgo has none for processes. This one is the closest: such nodes
     /// run after all specs, have a name, and can exist even if the suite has none, because Ginkgo itself
     /// adds some.
-    const NODE: &str = "ReportAfterSuite";
+    const NODE_TYPE: &str = "ReportAfterSuite";
 
     /// How many bytes of the output are in a message.
-    const SHOWN: usize = 600;
+    const MAX_OUTPUT_BYTES: usize = 600;
 
     /// The message for people: the reason, and the last lines of the output.
     #[must_use]
     pub fn message(reason: &str, output: &str) -> String {
-        match last_lines(output.trim_end(), Self::SHOWN) {
+        match last_lines(output.trim_end(), Self::MAX_OUTPUT_BYTES) {
             "" => reason.to_owned(),
             last => format!("{reason}; the end of its output:\n{last}"),
         }
@@ -46,11 +46,11 @@ impl FailedProcess {
     /// The report, in Ginkgo's JSON.
     #[must_use]
     pub fn report(&self) -> Vec<u8> {
-        let place = json!({"CustomMessage": "outside of specs and suite nodes"});
+        let location = json!({"CustomMessage": "outside of specs and suite nodes"});
         let report = json!({
-            "LeafNodeType": Self::NODE,
+            "LeafNodeType": Self::NODE_TYPE,
             "LeafNodeText": Self::NAME,
-            "LeafNodeLocation": place,
+            "LeafNodeLocation": location,
             "State": "failed",
             "StartTime": self.ended,
             "EndTime": self.ended,
@@ -59,11 +59,11 @@ impl FailedProcess {
             "CapturedStdOutErr": self.output,
             "Failure": {
                 "Message": self.reason,
-                "Location": place,
+                "Location": location,
                 "TimelineLocation": {"Time": self.ended},
                 "FailureNodeContext": "leaf-node",
-                "FailureNodeType": Self::NODE,
-                "FailureNodeLocation": place,
+                "FailureNodeType": Self::NODE_TYPE,
+                "FailureNodeLocation": location,
             },
         });
         report.to_string().into_bytes()
@@ -72,12 +72,12 @@ impl FailedProcess {
 
 /// The last lines of a text that fit into this many bytes, or the end of the last line if it is too long.
 #[must_use]
-pub fn last_lines(text: &str, bytes: usize) -> &str {
-    let from = (text.len().saturating_sub(bytes)..).find(|at| text.is_char_boundary(*at));
-    let end = from.map_or("", |from| &text[from..]);
-    match end.split_once('\n') {
-        Some((_, lines)) if end.len() < text.len() && !lines.is_empty() => lines,
-        _ => end,
+pub fn last_lines(text: &str, max_bytes: usize) -> &str {
+    let from = (text.len().saturating_sub(max_bytes)..).find(|index| text.is_char_boundary(*index));
+    let tail = from.map_or("", |from| &text[from..]);
+    match tail.split_once('\n') {
+        Some((_, lines)) if tail.len() < text.len() && !lines.is_empty() => lines,
+        _ => tail,
     }
 }
 

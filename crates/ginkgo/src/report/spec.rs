@@ -8,7 +8,7 @@ use crate::go_json::go_structs;
 use crate::spec::SpecState;
 
 /// The semantic version constraints of each component, by its name.
-type Components = BTreeMap<String, Option<Vec<String>>>;
+type ComponentConstraints = BTreeMap<String, Option<Vec<String>>>;
 
 go_structs! {
     /// `types.SpecReport`. Times are absolute, durations are nanoseconds.
@@ -19,12 +19,12 @@ go_structs! {
         pub container_hierarchy_locations: Vec<Location>,
         pub container_hierarchy_labels: Vec<Option<Vec<String>>>,
         pub container_hierarchy_sem_ver_constraints: Vec<Option<Vec<String>>>,
-        pub container_hierarchy_component_sem_ver_constraints: Vec<Option<Components>>,
+        pub container_hierarchy_component_sem_ver_constraints: Vec<Option<ComponentConstraints>>,
         pub leaf_node_type: NodeType,
         pub leaf_node_location: Location,
         pub leaf_node_labels: Vec<String>,
         pub leaf_node_sem_ver_constraints: Vec<String>,
-        pub leaf_node_component_sem_ver_constraints: Components,
+        pub leaf_node_component_sem_ver_constraints: ComponentConstraints,
         pub leaf_node_text: String,
         pub state: SpecState,
         pub start_time: GoTime,
@@ -181,12 +181,12 @@ impl SpecReport {
 
     /// All labels, outermost first, without duplicates.
     pub fn labels(&self) -> Vec<&str> {
-        flatten_once(&self.container_hierarchy_labels, &self.leaf_node_labels)
+        flatten_unique(&self.container_hierarchy_labels, &self.leaf_node_labels)
     }
 
     /// All semantic version constraints, outermost first, without duplicates.
     pub fn sem_ver_constraints(&self) -> Vec<&str> {
-        flatten_once(
+        flatten_unique(
             &self.container_hierarchy_sem_ver_constraints,
             &self.leaf_node_sem_ver_constraints,
         )
@@ -204,9 +204,9 @@ impl SpecReport {
                     None => {
                         merged.insert(component, constraints.collect());
                     }
-                    Some(known) => {
-                        known.extend(constraints);
-                        known.dedup();
+                    Some(existing) => {
+                        existing.extend(constraints);
+                        existing.dedup();
                     }
                 }
             }
@@ -215,7 +215,7 @@ impl SpecReport {
     }
 }
 
-fn flatten_once<'a>(levels: &'a [Option<Vec<String>>], leaf: &'a [String]) -> Vec<&'a str> {
+fn flatten_unique<'a>(levels: &'a [Option<Vec<String>>], leaf: &'a [String]) -> Vec<&'a str> {
     let mut out: Vec<&str> = Vec::new();
     for item in levels.iter().flatten().flatten().chain(leaf) {
         if !out.contains(&item.as_str()) {

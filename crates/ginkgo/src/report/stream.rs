@@ -14,30 +14,30 @@ use serde_json::{Map, Value};
 use super::{ReportError, SuiteHeader};
 
 /// The byte order mark, which some editors put in front of text in UTF-8.
-const MARK: &[u8] = &[0xef, 0xbb, 0xbf];
+const UTF8_BOM: &[u8] = &[0xef, 0xbb, 0xbf];
 
-/// Reads the file that `--ginkgo.json-report` writes, and calls `each` with every spec report as a `T`, in
+/// Reads the file that `--ginkgo.json-report` writes, and calls `on_spec` with every spec report as a `T`, in
 /// the order of the file. Anything that `T` does not have is skipped in the stream, however long it is; in
 /// a [`SpecSummary`](super::SpecSummary), for example, this is the captured output. Returns the parts of
 /// the suites themselves, in the same order.
 ///
 /// # Errors
-/// If the input cannot be read, or is not a list of suite reports. `each` has been called for everything
+/// If the input cannot be read, or is not a list of suite reports. `on_spec` has been called for everything
 /// before that.
 pub fn read_reports<T: DeserializeOwned>(
     mut json: impl Read,
-    mut each: impl FnMut(T),
+    mut on_spec: impl FnMut(T),
 ) -> Result<Vec<SuiteHeader>, ReportError> {
-    let head = multibeam_files::read_head(&mut json, MARK.len() as u64)
+    let head = multibeam_files::read_head(&mut json, UTF8_BOM.len() as u64)
         .map_err(|error| ReportError::Stream(serde_json::Error::custom(error)))?;
     if head.starts_with(&[0xff, 0xfe]) || head.starts_with(&[0xfe, 0xff]) {
-        let what = "it is UTF-16 (hint: save it as UTF-8)";
-        return Err(ReportError::Stream(serde_json::Error::custom(what)));
+        let message = "it is UTF-16 (hint: save it as UTF-8)";
+        return Err(ReportError::Stream(serde_json::Error::custom(message)));
     }
-    let head = head.strip_prefix(MARK).unwrap_or(&head);
+    let head = head.strip_prefix(UTF8_BOM).unwrap_or(&head);
     let mut stream =
         serde_json::Deserializer::from_reader(std::io::BufReader::new(head.chain(json)));
-    let reports = Reports { each: &mut each, of: PhantomData };
+    let reports = SuiteListVisitor { on_spec: &mut on_spec, spec_type: PhantomData };
     let headers = reports.deserialize(&mut stream).map_err(ReportError::Stream)?;
     stream.end().map_err(ReportError::Stream)?;
     Ok(headers)
@@ -47,24 +47,24 @@ pub fn read_reports<T: DeserializeOwned>(
 const MAX_HEADER_BYTES: usize = 4 << 20;
 
 /// The list of suite reports.
-struct Reports<'a, T, F> {
-    each: &'a mut F,
-    of: PhantomData<T>,
+struct SuiteListVisitor<'a, T, F> {
+    on_spec: &'a mut F,
+    spec_type: PhantomData<T>,
 }
 
 /// A suite report.
-struct Report<'a, T, F>(Reports<'a, T, F>);
+struct SuiteVisitor<'a, T, F>(SuiteListVisitor<'a, T, F>);
 
 /// The spec reports of a suite report. Go writes an empty list as `null`.
-struct Specs<'a, T, F>(Reports<'a, T, F>);
+struct SpecListVisitor<'a, T, F>(SuiteListVisitor<'a, T, F>);
 
-impl<T, F> Reports<'_, T, F> {
-    fn again(&mut self) -> Reports<'_, T, F> {
-        Reports { each: self.each, of: PhantomData }
+impl<T, F> SuiteListVisitor<'_, T, F> {
+    fn reborrow(&mut self) -> SuiteListVisitor<'_, T, F> {
+        SuiteListVisitor { on_spec: self.on_spec, spec_type: PhantomData }
     }
 }
 
-impl<'de, T: Deserialize<'de>, F: FnMut(T)> DeserializeSeed<'de> for Reports<'_, T, F> {
+impl<'de, T: Deserialize<'de>, F: FnMut(T)> DeserializeSeed<'de> for SuiteListVisitor<'_, T, F> {
     type Value = Vec<SuiteHeader>;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Self::Value, D::Error> {
@@ -72,7 +72,7 @@ impl<'de, T: Deserialize<'de>, F: FnMut(T)> DeserializeSeed<'de> for Reports<'_,
     }
 }
 
-impl<'de, T: Deserialize<'de>, F: FnMut(T)> Visitor<'de> for Reports<'_, T, F> {
+impl<'de, T: Deserialize<'de>, F: FnMut(T)> Visitor<'de> for SuiteListVisitor<'_, T, F> {
     type Value = Vec<SuiteHeader>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -81,14 +81,14 @@ impl<'de, T: Deserialize<'de>, F: FnMut(T)> Visitor<'de> for Reports<'_, T, F> {
 
     fn visit_seq<A: SeqAccess<'de>>(mut self, mut list: A) -> Result<Self::Value, A::Error> {
         let mut headers = Vec::new();
-        while let Some(header) = list.next_element_seed(Report(self.again()))? {
+        while let Some(header) = list.next_element_seed(SuiteVisitor(self.reborrow()))? {
             headers.push(header);
         }
         Ok(headers)
     }
 }
 
-impl<'de, T: Deserialize<'de>, F: FnMut(T)> DeserializeSeed<'de> for Report<'_, T, F> {
+impl<'de, T: Deserialize<'de>, F: FnMut(T)> DeserializeSeed<'de> for SuiteVisitor<'_, T, F> {
     type Value = SuiteHeader;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Self::Value, D::Error> {
@@ -96,7 +96,7 @@ impl<'de, T: Deserialize<'de>, F: FnMut(T)> DeserializeSeed<'de> for Report<'_, 
     }
 }
 
-impl<'de, T: Deserialize<'de>, F: FnMut(T)> Visitor<'de> for Report<'_, T, F> {
+impl<'de, T: Deserialize<'de>, F: FnMut(T)> Visitor<'de> for SuiteVisitor<'_, T, F> {
     type Value = SuiteHeader;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -108,7 +108,7 @@ impl<'de, T: Deserialize<'de>, F: FnMut(T)> Visitor<'de> for Report<'_, T, F> {
         let mut bytes = 0;
         while let Some(key) = fields.next_key::<String>()? {
             if key == "SpecReports" {
-                fields.next_value_seed(Specs(self.0.again()))?;
+                fields.next_value_seed(SpecListVisitor(self.0.reborrow()))?;
             } else {
                 let raw: Box<RawValue> = fields.next_value()?;
                 bytes += key.len() + raw.get().len();
@@ -125,7 +125,7 @@ impl<'de, T: Deserialize<'de>, F: FnMut(T)> Visitor<'de> for Report<'_, T, F> {
     }
 }
 
-impl<'de, T: Deserialize<'de>, F: FnMut(T)> DeserializeSeed<'de> for Specs<'_, T, F> {
+impl<'de, T: Deserialize<'de>, F: FnMut(T)> DeserializeSeed<'de> for SpecListVisitor<'_, T, F> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Self::Value, D::Error> {
@@ -133,7 +133,7 @@ impl<'de, T: Deserialize<'de>, F: FnMut(T)> DeserializeSeed<'de> for Specs<'_, T
     }
 }
 
-impl<'de, T: Deserialize<'de>, F: FnMut(T)> Visitor<'de> for Specs<'_, T, F> {
+impl<'de, T: Deserialize<'de>, F: FnMut(T)> Visitor<'de> for SpecListVisitor<'_, T, F> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -146,7 +146,7 @@ impl<'de, T: Deserialize<'de>, F: FnMut(T)> Visitor<'de> for Specs<'_, T, F> {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<(), A::Error> {
         while let Some(spec) = list.next_element::<T>()? {
-            (self.0.each)(spec);
+            (self.0.on_spec)(spec);
         }
         Ok(())
     }

@@ -37,11 +37,11 @@ impl Substitute {
         let error = |source| ReportError::Spec { bytes: dry_run.len(), source };
         let mut fields: BTreeMap<String, Box<RawValue>> =
             serde_json::from_slice(dry_run).map_err(error)?;
-        let place = match fields.get("LeafNodeLocation") {
+        let location = match fields.get("LeafNodeLocation") {
             Some(raw) => serde_json::from_str(raw.get()).map_err(error)?,
             None => Value::Null,
         };
-        let node = match fields.get("LeafNodeType") {
+        let node_type = match fields.get("LeafNodeType") {
             Some(raw) => serde_json::from_str(raw.get()).map_err(error)?,
             None => Value::Null,
         };
@@ -59,18 +59,18 @@ impl Substitute {
         if !self.message.is_empty() {
             outcome["Failure"] = json!({
                 "Message": self.message,
-                "Location": place,
+                "Location": location,
                 "TimelineLocation": {"Time": self.end_time},
                 "FailureNodeContext": "leaf-node",
-                "FailureNodeType": node,
-                "FailureNodeLocation": place,
+                "FailureNodeType": node_type,
+                "FailureNodeLocation": location,
             });
         }
         for field in ["ReportEntries", "ProgressReports", "AdditionalFailures", "SpecEvents"] {
             fields.remove(field);
         }
         fields.remove("CapturedGinkgoWriterOutput");
-        fields.remove(crate::priority::INFERRED);
+        fields.remove(crate::priority::INFERRED_PRIORITY_KEY);
         if let Value::Object(outcome) = outcome {
             for (key, value) in outcome {
                 fields.insert(key, serde_json::value::to_raw_value(&value).map_err(error)?);

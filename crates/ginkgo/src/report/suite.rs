@@ -123,7 +123,7 @@ pub struct Report {
 }
 
 #[derive(Deserialize)]
-struct Wire {
+struct RawSpecReports {
     #[serde(rename = "SpecReports", default)]
     specs: Option<Vec<Box<RawValue>>>,
 }
@@ -148,7 +148,10 @@ impl Report {
     pub fn parse(json: &[u8]) -> Result<Self, ReportError> {
         let error = |source| ReportError::Suite { bytes: json.len(), source };
         // Two passes, because a flattened map would parse the spec reports.
-        let specs = serde_json::from_slice::<Wire>(json).map_err(error)?.specs.unwrap_or_default();
+        let specs = serde_json::from_slice::<RawSpecReports>(json)
+            .map_err(error)?
+            .specs
+            .unwrap_or_default();
         Ok(Self { suite: SuiteHeader::parse(json)?, specs })
     }
 
@@ -179,14 +182,14 @@ impl Report {
     /// If the suite has a value that JSON cannot represent.
     pub fn to_json(&self) -> Result<Vec<u8>, ReportError> {
         #[derive(Serialize)]
-        struct Whole<'a> {
+        struct FullReport<'a> {
             #[serde(flatten)]
             suite: &'a SuiteHeader,
             #[serde(rename = "SpecReports")]
             specs: &'a [Box<RawValue>],
         }
-        let whole = Whole { suite: &self.suite, specs: &self.specs };
-        serde_json::to_vec(&whole).map_err(|source| ReportError::Suite { bytes: 0, source })
+        let report = FullReport { suite: &self.suite, specs: &self.specs };
+        serde_json::to_vec(&report).map_err(|source| ReportError::Suite { bytes: 0, source })
     }
 }
 
@@ -199,9 +202,10 @@ impl SuiteHeader {
     /// If the bytes are not a suite report.
     pub fn parse(json: &[u8]) -> Result<Self, ReportError> {
         let error = |source| ReportError::Suite { bytes: json.len(), source };
-        let outline: BTreeMap<String, &RawValue> = serde_json::from_slice(json).map_err(error)?;
+        let raw_fields: BTreeMap<String, &RawValue> =
+            serde_json::from_slice(json).map_err(error)?;
         let mut fields = Map::new();
-        for (key, raw) in outline {
+        for (key, raw) in raw_fields {
             if key != "SpecReports" {
                 fields.insert(key, serde_json::from_str(raw.get()).map_err(error)?);
             }
@@ -210,7 +214,7 @@ impl SuiteHeader {
     }
 
     /// The constraints for each component.
-    pub(crate) fn components(&self) -> impl Iterator<Item = (&str, Vec<&str>)> {
+    pub(crate) fn component_constraints(&self) -> impl Iterator<Item = (&str, Vec<&str>)> {
         self.suite_component_sem_ver_constraints.iter().map(|(component, constraints)| {
             (component.as_str(), constraints.iter().flatten().map(String::as_str).collect())
         })

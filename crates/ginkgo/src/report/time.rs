@@ -14,7 +14,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 const SECONDS_BEFORE_1970: i64 = 62_135_596_800;
 
 /// The offset that stands for UTC in Go's binary form.
-const UTC_MINUTES: i16 = -1;
+const UTC_OFFSET_MARKER: i16 = -1;
 
 /// An instant with nanoseconds, and its offset from UTC. Ginkgo prints times with the offset that they were
 /// recorded with, so the offset is part of the value.
@@ -40,14 +40,16 @@ impl GoTime {
     pub fn from_unix(seconds: i64, nanos: u32) -> Option<Self> {
         let instant = Timestamp::new(seconds, i32::try_from(nanos).ok()?).ok()?;
         let time = Self { instant, offset: Offset::UTC };
-        (time.wall().year() >= 1).then_some(time)
+        (time.wall_clock().year() >= 1).then_some(time)
     }
 
     /// The time this many nanoseconds after the beginning of 1970, in UTC.
     #[must_use]
     pub fn from_unix_nanos(nanos: i64) -> Self {
-        let (seconds, rest) = (nanos.div_euclid(1_000_000_000), nanos.rem_euclid(1_000_000_000));
-        Self::from_unix(seconds, u32::try_from(rest).unwrap_or_default()).unwrap_or_else(Self::zero)
+        let (seconds, subsec_nanos) =
+            (nanos.div_euclid(1_000_000_000), nanos.rem_euclid(1_000_000_000));
+        Self::from_unix(seconds, u32::try_from(subsec_nanos).unwrap_or_default())
+            .unwrap_or_else(Self::zero)
     }
 
     /// Reads RFC 3339 with up to nine digits of a second; `None` for anything else.
@@ -68,7 +70,7 @@ impl GoTime {
         let (nanos, rest) = rest.split_first_chunk()?;
         let seconds = i64::from_be_bytes(*seconds).checked_sub(SECONDS_BEFORE_1970)?;
         let offset = match i16::from_be_bytes(*rest.first_chunk()?) {
-            UTC_MINUTES => Offset::UTC,
+            UTC_OFFSET_MARKER => Offset::UTC,
             minutes => Offset::from_seconds(i32::from(minutes) * 60).ok()?,
         };
         Some(Self { offset, ..Self::from_unix(seconds, u32::from_be_bytes(*nanos))? })
@@ -82,7 +84,7 @@ impl GoTime {
         let mut bytes = vec![1];
         bytes.extend((seconds + SECONDS_BEFORE_1970).to_be_bytes());
         bytes.extend(nanos.to_be_bytes());
-        bytes.extend(minutes.unwrap_or(UTC_MINUTES).to_be_bytes());
+        bytes.extend(minutes.unwrap_or(UTC_OFFSET_MARKER).to_be_bytes());
         bytes
     }
 
@@ -95,10 +97,10 @@ impl GoTime {
     pub fn to_unix(self) -> (i64, u32) {
         let nanos = self.instant.as_nanosecond();
         let seconds = nanos.div_euclid(1_000_000_000);
-        let rest = nanos.rem_euclid(1_000_000_000);
+        let subsec_nanos = nanos.rem_euclid(1_000_000_000);
         (
             i64::try_from(seconds).expect("timestamps end with the year 9999"),
-            u32::try_from(rest).expect("a remainder is smaller than its divisor"),
+            u32::try_from(subsec_nanos).expect("a remainder is smaller than its divisor"),
         )
     }
 
@@ -121,7 +123,7 @@ impl GoTime {
 
     /// A timestamp for JUnit: date and time, without fraction and offset.
     pub fn junit(&self) -> String {
-        let wall = self.wall();
+        let wall = self.wall_clock();
         format!(
             "{:04}-{:02}-{:02}T{:02}:{:02}:{:02}",
             wall.year(),
@@ -136,7 +138,7 @@ impl GoTime {
     /// Ginkgo's `GINKGO_TIME_FORMAT`: the month comes first, the year has two digits, and the fraction of a
     /// second up to three digits without trailing zeros.
     pub fn console(&self) -> String {
-        let wall = self.wall();
+        let wall = self.wall_clock();
         let mut text = format!(
             "{:02}/{:02}/{:02} {:02}:{:02}:{:02}",
             wall.month(),
@@ -150,7 +152,7 @@ impl GoTime {
         text
     }
 
-    fn wall(&self) -> DateTime {
+    fn wall_clock(&self) -> DateTime {
         self.offset.to_datetime(self.instant)
     }
 }
@@ -158,9 +160,9 @@ impl GoTime {
 /// Appends a dot and the digits of a fraction, without trailing zeros.
 fn push_fraction(text: &mut String, fraction: i32, digits: usize) {
     if fraction != 0 {
-        let all = format!("{fraction:0digits$}");
+        let padded = format!("{fraction:0digits$}");
         text.push('.');
-        text.push_str(all.trim_end_matches('0'));
+        text.push_str(padded.trim_end_matches('0'));
     }
 }
 
@@ -174,7 +176,7 @@ impl fmt::Display for GoTime {
     /// RFC 3339, as in Go's JSON.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut text = self.junit();
-        push_fraction(&mut text, self.wall().subsec_nanosecond(), 9);
+        push_fraction(&mut text, self.wall_clock().subsec_nanosecond(), 9);
         f.write_str(&text)?;
         let minutes = self.offset.seconds() / 60;
         if minutes == 0 {

@@ -14,12 +14,12 @@ const OUTPUT: usize = 1 << 20;
 const LIMIT_KIB: u64 = 150 * 1024;
 
 /// Makes each report only when it is needed.
-struct Synthetic {
+struct SyntheticSource {
     suite: SuiteHeader,
     summaries: Vec<SpecSummary>,
 }
 
-impl Synthetic {
+impl SyntheticSource {
     fn new() -> Self {
         let summaries =
             (0..SPECS).map(|index| SpecSummary::parse(&report(index, "")).unwrap()).collect();
@@ -41,7 +41,7 @@ fn report(index: usize, output: &str) -> Vec<u8> {
     .into_bytes()
 }
 
-impl ReportSource for Synthetic {
+impl ReportSource for SyntheticSource {
     type Error = Infallible;
 
     fn suite(&self) -> &SuiteHeader {
@@ -64,9 +64,9 @@ impl ReportSource for Synthetic {
 
 /// Counts the written bytes and discards them.
 #[derive(Default)]
-struct Counter(u64);
+struct ByteCounter(u64);
 
-impl Write for Counter {
+impl Write for ByteCounter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.0 += u64::try_from(bytes.len()).unwrap();
         Ok(bytes.len())
@@ -82,13 +82,13 @@ fn slow_two_gigabytes_are_rendered_in_little_memory() {
     if ran_in_child() {
         return;
     }
-    let source = Synthetic::new();
+    let source = SyntheticSource::new();
     let dialect = Dialect::new(Version::new(2, 34, 0));
     let written = std::thread::scope(|scope| {
-        let run = |render: fn(&Synthetic, Dialect, &mut Counter)| {
+        let run = |render: fn(&SyntheticSource, Dialect, &mut ByteCounter)| {
             let source = &source;
             scope.spawn(move || {
-                let mut counter = Counter::default();
+                let mut counter = ByteCounter::default();
                 render(source, dialect, &mut counter);
                 counter.0
             })

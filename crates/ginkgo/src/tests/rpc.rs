@@ -7,7 +7,7 @@ use std::process::Stdio;
 use bytes::BytesMut;
 
 use crate::protocol::Answer;
-use crate::protocol::rpc::{CONNECT, CONNECTED, Codec, NewerFields};
+use crate::protocol::rpc::{CONNECT_REQUEST, CONNECT_RESPONSE, Codec, NewerFields};
 use crate::report::{SpecReport, parse_reports};
 use crate::tests::render_support::{command, fixture, versions};
 
@@ -21,7 +21,7 @@ fn compact(json: &str) -> String {
 }
 
 #[test]
-fn slow_reports_have_the_bytes_of_ginkgos_json_and_survive_the_way_back() {
+fn slow_reports_match_ginkgos_json_and_round_trip() {
     for version in versions() {
         let directory = tempfile::tempdir().unwrap();
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -39,8 +39,8 @@ fn slow_reports_have_the_bytes_of_ginkgos_json_and_survive_the_way_back() {
             .unwrap();
         let (mut stream, _) = listener.accept().unwrap();
         stream.set_nodelay(true).unwrap();
-        stream.read_exact(&mut [0; CONNECT.len()]).unwrap();
-        stream.write_all(CONNECTED).unwrap();
+        stream.read_exact(&mut [0; CONNECT_REQUEST.len()]).unwrap();
+        stream.write_all(CONNECT_RESPONSE).unwrap();
         // A worker learns this from the binary.
         let has_old_json = ["2.32.0", "2.33.0"].contains(&&*version.to_string());
         let fields = if has_old_json { NewerFields::Never } else { NewerFields::IfRecent };

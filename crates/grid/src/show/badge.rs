@@ -4,12 +4,12 @@ use maud::html;
 
 use super::words::count;
 use crate::digest::{Digest, Kind, Verdict};
+use crate::gate_report::GateReport;
 use crate::grid::Grid;
-use crate::news::News;
 use crate::series::Status;
 
 /// The width of a letter, in tenths of a pixel. The text is stretched to its place, whatever the font is.
-const LETTER: usize = 65;
+const CHAR_WIDTH: usize = 65;
 
 /// The space beside a text, in pixels.
 const MARGIN: usize = 6;
@@ -21,18 +21,18 @@ pub fn write(grid: &Grid<'_>, digest: &Digest) -> String {
     let fresh = grid.series.iter().filter(|series| !series.is_stale);
     let status = fresh.map(|series| series.status).min().unwrap_or(Status::Stale);
     let failing = digest.tests(Kind::Failing).count() + digest.tests(Kind::Old).count();
-    let said = match status {
+    let message = match status {
         Status::Failing => format!("{failing} failing"),
         other => other.to_string(),
     };
-    draw(grid, status, &said)
+    draw(grid, status, &message)
 }
 
-impl News {
+impl GateReport {
     /// A badge with the verdict of the gate.
     #[must_use]
-    pub fn badge(&self, grid: &Grid<'_>) -> String {
-        let failing: usize = self.objections.iter().map(|objection| objection.tests.len()).sum();
+    pub fn render_badge(&self, grid: &Grid<'_>) -> String {
+        let failing: usize = self.blockers.iter().map(|blocker| blocker.tests.len()).sum();
         match self.digest.verdict {
             Verdict::Passed => draw(grid, Status::Passing, "passing"),
             Verdict::Failed => draw(grid, Status::Failing, &format!("{failing} failing")),
@@ -41,9 +41,9 @@ impl News {
     }
 }
 
-fn draw(grid: &Grid<'_>, status: Status, said: &str) -> String {
+fn draw(grid: &Grid<'_>, status: Status, message: &str) -> String {
     let name = match grid.series.as_slice() {
-        [one] => one.name.clone(),
+        [only_series] => only_series.name.clone(),
         all => count(all.len(), "target"),
     };
     // Each has a contrast of at least 4.5 with the white text.
@@ -53,13 +53,13 @@ fn draw(grid: &Grid<'_>, status: Status, said: &str) -> String {
         Status::Failing | Status::Broken => "#cf222e",
         Status::Stale | Status::Unknown => "#59636e",
     };
-    let name: String = multibeam_text::clean(&name).chars().take(60).collect();
-    let width = |text: &str| text.chars().count() * LETTER / 10;
-    let (left, right) = (width(&name) + 2 * MARGIN, width(said) + 2 * MARGIN);
-    let title = format!("{name}: {said}");
-    let text = |text: &str, at: usize| {
+    let name: String = multibeam_text::sanitize_line(&name).chars().take(60).collect();
+    let width = |text: &str| text.chars().count() * CHAR_WIDTH / 10;
+    let (left, right) = (width(&name) + 2 * MARGIN, width(message) + 2 * MARGIN);
+    let title = format!("{name}: {message}");
+    let text = |text: &str, offset: usize| {
         html! {
-            text x=(at + MARGIN) y="14" textLength=(width(text)) lengthAdjust="spacingAndGlyphs" {
+            text x=(offset + MARGIN) y="14" textLength=(width(text)) lengthAdjust="spacingAndGlyphs" {
                 (text)
             }
         }
@@ -73,7 +73,7 @@ fn draw(grid: &Grid<'_>, status: Status, said: &str) -> String {
             rect x=(left) width=(right) height="20" rx="3" fill=(color) {}
             rect x=(left) width="3" height="20" fill=(color) {}
             g fill="#fff" font-family="Verdana,DejaVu Sans,sans-serif" font-size="11" {
-                (text(&name, 0)) (text(said, left))
+                (text(&name, 0)) (text(message, left))
             }
         }
     };

@@ -2,22 +2,22 @@
 
 use std::fmt::Write as _;
 
-use multibeam_compare::show::gaps::{cause, headline};
+use multibeam_compare::show::gaps::{describe_stop_cause, stopped_specs_headline};
 use multibeam_model::github::{data, no_command, property};
-use multibeam_text::{clean, visible};
+use multibeam_text::{sanitize_line, visible};
 
 use super::words;
 pub use crate::compat::github as write;
 use crate::digest::{Kind, Verdict};
-use crate::news::News;
+use crate::gate_report::GateReport;
 
 /// How many annotations of one level GitHub shows for a step.
 const MAX_ANNOTATIONS: usize = 10;
 
-impl News {
+impl GateReport {
     /// An error for all that fails the gate, a warning for what may come to, and the verdict.
     #[must_use]
-    pub fn annotations(&self) -> String {
+    pub fn github_annotations(&self) -> String {
         let (digest, mut out) = (&self.digest, String::new());
         let failing = digest.tests(Kind::Failing).chain(self.old_failures());
         for (tests, level) in
@@ -30,16 +30,19 @@ impl News {
             }
         }
         let level = if self.is_strict() { "error" } else { "warning" };
-        for group in self.gaps.stopped.iter().filter(|group| group.is_loss()).take(MAX_ANNOTATIONS)
+        for group in
+            self.gaps.stopped.iter().filter(|group| group.is_coverage_loss()).take(MAX_ANNOTATIONS)
         {
-            let (title, text) =
-                (property(&visible(&headline(group))), data(&visible(&cause(group))));
+            let (title, text) = (
+                property(&visible(&stopped_specs_headline(group))),
+                data(&visible(&describe_stop_cause(group))),
+            );
             let _ = writeln!(out, "::{level} title={title}::{text}");
         }
-        for objection in &self.objections {
-            let _ = writeln!(out, "{}", no_command(&clean(&objection.to_string())));
+        for blocker in &self.blockers {
+            let _ = writeln!(out, "{}", no_command(&sanitize_line(&blocker.to_string())));
         }
-        let verdict = visible(&self.sentence()).into_owned();
+        let verdict = visible(&self.verdict_sentence()).into_owned();
         match digest.verdict {
             Verdict::Unknown => {
                 let _ = writeln!(out, "::error title=unknown::{}", data(&verdict));

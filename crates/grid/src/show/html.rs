@@ -10,20 +10,20 @@ pub use address::{address, encoded};
 use multibeam_compare::show::gaps;
 use multibeam_model::spec_text::sig;
 use multibeam_pages::{
-    Column as Heading, Markup, Page, State as Look, badge, card, cell, code, filter, html, more,
-    short, sparkline, table, verdict, visible,
+    Column as Heading, Markup, Page, State as CellState, badge, card, cell, code, filter, html,
+    more, short_duration, sparkline, table, verdict, visible,
 };
-use multibeam_text::internal::sentence;
+use multibeam_text::internal::to_sentence;
 use multibeam_text::list;
 
 use super::words::{self, count, date};
 pub use crate::compat::page;
-use crate::digest::{Cause, Kind, TargetNews, Verdict};
-use crate::gate::Objection;
+use crate::digest::{Cause, Kind, TargetDigest, Verdict};
+use crate::gate::GateBlocker;
+use crate::gate_report::GateReport;
 use crate::grid::Grid;
-use crate::news::News;
-use crate::results::{Column, Sign};
-use crate::series::{Head, Row, RunState, Series, Status};
+use crate::results::{CellOutcome, Column};
+use crate::series::{ColumnHeader, Row, RunState, Series, Status};
 
 const STYLE: &str = include_str!("html/grid.css");
 const SCRIPT: &str = include_str!("html/order.js");
@@ -32,29 +32,29 @@ const SCRIPT: &str = include_str!("html/order.js");
 const MAX_RUNS: usize = 200;
 
 /// How many tests of a cause are shown without a click.
-const FEW_TESTS: usize = 5;
+const MAX_VISIBLE_TESTS: usize = 5;
 
 /// How many reasons of the verdict are shown without a click.
-const FEW_REASONS: usize = 3;
+const MAX_VISIBLE_REASONS: usize = 3;
 
 /// How many points a small chart has.
-const POINTS: usize = 60;
+const SPARKLINE_POINTS: usize = 60;
 
 /// How many points the chart of a test has that never failed. There are many such tests.
-const FEW_POINTS: usize = 15;
+const SHORT_SPARKLINE_POINTS: usize = 15;
 
 /// Finds the page of a run, and in it the place of a test.
 pub type Link<'a> = &'a dyn Fn(&Column, Option<&str>) -> Option<String>;
 
-impl News {
+impl GateReport {
     /// The whole page, which needs no other files.
     #[must_use]
-    pub fn page(&self, grid: &Grid<'_>, link: Link<'_>) -> String {
+    pub fn render_html(&self, grid: &Grid<'_>, link: Link<'_>) -> String {
         let digest = &self.digest;
         let state = match digest.verdict {
-            Verdict::Passed => Look::Passed,
-            Verdict::Failed => Look::Failed,
-            Verdict::Unknown => Look::Lost,
+            Verdict::Passed => CellState::Passed,
+            Verdict::Failed => CellState::Failed,
+            Verdict::Unknown => CellState::Lost,
         };
         let runs = grid.series.iter().flat_map(|series| &series.runs).map(|run| &run.column.run);
         let runs: BTreeSet<&String> = runs.collect();
@@ -65,15 +65,15 @@ impl News {
             date(grid.now)
         );
         let introduction = html! {
-            (verdict(state, &sentence(&self.sentence())))
-            (objections(&self.objections))
+            (verdict(state, &to_sentence(&self.verdict_sentence())))
+            (blocker_list(&self.blockers))
             p { (scope) }
         };
         // However many causes there are, what has stopped running is near the top.
         let (first, others) = digest.causes.split_at(digest.causes.len().min(1));
         let cards = html! {
             (causes(grid, first, 1, link))
-            (gaps::cards(&self.gaps, true))
+            (gaps::stopped_spec_cards(&self.gaps, true))
             (causes(grid, others, 2, link))
         };
         Page::new("Test history")
@@ -81,28 +81,28 @@ impl News {
             .style(STYLE)
             .script(SCRIPT)
             .introduction(introduction)
-            .section("tests", "Tests", rows::tests(grid, self, link))
+            .section("tests", "Tests", rows::render_test_tables(grid, self, link))
             .section(
                 "news",
                 "What is new",
                 html! { @if !cards.0.is_empty() { div.news { (cards) } } },
             )
-            .section("targets", "Targets", targets(grid, self, link))
-            .section("gaps", "Other specs that do not run", gaps::background(&self.gaps))
+            .section("targets", "Targets", targets_table(grid, self, link))
+            .section("gaps", "Other specs that do not run", gaps::informational_gaps(&self.gaps))
             .section("legend", "How to read this", legend(grid))
             .render()
     }
 }
 
-fn objections(all: &[Objection]) -> Markup {
-    let items = |some: &[Objection]| {
+fn blocker_list(blockers: &[GateBlocker]) -> Markup {
+    let items = |subset: &[GateBlocker]| {
         html! {
             ul.reasons {
-                @for one in some { li { strong { (visible(&one.target)) } ": " (visible(&one.message)) ". " span.muted { (sentence(one.hint)) } } }
+                @for blocker in subset { li { strong { (visible(&blocker.target)) } ": " (visible(&blocker.message)) ". " span.muted { (to_sentence(blocker.hint)) } } }
             }
         }
     };
-    let (shown, rest) = all.split_at(all.len().min(FEW_REASONS));
+    let (shown, rest) = blockers.split_at(blockers.len().min(MAX_VISIBLE_REASONS));
     html! {
         @if !shown.is_empty() { (items(shown)) }
         @if !rest.is_empty() { (more(&count(rest.len(), "more reason"), &items(rest))) }
@@ -112,22 +112,22 @@ fn objections(all: &[Objection]) -> Markup {
 fn causes(grid: &Grid<'_>, causes: &[Cause], first_number: usize, link: Link<'_>) -> Markup {
     html! {
         @for (cause, number) in causes.iter().zip(first_number..) {
-            @let how = if cause.steady { "consistently" } else { "for the first time" };
+            @let frequency = if cause.steady { "consistently" } else { "for the first time" };
             @let fails = if cause.tests.len() == 1 { "fails" } else { "fail" };
-            @let what = format!("{} {fails} {how}", count(cause.tests.len(), "test"));
+            @let summary = format!("{} {fails} {frequency}", count(cause.tests.len(), "test"));
             @let heading = match &cause.explanation {
-                Some(explanation) => format!("{what}: {explanation}"),
-                None => what,
+                Some(explanation) => format!("{summary}: {explanation}"),
+                None => summary,
             };
-            @let look = if cause.steady { Look::Failed } else { Look::Flaky };
-            (card(&format!("cause-{number}"), look, &heading, &html! {
+            @let state = if cause.steady { CellState::Failed } else { CellState::Flaky };
+            (card(&format!("cause-{number}"), state, &heading, &html! {
                 @if let Some(support) = &cause.support {
-                    p { (visible(&sentence(support))) " Failing: " (visible(&list(&cause.targets))) "." }
+                    p { (visible(&to_sentence(support))) " Failing: " (visible(&list(&cause.targets))) "." }
                 }
                 @let items = |tests: &[String]| html! {
-                    ul { @for test in tests { li { a href=[failure(grid, cause, test, link)] { (visible(test)) } } } }
+                    ul { @for test in tests { li { a href=[failure_url(grid, cause, test, link)] { (visible(test)) } } } }
                 };
-                @let (shown, rest) = cause.tests.split_at(cause.tests.len().min(FEW_TESTS));
+                @let (shown, rest) = cause.tests.split_at(cause.tests.len().min(MAX_VISIBLE_TESTS));
                 (items(shown))
                 @if !rest.is_empty() { (more(&count(rest.len(), "more test"), &items(rest))) }
                 @if !cause.message.is_empty() { (code("Example message", &cause.message)) }
@@ -137,26 +137,26 @@ fn causes(grid: &Grid<'_>, causes: &[Cause], first_number: usize, link: Link<'_>
 }
 
 /// The address of the newest failure of a test: on the page of its run, or else in its row.
-fn failure(grid: &Grid<'_>, cause: &Cause, test: &str, link: Link<'_>) -> Option<String> {
+fn failure_url(grid: &Grid<'_>, cause: &Cause, test: &str, link: Link<'_>) -> Option<String> {
     let mut failing =
         grid.series.iter().enumerate().filter(|(_, series)| cause.targets.contains(&series.name));
-    failing.find_map(|(at, series)| {
-        let (run, row) = (series.newest()?, place(series, test)?);
-        let address =
-            || link(series.runs[run].column, Some(test)).unwrap_or(format!("#test-{at}-{row}"));
-        (series.tests[row].sign(run) == Sign::Failed).then(address)
+    failing.find_map(|(index, series)| {
+        let (run, row) = (series.newest()?, row_index(series, test)?);
+        let url =
+            || link(series.runs[run].column, Some(test)).unwrap_or(format!("#test-{index}-{row}"));
+        (series.tests[row].outcome_at(run) == CellOutcome::Failed).then(url)
     })
 }
 
 /// The place of a test among those of a series.
-fn place(series: &Series<'_>, test: &str) -> Option<usize> {
+fn row_index(series: &Series<'_>, test: &str) -> Option<usize> {
     series.tests.binary_search_by(|row| row.name.cmp(test)).ok()
 }
 
-fn targets(grid: &Grid<'_>, all: &News, link: Link<'_>) -> Markup {
+fn targets_table(grid: &Grid<'_>, report: &GateReport, link: Link<'_>) -> Markup {
     let rows = html! {
-        @for (at, (series, news)) in grid.series.iter().zip(&all.digest.targets).enumerate() {
-            (target(at, series, news, all, link))
+        @for (index, (series, digest)) in grid.series.iter().zip(&report.digest.targets).enumerate() {
+            (target_row(index, series, digest, report, link))
         }
     };
     let columns = [
@@ -171,54 +171,60 @@ fn targets(grid: &Grid<'_>, all: &News, link: Link<'_>) -> Markup {
     table("The status of each target, by its newest runs", &columns, &rows)
 }
 
-fn target(at: usize, series: &Series<'_>, news: &TargetNews, all: &News, link: Link<'_>) -> Markup {
-    let lost = all.lost_in(&series.name);
-    let run = |at: Option<usize>| match at.map(|at| series.runs[at].column) {
+fn target_row(
+    index: usize,
+    series: &Series<'_>,
+    digest: &TargetDigest,
+    report: &GateReport,
+    link: Link<'_>,
+) -> Markup {
+    let stopped_spec_count = report.lost_spec_count(&series.name);
+    let run = |index: Option<usize>| match index.map(|index| series.runs[index].column) {
         Some(column) => html! {
             @match link(column, None) {
-                Some(address) => a href=(address) { (visible(&column.run)) },
+                Some(url) => a href=(url) { (visible(&column.run)) },
                 None => (visible(&column.run)),
             }
             br; span.muted { (date(column.started)) }
         },
         None => html! { span.muted { "none" } },
     };
-    let look = match series.status {
-        Status::Passing => Look::Passed,
-        Status::Flaky => Look::Flaky,
-        Status::Failing => Look::Failed,
-        Status::Broken => Look::Lost,
-        Status::Stale | Status::Unknown => Look::Missing,
+    let state = match series.status {
+        Status::Passing => CellState::Passed,
+        Status::Flaky => CellState::Flaky,
+        Status::Failing => CellState::Failed,
+        Status::Broken => CellState::Lost,
+        Status::Stale | Status::Unknown => CellState::Missing,
     };
     html! {
         tr {
-            th.short scope="row" { a href={ "#target-" (at) } { (visible(&series.name)) } }
+            th.short scope="row" { a href={ "#target-" (index) } { (visible(&series.name)) } }
             td {
-                (badge(look, &all.status(news)))
-                @if lost > 0 { " " (badge(Look::Interrupted, &format!("{lost} stopped"))) }
+                (badge(state, &report.target_status_label(digest)))
+                @if stopped_spec_count > 0 { " " (badge(CellState::Interrupted, &format!("{stopped_spec_count} stopped"))) }
             }
-            td.number { (series.good()) " of " (series.ended()) }
-            td.run { (run(series.newest())) @if let Some(why) = &news.unclear { br; (visible(why)) } }
+            td.number { (series.good_run_count()) " of " (series.ended_run_count()) }
+            td.run { (run(series.newest())) @if let Some(reason) = &digest.unclear { br; (visible(reason)) } }
             td.run { (run(series.last_good)) }
-            td { @for change in &news.changes { (visible(&words::change(change))) br; } }
-            td.number { (durations(series.runs.iter().map(|run| run.column.seconds))) }
+            td { @for change in &digest.changes { (visible(&words::change(change))) br; } }
+            td.number { (duration_sparkline(series.runs.iter().map(|run| run.column.seconds))) }
         }
     }
 }
 
 /// A chart of durations; the newest comes first.
-fn durations(seconds: impl Iterator<Item = Option<f64>>) -> Markup {
-    let mut values: Vec<Option<f64>> = seconds.take(POINTS).collect();
+fn duration_sparkline(seconds: impl Iterator<Item = Option<f64>>) -> Markup {
+    let mut values: Vec<Option<f64>> = seconds.take(SPARKLINE_POINTS).collect();
     values.reverse();
-    let known = || values.iter().flatten().copied();
-    let Some(newest) = known().last() else { return html! {} };
-    let least = known().fold(f64::INFINITY, f64::min);
-    let most = known().fold(0.0, f64::max);
+    let measured = || values.iter().flatten().copied();
+    let Some(newest) = measured().last() else { return html! {} };
+    let min = measured().fold(f64::INFINITY, f64::min);
+    let max = measured().fold(0.0, f64::max);
     let text = |seconds: f64| match seconds {
         ..0.9995 => format!("{:.0}ms", (seconds * 1e3).max(1.0)),
-        _ => short(Duration::try_from_secs_f64(seconds.max(1.0)).unwrap_or_default()),
+        _ => short_duration(Duration::try_from_secs_f64(seconds.max(1.0)).unwrap_or_default()),
     };
-    let label = format!("{} to {}, the newest on the right", text(least), text(most));
+    let label = format!("{} to {}, the newest on the right", text(min), text(max));
     html! {
         (sparkline(&label, &values)) " " (text(newest))
     }
@@ -226,22 +232,22 @@ fn durations(seconds: impl Iterator<Item = Option<f64>>) -> Markup {
 
 fn legend(grid: &Grid<'_>) -> Markup {
     let rules = grid.rules;
-    let signs = [
-        (Look::Passed, "passed"),
-        (Look::Failed, "failed"),
-        (Look::Flaky, "passed after failed attempts"),
-        (Look::Lost, "in a broken run"),
-        (Look::Interrupted, "interrupted or incomplete"),
-        (Look::Running, "running"),
-        (Look::Skipped, "skipped"),
-        (Look::Missing, "no result"),
+    let symbols = [
+        (CellState::Passed, "passed"),
+        (CellState::Failed, "failed"),
+        (CellState::Flaky, "passed after failed attempts"),
+        (CellState::Lost, "in a broken run"),
+        (CellState::Interrupted, "interrupted or incomplete"),
+        (CellState::Running, "running"),
+        (CellState::Skipped, "skipped"),
+        (CellState::Missing, "no result"),
     ];
     html! {
-        p.signs { @for (look, meaning) in signs { (badge(look, meaning)) } }
+        p.signs { @for (state, meaning) in symbols { (badge(state, meaning)) } }
         p {
             "The newest run is on the left. A test fails consistently after " (count(rules.failures, "failure"))
             " in a row, until it passes " (words::times(rules.passes)) " in a row. Other failures are flaky: "
-            (badge(Look::Flaky, "3 of 40")) " means that 3 of 40 results were failures. Results during a consistent "
+            (badge(CellState::Flaky, "3 of 40")) " means that 3 of 40 results were failures. Results during a consistent "
             "failure do not count for that. In older runs, a line means the same result as the previous cell."
         }
         p {

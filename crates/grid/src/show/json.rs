@@ -7,11 +7,11 @@ use serde::Serialize;
 
 use crate::Rules;
 use crate::digest::Digest;
-use crate::gate::Objection;
+use crate::gate::GateBlocker;
+use crate::gate_report::GateReport;
 use crate::grid::Grid;
-use crate::news::News;
-use crate::results::Sign;
-use crate::series::{Head, Row, RunState, Series, State, Status};
+use crate::results::CellOutcome;
+use crate::series::{ColumnHeader, Row, RunState, Series, State, Status};
 
 /// The version of the format. It goes up when an older reader would be misled.
 const FORMAT: u32 = 1;
@@ -69,7 +69,7 @@ pub fn grid(grid: &Grid<'_>) -> String {
     pretty(&document(grid))
 }
 
-impl News {
+impl GateReport {
     /// The whole grid, and what did not run.
     #[must_use]
     pub fn grid_json(&self, grid: &Grid<'_>) -> String {
@@ -78,20 +78,24 @@ impl News {
 
     /// The digest, and what did not run.
     #[must_use]
-    pub fn json(&self) -> String {
+    pub fn digest_json(&self) -> String {
         self.json_with(&self.digest)
     }
 
     fn json_with(&self, document: &impl Serialize) -> String {
         #[derive(Serialize)]
-        struct All<'a, T> {
+        struct DocumentWithReasons<'a, T> {
             #[serde(flatten)]
             document: &'a T,
-            reasons: &'a [Objection],
+            reasons: &'a [GateBlocker],
             retired: &'a BTreeSet<String>,
         }
         json_with_gaps(
-            &All { document, reasons: &self.objections, retired: &self.retired },
+            &DocumentWithReasons {
+                document,
+                reasons: &self.blockers,
+                retired: &self.retired_targets,
+            },
             &self.gaps,
         )
     }
@@ -123,35 +127,37 @@ fn series<'a>(series: &'a Series<'a>) -> SeriesJson<'a> {
         name: &series.name,
         labels: series.labels,
         status: series.status,
-        last_good: series.last_good.map(|at| series.runs[at].column.run.as_str()),
+        last_good: series.last_good.map(|index| series.runs[index].column.run.as_str()),
         runs: series.runs.iter().map(run).collect(),
         tests: series.tests.iter().map(|row| test(series, row)).collect(),
     }
 }
 
-fn run<'a>(head: &'a Head<'a>) -> ColumnJson<'a> {
-    let (state, reason) = match &head.state {
+fn run<'a>(header: &'a ColumnHeader<'a>) -> ColumnJson<'a> {
+    let (state, reason) = match &header.state {
         RunState::Running => ("running", None),
         RunState::Good => ("good", None),
         RunState::Failed => ("failed", None),
-        RunState::Incomplete(reason) if head.ended_failed() => ("failed", Some(reason.as_str())),
+        RunState::Incomplete(reason) if header.ended_failed() => ("failed", Some(reason.as_str())),
         RunState::Incomplete(reason) => ("incomplete", Some(reason.as_str())),
         RunState::Broken(reason) => ("broken", Some(reason.as_str())),
     };
     ColumnJson {
-        run: &head.column.run,
-        started: head.column.started,
-        seconds: head.column.seconds,
+        run: &header.column.run,
+        started: header.column.started,
+        seconds: header.column.seconds,
         state,
         reason,
-        passed: head.passed,
-        failed: head.failed,
+        passed: header.passed,
+        failed: header.failed,
     }
 }
 
 fn test<'a>(series: &'a Series<'a>, row: &'a Row<'a>) -> TestJson<'a> {
-    let failed = (0..series.runs.len()).filter(|at| row.sign(*at) == Sign::Failed);
-    let message = |at: usize| Some((series.runs[at].column.run.as_str(), row.message(at)?));
+    let failed =
+        (0..series.runs.len()).filter(|index| row.outcome_at(*index) == CellOutcome::Failed);
+    let message =
+        |index: usize| Some((series.runs[index].column.run.as_str(), row.message(index)?));
     TestJson {
         test: row.name,
         state: match row.state {
@@ -164,7 +170,7 @@ fn test<'a>(series: &'a Series<'a>, row: &'a Row<'a>) -> TestJson<'a> {
             State::Untold => "unknown",
         },
         known: row.known.is_some(),
-        results: row.signs().map(Sign::letter).collect(),
+        results: row.outcomes().map(CellOutcome::letter).collect(),
         flakes: row.flakes,
         counted: row.results,
         messages: failed.filter_map(message).collect(),

@@ -4,12 +4,12 @@ use std::fmt::Write as _;
 
 use multibeam_compare::show::gaps;
 use multibeam_model::markdown::{block, cell, code};
-use multibeam_text::internal::capital;
+use multibeam_text::internal::capitalize_first;
 
 use super::words::{self, count};
 pub use crate::compat::markdown as write;
 use crate::digest::{Cause, Kind};
-use crate::news::News;
+use crate::gate_report::GateReport;
 
 /// How many lines of a message are shown.
 const MESSAGE_LINES: usize = 8;
@@ -17,38 +17,43 @@ const MESSAGE_LINES: usize = 8;
 /// How many tests of each kind are listed. GitHub refuses a summary of more than 1 MiB.
 const MAX_TESTS: usize = 100;
 
-impl News {
+impl GateReport {
     /// All news. Text from results is in code spans and blocks, where Markdown has no effect.
     #[must_use]
-    pub fn markdown(&self) -> String {
+    pub fn render_markdown(&self) -> String {
         let digest = &self.digest;
-        let mut out = format!("## {}\n\n", capital(&self.sentence()));
-        for objection in self.objections.iter().take(MAX_TESTS) {
+        let mut out = format!("## {}\n\n", capitalize_first(&self.verdict_sentence()));
+        for blocker in self.blockers.iter().take(MAX_TESTS) {
             let _ = writeln!(
                 out,
                 "- {}: {}. {}.",
-                code(&objection.target),
-                code(&objection.message),
-                capital(objection.hint)
+                code(&blocker.target),
+                code(&blocker.message),
+                capitalize_first(blocker.hint)
             );
         }
-        out.extend(self.objections.first().map(|_| '\n'));
+        out.extend(self.blockers.first().map(|_| '\n'));
         for cause in digest.causes.iter().take(MAX_TESTS) {
-            one_cause(&mut out, cause);
+            write_cause(&mut out, cause);
         }
         out.push_str(&gaps::markdown(&self.gaps));
-        targets(&mut out, self);
+        write_targets_table(&mut out, self);
         for kind in [Kind::Flaky, Kind::Old, Kind::Known, Kind::Mended] {
-            let all: Vec<_> = digest.tests(kind).collect();
-            if all.is_empty() {
+            let tests: Vec<_> = digest.tests(kind).collect();
+            if tests.is_empty() {
                 continue;
             }
             let _ = writeln!(out, "### {}\n", words::heading(kind));
-            for (target, test) in all.iter().take(MAX_TESTS) {
-                let said = code(&words::test(test));
-                let _ = writeln!(out, "- {} in {}: {said}", code(&test.test), code(&target.name));
+            for (target, test) in tests.iter().take(MAX_TESTS) {
+                let description = code(&words::test(test));
+                let _ = writeln!(
+                    out,
+                    "- {} in {}: {description}",
+                    code(&test.test),
+                    code(&target.name)
+                );
             }
-            if let Some(more) = all.len().checked_sub(MAX_TESTS).filter(|more| *more > 0) {
+            if let Some(more) = tests.len().checked_sub(MAX_TESTS).filter(|more| *more > 0) {
                 let _ = writeln!(out, "- and {more} more");
             }
             out.push('\n');
@@ -59,12 +64,12 @@ impl News {
     }
 }
 
-fn one_cause(out: &mut String, cause: &Cause) {
-    let what = count(cause.tests.len(), "test");
-    let how = if cause.steady { "consistently" } else { "for the first time" };
+fn write_cause(out: &mut String, cause: &Cause) {
+    let subject = count(cause.tests.len(), "test");
+    let frequency = if cause.steady { "consistently" } else { "for the first time" };
     let fails = if cause.tests.len() == 1 { "fails" } else { "fail" };
     let explanation = cause.explanation.as_deref().map(|text| format!(": {}", code(text)));
-    let _ = writeln!(out, "### {what} {fails} {how}{}\n", explanation.unwrap_or_default());
+    let _ = writeln!(out, "### {subject} {fails} {frequency}{}\n", explanation.unwrap_or_default());
     if let Some(support) = &cause.support {
         let _ = writeln!(out, "{}.\n", code(support));
     }
@@ -78,15 +83,16 @@ fn one_cause(out: &mut String, cause: &Cause) {
     }
 }
 
-fn targets(out: &mut String, news: &News) {
+fn write_targets_table(out: &mut String, report: &GateReport) {
     out.push_str("| target | status | newest run | last good run | what has changed |\n");
     out.push_str("|---|---|---|---|---|\n");
-    for target in &news.digest.targets {
+    for target in &report.digest.targets {
         let run = |run: &Option<String>| run.as_deref().map_or("none".to_owned(), cell);
         let changes: Vec<String> =
             target.changes.iter().map(|change| cell(&words::change(change))).collect();
         let (newest, good) = (run(&target.run), run(&target.last_good));
-        let (name, status, changes) = (cell(&target.name), news.status(target), changes.join(", "));
+        let (name, status, changes) =
+            (cell(&target.name), report.target_status_label(target), changes.join(", "));
         let _ = writeln!(out, "| {name} | {status} | {newest} | {good} | {changes} |");
     }
     out.push('\n');

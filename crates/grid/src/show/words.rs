@@ -7,8 +7,8 @@ use jiff::Timestamp;
 pub use multibeam_compare::show::words::{count, times};
 use multibeam_text::{list, plural};
 
-use crate::digest::{Change, Digest, Kind, TestNews, Verdict};
-use crate::news::News;
+use crate::digest::{Change, Digest, Kind, TestDigest, Verdict};
+use crate::gate_report::GateReport;
 use crate::series::Status;
 
 /// A time in UTC: `2026-12-24 02:00`.
@@ -30,43 +30,51 @@ pub fn verdict(digest: &Digest) -> String {
         (Verdict::Failed, tests) => format!("{tests} tests have started failing consistently"),
         (Verdict::Passed, _) => "no test has started failing consistently".to_owned(),
         (Verdict::Unknown, _) => {
-            let unclear = digest.deciding().find_map(|target| {
+            let explanation = digest.deciding().find_map(|target| {
                 let reason = target.unclear.as_ref()?;
                 Some(format!("{}: {reason}", target.name))
             });
-            let unclear = unclear.unwrap_or_else(|| "there are no results".to_owned());
-            format!("the newest runs are inconclusive ({unclear})")
+            let explanation = explanation.unwrap_or_else(|| "there are no results".to_owned());
+            format!("the newest runs are inconclusive ({explanation})")
         }
     }
 }
 
-impl News {
+impl GateReport {
     /// The answer of the gate, without a period.
     #[must_use]
-    pub fn sentence(&self) -> String {
+    pub fn verdict_sentence(&self) -> String {
         if self.is_strict() && self.digest.verdict == Verdict::Passed {
             return "no test fails consistently or has stopped running, except for known ones"
                 .to_owned();
         }
-        if let Some(first) =
-            self.objections.first().filter(|first| first.verdict == Verdict::Unknown)
+        if let Some(first) = self.blockers.first().filter(|first| first.verdict == Verdict::Unknown)
         {
             return format!(
                 "the newest runs are inconclusive ({}: {})",
                 first.target, first.message
             );
         }
-        let old =
+        let old_failure_count =
             BTreeSet::from_iter(self.old_failures().into_iter().map(|(_, test)| &test.test)).len();
-        let lost = self.losses().flat_map(|group| &group.specs).map(|spec| &spec.spec);
-        let lost = BTreeSet::from_iter(lost).len();
-        let has_own = old + lost == 0 || self.digest.tests(Kind::Failing).next().is_some();
+        let stopped_specs =
+            self.coverage_losses().flat_map(|group| &group.specs).map(|spec| &spec.spec);
+        let stopped_specs = BTreeSet::from_iter(stopped_specs).len();
+        let includes_digest_verdict = old_failure_count + stopped_specs == 0
+            || self.digest.tests(Kind::Failing).next().is_some();
         let has = |number| plural(number, "has", "have");
         let parts = [
-            has_own.then(|| verdict(&self.digest)),
-            (old > 0)
-                .then(|| format!("{} {} failed since the first run", count(old, "test"), has(old))),
-            (lost > 0).then(|| format!("{} {} stopped running", count(lost, "spec"), has(lost))),
+            includes_digest_verdict.then(|| verdict(&self.digest)),
+            (old_failure_count > 0).then(|| {
+                format!(
+                    "{} {} failed since the first run",
+                    count(old_failure_count, "test"),
+                    has(old_failure_count)
+                )
+            }),
+            (stopped_specs > 0).then(|| {
+                format!("{} {} stopped running", count(stopped_specs, "spec"), has(stopped_specs))
+            }),
         ];
         list(&Vec::from_iter(parts.into_iter().flatten()))
     }
@@ -74,15 +82,15 @@ impl News {
 
 /// What the results of a test say.
 #[must_use]
-pub fn test(news: &TestNews) -> String {
-    let since = news.since.as_deref().unwrap_or_default();
-    match news.kind {
-        Kind::Failing => format!("failed {} since {since}", times(news.failures)),
-        Kind::New if news.failures == 1 => format!("failed in {since} for the first time"),
-        Kind::New => format!("failed {} since {since}, not before", times(news.failures)),
-        Kind::Flaky => format!("failed {} of {} times", news.failures, news.results),
-        Kind::Old => format!("failed {}, since the first run", times(news.failures)),
-        Kind::Known => match news.reason.as_deref() {
+pub fn test(digest: &TestDigest) -> String {
+    let since = digest.since.as_deref().unwrap_or_default();
+    match digest.kind {
+        Kind::Failing => format!("failed {} since {since}", times(digest.failures)),
+        Kind::New if digest.failures == 1 => format!("failed in {since} for the first time"),
+        Kind::New => format!("failed {} since {since}, not before", times(digest.failures)),
+        Kind::Flaky => format!("failed {} of {} times", digest.failures, digest.results),
+        Kind::Old => format!("failed {}, since the first run", times(digest.failures)),
+        Kind::Known => match digest.reason.as_deref() {
             None | Some("") => "known".to_owned(),
             Some(reason) => format!("known: {reason}"),
         },

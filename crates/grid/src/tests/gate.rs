@@ -5,7 +5,7 @@ use multibeam_model::SpecState;
 
 use super::{DAY, add, look, of, with};
 use crate::digest::{Kind, Verdict};
-use crate::grid::Wanted;
+use crate::grid::GridQuery;
 use crate::results::{Column, End, Results};
 use crate::series::Status;
 use crate::show::{github, junit, words};
@@ -15,8 +15,8 @@ use crate::show::{github, junit, words};
 fn check(results: &Results, verdict: Verdict, failures: usize, errors: usize) {
     look(results, |grid, digest| {
         let (junit, github) = (junit::write(grid, digest), github::write(digest));
-        let found = (junit.matches("<failure").count(), junit.matches("<error").count());
-        assert_eq!((digest.verdict, found), (verdict, (failures, errors)), "{junit}");
+        let counts = (junit.matches("<failure").count(), junit.matches("<error").count());
+        assert_eq!((digest.verdict, counts), (verdict, (failures, errors)), "{junit}");
         assert_eq!(github.matches("::error").count(), failures + errors, "{github}");
     });
 }
@@ -38,7 +38,7 @@ fn a_broken_run_is_an_error() {
 }
 
 #[test]
-fn a_steady_failure_counts_if_the_newest_run_left_the_test_out() {
+fn a_consistent_failure_counts_if_the_newest_run_left_the_test_out() {
     check(&of(&[("a", "PFFF-"), ("b", "PPPPP")]), Verdict::Failed, 1, 0);
 }
 
@@ -112,13 +112,13 @@ fn a_test_that_failed_consistently_before_does_not_fail_for_the_first_time() {
 
 #[test]
 fn failures_from_before_a_fix_do_not_make_a_target_flaky() {
-    with(&of(&[("a", "PFFPP")]), &Wanted::default(), "fixed 1970-01-05 a", |grid, digest| {
+    with(&of(&[("a", "PFFPP")]), &GridQuery::default(), "fixed 1970-01-05 a", |grid, digest| {
         assert_eq!((grid.series[0].status, digest.targets[0].tests.len()), (Status::Passing, 0));
     });
 }
 
 #[test]
-fn a_run_that_cannot_be_read_hides_no_steady_failure() {
+fn an_unreadable_run_hides_no_consistent_failure() {
     // It is the third run.
     for (letters, verdict, failures, errors) in [
         ("PF-F", Verdict::Unknown, 0, 1),

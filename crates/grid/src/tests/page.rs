@@ -9,7 +9,7 @@ use crate::results::{Column, Results};
 use crate::show::html;
 
 #[test]
-fn the_page_has_the_news_and_only_tests_that_did_not_always_pass() {
+fn the_page_has_the_findings_and_only_tests_that_did_not_always_pass() {
     let link = |column: &Column, test: Option<&str>| {
         Some(format!("{}/index.html?find={}", column.run, test.unwrap_or_default()))
     };

@@ -3,16 +3,16 @@
 use super::{add, of};
 use crate::Rules;
 use crate::digest::Verdict;
-use crate::grid::{Grid, Wanted};
-use crate::news::News;
+use crate::gate_report::GateReport;
+use crate::grid::{Grid, GridQuery};
 use crate::notes::Notes;
 use crate::results::Results;
 
-fn with_news(results: &Results, notes: &str, check: impl FnOnce(&Grid<'_>, News)) {
+fn with_news(results: &Results, notes: &str, check: impl FnOnce(&Grid<'_>, GateReport)) {
     let now = results.columns().map(|column| column.started).max().unwrap();
-    let (wanted, notes) = (Wanted::default(), Notes::read(notes, now).unwrap());
+    let (wanted, notes) = (GridQuery::default(), Notes::read(notes, now).unwrap());
     let grid = Grid::new(results, &wanted, &notes, Rules::default(), now);
-    check(&grid, News::new(&grid, results, &wanted, &notes));
+    check(&grid, GateReport::new(&grid, results, &wanted, &notes));
 }
 
 #[test]
@@ -29,12 +29,15 @@ fn losses_and_old_failures_fail_only_the_strict_gate_in_all_its_outputs() {
         ("SSSS", "", 0),
     ] {
         with_news(&of(&[("lost", letters), ("b", "PPPP"), ("c", "PPPP")]), notes, |grid, plain| {
-            for (news, failures) in [(plain.clone(), 0), (plain.strict(), failures)] {
+            for (news, failures) in [(plain.clone(), 0), (plain.into_strict(), failures)] {
                 let verdict = if failures == 0 { Verdict::Passed } else { Verdict::Failed };
-                let errors = news.annotations().matches("::error").count();
-                let found =
-                    (news.digest.verdict, news.junit(grid).matches("<failure").count(), errors);
-                assert_eq!(found, (verdict, failures, failures), "{letters} {notes}");
+                let errors = news.github_annotations().matches("::error").count();
+                let actual = (
+                    news.digest.verdict,
+                    news.render_junit(grid).matches("<failure").count(),
+                    errors,
+                );
+                assert_eq!(actual, (verdict, failures, failures), "{letters} {notes}");
             }
         });
     }
@@ -44,16 +47,18 @@ fn losses_and_old_failures_fail_only_the_strict_gate_in_all_its_outputs() {
 fn a_target_that_is_no_longer_run_loses_nothing() {
     let mut results = of(&[("a", "PPPPPPPPPPPPPP")]);
     add(&mut results, "old", &[("a", "PPS"), ("b", "FFF"), ("c", "PPP")]);
-    with_news(&results, "", |_, news| assert_eq!(news.strict().digest.verdict, Verdict::Passed));
+    with_news(&results, "", |_, news| {
+        assert_eq!(news.into_strict().digest.verdict, Verdict::Passed)
+    });
 }
 
 #[test]
 fn a_loss_is_compared_with_the_last_run_that_had_the_spec() {
     with_news(&of(&[("a", "PPSS"), ("b", "PPPP")]), "", |grid, news| {
-        let news = news.strict();
+        let news = news.into_strict();
         assert_eq!(news.digest.targets[0].compared_with.as_deref(), Some("r2"));
-        assert_eq!(news.sentence(), "1 spec has stopped running");
-        for text in [news.markdown(), news.page(grid, &|_, _| None)] {
+        assert_eq!(news.verdict_sentence(), "1 spec has stopped running");
+        for text in [news.render_markdown(), news.render_html(grid, &|_, _| None)] {
             assert!(
                 text.contains("ince r3, skipped itself") && text.contains("v1.36.0 → v1.36.1"),
                 "{text}"

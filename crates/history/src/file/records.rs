@@ -10,10 +10,10 @@ use encoding_rs_io::DecodeReaderBytes;
 const DELIMITERS: [u8; 3] = [b',', b';', b'\t'];
 
 /// How many rows are searched for the header.
-const HEADER_ROWS: usize = 10;
+const HEADER_SEARCH_ROWS: usize = 10;
 
 /// How many bytes are searched for the header.
-const START: u64 = 16 << 10;
+const HEADER_SEARCH_BYTES: u64 = 16 << 10;
 
 type Input<R> = Chain<Cursor<Vec<u8>>, DecodeReaderBytes<R, Vec<u8>>>;
 
@@ -25,7 +25,7 @@ pub(super) struct Records<R: Read> {
     /// Whether numbers have a decimal comma.
     pub(super) decimal_comma: bool,
     /// How many lines the reader is behind: it sees the second half of a line end only afterwards.
-    behind: u64,
+    line_offset: u64,
     record: StringRecord,
 }
 
@@ -38,13 +38,13 @@ impl<R: Read> Records<R> {
         is_header: impl Fn(&StringRecord) -> bool,
     ) -> Result<Self, csv::Error> {
         let mut input = DecodeReaderBytes::new(input);
-        let start = multibeam_files::read_head(&mut input, START)?;
-        let lines = || start.split(|byte| *byte == b'\n').take(HEADER_ROWS);
+        let start = multibeam_files::read_head(&mut input, HEADER_SEARCH_BYTES)?;
+        let lines = || start.split(|byte| *byte == b'\n').take(HEADER_SEARCH_ROWS);
         let has_header = |delimiter: &u8| {
             lines().any(|line| is_header(&fields(&String::from_utf8_lossy(line), *delimiter)))
         };
         let delimiter = DELIMITERS.into_iter().find(has_header).unwrap_or(DELIMITERS[0]);
-        let behind = u64::from(lines().next().is_some_and(|line| line.ends_with(b"\r")));
+        let line_offset = u64::from(lines().next().is_some_and(|line| line.ends_with(b"\r")));
         let mut csv = csv::ReaderBuilder::new()
             .delimiter(delimiter)
             .has_headers(false)
@@ -52,7 +52,7 @@ impl<R: Read> Records<R> {
             .from_reader(Cursor::new(start).chain(input));
 
         let (mut header, mut record) = (StringRecord::new(), StringRecord::new());
-        for _ in 0..HEADER_ROWS {
+        for _ in 0..HEADER_SEARCH_ROWS {
             if !csv.read_record(&mut record)? {
                 break;
             }
@@ -64,14 +64,14 @@ impl<R: Read> Records<R> {
                 header.clone_from(&record);
             }
         }
-        Ok(Self { csv, header, decimal_comma: delimiter != b',', behind, record })
+        Ok(Self { csv, header, decimal_comma: delimiter != b',', line_offset, record })
     }
 
     /// The next record that is not empty, and its line.
     pub(super) fn next(&mut self) -> Option<(u64, Result<&StringRecord, csv::Error>)> {
         loop {
-            let behind = self.behind;
-            let line = |at: Option<&csv::Position>| at.map_or(0, |at| at.line() + behind);
+            let line_offset = self.line_offset;
+            let line = |at: Option<&csv::Position>| at.map_or(0, |at| at.line() + line_offset);
             match self.csv.read_record(&mut self.record) {
                 Ok(false) => return None,
                 Ok(true) if self.record.iter().all(|field| field.trim().is_empty()) => {}
@@ -83,7 +83,7 @@ impl<R: Read> Records<R> {
 }
 
 /// How many fields a record has, without the empty ones at its end.
-pub(super) fn width(record: &StringRecord) -> usize {
+pub(super) fn filled_field_count(record: &StringRecord) -> usize {
     let filled = record.iter().enumerate().filter(|(_, field)| !field.trim().is_empty());
     filled.last().map_or(0, |(last, _)| last + 1)
 }

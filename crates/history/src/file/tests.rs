@@ -17,13 +17,13 @@ fn told(text: &str) -> (Vec<(String, u32)>, Vec<String>) {
 #[test]
 fn two_columns_will_do_in_any_order() {
     let learned = read("seconds,what,spec\n1.5,?,[sig-x] a\n".as_bytes(), &origin()).unwrap();
-    let took = Took { spec: "[sig-x] a".to_owned(), millis: 1500 };
+    let took = SpecTiming { spec: "[sig-x] a".to_owned(), millis: 1500 };
     let Origin { source, at, labels } = origin();
     assert_eq!(learned.lessons, [Measurement { source, at, labels, durations: vec![took] }]);
 }
 
 #[test]
-fn nonsense_is_named_by_its_line_and_left_out() {
+fn invalid_lines_are_reported_by_number_and_skipped() {
     let text = "spec,seconds,labels,run,ended\n\
         a,1,,,\n\
         b,-1,,,\n\
@@ -50,18 +50,21 @@ fn nonsense_is_named_by_its_line_and_left_out() {
 fn many_problems_are_counted_and_few_are_shown() {
     let text = format!("spec,seconds\n{}", "a,-1\n".repeat(1000));
     let problems = read(text.as_bytes(), &origin()).unwrap().problems;
-    assert_eq!((problems.told.len(), problems.count, problems.more()), (MAX_PROBLEMS, 1000, 980));
+    assert_eq!(
+        (problems.told.len(), problems.count, problems.more()),
+        (MAX_LISTED_PROBLEMS, 1000, 980)
+    );
 }
 
 #[test]
-fn bytes_that_are_no_text_are_a_problem_of_their_line() {
+fn invalid_utf8_affects_only_its_line() {
     let text = b"spec,seconds\n\xff\xfe,1\nb,2\n";
     let learned = read(text.as_slice(), &origin()).unwrap();
     assert_eq!((learned.problems.count, learned.lessons[0].durations.len()), (1, 1));
 }
 
 #[test]
-fn what_is_no_history_is_refused_as_a_whole() {
+fn a_file_that_is_not_a_history_is_refused() {
     for (text, shown) in [
         ("", "an empty file"),
         ("format,specs\n2,\n", "\"format,specs\""),
@@ -73,9 +76,9 @@ fn what_is_no_history_is_refused_as_a_whole() {
 }
 
 /// An output that nobody reads any more.
-struct Closed;
+struct ClosedPipe;
 
-impl io::Write for Closed {
+impl io::Write for ClosedPipe {
     fn write(&mut self, _: &[u8]) -> io::Result<usize> {
         Err(io::ErrorKind::BrokenPipe.into())
     }
@@ -89,7 +92,7 @@ impl io::Write for Closed {
 fn a_closed_pipe_is_recognised() {
     let mut history = History::default();
     // More than is buffered until the end.
-    let took = |number| Took { spec: format!("{number} {}", "long ".repeat(100)), millis: 1 };
+    let took = |number| SpecTiming { spec: format!("{number} {}", "long ".repeat(100)), millis: 1 };
     let durations = (0..100).map(took).collect();
     history.learn(&Measurement {
         source: "r".to_owned(),
@@ -98,7 +101,7 @@ fn a_closed_pipe_is_recognised() {
         durations,
     });
     for history in [history, History::default()] {
-        let error = write(Closed, &history).unwrap_err();
+        let error = write(ClosedPipe, &history).unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::BrokenPipe, "{error}");
     }
 }
@@ -115,7 +118,7 @@ proptest! {
         let mut history = History::default();
         for (source, at, cni, durations) in measurements {
             let labels = cni.map(|cni| ("cni".to_owned(), cni)).into_iter().collect();
-            let took = |(spec, millis)| Took { spec, millis };
+            let took = |(spec, millis)| SpecTiming { spec, millis };
             let durations = durations.into_iter().map(took).collect();
             history.learn(&Measurement { source, at: Timestamp(at), labels, durations });
         }
@@ -181,17 +184,17 @@ fn lines_are_counted_whatever_ends_them() {
 
 #[test]
 fn thousands_may_be_separated_where_that_is_not_ambiguous() {
-    assert_eq!(number("1,206.92", false), Some(1206.92));
-    assert_eq!(number("1.206,92", true), Some(1206.92));
-    assert_eq!(number("1,206", true), Some(1.206));
-    assert_eq!(number("1,206", false), None);
-    assert_eq!(number("1,2.5", false), None);
+    assert_eq!(parse_number("1,206.92", false), Some(1206.92));
+    assert_eq!(parse_number("1.206,92", true), Some(1206.92));
+    assert_eq!(parse_number("1,206", true), Some(1.206));
+    assert_eq!(parse_number("1,206", false), None);
+    assert_eq!(parse_number("1,2.5", false), None);
 }
 
 #[test]
 fn formulas_are_written_as_text_and_read_as_they_were() {
     let names = ["=1+1", "'=1+1", "''=a", "'a", "-5", "+a", "@a", "a;=b"];
-    let durations = names.map(|name| Took { spec: name.to_owned(), millis: 1000 }).into();
+    let durations = names.map(|name| SpecTiming { spec: name.to_owned(), millis: 1000 }).into();
     let mut history = History::default();
     history.learn(&Measurement {
         source: "-r".to_owned(),
@@ -208,9 +211,10 @@ fn formulas_are_written_as_text_and_read_as_they_were() {
     }
     let measurements = read(&file[..], &origin()).unwrap().lessons;
     assert_eq!((measurements.len(), measurements[0].source.as_str()), (1, "-r"));
-    let mut found: Vec<&str> = measurements[0].durations.iter().map(|took| &*took.spec).collect();
-    found.sort_by_key(|name| names.iter().position(|known| known == name));
-    assert_eq!(found, names);
+    let mut spec_names: Vec<&str> =
+        measurements[0].durations.iter().map(|took| &*took.spec).collect();
+    spec_names.sort_by_key(|name| names.iter().position(|known| known == name));
+    assert_eq!(spec_names, names);
 
     let one = |name: &str| vec![(name.to_owned(), 1000)];
     assert_eq!(told("spec,seconds\n'=a,1\n").0, one("'=a"), "as earlier versions wrote it");

@@ -7,7 +7,8 @@ fn labels(cni: &str) -> BTreeMap<String, String> {
 }
 
 fn measurement(source: u32, cni: &str, durations: &[(&str, u32)]) -> Measurement {
-    let took = |(spec, millis): &(&str, u32)| Took { spec: (*spec).to_owned(), millis: *millis };
+    let took =
+        |(spec, millis): &(&str, u32)| SpecTiming { spec: (*spec).to_owned(), millis: *millis };
     Measurement {
         source: format!("run-{source}/{cni}"),
         at: Timestamp(i64::from(source)),
@@ -26,7 +27,7 @@ fn learned(measurements: &[Measurement]) -> History {
 
 /// What a history contains, without the numbers of its sources.
 fn shown(history: &History) -> Vec<String> {
-    let seen = |seen: &Seen<'_>| format!(" {:?} by {}", seen.took, seen.source);
+    let seen = |seen: &DurationSample<'_>| format!(" {:?} by {}", seen.took, seen.source);
     let row =
         |row: Row<'_>| format!("{}:{}", row.spec, row.seen.iter().map(seen).collect::<String>());
     history.rows().map(row).collect()
@@ -71,7 +72,7 @@ fn the_newest_nine_stay_for_each_set_of_labels() {
 }
 
 #[test]
-fn a_renamed_test_keeps_what_was_remembered() {
+fn a_renamed_test_keeps_its_durations() {
     let (old, new) = ("[sig-a] x [Serial] y [Slow]", "[sig-a] x y [Slow] [Serial]");
     let measurements = [
         measurement(1, "a", &[(old, 1), ("z", 9)]),
@@ -90,7 +91,7 @@ fn a_renamed_test_keeps_what_was_remembered() {
 
 #[test]
 fn invalid_durations_are_skipped() {
-    let long = "x".repeat(TEXT_BYTES + 1);
+    let long = "x".repeat(MAX_TEXT_BYTES + 1);
     let nonsense = measurement(1, "a", &[(" ", 1), ("x", u32::MAX), (&long, 1)]);
     let mut history = History::default();
     assert!(!history.learn(&nonsense));
@@ -99,25 +100,26 @@ fn invalid_durations_are_skipped() {
 
 #[test]
 fn the_oldest_source_goes_when_there_are_too_many() {
-    let count = u32::try_from(SOURCES).unwrap() + 3;
+    let count = u32::try_from(MAX_SOURCES).unwrap() + 3;
     let texts: Vec<String> = (0..count).map(|n| format!("spec {n}")).collect();
     let own = |n: u32| measurement(n, "a", &[(&texts[n as usize], n)]);
     let history = learned(&(0..count).map(own).collect::<Vec<_>>());
     check(&history);
-    assert_eq!(history.sources(), SOURCES);
+    assert_eq!(history.sources(), MAX_SOURCES);
     assert!(history.rows().all(|row| row.seen[0].at.0 >= 3));
 }
 
 #[test]
 fn a_suite_that_is_too_large_is_kept_in_part() {
-    let texts: Vec<String> = (0..OF_ONE + 10).map(|n| format!("spec {n}")).collect();
+    let texts: Vec<String> =
+        (0..MAX_SAMPLES_PER_SOURCE + 10).map(|n| format!("spec {n}")).collect();
     let all: Vec<(&str, u32)> = texts.iter().map(|text| (text.as_str(), 1)).collect();
     let mut history = learned(&[measurement(1, "a", &[("old", 1)])]);
     history.learn(&measurement(2, "a", &all));
     check(&history);
     // And displaces nothing else.
     assert_eq!(history.sources(), 2);
-    assert_eq!(u64::try_from(history.specs()).unwrap(), OF_ONE + 1);
+    assert_eq!(u64::try_from(history.specs()).unwrap(), MAX_SAMPLES_PER_SOURCE + 1);
 }
 
 #[test]

@@ -9,73 +9,81 @@ use futures_util::{TryStreamExt as _, stream};
 use oci_spec::distribution::Reference;
 use serde_json::Value;
 
-use super::target::Target;
+use super::target::MirrorWriter;
 use crate::error::ImageError;
-use crate::limits::{ALL_JSON, PLATFORMS};
-use crate::manifest::{Content, Descriptor, Digest, Manifest, Platform, other_platform};
+use crate::limits::{MAX_PLATFORMS, MAX_TOTAL_JSON_BYTES};
+use crate::manifest::{Descriptor, Digest, Manifest, ManifestContent, Platform, platform_error};
 use crate::store::Image;
-use crate::unpack::too_much;
+use crate::unpack::limit_exceeded;
 
 /// How many blobs of an image are copied at a time.
-const AT_ONCE: usize = 4;
+const MAX_CONCURRENT_BLOBS: usize = 4;
 
 /// Says of an attestation which image it is about.
-const ABOUT: &str = "vnd.docker.reference.digest";
+const SUBJECT_ANNOTATION: &str = "vnd.docker.reference.digest";
 
 /// Copies an image, and returns how many bytes were sent. Its name comes last, so that whoever finds it finds a
 /// whole image.
-pub(super) async fn copy(
+pub(super) async fn copy_image(
     source: &Image<'_>,
     image: &Reference,
-    top: Manifest,
+    root_manifest: Manifest,
     platforms: &[Platform],
-    target: &mut Target,
+    target: &mut MirrorWriter,
     scratch: &Path,
     on_bytes: &(dyn Fn(u64, u64) + Send + Sync),
 ) -> Result<u64, ImageError> {
-    target.enter(image).await?;
-    let refused = |expected: String| ImageError::malformed(image.whole(), too_much(expected));
-    if matches!(&top.content, Content::Index(images) if images.len() > PLATFORMS) {
-        return Err(refused(format!("at most {PLATFORMS} platforms")));
+    target.prepare(image).await?;
+    let limit_error =
+        |expected: String| ImageError::malformed(image.whole(), limit_exceeded(expected));
+    if matches!(&root_manifest.content, ManifestContent::Index(images) if images.len() > MAX_PLATFORMS)
+    {
+        return Err(limit_error(format!("at most {MAX_PLATFORMS} platforms")));
     }
-    let top = select(&image.whole(), top, platforms)?;
-    let mut parts: Vec<Manifest> = Vec::new();
-    if let Content::Index(images) = &top.content {
+    let root_manifest = filter_platforms(&image.whole(), root_manifest, platforms)?;
+    let mut children: Vec<Manifest> = Vec::new();
+    if let ManifestContent::Index(images) = &root_manifest.content {
         for one in images {
-            parts.push(source.manifest(&one.digest).await?);
-            if parts.iter().map(|part| part.bytes.len() as u64).sum::<u64>() > ALL_JSON {
-                return Err(refused(format!("at most {} MiB of manifests", ALL_JSON >> 20)));
+            children.push(source.manifest(&one.digest).await?);
+            if children.iter().map(|child| child.bytes.len() as u64).sum::<u64>()
+                > MAX_TOTAL_JSON_BYTES
+            {
+                return Err(limit_error(format!(
+                    "at most {} MiB of manifests",
+                    MAX_TOTAL_JSON_BYTES >> 20
+                )));
             }
         }
     }
     let mut blobs: BTreeMap<&Digest, &Descriptor> = BTreeMap::new();
-    for part in parts.iter().chain([&top]) {
-        if let Content::Image { config, layers } = &part.content {
+    for child in children.iter().chain([&root_manifest]) {
+        if let ManifestContent::Image { config, layers } = &child.content {
             blobs.extend(layers.iter().chain([config]).map(|blob| (&blob.digest, blob)));
         }
     }
     let total = blobs.values().map(|blob| blob.size).sum();
     // A blob travels once or twice: from a registry to here, and from here to a registry.
-    let ways = (u64::from(source.remote().is_some()) + u64::from(target.is_remote())).max(1);
-    let (moved, sent) = (AtomicU64::new(0), AtomicU64::new(0));
-    let on = |bytes: u64| {
-        let moved = moved.fetch_add(bytes, Ordering::Relaxed).wrapping_add(bytes);
-        on_bytes(moved / ways, total);
+    let transfers =
+        (u64::from(source.remote_reference().is_some()) + u64::from(target.is_remote())).max(1);
+    let (transferred, sent) = (AtomicU64::new(0), AtomicU64::new(0));
+    let add_progress = |bytes: u64| {
+        let transferred = transferred.fetch_add(bytes, Ordering::Relaxed).wrapping_add(bytes);
+        on_bytes(transferred / transfers, total);
     };
-    let (on, sent, to) = (&on, &sent, &*target);
+    let (add_progress, sent, to) = (&add_progress, &sent, &*target);
     let one = |blob: &'_ Descriptor| {
         let blob = blob.clone();
         async move {
             // The manifest tells nodes where to get a foreign layer, so the copy is whole without it.
-            let is_left_out = blob.is_foreign() && !source.has(&blob).await?;
-            if is_left_out || to.has(image, &blob, source.remote()).await? {
-                on(blob.size * ways);
+            let is_skipped = blob.is_foreign() && !source.has_blob(&blob).await?;
+            if is_skipped || to.has_or_mount_blob(image, &blob, source.remote_reference()).await? {
+                add_progress(blob.size * transfers);
                 return Ok(());
             }
-            let piece = source.blob(&blob, scratch, &way(on)).await?;
-            to.put(image, &blob, piece, &way(on)).await?;
-            if source.remote().is_none() && !to.is_remote() {
-                on(blob.size);
+            let content = source.blob(&blob, scratch, &as_deltas(add_progress)).await?;
+            to.put_blob(image, &blob, content, &as_deltas(add_progress)).await?;
+            if source.remote_reference().is_none() && !to.is_remote() {
+                add_progress(blob.size);
             }
             // Only a blob from a registry is there.
             let _ = fs::remove_file(scratch.join(blob.digest.hex()));
@@ -83,47 +91,61 @@ pub(super) async fn copy(
             Ok::<(), ImageError>(())
         }
     };
-    stream::iter(blobs.into_values().map(Ok)).try_for_each_concurrent(AT_ONCE, one).await?;
+    stream::iter(blobs.into_values().map(Ok))
+        .try_for_each_concurrent(MAX_CONCURRENT_BLOBS, one)
+        .await?;
     let sent = sent.load(Ordering::Relaxed);
-    for part in &parts {
-        target.manifest(image, part, false).await?;
+    for child in &children {
+        target.put_manifest(image, child, false).await?;
     }
-    target.manifest(image, &top, true).await?;
+    target.put_manifest(image, &root_manifest, true).await?;
     Ok(sent)
 }
 
 /// Turns how much of a blob has travelled into steps. After a broken connection, a step can lead back.
-fn way(on: &(impl Fn(u64) + Sync)) -> impl Fn(u64) + Send + Sync {
+fn as_deltas(on_delta: &(impl Fn(u64) + Sync)) -> impl Fn(u64) + Send + Sync {
     let last = AtomicU64::new(0);
-    move |now| on(now.wrapping_sub(last.swap(now, Ordering::Relaxed)))
+    move |total| on_delta(total.wrapping_sub(last.swap(total, Ordering::Relaxed)))
 }
 
 /// Leaves out what is for other platforms. The rest of the index stays as it is.
-fn select(image: &str, top: Manifest, wanted: &[Platform]) -> Result<Manifest, ImageError> {
-    let Content::Index(all) = &top.content else { return Ok(top) };
-    if wanted.is_empty() {
-        return Ok(top);
+fn filter_platforms(
+    image: &str,
+    root_manifest: Manifest,
+    requested: &[Platform],
+) -> Result<Manifest, ImageError> {
+    let ManifestContent::Index(entries) = &root_manifest.content else { return Ok(root_manifest) };
+    if requested.is_empty() {
+        return Ok(root_manifest);
     }
-    let fits = |one: &&Descriptor| {
-        let platform = one.platform.as_ref();
-        platform.is_some_and(|has| wanted.iter().any(|wanted| has.fits(wanted)))
+    let fits = |entry: &&Descriptor| {
+        let platform = entry.platform.as_ref();
+        platform.is_some_and(|available| {
+            requested.iter().any(|requested| available.is_compatible_with(requested))
+        })
     };
-    let chosen: Vec<&str> = all.iter().filter(fits).map(|one| one.digest.as_str()).collect();
-    let lacks = |wanted: &&Platform| {
-        !all.iter().any(|one| one.platform.as_ref().is_some_and(|has| has.fits(wanted)))
+    let chosen: Vec<&str> =
+        entries.iter().filter(fits).map(|entry| entry.digest.as_str()).collect();
+    let is_missing = |requested: &&Platform| {
+        !entries.iter().any(|entry| {
+            entry.platform.as_ref().is_some_and(|available| available.is_compatible_with(requested))
+        })
     };
-    if let Some(lacking) = wanted.iter().find(lacks) {
-        let has = all.iter().filter_map(|one| one.platform.as_ref()).filter(|has| has.is_known());
-        let has: Vec<String> = has.map(ToString::to_string).collect();
-        return Err(other_platform(image, lacking, &has));
+    if let Some(missing) = requested.iter().find(is_missing) {
+        let available = entries
+            .iter()
+            .filter_map(|entry| entry.platform.as_ref())
+            .filter(|available| available.is_known());
+        let available: Vec<String> = available.map(ToString::to_string).collect();
+        return Err(platform_error(image, missing, &available));
     }
-    let mut index: Value =
-        serde_json::from_slice(&top.bytes).map_err(|error| ImageError::malformed(image, error))?;
+    let mut index: Value = serde_json::from_slice(&root_manifest.bytes)
+        .map_err(|error| ImageError::malformed(image, error))?;
     if let Some(images) = index["manifests"].as_array_mut() {
-        images.retain(|one| {
-            let about = [&one["digest"], &one["annotations"][ABOUT]];
-            about.into_iter().filter_map(Value::as_str).any(|digest| chosen.contains(&digest))
+        images.retain(|entry| {
+            let digests = [&entry["digest"], &entry["annotations"][SUBJECT_ANNOTATION]];
+            digests.into_iter().filter_map(Value::as_str).any(|digest| chosen.contains(&digest))
         });
     }
-    Manifest::read(image, index.to_string().into())
+    Manifest::parse(image, index.to_string().into())
 }

@@ -7,73 +7,74 @@ use oci_spec::distribution::Reference;
 use tokio::sync::OnceCell;
 
 use crate::error::ImageError;
-use crate::files::Piece;
+use crate::files::FileSlice;
 use crate::manifest::{Descriptor, Digest, Manifest};
 use crate::registry::{Registry, RegistryAccess};
 
 /// A registry that gets images.
-pub(super) struct Remote {
+pub(super) struct RegistryWriter {
     access: RegistryAccess,
     /// Opened for the first image.
     registry: OnceCell<Registry>,
     /// An image there that has a blob. Others can take it from there.
-    holders: Mutex<BTreeMap<Digest, Reference>>,
+    mount_sources: Mutex<BTreeMap<Digest, Reference>>,
 }
 
-impl Remote {
+impl RegistryWriter {
     pub(super) fn new(access: &RegistryAccess) -> Self {
-        Self { access: access.clone(), registry: OnceCell::new(), holders: Mutex::default() }
+        Self { access: access.clone(), registry: OnceCell::new(), mount_sources: Mutex::default() }
     }
 
     async fn registry(&self, image: &Reference) -> Result<&Registry, ImageError> {
         self.registry.get_or_try_init(|| Registry::open(&self.access, image)).await
     }
 
-    pub(super) async fn enter(&self, image: &Reference) -> Result<(), ImageError> {
+    pub(super) async fn connect(&self, image: &Reference) -> Result<(), ImageError> {
         self.registry(image).await.map(drop)
     }
 
-    pub(super) async fn has(
+    pub(super) async fn has_or_mount_blob(
         &self,
         image: &Reference,
         blob: &Descriptor,
         from: Option<&Reference>,
     ) -> Result<bool, ImageError> {
         let registry = self.registry(image).await?;
-        let mut is_there = registry.has(image, &blob.digest).await?;
-        let near = from.filter(|from| from.registry() == image.registry()).cloned();
-        for holder in [self.holder(&blob.digest), near].into_iter().flatten() {
-            if !is_there && holder.repository() != image.repository() {
-                is_there = registry.mount(image, &holder, &blob.digest).await;
+        let mut exists = registry.has_pushed_blob(image, &blob.digest).await?;
+        let same_registry_source = from.filter(|from| from.registry() == image.registry()).cloned();
+        for source in [self.mount_source(&blob.digest), same_registry_source].into_iter().flatten()
+        {
+            if !exists && source.repository() != image.repository() {
+                exists = registry.mount(image, &source, &blob.digest).await;
             }
         }
-        if is_there {
-            self.hold(&blob.digest, image);
+        if exists {
+            self.record_mount_source(&blob.digest, image);
         }
-        Ok(is_there)
+        Ok(exists)
     }
 
-    pub(super) async fn put(
+    pub(super) async fn put_blob(
         &self,
         image: &Reference,
         blob: &Descriptor,
-        piece: &Piece,
+        content: &FileSlice,
         on_bytes: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<(), ImageError> {
         let registry = self.registry(image).await?;
-        registry.upload(image, &blob.digest, piece, on_bytes).await?;
-        self.hold(&blob.digest, image);
+        registry.upload(image, &blob.digest, content, on_bytes).await?;
+        self.record_mount_source(&blob.digest, image);
         Ok(())
     }
 
-    pub(super) async fn manifest(
+    pub(super) async fn put_manifest(
         &self,
         image: &Reference,
         manifest: &Manifest,
-        is_top: bool,
+        is_root_manifest: bool,
     ) -> Result<(), ImageError> {
         let registry = self.registry(image).await?;
-        let by_name = is_top && image.tag().is_some();
+        let by_name = is_root_manifest && image.tag().is_some();
         let image = if by_name {
             image.clone()
         } else {
@@ -82,12 +83,12 @@ impl Remote {
         registry.put_manifest(&image, manifest).await
     }
 
-    fn holder(&self, digest: &Digest) -> Option<Reference> {
-        self.holders.lock().unwrap_or_else(PoisonError::into_inner).get(digest).cloned()
+    fn mount_source(&self, digest: &Digest) -> Option<Reference> {
+        self.mount_sources.lock().unwrap_or_else(PoisonError::into_inner).get(digest).cloned()
     }
 
-    fn hold(&self, digest: &Digest, image: &Reference) {
-        let mut holders = self.holders.lock().unwrap_or_else(PoisonError::into_inner);
-        holders.insert(digest.clone(), image.clone());
+    fn record_mount_source(&self, digest: &Digest, image: &Reference) {
+        let mut sources = self.mount_sources.lock().unwrap_or_else(PoisonError::into_inner);
+        sources.insert(digest.clone(), image.clone());
     }
 }

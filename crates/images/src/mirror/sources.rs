@@ -12,22 +12,22 @@ use crate::names;
 use crate::registry::{Registry, RegistryAccess};
 use crate::source::SuiteSource;
 use crate::store::Image;
-use crate::suite::binaries;
+use crate::suite::binaries_dir;
 
 /// The places in which an image is looked for, in the order of the fields.
-pub(super) struct Sources<'a> {
+pub(super) struct ImageSources<'a> {
     /// Each with the manifests of its images, by their whole names.
     layouts: Vec<(Layout, BTreeMap<String, Digest>)>,
     /// The mirror that the suite is from.
     mirror: Option<&'a str>,
     /// Whether the registry in the name of an image may be asked.
-    asks_origin: bool,
+    uses_origin: bool,
     access: &'a RegistryAccess,
     /// The registries that were asked before, by host, or why they cannot be reached.
     registries: BTreeMap<String, Result<Registry, String>>,
 }
 
-impl<'a> Sources<'a> {
+impl<'a> ImageSources<'a> {
     /// `from` takes the place of the images' own registries. `suite` is the source and the tag of the conformance image.
     pub(super) fn open(
         access: &'a RegistryAccess,
@@ -36,8 +36,8 @@ impl<'a> Sources<'a> {
         scratch: &Path,
     ) -> Result<Self, ImageError> {
         let (mut paths, mut mirror) = (Vec::from_iter(from.map(|path| (path, None))), None);
-        match suite.filter(|(source, _)| binaries(source).is_none()) {
-            Some((SuiteSource::Registry(name), _)) if name != names::OFFICIAL => {
+        match suite.filter(|(source, _)| binaries_dir(source).is_none()) {
+            Some((SuiteSource::Registry(name), _)) if name != names::OFFICIAL_REGISTRY => {
                 mirror = Some(name.as_str());
             }
             Some((SuiteSource::Archive(path) | SuiteSource::Directory(path), tag)) => {
@@ -51,15 +51,15 @@ impl<'a> Sources<'a> {
             let unpacked = scratch.join(number.to_string());
             std::fs::create_dir(&unpacked).map_err(ImageError::write(&unpacked))?;
             let layout = Layout::open(path, &unpacked)?;
-            let mut named = by_name(&layout);
+            let mut digests = digests_by_name(&layout);
             if let Some(tag) = tag {
-                let (name, digest) = layout.suite(tag)?;
-                named.insert(names::image(&name)?.whole(), digest.clone());
+                let (name, digest) = layout.find_conformance_image(tag)?;
+                digests.insert(names::parse_image(&name)?.whole(), digest.clone());
             }
-            layouts.push((layout, named));
+            layouts.push((layout, digests));
         }
-        let (asks_origin, registries) = (from.is_none(), BTreeMap::new());
-        Ok(Self { layouts, mirror, asks_origin, access, registries })
+        let (uses_origin, registries) = (from.is_none(), BTreeMap::new());
+        Ok(Self { layouts, mirror, uses_origin, access, registries })
     }
 
     /// Finds an image. If no place has it, the error is that of the last one.
@@ -68,28 +68,30 @@ impl<'a> Sources<'a> {
         image: &Reference,
     ) -> Result<(Image<'_>, Manifest), ImageError> {
         let name = image.whole();
-        if let Some(at) = self.layouts.iter().position(|(_, named)| named.contains_key(&name)) {
-            let (layout, named) = &self.layouts[at];
-            return Ok((Image::Local(layout), layout.manifest(&named[&name])?));
+        if let Some(index) =
+            self.layouts.iter().position(|(_, digests)| digests.contains_key(&name))
+        {
+            let (layout, digests) = &self.layouts[index];
+            return Ok((Image::Local(layout), layout.manifest(&digests[&name])?));
         }
-        let mirrored = self.mirror.map(|mirror| names::in_mirror(image, mirror));
-        let mut found = Err(missing(image));
-        for name in mirrored.into_iter().chain(self.asks_origin.then(|| image.clone())) {
-            if found.is_err() {
-                found = self.manifest(&name).await.map(|manifest| (name, manifest));
+        let mirrored = self.mirror.map(|mirror| names::name_in_mirror(image, mirror));
+        let mut result = Err(missing_image_error(image));
+        for name in mirrored.into_iter().chain(self.uses_origin.then(|| image.clone())) {
+            if result.is_err() {
+                result = self.manifest(&name).await.map(|manifest| (name, manifest));
             }
         }
-        let (name, manifest) = found?;
+        let (name, manifest) = result?;
         Ok((Image::Remote(self.registry(&name).await?, name), manifest))
     }
 
     async fn manifest(&mut self, image: &Reference) -> Result<Manifest, ImageError> {
-        let found = async { self.registry(image).await?.manifest(image).await }.await;
+        let result = async { self.registry(image).await?.manifest(image).await }.await;
         // Nobody wants to wait for it once more for each image.
-        if let Err(ImageError::Unreachable { why, .. }) = &found {
+        if let Err(ImageError::Unreachable { why, .. }) = &result {
             self.registries.insert(image.registry().to_owned(), Err(why.clone()));
         }
-        found?.ok_or_else(|| missing(image))
+        result?.ok_or_else(|| missing_image_error(image))
     }
 
     async fn registry(&mut self, image: &Reference) -> Result<&Registry, ImageError> {
@@ -104,14 +106,16 @@ impl<'a> Sources<'a> {
 }
 
 /// Of two images with one name, the first counts.
-fn by_name(layout: &Layout) -> BTreeMap<String, Digest> {
-    let named = layout.images().iter().rev().flat_map(|image| {
-        let all = image.names.iter().cloned().chain(image.whole_names());
-        all.filter_map(|name| Some((names::image(&name).ok()?.whole(), image.digest.clone())))
+fn digests_by_name(layout: &Layout) -> BTreeMap<String, Digest> {
+    let digests = layout.images().iter().rev().flat_map(|image| {
+        let image_names = image.names.iter().cloned().chain(image.full_names());
+        image_names.filter_map(|name| {
+            Some((names::parse_image(&name).ok()?.whole(), image.digest.clone()))
+        })
     });
-    named.collect()
+    digests.collect()
 }
 
-fn missing(image: &Reference) -> ImageError {
+fn missing_image_error(image: &Reference) -> ImageError {
     ImageError::Missing { image: image.whole(), others: String::new() }
 }

@@ -4,15 +4,15 @@ use std::path::{Path, PathBuf};
 
 use oci_spec::distribution::Reference;
 
-use super::folder::Folder;
-use super::partial;
-use super::remote::Remote;
+use super::layout_writer::LayoutWriter;
+use super::remote::RegistryWriter;
+use super::staging_dir;
 use crate::error::ImageError;
-use crate::files::Piece;
+use crate::files::FileSlice;
 use crate::manifest::{Descriptor, Manifest};
 use crate::names;
 use crate::registry::RegistryAccess;
-use crate::source::is_path;
+use crate::source::is_explicit_path;
 
 /// A place for images.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,32 +33,32 @@ impl MirrorTarget {
     /// When it is none of these.
     pub fn parse(text: &str) -> Result<Self, ImageError> {
         let path = Path::new(text);
-        let wrong =
+        let invalid =
             |hint: &str| Err(ImageError::Place { text: text.to_owned(), hint: hint.to_owned() });
-        if [".tar.gz", ".tgz", ".tar.zst"].iter().any(|end| text.ends_with(end)) {
-            return wrong("images are compressed already, so an archive of them ends with .tar");
+        if [".tar.gz", ".tgz", ".tar.zst"].iter().any(|suffix| text.ends_with(suffix)) {
+            return invalid("images are compressed already, so an archive of them ends with .tar");
         }
-        if path.extension().is_some_and(|end| end == "tar") {
+        if path.extension().is_some_and(|suffix| suffix == "tar") {
             return Ok(Self::Archive(path.to_owned()));
         }
         if path.is_file() {
-            return wrong("this is a file, but an archive ends with .tar");
+            return invalid("this is a file, but an archive ends with .tar");
         }
-        if is_path(text) || path.is_dir() {
+        if is_explicit_path(text) || path.is_dir() {
             return Ok(Self::Directory(path.to_owned()));
         }
-        names::registry(text).map(Self::Registry)
+        names::parse_registry(text).map(Self::Registry)
     }
 
     /// Whether the mirror is in this registry.
-    pub(super) fn is_at(&self, registry: &str) -> bool {
+    pub(super) fn is_in_registry(&self, registry: &str) -> bool {
         matches!(self, Self::Registry(mirror) if mirror.split('/').next() == Some(registry))
     }
 
     /// The name that an image has there. Folders and archives keep the name of the suite.
-    pub(super) fn name(&self, image: &Reference) -> String {
+    pub(super) fn mirrored_name(&self, image: &Reference) -> String {
         match self {
-            Self::Registry(mirror) => names::in_mirror(image, mirror).whole(),
+            Self::Registry(mirror) => names::name_in_mirror(image, mirror).whole(),
             Self::Directory(_) | Self::Archive(_) => image.whole(),
         }
     }
@@ -66,20 +66,20 @@ impl MirrorTarget {
 
 /// An open [`MirrorTarget`].
 #[expect(clippy::large_enum_variant, reason = "there is one for a whole command")]
-pub(super) enum Target {
-    Registry(Remote),
-    Folder(Folder),
+pub(super) enum MirrorWriter {
+    Registry(RegistryWriter),
+    Directory(LayoutWriter),
     /// The folder becomes an archive at the end.
-    Archive(Folder, PathBuf),
+    Archive(LayoutWriter, PathBuf),
 }
 
-impl Target {
+impl MirrorWriter {
     pub(super) fn open(access: &RegistryAccess, target: &MirrorTarget) -> Result<Self, ImageError> {
         Ok(match target {
-            MirrorTarget::Registry(_) => Self::Registry(Remote::new(access)),
-            MirrorTarget::Directory(path) => Self::Folder(Folder::new(path)?),
+            MirrorTarget::Registry(_) => Self::Registry(RegistryWriter::new(access)),
+            MirrorTarget::Directory(path) => Self::Directory(LayoutWriter::new(path)?),
             MirrorTarget::Archive(path) => {
-                Self::Archive(Folder::for_archive(path, &partial(path))?, path.clone())
+                Self::Archive(LayoutWriter::for_archive(path, &staging_dir(path))?, path.clone())
             }
         })
     }
@@ -90,63 +90,63 @@ impl Target {
     }
 
     /// Prepares for an image.
-    pub(super) async fn enter(&self, image: &Reference) -> Result<(), ImageError> {
+    pub(super) async fn prepare(&self, image: &Reference) -> Result<(), ImageError> {
         match self {
-            Self::Registry(remote) => remote.enter(image).await,
-            Self::Folder(_) | Self::Archive(..) => Ok(()),
+            Self::Registry(remote) => remote.connect(image).await,
+            Self::Directory(_) | Self::Archive(..) => Ok(()),
         }
     }
 
     /// Whether a blob is there, or could be taken from another image there. `from` is where it would be copied
     /// from.
-    pub(super) async fn has(
+    pub(super) async fn has_or_mount_blob(
         &self,
         image: &Reference,
         blob: &Descriptor,
         from: Option<&Reference>,
     ) -> Result<bool, ImageError> {
         match self {
-            Self::Registry(remote) => remote.has(image, blob, from).await,
-            Self::Folder(folder) | Self::Archive(folder, _) => Ok(folder.has(&blob.digest)),
+            Self::Registry(remote) => remote.has_or_mount_blob(image, blob, from).await,
+            Self::Directory(writer) | Self::Archive(writer, _) => Ok(writer.has_blob(&blob.digest)),
         }
     }
 
     /// Writes a blob. `told` gets the number of bytes that were sent.
-    pub(super) async fn put(
+    pub(super) async fn put_blob(
         &self,
         image: &Reference,
         blob: &Descriptor,
-        piece: Piece,
+        content: FileSlice,
         on_bytes: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<(), ImageError> {
         match self {
-            Self::Registry(remote) => remote.put(image, blob, &piece, on_bytes).await,
-            Self::Folder(folder) | Self::Archive(folder, _) => {
-                folder.put(&blob.digest, &mut piece.reader())
+            Self::Registry(remote) => remote.put_blob(image, blob, &content, on_bytes).await,
+            Self::Directory(writer) | Self::Archive(writer, _) => {
+                writer.put_blob(&blob.digest, &mut content.reader())
             }
         }
     }
 
     /// Writes a manifest of an image: one of those that its index lists, or the one with its name.
-    pub(super) async fn manifest(
+    pub(super) async fn put_manifest(
         &mut self,
         image: &Reference,
         manifest: &Manifest,
-        is_top: bool,
+        is_root_manifest: bool,
     ) -> Result<(), ImageError> {
         match self {
-            Self::Registry(remote) => remote.manifest(image, manifest, is_top).await,
-            Self::Folder(folder) | Self::Archive(folder, _) => {
-                folder.put(&manifest.digest, &mut &*manifest.bytes)?;
-                if is_top { folder.list(image, manifest) } else { Ok(()) }
+            Self::Registry(remote) => remote.put_manifest(image, manifest, is_root_manifest).await,
+            Self::Directory(writer) | Self::Archive(writer, _) => {
+                writer.put_blob(&manifest.digest, &mut &*manifest.bytes)?;
+                if is_root_manifest { writer.add_to_index(image, manifest) } else { Ok(()) }
             }
         }
     }
 
     /// Writes the archive, if this is one. Its folder stays if images failed, so that the next try is shorter.
-    pub(super) fn finish(self, is_whole: bool) -> Result<(), ImageError> {
-        let Self::Archive(folder, archive) = self else { return Ok(()) };
-        folder.pack(&archive)?;
-        if is_whole { folder.remove() } else { Ok(()) }
+    pub(super) fn finish(self, is_complete: bool) -> Result<(), ImageError> {
+        let Self::Archive(writer, archive) = self else { return Ok(()) };
+        writer.pack(&archive)?;
+        if is_complete { writer.remove() } else { Ok(()) }
     }
 }

@@ -13,10 +13,10 @@ use futures_util::future::BoxFuture;
 use super::host::is_loopback;
 
 /// The variable with the hosts that may be reached over plain HTTP.
-pub(super) const PLAIN_HTTP: &str = "MULTIBEAM_PLAIN_HTTP";
+pub(super) const PLAIN_HTTP_VAR: &str = "MULTIBEAM_PLAIN_HTTP";
 
 /// The variable with a file of authorities that are trusted beside those of the host.
-pub(super) const EXTRA_CA: &str = "MULTIBEAM_REGISTRY_CA";
+pub(super) const EXTRA_CA_VAR: &str = "MULTIBEAM_REGISTRY_CA";
 
 /// How registries are reached. The settings are those of docker and Podman, and two variables of our own.
 #[derive(Clone)]
@@ -24,7 +24,7 @@ pub struct RegistryAccess {
     plain_http: Vec<String>,
     pub(super) extra_ca: Option<PathBuf>,
     /// Folders that have a folder with certificates for each registry.
-    pub(super) certs_folders: Vec<PathBuf>,
+    pub(super) certs_dirs: Vec<PathBuf>,
     /// The first one that has a login counts.
     pub(super) login_files: Vec<PathBuf>,
     pub(super) sleep: Arc<dyn Fn(Duration) -> BoxFuture<'static, ()> + Send + Sync>,
@@ -41,36 +41,36 @@ impl RegistryAccess {
     #[must_use]
     pub fn from_variables(variable: impl Fn(&str) -> Option<OsString>) -> Self {
         let path = |name| variable(name).filter(|value| !value.is_empty()).map(PathBuf::from);
-        let below = |base: &Option<PathBuf>, name| base.as_ref().map(|base| base.join(name));
+        let join = |base: &Option<PathBuf>, name| base.as_ref().map(|base| base.join(name));
         let home = path("HOME");
-        let docker = path("DOCKER_CONFIG").or(below(&home, ".docker"));
-        let config = path("XDG_CONFIG_HOME").or(below(&home, ".config"));
-        let podman = below(&path("XDG_RUNTIME_DIR"), "containers/auth.json").or_else(|| {
+        let docker = path("DOCKER_CONFIG").or(join(&home, ".docker"));
+        let config = path("XDG_CONFIG_HOME").or(join(&home, ".config"));
+        let podman = join(&path("XDG_RUNTIME_DIR"), "containers/auth.json").or_else(|| {
             let user = std::fs::metadata("/proc/self").ok()?.uid();
             Some(format!("/run/containers/{user}/auth.json").into())
         });
-        let certs_folders = [
-            below(&docker, "certs.d"),
-            below(&config, "docker/certs.d"),
-            below(&config, "containers/certs.d"),
+        let certs_dirs = [
+            join(&docker, "certs.d"),
+            join(&config, "docker/certs.d"),
+            join(&config, "containers/certs.d"),
             Some("/etc/docker/certs.d".into()),
             Some("/etc/containers/certs.d".into()),
         ];
         let login_files = [
             path("REGISTRY_AUTH_FILE"),
-            below(&docker, "config.json"),
+            join(&docker, "config.json"),
             podman,
-            below(&config, "containers/auth.json"),
+            join(&config, "containers/auth.json"),
         ];
-        let plain = variable(PLAIN_HTTP).unwrap_or_default().to_string_lossy().to_lowercase();
+        let plain = variable(PLAIN_HTTP_VAR).unwrap_or_default().to_string_lossy().to_lowercase();
         // People paste what they wrote elsewhere: `http://lab:5000/k8s`.
         let hosts = plain
             .split([',', ' '])
             .filter_map(|host| host.trim_start_matches("http://").split('/').next());
         Self {
             plain_http: hosts.filter(|host| !host.is_empty()).map(str::to_owned).collect(),
-            extra_ca: path(EXTRA_CA),
-            certs_folders: certs_folders.into_iter().flatten().collect(),
+            extra_ca: path(EXTRA_CA_VAR),
+            certs_dirs: certs_dirs.into_iter().flatten().collect(),
             login_files: login_files.into_iter().flatten().collect(),
             sleep: Arc::new(|pause| tokio::time::sleep(pause).boxed()),
         }
@@ -107,7 +107,7 @@ mod tests {
     fn only_this_machine_and_named_hosts_are_reached_without_tls() {
         let named = "10.0.0.2:5000, http://Lab.example.com/k8s,";
         let access =
-            RegistryAccess::from_variables(|name| (name == PLAIN_HTTP).then(|| named.into()));
+            RegistryAccess::from_variables(|name| (name == PLAIN_HTTP_VAR).then(|| named.into()));
         let local = ["localhost", "localhost:5000", "127.0.0.1:5000", "127.8.8.8", "[::1]:5000"];
         for host in local.into_iter().chain(["10.0.0.2:5000", "lab.example.com"]) {
             assert!(access.allows_plain_http(host), "{host}");
@@ -119,7 +119,10 @@ mod tests {
 
     #[test]
     fn the_certificates_of_the_docker_daemon_count_for_every_user() {
-        let folders = RegistryAccess::from_variables(|_| None).certs_folders;
-        assert_eq!(folders, ["/etc/docker/certs.d", "/etc/containers/certs.d"].map(PathBuf::from));
+        let directories = RegistryAccess::from_variables(|_| None).certs_dirs;
+        assert_eq!(
+            directories,
+            ["/etc/docker/certs.d", "/etc/containers/certs.d"].map(PathBuf::from)
+        );
     }
 }

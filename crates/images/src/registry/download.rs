@@ -12,10 +12,10 @@ use tokio::fs::File;
 use tokio::io::{AsyncSeekExt as _, AsyncWriteExt as _};
 use tokio::time::timeout;
 
-use super::fault::{Fault, Kind, Tries};
-use super::http::{header, redirected};
+use super::fault::{FailureKind, RegistryFailure, RetryState};
+use super::http::{header_text, with_redirect_host};
 use super::session::Scope;
-use super::{Registry, SILENCE, blob_path};
+use super::{RESPONSE_TIMEOUT, Registry, blob_path};
 use crate::error::ImageError;
 use crate::manifest::{Descriptor, Digest};
 
@@ -30,81 +30,108 @@ impl Registry {
         on_bytes: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<(), ImageError> {
         let file = File::create_new(path).await.map_err(ImageError::write(path))?;
-        let mut download = Download { file, hash: Sha256::new(), done: 0 };
-        let (mut tries, mut furthest) = (Tries::default(), 0);
-        while download.done < blob.size {
-            let is_resumed = download.done > 0;
-            let fault = match self.part(image, blob, &mut download, on_bytes).await {
+        let mut download = Download { file, hash: Sha256::new(), bytes_written: 0 };
+        let (mut tries, mut furthest) = (RetryState::default(), 0);
+        while download.bytes_written < blob.size {
+            let is_resumed = download.bytes_written > 0;
+            let failure = match self.download_remainder(image, blob, &mut download, on_bytes).await
+            {
                 Ok(()) => continue,
-                Err(Stop::Disk(error)) => return Err(ImageError::write(path)(error)),
-                Err(Stop::Fault(fault)) => fault,
+                Err(DownloadError::Disk(error)) => return Err(ImageError::write(path)(error)),
+                Err(DownloadError::Request(failure)) => failure,
             };
-            if download.done > furthest {
-                (tries, furthest) = (Tries::default(), download.done);
+            if download.bytes_written > furthest {
+                (tries, furthest) = (RetryState::default(), download.bytes_written);
             }
             // It served the blob before, so what it refuses is the range.
-            if is_resumed && matches!(fault.kind, Kind::Other | Kind::Blocked | Kind::Refused) {
+            if is_resumed
+                && matches!(
+                    failure.kind,
+                    FailureKind::Other | FailureKind::Blocked | FailureKind::Refused
+                )
+            {
                 download.restart().await.map_err(ImageError::write(path))?;
                 continue;
             }
-            self.pause(&mut tries, fault).await.map_err(|fault| match fault.kind {
-                Kind::Gone => {
-                    let why = format!("it lacks the blob {}: {}", blob.digest, fault.why);
-                    self.error(image, Fault { why, ..fault })
+            self.back_off(&mut tries, failure).await.map_err(|failure| match failure.kind {
+                FailureKind::NotFound => {
+                    let why = format!("it lacks the blob {}: {}", blob.digest, failure.message);
+                    self.to_image_error(image, RegistryFailure { message: why, ..failure })
                 }
-                _ => self.error(image, fault),
+                _ => self.to_image_error(image, failure),
             })?;
         }
-        let found = Digest::finish(download.hash);
-        if found != blob.digest {
+        let actual = Digest::from_hasher(download.hash);
+        if actual != blob.digest {
             return Err(ImageError::Digest {
                 what: image.whole(),
                 expected: blob.digest.to_string(),
-                found: found.to_string(),
+                found: actual.to_string(),
             });
         }
         download.file.flush().await.map_err(ImageError::write(path))
     }
 
     /// Downloads what one connection brings of a blob.
-    async fn part(
+    async fn download_remainder(
         &self,
         image: &Reference,
         blob: &Descriptor,
         download: &mut Download,
         on_bytes: &(dyn Fn(u64) + Send + Sync),
-    ) -> Result<(), Stop> {
-        let from = download.done;
-        let fill = |request: RequestBuilder| match from {
+    ) -> Result<(), DownloadError> {
+        let from = download.bytes_written;
+        let customize = |request: RequestBuilder| match from {
             0 => request,
             from => request.header(RANGE, format!("bytes={from}-")),
         };
         let (path, scope) = (blob_path(image, &blob.digest), Scope::Pull(image.repository()));
-        let answer = timeout(SILENCE, self.session.send(Method::GET, &path, scope, &fill)).await;
-        let mut response = answer.map_err(|_| Fault::silent(Kind::Cut, SILENCE))??;
-        let (url, base) = (response.url().clone(), self.session.base().await?);
-        let stop = |fault| Stop::Fault(redirected(fault, &url, base));
-        let is_elsewhere = |range: &str| !range.starts_with(&format!("bytes {from}-"));
+        let result =
+            timeout(RESPONSE_TIMEOUT, self.session.send(Method::GET, &path, scope, &customize))
+                .await;
+        let mut response = result.map_err(|_| {
+            RegistryFailure::timed_out(FailureKind::Disconnected, RESPONSE_TIMEOUT)
+        })??;
+        let (url, base) = (response.url().clone(), self.session.base_url().await?);
+        let request_error =
+            |failure| DownloadError::Request(with_redirect_host(failure, &url, base));
+        let is_wrong_range = |range: &str| !range.starts_with(&format!("bytes {from}-"));
         if response.status() != StatusCode::PARTIAL_CONTENT {
             // The registry cannot go on in the middle.
-            download.restart().await.map_err(Stop::Disk)?;
-        } else if header(&response, CONTENT_RANGE).is_some_and(is_elsewhere) {
-            return Err(stop(Fault::new(Kind::Other, "it sends another part than was asked for")));
+            download.restart().await.map_err(DownloadError::Disk)?;
+        } else if header_text(&response, CONTENT_RANGE).is_some_and(is_wrong_range) {
+            return Err(request_error(RegistryFailure::new(
+                FailureKind::Other,
+                "it sends another part than was asked for",
+            )));
         }
-        while download.done < blob.size {
-            let bytes = match timeout(SILENCE, response.chunk()).await {
+        while download.bytes_written < blob.size {
+            let bytes = match timeout(RESPONSE_TIMEOUT, response.chunk()).await {
                 Ok(Ok(Some(bytes))) => bytes,
-                Ok(Ok(None)) => return Err(stop(Fault::new(Kind::Cut, "the answer ends early"))),
-                Ok(Err(error)) => {
-                    return Err(stop(Fault::new(Kind::Cut, root_cause(&error.without_url()))));
+                Ok(Ok(None)) => {
+                    return Err(request_error(RegistryFailure::new(
+                        FailureKind::Disconnected,
+                        "the answer ends early",
+                    )));
                 }
-                Err(_) => return Err(stop(Fault::silent(Kind::Cut, SILENCE))),
+                Ok(Err(error)) => {
+                    return Err(request_error(RegistryFailure::new(
+                        FailureKind::Disconnected,
+                        root_cause(&error.without_url()),
+                    )));
+                }
+                Err(_) => {
+                    return Err(request_error(RegistryFailure::timed_out(
+                        FailureKind::Disconnected,
+                        RESPONSE_TIMEOUT,
+                    )));
+                }
             };
             // More than announced cannot be right. The digest tells.
             download.hash.update(&bytes);
-            download.file.write_all(&bytes).await.map_err(Stop::Disk)?;
-            download.done += bytes.len() as u64;
-            on_bytes(download.done);
+            download.file.write_all(&bytes).await.map_err(DownloadError::Disk)?;
+            download.bytes_written += bytes.len() as u64;
+            on_bytes(download.bytes_written);
         }
         Ok(())
     }
@@ -114,25 +141,25 @@ impl Registry {
 struct Download {
     file: File,
     hash: Sha256,
-    done: u64,
+    bytes_written: u64,
 }
 
 impl Download {
     async fn restart(&mut self) -> std::io::Result<()> {
-        (self.hash, self.done) = (Sha256::new(), 0);
+        (self.hash, self.bytes_written) = (Sha256::new(), 0);
         self.file.seek(SeekFrom::Start(0)).await?;
         self.file.set_len(0).await
     }
 }
 
 /// Why a download stopped.
-enum Stop {
-    Fault(Fault),
+enum DownloadError {
+    Request(RegistryFailure),
     Disk(std::io::Error),
 }
 
-impl From<Fault> for Stop {
-    fn from(fault: Fault) -> Self {
-        Self::Fault(fault)
+impl From<RegistryFailure> for DownloadError {
+    fn from(failure: RegistryFailure) -> Self {
+        Self::Request(failure)
     }
 }

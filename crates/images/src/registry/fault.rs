@@ -5,41 +5,41 @@ use std::time::Duration;
 use multibeam_text::internal::root_cause;
 use serde::Deserialize;
 
-use super::access::{EXTRA_CA, PLAIN_HTTP};
+use super::access::{EXTRA_CA_VAR, PLAIN_HTTP_VAR};
 
 /// How often a registry is asked, if it is busy or the connection breaks.
-const TRIES: u32 = 6;
+const MAX_ATTEMPTS: u32 = 6;
 
 /// How often a connection is tried that fails at once.
-const CONNECT_TRIES: u32 = 5;
+const MAX_CONNECT_ATTEMPTS: u32 = 5;
 
 /// How often something is tried that took all its time.
-const SLOW_TRIES: u32 = 2;
+const MAX_TIMEOUT_ATTEMPTS: u32 = 2;
 
 /// How often a registry is asked that limits requests. registry.k8s.io counts them in windows of 30 s.
-const THROTTLED_TRIES: u32 = 9;
+const MAX_THROTTLED_ATTEMPTS: u32 = 9;
 
 /// The pause before the second try. Each later one is twice as long.
-const PAUSE: Duration = Duration::from_millis(250);
+const INITIAL_BACKOFF: Duration = Duration::from_millis(250);
 
 /// How long all pauses of one request may be. A registry that asks for more is not waited for.
-const PAUSES: Duration = Duration::from_secs(180);
+const MAX_TOTAL_BACKOFF: Duration = Duration::from_secs(180);
 
 /// The length of an answer that is shown.
-const SHOWN: usize = 400;
+const MAX_MESSAGE_CHARS: usize = 400;
 
 /// Why a request failed.
 #[derive(Debug)]
-pub(super) struct Fault {
-    pub(super) kind: Kind,
+pub(super) struct RegistryFailure {
+    pub(super) kind: FailureKind,
     /// Without URLs.
-    pub(super) why: String,
+    pub(super) message: String,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum FailureKind {
     /// There is no such thing.
-    Gone,
+    NotFound,
     /// The login is missing or wrong.
     Refused,
     /// Forbidden by a server that knows no logins.
@@ -51,120 +51,124 @@ pub(super) enum Kind {
     /// There is no connection.
     Unreachable,
     /// There is no connection, or no answer, in time.
-    Slow,
+    Timeout,
     /// One side does not accept the certificate of the other.
     Untrusted,
     /// The server does not speak TLS.
     NoTls,
     /// The connection broke.
-    Cut,
+    Disconnected,
     /// Everything else.
     Other,
 }
 
 /// The failed tries of one request.
 #[derive(Default)]
-pub(super) struct Tries {
-    failed: u32,
-    paused: Duration,
+pub(super) struct RetryState {
+    failed_attempts: u32,
+    total_delay: Duration,
 }
 
-// === impl Fault ===
+// === impl RegistryFailure ===
 
-impl Fault {
-    pub(super) fn new(kind: Kind, why: impl ToString) -> Self {
-        Self { kind, why: why.to_string() }
+impl RegistryFailure {
+    pub(super) fn new(kind: FailureKind, message: impl ToString) -> Self {
+        Self { kind, message: message.to_string() }
     }
 
-    pub(super) fn silent(kind: Kind, limit: Duration) -> Self {
+    pub(super) fn timed_out(kind: FailureKind, limit: Duration) -> Self {
         Self::new(kind, format!("no answer within {} s", limit.as_secs()))
     }
 
     /// A request that got no answer, from a registry or from a host that it named.
-    pub(super) fn unanswered(error: &reqwest::Error, registry: &str) -> Self {
+    pub(super) fn from_transport_error(error: &reqwest::Error, registry: &str) -> Self {
         // The outer causes tell of the client's parts, and contain URLs.
-        let why = root_cause(error);
+        let cause = root_cause(error);
         // The errors of TLS come wrapped in those of I/O, which do not give them away as causes.
-        if why.contains("InvalidContentType") {
-            let hint = format!("set {PLAIN_HTTP}={registry} to allow plain HTTP for this registry");
-            return Self::new(Kind::NoTls, format!("it answers without TLS (hint: {hint})"));
-        }
-        let (what, hint) = if why.contains("UnknownIssuer") || why.contains("CaUsedAsEndEntity") {
-            let hint = format!(
-                "set {EXTRA_CA} to a file with the certificate or its CA, or copy that to \
-                 /etc/docker/certs.d/{registry}/ca.crt"
-            );
-            ("its certificate is not trusted".to_owned(), hint)
-        } else if why.contains("not valid for name") || why.contains("NotValidForName") {
-            (why, "it needs this name or address in its subjectAltName".to_owned())
-        } else if why.contains("invalid peer certificate") {
-            (why, "check the certificate of the registry, and the clock".to_owned())
-        } else if why.contains("fatal alert") && why.contains("Certificate") {
+        if cause.contains("InvalidContentType") {
             let hint =
-                format!("put client.cert and client.key into /etc/docker/certs.d/{registry}");
-            (format!("it requires a trusted client certificate: {why}"), hint)
-        } else {
-            return match (error.is_connect(), error.is_timeout()) {
-                (true, true) => Self::new(Kind::Slow, "no connection in time"),
-                (true, false) => Self::new(Kind::Unreachable, why),
-                (false, _) => Self::new(Kind::Cut, why),
+                format!("set {PLAIN_HTTP_VAR}={registry} to allow plain HTTP for this registry");
+            return Self::new(FailureKind::NoTls, format!("it answers without TLS (hint: {hint})"));
+        }
+        let (problem, hint) =
+            if cause.contains("UnknownIssuer") || cause.contains("CaUsedAsEndEntity") {
+                let hint = format!(
+                    "set {EXTRA_CA_VAR} to a file with the certificate or its CA, or copy that to \
+                 /etc/docker/certs.d/{registry}/ca.crt"
+                );
+                ("its certificate is not trusted".to_owned(), hint)
+            } else if cause.contains("not valid for name") || cause.contains("NotValidForName") {
+                (cause, "it needs this name or address in its subjectAltName".to_owned())
+            } else if cause.contains("invalid peer certificate") {
+                (cause, "check the certificate of the registry, and the clock".to_owned())
+            } else if cause.contains("fatal alert") && cause.contains("Certificate") {
+                let hint =
+                    format!("put client.cert and client.key into /etc/docker/certs.d/{registry}");
+                (format!("it requires a trusted client certificate: {cause}"), hint)
+            } else {
+                return match (error.is_connect(), error.is_timeout()) {
+                    (true, true) => Self::new(FailureKind::Timeout, "no connection in time"),
+                    (true, false) => Self::new(FailureKind::Unreachable, cause),
+                    (false, _) => Self::new(FailureKind::Disconnected, cause),
+                };
             };
-        };
-        Self::new(Kind::Untrusted, format!("{what} (hint: {hint})"))
+        Self::new(FailureKind::Untrusted, format!("{problem} (hint: {hint})"))
     }
 
-    /// An answer with an error. `has_logins` says whether its server takes any.
+    /// An answer with an error. `has_auth` says whether its server takes any.
     pub(super) fn from_status(
         code: u16,
         retry_after: Option<Duration>,
         text: &str,
-        has_logins: bool,
+        has_auth: bool,
     ) -> Self {
         let kind = match code {
-            404 => Kind::Gone,
-            401 | 403 if has_logins => Kind::Refused,
-            403 => Kind::Blocked,
-            429 => Kind::Throttled(retry_after),
-            408 | 500 | 502..=599 => Kind::Busy,
-            _ => Kind::Other,
+            404 => FailureKind::NotFound,
+            401 | 403 if has_auth => FailureKind::Refused,
+            403 => FailureKind::Blocked,
+            429 => FailureKind::Throttled(retry_after),
+            408 | 500 | 502..=599 => FailureKind::Busy,
+            _ => FailureKind::Other,
         };
-        let text: String = text.chars().take(SHOWN).collect();
+        let text: String = text.chars().take(MAX_MESSAGE_CHARS).collect();
         let text = if text.is_empty() { text } else { format!(", {text}") };
-        let asked = retry_after.map(|time| format!(" (it asks to wait {} s)", time.as_secs()));
-        Self::new(kind, format!("status {code}{text}{}", asked.unwrap_or_default()))
+        let wait_note = retry_after.map(|time| format!(" (it asks to wait {} s)", time.as_secs()));
+        Self::new(kind, format!("status {code}{text}{}", wait_note.unwrap_or_default()))
     }
 
     /// Says which other host the fault is from.
-    pub(super) fn at(self, place: &str) -> Self {
-        Self { why: format!("{place}: {}", self.why), ..self }
+    pub(super) fn with_prefix(self, prefix: &str) -> Self {
+        Self { message: format!("{prefix}: {}", self.message), ..self }
     }
 }
 
-// === impl Tries ===
+// === impl RetryState ===
 
-impl Tries {
+impl RetryState {
     /// Counts a failure, and gives the pause before the next try, if there should be one.
-    pub(super) fn pause_after(&mut self, kind: Kind) -> Option<Duration> {
-        let most = match kind {
-            Kind::Busy | Kind::Cut => TRIES,
-            Kind::Unreachable => CONNECT_TRIES,
-            Kind::Slow => SLOW_TRIES,
-            Kind::Throttled(_) => THROTTLED_TRIES,
+    pub(super) fn next_retry_delay(&mut self, kind: FailureKind) -> Option<Duration> {
+        let max_attempts = match kind {
+            FailureKind::Busy | FailureKind::Disconnected => MAX_ATTEMPTS,
+            FailureKind::Unreachable => MAX_CONNECT_ATTEMPTS,
+            FailureKind::Timeout => MAX_TIMEOUT_ATTEMPTS,
+            FailureKind::Throttled(_) => MAX_THROTTLED_ATTEMPTS,
             _ => 1,
         };
-        self.failed += 1;
-        if self.failed >= most {
+        self.failed_attempts += 1;
+        if self.failed_attempts >= max_attempts {
             return None;
         }
-        let asked = if let Kind::Throttled(asked) = kind { asked } else { None };
-        let pause = (PAUSE * (1 << (self.failed - 1))).max(asked.unwrap_or_default());
-        self.paused = self.paused.saturating_add(pause);
-        (self.paused <= PAUSES).then_some(pause)
+        let retry_after =
+            if let FailureKind::Throttled(retry_after) = kind { retry_after } else { None };
+        let pause = (INITIAL_BACKOFF * (1 << (self.failed_attempts - 1)))
+            .max(retry_after.unwrap_or_default());
+        self.total_delay = self.total_delay.saturating_add(pause);
+        (self.total_delay <= MAX_TOTAL_BACKOFF).then_some(pause)
     }
 }
 
 /// What a registry says in the body of an error, on one line. Of a web page, nothing.
-pub(super) fn said(body: &[u8]) -> String {
+pub(super) fn error_message(body: &[u8]) -> String {
     #[derive(Deserialize)]
     struct Envelope {
         errors: Vec<Entry>,
@@ -177,12 +181,12 @@ pub(super) fn said(body: &[u8]) -> String {
     }
     let text = match serde_json::from_slice::<Envelope>(body) {
         Ok(Envelope { errors }) => {
-            let one = |entry: Entry| {
+            let format_entry = |entry: Entry| {
                 let detail = entry.detail.and_then(|detail| Some(detail.as_str()?.to_owned()));
                 let parts = [entry.code, entry.message, detail].into_iter().flatten();
                 parts.filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ")
             };
-            errors.into_iter().map(one).collect::<Vec<_>>().join("; ")
+            errors.into_iter().map(format_entry).collect::<Vec<_>>().join("; ")
         }
         Err(_) if body.trim_ascii_start().starts_with(b"<") => String::new(),
         Err(_) => String::from_utf8_lossy(body).into_owned(),
@@ -195,19 +199,27 @@ pub(super) fn said(body: &[u8]) -> String {
 mod tests {
     use super::*;
 
-    fn pauses(kind: Kind) -> Vec<Duration> {
-        let mut tries = Tries::default();
-        std::iter::from_fn(|| tries.pause_after(kind)).collect()
+    fn pauses(kind: FailureKind) -> Vec<Duration> {
+        let mut tries = RetryState::default();
+        std::iter::from_fn(|| tries.next_retry_delay(kind)).collect()
     }
 
     #[test]
-    fn only_what_passes_is_tried_again_and_not_for_ever() {
-        assert_eq!(pauses(Kind::Busy).iter().sum::<Duration>(), Duration::from_millis(7750));
-        assert!(pauses(Kind::Throttled(None)).iter().sum::<Duration>() > Duration::from_secs(60));
-        let asking = |seconds| pauses(Kind::Throttled(Some(Duration::from_secs(seconds))));
+    fn only_transient_failures_are_retried_and_only_up_to_a_limit() {
+        assert_eq!(pauses(FailureKind::Busy).iter().sum::<Duration>(), Duration::from_millis(7750));
+        assert!(
+            pauses(FailureKind::Throttled(None)).iter().sum::<Duration>() > Duration::from_secs(60)
+        );
+        let asking = |seconds| pauses(FailureKind::Throttled(Some(Duration::from_secs(seconds))));
         assert_eq!(asking(90), [Duration::from_secs(90); 2]);
         assert!(asking(u64::MAX).is_empty());
-        for kind in [Kind::Gone, Kind::Refused, Kind::Blocked, Kind::Untrusted, Kind::NoTls] {
+        for kind in [
+            FailureKind::NotFound,
+            FailureKind::Refused,
+            FailureKind::Blocked,
+            FailureKind::Untrusted,
+            FailureKind::NoTls,
+        ] {
             assert!(pauses(kind).is_empty());
         }
     }
@@ -216,8 +228,8 @@ mod tests {
     fn errors_are_shown_on_one_line_and_pages_not_at_all() {
         let json =
             br#"{"errors":[{"code":"DENIED","message":"no\nroom","detail":{}},{"detail":"x"}]}"#;
-        assert_eq!(said(json), "DENIED: no room; x");
-        assert_eq!(said(b"slow \x1b down\n"), "slow down");
-        assert_eq!(said(b"\n<html>403</html>"), "");
+        assert_eq!(error_message(json), "DENIED: no room; x");
+        assert_eq!(error_message(b"slow \x1b down\n"), "slow down");
+        assert_eq!(error_message(b"\n<html>403</html>"), "");
     }
 }

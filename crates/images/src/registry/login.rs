@@ -11,13 +11,13 @@ use docker_credential::{CredentialRetrievalError, DockerCredential, get_credenti
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use crate::files::read_small;
+use crate::files::read_small_file;
 
 /// How long a helper program may take. It may ask the user for a password.
-const HELPER: Duration = Duration::from_secs(60);
+const HELPER_TIMEOUT: Duration = Duration::from_secs(60);
 
-const NONE: &str = " without a login";
-const UNREADABLE: &str = " (the stored login cannot be read)";
+const NO_LOGIN_NOTE: &str = " without a login";
+const UNREADABLE_NOTE: &str = " (the stored login cannot be read)";
 
 /// A name and a password.
 pub(super) struct Login {
@@ -37,18 +37,18 @@ pub(super) struct Logins {
 impl Logins {
     pub(super) async fn find(files: &[PathBuf], host: &str) -> Self {
         let (files, host) = (files.to_owned(), host.to_owned());
-        let found = tokio::task::spawn_blocking(move || Self::read(&files, &host));
+        let lookup = tokio::task::spawn_blocking(move || Self::read(&files, &host));
         let problem = " (the credential helper does not answer)";
-        match tokio::time::timeout(HELPER, found).await {
-            Ok(Ok(found)) => found,
+        match tokio::time::timeout(HELPER_TIMEOUT, lookup).await {
+            Ok(Ok(lookup)) => lookup,
             _ => Self { by_path: BTreeMap::new(), problem },
         }
     }
 
     /// The login with the longest path that a repository is in.
     pub(super) fn for_repository(&self, repository: &str) -> Option<&Login> {
-        let folders = repository.rmatch_indices('/').map(|(end, _)| &repository[..end]);
-        [repository].into_iter().chain(folders).chain([""]).find_map(|path| self.by_path.get(path))
+        let parents = repository.rmatch_indices('/').map(|(end, _)| &repository[..end]);
+        [repository].into_iter().chain(parents).chain([""]).find_map(|path| self.by_path.get(path))
     }
 
     fn read(files: &[PathBuf], host: &str) -> Self {
@@ -61,12 +61,12 @@ impl Logins {
             "docker.io" | "index.docker.io" => vec!["https://index.docker.io/v1/", "docker.io"],
             other => vec![other],
         };
-        let mut logins = Self { by_path: BTreeMap::new(), problem: NONE };
+        let mut logins = Self { by_path: BTreeMap::new(), problem: NO_LOGIN_NOTE };
         for file in files {
-            let bytes = match read_small(file) {
+            let bytes = match read_small_file(file) {
                 Ok(bytes) => bytes,
                 Err(error) if error.kind() == io::ErrorKind::FileTooLarge => {
-                    logins.problem = UNREADABLE;
+                    logins.problem = UNREADABLE_NOTE;
                     continue;
                 }
                 Err(_) => continue,
@@ -86,9 +86,9 @@ impl Logins {
     }
 
     /// The errors themselves may contain the output of a helper, and so a password.
-    fn add(&mut self, path: &str, found: Result<DockerCredential, CredentialRetrievalError>) {
+    fn add(&mut self, path: &str, credential: Result<DockerCredential, CredentialRetrievalError>) {
         use CredentialRetrievalError as E;
-        self.problem = match found {
+        self.problem = match credential {
             Ok(DockerCredential::UsernamePassword(user, password)) => {
                 let encoded = STANDARD.encode(format!("{user}:{password}"));
                 self.by_path.insert(path.to_owned(), Login { encoded, password });
@@ -100,7 +100,7 @@ impl Logins {
             Err(E::HelperCommunicationError) => " (the credential helper cannot be started)",
             // Helpers also fail when they have no login.
             Err(E::HelperFailure { .. } | E::NoCredentialConfigured) => return,
-            Err(_) => UNREADABLE,
+            Err(_) => UNREADABLE_NOTE,
         };
     }
 }

@@ -13,26 +13,30 @@ use reqwest::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderValue};
 use reqwest::{Body, Method, RequestBuilder, StatusCode};
 use tokio::time::{Instant, interval};
 
-use super::fault::{Fault, Kind, Tries};
-use super::http::location;
+use super::fault::{FailureKind, RegistryFailure, RetryState};
+use super::http::location_url;
 use super::session::Scope;
 use super::{Registry, manifest_path};
 use crate::error::ImageError;
-use crate::files::Piece;
+use crate::files::FileSlice;
 use crate::manifest::{Digest, Manifest};
 
 /// How long a registry may take to check a blob that it got, or to accept more of it.
-const SILENCE: Duration = Duration::from_secs(120);
+const STALL_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How often the progress of an upload is looked at.
-const LOOK: Duration = Duration::from_millis(250);
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
 
 /// How much of a blob is read at once.
-const CHUNK: usize = 256 << 10;
+const CHUNK_BYTES: usize = 256 << 10;
 
 impl Registry {
     /// Whether an image that is pushed has a blob already.
-    pub(crate) async fn has(&self, image: &Reference, blob: &Digest) -> Result<bool, ImageError> {
+    pub(crate) async fn has_pushed_blob(
+        &self,
+        image: &Reference,
+        blob: &Digest,
+    ) -> Result<bool, ImageError> {
         self.has_blob(image, blob, Scope::Push(image.repository())).await
     }
 
@@ -40,9 +44,10 @@ impl Registry {
     pub(crate) async fn mount(&self, image: &Reference, from: &Reference, blob: &Digest) -> bool {
         let (to, from) = (image.repository(), from.repository());
         let path = format!("{to}/blobs/uploads/?mount={blob}&from={from}");
-        let mount = self.session.send(Method::POST, &path, Scope::Mount(to, from), &empty);
-        let answer = tokio::time::timeout(SILENCE, mount).await;
-        matches!(answer, Ok(Ok(response)) if response.status() == StatusCode::CREATED)
+        let mount =
+            self.session.send(Method::POST, &path, Scope::Mount(to, from), &with_empty_body);
+        let result = tokio::time::timeout(STALL_TIMEOUT, mount).await;
+        matches!(result, Ok(Ok(response)) if response.status() == StatusCode::CREATED)
     }
 
     /// Sends a blob. `told` gets the number of bytes that were sent.
@@ -50,15 +55,19 @@ impl Registry {
         &self,
         image: &Reference,
         digest: &Digest,
-        blob: &Piece,
+        blob: &FileSlice,
         on_bytes: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<(), ImageError> {
-        let mut tries = Tries::default();
+        let mut tries = RetryState::default();
         loop {
             let sent = Arc::new(AtomicU64::new(0));
             let push = self.send_blob(image.repository(), digest, blob, &sent);
-            let Err(fault) = watched(push, &sent, on_bytes).await.flatten() else { return Ok(()) };
-            self.pause(&mut tries, fault).await.map_err(|fault| self.push_error(image, fault))?;
+            let Err(failure) = with_stall_timeout(push, &sent, on_bytes).await.flatten() else {
+                return Ok(());
+            };
+            self.back_off(&mut tries, failure)
+                .await
+                .map_err(|failure| self.push_error(image, failure))?;
         }
     }
 
@@ -70,18 +79,19 @@ impl Registry {
     ) -> Result<(), ImageError> {
         let kind = HeaderValue::from_str(&manifest.media_type)
             .map_err(|error| ImageError::malformed(image.whole(), error))?;
-        let fill = |request: RequestBuilder| {
+        let customize = |request: RequestBuilder| {
             request.header(CONTENT_TYPE, &kind).body(manifest.bytes.clone())
         };
         let (path, scope) = (manifest_path(image), Scope::Push(image.repository()));
-        let answer = self.ask(|| self.session.send(Method::PUT, &path, scope, &fill)).await;
-        answer.map(drop).map_err(|mut fault| {
+        let result =
+            self.with_retries(|| self.session.send(Method::PUT, &path, scope, &customize)).await;
+        result.map(drop).map_err(|mut failure| {
             // Docker's own registry refuses them with status 500.
-            if matches!(fault.kind, Kind::Other | Kind::Busy) && manifest.has_foreign_layers() {
-                fault.kind = Kind::Other;
-                fault.why += " (hint: it may not allow foreign layers, which images for Windows have; allow their URLs there, or leave those images out with `--platform linux/amd64`)";
+            if matches!(failure.kind, FailureKind::Other | FailureKind::Busy) && manifest.has_foreign_layers() {
+                failure.kind = FailureKind::Other;
+                failure.message += " (hint: it may not allow foreign layers, which images for Windows have; allow their URLs there, or leave those images out with `--platform linux/amd64`)";
             }
-            self.push_error(image, fault)
+            self.push_error(image, failure)
         })
     }
 
@@ -89,49 +99,52 @@ impl Registry {
         &self,
         repository: &str,
         digest: &Digest,
-        blob: &Piece,
+        blob: &FileSlice,
         sent: &Arc<AtomicU64>,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), RegistryFailure> {
         let (path, scope) = (format!("{repository}/blobs/uploads/"), Scope::Push(repository));
-        let begun = self.session.send(Method::POST, &path, scope, &empty).await?;
-        let mut place = location(&begun)
-            .ok_or_else(|| Fault::new(Kind::Other, "it returned no upload location"))?;
-        place.query_pairs_mut().append_pair("digest", digest.as_str());
-        let fill = |request: RequestBuilder| {
+        let response = self.session.send(Method::POST, &path, scope, &with_empty_body).await?;
+        let mut upload_url = location_url(&response).ok_or_else(|| {
+            RegistryFailure::new(FailureKind::Other, "it returned no upload location")
+        })?;
+        upload_url.query_pairs_mut().append_pair("digest", digest.as_str());
+        let customize = |request: RequestBuilder| {
             sent.store(0, Ordering::Relaxed);
             request
                 .header(CONTENT_TYPE, "application/octet-stream")
                 .header(CONTENT_LENGTH, blob.len())
                 .body(Body::wrap_stream(body(blob, Arc::clone(sent))))
         };
-        self.session.send(Method::PUT, place.as_str(), scope, &fill).await.map(drop)
+        self.session.send(Method::PUT, upload_url.as_str(), scope, &customize).await.map(drop)
     }
 
     /// In a push, a 404 is a refusal as well: some registries want each repository to be made first.
-    fn push_error(&self, image: &Reference, fault: Fault) -> ImageError {
-        match fault.kind {
-            Kind::Gone | Kind::Blocked | Kind::Other => ImageError::Rejected {
-                registry: self.session.host.clone(),
-                image: image.whole(),
-                why: fault.why,
-            },
-            _ => self.error(image, fault),
+    fn push_error(&self, image: &Reference, failure: RegistryFailure) -> ImageError {
+        match failure.kind {
+            FailureKind::NotFound | FailureKind::Blocked | FailureKind::Other => {
+                ImageError::Rejected {
+                    registry: self.session.host.clone(),
+                    image: image.whole(),
+                    why: failure.message,
+                }
+            }
+            _ => self.to_image_error(image, failure),
         }
     }
 }
 
 /// Some proxies refuse a POST without a length.
-fn empty(request: RequestBuilder) -> RequestBuilder {
+fn with_empty_body(request: RequestBuilder) -> RequestBuilder {
     request.header(CONTENT_LENGTH, 0)
 }
 
 /// The content of a blob, with a count of what was taken.
 fn body(
-    blob: &Piece,
+    blob: &FileSlice,
     sent: Arc<AtomicU64>,
 ) -> impl Stream<Item = io::Result<Bytes>> + Send + use<> {
     stream::unfold((blob.reader(), sent), async |(mut reader, sent)| {
-        let mut chunk = vec![0; CHUNK];
+        let mut chunk = vec![0; CHUNK_BYTES];
         let read = match reader.read(&mut chunk) {
             Ok(0) => return None,
             Ok(read) => read,
@@ -144,24 +157,24 @@ fn body(
 }
 
 /// Waits for an upload as long as it makes progress.
-async fn watched<T>(
+async fn with_stall_timeout<T>(
     upload: impl Future<Output = T>,
     sent: &AtomicU64,
     on_bytes: &(dyn Fn(u64) + Send + Sync),
-) -> Result<T, Fault> {
+) -> Result<T, RegistryFailure> {
     let mut upload = pin!(upload);
-    let mut looks = interval(LOOK);
-    let (mut last, mut since) = (0, Instant::now());
+    let mut ticks = interval(PROGRESS_INTERVAL);
+    let (mut last, mut last_progress_at) = (0, Instant::now());
     loop {
         tokio::select! {
             result = &mut upload => return Ok(result),
-            now = looks.tick() => {
+            now = ticks.tick() => {
                 let count = sent.load(Ordering::Relaxed);
                 if count != last {
-                    (last, since) = (count, now);
+                    (last, last_progress_at) = (count, now);
                     on_bytes(count);
-                } else if now.duration_since(since) > SILENCE {
-                    return Err(Fault::silent(Kind::Cut, SILENCE));
+                } else if now.duration_since(last_progress_at) > STALL_TIMEOUT {
+                    return Err(RegistryFailure::timed_out(FailureKind::Disconnected, STALL_TIMEOUT));
                 }
             }
         }

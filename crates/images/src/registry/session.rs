@@ -9,15 +9,17 @@ use reqwest::{Method, RequestBuilder, Response, StatusCode, Url};
 use serde::Deserialize;
 use tokio::sync::OnceCell;
 
-use super::access::{PLAIN_HTTP, RegistryAccess};
-use super::fault::{Fault, Kind, said};
+use super::access::{PLAIN_HTTP_VAR, RegistryAccess};
+use super::fault::{FailureKind, RegistryFailure, error_message};
 use super::host::host_of;
-use super::http::{Fill, Http, body, header, redirected};
+use super::http::{
+    RegistryHttpClient, RequestCustomizer, header_text, read_body, with_redirect_host,
+};
 use super::login::{Login, Logins};
 use crate::error::ImageError;
 
 /// The size of a token, or of the text of an error.
-const SHORT_ANSWER: u64 = 1 << 20;
+const MAX_SMALL_BODY_BYTES: u64 = 1 << 20;
 
 /// What a request needs the right to.
 #[derive(Clone, Copy)]
@@ -45,7 +47,7 @@ struct State {
 pub(super) struct Session {
     pub(super) host: String,
     pub(super) access: RegistryAccess,
-    http: Http,
+    http: RegistryHttpClient,
     /// The URL of `/v2/`.
     base: OnceCell<Url>,
     logins: OnceCell<Logins>,
@@ -57,7 +59,7 @@ pub(super) struct Session {
 impl Session {
     pub(super) fn new(access: &RegistryAccess, host: &str) -> Result<Self, ImageError> {
         Ok(Self {
-            http: Http::new(access, host)?,
+            http: RegistryHttpClient::new(access, host)?,
             host: host.to_owned(),
             access: access.clone(),
             base: OnceCell::new(),
@@ -67,8 +69,8 @@ impl Session {
     }
 
     /// The URL of `/v2/`. The first call finds out whether the registry has TLS, and how to log in.
-    pub(super) async fn base(&self) -> Result<&Url, Fault> {
-        self.base.get_or_try_init(|| self.greet()).await
+    pub(super) async fn base_url(&self) -> Result<&Url, RegistryFailure> {
+        self.base.get_or_try_init(|| self.discover_base_url()).await
     }
 
     /// The logins, if the registry asks for one. A helper program may take long to tell them.
@@ -91,96 +93,98 @@ impl Session {
         method: Method,
         path: &str,
         scope: Scope<'_>,
-        fill: Fill<'_>,
-    ) -> Result<Response, Fault> {
-        let base = self.base().await?;
-        let url = base.join(path).map_err(|error| Fault::new(Kind::Other, error))?;
+        customize: RequestCustomizer<'_>,
+    ) -> Result<Response, RegistryFailure> {
+        let base = self.base_url().await?;
+        let url =
+            base.join(path).map_err(|error| RegistryFailure::new(FailureKind::Other, error))?;
         let send = async || {
             let authorization = self.authorization(base, scope).await?;
-            self.http.send(&method, url.clone(), base, authorization.as_ref(), fill).await
+            self.http.send(&method, url.clone(), base, authorization.as_ref(), customize).await
         };
         let mut response = send().await?;
         // Tokens expire, and some registries ask for a login only for some requests.
-        if self.note_challenge(&response, base) {
-            self.state().tokens.remove(&scope.texts());
+        if self.record_challenge(&response, base) {
+            self.state().tokens.remove(&scope.token_scopes());
             response = send().await?;
         }
         if response.status().is_success() {
             return Ok(response);
         }
-        Err(self.fault(response, base, Some(scope)).await)
+        Err(self.failure_from(response, base, Some(scope)).await)
     }
 
-    async fn greet(&self) -> Result<Url, Fault> {
+    async fn discover_base_url(&self) -> Result<Url, RegistryFailure> {
         let host = if self.host == "docker.io" { "index.docker.io" } else { &self.host };
-        let over = async |scheme: &str| {
+        let ping = async |scheme: &str| {
             let base = Url::parse(&format!("{scheme}://{host}/v2/"))
-                .map_err(|error| Fault::new(Kind::Other, error))?;
+                .map_err(|error| RegistryFailure::new(FailureKind::Other, error))?;
             let response =
                 self.http.send(&Method::GET, base.clone(), &base, None, &|request| request).await?;
-            Ok::<_, Fault>((base, response))
+            Ok::<_, RegistryFailure>((base, response))
         };
         let may_be_plain = self.access.allows_plain_http(&self.host);
-        let mut answer = over(if may_be_plain { "http" } else { "https" }).await;
+        let mut result = ping(if may_be_plain { "http" } else { "https" }).await;
         // This is how servers with TLS answer a request without it.
-        let may_want_tls = match &answer {
+        let may_want_tls = match &result {
             Ok((_, response)) => response.status() == StatusCode::BAD_REQUEST,
-            Err(fault) => fault.kind == Kind::Cut,
+            Err(failure) => failure.kind == FailureKind::Disconnected,
         };
         if may_be_plain && may_want_tls {
-            match over("https").await {
-                Err(fault) if fault.kind != Kind::Untrusted => {}
-                secure => answer = secure,
+            match ping("https").await {
+                Err(failure) if failure.kind != FailureKind::Untrusted => {}
+                secure => result = secure,
             }
         }
-        let (base, response) = answer?;
+        let (base, response) = result?;
         let status = response.status();
         if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS {
-            return Err(self.fault(response, &base, None).await);
+            return Err(self.failure_from(response, &base, None).await);
         }
         // Whatever else is wrong shows at the first request for an image.
-        self.note_challenge(&response, &base);
+        self.record_challenge(&response, &base);
         Ok(base)
     }
 
     /// Whether the registry itself asks for a login.
-    fn note_challenge(&self, response: &Response, base: &Url) -> bool {
-        let is_own = response.url().origin() == base.origin();
-        let asks = is_own && response.status() == StatusCode::UNAUTHORIZED;
-        if asks {
+    fn record_challenge(&self, response: &Response, base: &Url) -> bool {
+        let is_same_origin = response.url().origin() == base.origin();
+        let is_challenge = is_same_origin && response.status() == StatusCode::UNAUTHORIZED;
+        if is_challenge {
             self.state().challenge = Some(Challenge::from_response(response));
         }
-        asks
+        is_challenge
     }
 
     async fn authorization(
         &self,
         base: &Url,
         scope: Scope<'_>,
-    ) -> Result<Option<HeaderValue>, Fault> {
+    ) -> Result<Option<HeaderValue>, RegistryFailure> {
         let login =
             self.logins().await.and_then(|logins| logins.for_repository(scope.repository()));
         let challenge = self.state().challenge.clone();
         let Some(Challenge::Bearer { realm, service }) = challenge else {
-            return basic(login);
+            return basic_auth_header(login);
         };
-        let known = self.state().tokens.get(&scope.texts()).cloned();
-        let token = match known {
+        let cached = self.state().tokens.get(&scope.token_scopes()).cloned();
+        let token = match cached {
             Some(token) => token,
             None => {
                 let token = self.token(base, &realm, service.as_deref(), scope, login).await;
-                let token = token.map_err(|fault| {
+                let token = token.map_err(|failure| {
                     if realm.origin() == base.origin() {
-                        fault
+                        failure
                     } else {
-                        fault.at(&format!("its logins are checked by {}", host_of(&realm)))
+                        failure
+                            .with_prefix(&format!("its logins are checked by {}", host_of(&realm)))
                     }
                 })?;
-                self.state().tokens.insert(scope.texts(), token.clone());
+                self.state().tokens.insert(scope.token_scopes(), token.clone());
                 token
             }
         };
-        secret(&format!("Bearer {token}")).map(Some)
+        sensitive_header(&format!("Bearer {token}")).map(Some)
     }
 
     async fn token(
@@ -190,46 +194,63 @@ impl Session {
         service: Option<&str>,
         scope: Scope<'_>,
         login: Option<&Login>,
-    ) -> Result<String, Fault> {
+    ) -> Result<String, RegistryFailure> {
         #[derive(Deserialize)]
-        struct Issued {
+        struct IssuedToken {
             token: Option<String>,
             access_token: Option<String>,
         }
         let host = host_of(realm);
         let is_downgrade = base.scheme() == "https" && realm.scheme() != "https";
         if login.is_some() && is_downgrade && !self.access.allows_plain_http(&host) {
-            let why =
-                format!("the password would be sent without TLS (hint: set {PLAIN_HTTP}={host})");
-            return Err(Fault::new(Kind::Other, why));
+            let why = format!(
+                "the password would be sent without TLS (hint: set {PLAIN_HTTP_VAR}={host})"
+            );
+            return Err(RegistryFailure::new(FailureKind::Other, why));
         }
         let mut url = realm.clone();
         url.query_pairs_mut()
             .extend_pairs(service.map(|service| ("service", service)))
-            .extend_pairs(scope.texts().iter().map(|scope| ("scope", scope)));
+            .extend_pairs(scope.token_scopes().iter().map(|scope| ("scope", scope)));
         let plain = |request: RequestBuilder| request;
-        let response =
-            self.http.send(&Method::GET, url, realm, basic(login)?.as_ref(), &plain).await?;
+        let response = self
+            .http
+            .send(&Method::GET, url, realm, basic_auth_header(login)?.as_ref(), &plain)
+            .await?;
         if !response.status().is_success() {
-            let fault = self.fault(response, realm, Some(scope)).await;
-            let is_refusal = matches!(fault.kind, Kind::Gone | Kind::Other);
-            return Err(if is_refusal { Fault { kind: Kind::Refused, ..fault } } else { fault });
+            let failure = self.failure_from(response, realm, Some(scope)).await;
+            let is_refusal = matches!(failure.kind, FailureKind::NotFound | FailureKind::Other);
+            return Err(if is_refusal {
+                RegistryFailure { kind: FailureKind::Refused, ..failure }
+            } else {
+                failure
+            });
         }
-        let issued = serde_json::from_slice::<Issued>(&body(response, SHORT_ANSWER).await?).ok();
+        let issued = serde_json::from_slice::<IssuedToken>(
+            &read_body(response, MAX_SMALL_BODY_BYTES).await?,
+        )
+        .ok();
         let token = issued.and_then(|issued| {
             issued.token.filter(|token| !token.is_empty()).or(issued.access_token)
         });
-        token.ok_or_else(|| Fault::new(Kind::Other, "expected a token in the answer to the login"))
+        token.ok_or_else(|| {
+            RegistryFailure::new(FailureKind::Other, "expected a token in the answer to the login")
+        })
     }
 
-    /// What an answer with an error means. `own` is the server that was asked.
-    async fn fault(&self, response: Response, own: &Url, scope: Option<Scope<'_>>) -> Fault {
+    /// What an answer with an error means. `base` is the server that was asked.
+    async fn failure_from(
+        &self,
+        response: Response,
+        base: &Url,
+        scope: Option<Scope<'_>>,
+    ) -> RegistryFailure {
         let (code, url) = (response.status().as_u16(), response.url().clone());
-        let wait = header(&response, RETRY_AFTER).and_then(|seconds| seconds.parse().ok());
-        let is_own = url.origin() == own.origin();
+        let wait = header_text(&response, RETRY_AFTER).and_then(|seconds| seconds.parse().ok());
+        let is_same_origin = url.origin() == base.origin();
         // Storage services repeat the signature of a URL in their errors.
-        let mut text = if is_own {
-            said(&body(response, SHORT_ANSWER).await.unwrap_or_default())
+        let mut text = if is_same_origin {
+            error_message(&read_body(response, MAX_SMALL_BODY_BYTES).await.unwrap_or_default())
         } else {
             String::new()
         };
@@ -239,9 +260,10 @@ impl Session {
         for secret in state.tokens.values().chain(secrets).filter(|secret| !secret.is_empty()) {
             text = text.replace(secret.as_str(), "***");
         }
-        let has_logins = is_own && state.challenge.is_some();
-        let fault = Fault::from_status(code, wait.map(Duration::from_secs), &text, has_logins);
-        redirected(fault, &url, own)
+        let has_auth = is_same_origin && state.challenge.is_some();
+        let failure =
+            RegistryFailure::from_status(code, wait.map(Duration::from_secs), &text, has_auth);
+        with_redirect_host(failure, &url, base)
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -249,14 +271,15 @@ impl Session {
     }
 }
 
-fn basic(login: Option<&Login>) -> Result<Option<HeaderValue>, Fault> {
-    login.map(|login| secret(&format!("Basic {}", login.encoded))).transpose()
+fn basic_auth_header(login: Option<&Login>) -> Result<Option<HeaderValue>, RegistryFailure> {
+    login.map(|login| sensitive_header(&format!("Basic {}", login.encoded))).transpose()
 }
 
 /// The value of a header that no log shows.
-fn secret(text: &str) -> Result<HeaderValue, Fault> {
-    let mut value = HeaderValue::from_str(text)
-        .map_err(|_| Fault::new(Kind::Other, "its token cannot be sent in a header"))?;
+fn sensitive_header(text: &str) -> Result<HeaderValue, RegistryFailure> {
+    let mut value = HeaderValue::from_str(text).map_err(|_| {
+        RegistryFailure::new(FailureKind::Other, "its token cannot be sent in a header")
+    })?;
     value.set_sensitive(true);
     Ok(value)
 }
@@ -269,11 +292,13 @@ impl<'a> Scope<'a> {
         repository
     }
 
-    fn texts(self) -> Vec<String> {
+    fn token_scopes(self) -> Vec<String> {
         match self {
             Self::Pull(repository) => vec![format!("repository:{repository}:pull")],
             Self::Push(repository) => vec![format!("repository:{repository}:pull,push")],
-            Self::Mount(to, from) => [Self::Push(to).texts(), Self::Pull(from).texts()].concat(),
+            Self::Mount(to, from) => {
+                [Self::Push(to).token_scopes(), Self::Pull(from).token_scopes()].concat()
+            }
         }
     }
 }
@@ -289,8 +314,8 @@ impl Challenge {
             parsed.flatten().filter(|challenge| challenge.scheme.eq_ignore_ascii_case("bearer"));
         let bearer = bearers.find_map(|challenge| {
             let value = |name: &str| {
-                let found = challenge.params.iter().find(|(key, _)| key.eq_ignore_ascii_case(name));
-                found.map(|(_, value)| value.to_unescaped())
+                let param = challenge.params.iter().find(|(key, _)| key.eq_ignore_ascii_case(name));
+                param.map(|(_, value)| value.to_unescaped())
             };
             let realm = response.url().join(&value("realm")?).ok()?;
             Some(Self::Bearer { realm, service: value("service") })

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
 
-use multibeam_trust::Listed;
+use multibeam_trust::TrustListVerifier;
 use rustls::ClientConfig;
 use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::pem::PemObject as _;
@@ -12,67 +12,68 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::access::RegistryAccess;
 use crate::error::ImageError;
-use crate::files::read_small;
+use crate::files::read_small_file;
 
 /// Trusts the authorities of this host, the user's extra ones, and the `*.crt` in the registry's folders in
 /// `certs.d`. A `*.cert` there with its `*.key` is presented.
 pub(super) fn config(access: &RegistryAccess, host: &str) -> Result<ClientConfig, ImageError> {
-    let files = files_of(access, host);
-    let with = |end: &'static str| {
-        files.iter().filter(move |file| file.extension().is_some_and(|found| found == end))
+    let files = cert_files(access, host);
+    let with_extension = |extension: &'static str| {
+        files.iter().filter(move |file| file.extension().is_some_and(|actual| actual == extension))
     };
     let mut trusted = rustls_native_certs::load_native_certs().certs;
     if let Some(file) = &access.extra_ca {
         trusted.extend(certificates(file)?);
     }
-    trusted.extend(with("crt").filter_map(|file| usable(certificates(file))).flatten());
+    trusted
+        .extend(with_extension("crt").filter_map(|file| ok_or_warn(certificates(file))).flatten());
     let failed = |error: &dyn std::error::Error| {
         ImageError::malformed(format!("the certificates for {host}"), error)
     };
     let provider = Arc::new(aws_lc_rs::default_provider());
-    let verifier = Listed::new(trusted, &provider).map_err(|error| failed(&error))?;
+    let verifier = TrustListVerifier::new(trusted, &provider).map_err(|error| failed(&error))?;
     let builder = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .map_err(|error| failed(&error))?
         .dangerous()
         .with_custom_certificate_verifier(Arc::new(verifier));
-    let presenting = with("cert").find_map(|file| {
+    let with_client_cert = with_extension("cert").find_map(|file| {
         let config = identity(file).and_then(|(chain, key)| {
             let config = builder.clone().with_client_auth_cert(chain, key);
             config.map_err(|error| ImageError::malformed(file.display(), error))
         });
-        usable(config)
+        ok_or_warn(config)
     });
-    Ok(presenting.unwrap_or_else(|| builder.with_no_client_auth()))
+    Ok(with_client_cert.unwrap_or_else(|| builder.with_no_client_auth()))
 }
 
 /// The files of other programs may be for root alone, and the registry may not need them.
-fn usable<T>(read: Result<T, ImageError>) -> Option<T> {
+fn ok_or_warn<T>(read: Result<T, ImageError>) -> Option<T> {
     read.inspect_err(|error| tracing::warn!("{error}; it is not used")).ok()
 }
 
-fn files_of(access: &RegistryAccess, host: &str) -> Vec<PathBuf> {
-    let list = |folder: &PathBuf| {
-        let folder = folder.join(host);
-        let entries = match fs::read_dir(&folder) {
+fn cert_files(access: &RegistryAccess, host: &str) -> Vec<PathBuf> {
+    let list = |dir: &PathBuf| {
+        let dir = dir.join(host);
+        let entries = match fs::read_dir(&dir) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-            entries => usable(entries.map_err(ImageError::read(&folder))),
+            entries => ok_or_warn(entries.map_err(ImageError::read(&dir))),
         };
         let mut files: Vec<PathBuf> =
             entries.into_iter().flatten().flatten().map(|entry| entry.path()).collect();
         files.sort();
         files
     };
-    access.certs_folders.iter().flat_map(list).collect()
+    access.certs_dirs.iter().flat_map(list).collect()
 }
 
 fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, ImageError> {
-    let pem = read_small(file).map_err(ImageError::read(file))?;
-    let found: Vec<_> = CertificateDer::pem_slice_iter(&pem).flatten().collect();
-    if found.is_empty() {
+    let pem = read_small_file(file).map_err(ImageError::read(file))?;
+    let parsed: Vec<_> = CertificateDer::pem_slice_iter(&pem).flatten().collect();
+    if parsed.is_empty() {
         return Err(ImageError::malformed(file.display(), "expected certificates in PEM"));
     }
-    Ok(found)
+    Ok(parsed)
 }
 
 fn identity(
@@ -80,7 +81,7 @@ fn identity(
 ) -> Result<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>), ImageError> {
     let path = file.with_extension("key");
     let key =
-        PrivateKeyDer::from_pem_slice(&read_small(&path).map_err(ImageError::read(&path))?)
+        PrivateKeyDer::from_pem_slice(&read_small_file(&path).map_err(ImageError::read(&path))?)
             .map_err(|_| ImageError::malformed(path.display(), "expected a private key in PEM"))?;
     Ok((certificates(file)?, key))
 }

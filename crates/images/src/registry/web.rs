@@ -8,7 +8,7 @@ use tokio::time::timeout;
 
 use super::access::RegistryAccess;
 use super::host::host_of;
-use super::http::{Http, body};
+use super::http::{RegistryHttpClient, read_body};
 
 /// How long the whole download may take.
 const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(60);
@@ -17,24 +17,28 @@ const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(60);
 ///
 /// # Errors
 /// When the server does not give all of it. The message has no login and no query of the URL.
-pub async fn download(url: &str, max_bytes: u64) -> io::Result<Vec<u8>> {
+pub async fn download_small_file(url: &str, max_bytes: u64) -> io::Result<Vec<u8>> {
     let url = Url::parse(url).map_err(io::Error::other)?;
     if !["http", "https"].contains(&url.scheme()) {
         return Err(io::Error::other("expected a URL with http or https"));
     }
-    let http =
-        Http::new(&RegistryAccess::from_environment(), &host_of(&url)).map_err(io::Error::other)?;
+    let http = RegistryHttpClient::new(&RegistryAccess::from_environment(), &host_of(&url))
+        .map_err(io::Error::other)?;
     let get = async {
         let plain = |request: RequestBuilder| request;
         let sent = http.send(&Method::GET, url.clone(), &url, None, &plain).await;
-        let response = sent.map_err(|fault| io::Error::other(fault.why))?;
+        let response = sent.map_err(|failure| io::Error::other(failure.message))?;
         if url.scheme() == "https" && response.url().scheme() != "https" {
             return Err(io::Error::other("it redirects to a server without TLS"));
         } else if !response.status().is_success() {
             return Err(io::Error::other(format!("status {}", response.status())));
         }
-        body(response, max_bytes).await.map(Vec::from).map_err(|fault| io::Error::other(fault.why))
+        read_body(response, max_bytes)
+            .await
+            .map(Vec::from)
+            .map_err(|failure| io::Error::other(failure.message))
     };
-    let late = |_| io::Error::other(format!("no answer within {} s", DOWNLOAD_TIMEOUT.as_secs()));
-    timeout(DOWNLOAD_TIMEOUT, get).await.map_err(late)?
+    let timed_out =
+        |_| io::Error::other(format!("no answer within {} s", DOWNLOAD_TIMEOUT.as_secs()));
+    timeout(DOWNLOAD_TIMEOUT, get).await.map_err(timed_out)?
 }

@@ -129,7 +129,7 @@ async fn archives_beyond_the_limits_are_refused() {
 }
 
 #[tokio::test]
-async fn a_folder_gives_only_its_own_regular_files() {
+async fn only_regular_files_inside_a_layout_directory_are_read() {
     let here = tempdir().unwrap();
     let at = |name: &str| here.path().join(name);
     fs::create_dir_all(at("images/c")).unwrap();
@@ -142,7 +142,7 @@ async fn a_folder_gives_only_its_own_regular_files() {
 }
 
 #[tokio::test]
-async fn what_a_registry_announces_as_too_large_is_not_downloaded() {
+async fn blobs_declared_as_too_large_are_not_downloaded() {
     for (pointer, size, expected) in [
         ("/config/size", 5 << 20, "a configuration of at most"),
         ("/layers/0/size", 5 << 30, "at most 4 GiB of layers"),

@@ -7,7 +7,7 @@ use multibeam_fixtures::{ClosedPort, ImageRegistry};
 use tempfile::tempdir;
 
 use crate::error::ImageError;
-use crate::mirror::{MirrorTarget, Mirrored, Mirroring, images_in, mirror_with, plan};
+use crate::mirror::{MirrorOutcome, MirrorTarget, Mirroring, images_in, mirror_with, plan};
 use crate::source::SuiteSource;
 use crate::suite;
 use crate::tests::build::{Image, architectures};
@@ -35,7 +35,7 @@ async fn copy(
     from: Option<&Path>,
     to: &str,
     platforms: &[String],
-) -> Vec<Mirrored> {
+) -> Vec<MirrorOutcome> {
     let cache = tempdir().unwrap();
     let to = MirrorTarget::parse(to).unwrap();
     let what = Mirroring { images, from, to: &to, platforms, cache: cache.path() };
@@ -45,12 +45,12 @@ async fn copy(
     copied
 }
 
-fn sent(copied: &[Mirrored]) -> Vec<u64> {
+fn sent(copied: &[MirrorOutcome]) -> Vec<u64> {
     copied.iter().map(|one| *one.result.as_ref().unwrap()).collect()
 }
 
 #[tokio::test]
-async fn images_travel_from_a_folder_through_registries_to_an_archive() {
+async fn images_are_copied_from_a_directory_through_registries_to_an_archive() {
     let here = tempdir().unwrap();
     let at = |name: &str| here.path().join(name);
     fs::create_dir(at("registry")).unwrap();
@@ -103,7 +103,7 @@ async fn one_image_that_fails_does_not_stop_the_others() {
 }
 
 #[tokio::test]
-async fn a_registry_that_is_not_there_is_told() {
+async fn an_unreachable_registry_is_reported() {
     let here = tempdir().unwrap();
     let at = |name: &str| here.path().join(name);
     folder(&at("layout"));
@@ -145,7 +145,7 @@ async fn only_the_chosen_platforms_are_copied() {
 }
 
 #[test]
-fn places_and_names_are_checked_before_anything_is_copied() {
+fn destinations_and_names_are_checked_before_anything_is_copied() {
     for (to, hint) in [
         ("images.tar.gz", "ends with .tar"),
         ("https://localhost:5000", "without https://"),

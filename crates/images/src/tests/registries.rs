@@ -258,7 +258,7 @@ async fn a_429_is_waited_out() {
 }
 
 #[tokio::test]
-async fn a_download_begins_anew_after_a_refused_range_but_not_for_ever() {
+async fn a_download_restarts_a_limited_number_of_times_after_a_rejected_range() {
     let (user, (front, store)) = (User::new(), redirecting());
     let elsewhere = Fault::Answer(206, "Content-Range: bytes 0-0/9\r\n".into(), "x".into());
     for refusal in [Fault::Status(400), Fault::Status(416), Fault::Status(501), elsewhere] {

@@ -57,7 +57,7 @@ pub(crate) fn left(folder: &Path) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn the_programs_come_out_of_the_image_once() {
+async fn the_binaries_are_extracted_only_once() {
     let (server, cache) = (Server::start(), tempdir().unwrap());
     server.add(RELEASE, &published());
     let told = Mutex::new(Vec::new());
@@ -83,7 +83,7 @@ async fn the_programs_come_out_of_the_image_once() {
 }
 
 #[tokio::test]
-async fn several_programs_can_get_a_suite_at_once() {
+async fn a_suite_can_be_fetched_concurrently() {
     let (server, cache) = (Server::start(), tempdir().unwrap());
     server.add(RELEASE, &published());
     let source = registry(&server);
@@ -136,7 +136,7 @@ async fn a_damaged_image_is_refused() {
 }
 
 #[tokio::test]
-async fn a_missing_release_names_its_neighbours() {
+async fn a_missing_release_suggests_the_nearest_ones() {
     let (server, cache) = (Server::start(), tempdir().unwrap());
     for tag in ["v1.35.7", "v1.36.0", "v1.36.1"] {
         server.add(tag, &published());
@@ -167,7 +167,7 @@ async fn an_image_for_other_machines_is_not_used() {
 }
 
 #[tokio::test]
-async fn a_registry_that_is_not_there_is_named() {
+async fn an_unreachable_registry_is_named_in_the_error() {
     let (port, cache) = (ClosedPort::new(), tempdir().unwrap());
     let source = SuiteSource::Registry(port.address().to_string());
     let error = get(&source, cache.path()).await.unwrap_err().to_string();
@@ -200,7 +200,7 @@ async fn an_image_without_a_suite_says_so() {
 }
 
 #[tokio::test]
-async fn archives_and_folders_need_no_registry() {
+async fn archives_and_directories_need_no_registry() {
     let here = tempdir().unwrap();
     let at = |name: &str| here.path().join(name);
     let name = "registry.k8s.io/conformance:v1.36.2";
@@ -252,17 +252,17 @@ async fn an_archive_and_its_compressed_layers_are_read_to_their_checksums() {
 }
 
 #[tokio::test]
-async fn programs_in_a_folder_are_used_where_they_are() {
+async fn binaries_in_a_directory_are_used_in_place() {
     let (server, cache) = (Server::start(), tempdir().unwrap());
     server.add(RELEASE, &published());
     let files = get(&registry(&server), cache.path()).await.unwrap();
     let folder = files.e2e_test.parent().unwrap().to_owned();
-    let found = get(&SuiteSource::Directory(folder), Path::new("/nowhere")).await.unwrap();
-    assert_eq!((&found.e2e_test, &found.kubectl), (&files.e2e_test, &files.kubectl));
+    let fetched = get(&SuiteSource::Directory(folder), Path::new("/nowhere")).await.unwrap();
+    assert_eq!((&fetched.e2e_test, &fetched.kubectl), (&files.e2e_test, &files.kubectl));
 }
 
 #[tokio::test]
-async fn a_full_disk_is_told_and_left_clean() {
+async fn a_full_disk_is_reported_and_no_files_are_left() {
     let (server, cache) = (Server::start(), tempdir().unwrap());
     let Some(_disk) = SmallDisk::mount(cache.path(), "1m") else { return };
     let (here, _) = architectures();

@@ -4,7 +4,7 @@ use futures::future::{join, join_all};
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
-use crate::client::{Cluster, Patience, read, server_now};
+use crate::client::{Cluster, RetryBudget, read, server_now};
 
 /// The most objects of each kind.
 const MAX_OBJECTS: usize = 20;
@@ -28,26 +28,28 @@ const KINDS: [[&str; 3]; 14] = [
 ];
 
 /// A namespace and the objects in it that can be read. They still have their secrets.
-pub async fn objects_in(cluster: &Cluster, namespace: &str) -> Vec<Value> {
+pub async fn read_namespace_objects(cluster: &Cluster, namespace: &str) -> Vec<Value> {
     let list = |[group, plural, kind]: [&'static str; 3]| async move {
         let (path, mut objects) = (format!("/{group}/namespaces/{namespace}/{plural}"), Vec::new());
-        let _ = read::untyped(cluster, &path, MAX_OBJECTS, |object| objects.push(object)).await;
+        let _ =
+            read::list_untyped(cluster, &path, MAX_OBJECTS, |object| objects.push(object)).await;
         for object in objects.iter_mut().filter_map(Value::as_object_mut) {
             object.insert("kind".to_owned(), kind.into());
         }
         objects
     };
     let path = format!("/api/v1/namespaces/{namespace}");
-    let (own, lists) =
-        join(cluster.connection.get(&path, Patience::None), join_all(KINDS.map(list))).await;
-    let own = own.ok().filter(|answer| answer.status == 200);
-    let own = own.and_then(|answer| serde_json::from_slice(&answer.body).ok());
-    own.into_iter().chain(lists.into_iter().flatten()).collect()
+    let (namespace_object, lists) =
+        join(cluster.connection.get(&path, RetryBudget::None), join_all(KINDS.map(list))).await;
+    let namespace_object = namespace_object.ok().filter(|response| response.status == 200);
+    let namespace_object =
+        namespace_object.and_then(|response| serde_json::from_slice(&response.body).ok());
+    namespace_object.into_iter().chain(lists.into_iter().flatten()).collect()
 }
 
 /// The time so many seconds ago by the API server's clock, as objects write it.
-pub async fn seconds_ago(cluster: &Cluster, seconds: i64) -> String {
-    let answer = cluster.connection.get("/version", Patience::None).await;
-    let now = answer.map_or_else(|_| Timestamp::now(), |answer| server_now(&answer.headers));
+pub async fn timestamp_seconds_ago(cluster: &Cluster, seconds: i64) -> String {
+    let response = cluster.connection.get("/version", RetryBudget::None).await;
+    let now = response.map_or_else(|_| Timestamp::now(), |response| server_now(&response.headers));
     format!("{:.0}", now.checked_sub(SignedDuration::from_secs(seconds)).unwrap_or(now))
 }

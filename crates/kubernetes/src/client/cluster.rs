@@ -16,12 +16,12 @@ use tokio::time::{Instant, sleep};
 use super::connection::Connection;
 use super::error::ClusterError;
 use super::kubeconfig::Access;
-use super::login::Login;
-use super::repeat::Patience;
+use super::login::CredentialReplacements;
+use super::retry::RetryBudget;
 use super::session::Timeouts;
 
 /// How often a new cluster is checked for its namespaces.
-const POLL: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A connection to a cluster under test. Cheap to clone.
 #[derive(Clone)]
@@ -44,7 +44,7 @@ pub struct Identity {
 impl Identity {
     /// Major and minor number of the version; `None` if it has none.
     pub fn minor(&self) -> Option<(u32, u32)> {
-        Minor::parse(&self.git_version).map(|found| (found.major.into(), found.minor.into()))
+        Minor::parse(&self.git_version).map(|version| (version.major.into(), version.minor.into()))
     }
 }
 
@@ -113,12 +113,12 @@ impl Cluster {
 
     /// The cluster's name in the run file.
     pub fn name(&self) -> &str {
-        &self.connection.facts.cluster
+        &self.connection.info.cluster
     }
 
     /// The API server's URL.
     pub fn server(&self) -> &str {
-        &self.connection.facts.server
+        &self.connection.info.server
     }
 
     /// Reads the identity of the cluster.
@@ -135,23 +135,25 @@ impl Cluster {
     /// The same.
     #[doc(hidden)]
     pub async fn identify_with_version(&self) -> Result<(Identity, ClusterVersion), ClusterError> {
-        let namespaces: Api<Namespace> = Api::all(self.connection.client(Patience::Full));
-        let odd = |detail: &str| self.connection.facts.not_kubernetes(detail);
-        let info = self.version_info(Patience::Full).await?;
+        let namespaces: Api<Namespace> = Api::all(self.connection.client(RetryBudget::Full));
+        let not_kubernetes = |detail: &str| self.connection.info.not_kubernetes_error(detail);
+        let info = self.version_info(RetryBudget::Full).await?;
         if info.git_version.is_empty() {
-            return Err(odd("/version has no gitVersion"));
+            return Err(not_kubernetes("/version has no gitVersion"));
         }
         let version = info.version();
         let identity =
             |uid| Identity { uid, git_version: info.git_version, platform: info.platform };
-        let end = Instant::now() + self.connection.timeouts.request;
-        let system = loop {
-            let asked = namespaces.get("kube-system");
-            match self.connection.explained("read the namespace kube-system", asked).await {
+        let deadline = Instant::now() + self.connection.timeouts.request;
+        let kube_system = loop {
+            let request = namespaces.get("kube-system");
+            match self.connection.with_context("read the namespace kube-system", request).await {
                 // The server of a new cluster answers a moment before it has created its namespaces.
-                Err(error) if error.is_not_found() && Instant::now() < end => sleep(POLL).await,
+                Err(error) if error.is_not_found() && Instant::now() < deadline => {
+                    sleep(POLL_INTERVAL).await
+                }
                 Err(error) if error.is_not_found() => {
-                    return Err(odd("it has no namespace kube-system"));
+                    return Err(not_kubernetes("it has no namespace kube-system"));
                 }
                 // The suite does not need this right. The address tells clusters apart too, unless one has several.
                 Err(error) if error.is_refusal() => {
@@ -160,10 +162,10 @@ impl Cluster {
                 other => break other?,
             }
         };
-        let uid = system
+        let uid = kube_system
             .uid()
             .filter(|uid| !uid.is_empty())
-            .ok_or_else(|| odd("kube-system has no UID"))?;
+            .ok_or_else(|| not_kubernetes("kube-system has no UID"))?;
         Ok((identity(uid), version))
     }
 
@@ -173,17 +175,17 @@ impl Cluster {
     /// As for [`Self::identify`].
     #[doc(hidden)]
     pub async fn version(&self) -> Result<ClusterVersion, ClusterError> {
-        Ok(self.version_info(Patience::Full).await?.version())
+        Ok(self.version_info(RetryBudget::Full).await?.version())
     }
 
     pub(crate) async fn version_info(
         &self,
-        patience: Patience,
+        retry_budget: RetryBudget,
     ) -> Result<VersionInfo, ClusterError> {
         let (client, request) =
-            (self.connection.client(patience), Request::get("/version").body(Vec::new()));
+            (self.connection.client(retry_budget), Request::get("/version").body(Vec::new()));
         let read = async { client.request(request.map_err(kube::Error::HttpError)?).await };
-        self.connection.explained("read /version", read).await
+        self.connection.with_context("read /version", read).await
     }
 
     /// Writes a kubeconfig for the suite's processes into `dir`, which must exist, like
@@ -192,8 +194,9 @@ impl Cluster {
     ///
     /// # Errors
     /// If it cannot be written.
-    pub async fn share(&self, dir: &Path) -> Result<PathBuf, ClusterError> {
-        self.connection.sessions.share(dir).await
+    #[doc(hidden)]
+    pub async fn write_suite_kubeconfig(&self, dir: &Path) -> Result<PathBuf, ClusterError> {
+        self.connection.sessions.write_suite_kubeconfig(dir).await
     }
 
     /// The tokens, passwords, and keys of its kubeconfig, with those that were renewed lately.
@@ -206,15 +209,15 @@ impl Cluster {
     /// How its credentials have been replaced so far.
     #[doc(hidden)]
     #[must_use]
-    pub fn login(&self) -> Login {
-        self.connection.sessions.login()
+    pub fn credential_replacements(&self) -> CredentialReplacements {
+        self.connection.sessions.credential_replacements()
     }
 
     /// Waits until its exec plugin waits for the user to log in. All requests then wait as well.
     #[doc(hidden)]
-    pub async fn awaits_login(&self) {
+    pub async fn wait_until_blocked_on_login(&self) {
         // The sender is here, so this cannot fail.
-        let _ = self.connection.facts.awaits_login.subscribe().wait_for(|awaits| *awaits).await;
+        let _ = self.connection.info.awaits_login.subscribe().wait_for(|awaits| *awaits).await;
     }
 
     /// What the user can do if it refuses the credentials.
@@ -230,16 +233,16 @@ impl Cluster {
         match self.probe("/readyz", deadline).await {
             // Some clusters do not let everybody read `/readyz`. Then any answer is good enough.
             Ok(Readiness::NotReady { status: 403 | 404, .. }) => {
-                self.probe("/version", deadline).await.unwrap_or_else(unanswered)
+                self.probe("/version", deadline).await.unwrap_or_else(readiness_from_error)
             }
             Ok(readiness) => readiness,
-            Err(error) => unanswered(error),
+            Err(error) => readiness_from_error(error),
         }
     }
 
     /// Like [`Self::ready`], but also asks for something that needs a login. A proxy may let anybody check the health.
     #[doc(hidden)]
-    pub async fn ready_for_user(&self, deadline: Duration) -> Readiness {
+    pub async fn authenticated_readiness(&self, deadline: Duration) -> Readiness {
         match self.ready(deadline).await {
             Readiness::Ready => match self.probe("/api", deadline).await {
                 Ok(denied @ Readiness::Denied { .. }) => denied,
@@ -250,21 +253,25 @@ impl Cluster {
     }
 
     async fn probe(&self, path: &str, deadline: Duration) -> Result<Readiness, ClusterError> {
-        let answer = self.connection.get_within(path, Patience::None, deadline).await?;
-        Ok(match answer.status {
+        let response = self.connection.get_within(path, RetryBudget::None, deadline).await?;
+        Ok(match response.status {
             200..300 => Readiness::Ready,
             401 => Readiness::Denied {
-                reason: self.connection.facts.refused(&format!("get {path}"), 401, "").to_string(),
+                reason: self
+                    .connection
+                    .info
+                    .explain_status(&format!("get {path}"), 401, "")
+                    .to_string(),
             },
             status => Readiness::NotReady {
                 status,
-                failing: failing_checks(&String::from_utf8_lossy(&answer.body)),
+                failing: failing_checks(&String::from_utf8_lossy(&response.body)),
             },
         })
     }
 }
 
-fn unanswered(error: ClusterError) -> Readiness {
+fn readiness_from_error(error: ClusterError) -> Readiness {
     match error {
         ClusterError::Unreachable { .. } | ClusterError::Api { .. } => {
             Readiness::Unreachable { reason: error.to_string() }

@@ -17,36 +17,37 @@ use tower::retry::Retry;
 use tower::{BoxError, ServiceExt, service_fn};
 
 use super::error::ClusterError;
-use super::explain::{Facts, message};
+use super::explain::{ConnectionInfo, status_message};
 use super::kubeconfig::Access;
-use super::repeat::{Failed, Patience, Repeat};
-use super::session::{Limit, Sessions, Timeouts};
+use super::retry::{RetryBudget, RetryPolicy, SendError};
+use super::session::{RequestTimeout, SessionManager, Timeouts};
 
 /// A complete response of the API server.
-pub(crate) struct Answer {
+pub(crate) struct ApiResponse {
     pub(crate) status: u16,
     pub(crate) headers: http::HeaderMap,
     pub(crate) body: Vec<u8>,
 }
 
 pub(crate) struct Connection {
-    pub(crate) facts: Arc<Facts>,
-    pub(crate) sessions: Arc<Sessions>,
+    pub(crate) info: Arc<ConnectionInfo>,
+    pub(crate) sessions: Arc<SessionManager>,
     pub(crate) timeouts: Timeouts,
 }
 
 impl Connection {
     pub(crate) async fn open(access: &Access, timeouts: Timeouts) -> Result<Self, ClusterError> {
-        let selected = access.select()?;
-        let facts = Arc::new(Facts::new(&access.cluster, &selected.server, timeouts.connect));
+        let selected = access.load_context()?;
+        let info =
+            Arc::new(ConnectionInfo::new(&access.cluster, &selected.server, timeouts.connect));
         let sessions =
-            Sessions::open(access.clone(), selected, Arc::clone(&facts), timeouts).await?;
-        Ok(Self { facts, sessions: Arc::new(sessions), timeouts })
+            SessionManager::open(access.clone(), selected, Arc::clone(&info), timeouts).await?;
+        Ok(Self { info, sessions: Arc::new(sessions), timeouts })
     }
 
-    /// A client that retries failed requests for as long as `patience` says.
-    pub(crate) fn client(&self, patience: Patience) -> Client {
-        let (sessions, one) = (Arc::clone(&self.sessions), self.timeouts.request);
+    /// A client that retries failed requests for as long as `retry_budget` says.
+    pub(crate) fn client(&self, retry_budget: RetryBudget) -> Client {
+        let (sessions, request_timeout) = (Arc::clone(&self.sessions), self.timeouts.request);
         let service = service_fn(move |request: Request<Body>| {
             let sessions = Arc::clone(&sessions);
             async move {
@@ -54,22 +55,24 @@ impl Connection {
                 let request = Request::from_parts(head, body.collect_bytes().await?);
                 let send = service_fn(move |request| {
                     let sessions = Arc::clone(&sessions);
-                    async move { sessions.send(request).await.map_err(Failed) }
+                    async move { sessions.send(request).await.map_err(SendError) }
                 });
-                let answer = Retry::new(Repeat::new(patience, one), send).oneshot(request).await;
-                answer.map(|answer| answer.map(Body::from)).map_err(|Failed(error)| error)
+                let response = Retry::new(RetryPolicy::new(retry_budget, request_timeout), send)
+                    .oneshot(request)
+                    .await;
+                response.map(|response| response.map(Body::from)).map_err(|SendError(error)| error)
             }
         });
         Client::new(service, "default")
     }
 
     /// Explains the error of a request. `operation` is an infinitive without `to`.
-    pub(crate) async fn explained<T>(
+    pub(crate) async fn with_context<T>(
         &self,
         operation: &str,
         request: impl Future<Output = kube::Result<T>>,
     ) -> Result<T, ClusterError> {
-        request.await.map_err(|error| self.facts.explain(operation, error))
+        request.await.map_err(|error| self.info.explain(operation, error))
     }
 
     /// Deletes an object if it exists, and does not wait until it is gone.
@@ -78,57 +81,70 @@ impl Connection {
         K: Clone + Debug + DeserializeOwned,
     {
         let params = DeleteParams::default();
-        match self.explained(&format!("delete {name}"), api.delete(name, &params)).await {
+        match self.with_context(&format!("delete {name}"), api.delete(name, &params)).await {
             Err(error) if !error.is_not_found() => Err(error),
             _ => Ok(()),
         }
     }
 
     /// Sends a GET request. Any status that the server answers with counts as a success.
-    pub(crate) async fn get(&self, path: &str, patience: Patience) -> Result<Answer, ClusterError> {
-        self.get_within(path, patience, self.timeouts.request).await
+    pub(crate) async fn get(
+        &self,
+        path: &str,
+        retry_budget: RetryBudget,
+    ) -> Result<ApiResponse, ClusterError> {
+        self.get_within(path, retry_budget, self.timeouts.request).await
     }
 
     /// Reads the JSON in the answer to an `operation`. Any status but 200 is an error.
     pub(crate) fn parse<T: DeserializeOwned>(
         &self,
         operation: &str,
-        answer: &Answer,
+        response: &ApiResponse,
     ) -> Result<T, ClusterError> {
-        if answer.status != 200 {
-            return Err(self.facts.refused(operation, answer.status, &message(&answer.body)));
+        if response.status != 200 {
+            return Err(self.info.explain_status(
+                operation,
+                response.status,
+                &status_message(&response.body),
+            ));
         }
-        serde_json::from_slice(&answer.body)
-            .map_err(|error| self.facts.explain(operation, kube::Error::SerdeError(error)))
+        serde_json::from_slice(&response.body)
+            .map_err(|error| self.info.explain(operation, kube::Error::SerdeError(error)))
     }
 
     /// Sends a GET request once, for an answer that may be long or never end. An error status is an error.
     pub(crate) async fn stream(&self, path: &str) -> Result<Incoming, ClusterError> {
-        let begun =
-            async { self.sessions.begin_answer(Request::get(path).body(Bytes::new())?).await };
-        let (head, body) = begun.await.map_err(|error| self.broken(path, error))?.into_parts();
+        let response =
+            async { self.sessions.send_streaming(Request::get(path).body(Bytes::new())?).await };
+        let (head, body) =
+            response.await.map_err(|error| self.stream_error(path, error))?.into_parts();
         if head.status.is_success() {
             return Ok(body);
         }
         let body = timeout(self.timeouts.request, Limited::new(body, 64 << 10).collect()).await;
         let body = body.ok().and_then(Result::ok).map(|body| body.to_bytes()).unwrap_or_default();
-        Err(self.facts.refused(&getting(path), head.status.as_u16(), &message(&body)))
+        Err(self.info.explain_status(
+            &describe_get(path),
+            head.status.as_u16(),
+            &status_message(&body),
+        ))
     }
 
     /// Explains why the answer of [`Connection::stream`] did not arrive.
-    pub(crate) fn broken(&self, path: &str, error: BoxError) -> ClusterError {
-        self.facts.explain(&getting(path), kube::Error::Service(error))
+    pub(crate) fn stream_error(&self, path: &str, error: BoxError) -> ClusterError {
+        self.info.explain(&describe_get(path), kube::Error::Service(error))
     }
 
     /// Like [`Connection::get`], with another limit for the server's response time.
     pub(crate) async fn get_within(
         &self,
         path: &str,
-        patience: Patience,
+        retry_budget: RetryBudget,
         limit: Duration,
-    ) -> Result<Answer, ClusterError> {
-        let request = Request::get(path).extension(Limit(limit)).body(Body::empty());
-        self.answer(&format!("get {path}"), request, patience).await
+    ) -> Result<ApiResponse, ClusterError> {
+        let request = Request::get(path).extension(RequestTimeout(limit)).body(Body::empty());
+        self.execute(&format!("get {path}"), request, retry_budget).await
     }
 
     /// Sends a request with a JSON body once. Any status is an answer.
@@ -137,36 +153,38 @@ impl Connection {
         method: &str,
         path: &str,
         json: String,
-    ) -> Result<Answer, ClusterError> {
-        let kind = if method == "PATCH" {
+    ) -> Result<ApiResponse, ClusterError> {
+        let content_type = if method == "PATCH" {
             "application/strategic-merge-patch+json"
         } else {
             "application/json"
         };
-        let request =
-            Request::builder().method(method).uri(path).header(http::header::CONTENT_TYPE, kind);
+        let request = Request::builder()
+            .method(method)
+            .uri(path)
+            .header(http::header::CONTENT_TYPE, content_type);
         let operation = format!("{} {path}", method.to_lowercase());
-        self.answer(&operation, request.body(json.into_bytes().into()), Patience::None).await
+        self.execute(&operation, request.body(json.into_bytes().into()), RetryBudget::None).await
     }
 
-    async fn answer(
+    async fn execute(
         &self,
         operation: &str,
         request: http::Result<Request<Body>>,
-        patience: Patience,
-    ) -> Result<Answer, ClusterError> {
-        let client = self.client(patience);
-        self.explained(operation, async {
+        retry_budget: RetryBudget,
+    ) -> Result<ApiResponse, ClusterError> {
+        let client = self.client(retry_budget);
+        self.with_context(operation, async {
             let request = request.map_err(kube::Error::HttpError)?;
             let (head, body) = client.send(request).await?.into_parts();
             let body = body.collect().await?.to_bytes().to_vec();
-            Ok(Answer { status: head.status.as_u16(), headers: head.headers, body })
+            Ok(ApiResponse { status: head.status.as_u16(), headers: head.headers, body })
         })
         .await
     }
 }
 
 /// The operation of a GET request, without its query.
-fn getting(path: &str) -> String {
+fn describe_get(path: &str) -> String {
     format!("get {}", path.split('?').next().unwrap_or(path))
 }

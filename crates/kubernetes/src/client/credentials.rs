@@ -15,13 +15,13 @@ use multibeam_model::secrets::is_secret;
 use secrecy::ExposeSecret;
 use tokio::sync::watch;
 
-pub(crate) use oidc::Renewed;
+pub(crate) use oidc::OidcTokenCache;
 
 use super::error::ClusterError;
 use super::input;
-use super::kubeconfig::Selected;
-use super::tls::{Identity, Trust};
-use super::transport::basic;
+use super::kubeconfig::SelectedContext;
+use super::tls::{ClientIdentity, ServerTrust};
+use super::transport::basic_auth_header;
 
 /// How often token files are read again. A kubelet renews them long before they expire.
 const TOKEN_FILE_INTERVAL: SignedDuration = SignedDuration::from_secs(50);
@@ -30,11 +30,11 @@ const TOKEN_FILE_INTERVAL: SignedDuration = SignedDuration::from_secs(50);
 #[derive(Clone, Default, PartialEq, Eq)]
 pub(crate) struct Credentials {
     pub(crate) authorization: Option<HeaderValue>,
-    pub(crate) identity: Option<Identity>,
+    pub(crate) identity: Option<ClientIdentity>,
     /// When to renew the credentials.
-    pub(crate) due: Option<Timestamp>,
+    pub(crate) renew_at: Option<Timestamp>,
     /// Whether the credentials may still be used if their renewal fails.
-    pub(crate) lasting: bool,
+    pub(crate) usable_if_renewal_fails: bool,
     /// Whether they are from an exec plugin, which other clients ask again after a refusal.
     pub(crate) is_from_plugin: bool,
     /// Whether the user had to log in for them.
@@ -43,18 +43,18 @@ pub(crate) struct Credentials {
 
 impl Credentials {
     /// Whether the server would see a difference.
-    pub(crate) fn differ(&self, other: &Self) -> bool {
+    pub(crate) fn differs_from(&self, other: &Self) -> bool {
         (&self.authorization, &self.identity) != (&other.authorization, &other.identity)
     }
 
     /// The secrets in these credentials, and in the kubeconfig that they are from.
-    pub(crate) fn secrets(&self, selected: &Selected) -> Vec<String> {
+    pub(crate) fn secrets(&self, selected: &SelectedContext) -> Vec<String> {
         let (user, cluster) = (selected.user(), selected.cluster());
         let header = self.authorization.iter().filter_map(|header| header.to_str().ok());
-        let sent = header.filter_map(|header| Some(header.split_once(' ')?.1));
+        let header_secret = header.filter_map(|header| Some(header.split_once(' ')?.1));
         let key = self.identity.iter().filter_map(|identity| str::from_utf8(&identity.key).ok());
-        let written = [&user.token, &user.password].into_iter().flatten();
-        let written = written.map(|secret| secret.expose_secret());
+        let inline = [&user.token, &user.password].into_iter().flatten();
+        let inline = inline.map(|secret| secret.expose_secret());
 
         let provider = user.auth_provider.iter().flat_map(|provider| &provider.config);
         let variables = user.exec.iter().flat_map(|exec| exec.env.iter().flatten());
@@ -65,46 +65,46 @@ impl Credentials {
         let others = named.chain(urls.filter(|url| url.contains('@')).map(|url| ("", url)));
         let others = others.filter(|(name, value)| is_secret(name, value));
         let others = others.map(|(_, value)| value.as_str());
-        sent.chain(key).chain(written).chain(others).map(str::to_owned).collect()
+        header_secret.chain(key).chain(inline).chain(others).map(str::to_owned).collect()
     }
 }
 
 /// Gets credentials: reads files, runs an exec plugin, or has an identity provider renew a token.
-pub(crate) struct Source<'a> {
+pub(crate) struct CredentialSource<'a> {
     pub(crate) cluster: &'a str,
-    pub(crate) selected: &'a Selected,
+    pub(crate) selected: &'a SelectedContext,
     pub(crate) connect_timeout: Duration,
     /// How long an exec plugin or an identity provider may take.
     pub(crate) timeout: Duration,
-    pub(crate) renewed: &'a Renewed,
+    pub(crate) oidc_tokens: &'a OidcTokenCache,
     /// Is true while an exec plugin waits for its user.
     pub(crate) awaits_login: &'a watch::Sender<bool>,
 }
 
-impl Source<'_> {
+impl CredentialSource<'_> {
     /// Gets the credentials. If the kubeconfig has several kinds, the first one in kubectl's order is used.
-    pub(crate) async fn ask(&self) -> Result<Credentials, ClusterError> {
+    pub(crate) async fn fetch(&self) -> Result<Credentials, ClusterError> {
         let auth = self.selected.user();
         let identity = self.identity(&auth)?;
-        if let Some(credentials) = self.written(&auth, identity.clone())? {
+        if let Some(credentials) = self.static_credentials(&auth, identity.clone())? {
             return Ok(credentials);
         }
         match (&auth.auth_provider, &auth.exec) {
             (Some(provider), _) => {
-                let credentials = oidc::ask(self, provider).await?;
+                let credentials = oidc::fetch(self, provider).await?;
                 Ok(Credentials { identity, ..credentials })
             }
             // A plugin is used only if there is no client certificate.
-            (None, Some(exec)) if identity.is_none() => exec::ask(self, exec).await,
+            (None, Some(exec)) if identity.is_none() => exec::fetch(self, exec).await,
             _ => Ok(Credentials { identity, ..Credentials::default() }),
         }
     }
 
     /// A token or a password from the kubeconfig, or from a file that it names.
-    fn written(
+    fn static_credentials(
         &self,
         auth: &AuthInfo,
-        identity: Option<Identity>,
+        identity: Option<ClientIdentity>,
     ) -> Result<Option<Credentials>, ClusterError> {
         let token = auth.token.as_ref().map(|token| token.expose_secret().trim());
         let token = token.filter(|token| !token.is_empty());
@@ -119,29 +119,31 @@ impl Source<'_> {
             let text = match (read, token) {
                 (Ok(text), _) => text,
                 (Err(_), Some(token)) => token.to_owned(),
-                (Err(why), None) => {
-                    return Err(self.unusable(format!("cannot read the token file {file} ({why})")));
+                (Err(error), None) => {
+                    return Err(
+                        self.unusable_error(format!("cannot read the token file {file} ({error})"))
+                    );
                 }
             };
-            credentials.authorization = Some(self.bearer(&text)?);
-            credentials.due = Some(Timestamp::now() + TOKEN_FILE_INTERVAL);
-            credentials.lasting = true;
+            credentials.authorization = Some(self.bearer_header(&text)?);
+            credentials.renew_at = Some(Timestamp::now() + TOKEN_FILE_INTERVAL);
+            credentials.usable_if_renewal_fails = true;
             return Ok(Some(credentials));
         }
         if let Some(token) = token {
-            credentials.authorization = Some(self.bearer(token)?);
+            credentials.authorization = Some(self.bearer_header(token)?);
             return Ok(Some(credentials));
         }
         let user = auth.username.as_deref().filter(|user| !user.is_empty());
         let Some(user) = user else { return Ok(None) };
         let password = auth.password.as_ref().map(|secret| secret.expose_secret());
-        let header = basic(user, password.unwrap_or_default());
+        let header = basic_auth_header(user, password.unwrap_or_default());
         credentials.authorization =
-            Some(header.ok_or_else(|| self.unusable("the password cannot be sent"))?);
+            Some(header.ok_or_else(|| self.unusable_error("the password cannot be sent"))?);
         Ok(Some(credentials))
     }
 
-    fn identity(&self, auth: &AuthInfo) -> Result<Option<Identity>, ClusterError> {
+    fn identity(&self, auth: &AuthInfo) -> Result<Option<ClientIdentity>, ClusterError> {
         let certificate = self.data_or_file(
             "client-certificate",
             auth.client_certificate_data.as_deref(),
@@ -150,8 +152,8 @@ impl Source<'_> {
         let key = auth.client_key_data.as_ref().map(|key| key.expose_secret());
         let key = self.data_or_file("client-key", key, auth.client_key.as_deref())?;
         match (certificate, key) {
-            (Some(certificate), Some(key)) => Ok(Some(Identity { certificate, key })),
-            (Some(_), None) => Err(self.unusable(
+            (Some(certificate), Some(key)) => Ok(Some(ClientIdentity { certificate, key })),
+            (Some(_), None) => Err(self.unusable_error(
                 "there is a `client-certificate` but no `client-key` (hint: kubectl needs both)",
             )),
             // kubectl ignores a key without a certificate.
@@ -160,21 +162,21 @@ impl Source<'_> {
     }
 
     /// Which certificates to accept from the API server.
-    pub(crate) fn trust(&self) -> Result<Trust, ClusterError> {
+    pub(crate) fn server_trust(&self) -> Result<ServerTrust, ClusterError> {
         let cluster = self.selected.cluster();
-        let authorities = self.authorities(&cluster)?;
+        let authorities = self.ca_certificates(&cluster)?;
         match (authorities, cluster.insecure_skip_tls_verify.unwrap_or(false)) {
-            (Some(_), true) => Err(self.unusable(
+            (Some(_), true) => Err(self.unusable_error(
                 "`insecure-skip-tls-verify` cannot be combined with `certificate-authority` (hint: remove \
                  one of them; kubectl and the suite refuse this as well)"
             )),
-            (Some(pem), false) => Ok(Trust::Authorities(pem)),
-            (None, true) => Ok(Trust::Everybody),
-            (None, false) => Ok(Trust::System),
+            (Some(pem), false) => Ok(ServerTrust::Authorities(pem)),
+            (None, true) => Ok(ServerTrust::Insecure),
+            (None, false) => Ok(ServerTrust::System),
         }
     }
 
-    fn authorities(&self, cluster: &Cluster) -> Result<Option<Vec<u8>>, ClusterError> {
+    fn ca_certificates(&self, cluster: &Cluster) -> Result<Option<Vec<u8>>, ClusterError> {
         self.data_or_file(
             "certificate-authority",
             cluster.certificate_authority_data.as_deref(),
@@ -190,31 +192,33 @@ impl Source<'_> {
         file: Option<&str>,
     ) -> Result<Option<Vec<u8>>, ClusterError> {
         if let Some(data) = data.filter(|data| !data.trim_ascii().is_empty()) {
-            return decode(data).map(Some).ok_or_else(|| {
-                self.unusable(format!("`{name}-data` is not base64 (hint: `base64 -w0 FILE`)"))
+            return decode_base64_field(data).map(Some).ok_or_else(|| {
+                self.unusable_error(format!(
+                    "`{name}-data` is not base64 (hint: `base64 -w0 FILE`)"
+                ))
             });
         }
         let Some(file) = file.filter(|file| !file.is_empty()) else { return Ok(None) };
         input::read(file)
             .map(Some)
-            .map_err(|error| self.unusable(format!("cannot read `{name}` {file} ({error})")))
+            .map_err(|error| self.unusable_error(format!("cannot read `{name}` {file} ({error})")))
     }
 
-    pub(super) fn bearer(&self, token: &str) -> Result<HeaderValue, ClusterError> {
+    pub(super) fn bearer_header(&self, token: &str) -> Result<HeaderValue, ClusterError> {
         let mut header = HeaderValue::try_from(format!("Bearer {token}")).map_err(|_| {
-            self.unusable("the token has characters that HTTP headers do not allow")
+            self.unusable_error("the token has characters that HTTP headers do not allow")
         })?;
         header.set_sensitive(true);
         Ok(header)
     }
 
     /// The error for credentials that cannot be used. `detail` must have none of their data.
-    pub(crate) fn unusable(&self, detail: impl ToString) -> ClusterError {
+    pub(crate) fn unusable_error(&self, detail: impl ToString) -> ClusterError {
         ClusterError::Credentials { cluster: self.cluster.to_owned(), detail: detail.to_string() }
     }
 }
 
 /// Decodes a `-data` field of a kubeconfig. kubectl accepts line breaks in its base64.
-fn decode(data: &str) -> Option<Vec<u8>> {
+fn decode_base64_field(data: &str) -> Option<Vec<u8>> {
     STANDARD.decode(data.split_ascii_whitespace().collect::<String>()).ok()
 }

@@ -16,7 +16,7 @@ pub enum ClusterError {
     /// No kubeconfig was named, and none is at the usual places.
     #[error(
         "cluster `{cluster}`: no kubeconfig found, searched {}, expected a kubeconfig (hint: name one with `kubeconfig` or --kubeconfig, or set KUBECONFIG)",
-        paths(.looked_at)
+        format_paths(.looked_at)
     )]
     NoKubeconfig {
         /// Name of the cluster.
@@ -25,7 +25,7 @@ pub enum ClusterError {
         looked_at: Vec<PathBuf>,
     },
     /// A kubeconfig cannot be read.
-    #[error("cluster `{cluster}`: cannot read the kubeconfig {}{}", .path.display(), unreadable(.source))]
+    #[error("cluster `{cluster}`: cannot read the kubeconfig {}{}", .path.display(), unreadable_hint(.source))]
     UnreadableKubeconfig {
         /// Name of the cluster.
         cluster: String,
@@ -37,7 +37,7 @@ pub enum ClusterError {
     },
     /// A kubeconfig is not YAML of the right shape. The parser's message quotes the file, so only the
     /// position is kept.
-    #[error("cluster `{cluster}`: {} is not a valid kubeconfig{} (hint: `kubectl config view` must be able to read it)", .path.display(), place(*.line, *.column))]
+    #[error("cluster `{cluster}`: {} is not a valid kubeconfig{} (hint: `kubectl config view` must be able to read it)", .path.display(), format_position(*.line, *.column))]
     InvalidKubeconfig {
         /// Name of the cluster.
         cluster: String,
@@ -49,7 +49,7 @@ pub enum ClusterError {
         column: Option<u64>,
     },
     /// The named context is not in the kubeconfig.
-    #[error("cluster `{cluster}`: {} has no context `{context}`, expected one of {}", paths(.files), names(.known))]
+    #[error("cluster `{cluster}`: {} has no context `{context}`, expected one of {}", format_paths(.files), format_contexts(.known))]
     UnknownContext {
         /// Name of the cluster.
         cluster: String,
@@ -61,7 +61,7 @@ pub enum ClusterError {
         known: Vec<String>,
     },
     /// No context was named and the kubeconfig has no current one.
-    #[error("cluster `{cluster}`: {} has no current context, expected `context` to be one of {}", paths(.files), names(.known))]
+    #[error("cluster `{cluster}`: {} has no current context, expected `context` to be one of {}", format_paths(.files), format_contexts(.known))]
     NoCurrentContext {
         /// Name of the cluster.
         cluster: String,
@@ -89,7 +89,7 @@ pub enum ClusterError {
         detail: String,
     },
     /// The exec plugin that provides the credentials failed.
-    #[error("cluster `{cluster}`: the exec plugin `{command}` of the kubeconfig {reason}{} (hint: run it by hand, or log in again)", said(.stderr))]
+    #[error("cluster `{cluster}`: the exec plugin `{command}` of the kubeconfig {reason}{} (hint: run it by hand, or log in again)", format_stderr(.stderr))]
     ExecPlugin {
         /// Name of the cluster.
         cluster: String,
@@ -214,7 +214,7 @@ impl ClusterError {
     }
 
     /// A copy of an error of the source of credentials; `None` for other errors.
-    pub(crate) fn copy_if_of_credentials(&self) -> Option<Self> {
+    pub(crate) fn clone_credentials_error(&self) -> Option<Self> {
         match self {
             Self::Credentials { cluster, detail } => {
                 Some(Self::Credentials { cluster: cluster.clone(), detail: detail.clone() })
@@ -229,9 +229,9 @@ impl ClusterError {
     }
 
     /// Adds to the error how often the request was sent.
-    pub(crate) fn after(mut self, times: Tries) -> Self {
+    pub(crate) fn with_tries(mut self, attempts: Tries) -> Self {
         if let Self::Unreachable { tries, .. } | Self::Api { tries, .. } = &mut self {
-            *tries = times;
+            *tries = attempts;
         }
         self
     }
@@ -300,7 +300,7 @@ impl Obstacle {
     }
 }
 
-fn paths(paths: &[PathBuf]) -> String {
+fn format_paths(paths: &[PathBuf]) -> String {
     if paths.is_empty() {
         return "no file".to_owned();
     }
@@ -309,7 +309,7 @@ fn paths(paths: &[PathBuf]) -> String {
 }
 
 /// The end of the message for an unreadable kubeconfig. It names an exceeded limit, because many callers show no causes.
-fn unreadable(source: &io::Error) -> String {
+fn unreadable_hint(source: &io::Error) -> String {
     match source.kind() {
         io::ErrorKind::FileTooLarge | io::ErrorKind::TimedOut => {
             format!(
@@ -320,7 +320,7 @@ fn unreadable(source: &io::Error) -> String {
     }
 }
 
-fn names(names: &[String]) -> String {
+fn format_contexts(names: &[String]) -> String {
     if names.is_empty() {
         return "its contexts, but it has none".to_owned();
     }
@@ -328,7 +328,7 @@ fn names(names: &[String]) -> String {
     shown.join(", ")
 }
 
-fn place(line: Option<u64>, column: Option<u64>) -> String {
+fn format_position(line: Option<u64>, column: Option<u64>) -> String {
     match (line, column) {
         (Some(line), Some(column)) => format!(" (line {line}, column {column})"),
         (Some(line), None) => format!(" (line {line})"),
@@ -336,7 +336,7 @@ fn place(line: Option<u64>, column: Option<u64>) -> String {
     }
 }
 
-fn said(stderr: &str) -> String {
+fn format_stderr(stderr: &str) -> String {
     if stderr.is_empty() { String::new() } else { format!(", it said: {stderr}") }
 }
 

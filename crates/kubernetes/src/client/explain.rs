@@ -18,7 +18,7 @@ use super::error::{ClusterError, Obstacle, Tries};
 use super::redact::redact;
 
 /// What is known about a cluster when one of its requests fails.
-pub(crate) struct Facts {
+pub(crate) struct ConnectionInfo {
     pub(crate) cluster: String,
     pub(crate) server: String,
     connect_timeout: Duration,
@@ -28,7 +28,7 @@ pub(crate) struct Facts {
     certificate_not_after: Mutex<Option<Timestamp>>,
 }
 
-impl Facts {
+impl ConnectionInfo {
     pub(crate) fn new(cluster: &str, server: &str, connect_timeout: Duration) -> Self {
         Self {
             cluster: cluster.to_owned(),
@@ -40,51 +40,61 @@ impl Facts {
     }
 
     /// Sets when the client certificate in use expires.
-    pub(crate) fn certificate_ends(&self, not_after: Option<Timestamp>) {
+    pub(crate) fn set_certificate_expiry(&self, not_after: Option<Timestamp>) {
         *self.certificate_not_after.lock().unwrap_or_else(PoisonError::into_inner) = not_after;
     }
 
     /// Explains why `operation` (an infinitive without `to`) failed.
     pub(crate) fn explain(&self, operation: &str, error: kube::Error) -> ClusterError {
         match error {
-            kube::Error::Api(status) => self.refused(operation, status.code, &status.message),
+            kube::Error::Api(status) => {
+                self.explain_status(operation, status.code, &status.message)
+            }
             kube::Error::SerdeError(error) => {
                 // serde's messages quote fields and values, which may be anything.
                 let (line, column) = (error.line(), error.column());
-                self.not_kubernetes(&format!("unexpected content at line {line}, column {column}"))
+                self.not_kubernetes_error(&format!(
+                    "unexpected content at line {line}, column {column}"
+                ))
             }
             kube::Error::FromUtf8(_) | kube::Error::HttpError(_) => {
-                self.not_kubernetes("the answer is not text")
+                self.not_kubernetes_error("the answer is not text")
             }
-            kube::Error::Service(error) => self.failed(operation, error),
+            kube::Error::Service(error) => self.explain_service_error(operation, error),
             other => self.explain_chain(&other),
         }
     }
 
     /// Explains an error from the layers below the client.
-    fn failed(&self, operation: &str, error: BoxError) -> ClusterError {
-        match error.downcast::<ClusterError>().map_err(|other| other.downcast::<GaveUp>()) {
+    fn explain_service_error(&self, operation: &str, error: BoxError) -> ClusterError {
+        match error.downcast::<ClusterError>().map_err(|other| other.downcast::<RetriesExhausted>())
+        {
             Ok(explained) => *explained,
-            Err(Ok(gave_up)) => {
-                let GaveUp { tries, last } = *gave_up;
+            Err(Ok(exhausted)) => {
+                let RetriesExhausted { tries, last } = *exhausted;
                 let error = match last {
-                    Last::Error(error) => self.failed(operation, error),
-                    Last::Answer { status, body } => {
-                        self.refused(operation, status.as_u16(), &message(&body))
+                    LastFailure::Error(error) => self.explain_service_error(operation, error),
+                    LastFailure::Answer { status, body } => {
+                        self.explain_status(operation, status.as_u16(), &status_message(&body))
                     }
                 };
-                error.after(tries)
+                error.with_tries(tries)
             }
             Err(Err(other)) => self.explain_chain(other.as_ref()),
         }
     }
 
     /// Explains a response with an error status.
-    pub(crate) fn refused(&self, operation: &str, status: u16, message: &str) -> ClusterError {
+    pub(crate) fn explain_status(
+        &self,
+        operation: &str,
+        status: u16,
+        message: &str,
+    ) -> ClusterError {
         let cluster = self.cluster.clone();
         let message = redact(message, []);
         match status {
-            401 => self.denied(),
+            401 => self.authentication_error(),
             403 => ClusterError::Forbidden { cluster, operation: operation.to_owned(), message },
             _ => {
                 let (operation, tries) = (operation.to_owned(), Tries::default());
@@ -93,22 +103,22 @@ impl Facts {
         }
     }
 
-    pub(crate) fn not_kubernetes(&self, detail: &str) -> ClusterError {
+    pub(crate) fn not_kubernetes_error(&self, detail: &str) -> ClusterError {
         let (cluster, server) = (self.cluster.clone(), self.server.clone());
         ClusterError::NotKubernetes { cluster, server, detail: detail.to_owned() }
     }
 
     /// Waits for a request. If that takes longer than `limit`, the server counts as unreachable.
-    pub(crate) async fn within<T, E: From<ClusterError>>(
+    pub(crate) async fn with_timeout<T, E: From<ClusterError>>(
         &self,
         limit: Duration,
         request: impl Future<Output = Result<T, E>>,
     ) -> Result<T, E> {
-        let answer = tokio::time::timeout(limit, request).await;
-        answer.map_err(|_| self.unreachable(Obstacle::Timeout(limit)))?
+        let result = tokio::time::timeout(limit, request).await;
+        result.map_err(|_| self.unreachable_error(Obstacle::Timeout(limit)))?
     }
 
-    pub(crate) fn unreachable(&self, obstacle: Obstacle) -> ClusterError {
+    pub(crate) fn unreachable_error(&self, obstacle: Obstacle) -> ClusterError {
         ClusterError::Unreachable {
             cluster: self.cluster.clone(),
             server: self.server.clone(),
@@ -117,7 +127,7 @@ impl Facts {
         }
     }
 
-    fn denied(&self) -> ClusterError {
+    fn authentication_error(&self) -> ClusterError {
         let cluster = self.cluster.clone();
         match *self.certificate_not_after.lock().unwrap_or_else(PoisonError::into_inner) {
             Some(expired_at) if expired_at < Timestamp::now() => {
@@ -128,17 +138,19 @@ impl Facts {
     }
 
     fn explain_chain(&self, error: &(dyn Error + 'static)) -> ClusterError {
-        let mut found = None;
-        visit(error, &mut |cause| {
-            found = self.recognise(cause);
-            found.is_some()
+        let mut recognised = None;
+        any_cause(error, &mut |cause| {
+            recognised = self.recognise(cause);
+            recognised.is_some()
         });
-        found.unwrap_or_else(|| self.unreachable(Obstacle::Broken(redact(&root_cause(error), []))))
+        recognised.unwrap_or_else(|| {
+            self.unreachable_error(Obstacle::Broken(redact(&root_cause(error), [])))
+        })
     }
 
     fn recognise(&self, cause: &(dyn Error + 'static)) -> Option<ClusterError> {
         if let Some(tls) = cause.downcast_ref::<rustls::Error>() {
-            return Some(self.tls(tls));
+            return Some(self.explain_tls(tls));
         }
         if let Some(io) = cause.downcast_ref::<io::Error>() {
             let obstacle = match io.kind() {
@@ -148,12 +160,12 @@ impl Facts {
                 _ if io.to_string().starts_with("failed to lookup address") => Obstacle::Dns,
                 _ => return None,
             };
-            return Some(self.unreachable(obstacle));
+            return Some(self.unreachable_error(obstacle));
         }
         None
     }
 
-    fn tls(&self, error: &rustls::Error) -> ClusterError {
+    fn explain_tls(&self, error: &rustls::Error) -> ClusterError {
         let obstacle = match error {
             rustls::Error::InvalidCertificate(certificate) => match certificate {
                 CertificateError::UnknownIssuer => Obstacle::UnknownAuthority,
@@ -179,36 +191,36 @@ impl Facts {
                 | AlertDescription::BadCertificate
                 | AlertDescription::UnknownCA
                 | AlertDescription::AccessDenied,
-            ) => return self.denied(),
+            ) => return self.authentication_error(),
             other => Obstacle::Tls(other.to_string()),
         };
-        self.unreachable(obstacle)
+        self.unreachable_error(obstacle)
     }
 }
 
-/// Calls `look` with `error` and all its causes until it returns true. `source()` of an `io::Error` skips the
+/// Calls `predicate` with `error` and all its causes until it returns true. `source()` of an `io::Error` skips the
 /// error that it wraps, so that one is visited as well.
-fn visit(
+fn any_cause(
     error: &(dyn Error + 'static),
-    look: &mut dyn FnMut(&(dyn Error + 'static)) -> bool,
+    predicate: &mut dyn FnMut(&(dyn Error + 'static)) -> bool,
 ) -> bool {
     if let Some(inner) = error.downcast_ref::<io::Error>().and_then(io::Error::get_ref) {
         let inner: &(dyn Error + 'static) = inner;
-        if visit(inner, look) {
+        if any_cause(inner, predicate) {
             return true;
         }
     }
-    look(error) || error.source().is_some_and(|source| visit(source, look))
+    predicate(error) || error.source().is_some_and(|source| any_cause(source, predicate))
 }
 
 /// The message of an error without the cluster's name, with which every message begins.
-pub(crate) fn said(error: &ClusterError) -> String {
+pub(crate) fn message_without_cluster(error: &ClusterError) -> String {
     let text = error.to_string();
     text.split_once("`: ").map_or(text.as_str(), |(_, rest)| rest).to_owned()
 }
 
 /// The message in an error response: the one of a Kubernetes `Status`, or the plain text of another server.
-pub(crate) fn message(body: &[u8]) -> String {
+pub(crate) fn status_message(body: &[u8]) -> String {
     #[derive(Deserialize)]
     struct Status {
         message: String,
@@ -218,21 +230,21 @@ pub(crate) fn message(body: &[u8]) -> String {
 }
 
 /// Whether an error is about certificates or another part of TLS.
-pub(crate) fn is_tls(error: &(dyn Error + 'static)) -> bool {
-    visit(error, &mut |cause| cause.is::<rustls::Error>())
+pub(crate) fn is_tls_error(error: &(dyn Error + 'static)) -> bool {
+    any_cause(error, &mut |cause| cause.is::<rustls::Error>())
 }
 
 /// Whether the same request will fail again for the same reason: the TLS handshake fails, or an explained
 /// error is not transient.
-pub(crate) fn is_refused_for_good(error: &(dyn Error + 'static)) -> bool {
-    visit(error, &mut |cause| {
+pub(crate) fn is_permanent_error(error: &(dyn Error + 'static)) -> bool {
+    any_cause(error, &mut |cause| {
         let explained = cause.downcast_ref::<ClusterError>();
         cause.is::<rustls::Error>() || explained.is_some_and(|error| !error.is_transient())
     })
 }
 
 /// The cause of an error in a few words, for a log.
-pub(crate) fn words(error: &(dyn Error + 'static)) -> String {
+pub(crate) fn short_cause(error: &(dyn Error + 'static)) -> String {
     match error.downcast_ref::<ClusterError>() {
         Some(ClusterError::Unreachable { obstacle, .. }) => obstacle.to_string(),
         _ => redact(&root_cause(error), []),
@@ -252,14 +264,14 @@ fn without_password(server: &str) -> String {
 /// A request that failed in spite of retries.
 #[derive(Debug, thiserror::Error)]
 #[error("{last}{tries}")]
-pub(crate) struct GaveUp {
+pub(crate) struct RetriesExhausted {
     pub(crate) tries: Tries,
-    pub(crate) last: Last,
+    pub(crate) last: LastFailure,
 }
 
 /// The result of the last try.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Last {
+pub(crate) enum LastFailure {
     #[error("the answer is {status}")]
     Answer { status: StatusCode, body: Bytes },
     #[error("{0}")]

@@ -7,10 +7,10 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 /// The largest kubeconfig, or file that it names. A context with its certificates has about 6 KB.
-const FILE_BYTES: u64 = 16 << 20;
+const MAX_FILE_BYTES: u64 = 16 << 20;
 
 /// The most that an exec plugin may print, or an identity provider may answer.
-pub(crate) const ANSWER_BYTES: usize = 1 << 20;
+pub(crate) const MAX_RESPONSE_BYTES: usize = 1 << 20;
 
 /// How long a pipe or a device may take to deliver its content.
 const PIPE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -25,21 +25,21 @@ pub(crate) fn read(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
         return read_at_most(&path);
     }
     // Even opening a pipe can wait for ever. Then the thread stays until the program ends.
-    let (done, content) = mpsc::channel();
-    std::thread::Builder::new().spawn(move || done.send(read_at_most(&path)))?;
-    content.recv_timeout(PIPE_TIMEOUT).unwrap_or_else(|_| {
-        let what = format!(
+    let (sender, receiver) = mpsc::channel();
+    std::thread::Builder::new().spawn(move || sender.send(read_at_most(&path)))?;
+    receiver.recv_timeout(PIPE_TIMEOUT).unwrap_or_else(|_| {
+        let message = format!(
             "it is not a regular file, and did not end within {} s",
             PIPE_TIMEOUT.as_secs()
         );
-        Err(io::Error::new(io::ErrorKind::TimedOut, what))
+        Err(io::Error::new(io::ErrorKind::TimedOut, message))
     })
 }
 
 fn read_at_most(path: &Path) -> io::Result<Vec<u8>> {
-    multibeam_files::read_at_most(File::open(path)?, FILE_BYTES)?.ok_or_else(|| {
-        let what = format!("it is larger than the limit of {} MiB", FILE_BYTES >> 20);
-        io::Error::new(io::ErrorKind::FileTooLarge, what)
+    multibeam_files::read_at_most(File::open(path)?, MAX_FILE_BYTES)?.ok_or_else(|| {
+        let message = format!("it is larger than the limit of {} MiB", MAX_FILE_BYTES >> 20);
+        io::Error::new(io::ErrorKind::FileTooLarge, message)
     })
 }
 

@@ -58,7 +58,7 @@ pub struct Entry {
 ///
 /// No `Debug`: some authentication providers keep tokens in plain fields.
 #[derive(Clone)]
-pub(crate) struct Selected {
+pub(crate) struct SelectedContext {
     pub(crate) kubeconfig: Kubeconfig,
     pub(crate) context: String,
     pub(crate) server: String,
@@ -66,7 +66,7 @@ pub(crate) struct Selected {
     pub(crate) files: Vec<PathBuf>,
 }
 
-impl Selected {
+impl SelectedContext {
     /// The user's credentials; empty for an anonymous user.
     pub(crate) fn user(&self) -> AuthInfo {
         let user = self.kubeconfig.auth_infos.first();
@@ -91,15 +91,15 @@ impl From<&ClusterSpec> for Access {
 
 impl Access {
     /// Reads the kubeconfig and reduces it to the wanted context.
-    pub(crate) fn select(&self) -> Result<Selected, ClusterError> {
+    pub(crate) fn load_context(&self) -> Result<SelectedContext, ClusterError> {
         let (kubeconfig, files) = self.read()?;
-        self.reduce(kubeconfig, files)
+        self.reduce_to_context(kubeconfig, files)
     }
 
     fn read(&self) -> Result<(Kubeconfig, Vec<PathBuf>), ClusterError> {
         match &self.kubeconfig {
             Some(named) => self.merge(std::slice::from_ref(named), false),
-            None => self.merge(&usual_files(), true),
+            None => self.merge(&default_paths(), true),
         }
     }
 
@@ -122,7 +122,7 @@ impl Access {
                 {
                     continue;
                 }
-                Err(error) => return Err(self.unreadable(path, error)),
+                Err(error) => return Err(self.load_error(path, error)),
             };
             files.push(path.clone());
             // `kubectl config unset current-context` leaves an empty one. Then that of the next file counts.
@@ -130,7 +130,7 @@ impl Access {
             merged = Some(match merged {
                 None => kubeconfig,
                 Some(first) => {
-                    first.merge(kubeconfig).map_err(|error| self.unreadable(path, error))?
+                    first.merge(kubeconfig).map_err(|error| self.load_error(path, error))?
                 }
             });
         }
@@ -143,7 +143,7 @@ impl Access {
         }
     }
 
-    fn unreadable(&self, path: PathBuf, error: KubeconfigError) -> ClusterError {
+    fn load_error(&self, path: PathBuf, error: KubeconfigError) -> ClusterError {
         let cluster = self.cluster.clone();
         match error {
             KubeconfigError::ReadConfig(source, _) => {
@@ -151,37 +151,47 @@ impl Access {
             }
             KubeconfigError::Parse(error) => {
                 let (line, column) =
-                    error.location().map(|place| (place.line(), place.column())).unzip();
+                    error.location().map(|location| (location.line(), location.column())).unzip();
                 ClusterError::InvalidKubeconfig { cluster, path, line, column }
             }
             _ => ClusterError::InvalidKubeconfig { cluster, path, line: None, column: None },
         }
     }
 
-    fn reduce(&self, mut all: Kubeconfig, files: Vec<PathBuf>) -> Result<Selected, ClusterError> {
-        let known = Vec::from_iter(all.contexts.iter().map(|context| context.name.clone()));
+    fn reduce_to_context(
+        &self,
+        mut kubeconfig: Kubeconfig,
+        files: Vec<PathBuf>,
+    ) -> Result<SelectedContext, ClusterError> {
+        let context_names =
+            Vec::from_iter(kubeconfig.contexts.iter().map(|context| context.name.clone()));
         let cluster = self.cluster.clone();
-        let current = all.current_context.clone();
+        let current = kubeconfig.current_context.clone();
         let Some(name) = self.context.clone().or(current) else {
-            return Err(ClusterError::NoCurrentContext { cluster, files, known });
+            return Err(ClusterError::NoCurrentContext { cluster, files, known: context_names });
         };
-        if !known.contains(&name) {
-            return Err(ClusterError::UnknownContext { cluster, files, context: name, known });
+        if !context_names.contains(&name) {
+            return Err(ClusterError::UnknownContext {
+                cluster,
+                files,
+                context: name,
+                known: context_names,
+            });
         }
-        all.contexts.retain(|c| c.name == name);
-        all.contexts.truncate(1);
+        kubeconfig.contexts.retain(|c| c.name == name);
+        kubeconfig.contexts.truncate(1);
         let incomplete = |missing: String| ClusterError::IncompleteContext {
             cluster: self.cluster.clone(),
             context: name.clone(),
             missing,
         };
-        let context = all.contexts[0]
+        let context = kubeconfig.contexts[0]
             .context
             .clone()
             .ok_or_else(|| incomplete("it names no cluster".to_owned()))?;
-        all.clusters.retain(|c| c.name == context.cluster);
-        all.clusters.truncate(1);
-        let server = all
+        kubeconfig.clusters.retain(|c| c.name == context.cluster);
+        kubeconfig.clusters.truncate(1);
+        let server = kubeconfig
             .clusters
             .first()
             .ok_or_else(|| incomplete(format!("there is no cluster `{}`", context.cluster)))?
@@ -192,15 +202,15 @@ impl Access {
             .ok_or_else(|| incomplete(format!("cluster `{}` has no `server`", context.cluster)))?;
         // A context without a user is anonymous.
         let user = context.user.clone().filter(|user| !user.is_empty());
-        all.auth_infos.retain(|a| Some(&a.name) == user.as_ref());
-        all.auth_infos.truncate(1);
-        if let Some(user) = user.filter(|_| all.auth_infos.is_empty()) {
+        kubeconfig.auth_infos.retain(|a| Some(&a.name) == user.as_ref());
+        kubeconfig.auth_infos.truncate(1);
+        if let Some(user) = user.filter(|_| kubeconfig.auth_infos.is_empty()) {
             return Err(incomplete(format!("there is no user `{user}`")));
         }
-        all.current_context = Some(name.clone());
-        all.kind = Some("Config".to_owned());
-        all.api_version = Some("v1".to_owned());
-        Ok(Selected { kubeconfig: all, context: name, server, files })
+        kubeconfig.current_context = Some(name.clone());
+        kubeconfig.kind = Some("Config".to_owned());
+        kubeconfig.api_version = Some("v1".to_owned());
+        Ok(SelectedContext { kubeconfig, context: name, server, files })
     }
 }
 
@@ -210,7 +220,7 @@ impl Access {
 /// # Errors
 /// If the user's kubeconfig cannot be read, or lacks the context or a part of it.
 pub fn look_up(access: &Access) -> Result<Entry, ClusterError> {
-    let selected = access.select()?;
+    let selected = access.load_context()?;
     let Cluster { proxy_url: proxy, tls_server_name: tls_name, .. } = selected.cluster();
     let url = selected.server.trim_end_matches('/').to_owned();
     let cluster = selected.kubeconfig.clusters.first().map(|named| named.name.clone());
@@ -253,7 +263,7 @@ fn read_file(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
     Ok(kubeconfig)
 }
 
-fn usual_files() -> Vec<PathBuf> {
+fn default_paths() -> Vec<PathBuf> {
     let listed: Vec<PathBuf> = std::env::var_os("KUBECONFIG")
         .map(|list| std::env::split_paths(&list).filter(|p| !p.as_os_str().is_empty()).collect())
         .unwrap_or_default();

@@ -2,19 +2,19 @@
 
 use std::path::Path;
 
-use super::kubeconfig::Selected;
+use super::kubeconfig::SelectedContext;
 
 /// The login of a connection at one time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Login {
+pub struct CredentialReplacements {
     /// How often credentials that did not work any more were replaced. A renewal in time does not count.
     pub replacements: u32,
     /// Whether the last replacement came from an exec plugin without the user's help. Other clients can then do the same.
-    pub is_routine: bool,
+    pub is_automatic: bool,
 }
 
 /// What the user can do about refused credentials.
-pub(super) fn advice(selected: &Selected) -> String {
+pub(super) fn login_advice(selected: &SelectedContext) -> String {
     let user = selected.user();
     let command = user.exec.and_then(|exec| exec.command).unwrap_or_default();
     let program = Path::new(&command).file_name().unwrap_or_default().to_string_lossy();

@@ -14,10 +14,10 @@ pub(crate) enum ProxyError {
     Scheme(String),
 }
 
-/// The proxy for `server`: its `own` in the kubeconfig (`proxy-url`), or else the one in the environment.
-pub(crate) fn choose(own: Option<&str>, server: &Uri) -> Result<Option<Uri>, ProxyError> {
-    match own.map(str::trim).filter(|url| !url.is_empty()) {
-        Some(url) => checked(url).map(Some),
+/// The proxy for `server`: its `proxy_url` in the kubeconfig (`proxy-url`), or else the one in the environment.
+pub(crate) fn choose(proxy_url: Option<&str>, server: &Uri) -> Result<Option<Uri>, ProxyError> {
+    match proxy_url.map(str::trim).filter(|url| !url.is_empty()) {
+        Some(url) => parse_proxy_url(url).map(Some),
         None => environment_proxy(server),
     }
 }
@@ -33,10 +33,10 @@ pub(crate) fn environment_proxy(server: &Uri) -> Result<Option<Uri>, ProxyError>
     let Some(host) = server.host() else { return Ok(None) };
     let port = server.port_u16().unwrap_or(port);
     let url = proxy_for(host, port, &variable(name), &variable("NO_PROXY"));
-    url.map(|url| checked(&url)).transpose()
+    url.map(|url| parse_proxy_url(&url)).transpose()
 }
 
-fn checked(url: &str) -> Result<Uri, ProxyError> {
+fn parse_proxy_url(url: &str) -> Result<Uri, ProxyError> {
     let url: Uri = url.parse()?;
     match url.scheme_str() {
         Some("http" | "https" | "socks5" | "socks5h") if url.host().is_some() => Ok(url),
@@ -63,7 +63,7 @@ pub(crate) fn proxy_for(
     }
     if no_proxy
         .split(',')
-        .any(|entry| excluded(&entry.trim().to_ascii_lowercase(), &host, port, address))
+        .any(|entry| matches_no_proxy(&entry.trim().to_ascii_lowercase(), &host, port, address))
     {
         return None;
     }
@@ -74,7 +74,7 @@ pub(crate) fn proxy_for(
     })
 }
 
-fn excluded(entry: &str, host: &str, port: u16, address: Option<IpAddr>) -> bool {
+fn matches_no_proxy(entry: &str, host: &str, port: u16, address: Option<IpAddr>) -> bool {
     if entry.is_empty() {
         return false;
     }
@@ -92,8 +92,8 @@ fn excluded(entry: &str, host: &str, port: u16, address: Option<IpAddr>) -> bool
         return entry == address;
     }
     let name = match entry.rsplit_once(':') {
-        Some((name, wanted)) if wanted.bytes().all(|b| b.is_ascii_digit()) => {
-            if wanted.parse() != Ok(port) {
+        Some((name, entry_port)) if entry_port.bytes().all(|b| b.is_ascii_digit()) => {
+            if entry_port.parse() != Ok(port) {
                 return false;
             }
             name
@@ -108,11 +108,11 @@ fn excluded(entry: &str, host: &str, port: u16, address: Option<IpAddr>) -> bool
 }
 
 fn in_network(address: IpAddr, network: IpAddr, bits: u32) -> bool {
-    let wide = |address: IpAddr| match address {
+    let to_bits = |address: IpAddr| match address {
         IpAddr::V4(v4) => (u128::from(v4.to_bits()) << 96, 32),
         IpAddr::V6(v6) => (v6.to_bits(), 128),
     };
-    let ((address, width), (network, network_width)) = (wide(address), wide(network));
+    let ((address, width), (network, network_width)) = (to_bits(address), to_bits(network));
     if width != network_width || bits > width {
         return false;
     }

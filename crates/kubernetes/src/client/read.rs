@@ -9,82 +9,83 @@ use serde_json::Value;
 
 use super::cluster::Cluster;
 use super::error::ClusterError;
-use super::repeat::Patience;
+use super::retry::RetryBudget;
 
 /// How many objects one response may have.
-const PAGE: u32 = 500;
+const PAGE_SIZE: u32 = 500;
 
-/// Reads all objects that `params` select, and keeps what `keep` makes of each. `what` is their name in
+/// Reads all objects that `params` select, and keeps what `convert` makes of each. `resource` is their name in
 /// errors.
 ///
 /// # Errors
 /// If one of the pages cannot be read.
-pub(crate) async fn each<K, T>(
+pub(crate) async fn list_mapped<K, T>(
     cluster: &Cluster,
-    what: &str,
+    resource: &str,
     api: &Api<K>,
     params: ListParams,
-    mut keep: impl FnMut(K) -> T,
+    mut convert: impl FnMut(K) -> T,
 ) -> Result<Vec<T>, ClusterError>
 where
     K: Clone + DeserializeOwned + Debug,
 {
-    let operation = format!("list {what}");
-    let mut params = params.limit(PAGE);
-    let mut kept = Vec::new();
+    let operation = format!("list {resource}");
+    let mut params = params.limit(PAGE_SIZE);
+    let mut items = Vec::new();
     loop {
-        let page = cluster.connection.explained(&operation, api.list(&params)).await?;
-        kept.extend(page.items.into_iter().map(&mut keep));
+        let page = cluster.connection.with_context(&operation, api.list(&params)).await?;
+        items.extend(page.items.into_iter().map(&mut convert));
         match page.metadata.continue_.filter(|token| !token.is_empty()) {
             Some(token) => params.continue_token = Some(token),
-            None => return Ok(kept),
+            None => return Ok(items),
         }
     }
 }
 
-/// Reads all objects of a kind in the whole cluster, and keeps what `keep` makes of each. `what` is their name in errors.
-pub(crate) async fn all<K, T>(
+/// Reads all objects of a kind in the whole cluster, and keeps what `convert` makes of each. `resource` is their name in errors.
+pub(crate) async fn list_all<K, T>(
     cluster: &Cluster,
-    what: &str,
-    patience: Patience,
-    keep: impl FnMut(K) -> T,
+    resource: &str,
+    retry_budget: RetryBudget,
+    convert: impl FnMut(K) -> T,
 ) -> Result<Vec<T>, ClusterError>
 where
     K: Resource<DynamicType = ()> + Clone + DeserializeOwned + Debug,
 {
-    let api = Api::all(cluster.connection.client(patience));
-    each(cluster, what, &api, ListParams::default(), keep).await
+    let api = Api::all(cluster.connection.client(retry_budget));
+    list_mapped(cluster, resource, &api, ListParams::default(), convert).await
 }
 
-/// Reads the first `most` objects of the collection at `path`, of any kind, and returns the version of the list.
+/// Reads the first `limit` objects of the collection at `path`, of any kind, and returns the version of the list.
 ///
 /// # Errors
 /// If one of the pages cannot be read.
-pub(crate) async fn untyped(
+pub(crate) async fn list_untyped(
     cluster: &Cluster,
     path: &str,
-    mut most: usize,
-    mut keep: impl FnMut(Value),
+    mut limit: usize,
+    mut visit: impl FnMut(Value),
 ) -> Result<Option<String>, ClusterError> {
-    let (operation, client) = (format!("list {path}"), cluster.connection.client(Patience::Short));
+    let (operation, client) =
+        (format!("list {path}"), cluster.connection.client(RetryBudget::Short));
     let mut params = ListParams::default();
     loop {
-        params.limit = Some(u32::try_from(most).unwrap_or(PAGE).clamp(1, PAGE));
+        params.limit = Some(u32::try_from(limit).unwrap_or(PAGE_SIZE).clamp(1, PAGE_SIZE));
         let page = async {
             let request = kube::core::Request::new(path).list(&params);
             client.request::<Value>(request.map_err(kube::Error::BuildRequest)?).await
         };
-        let mut page = cluster.connection.explained(&operation, page).await?;
+        let mut page = cluster.connection.with_context(&operation, page).await?;
         if let Some(Value::Array(items)) = page.get_mut("items").map(Value::take) {
-            let left = most;
-            most = most.saturating_sub(items.len().max(1));
-            items.into_iter().take(left).for_each(&mut keep);
+            let remaining = limit;
+            limit = limit.saturating_sub(items.len().max(1));
+            items.into_iter().take(remaining).for_each(&mut visit);
         } else {
-            most = 0;
+            limit = 0;
         }
         let text = |key| page["metadata"][key].as_str().filter(|text| !text.is_empty());
         params.continue_token = text("continue").map(str::to_owned);
-        if params.continue_token.is_none() || most == 0 {
+        if params.continue_token.is_none() || limit == 0 {
             return Ok(text("resourceVersion").map(str::to_owned));
         }
     }

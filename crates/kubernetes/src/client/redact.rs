@@ -4,7 +4,7 @@ use multibeam_model::secrets::internal::mask_error;
 
 /// The longest text that is shown, in characters. The end is kept, because that is where programs say why
 /// they gave up.
-const LIMIT: usize = 1_000;
+const MAX_CHARS: usize = 1_000;
 
 /// Cleans `text`. Each of `secrets` (environment values and arguments given to the program that
 /// wrote it) is blanked out, as is everything that looks like a token or a PEM block.
@@ -16,8 +16,8 @@ pub(crate) fn redact<'a>(text: &str, secrets: impl IntoIterator<Item = &'a str>)
         .collect();
     let clean = clean.join(" ");
     let length = clean.chars().count();
-    if length > LIMIT {
-        let end: String = clean.chars().skip(length - LIMIT).collect();
+    if length > MAX_CHARS {
+        let end: String = clean.chars().skip(length - MAX_CHARS).collect();
         format!("... {end}")
     } else {
         clean
@@ -29,7 +29,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_stay_and_tokens_go() {
+    fn words_are_kept_and_tokens_are_redacted() {
         let text = "Error: token eyJhbGciOi.eyJzdWIi.c2ln expired;\n\tlog in at https://login.example.com/device";
         assert_eq!(
             redact(text, []),
@@ -38,7 +38,7 @@ mod tests {
     }
 
     #[test]
-    fn long_runs_and_pem_blocks_go() {
+    fn long_opaque_strings_and_pem_blocks_are_redacted() {
         let long = "x".repeat(40);
         assert_eq!(redact(&format!("key={long}"), []), "[redacted]");
         let pem = "a -----BEGIN PRIVATE KEY-----\nMIIE\n-----END PRIVATE KEY----- b";
@@ -47,14 +47,14 @@ mod tests {
     }
 
     #[test]
-    fn long_resource_names_stay() {
+    fn long_resource_names_are_kept() {
         let text = "validatingwebhookconfigurations.admissionregistration.k8s.io is forbidden";
         assert_eq!(redact(text, []), text);
         assert_eq!(redact(&format!("{}.k8s.io", "a1B2".repeat(10)), []), "[redacted]");
     }
 
     #[test]
-    fn given_secrets_go() {
+    fn given_secrets_are_redacted() {
         assert_eq!(
             redact("cannot use hunter22 here", ["hunter22", "he"]),
             "cannot use [redacted] here"
@@ -66,6 +66,6 @@ mod tests {
         let text = format!("{}the end", "word ".repeat(1_000));
         let shown = redact(&text, []);
         assert!(shown.starts_with("... ") && shown.ends_with("the end"));
-        assert_eq!(shown.chars().count(), LIMIT + 4);
+        assert_eq!(shown.chars().count(), MAX_CHARS + 4);
     }
 }

@@ -29,7 +29,7 @@ mod tests {
     }
 
     #[test]
-    fn without_one_the_local_clock_is_used() {
+    fn without_a_date_header_the_local_clock_is_used() {
         let before = Timestamp::now();
         assert!(server_now(&HeaderMap::new()) >= before);
         let mut headers = HeaderMap::new();

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex as Sync, PoisonError};
+use std::sync::{Arc, Mutex as StdMutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -19,14 +19,14 @@ use tokio::time::Instant;
 use tower::{BoxError, ServiceBuilder, ServiceExt};
 use tracing::{info, warn};
 
-use super::credentials::{Credentials, Renewed, Source};
+use super::credentials::{CredentialSource, Credentials, OidcTokenCache};
 use super::error::{ClusterError, Obstacle};
-use super::explain::{Facts, is_tls};
-use super::kubeconfig::{Access, Selected, private};
-use super::login::{self, Login};
+use super::explain::{ConnectionInfo, is_tls_error};
+use super::kubeconfig::{Access, SelectedContext, private};
+use super::login::{self, CredentialReplacements};
 use super::proxy;
-use super::tls::{self, Trust};
-use super::transport::{self, ConnectOptions, Http};
+use super::tls::{self, ServerTrust};
+use super::transport::{self, ConnectOptions, HttpClient};
 
 /// How long to wait before getting new credentials again when that has failed, or new ones were refused: a plugin may
 /// open a browser.
@@ -36,63 +36,63 @@ const RENEWAL_PAUSE: Duration = Duration::from_secs(10);
 const MAX_SECRETS: usize = 32;
 
 /// Only one renewal at a time, because a refresh token may work only once.
-static RENEWAL: Mutex<()> = Mutex::const_new(());
+static RENEWAL_LOCK: Mutex<()> = Mutex::const_new(());
 
 /// How long one request may take, if it is not the usual time. The time for renewing credentials first does
 /// not count.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Limit(pub(crate) Duration);
+pub(crate) struct RequestTimeout(pub(crate) Duration);
 
 /// What all requests to one API server share.
-pub(crate) struct Sessions {
+pub(crate) struct SessionManager {
     access: Access,
-    facts: Arc<Facts>,
+    info: Arc<ConnectionInfo>,
     timeouts: Timeouts,
     current: Mutex<Arc<Session>>,
-    last_refusal: Sync<Option<Instant>>,
+    last_refusal: StdMutex<Option<Instant>>,
     /// When and why the last try to get credentials has failed, unless one has succeeded since.
-    last_failure: Sync<Option<(Instant, ClusterError)>>,
-    login: Sync<Login>,
-    renewed: Renewed,
+    last_failure: StdMutex<Option<(Instant, ClusterError)>>,
+    credential_replacements: StdMutex<CredentialReplacements>,
+    oidc_tokens: OidcTokenCache,
     /// Where the suite's processes have their copy of the kubeconfig.
-    shared: Sync<Option<PathBuf>>,
+    suite_kubeconfig_dir: StdMutex<Option<PathBuf>>,
     /// The secrets of all sessions, those of the newest one last.
-    secrets: Sync<Vec<String>>,
+    secrets: StdMutex<Vec<String>>,
 }
 
 /// Connections with the same credentials.
 pub(crate) struct Session {
-    selected: Selected,
+    selected: SelectedContext,
     credentials: Credentials,
-    trust: Trust,
-    http: Http,
-    /// Whether it has been counted in [`Login::replacements`].
+    trust: ServerTrust,
+    http: HttpClient,
+    /// Whether it has been counted in [`CredentialReplacements::replacements`].
     is_counted: AtomicBool,
 }
 
-impl Sessions {
+impl SessionManager {
     /// Gets credentials. Does not connect yet.
     pub(crate) async fn open(
         access: Access,
-        selected: Selected,
-        facts: Arc<Facts>,
+        selected: SelectedContext,
+        info: Arc<ConnectionInfo>,
         timeouts: Timeouts,
     ) -> Result<Self, ClusterError> {
         // The cluster stays the same, even if the current context changes later.
         let access = Access { context: Some(selected.context.clone()), ..access };
-        let renewed = Renewed::default();
-        let first = new_session(&access, selected, &facts, timeouts, &renewed).await?;
+        let oidc_tokens = OidcTokenCache::default();
+        let first = new_session(&access, selected, &info, timeouts, &oidc_tokens).await?;
         Ok(Self {
             access,
-            facts,
+            info,
             timeouts,
-            secrets: Sync::new(first.credentials.secrets(&first.selected)),
-            login: Sync::default(),
+            secrets: StdMutex::new(first.credentials.secrets(&first.selected)),
+            credential_replacements: StdMutex::default(),
             current: Mutex::new(Arc::new(first)),
-            last_failure: Sync::default(),
-            last_refusal: Sync::default(),
-            renewed,
-            shared: Sync::default(),
+            last_failure: StdMutex::default(),
+            last_refusal: StdMutex::default(),
+            oidc_tokens,
+            suite_kubeconfig_dir: StdMutex::default(),
         })
     }
 
@@ -104,7 +104,7 @@ impl Sessions {
         if !is_denied(&outcome) {
             return outcome;
         }
-        let Some(next) = self.others_than(&session).await? else { return outcome };
+        let Some(next) = self.replacement_for(&session).await? else { return outcome };
         let outcome = self.exchange(&next, request).await;
         *self.last_refusal() = is_denied(&outcome).then(Instant::now);
         // A 401 can also come from a kubelet behind the API server. Then it comes again, and proves nothing.
@@ -115,12 +115,12 @@ impl Sessions {
     }
 
     /// Sends a request once, and returns as soon as the response begins.
-    pub(crate) async fn begin_answer(
+    pub(crate) async fn send_streaming(
         &self,
         request: Request<Bytes>,
     ) -> Result<Response<Incoming>, BoxError> {
         let session = self.current().await?;
-        self.facts.within(self.timeouts.request, session.ask(request)).await
+        self.info.with_timeout(self.timeouts.request, session.send(request)).await
     }
 
     async fn exchange(
@@ -128,20 +128,23 @@ impl Sessions {
         session: &Session,
         request: Request<Bytes>,
     ) -> Result<Response<Bytes>, BoxError> {
-        let limit = request.extensions().get().map_or(self.timeouts.request, |Limit(limit)| *limit);
-        let whole = async {
-            let (head, body) = session.ask(request).await?.into_parts();
+        let limit = request
+            .extensions()
+            .get()
+            .map_or(self.timeouts.request, |RequestTimeout(limit)| *limit);
+        let response = async {
+            let (head, body) = session.send(request).await?.into_parts();
             Ok(Response::from_parts(head, body.collect().await?.to_bytes()))
         };
-        self.facts.within(limit, whole).await
+        self.info.with_timeout(limit, response).await
     }
 
     async fn current(&self) -> Result<Arc<Session>, ClusterError> {
         let mut current = self.current.lock().await;
-        if current.credentials.due.is_some_and(|due| due <= Timestamp::now()) {
-            match self.begin(&current).await {
+        if current.credentials.renew_at.is_some_and(|due| due <= Timestamp::now()) {
+            match self.renew(&current).await {
                 Ok(next) => *current = Arc::new(next),
-                Err(error) if current.credentials.lasting => {
+                Err(error) if current.credentials.usable_if_renewal_fails => {
                     warn!(%error, "cannot renew the credentials, using the old ones");
                 }
                 Err(error) => return Err(error),
@@ -151,7 +154,7 @@ impl Sessions {
     }
 
     /// Other credentials than those of `refused`, if there are any.
-    async fn others_than(
+    async fn replacement_for(
         &self,
         refused: &Arc<Session>,
     ) -> Result<Option<Arc<Session>>, ClusterError> {
@@ -162,13 +165,13 @@ impl Sessions {
         if self.last_refusal().is_some_and(|since| since.elapsed() < RENEWAL_PAUSE) {
             return Ok(None);
         }
-        let next = self.begin(refused).await?;
+        let next = self.renew(refused).await?;
         if !next.differs_from(refused) {
             *self.last_refusal() = Some(Instant::now());
             return Ok(None);
         }
         info!(
-            cluster = self.facts.cluster,
+            cluster = self.info.cluster,
             "the API server refused the credentials, using new ones"
         );
         if !next.credentials.is_from_plugin {
@@ -179,28 +182,31 @@ impl Sessions {
     }
 
     /// Reads the kubeconfig again, as kubectl does each time: somebody may have logged in again.
-    async fn begin(&self, last: &Session) -> Result<Session, ClusterError> {
+    async fn renew(&self, previous: &Session) -> Result<Session, ClusterError> {
         let last_failure = || self.last_failure.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((at, error)) = &*last_failure()
             && let Some(error) =
-                error.copy_if_of_credentials().filter(|_| at.elapsed() < RENEWAL_PAUSE)
+                error.clone_credentials_error().filter(|_| at.elapsed() < RENEWAL_PAUSE)
         {
             return Err(error);
         }
-        let selected = reread(&self.access, &last.selected);
+        let selected = reread(&self.access, &previous.selected);
         let next =
-            new_session(&self.access, selected, &self.facts, self.timeouts, &self.renewed).await;
-        let failure = next.as_ref().err().and_then(ClusterError::copy_if_of_credentials);
+            new_session(&self.access, selected, &self.info, self.timeouts, &self.oidc_tokens).await;
+        let failure = next.as_ref().err().and_then(ClusterError::clone_credentials_error);
         let failure = failure.map(|error| (Instant::now(), error));
         let had_failed = std::mem::replace(&mut *last_failure(), failure).is_some();
         let next = next?;
-        if next.credentials.needed_login || had_failed && !last.credentials.lasting {
+        if next.credentials.needed_login
+            || had_failed && !previous.credentials.usable_if_renewal_fails
+        {
             self.count_replacement(&next);
         }
-        self.remember(next.credentials.secrets(&next.selected));
-        let shared = self.shared.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        if let Some(dir) = shared
-            && let Err(error) = next.write_copy(&self.facts.cluster, &dir)
+        self.remember_secrets(next.credentials.secrets(&next.selected));
+        let kubeconfig_dir =
+            self.suite_kubeconfig_dir.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        if let Some(dir) = kubeconfig_dir
+            && let Err(error) = next.write_suite_kubeconfig(&self.info.cluster, &dir)
         {
             warn!(%error, "cannot pass the new credentials to the suite's processes");
         }
@@ -210,23 +216,24 @@ impl Sessions {
     /// Counts a session as the replacement of one that did not work any more, unless it was counted before.
     fn count_replacement(&self, session: &Session) {
         if !session.is_counted.swap(true, Ordering::Relaxed) {
-            let mut login = self.login.lock().unwrap_or_else(PoisonError::into_inner);
-            login.replacements += 1;
+            let mut history =
+                self.credential_replacements.lock().unwrap_or_else(PoisonError::into_inner);
+            history.replacements += 1;
             let Credentials { is_from_plugin, needed_login, .. } = session.credentials;
-            login.is_routine = is_from_plugin && !needed_login;
+            history.is_automatic = is_from_plugin && !needed_login;
         }
     }
 
-    pub(crate) fn login(&self) -> Login {
-        *self.login.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn credential_replacements(&self) -> CredentialReplacements {
+        *self.credential_replacements.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// What the user can do about refused credentials; `None` if the kubeconfig cannot be read.
     pub(crate) fn login_advice(&self) -> Option<String> {
-        self.access.select().ok().as_ref().map(login::advice)
+        self.access.load_context().ok().as_ref().map(login::login_advice)
     }
 
-    fn remember(&self, newest: Vec<String>) {
+    fn remember_secrets(&self, newest: Vec<String>) {
         let mut secrets = self.secrets.lock().unwrap_or_else(PoisonError::into_inner);
         secrets.retain(|secret| !newest.contains(secret));
         let surplus = secrets.len().saturating_sub(MAX_SECRETS);
@@ -243,16 +250,17 @@ impl Sessions {
     }
 
     /// Writes a kubeconfig for the suite's processes into `dir`, and updates it after each new login.
-    pub(crate) async fn share(&self, dir: &Path) -> Result<PathBuf, ClusterError> {
+    pub(crate) async fn write_suite_kubeconfig(&self, dir: &Path) -> Result<PathBuf, ClusterError> {
         let current = self.current.lock().await;
-        let path = current.write_copy(&self.facts.cluster, dir)?;
-        *self.shared.lock().unwrap_or_else(PoisonError::into_inner) = Some(dir.to_owned());
+        let path = current.write_suite_kubeconfig(&self.info.cluster, dir)?;
+        *self.suite_kubeconfig_dir.lock().unwrap_or_else(PoisonError::into_inner) =
+            Some(dir.to_owned());
         Ok(path)
     }
 }
 
 impl Session {
-    async fn ask(&self, mut request: Request<Bytes>) -> Result<Response<Incoming>, BoxError> {
+    async fn send(&self, mut request: Request<Bytes>) -> Result<Response<Incoming>, BoxError> {
         if let Some(header) = &self.credentials.authorization {
             request.headers_mut().insert(AUTHORIZATION, header.clone());
         }
@@ -260,13 +268,13 @@ impl Session {
     }
 
     fn differs_from(&self, other: &Self) -> bool {
-        self.credentials.differ(&other.credentials) || self.trust != other.trust
+        self.credentials.differs_from(&other.credentials) || self.trust != other.trust
     }
 
     /// Writes the kubeconfig for the suite's processes. A token goes into a file of its own, which they read
     /// regularly, because it may be renewed. If one of them renewed it itself, the refresh token of the
     /// others would become invalid.
-    fn write_copy(&self, cluster: &str, dir: &Path) -> Result<PathBuf, ClusterError> {
+    fn write_suite_kubeconfig(&self, cluster: &str, dir: &Path) -> Result<PathBuf, ClusterError> {
         let mut copy = self.selected.kubeconfig.clone();
         let user = copy.auth_infos.first_mut().and_then(|named| named.auth_info.as_mut());
         let header = self.credentials.authorization.as_ref().map(|header| header.as_bytes());
@@ -287,87 +295,100 @@ impl Session {
             user.token = None;
             user.token_file = Some(file.display().to_string());
         }
-        private::write(cluster, &copy, dir)
+        private::write_kubeconfig(cluster, &copy, dir)
     }
 }
 
 /// The same context in the current kubeconfig, if it still leads to the same server.
-fn reread(access: &Access, last: &Selected) -> Selected {
-    let found = access.select().ok().filter(|found| found.server == last.server);
-    found.unwrap_or_else(|| last.clone())
+fn reread(access: &Access, last: &SelectedContext) -> SelectedContext {
+    let reloaded = access.load_context().ok().filter(|reloaded| reloaded.server == last.server);
+    reloaded.unwrap_or_else(|| last.clone())
 }
 
 /// Gets credentials, and prepares connections with them.
 async fn new_session(
     access: &Access,
-    mut selected: Selected,
-    facts: &Facts,
+    mut selected: SelectedContext,
+    info: &ConnectionInfo,
     timeouts: Timeouts,
-    renewed: &Renewed,
+    oidc_tokens: &OidcTokenCache,
 ) -> Result<Session, ClusterError> {
     // The lock is held until this function ends.
-    let turn =
-        if selected.user().auth_provider.is_some() { Some(RENEWAL.lock().await) } else { None };
-    if turn.is_some() {
+    let renewal_guard = if selected.user().auth_provider.is_some() {
+        Some(RENEWAL_LOCK.lock().await)
+    } else {
+        None
+    };
+    if renewal_guard.is_some() {
         // Somebody else may have renewed the tokens in the meantime.
         selected = reread(access, &selected);
     }
-    let url =
-        transport::server(&selected.server).ok_or_else(|| ClusterError::IncompleteContext {
-            cluster: facts.cluster.clone(),
+    let url = transport::parse_server_url(&selected.server).ok_or_else(|| {
+        ClusterError::IncompleteContext {
+            cluster: info.cluster.clone(),
             context: selected.context.clone(),
             missing: "its `server` is not a valid URL".to_owned(),
-        })?;
-    let source = Source {
-        cluster: &facts.cluster,
+        }
+    })?;
+    let source = CredentialSource {
+        cluster: &info.cluster,
         selected: &selected,
         connect_timeout: timeouts.connect,
         timeout: timeouts.exec_plugin,
-        renewed,
-        awaits_login: &facts.awaits_login,
+        oidc_tokens,
+        awaits_login: &info.awaits_login,
     };
     // Like kubectl: no secrets over plain HTTP.
     let secure = url.scheme_str() == Some("https");
-    let mut credentials = if secure { source.ask().await? } else { Credentials::default() };
-    if let (None, Some((user, password))) = (&credentials.authorization, transport::login(&url)) {
-        credentials.authorization = transport::basic(&user, &password);
+    let mut credentials = if secure { source.fetch().await? } else { Credentials::default() };
+    if let (None, Some((user, password))) =
+        (&credentials.authorization, transport::url_credentials(&url))
+    {
+        credentials.authorization = transport::basic_auth_header(&user, &password);
     }
-    let trust = if secure { source.trust()? } else { Trust::Everybody };
+    let trust = if secure { source.server_trust()? } else { ServerTrust::Insecure };
     let cluster = selected.cluster();
-    let unusable = |error: tls::TlsError| source.unusable(error);
-    let http = transport::client(ConnectOptions {
+    let unusable = |error: tls::TlsError| source.unusable_error(error);
+    let http = transport::http_client(ConnectOptions {
         tls: tls::config(&trust, credentials.identity.as_ref()).map_err(unusable)?,
         server_name: cluster.tls_server_name.as_deref().filter(|name| !name.is_empty()),
         proxy: proxy::choose(cluster.proxy_url.as_deref(), &url)
-            .map_err(|error| facts.unreachable(Obstacle::Proxy(error.to_string())))?,
+            .map_err(|error| info.unreachable_error(Obstacle::Proxy(error.to_string())))?,
         connect_timeout: timeouts.connect,
     })
     .map_err(unusable)?;
-    facts.certificate_ends(
-        credentials.identity.as_ref().and_then(|shown| not_after(&shown.certificate)),
+    info.set_certificate_expiry(
+        credentials.identity.as_ref().and_then(|identity| not_after(&identity.certificate)),
     );
-    let http = addressed(http, &transport::address(&url), &selected)
-        .map_err(|_| source.unusable("the user to impersonate cannot be sent in HTTP headers"))?;
+    let http =
+        with_base_uri_and_impersonation(http, &transport::without_credentials(&url), &selected)
+            .map_err(|_| {
+                source.unusable_error("the user to impersonate cannot be sent in HTTP headers")
+            })?;
     Ok(Session { selected, credentials, trust, http, is_counted: AtomicBool::new(false) })
 }
 
 /// Adds the server's address and the user to impersonate to requests.
-fn addressed(http: Http, url: &Uri, selected: &Selected) -> kube::Result<Http> {
+fn with_base_uri_and_impersonation(
+    http: HttpClient,
+    url: &Uri,
+    selected: &SelectedContext,
+) -> kube::Result<HttpClient> {
     let mut config = Config::new(url.clone());
     config.auth_info = selected.user();
     let service = ServiceBuilder::new()
         .layer(config.base_uri_layer())
         .layer(config.extra_headers_layer()?)
         .service(http);
-    Ok(Http::new(service))
+    Ok(HttpClient::new(service))
 }
 
 /// Whether a server refuses the credentials, or presents a certificate that is not trusted. Either may have
 /// been renewed.
 fn is_denied(outcome: &Result<Response<Bytes>, BoxError>) -> bool {
     match outcome {
-        Ok(answer) => answer.status() == StatusCode::UNAUTHORIZED,
-        Err(error) => is_tls(error.as_ref()),
+        Ok(response) => response.status() == StatusCode::UNAUTHORIZED,
+        Err(error) => is_tls_error(error.as_ref()),
     }
 }
 

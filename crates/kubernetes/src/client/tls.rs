@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use multibeam_trust::Listed;
+use multibeam_trust::TrustListVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::pki_types::pem::PemObject;
@@ -13,18 +13,18 @@ use rustls_native_certs::load_native_certs;
 
 /// Which server certificates are accepted.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Trust {
+pub(crate) enum ServerTrust {
     /// Certificates that are in this PEM text, or signed by one in it.
     Authorities(Vec<u8>),
     /// Certificates that this host trusts.
     System,
     /// Any certificate (`insecure-skip-tls-verify`).
-    Everybody,
+    Insecure,
 }
 
 /// A client certificate with its key, PEM.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) struct Identity {
+pub(crate) struct ClientIdentity {
     pub(crate) certificate: Vec<u8>,
     pub(crate) key: Vec<u8>,
 }
@@ -60,22 +60,28 @@ pub(crate) enum TlsError {
 }
 
 /// The TLS configuration that accepts the servers of `trust`, and presents `identity`.
-pub(crate) fn config(trust: &Trust, identity: Option<&Identity>) -> Result<ClientConfig, TlsError> {
+pub(crate) fn config(
+    trust: &ServerTrust,
+    identity: Option<&ClientIdentity>,
+) -> Result<ClientConfig, TlsError> {
     let provider = Arc::new(aws_lc_rs::default_provider());
-    let listed = |authorities: Vec<_>, if_empty| {
+    let verifier_for = |authorities: Vec<_>, if_empty| {
         if authorities.is_empty() {
             return Err(if_empty);
         }
-        Listed::new(authorities, &provider).map_err(|error| TlsError::Setup(error.into()))
+        TrustListVerifier::new(authorities, &provider)
+            .map_err(|error| TlsError::Setup(error.into()))
     };
     let verifier: Arc<dyn ServerCertVerifier> = match trust {
-        Trust::Authorities(pem) => Arc::new(listed(certificates(pem), TlsError::NoAuthority)?),
-        Trust::System => {
-            Arc::new(listed(load_native_certs().certs, TlsError::NoSystemAuthorities)?)
+        ServerTrust::Authorities(pem) => {
+            Arc::new(verifier_for(certificates(pem), TlsError::NoAuthority)?)
         }
-        Trust::Everybody => {
-            Arc::new(Anybody(provider.signature_verification_algorithms.supported_schemes()))
+        ServerTrust::System => {
+            Arc::new(verifier_for(load_native_certs().certs, TlsError::NoSystemAuthorities)?)
         }
+        ServerTrust::Insecure => Arc::new(InsecureVerifier(
+            provider.signature_verification_algorithms.supported_schemes(),
+        )),
     };
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()
@@ -84,7 +90,7 @@ pub(crate) fn config(trust: &Trust, identity: Option<&Identity>) -> Result<Clien
         .with_custom_certificate_verifier(verifier);
     Ok(match identity {
         Some(identity) => {
-            let certified = certified(identity, &provider)?;
+            let certified = load_certified_key(identity, &provider)?;
             builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(certified)))
         }
         None => builder.with_no_client_auth(),
@@ -96,7 +102,10 @@ fn certificates(pem: &[u8]) -> Vec<CertificateDer<'static>> {
     CertificateDer::pem_slice_iter(pem).flatten().collect()
 }
 
-fn certified(identity: &Identity, provider: &CryptoProvider) -> Result<CertifiedKey, TlsError> {
+fn load_certified_key(
+    identity: &ClientIdentity,
+    provider: &CryptoProvider,
+) -> Result<CertifiedKey, TlsError> {
     let chain = certificates(&identity.certificate);
     if chain.is_empty() {
         return Err(TlsError::NoCertificate);
@@ -116,9 +125,9 @@ fn certified(identity: &Identity, provider: &CryptoProvider) -> Result<Certified
 
 /// Trusts every server, because the kubeconfig says so.
 #[derive(Debug)]
-struct Anybody(Vec<SignatureScheme>);
+struct InsecureVerifier(Vec<SignatureScheme>);
 
-impl ServerCertVerifier for Anybody {
+impl ServerCertVerifier for InsecureVerifier {
     fn verify_server_cert(
         &self,
         _: &CertificateDer<'_>,

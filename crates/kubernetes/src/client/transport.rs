@@ -25,7 +25,8 @@ use tower::{BoxError, Service, ServiceExt};
 use super::tls::TlsError;
 
 /// Sends requests with absolute URLs.
-pub(crate) type Http = BoxCloneSyncService<Request<Full<Bytes>>, Response<Incoming>, BoxError>;
+pub(crate) type HttpClient =
+    BoxCloneSyncService<Request<Full<Bytes>>, Response<Incoming>, BoxError>;
 
 /// How connections are made.
 pub(crate) struct ConnectOptions<'a> {
@@ -37,29 +38,29 @@ pub(crate) struct ConnectOptions<'a> {
 }
 
 /// An HTTP client whose connections are made with these options.
-pub(crate) fn client(options: ConnectOptions<'_>) -> Result<Http, TlsError> {
+pub(crate) fn http_client(options: ConnectOptions<'_>) -> Result<HttpClient, TlsError> {
     let mut tcp = HttpConnector::new();
     tcp.enforce_http(false);
-    let Some(proxy) = &options.proxy else { return finish(tcp, &options) };
-    let login = login(proxy);
-    let address = address(proxy);
+    let Some(proxy) = &options.proxy else { return build_client(tcp, &options) };
+    let login = url_credentials(proxy);
+    let address = without_credentials(proxy);
     match proxy.scheme_str().unwrap_or_default() {
         "socks5" | "socks5h" => {
             let mut socks = SocksV5::new(address, tcp);
             if let Some((user, password)) = login {
                 socks = socks.with_auth(user, password);
             }
-            finish(socks, &options)
+            build_client(socks, &options)
         }
         // The connection to the proxy follows the same TLS rules as the one to the server, as in Go programs.
-        "https" => finish(tunnel(address, over_tls(tcp, &options)?, login), &options),
-        _ => finish(tunnel(address, tcp, login), &options),
+        "https" => build_client(tunnel(address, over_tls(tcp, &options)?, login), &options),
+        _ => build_client(tunnel(address, tcp, login), &options),
     }
 }
 
 fn tunnel<C>(address: Uri, connector: C, login: Option<(String, String)>) -> Tunnel<C> {
     let tunnel = Tunnel::new(address, connector);
-    match login.and_then(|(user, password)| basic(&user, &password)) {
+    match login.and_then(|(user, password)| basic_auth_header(&user, &password)) {
         Some(header) => tunnel.with_auth(header),
         None => tunnel,
     }
@@ -76,7 +77,7 @@ fn over_tls<C>(connector: C, options: &ConnectOptions<'_>) -> Result<HttpsConnec
     Ok(builder.enable_http1().wrap_connector(connector))
 }
 
-fn finish<C>(connector: C, options: &ConnectOptions<'_>) -> Result<Http, TlsError>
+fn build_client<C>(connector: C, options: &ConnectOptions<'_>) -> Result<HttpClient, TlsError>
 where
     C: Service<Uri> + Clone + Send + Sync + 'static,
     C::Response: Connection + Read + Write + Send + Unpin + 'static,
@@ -90,7 +91,7 @@ where
 }
 
 /// The header for basic authentication.
-pub(crate) fn basic(user: &str, password: &str) -> Option<HeaderValue> {
+pub(crate) fn basic_auth_header(user: &str, password: &str) -> Option<HeaderValue> {
     let mut header =
         HeaderValue::try_from(format!("Basic {}", STANDARD.encode(format!("{user}:{password}"))))
             .ok()?;
@@ -99,7 +100,7 @@ pub(crate) fn basic(user: &str, password: &str) -> Option<HeaderValue> {
 }
 
 /// User and password in a URL.
-pub(crate) fn login(url: &Uri) -> Option<(String, String)> {
+pub(crate) fn url_credentials(url: &Uri) -> Option<(String, String)> {
     let (login, _) = url.authority()?.as_str().rsplit_once('@')?;
     let (user, password) = login.split_once(':').unwrap_or((login, ""));
     let decode = |text| percent_decode_str(text).decode_utf8_lossy().into_owned();
@@ -107,7 +108,7 @@ pub(crate) fn login(url: &Uri) -> Option<(String, String)> {
 }
 
 /// A URL without user and password. A SOCKS proxy without a port gets its default port.
-pub(crate) fn address(url: &Uri) -> Uri {
+pub(crate) fn without_credentials(url: &Uri) -> Uri {
     let mut parts = url.clone().into_parts();
     let socks = url.scheme_str().is_some_and(|scheme| scheme.starts_with("socks5"));
     let plain = url.authority().and_then(|authority| {
@@ -120,12 +121,12 @@ pub(crate) fn address(url: &Uri) -> Uri {
 }
 
 /// Reads the `server` of a kubeconfig; without a scheme it is plain HTTP, as for kubectl.
-pub(crate) fn server(text: &str) -> Option<Uri> {
+pub(crate) fn parse_server_url(text: &str) -> Option<Uri> {
     let text = text.trim();
-    let whole = if text.contains("://") { text.to_owned() } else { format!("http://{text}") };
-    let url: Uri = whole.parse().ok()?;
-    let known = [Scheme::HTTP, Scheme::HTTPS].iter().any(|scheme| url.scheme() == Some(scheme));
-    (known && url.host().is_some_and(|host| !host.is_empty())).then_some(url)
+    let with_scheme = if text.contains("://") { text.to_owned() } else { format!("http://{text}") };
+    let url: Uri = with_scheme.parse().ok()?;
+    let is_http = [Scheme::HTTP, Scheme::HTTPS].iter().any(|scheme| url.scheme() == Some(scheme));
+    (is_http && url.host().is_some_and(|host| !host.is_empty())).then_some(url)
 }
 
 #[cfg(test)]
@@ -143,16 +144,20 @@ mod tests {
             ("https://", None),
             ("a b", None),
         ] {
-            assert_eq!(server(text).map(|url| url.to_string()).as_deref(), expected, "{text}");
+            assert_eq!(
+                parse_server_url(text).map(|url| url.to_string()).as_deref(),
+                expected,
+                "{text}"
+            );
         }
     }
 
     #[test]
     fn logins_are_taken_out_of_urls() {
         let url: Uri = "socks5://me:p%40ss@proxy".parse().unwrap();
-        assert_eq!(login(&url), Some(("me".to_owned(), "p@ss".to_owned())));
-        assert_eq!(address(&url).to_string(), "socks5://proxy:1080/");
+        assert_eq!(url_credentials(&url), Some(("me".to_owned(), "p@ss".to_owned())));
+        assert_eq!(without_credentials(&url).to_string(), "socks5://proxy:1080/");
         let url: Uri = "http://proxy:3128".parse().unwrap();
-        assert_eq!((login(&url), address(&url)), (None, url.clone()));
+        assert_eq!((url_credentials(&url), without_credentials(&url)), (None, url.clone()));
     }
 }

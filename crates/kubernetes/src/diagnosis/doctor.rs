@@ -4,16 +4,16 @@
 //! a file for each topic in `checks`. What the checks count, and for how long the suite would wait, is what
 //! Kubernetes' e2e framework does before its first spec and after each one.
 
+#[doc(hidden)]
+pub mod capacity;
 mod checks;
+mod collect;
 pub(crate) mod hook;
 mod kubelet;
 pub mod load;
-mod look;
 pub(crate) mod node;
 mod pod;
 mod quantity;
-#[doc(hidden)]
-pub mod room;
 mod start;
 mod wait;
 
@@ -23,24 +23,28 @@ use std::time::Duration;
 use jiff::SignedDuration;
 use serde::Serialize;
 
-pub(crate) use checks::some;
+pub(crate) use checks::abbreviated_list;
 #[doc(hidden)]
-pub use {kubelet::cluster_domain, start::OwnFlags, wait::Awaited, wait::await_start};
+pub use {
+    kubelet::cluster_domain, start::UserWaitFlags, wait::StartupWaitResult,
+    wait::wait_for_cluster_startup,
+};
 
 use crate::client::{Cluster, ClusterError};
+pub use crate::compat::diagnosis_doctor_names::*;
 
 /// The flag with which `e2e.test` starts without waiting for the pods in kube-system.
 pub const NO_WAIT_FOR_PODS: &str = "--minStartupPods=-1";
 
 /// The [`Finding::check`] for a cluster that may still be starting.
-const STARTING: &str = "starting";
+const CLUSTER_STARTING_CHECK: &str = "starting";
 
 /// The [`Finding::check`] for a check of the probe that has no answer.
-pub(crate) const UNPROBED: &str = "unprobed";
+pub(crate) const INCONCLUSIVE_PROBE_CHECK: &str = "unprobed";
 
 /// What the cluster is to be used for.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Wanted {
+pub struct RunRequirements {
     /// The release of the suite, such as `v1.36.2`, if it is known.
     pub release: Option<String>,
     /// Whether the run is for a certificate, so that every conformance spec has to pass.
@@ -106,7 +110,7 @@ pub struct Diagnosis {
 }
 
 impl Diagnosis {
-    /// Adds findings of other checks, such as [`Pulled::findings`](crate::pull::Pulled::findings).
+    /// Adds findings of other checks, such as [`PullReport::findings`](crate::pull::Pulled::findings).
     pub fn add(&mut self, findings: impl IntoIterator<Item = Finding>) {
         self.findings.extend(findings);
         self.findings.sort_by_key(|finding| finding.severity);
@@ -115,14 +119,16 @@ impl Diagnosis {
     /// Whether nodes or system pods may still be starting, so that a run would wait.
     #[must_use]
     pub fn is_starting(&self) -> bool {
-        self.findings.iter().any(|finding| finding.check == STARTING)
+        self.findings.iter().any(|finding| finding.check == CLUSTER_STARTING_CHECK)
     }
 
     /// Whether a check has no answer, because the cluster was too slow or the user lacks a permission.
     #[doc(hidden)]
     #[must_use]
     pub fn is_inconclusive(&self) -> bool {
-        self.findings.iter().any(|finding| [UNPROBED, "unseen"].contains(&finding.check))
+        self.findings
+            .iter()
+            .any(|finding| [INCONCLUSIVE_PROBE_CHECK, "unseen"].contains(&finding.check))
     }
 
     /// Whether a run is bound to fail, or to give no certificate.
@@ -137,34 +143,40 @@ impl Diagnosis {
 /// # Errors
 /// If the API server cannot be reached or does not accept the credentials. What the user may not read becomes
 /// a finding.
-pub async fn diagnose(cluster: &Cluster, wanted: &Wanted) -> Result<Diagnosis, ClusterError> {
-    let seen = look::look(cluster, true).await?;
-    Ok(checks::examine(&seen, wanted))
+pub async fn diagnose(
+    cluster: &Cluster,
+    requirements: &RunRequirements,
+) -> Result<Diagnosis, ClusterError> {
+    let observed = collect::read_cluster(cluster, true).await?;
+    Ok(checks::run_all(&observed, requirements))
 }
 
-/// Like [`diagnose`], after [`await_start`]. What has not started by now is a fault.
+/// Like [`diagnose`], after [`wait_for_cluster_startup`]. What has not started by now is a fault.
 ///
 /// # Errors
 /// As for [`diagnose`].
 #[doc(hidden)]
 pub async fn diagnose_after_wait(
     cluster: &Cluster,
-    wanted: &Wanted,
+    requirements: &RunRequirements,
 ) -> Result<Diagnosis, ClusterError> {
-    let seen = look::Seen { waited: Duration::MAX, ..look::look(cluster, true).await? };
-    Ok(checks::examine(&seen, wanted))
+    let observed = collect::ObservedCluster {
+        waited: Duration::MAX,
+        ..collect::read_cluster(cluster, true).await?
+    };
+    Ok(checks::run_all(&observed, requirements))
 }
 
 /// Like [`diagnose`], for a run that has reserved the cluster. What its specs have made is no fault.
 pub(crate) async fn diagnose_in_run(
     cluster: &Cluster,
-    wanted: &Wanted,
+    requirements: &RunRequirements,
 ) -> Result<Diagnosis, ClusterError> {
-    let mut seen = look::look(cluster, false).await?;
+    let mut observed = collect::read_cluster(cluster, false).await?;
     // The run has waited for the cluster.
-    seen.waited = Duration::MAX;
-    seen.broken_apis.retain(|(name, _)| !name.ends_with(".example.com"));
-    Ok(checks::examine(&seen, wanted))
+    observed.waited = Duration::MAX;
+    observed.broken_apis.retain(|(name, _)| !name.ends_with(".example.com"));
+    Ok(checks::run_all(&observed, requirements))
 }
 
 /// Only [`Diagnosis::suite_flags`], which takes three requests. They are not repeated.
@@ -172,7 +184,13 @@ pub(crate) async fn diagnose_in_run(
 /// # Errors
 /// If the nodes or the pods in kube-system cannot be read.
 pub async fn suite_flags(cluster: &Cluster) -> Result<Vec<String>, ClusterError> {
-    let (nodes, pods, now) = look::nodes_and_system_pods(cluster).await?;
-    Ok(start::Start { nodes: &nodes, pods: &pods, now, own: &OwnFlags::default(), progress: None }
-        .flags())
+    let (nodes, pods, now) = collect::nodes_and_system_pods(cluster).await?;
+    Ok(start::StartupState {
+        nodes: &nodes,
+        pods: &pods,
+        now,
+        user_flags: &UserWaitFlags::default(),
+        last_progress: None,
+    }
+    .suite_flags())
 }

@@ -7,5 +7,7 @@ mod needs;
 
 pub use environment::{KUBERC, is_personal};
 pub use executable::{Executable, LoadError};
-pub(crate) use install::{LAUNCHER, LIBRARIES};
-pub use needs::{Needs, missing_for_official_suite};
+pub(crate) use install::{LAUNCHER_SCRIPT, LIBRARY_DIR};
+pub use needs::{SuiteHostCheck, missing_for_official_suite};
+
+pub use crate::compat::diagnosis_host_names::*;

@@ -4,33 +4,33 @@
 //! delay the others, and a moment of trouble is no fault.
 
 mod checks;
-mod look;
 mod objects;
 #[doc(hidden)]
 pub mod overtime;
+mod setup;
 
 use std::sync::{Mutex, OnceLock};
 use std::time::Duration;
 
 use futures::future::join;
 use multibeam_probe::suspicion::Certainty;
-use multibeam_probe::{Board, Observations, diagnose, doubts};
+use multibeam_probe::{CheckTracker, Observations, diagnose, doubts};
 use tokio::time::timeout;
 
 use crate::client::Cluster;
-use crate::diagnosis::doctor::room::{Company, Places, Room};
-use crate::diagnosis::doctor::{Finding, Severity, UNPROBED};
-use crate::pods::namespace::{Purpose, Scratch};
+use crate::diagnosis::doctor::capacity::{ClusterActivity, PodAllowance, ProbeCapacity};
+use crate::diagnosis::doctor::{Finding, INCONCLUSIVE_PROBE_CHECK, Severity};
+use crate::pods::namespace::{ScratchNamespace, ScratchPurpose};
 use crate::pods::pull_secret::PullSecret;
-use checks::Checks;
-use look::ProbeError;
-use overtime::{Ending, Overtime};
+use checks::ProbeRunner;
+use overtime::{ChecksOutcome, DeadlineExtension};
+use setup::ProbeError;
 
 /// How long the API server may take to accept the deletions.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// What to do about a check that could not be made.
-pub(crate) const UNPROBED_ADVICE: &str = "nothing, if the specs pass; else probe again as cluster-admin, with more capacity and less load";
+pub(crate) const INCONCLUSIVE_PROBE_ADVICE: &str = "nothing, if the specs pass; else probe again as cluster-admin, with more capacity and less load";
 
 /// How to probe.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,7 +57,7 @@ pub struct Probe {
     pub seen: Observations,
     /// Whether it was stopped before its end.
     pub is_stopped: bool,
-    scratch: Scratch,
+    scratch: ScratchNamespace,
     poll: Duration,
 }
 
@@ -83,58 +83,73 @@ pub async fn probe(
     settings: &ProbeSettings,
     stop: impl Future<Output = ()>,
 ) -> Probe {
-    let places = Room::read(cluster, Company::Nobody).await.network;
-    probe_in(cluster, settings, &places, &Overtime::default(), stop).await
+    let capacity = ProbeCapacity::read(cluster, ClusterActivity::Idle).await.network;
+    probe_with_limits(cluster, settings, &capacity, &DeadlineExtension::default(), stop).await
 }
 
 /// [`probe`], on the nodes that have places for it, and with more time while it is inconclusive.
 #[doc(hidden)]
-pub async fn probe_in(
+pub async fn probe_with_limits(
     cluster: &Cluster,
     settings: &ProbeSettings,
-    places: &Places,
-    overtime: &Overtime,
+    capacity: &PodAllowance,
+    extension: &DeadlineExtension,
     stop: impl Future<Output = ()>,
 ) -> Probe {
-    let usual = settings.deadline;
-    let settings = &ProbeSettings { deadline: overtime.limit(usual), ..settings.clone() };
-    let scratch = Scratch::new(cluster, Purpose::Probe, settings.secret.clone());
-    let board = OnceLock::new();
+    let base_deadline = settings.deadline;
+    let settings =
+        &ProbeSettings { deadline: extension.extended_deadline(base_deadline), ..settings.clone() };
+    let scratch = ScratchNamespace::new(cluster, ScratchPurpose::Probe, settings.secret.clone());
+    let tracker = OnceLock::new();
     // Not given up halfway: the namespace might come into being after its deletion.
     let created = scratch.create().await;
     let work = async {
         created?;
-        let site = look::site(cluster, &scratch, &settings.domain, places).await?;
-        let board = board.get_or_init(|| Mutex::new(Board::new(site.clone(), settings.patience)));
-        Checks { cluster, scratch: &scratch, settings, places, site: &site, board }.run().await;
+        let topology = setup::prepare(cluster, &scratch, &settings.domain, capacity).await?;
+        let tracker = tracker
+            .get_or_init(|| Mutex::new(CheckTracker::new(topology.clone(), settings.patience)));
+        ProbeRunner {
+            cluster,
+            scratch: &scratch,
+            settings,
+            capacity,
+            topology: &topology,
+            tracker,
+        }
+        .run()
+        .await;
         Ok(())
     };
     let faults = |certainty| {
-        board.get().map(|board| checks::lock(board).faults(certainty)).unwrap_or_default()
+        tracker
+            .get()
+            .map(|tracker| checks::lock_tracker(tracker).faults(certainty))
+            .unwrap_or_default()
     };
-    let (ended, is_stopped) = match overtime.supervise(usual, work, stop, faults).await {
-        Ending::Finished(ended) => (ended, false),
-        Ending::TimedOut => (Err(ProbeError::Timeout), false),
-        Ending::Stopped => (Err(ProbeError::Stopped), true),
+    let (result, is_stopped) =
+        match extension.run_with_deadline(base_deadline, work, stop, faults).await {
+            ChecksOutcome::Finished(result) => (result, false),
+            ChecksOutcome::TimedOut => (Err(ProbeError::Timeout), false),
+            ChecksOutcome::Stopped => (Err(ProbeError::Stopped), true),
+        };
+    extension.set_network_fault(!faults(Certainty::Proven).is_empty());
+    let observations = match tracker.get() {
+        Some(tracker) => checks::lock_tracker(tracker).observations(),
+        None => Observations::none(result.err().map(|error| error.to_string()).unwrap_or_default()),
     };
-    overtime.set_network_fault(!faults(Certainty::Proven).is_empty());
-    let seen = match board.get() {
-        Some(board) => checks::lock(board).observations(),
-        None => Observations::none(ended.err().map(|error| error.to_string()).unwrap_or_default()),
-    };
-    let removed = async {
+    let delete_all = async {
         // First, so that nothing more is created in it.
         scratch.delete().await;
-        join(scratch.empty("pods"), scratch.empty("services")).await;
+        join(scratch.delete_all("pods"), scratch.delete_all("services")).await;
     };
-    let _ = timeout(REMOVAL_TIMEOUT, removed).await;
-    Probe { seen, is_stopped, scratch, poll: settings.poll }
+    let _ = timeout(REMOVAL_TIMEOUT, delete_all).await;
+    Probe { seen: observations, is_stopped, scratch, poll: settings.poll }
 }
 
 impl Probe {
     /// Waits until the namespace is gone. Gives its name if it is still there after this time.
     pub async fn left_after(&self, time: Duration) -> Option<&str> {
-        (!self.scratch.goes(time, self.poll).await).then_some(&self.scratch.name)
+        (!self.scratch.wait_until_deleted(time, self.poll).await).then_some(&self.scratch.name)
     }
 
     /// The faults that the probe has found, and what it could not try, as findings of a diagnosis.
@@ -147,13 +162,13 @@ impl Probe {
             why: format!("{} ({})", fault.specs, fault.proof),
             todo: fault.advice,
         });
-        let doubts = doubts(&self.seen).into_iter().map(|what| Finding {
-            check: UNPROBED,
+        let inconclusive = doubts(&self.seen).into_iter().map(|what| Finding {
+            check: INCONCLUSIVE_PROBE_CHECK,
             severity: Severity::Warning,
             what,
             why: "the probe may have missed a fault".to_owned(),
-            todo: UNPROBED_ADVICE.into(),
+            todo: INCONCLUSIVE_PROBE_ADVICE.into(),
         });
-        faults.chain(doubts).collect()
+        faults.chain(inconclusive).collect()
     }
 }

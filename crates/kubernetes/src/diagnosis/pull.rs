@@ -17,12 +17,13 @@ use multibeam_text::count;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use crate::client::{Cluster, ClusterError, Patience, each};
-use crate::diagnosis::doctor::room::{Company, Places};
-use crate::diagnosis::doctor::{Finding, Severity, UNPROBED, some};
-use crate::pods::namespace::{Purpose, Scratch};
+use crate::client::{Cluster, ClusterError, RetryBudget, list_mapped};
+pub use crate::compat::diagnosis_pull_names::*;
+use crate::diagnosis::doctor::capacity::{ClusterActivity, PodAllowance};
+use crate::diagnosis::doctor::{Finding, INCONCLUSIVE_PROBE_CHECK, Severity, abbreviated_list};
+use crate::pods::namespace::{ScratchNamespace, ScratchPurpose};
 use crate::pods::pull_secret::PullSecret;
-use verdict::Verdict;
+use verdict::PullState;
 
 /// How to try images.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,7 +57,7 @@ impl Default for PullSettings {
 
 /// An image that a node did not get.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
-pub struct Unpulled {
+pub struct PullFailure {
     /// The image.
     pub image: String,
     /// The node.
@@ -67,9 +68,9 @@ pub struct Unpulled {
 
 /// The outcome of [`pull`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Pulled {
+pub struct PullReport {
     /// The images that nodes did not get.
-    pub failed: Vec<Unpulled>,
+    pub failed: Vec<PullFailure>,
     /// How many images were not tried, because the user has stopped.
     pub untried: usize,
     /// The namespace, if it is still there.
@@ -77,10 +78,10 @@ pub struct Pulled {
 }
 
 /// One image on one node.
-struct Attempt<'a> {
+struct PullAttempt<'a> {
     node: &'a str,
     image: &'a str,
-    began: Instant,
+    started_at: Instant,
     /// Since when it fails, and why.
     failing: Option<(Instant, String)>,
 }
@@ -95,150 +96,156 @@ pub async fn pull(
     images: &[String],
     settings: &PullSettings,
     stop: impl Future<Output = ()>,
-) -> Result<Pulled, ClusterError> {
-    let scratch = Scratch::new(cluster, Purpose::Pull, settings.secret.clone());
-    let mut pulled = Pulled::default();
+) -> Result<PullReport, ClusterError> {
+    let scratch = ScratchNamespace::new(cluster, ScratchPurpose::Pull, settings.secret.clone());
+    let mut report = PullReport::default();
     let pairs = images.iter().flat_map(|image| nodes.iter().map(move |node| (&**node, &**image)));
     let pairs: Vec<(&str, &str)> = pairs.collect();
-    pulled.untried = pairs.len();
+    report.untried = pairs.len();
     if pairs.is_empty() {
-        return Ok(pulled);
+        return Ok(report);
     }
     let outcome = tokio::select! {
-        outcome = try_all(cluster, &scratch, &pairs, settings, &mut pulled) => outcome,
+        outcome = pull_all(cluster, &scratch, &pairs, settings, &mut report) => outcome,
         () = stop => Ok(()),
     };
     scratch.delete().await;
-    let is_gone = scratch.goes(settings.removal, settings.poll).await;
-    pulled.left = (!is_gone).then_some(scratch.name);
+    let is_deleted = scratch.wait_until_deleted(settings.removal, settings.poll).await;
+    report.left = (!is_deleted).then_some(scratch.name);
     outcome?;
-    pulled.failed.sort();
-    Ok(pulled)
+    report.failed.sort();
+    Ok(report)
 }
 
-async fn try_all(
+async fn pull_all(
     cluster: &Cluster,
-    scratch: &Scratch,
+    scratch: &ScratchNamespace,
     pairs: &[(&str, &str)],
     settings: &PullSettings,
-    pulled: &mut Pulled,
+    report: &mut PullReport,
 ) -> Result<(), ClusterError> {
     scratch.create().await?;
-    scratch.wait_for_account(Instant::now() + settings.patience, settings.poll).await?;
-    let pods: Api<Pod> = Api::namespaced(cluster.connection.client(Patience::Full), &scratch.name);
+    scratch.wait_for_service_account(Instant::now() + settings.patience, settings.poll).await?;
+    let pods: Api<Pod> =
+        Api::namespaced(cluster.connection.client(RetryBudget::Full), &scratch.name);
     // A kubelet rejects the pods for which it has no place.
-    let places = Places::read(cluster, Company::Nobody).await.least().max(1);
-    let at_once = settings.at_once.min(places as usize);
+    let capacity = PodAllowance::read(cluster, ClusterActivity::Idle).await.minimum().max(1);
+    let concurrency = settings.at_once.min(capacity as usize);
     let mut waiting = pairs.iter().enumerate();
-    let mut open: BTreeMap<String, Attempt<'_>> = BTreeMap::new();
+    let mut in_progress: BTreeMap<String, PullAttempt<'_>> = BTreeMap::new();
     loop {
-        let free = at_once.saturating_sub(open.len());
+        let free = concurrency.saturating_sub(in_progress.len());
         let next: Vec<_> = waiting.by_ref().take(free).collect();
         let created = next.into_iter().map(|(number, (node, image))| {
-            start(scratch, format!("image-{number}"), node, image, settings)
+            start_pull(scratch, format!("image-{number}"), node, image, settings)
         });
         for created in join_all(created).await {
-            open.extend([created?]);
+            in_progress.extend([created?]);
         }
-        if open.is_empty() {
+        if in_progress.is_empty() {
             return Ok(());
         }
         sleep(settings.poll).await;
-        let look =
-            |pod: Pod| (pod.metadata.name.clone().unwrap_or_default(), Verdict::from_pod(&pod));
-        let seen = each(cluster, "pods", &pods, ListParams::default(), look).await?;
-        let mut seen: BTreeMap<String, Verdict> = seen.into_iter().collect();
-        open.retain(|name, attempt| {
-            let gone = || Verdict::Refused("the pod was deleted".to_owned());
-            match attempt.judge(seen.remove(name).unwrap_or_else(gone), settings) {
-                Verdict::Open | Verdict::Failing(_) => return true,
-                Verdict::Arrived => {}
-                Verdict::Refused(why) => {
+        let pull_state =
+            |pod: Pod| (pod.metadata.name.clone().unwrap_or_default(), PullState::from_pod(&pod));
+        let states = list_mapped(cluster, "pods", &pods, ListParams::default(), pull_state).await?;
+        let mut states: BTreeMap<String, PullState> = states.into_iter().collect();
+        in_progress.retain(|name, attempt| {
+            let deleted = || PullState::Failed("the pod was deleted".to_owned());
+            match attempt.apply_timeouts(states.remove(name).unwrap_or_else(deleted), settings) {
+                PullState::Pulling | PullState::Failing(_) => return true,
+                PullState::Present => {}
+                PullState::Failed(why) => {
                     let (image, node) = (attempt.image.to_owned(), attempt.node.to_owned());
-                    pulled.failed.push(Unpulled { image, node, why });
+                    report.failed.push(PullFailure { image, node, why });
                 }
             }
-            pulled.untried -= 1;
+            report.untried -= 1;
             false
         });
     }
 }
 
 /// Starts a pod that only makes a node get an image. It does not ask the scheduler, so it is never pending there.
-async fn start<'a>(
-    scratch: &Scratch,
+async fn start_pull<'a>(
+    scratch: &ScratchNamespace,
     name: String,
     node: &'a str,
     image: &'a str,
     settings: &PullSettings,
-) -> Result<(String, Attempt<'a>), ClusterError> {
+) -> Result<(String, PullAttempt<'a>), ClusterError> {
     // No image has it, so nothing runs.
     let command = ["/multibeam/only-pulls-the-image"];
     let container = json!({"name": "image", "image": image, "command": command});
-    let pod = scratch.pod(&name, Some(node), container, settings.patience);
-    scratch.add("v1", "pods", &pod).await?;
-    Ok((name, Attempt { node, image, began: Instant::now(), failing: None }))
+    let pod = scratch.pod_manifest(&name, Some(node), container, settings.patience);
+    scratch.create_object("v1", "pods", &pod).await?;
+    Ok((name, PullAttempt { node, image, started_at: Instant::now(), failing: None }))
 }
 
-impl Attempt<'_> {
+impl PullAttempt<'_> {
     /// Applies the time limits to what the pod says: a pull that fails or lasts for too long counts as refused.
-    fn judge(&mut self, verdict: Verdict, settings: &PullSettings) -> Verdict {
-        match verdict {
-            Verdict::Arrived | Verdict::Refused(_) => return verdict,
-            Verdict::Failing(why) => {
+    fn apply_timeouts(&mut self, state: PullState, settings: &PullSettings) -> PullState {
+        match state {
+            PullState::Present | PullState::Failed(_) => return state,
+            PullState::Failing(message) => {
                 let (since, last) =
-                    self.failing.get_or_insert_with(|| (Instant::now(), why.clone()));
+                    self.failing.get_or_insert_with(|| (Instant::now(), message.clone()));
                 // While the kubelet waits, some releases do not repeat what went wrong.
-                if why.len() > last.len() {
-                    *last = why;
+                if message.len() > last.len() {
+                    *last = message;
                 }
                 if since.elapsed() >= settings.failing {
-                    return Verdict::Refused(last.clone());
+                    return PullState::Failed(last.clone());
                 }
             }
-            Verdict::Open => {}
+            PullState::Pulling => {}
         }
-        if self.began.elapsed() < settings.patience {
-            return Verdict::Open;
+        if self.started_at.elapsed() < settings.patience {
+            return PullState::Pulling;
         }
-        let late = || format!("the image was not pulled within {} s", settings.patience.as_secs());
-        Verdict::Refused(self.failing.take().map_or_else(late, |(_, why)| why))
+        let timeout_message =
+            || format!("the image was not pulled within {} s", settings.patience.as_secs());
+        PullState::Failed(self.failing.take().map_or_else(timeout_message, |(_, message)| message))
     }
 }
 
-impl Pulled {
+impl PullReport {
     /// The findings for a diagnosis: one for each set of nodes that lack images.
     #[must_use]
     pub fn findings(&self) -> Vec<Finding> {
-        let mut nodes_of: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+        let mut nodes_by_image: BTreeMap<&str, Vec<String>> = BTreeMap::new();
         for failure in &self.failed {
-            nodes_of.entry(&failure.image).or_default().push(failure.node.clone());
+            nodes_by_image.entry(&failure.image).or_default().push(failure.node.clone());
         }
-        let mut images_of: BTreeMap<Vec<String>, Vec<String>> = BTreeMap::new();
-        for (image, nodes) in nodes_of {
-            images_of.entry(nodes).or_default().push(image.to_owned());
+        let mut images_by_nodes: BTreeMap<Vec<String>, Vec<String>> = BTreeMap::new();
+        for (image, nodes) in nodes_by_image {
+            images_by_nodes.entry(nodes).or_default().push(image.to_owned());
         }
         let finding = |(nodes, images): (Vec<String>, Vec<String>)| {
             let first = self.failed.iter().find(|failure| failure.image == images[0]);
-            let said = first.map(|failure| failure.why.as_str()).unwrap_or_default();
+            let message = first.map(|failure| failure.why.as_str()).unwrap_or_default();
             Finding {
                 check: "images",
                 severity: Severity::Error,
-                what: format!("{} cannot pull {}", some(&nodes), some(&images)),
+                what: format!(
+                    "{} cannot pull {}",
+                    abbreviated_list(&nodes),
+                    abbreviated_list(&images)
+                ),
                 why: "each spec that needs such an image waits for minutes, and then fails"
                     .to_owned(),
                 todo: format!(
-                    "make the registry reachable from the nodes, or copy the images to a mirror; the kubelet says: {said}"
+                    "make the registry reachable from the nodes, or copy the images to a mirror; the kubelet says: {message}"
                 ),
             }
         };
         let stopped = (self.untried > 0).then(|| Finding {
-            check: UNPROBED,
+            check: INCONCLUSIVE_PROBE_CHECK,
             severity: Severity::Warning,
             what: format!("{} stopped early", count(self.untried, "image pull")),
             why: "a node may lack an image".to_owned(),
             todo: "run the command again".to_owned(),
         });
-        images_of.into_iter().map(finding).chain(stopped).collect()
+        images_by_nodes.into_iter().map(finding).chain(stopped).collect()
     }
 }

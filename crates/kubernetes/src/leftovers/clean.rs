@@ -16,8 +16,10 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use kube::api::ListParams;
 
-use crate::client::{Cluster, ClusterError, Patience, each};
-use crate::leftovers::cleanup::{CleanupReport, Entry, Kind, Lists, Step, carry_out, others};
+use crate::client::{Cluster, ClusterError, RetryBudget, list_mapped};
+use crate::leftovers::cleanup::{
+    CleanupReport, ClusterScopedObjects, Entry, Kind, Step, execute_steps, others,
+};
 use crate::lock::{self, LockError, LockSettings, Member, Policy, RunLock};
 use plan::Inventory;
 
@@ -27,7 +29,7 @@ pub struct Leftover {
     /// When the object was created, if that is known.
     pub made: Option<Timestamp>,
     /// Whether it is a namespace whose deletion has just begun, so that it will probably go by itself.
-    pub(crate) is_going: bool,
+    pub(crate) is_terminating: bool,
     step: Step,
 }
 
@@ -72,21 +74,26 @@ impl Leftover {
 /// # Errors
 /// If the cluster cannot be read.
 pub async fn survey(cluster: &Cluster, by_name: bool) -> Result<Survey, ClusterError> {
-    let (lists, others, holder) =
-        tokio::join!(Lists::read(cluster), others::find(cluster), lock::holder(cluster));
-    let (lists, (others, unseen)) = (lists?, others?);
+    let (lists, others, lock_holder) = tokio::join!(
+        ClusterScopedObjects::read(cluster),
+        others::list_deletable_objects(cluster),
+        lock::holder(cluster)
+    );
+    let (lists, (others, list_errors)) = (lists?, others?);
     let inventory = Inventory::new(lists, others, by_name);
-    let runners = inventory.tools().map(|(tool, namespace)| async move {
-        let pods: Api<Pod> = Api::namespaced(cluster.connection.client(Patience::Full), namespace);
-        let all = ListParams::default();
-        let runs = each(cluster, "pods", &pods, all, |pod| tool.runs_in(&pod)).await?;
+    let active_tools = inventory.tools().map(|(tool, namespace)| async move {
+        let pods: Api<Pod> =
+            Api::namespaced(cluster.connection.client(RetryBudget::Full), namespace);
+        let params = ListParams::default();
+        let active =
+            list_mapped(cluster, "pods", &pods, params, |pod| tool.has_active_run(&pod)).await?;
         let busy = format!("{tool} in the namespace {namespace}");
-        Ok::<_, ClusterError>(runs.contains(&true).then_some(busy))
+        Ok::<_, ClusterError>(active.contains(&true).then_some(busy))
     });
-    let runners = join_all(runners).await.into_iter().collect::<Result<Vec<_>, _>>()?;
+    let active_tools = join_all(active_tools).await.into_iter().collect::<Result<Vec<_>, _>>()?;
     let mut survey = inventory.plan();
-    survey.busy.splice(..0, holder?.into_iter().chain(runners.into_iter().flatten()));
-    survey.unseen = unseen.iter().map(ToString::to_string).collect();
+    survey.busy.splice(..0, lock_holder?.into_iter().chain(active_tools.into_iter().flatten()));
+    survey.unseen = list_errors.iter().map(ToString::to_string).collect();
     Ok(survey)
 }
 
@@ -105,15 +112,15 @@ pub async fn remove(
     let steps: Vec<Step> = leftovers.iter().map(|leftover| leftover.step.clone()).collect();
     let mut report = CleanupReport::default();
     if force {
-        carry_out(cluster, steps, timeout, &mut report).await;
+        execute_steps(cluster, steps, timeout, &mut report).await;
         return Ok(report);
     }
     // All clean-ups are one run, so that one can follow another that was interrupted.
-    let me = Member { run: "clean".to_owned(), host: host.to_owned(), worker: host.to_owned() };
+    let member = Member { run: "clean".to_owned(), host: host.to_owned(), worker: host.to_owned() };
     let settings = LockSettings::default();
-    let lock = RunLock::acquire(cluster, settings, me, Policy::Fail, |_| {}).await?;
+    let lock = RunLock::acquire(cluster, settings, member, Policy::Fail, |_| {}).await?;
     tokio::select! {
-        () = carry_out(cluster, steps, timeout, &mut report) => {}
+        () = execute_steps(cluster, steps, timeout, &mut report) => {}
         lost = lock.hold() => return Err(lost),
     }
     // If this fails, the lock expires by itself.

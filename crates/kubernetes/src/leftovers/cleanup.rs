@@ -28,14 +28,16 @@ mod plan;
 mod state;
 mod upstream;
 
-pub use action::{Action, Kind, Step, Why};
-pub(crate) use execute::carry_out;
+pub use action::{Action, Kind, LeftoverEvidence, Step};
+pub(crate) use execute::execute_steps;
 pub use execute::{CleanupReport, Entry, clean_up, clean_up_checked};
-pub(crate) use lists::Lists;
+pub(crate) use lists::ClusterScopedObjects;
 pub use others::Collection;
-pub(crate) use owner::{is_suite, is_test_program, last_write};
-pub(crate) use plan::is_of_controllers;
-pub use plan::{Kept, Plan, Scope, plan};
+pub(crate) use owner::{field_last_written_at, is_e2e_suite_manager, is_test_binary};
+pub(crate) use plan::is_controller_taint;
+pub use plan::{KeptObject, Plan, Scope, plan};
 pub use state::{Baseline, NodeState, Object, Snapshot, SuiteNamespace, Taint, UnknownFormat};
-pub(crate) use state::{E2E_RUN, named};
-pub(crate) use upstream::{is_spec_key, is_spec_namespace, is_test_key};
+pub(crate) use state::{E2E_RUN_LABEL, name_and_origin};
+pub(crate) use upstream::{has_e2e_key_prefix, is_key_added_by_spec, is_spec_namespace};
+
+pub use crate::compat::leftovers_cleanup_names::*;

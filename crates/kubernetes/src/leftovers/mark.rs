@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 const SEPARATOR: &str = ".mb-";
 
 /// How much of the program's name is kept. The API server cuts field managers at 128 characters.
-const LONGEST_PROGRAM: usize = 80;
+const MAX_BINARY_NAME_LEN: usize = 80;
 
 /// Distinguishes one suite process from all others that ever ran in a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -38,11 +38,11 @@ impl SuiteMark {
     /// If the text is not 4 to 40 lower-case letters, digits, and inner hyphens.
     pub fn new(text: impl Into<String>) -> Result<Self, InvalidMark> {
         let text = text.into();
-        let fits = (4..=40).contains(&text.len())
+        let is_valid = (4..=40).contains(&text.len())
             && text.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-')
             && !text.starts_with('-')
             && !text.ends_with('-');
-        if fits { Ok(Self(text)) } else { Err(InvalidMark(text)) }
+        if is_valid { Ok(Self(text)) } else { Err(InvalidMark(text)) }
     }
 
     /// The text of the mark.
@@ -59,7 +59,7 @@ impl SuiteMark {
         let name: String = name
             .chars()
             .filter(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_'))
-            .take(LONGEST_PROGRAM)
+            .take(MAX_BINARY_NAME_LEN)
             .collect();
         let name = if name.is_empty() { "suite" } else { &name };
         format!("{name}{SEPARATOR}{}", self.0)
@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_mark_survives_the_way_through_argv0_and_the_user_agent() {
+    fn a_mark_round_trips_through_argv0_and_the_user_agent() {
         let mark = SuiteMark::new("7f3a-2-1").unwrap();
         for program in ["/opt/k8s/e2e.test", "odd name/é/v1.36.mb-old/x", "/"] {
             let argv0 = mark.argv0(Path::new(program));
@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn odd_marks_are_refused() {
+    fn invalid_marks_are_rejected() {
         for text in ["", "abc", "-abcd", "abcd-", "ABCD", "a/bc", &"x".repeat(41)] {
             assert!(SuiteMark::new(text).is_err(), "{text}");
         }

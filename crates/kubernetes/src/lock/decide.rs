@@ -76,16 +76,16 @@ pub fn decide(
     if lease.run.as_deref() == Some(me.run.as_str()) {
         return Decision::Renew;
     }
-    let gone = Decision::Acquire { from: Some(lease.holder.clone()) };
+    let take_over = Decision::Acquire { from: Some(lease.holder.clone()) };
     let Some(renewed) = lease.renewed else {
-        return gone;
+        return take_over;
     };
-    let until = add(renewed, lease.duration);
+    let until = saturating_add(renewed, lease.duration);
     // Strictly longer than the time between two renewals of a living holder.
     if until.checked_add(CLOCK_MARGIN).unwrap_or(Timestamp::MAX) < now
         || unchanged_for > lease.duration
     {
-        gone
+        take_over
     } else {
         Decision::HeldBy { holder: lease.holder.clone(), until }
     }
@@ -93,14 +93,14 @@ pub fn decide(
 
 /// The Lease as `me` writes it at `now`. Workers of the same run that have not renewed for a whole
 /// duration are dropped.
-pub(crate) fn renewed(
+pub(crate) fn renewed_lease(
     now: Timestamp,
     lease: Option<&LeaseView>,
     duration: Duration,
     me: &Member,
 ) -> LeaseView {
     let same_run = lease.filter(|lease| lease.run.as_deref() == Some(me.run.as_str()));
-    let mut members = same_run.map(|lease| living(now, lease)).unwrap_or_default();
+    let mut members = same_run.map(|lease| live_members(now, lease)).unwrap_or_default();
     members.insert(me.worker.clone(), now);
     LeaseView {
         holder: me.holder(),
@@ -127,7 +127,7 @@ pub fn depart(now: Timestamp, lease: Option<&LeaseView>, me: &Member) -> Departu
     let Some(lease) = lease.filter(|lease| lease.run.as_deref() == Some(me.run.as_str())) else {
         return Departure::NotOurs;
     };
-    let mut members = living(now, lease);
+    let mut members = live_members(now, lease);
     members.remove(&me.worker);
     if members.is_empty() {
         Departure::Delete
@@ -137,15 +137,17 @@ pub fn depart(now: Timestamp, lease: Option<&LeaseView>, me: &Member) -> Departu
     }
 }
 
-fn living(now: Timestamp, lease: &LeaseView) -> BTreeMap<String, Timestamp> {
+fn live_members(now: Timestamp, lease: &LeaseView) -> BTreeMap<String, Timestamp> {
     let mut members = lease.members.clone();
     members.retain(|_, renewed| {
-        add(*renewed, lease.duration).checked_add(CLOCK_MARGIN).is_ok_and(|end| end >= now)
+        saturating_add(*renewed, lease.duration)
+            .checked_add(CLOCK_MARGIN)
+            .is_ok_and(|end| end >= now)
     });
     members
 }
 
-fn add(time: Timestamp, duration: Duration) -> Timestamp {
+fn saturating_add(time: Timestamp, duration: Duration) -> Timestamp {
     time.checked_add(duration).unwrap_or(Timestamp::MAX)
 }
 
@@ -164,7 +166,7 @@ mod tests {
     }
 
     fn held(by: &Member, second: i64) -> LeaseView {
-        renewed(at(second), None, MINUTE, by)
+        renewed_lease(at(second), None, MINUTE, by)
     }
 
     #[test]
@@ -187,12 +189,12 @@ mod tests {
         for second in [0, 60, 65] {
             assert_eq!(decide(at(second), Some(&lease), Duration::ZERO, &me), expected, "{second}");
         }
-        let gone = Decision::Acquire { from: Some("multibeam run r2 on h1".into()) };
-        assert_eq!(decide(at(66), Some(&lease), Duration::ZERO, &me), gone);
+        let takeover = Decision::Acquire { from: Some("multibeam run r2 on h1".into()) };
+        assert_eq!(decide(at(66), Some(&lease), Duration::ZERO, &me), takeover);
     }
 
     #[test]
-    fn a_lease_from_the_future_is_freed_by_watching_it() {
+    fn a_lease_with_a_future_timestamp_expires_if_it_stays_unchanged() {
         let me = worker("r1", "a");
         let lease = held(&worker("r2", "x"), 1_000_000);
         assert!(matches!(decide(at(0), Some(&lease), MINUTE, &me), Decision::HeldBy { .. }));
@@ -232,7 +234,7 @@ mod tests {
     #[test]
     fn the_last_worker_of_a_run_deletes_the_lease() {
         let (a, b) = (worker("r1", "a"), worker("r1", "b"));
-        let lease = renewed(at(10), Some(&held(&a, 0)), MINUTE, &b);
+        let lease = renewed_lease(at(10), Some(&held(&a, 0)), MINUTE, &b);
         assert_eq!(lease.members.keys().collect::<Vec<_>>(), ["a", "b"]);
         let Departure::Keep(rest) = depart(at(20), Some(&lease), &a) else {
             panic!("b is still there")
@@ -245,9 +247,9 @@ mod tests {
     #[test]
     fn a_dead_worker_does_not_keep_the_lease() {
         let (a, b) = (worker("r1", "a"), worker("r1", "b"));
-        let lease = renewed(at(10), Some(&held(&a, 0)), MINUTE, &b);
+        let lease = renewed_lease(at(10), Some(&held(&a, 0)), MINUTE, &b);
         assert_eq!(depart(at(66), Some(&lease), &b), Departure::Delete);
-        let later = renewed(at(66), Some(&lease), MINUTE, &b);
+        let later = renewed_lease(at(66), Some(&lease), MINUTE, &b);
         assert_eq!(later.members.keys().collect::<Vec<_>>(), ["b"]);
     }
 
@@ -256,7 +258,7 @@ mod tests {
         let lease = held(&worker("r2", "x"), 0);
         assert_eq!(depart(at(0), Some(&lease), &worker("r1", "x")), Departure::NotOurs);
         assert_eq!(depart(at(0), None, &worker("r1", "x")), Departure::NotOurs);
-        let taken = renewed(at(99), Some(&lease), MINUTE, &worker("r1", "a"));
+        let taken = renewed_lease(at(99), Some(&lease), MINUTE, &worker("r1", "a"));
         assert_eq!(taken.members.keys().collect::<Vec<_>>(), ["a"]);
     }
 }

@@ -9,10 +9,10 @@ use kube::{Api, ResourceExt};
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
-use super::decide::{Decision, Departure, LeaseView, Member, depart, renewed};
-use super::places::{self, Place};
+use super::decide::{Decision, Departure, LeaseView, Member, depart, renewed_lease};
+use super::locations::{self, LeaseLocation};
 use super::{LockSettings, Policy, lease};
-use crate::client::{Cluster, ClusterError, Patience};
+use crate::client::{Cluster, ClusterError, RetryBudget};
 
 /// How often a conflicting write is retried at once. A run has few workers.
 const MAX_CONFLICTS: u32 = 10;
@@ -72,17 +72,17 @@ impl LockError {
 pub struct RunLock {
     cluster: Cluster,
     settings: LockSettings,
-    me: Member,
+    member: Member,
 }
 
-enum Step {
-    Done,
+enum AcquireOutcome {
+    Acquired,
     Held { holder: String, until: Timestamp, resource_version: String },
 }
 
 impl RunLock {
-    /// Reserves `cluster` for the run of `me`. Returns at once if that run already holds it. With
-    /// [`Policy::Wait`], `waiting` gets the holder's name after each look at a held Lease.
+    /// Reserves `cluster` for the run of `member`. Returns at once if that run already holds it. With
+    /// [`Policy::Wait`], `on_wait` gets the holder's name after each look at a held Lease.
     ///
     /// # Errors
     /// [`LockError::Held`] if another run has the cluster and the policy says so; [`LockError::Cluster`] if
@@ -90,41 +90,42 @@ impl RunLock {
     pub async fn acquire(
         cluster: &Cluster,
         settings: LockSettings,
-        me: Member,
+        member: Member,
         policy: Policy,
-        mut waiting: impl FnMut(&str),
+        mut on_wait: impl FnMut(&str),
     ) -> Result<Self, LockError> {
-        let lock = Self { cluster: cluster.clone(), settings, me };
+        let lock = Self { cluster: cluster.clone(), settings, member };
         let start = Instant::now();
         // The Lease that was last seen, and since when.
-        let mut seen: Option<(String, Instant)> = None;
+        let mut last_seen: Option<(String, Instant)> = None;
         loop {
-            let unchanged = seen.as_ref().map(|(_, since)| since.elapsed()).unwrap_or_default();
-            let version = seen.as_ref().map(|(version, _)| version.as_str());
+            let unchanged_for =
+                last_seen.as_ref().map(|(_, since)| since.elapsed()).unwrap_or_default();
+            let version = last_seen.as_ref().map(|(version, _)| version.as_str());
             let limit = match policy {
                 Policy::Fail => Some(Duration::ZERO),
                 Policy::Wait { at_most } => at_most,
             };
-            let over = limit.is_some_and(|limit| start.elapsed() >= limit);
-            match lock.step(version, unchanged, Patience::Full).await {
-                Ok(Step::Done) => return Ok(lock),
-                Ok(Step::Held { holder, until, .. }) if over => {
+            let timed_out = limit.is_some_and(|limit| start.elapsed() >= limit);
+            match lock.try_acquire(version, unchanged_for, RetryBudget::Full).await {
+                Ok(AcquireOutcome::Acquired) => return Ok(lock),
+                Ok(AcquireOutcome::Held { holder, until, .. }) if timed_out => {
                     return Err(LockError::Held {
                         cluster: cluster.name().to_owned(),
                         holder,
                         until,
                     });
                 }
-                Ok(Step::Held { holder, resource_version, .. }) => {
-                    waiting(&holder);
-                    if seen.as_ref().is_none_or(|(version, _)| *version != resource_version) {
-                        seen = Some((resource_version, Instant::now()));
+                Ok(AcquireOutcome::Held { holder, resource_version, .. }) => {
+                    on_wait(&holder);
+                    if last_seen.as_ref().is_none_or(|(version, _)| *version != resource_version) {
+                        last_seen = Some((resource_version, Instant::now()));
                     }
                 }
-                Err(LockError::Cluster(error)) if !over && error.is_transient() => {
+                Err(LockError::Cluster(error)) if !timed_out && error.is_transient() => {
                     warn!(%error, "cannot read the run lock, trying again");
                     // The Lease may have changed in the meantime.
-                    seen = None;
+                    last_seen = None;
                 }
                 Err(error) => return Err(error),
             }
@@ -137,9 +138,9 @@ impl RunLock {
     /// # Errors
     /// [`LockError::Lost`] if another run has it; [`LockError::Cluster`] if it cannot be written.
     pub async fn renew(&self) -> Result<(), LockError> {
-        match self.step(None, Duration::ZERO, Patience::Short).await? {
-            Step::Done => Ok(()),
-            Step::Held { holder, .. } => {
+        match self.try_acquire(None, Duration::ZERO, RetryBudget::Short).await? {
+            AcquireOutcome::Acquired => Ok(()),
+            AcquireOutcome::Held { holder, .. } => {
                 Err(LockError::Lost { cluster: self.cluster.name().to_owned(), holder })
             }
         }
@@ -167,11 +168,11 @@ impl RunLock {
     /// # Errors
     /// If the Lease cannot be read.
     pub async fn is_shared(&self) -> Result<bool, LockError> {
-        let places = self.read(Patience::Full).await?;
+        let locations = self.read(RetryBudget::Full).await?;
         let has_others =
-            places.iter().any(|place| matches!(self.departure(place), Departure::Keep(_)));
-        let is_ours = places.iter().any(|place| place.is_of(&self.me));
-        Ok(has_others || !is_ours || self.held_by_other(&places, Duration::ZERO).is_some())
+            locations.iter().any(|location| matches!(self.departure(location), Departure::Keep(_)));
+        let is_ours = locations.iter().any(|location| location.belongs_to(&self.member));
+        Ok(has_others || !is_ours || self.held_by_other(&locations, Duration::ZERO).is_some())
     }
 
     /// Releases the cluster, unless other workers of the run still use it.
@@ -184,84 +185,100 @@ impl RunLock {
 
     async fn leave(&self) -> Result<(), LockError> {
         for _ in 0..MAX_CONFLICTS {
-            let mut left = Ok(());
-            for place in self.read(Patience::Short).await? {
-                let written = match (self.departure(&place), &place.lease) {
-                    (Departure::Delete, Some(found)) => self.delete(&place, found).await,
-                    (Departure::Keep(view), _) => self.write(&place, &view, Patience::Short).await,
+            let mut result = Ok(());
+            for location in self.read(RetryBudget::Short).await? {
+                let write_result = match (self.departure(&location), &location.lease) {
+                    (Departure::Delete, Some(existing)) => self.delete(&location, existing).await,
+                    (Departure::Keep(view), _) => {
+                        self.write(&location, &view, RetryBudget::Short).await
+                    }
                     _ => Ok(()),
                 };
-                if !written.as_ref().is_err_and(ClusterError::is_not_found) {
-                    left = left.and(written);
+                if !write_result.as_ref().is_err_and(ClusterError::is_not_found) {
+                    result = result.and(write_result);
                 }
             }
-            if !left.as_ref().is_err_and(ClusterError::is_conflict) {
-                return Ok(left?);
+            if !result.as_ref().is_err_and(ClusterError::is_conflict) {
+                return Ok(result?);
             }
         }
-        Err(self.collided())
+        Err(self.too_many_conflicts())
     }
 
-    fn departure(&self, place: &Place) -> Departure {
-        depart(place.now, place.view.as_ref(), &self.me)
+    fn departure(&self, location: &LeaseLocation) -> Departure {
+        depart(location.now, location.view.as_ref(), &self.member)
     }
 
-    fn held_by_other(&self, places: &[Place], unchanged: Duration) -> Option<Step> {
-        places.iter().find_map(|place| match place.decide(unchanged, &self.me) {
+    fn held_by_other(
+        &self,
+        locations: &[LeaseLocation],
+        unchanged_for: Duration,
+    ) -> Option<AcquireOutcome> {
+        locations.iter().find_map(|location| match location.decide(unchanged_for, &self.member) {
             Decision::HeldBy { holder, until } => {
-                Some(Step::Held { holder, until, resource_version: versions(places) })
+                Some(AcquireOutcome::Held { holder, until, resource_version: versions(locations) })
             }
             Decision::Acquire { .. } | Decision::Renew => None,
         })
     }
 
-    async fn step(
+    async fn try_acquire(
         &self,
-        seen: Option<&str>,
+        last_version: Option<&str>,
         seen_for: Duration,
-        patience: Patience,
-    ) -> Result<Step, LockError> {
-        let mut looked_again = false;
+        retry_budget: RetryBudget,
+    ) -> Result<AcquireOutcome, LockError> {
+        let mut has_rechecked = false;
         for _ in 0..MAX_CONFLICTS {
-            let mut places = self.read(patience).await?;
-            let is_unchanged = seen == Some(versions(&places).as_str());
-            let unchanged = if is_unchanged { seen_for } else { Duration::ZERO };
-            if let Some(held) = self.held_by_other(&places, unchanged) {
+            let mut locations = self.read(retry_budget).await?;
+            let is_unchanged = last_version == Some(versions(&locations).as_str());
+            let unchanged_for = if is_unchanged { seen_for } else { Duration::ZERO };
+            if let Some(held) = self.held_by_other(&locations, unchanged_for) {
                 return Ok(held);
             }
             // Where the run has its Lease, it stays.
-            places.sort_by_key(|place| !place.is_of(&self.me));
-            let (place, written) = self.write_somewhere(&places, patience).await;
-            let exists = place.lease.is_some();
-            match written {
+            locations.sort_by_key(|location| !location.belongs_to(&self.member));
+            let (location, write_result) =
+                self.write_first_permitted(&locations, retry_budget).await;
+            let exists = location.lease.is_some();
+            match write_result {
                 // It may have been created anyway. Reading it again shows that.
-                Err(error) if !exists && error.is_transient() && !looked_again => {
-                    looked_again = true;
+                Err(error) if !exists && error.is_transient() && !has_rechecked => {
+                    has_rechecked = true;
                     warn!(%error, "cannot tell whether the run lock was written, looking again");
                     sleep(self.settings.poll).await;
                 }
                 // Somebody wrote between our read and our write; or deleted it (404).
                 Err(error) if error.is_conflict() || (exists && error.is_not_found()) => {}
                 Err(error) => return Err(error.into()),
-                Ok(()) if place.is_of(&self.me) => return Ok(Step::Done),
-                Ok(()) => return self.confirm(&places, place, patience).await,
+                Ok(()) if location.belongs_to(&self.member) => return Ok(AcquireOutcome::Acquired),
+                Ok(()) => {
+                    return self.confirm_sole_holder(&locations, location, retry_budget).await;
+                }
             }
         }
-        Err(self.collided())
+        Err(self.too_many_conflicts())
     }
 
     /// Writes the Lease in the first of the places that does not refuse it. If all do, the first refusal counts.
-    async fn write_somewhere<'a>(
+    async fn write_first_permitted<'a>(
         &self,
-        places: &'a [Place],
-        patience: Patience,
-    ) -> (&'a Place, Result<(), ClusterError>) {
+        locations: &'a [LeaseLocation],
+        retry_budget: RetryBudget,
+    ) -> (&'a LeaseLocation, Result<(), ClusterError>) {
         let mut refused = None;
-        for place in places {
-            let next = renewed(place.now, place.view.as_ref(), self.settings.duration, &self.me);
-            match self.write(place, &next, patience).await {
-                Err(error) if error.is_refusal() => refused = refused.or(Some((place, Err(error)))),
-                written => return (place, written),
+        for location in locations {
+            let next = renewed_lease(
+                location.now,
+                location.view.as_ref(),
+                self.settings.duration,
+                &self.member,
+            );
+            match self.write(location, &next, retry_budget).await {
+                Err(error) if error.is_refusal() => {
+                    refused = refused.or(Some((location, Err(error))))
+                }
+                write_result => return (location, write_result),
             }
         }
         refused.expect("there is at least one place")
@@ -269,70 +286,74 @@ impl RunLock {
 
     /// Looks again after a Lease was taken: another run may have taken the other one at the same time. Each writes
     /// before it reads, so at least one of them sees the other, and gives way.
-    async fn confirm(
+    async fn confirm_sole_holder(
         &self,
-        before: &[Place],
-        taken: &Place,
-        patience: Patience,
-    ) -> Result<Step, LockError> {
+        before: &[LeaseLocation],
+        taken: &LeaseLocation,
+        retry_budget: RetryBudget,
+    ) -> Result<AcquireOutcome, LockError> {
         let (cluster, namespace) = (self.cluster.name(), &taken.namespace);
-        if let Some(gone) = taken.view.as_ref().filter(|view| !view.holder.is_empty()) {
-            info!(cluster, holder = gone.holder, "taking over an expired run lock");
+        if let Some(expired) = taken.view.as_ref().filter(|view| !view.holder.is_empty()) {
+            info!(cluster, holder = expired.holder, "taking over an expired run lock");
         }
         if *namespace != self.settings.namespace {
             info!(cluster, namespace, "the usual namespace refuses the run lock, using another");
         }
-        let mut changed = self.read(patience).await?;
-        changed.retain(|now| !before.iter().any(|old| old.version() == now.version()));
+        let mut changed = self.read(retry_budget).await?;
+        changed.retain(|current| {
+            !before.iter().any(|old| old.resource_version() == current.resource_version())
+        });
         let Some(held) = self.held_by_other(&changed, Duration::ZERO) else {
-            return Ok(Step::Done);
+            return Ok(AcquireOutcome::Acquired);
         };
         self.leave().await?;
         Ok(held)
     }
 
-    fn collided(&self) -> LockError {
-        let facts = &self.cluster.connection.facts;
-        facts.refused("write the run lock", 409, "others kept writing it at the same time").into()
+    fn too_many_conflicts(&self) -> LockError {
+        let info = &self.cluster.connection.info;
+        info.explain_status("write the run lock", 409, "others kept writing it at the same time")
+            .into()
     }
 
-    async fn read(&self, patience: Patience) -> Result<Vec<Place>, ClusterError> {
-        places::read(&self.cluster, &self.settings, patience).await
+    async fn read(&self, retry_budget: RetryBudget) -> Result<Vec<LeaseLocation>, ClusterError> {
+        locations::read(&self.cluster, &self.settings, retry_budget).await
     }
 
     async fn write(
         &self,
-        place: &Place,
+        location: &LeaseLocation,
         view: &LeaseView,
-        patience: Patience,
+        retry_budget: RetryBudget,
     ) -> Result<(), ClusterError> {
         let connection = &self.cluster.connection;
-        let api = self.api(place, patience);
-        let settings = LockSettings { namespace: place.namespace.clone(), ..self.settings.clone() };
-        let lease = lease::write(place.lease.as_ref(), view, &settings);
+        let api = self.api(location, retry_budget);
+        let settings =
+            LockSettings { namespace: location.namespace.clone(), ..self.settings.clone() };
+        let lease = lease::from_view(location.lease.as_ref(), view, &settings);
         let params = PostParams::default();
-        let written = match place.lease {
+        let write_result = match location.lease {
             None => api.create(&params, &lease).await,
             Some(_) => api.replace(&self.settings.name, &params, &lease).await,
         };
-        written.map(drop).map_err(|error| connection.facts.explain("write the run lock", error))
+        write_result.map(drop).map_err(|error| connection.info.explain("write the run lock", error))
     }
 
-    async fn delete(&self, place: &Place, found: &Lease) -> Result<(), ClusterError> {
-        let api = self.api(place, Patience::Short);
+    async fn delete(&self, location: &LeaseLocation, existing: &Lease) -> Result<(), ClusterError> {
+        let api = self.api(location, RetryBudget::Short);
         let preconditions =
-            Preconditions { uid: found.uid(), resource_version: found.resource_version() };
+            Preconditions { uid: existing.uid(), resource_version: existing.resource_version() };
         let params = DeleteParams { preconditions: Some(preconditions), ..DeleteParams::default() };
         let deleted = api.delete(&self.settings.name, &params);
-        self.cluster.connection.explained("delete the run lock", deleted).await.map(drop)
+        self.cluster.connection.with_context("delete the run lock", deleted).await.map(drop)
     }
 
-    fn api(&self, place: &Place, patience: Patience) -> Api<Lease> {
-        Api::namespaced(self.cluster.connection.client(patience), &place.namespace)
+    fn api(&self, location: &LeaseLocation, retry_budget: RetryBudget) -> Api<Lease> {
+        Api::namespaced(self.cluster.connection.client(retry_budget), &location.namespace)
     }
 }
 
 /// Changes whenever one of the Leases does.
-fn versions(places: &[Place]) -> String {
-    places.iter().map(Place::version).collect::<Vec<_>>().join(" ")
+fn versions(locations: &[LeaseLocation]) -> String {
+    locations.iter().map(LeaseLocation::resource_version).collect::<Vec<_>>().join(" ")
 }

@@ -10,18 +10,21 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, ObjectMeta};
 use super::LockSettings;
 use super::decide::LeaseView;
 
-const RUN: &str = "multibeam.io/run";
-const MEMBERS: &str = "multibeam.io/members";
+const RUN_ANNOTATION: &str = "multibeam.io/run";
+const MEMBERS_ANNOTATION: &str = "multibeam.io/members";
 
 /// Reads a Lease. One that another program wrote has no run.
-pub(crate) fn read(lease: &Lease) -> LeaseView {
+pub(crate) fn to_view(lease: &Lease) -> LeaseView {
     let spec = lease.spec.clone().unwrap_or_default();
-    let annotation = |key: &str| lease.metadata.annotations.as_ref().and_then(|all| all.get(key));
-    let members: BTreeMap<String, Timestamp> =
-        annotation(MEMBERS).and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
+    let annotation = |key: &str| {
+        lease.metadata.annotations.as_ref().and_then(|annotations| annotations.get(key))
+    };
+    let members: BTreeMap<String, Timestamp> = annotation(MEMBERS_ANNOTATION)
+        .and_then(|text| serde_json::from_str(text).ok())
+        .unwrap_or_default();
     LeaseView {
         holder: spec.holder_identity.unwrap_or_default(),
-        run: annotation(RUN).cloned(),
+        run: annotation(RUN_ANNOTATION).cloned(),
         members,
         renewed: spec.renew_time.map(|time| time.0),
         duration: Duration::from_secs(
@@ -32,7 +35,11 @@ pub(crate) fn read(lease: &Lease) -> LeaseView {
 
 /// The object to write for `view`: `previous` with the changes. Its resourceVersion makes the API server
 /// refuse the write if anybody else has written in between.
-pub(crate) fn write(previous: Option<&Lease>, view: &LeaseView, settings: &LockSettings) -> Lease {
+pub(crate) fn from_view(
+    previous: Option<&Lease>,
+    view: &LeaseView,
+    settings: &LockSettings,
+) -> Lease {
     let mut lease = previous.cloned().unwrap_or_else(|| Lease {
         metadata: ObjectMeta {
             name: Some(settings.name.clone()),
@@ -42,20 +49,24 @@ pub(crate) fn write(previous: Option<&Lease>, view: &LeaseView, settings: &LockS
         spec: None,
     });
     let before = lease.spec.take().unwrap_or_default();
-    let same =
+    let is_same_holder =
         previous.is_some() && before.holder_identity.as_deref() == Some(view.holder.as_str());
     let annotations = lease.metadata.annotations.get_or_insert_default();
     let members = serde_json::to_string(&view.members).expect("a map of texts always becomes JSON");
-    annotations.insert(MEMBERS.to_owned(), members);
+    annotations.insert(MEMBERS_ANNOTATION.to_owned(), members);
     if let Some(run) = &view.run {
-        annotations.insert(RUN.to_owned(), run.clone());
+        annotations.insert(RUN_ANNOTATION.to_owned(), run.clone());
     }
     lease.spec = Some(LeaseSpec {
         holder_identity: Some(view.holder.clone()),
         lease_duration_seconds: Some(i32::try_from(view.duration.as_secs()).unwrap_or(i32::MAX)),
         renew_time: view.renewed.map(MicroTime),
-        acquire_time: if same { before.acquire_time } else { view.renewed.map(MicroTime) },
-        lease_transitions: match (same, previous) {
+        acquire_time: if is_same_holder {
+            before.acquire_time
+        } else {
+            view.renewed.map(MicroTime)
+        },
+        lease_transitions: match (is_same_holder, previous) {
             (true, _) => before.lease_transitions,
             (false, None) => Some(0),
             (false, Some(_)) => Some(before.lease_transitions.unwrap_or(0).saturating_add(1)),
@@ -68,7 +79,7 @@ pub(crate) fn write(previous: Option<&Lease>, view: &LeaseView, settings: &LockS
 #[cfg(test)]
 mod tests {
     use super::super::Member;
-    use super::super::decide::renewed;
+    use super::super::decide::renewed_lease;
     use super::*;
 
     fn member(run: &str) -> Member {
@@ -76,15 +87,15 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_back() {
+    fn a_lease_round_trips() {
         let now = Timestamp::from_second(1_700_000_000).unwrap();
         let settings = LockSettings::default();
-        let view = renewed(now, None, settings.duration, &member("r1"));
-        let lease = write(None, &view, &settings);
+        let view = renewed_lease(now, None, settings.duration, &member("r1"));
+        let lease = from_view(None, &view, &settings);
         assert_eq!(lease.metadata.name.as_deref(), Some("multibeam-run"));
         assert_eq!(lease.metadata.namespace.as_deref(), Some("kube-system"));
         let text = serde_json::to_string(&lease).unwrap();
-        assert_eq!(read(&serde_json::from_str(&text).unwrap()), view);
+        assert_eq!(to_view(&serde_json::from_str(&text).unwrap()), view);
     }
 
     #[test]
@@ -92,17 +103,21 @@ mod tests {
         let settings = LockSettings::default();
         let first = Timestamp::from_second(1_700_000_000).unwrap();
         let later = Timestamp::from_second(1_700_000_100).unwrap();
-        let one = write(None, &renewed(first, None, settings.duration, &member("r1")), &settings);
-        let again = write(
+        let one = from_view(
+            None,
+            &renewed_lease(first, None, settings.duration, &member("r1")),
+            &settings,
+        );
+        let again = from_view(
             Some(&one),
-            &renewed(later, Some(&read(&one)), settings.duration, &member("r1")),
+            &renewed_lease(later, Some(&to_view(&one)), settings.duration, &member("r1")),
             &settings,
         );
         let spec = again.spec.clone().unwrap();
         assert_eq!((spec.lease_transitions, spec.acquire_time), (Some(0), Some(MicroTime(first))));
-        let two = write(
+        let two = from_view(
             Some(&again),
-            &renewed(later, Some(&read(&again)), settings.duration, &member("r2")),
+            &renewed_lease(later, Some(&to_view(&again)), settings.duration, &member("r2")),
             &settings,
         );
         let spec = two.spec.unwrap();
@@ -110,8 +125,8 @@ mod tests {
     }
 
     #[test]
-    fn odd_leases_are_read_without_complaint() {
-        let view = read(&Lease::default());
+    fn malformed_leases_are_tolerated() {
+        let view = to_view(&Lease::default());
         assert_eq!((view.holder.as_str(), view.run, view.duration), ("", None, Duration::ZERO));
     }
 }

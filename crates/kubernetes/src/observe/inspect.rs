@@ -39,17 +39,17 @@ pub fn mask_text(text: &str) -> String {
     internal::mask_text(text)
 }
 
-/// The first `most` objects of a collection such as `/api/v1/namespaces/x/pods`, without secrets.
+/// The first `limit` objects of a collection such as `/api/v1/namespaces/x/pods`, without secrets.
 ///
 /// # Errors
 /// If they cannot be read.
-pub async fn list(cluster: &Cluster, path: &str, most: usize) -> Result<Vec<Value>, ClusterError> {
+pub async fn list(cluster: &Cluster, path: &str, limit: usize) -> Result<Vec<Value>, ClusterError> {
     let mut objects = Vec::new();
     let keep = |mut object| {
         mask_object(&mut object);
         objects.push(object);
     };
-    read::untyped(cluster, path, most, keep).await?;
+    read::list_untyped(cluster, path, limit, keep).await?;
     Ok(objects)
 }
 
@@ -72,7 +72,7 @@ pub async fn pod_log(
         "/api/v1/namespaces/{namespace}/pods/{pod}/log?container={container}&timestamps=true&previous={previous}&tailLines={lines}{}",
         since.unwrap_or_default()
     );
-    Ok(mask_text(&tail(cluster, &path, bytes).await?))
+    Ok(mask_text(&read_response_tail(cluster, &path, bytes).await?))
 }
 
 /// The end of the log of a node's service, such as `kubelet`, without secrets. `None` if the node does not offer it,
@@ -90,18 +90,20 @@ pub async fn node_log(
     let since = options.since.and_then(|since| Timestamp::now().checked_sub(since).ok());
     let since = since.map(|time| format!("&sinceTime={time:.0}")).unwrap_or_default();
     // A kubelet ignores a query that it does not offer, and lists its directory of logs instead.
-    let settings = tail(cluster, &format!("/api/v1/nodes/{node}/proxy/configz"), 1 << 20).await?;
+    let settings =
+        read_response_tail(cluster, &format!("/api/v1/nodes/{node}/proxy/configz"), 1 << 20)
+            .await?;
     let settings: Value = serde_json::from_str(&settings).unwrap_or_default();
     if settings["kubeletconfig"]["enableSystemLogQuery"] != true {
         return Ok(None);
     }
     let lines = options.lines.min(100_000);
     let path = format!("/api/v1/nodes/{node}/proxy/logs/?query={service}&tailLines={lines}{since}");
-    Ok(Some(mask_text(&tail(cluster, &path, options.bytes).await?)))
+    Ok(Some(mask_text(&read_response_tail(cluster, &path, options.bytes).await?)))
 }
 
 /// The last whole lines of an answer that fit into `bytes`.
-pub(crate) async fn tail(
+pub(crate) async fn read_response_tail(
     cluster: &Cluster,
     path: &str,
     bytes: usize,
@@ -111,7 +113,7 @@ pub(crate) async fn tail(
         let mut body = connection.stream(path).await?;
         let mut text = Vec::new();
         while let Some(frame) = body.frame().await {
-            let frame = frame.map_err(|error| connection.broken(path, error.into()))?;
+            let frame = frame.map_err(|error| connection.stream_error(path, error.into()))?;
             text.extend_from_slice(&frame.into_data().unwrap_or_default());
             // One more byte shows whether the first line is whole.
             if text.len() / 2 > bytes {
@@ -125,5 +127,5 @@ pub(crate) async fn tail(
         }
         Ok(String::from_utf8_lossy(kept).into_owned())
     };
-    connection.facts.within(connection.timeouts.request, read).await
+    connection.info.with_timeout(connection.timeouts.request, read).await
 }

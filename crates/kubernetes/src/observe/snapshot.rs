@@ -4,26 +4,26 @@
 //! It has no Secrets, and everything else is [masked](crate::inspect). Objects go to disk page by page. What cannot be
 //! read is a [`Gap`], and does not stop the rest.
 
-mod folder;
 mod health;
 mod journal_pod;
 mod logs;
 mod resources;
+mod writer;
 
 use std::io;
 use std::path::Path;
 use std::time::Duration;
 
-use folder::Folder;
-pub use folder::Gap;
 use jiff::Timestamp;
 use journal_pod::JournalPods;
 pub use logs::JOURNAL;
 use multibeam_model::secrets::Redactor;
 use serde_json::json;
+pub use writer::Gap;
+use writer::SnapshotWriter;
 
 use crate::client::Cluster;
-use crate::diagnosis::doctor::some;
+use crate::diagnosis::doctor::abbreviated_list;
 
 /// The file that says when a snapshot was taken, and what it lacks. It is written last.
 pub const INDEX: &str = "meta/snapshot.json";
@@ -55,36 +55,40 @@ pub async fn take(
     settings: &Settings,
     stop: impl Future<Output = ()>,
 ) -> io::Result<Vec<Gap>> {
-    let redactor = settings.redactor.with(&cluster.secrets());
-    let (folder, taken) = (Folder::new(directory, redactor), Timestamp::now());
+    let redactor = settings.redactor.with_secrets(&cluster.secrets());
+    let (writer, taken) = (SnapshotWriter::new(directory, redactor), Timestamp::now());
     let pods = settings.journal_image.as_deref().map(|image| JournalPods::new(cluster, image));
     let work = async {
-        let Some(found) = resources::save(cluster, &folder).await? else { return Ok(()) };
-        logs::save_pod_logs(cluster, &folder, &found.containers).await?;
-        let (nodes, since) = (&found.nodes, settings.since);
-        let lacking = logs::save_nodes(cluster, &folder, nodes, since, pods.as_ref()).await?;
-        if !lacking.is_empty() {
-            let why = "the kubelet does not expose them (hint: --journal-pod reads them)";
-            folder.lacks(format!("the journals of {}", some(&lacking)), why);
+        let Some(summary) = resources::save(cluster, &writer).await? else { return Ok(()) };
+        logs::save_pod_logs(cluster, &writer, &summary.containers).await?;
+        let (nodes, since) = (&summary.nodes, settings.since);
+        let without_journal =
+            logs::save_nodes(cluster, &writer, nodes, since, pods.as_ref()).await?;
+        if !without_journal.is_empty() {
+            let reason = "the kubelet does not expose them (hint: --journal-pod reads them)";
+            writer.record_gap(
+                format!("the journals of {}", abbreviated_list(&without_journal)),
+                reason,
+            );
         }
         Ok::<_, io::Error>(())
     };
-    let cut_short = |why: &str| {
-        folder.lacks("the rest", why);
+    let cut_short = |reason: &str| {
+        writer.record_gap("the rest", reason);
         Ok(())
     };
-    let done = tokio::select! {
-        done = work => done,
+    let result = tokio::select! {
+        result = work => result,
         () = stop => cut_short("the snapshot was interrupted"),
         () = tokio::time::sleep(SNAPSHOT_TIMEOUT) => cut_short("the snapshot took too long"),
     };
     if let Some(pods) = &pods {
-        pods.remove().await;
+        pods.delete_namespace().await;
     }
-    done?;
-    let gaps = folder.gaps();
+    result?;
+    let gaps = writer.gaps();
     let index = json!({"format": FORMAT, "cluster": cluster.name(), "taken": taken.to_string(),
         "since": settings.since.to_string(), "missing": gaps});
-    folder.json(INDEX, &index)?;
+    writer.write_json(INDEX, &index)?;
     Ok(gaps)
 }

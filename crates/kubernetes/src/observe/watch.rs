@@ -12,10 +12,10 @@ use crate::client::{Cluster, ClusterError, read};
 const WATCH_SECONDS: u64 = 60;
 
 /// The pause before a watch begins again.
-const PAUSE: Duration = Duration::from_secs(1);
+const REWATCH_DELAY: Duration = Duration::from_secs(1);
 
 /// The pause before objects are listed again, which costs the server more.
-const LONG_PAUSE: Duration = Duration::from_secs(3);
+const RELIST_DELAY: Duration = Duration::from_secs(3);
 
 /// The largest change, in bytes. etcd stores no object of this size.
 const MAX_LINE_BYTES: usize = 8 << 20;
@@ -53,24 +53,26 @@ pub async fn watch(
     cluster: &Cluster,
     kind: Kind,
     namespaces: impl Fn() -> Option<Vec<String>>,
-    mut on: impl FnMut(Change),
+    mut on_change: impl FnMut(Change),
 ) -> ClusterError {
     let mut version = None;
     loop {
-        let done = match version {
-            None => list(cluster, kind, namespaces(), &mut on).await.map(|new| version = Some(new)),
-            Some(_) => follow(cluster, kind, &mut version, &mut on).await,
+        let result = match version {
+            None => list(cluster, kind, namespaces(), &mut on_change)
+                .await
+                .map(|new| version = Some(new)),
+            Some(_) => follow(cluster, kind, &mut version, &mut on_change).await,
         };
-        match done {
+        match result {
             Ok(()) if version.is_some() => {}
             // The server no longer has the changes since that version.
             Ok(()) | Err(ClusterError::Api { status: 410, .. }) => {
                 version = None;
-                sleep(LONG_PAUSE).await;
+                sleep(RELIST_DELAY).await;
             }
             // A server that has just started refuses everybody until it has read the roles.
             Err(ClusterError::Forbidden { .. }) if version.take().is_some() => {
-                sleep(LONG_PAUSE).await;
+                sleep(RELIST_DELAY).await;
             }
             Err(
                 error @ (ClusterError::Forbidden { .. }
@@ -79,7 +81,7 @@ pub async fn watch(
             ) => return error,
             Err(error) => {
                 tracing::debug!(%error, kind = kind.plural, "watching again");
-                sleep(LONG_PAUSE).await;
+                sleep(RELIST_DELAY).await;
             }
         }
     }
@@ -90,20 +92,23 @@ async fn list(
     cluster: &Cluster,
     Kind { group, plural }: Kind,
     namespaces: Option<Vec<String>>,
-    on: &mut impl FnMut(Change),
+    on_change: &mut impl FnMut(Change),
 ) -> Result<String, ClusterError> {
-    let all = format!("{group}/{plural}");
-    let version = read::untyped(cluster, &all, 1, drop).await?;
+    let cluster_path = format!("{group}/{plural}");
+    let version = read::list_untyped(cluster, &cluster_path, 1, drop).await?;
     let detail = format!("its list of {plural} has no version to watch from");
-    let version = version.ok_or_else(|| cluster.connection.facts.not_kubernetes(&detail))?;
+    let version = version.ok_or_else(|| cluster.connection.info.not_kubernetes_error(&detail))?;
     // Without the right to watch, nothing is worth listing.
-    drop(cluster.connection.stream(&watch_path(&all, &version)).await?);
-    let within = |namespace| format!("{group}/namespaces/{namespace}/{plural}");
-    on(Change::Listing);
-    for path in namespaces.map_or(vec![all], |names| names.into_iter().map(within).collect()) {
-        read::untyped(cluster, &path, MAX_OBJECTS, |object| on(Change::Put(object))).await?;
+    drop(cluster.connection.stream(&watch_path(&cluster_path, &version)).await?);
+    let namespaced_path = |namespace| format!("{group}/namespaces/{namespace}/{plural}");
+    on_change(Change::Listing);
+    for path in namespaces
+        .map_or(vec![cluster_path], |names| names.into_iter().map(namespaced_path).collect())
+    {
+        read::list_untyped(cluster, &path, MAX_OBJECTS, |object| on_change(Change::Put(object)))
+            .await?;
     }
-    on(Change::Listed);
+    on_change(Change::Listed);
     Ok(version)
 }
 
@@ -119,13 +124,13 @@ async fn follow(
     cluster: &Cluster,
     Kind { group, plural }: Kind,
     version: &mut Option<String>,
-    on: &mut impl FnMut(Change),
+    on_change: &mut impl FnMut(Change),
 ) -> Result<(), ClusterError> {
     let path = watch_path(&format!("{group}/{plural}"), version.as_deref().unwrap_or_default());
     let mut body = cluster.connection.stream(&path).await?;
     let mut line = Vec::new();
-    let silence = Duration::from_secs(WATCH_SECONDS + 15);
-    while let Ok(Some(Ok(frame))) = timeout(silence, body.frame()).await {
+    let idle_timeout = Duration::from_secs(WATCH_SECONDS + 15);
+    while let Ok(Some(Ok(frame))) = timeout(idle_timeout, body.frame()).await {
         for part in frame.into_data().unwrap_or_default().split_inclusive(|byte| *byte == b'\n') {
             line.extend_from_slice(part);
             if !line.ends_with(b"\n") && line.len() <= MAX_LINE_BYTES {
@@ -139,12 +144,12 @@ async fn follow(
             *version = next.filter(|next| !next.is_empty()).map(str::to_owned);
             match event["type"].as_str() {
                 _ if version.is_none() => return Ok(()),
-                Some("ADDED" | "MODIFIED") => on(Change::Put(object)),
-                Some("DELETED") => on(Change::Deleted(object)),
+                Some("ADDED" | "MODIFIED") => on_change(Change::Put(object)),
+                Some("DELETED") => on_change(Change::Deleted(object)),
                 _ => {}
             }
         }
     }
-    sleep(PAUSE).await;
+    sleep(REWATCH_DELAY).await;
     Ok(())
 }

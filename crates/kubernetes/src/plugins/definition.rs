@@ -83,26 +83,27 @@ impl Definition {
             .map_err(|error| DefinitionError::Yaml(error.to_string()))?;
         let mut root = documents.into_iter().next().unwrap_or_default();
         drop_nulls(&mut root);
-        let config: Config =
-            part(&root, "sonobuoy-config")?.ok_or(DefinitionError::Missing("sonobuoy-config"))?;
-        let container: Container = part(&root, "spec")?.ok_or(DefinitionError::Missing("spec"))?;
-        part::<PodSpec>(&root, "podSpec")?;
-        part::<Vec<Volume>>(&root, "extra-volumes")?;
+        let config: Config = parse_section(&root, "sonobuoy-config")?
+            .ok_or(DefinitionError::Missing("sonobuoy-config"))?;
+        let container: Container =
+            parse_section(&root, "spec")?.ok_or(DefinitionError::Missing("spec"))?;
+        parse_section::<PodSpec>(&root, "podSpec")?;
+        parse_section::<Vec<Volume>>(&root, "extra-volumes")?;
         if container.image.is_none_or(|image| image.is_empty()) {
             return Err(DefinitionError::Missing("spec.image"));
         }
         if !["job", "daemonset"].contains(&config.driver.to_lowercase().as_str()) {
             return Err(DefinitionError::Driver(config.driver));
         }
-        if !is_name(&config.plugin_name) {
+        if !is_valid_plugin_name(&config.plugin_name) {
             return Err(DefinitionError::Name(config.plugin_name));
         }
         Ok(Self {
             config,
             container: root["spec"].clone(),
             pod: root["podSpec"].clone(),
-            volumes: part(&root, "extra-volumes")?.unwrap_or_default(),
-            config_map: part(&root, "config-map")?.unwrap_or_default(),
+            volumes: parse_section(&root, "extra-volumes")?.unwrap_or_default(),
+            config_map: parse_section(&root, "config-map")?.unwrap_or_default(),
         })
     }
 
@@ -128,12 +129,12 @@ impl Definition {
     pub fn set_variable(&mut self, name: &str, value: &str) {
         let others = self.pod.get_mut("containers").and_then(Value::as_array_mut);
         for container in others.into_iter().flatten().chain([&mut self.container]) {
-            let variables = list(container, "env");
-            let at = variables.iter().position(|variable| variable["name"] == name).unwrap_or(0);
+            let variables = array_mut(container, "env");
+            let index = variables.iter().position(|variable| variable["name"] == name).unwrap_or(0);
             variables.retain(|variable| variable["name"] != name);
             if !value.is_empty() {
                 // Others can only refer to the variables before them.
-                variables.insert(at, json!({"name": name, "value": value}));
+                variables.insert(index, json!({"name": name, "value": value}));
             }
         }
     }
@@ -154,7 +155,7 @@ impl fmt::Debug for Definition {
     }
 }
 
-fn part<T: DeserializeOwned>(
+fn parse_section<T: DeserializeOwned>(
     root: &Value,
     key: &'static str,
 ) -> Result<Option<T>, DefinitionError> {
@@ -174,7 +175,7 @@ fn drop_nulls(value: &mut Value) {
     }
 }
 
-fn is_name(name: &str) -> bool {
+fn is_valid_plugin_name(name: &str) -> bool {
     let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
     let is_part = |part: &str| {
         part.starts_with(is_plain)
@@ -190,7 +191,7 @@ pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> {
 }
 
 /// The list under a key of an object. It is made if it is missing.
-pub(super) fn list<'a>(object: &'a mut Value, key: &str) -> &'a mut Vec<Value> {
+pub(super) fn array_mut<'a>(object: &'a mut Value, key: &str) -> &'a mut Vec<Value> {
     if !object[key].is_array() {
         object[key] = json!([]);
     }
@@ -206,15 +207,15 @@ mod tests {
     #[test]
     fn a_definition_is_read_as_go_reads_it() {
         let rest = "spec: {image: i, env: , newField: yes}\nextra-volumes: [{name: v, secret: {defaultMode: 0755}}]\n---\n";
-        let found = Definition::parse(&format!("---\n{HEAD}{rest}")).unwrap();
-        assert_eq!(found.container, json!({"image": "i", "newField": true}));
-        assert_eq!(found.volumes[0]["secret"]["defaultMode"], 0o755);
+        let definition = Definition::parse(&format!("---\n{HEAD}{rest}")).unwrap();
+        assert_eq!(definition.container, json!({"image": "i", "newField": true}));
+        assert_eq!(definition.volumes[0]["secret"]["defaultMode"], 0o755);
     }
 
     #[test]
     fn mistakes_are_named() {
         let with = |from: &str, to: &str| format!("{HEAD}spec: {{image: i}}").replace(from, to);
-        for (text, said) in [
+        for (text, expected_message) in [
             (String::new(), "there is no sonobuoy-config"),
             ("- a".to_owned(), "there is no sonobuoy-config"),
             ("a: [hunter2".to_owned(), "expected YAML"),
@@ -226,17 +227,20 @@ mod tests {
             (with("spec:", "podSpec: {containers: [1]}\nspec:"), "in podSpec: invalid type"),
         ] {
             let error = Definition::parse(&text).unwrap_err().to_string();
-            assert!(error.contains(said) && !error.contains("hunter2"), "{text}: {error}");
+            assert!(
+                error.contains(expected_message) && !error.contains("hunter2"),
+                "{text}: {error}"
+            );
         }
     }
 
     #[test]
     fn a_variable_is_replaced_added_or_removed() {
         let spec = "spec: {image: i, env: [{name: A, value: a}, {name: B, value: b}, {name: C, value: c}]}";
-        let mut found = Definition::parse(&format!("{HEAD}{spec}")).unwrap();
+        let mut definition = Definition::parse(&format!("{HEAD}{spec}")).unwrap();
         for (name, value) in [("C", "new"), ("A", ""), ("D", "d")] {
-            found.set_variable(name, value);
+            definition.set_variable(name, value);
         }
-        assert_eq!(Vec::from_iter(found.variables()), [("D", "d"), ("B", "b"), ("C", "new")]);
+        assert_eq!(Vec::from_iter(definition.variables()), [("D", "d"), ("B", "b"), ("C", "new")]);
     }
 }

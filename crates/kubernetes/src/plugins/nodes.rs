@@ -6,12 +6,16 @@ use k8s_openapi::api::core::v1::{
 use kube::ResourceExt as _;
 
 /// Whether a node has the labels that a pod asks for, and no taint that keeps it away.
-pub(super) fn fits(pod: &PodSpec, node: &Node) -> bool {
+pub(super) fn can_run_on_node(pod: &PodSpec, node: &Node) -> bool {
     let (labels, name) = (node.labels(), node.name_any());
     let is_met = |term: &NodeSelectorTerm| {
-        let by_label =
-            term.match_expressions.iter().flatten().map(|rule| holds(rule, labels.get(&rule.key)));
-        let by_name = term.match_fields.iter().flatten().map(|rule| holds(rule, Some(&name)));
+        let by_label = term
+            .match_expressions
+            .iter()
+            .flatten()
+            .map(|rule| matches_requirement(rule, labels.get(&rule.key)));
+        let by_name =
+            term.match_fields.iter().flatten().map(|rule| matches_requirement(rule, Some(&name)));
         // An empty term matches no node.
         by_label.chain(by_name).reduce(|a, b| a && b).unwrap_or(false)
     };
@@ -27,13 +31,13 @@ pub(super) fn fits(pod: &PodSpec, node: &Node) -> bool {
         taint.effect == "PreferNoSchedule"
             || pod.tolerations.iter().flatten().any(|toleration| tolerates(toleration, taint))
     };
-    pod.node_name.as_ref().is_none_or(|only| *only == name)
+    pod.node_name.as_ref().is_none_or(|required_name| *required_name == name)
         && pod.node_selector.iter().flatten().all(|(key, value)| labels.get(key) == Some(value))
         && required.is_none_or(|selector| selector.node_selector_terms.iter().any(is_met))
         && taints.all(is_tolerated)
 }
 
-fn holds(requirement: &NodeSelectorRequirement, value: Option<&String>) -> bool {
+fn matches_requirement(requirement: &NodeSelectorRequirement, value: Option<&String>) -> bool {
     let values = requirement.values.as_deref().unwrap_or_default();
     let is_in = value.is_some_and(|value| values.contains(value));
     let number = |text: Option<&String>| text?.parse::<i64>().ok();
@@ -51,10 +55,10 @@ fn holds(requirement: &NodeSelectorRequirement, value: Option<&String>) -> bool 
 
 fn tolerates(toleration: &Toleration, taint: &Taint) -> bool {
     let text = |text: &Option<String>| text.clone().unwrap_or_default();
-    let is_any_or =
-        |wanted: &Option<String>, found: &str| ["", found].contains(&text(wanted).as_str());
-    is_any_or(&toleration.key, &taint.key)
-        && is_any_or(&toleration.effect, &taint.effect)
+    let is_empty_or_equal =
+        |pattern: &Option<String>, actual: &str| ["", actual].contains(&text(pattern).as_str());
+    is_empty_or_equal(&toleration.key, &taint.key)
+        && is_empty_or_equal(&toleration.effect, &taint.effect)
         && (text(&toleration.operator) == "Exists" || text(&toleration.value) == text(&taint.value))
 }
 
@@ -99,8 +103,11 @@ mod tests {
             (terms(json!([{}, by_name])), "master"),
         ] {
             let spec: PodSpec = serde_json::from_value(pod.clone()).unwrap();
-            let found = nodes.iter().filter(|node| fits(&spec, node)).map(|node| node.name_any());
-            assert_eq!(Vec::from_iter(found).join(" "), expected, "{pod}");
+            let chosen = nodes
+                .iter()
+                .filter(|node| can_run_on_node(&spec, node))
+                .map(|node| node.name_any());
+            assert_eq!(Vec::from_iter(chosen).join(" "), expected, "{pod}");
         }
     }
 }

@@ -5,28 +5,28 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use super::definition::{Definition, list};
-use super::sidecar::{self, RESULTS};
-use crate::pods::Site;
+use super::definition::{Definition, array_mut};
+use super::sidecar::{self, RESULTS_DIR};
+use crate::pods::RunNamespace;
 use crate::pods::pull_secret::PullSecret;
 
 /// The service account that definitions name.
-pub(super) const ACCOUNT: &str = "sonobuoy-serviceaccount";
+pub(super) const SERVICE_ACCOUNT_NAME: &str = "sonobuoy-serviceaccount";
 
 /// Where containers find the files of `config-map`.
-const CONFIG: &str = "/tmp/sonobuoy/config";
+const CONFIG_DIR: &str = "/tmp/sonobuoy/config";
 
 /// The variable with the release, which also stands for it in the name of an image.
-const RELEASE: &str = "SONOBUOY_K8S_VERSION";
+const RELEASE_VARIABLE: &str = "SONOBUOY_K8S_VERSION";
 
 /// The port for progress updates.
-const PORT: u16 = 8099;
+const PROGRESS_PORT: u16 = 8099;
 
 /// How much longer than its time limit a pod lives, so that a resumed run can still get its results.
 const RESUME_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 
 /// The taints that the pods of every DaemonSet tolerate, behind `node.kubernetes.io/`.
-const TOLERATED: [&str; 7] = [
+const TOLERATED_TAINTS: [&str; 7] = [
     "not-ready",
     "unreachable",
     "disk-pressure",
@@ -55,10 +55,10 @@ pub struct Settings {
 
 /// A plugin in one run on one cluster.
 #[derive(Clone, Debug)]
-pub(super) struct Objects {
+pub(super) struct PluginManifests {
     pub(super) definition: Definition,
     pub(super) settings: Settings,
-    pub(super) site: Site,
+    pub(super) run_namespace: RunNamespace,
 }
 
 /// The `podSpec` of a plugin that has none.
@@ -67,13 +67,13 @@ pub fn default_pod_spec(is_daemon_set: bool) -> Value {
     if is_daemon_set {
         return json!({
             "dnsPolicy": "ClusterFirstWithHostNet", "hostIPC": true, "hostPID": true, "hostNetwork": true,
-            "serviceAccountName": ACCOUNT,
+            "serviceAccountName": SERVICE_ACCOUNT_NAME,
             "tolerations": [{"operator": "Exists"}],
             "volumes": [{"name": "root", "hostPath": {"path": "/"}}],
         });
     }
     json!({
-        "serviceAccountName": ACCOUNT,
+        "serviceAccountName": SERVICE_ACCOUNT_NAME,
         "nodeSelector": {"kubernetes.io/os": "linux"},
         "tolerations": [
             {"key": "node-role.kubernetes.io/master", "operator": "Exists", "effect": "NoSchedule"},
@@ -83,41 +83,42 @@ pub fn default_pod_spec(is_daemon_set: bool) -> Value {
     })
 }
 
-impl Objects {
+impl PluginManifests {
     /// The name of the plugin's pod on a node. Without a node, the name of a Job's pod and of the plugin's other objects.
-    pub(super) fn name(&self, node: Option<&str>) -> String {
+    pub(super) fn object_name(&self, node: Option<&str>) -> String {
         let plugin = &self.definition.config.plugin_name;
-        let parts = [&self.site.run, &self.settings.target, plugin, node.unwrap_or_default()];
+        let parts =
+            [&self.run_namespace.run, &self.settings.target, plugin, node.unwrap_or_default()];
         let digest = hex::encode(&Sha256::digest(parts.join("\n"))[..6]);
         format!("{}-{digest}", multibeam_text::cut(&plugin.replace('.', "-"), 50))
     }
 
     /// The name of the plugin's ConfigMap: Sonobuoy's, unless others use the namespace too.
     pub(super) fn config_map_name(&self) -> String {
-        if self.site.own {
+        if self.run_namespace.own {
             format!("plugin-{}-cm", self.definition.config.plugin_name)
         } else {
-            self.name(None)
+            self.object_name(None)
         }
     }
 
     pub(super) fn metadata(&self, name: &str) -> Value {
-        let mut labels = self.site.labels();
+        let mut labels = self.run_namespace.labels();
         labels.insert("sonobuoy-component", "plugin");
         labels.insert("sonobuoy-plugin", &self.definition.config.plugin_name);
-        json!({"name": name, "namespace": self.site.namespace, "labels": labels})
+        json!({"name": name, "namespace": self.run_namespace.namespace, "labels": labels})
     }
 
     /// The plugin's own `podSpec`, or else the default of its driver.
     pub(super) fn pod_spec(&self) -> Value {
         let mut spec = match &self.definition.pod {
             Value::Null => default_pod_spec(self.definition.is_daemon_set()),
-            own => own.clone(),
+            custom => custom.clone(),
         };
         if self.definition.is_daemon_set() {
             let tolerate =
                 |key| json!({"key": format!("node.kubernetes.io/{key}"), "operator": "Exists"});
-            list(&mut spec, "tolerations").extend(TOLERATED.map(tolerate));
+            array_mut(&mut spec, "tolerations").extend(TOLERATED_TAINTS.map(tolerate));
         }
         spec
     }
@@ -127,43 +128,46 @@ impl Objects {
         let Settings { release, sidecar_image, timeout, position, secret, .. } = &self.settings;
         let mut definition = Definition { pod: self.pod_spec(), ..self.definition.clone() };
         // Pods in the network of a node share its ports.
-        let port = PORT + if definition.has_host_network() { *position } else { 0 };
+        let port = PROGRESS_PORT + if definition.has_host_network() { *position } else { 0 };
         definition.container["image"] =
-            json!(definition.image().replace(&format!("${RELEASE}"), release));
+            json!(definition.image().replace(&format!("${RELEASE_VARIABLE}"), release));
         for (name, value) in [
             ("SONOBUOY", "true"),
-            (RELEASE, release),
-            ("SONOBUOY_RESULTS_DIR", RESULTS),
-            ("RESULTS_DIR", RESULTS),
-            ("SONOBUOY_CONFIG_DIR", CONFIG),
+            (RELEASE_VARIABLE, release),
+            ("SONOBUOY_RESULTS_DIR", RESULTS_DIR),
+            ("RESULTS_DIR", RESULTS_DIR),
+            ("SONOBUOY_CONFIG_DIR", CONFIG_DIR),
             ("SONOBUOY_PROGRESS_PORT", &port.to_string()),
         ] {
             definition.set_variable(name, "");
             definition.set_variable(name, value);
         }
         let Definition { config, container, pod: mut spec, mut volumes, config_map } = definition;
-        let (sidecar, work) = sidecar::container(sidecar_image, port, &spec, &container);
-        volumes.extend([json!({"name": "results", "emptyDir": {}}), work]);
-        let files = format!("sonobuoy-{}-vol", config.plugin_name);
+        let (sidecar, work_volume) = sidecar::container(sidecar_image, port, &spec, &container);
+        volumes.extend([json!({"name": "results", "emptyDir": {}}), work_volume]);
+        let config_volume = format!("sonobuoy-{}-vol", config.plugin_name);
         if !config_map.is_empty() {
-            volumes.push(json!({"name": files, "configMap": {"name": self.config_map_name()}}));
+            volumes.push(
+                json!({"name": config_volume, "configMap": {"name": self.config_map_name()}}),
+            );
         }
-        list(&mut spec, "volumes").extend(volumes);
-        let containers = list(&mut spec, "containers");
+        array_mut(&mut spec, "volumes").extend(volumes);
+        let containers = array_mut(&mut spec, "containers");
         containers.push(container);
         for container in containers.iter_mut() {
-            let mounts = list(container, "volumeMounts");
+            let mounts = array_mut(container, "volumeMounts");
             match mounts.iter_mut().find(|mount| mount["name"] == "results") {
-                Some(mount) => mount["mountPath"] = json!(RESULTS),
-                None => mounts.push(json!({"name": "results", "mountPath": RESULTS})),
+                Some(mount) => mount["mountPath"] = json!(RESULTS_DIR),
+                None => mounts.push(json!({"name": "results", "mountPath": RESULTS_DIR})),
             }
             mounts.extend(
-                (!config_map.is_empty()).then(|| json!({"name": files, "mountPath": CONFIG})),
+                (!config_map.is_empty())
+                    .then(|| json!({"name": config_volume, "mountPath": CONFIG_DIR})),
             );
         }
         containers.push(sidecar);
         if secret.is_some() {
-            list(&mut spec, "imagePullSecrets").push(json!({"name": self.name(None)}));
+            array_mut(&mut spec, "imagePullSecrets").push(json!({"name": self.object_name(None)}));
         }
         // A plugin that has ended must not start again, and write over its results.
         if spec["restartPolicy"] != "OnFailure" {
@@ -176,7 +180,7 @@ impl Objects {
         if let Some(node) = node {
             spec["nodeName"] = json!(node);
         }
-        json!({"apiVersion": "v1", "kind": "Pod", "metadata": self.metadata(&self.name(node)), "spec": spec})
+        json!({"apiVersion": "v1", "kind": "Pod", "metadata": self.metadata(&self.object_name(node)), "spec": spec})
     }
 }
 
@@ -187,7 +191,7 @@ mod tests {
     use super::*;
     use crate::plugins::definition::items;
 
-    fn objects(driver: &str, rest: &str) -> Objects {
+    fn objects(driver: &str, rest: &str) -> PluginManifests {
         let text = format!("sonobuoy-config: {{driver: {driver}, plugin-name: p}}\n{rest}");
         let settings = Settings {
             target: "t".to_owned(),
@@ -197,14 +201,14 @@ mod tests {
             position: 2,
             secret: PullSecret::parse(r#"{"auths": {}}"#),
         };
-        Objects {
+        PluginManifests {
             definition: Definition::parse(&text).unwrap(),
             settings,
-            site: Site::new("r", None),
+            run_namespace: RunNamespace::new("r", None),
         }
     }
 
-    fn all<'a>(list: &'a Value, key: &str) -> Vec<&'a str> {
+    fn field_values<'a>(list: &'a Value, key: &str) -> Vec<&'a str> {
         items(list).map(|item| item[key].as_str().unwrap()).collect()
     }
 
@@ -217,10 +221,10 @@ mod tests {
         assert_eq!(serde_json::to_value(read).unwrap(), pod, "Kubernetes knows every key");
         let spec = &pod["spec"];
         assert_eq!((&spec["nodeName"], &spec["hostPID"]), (&json!("n"), &json!(true)));
-        assert_eq!(all(&spec["volumes"], "name"), ["root", "results", sidecar::NAME]);
-        assert_eq!(all(&spec["containers"], "image"), ["i:v1.36.2", "busybox"]);
-        assert!(all(&spec["containers"][0]["env"], "value").contains(&"8101"));
-        assert_ne!(objects.name(Some("n")), objects.name(Some("m")));
+        assert_eq!(field_values(&spec["volumes"], "name"), ["root", "results", sidecar::NAME]);
+        assert_eq!(field_values(&spec["containers"], "image"), ["i:v1.36.2", "busybox"]);
+        assert!(field_values(&spec["containers"][0]["env"], "value").contains(&"8101"));
+        assert_ne!(objects.object_name(Some("n")), objects.object_name(Some("m")));
     }
 
     #[test]
@@ -237,15 +241,18 @@ spec:
         assert!(spec["nodeSelector"].is_null() && spec["serviceAccountName"].is_null());
         assert_eq!(spec["restartPolicy"], "Never");
         assert_eq!(
-            all(&spec["volumes"], "name"),
+            field_values(&spec["volumes"], "name"),
             ["more", "results", sidecar::NAME, "sonobuoy-p-vol"]
         );
-        assert_eq!(all(&spec["containers"], "name"), ["after", "plugin", sidecar::NAME]);
+        assert_eq!(field_values(&spec["containers"], "name"), ["after", "plugin", sidecar::NAME]);
         for container in items(&spec["containers"]).take(2) {
-            assert_eq!(all(&container["volumeMounts"], "mountPath"), [RESULTS, CONFIG]);
-            assert!(all(&container["env"], "value").contains(&"8099"));
+            assert_eq!(
+                field_values(&container["volumeMounts"], "mountPath"),
+                [RESULTS_DIR, CONFIG_DIR]
+            );
+            assert!(field_values(&container["env"], "value").contains(&"8099"));
         }
-        let values = all(&spec["containers"][1]["env"], "value");
+        let values = field_values(&spec["containers"][1]["env"], "value");
         assert!(values.ends_with(&["$(RESULTS_DIR)/out"]) && !values.contains(&"/old"));
         assert_eq!(spec["containers"][2]["securityContext"]["runAsUser"], 65532);
     }

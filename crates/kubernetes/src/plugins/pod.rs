@@ -9,13 +9,13 @@ use kube::api::{ApiResource, DeleteParams, DynamicObject};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::definition::items;
-use super::place::PluginPlace;
-use super::sidecar::{self, LOOK, PACK, READ};
-use super::state::{Stage, stage};
+use super::deployment::PluginDeployment;
+use super::sidecar::{self, PACK_SCRIPT, READ_SCRIPT, STATUS_SCRIPT};
+use super::state::{PluginPodStage, plugin_pod_stage};
 use crate::client::ClusterError;
 use crate::diagnosis::doctor::node::NodeView;
 use crate::observe::inspect::{LogOptions, pod_log};
-use crate::pods::exec::{self, Ended};
+use crate::pods::exec::{self, ExecOutcome};
 
 /// The most bytes of the results of a pod, compressed.
 const MAX_PACKED_BYTES: u64 = 4 << 30;
@@ -24,7 +24,8 @@ const MAX_PACKED_BYTES: u64 = 4 << 30;
 const PART_MIB: u64 = 4;
 
 /// The end of a container's log that is kept.
-const LOG: LogOptions = LogOptions { previous: false, since: None, lines: 100_000, bytes: 8 << 20 };
+const LOG_LIMITS: LogOptions =
+    LogOptions { previous: false, since: None, lines: 100_000, bytes: 8 << 20 };
 
 /// How long other containers have to take the file `done` away, as in Sonobuoy.
 const DONE_DELAY: Duration = Duration::from_secs(5);
@@ -35,19 +36,19 @@ const UNREACHABLE_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 const AFTER_FAILURE_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
 /// How long it may take to look into a pod, to read a part of its results, and to pack them.
-const LOOK_TIMEOUT: Duration = Duration::from_secs(20);
+const STATUS_TIMEOUT: Duration = Duration::from_secs(20);
 const READ_TIMEOUT: Duration = Duration::from_secs(2 * 60);
 const PACK_TIMEOUT: Duration = Duration::from_secs(20 * 60);
 
 /// The pause after something has not worked, and between looks at a pod that is deleted.
-const PAUSE: Duration = Duration::from_millis(500);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// How much longer than its grace period a deleted pod is waited for. After that, its node is taken for lost.
 const DELETION_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Why a pod has no results.
 #[derive(Debug, thiserror::Error)]
-pub enum Trouble {
+pub enum PluginPodError {
     /// The pod is gone, and another one may do better.
     #[error("{0}")]
     Lost(String),
@@ -64,7 +65,7 @@ pub enum Trouble {
 
 /// What a pod is doing.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum News {
+pub enum PluginPodEvent {
     /// The pod is starting. The text says what it waits for.
     Starting(String),
     /// Something keeps the pod from starting.
@@ -75,7 +76,7 @@ pub enum News {
 
 /// Which files to get from a pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Wanted {
+pub enum PluginResultFiles {
     /// The files that the plugin names in its file `done`. Without that, all.
     Named,
     /// All files in the results directory.
@@ -85,7 +86,7 @@ pub enum Wanted {
 /// The pod of a Job, or that of a DaemonSet on one node.
 #[derive(Debug)]
 pub struct PluginPod<'a> {
-    place: &'a PluginPlace,
+    deployment: &'a PluginDeployment,
     node: Option<&'a str>,
     /// The name of the pod. It is the same for each attempt, so that a resumed run finds it.
     pub name: String,
@@ -94,61 +95,71 @@ pub struct PluginPod<'a> {
 impl<'a> PluginPod<'a> {
     /// Names the pod of a plugin, without contacting the cluster.
     #[must_use]
-    pub fn new(place: &'a PluginPlace, node: Option<&'a str>) -> Self {
-        Self { place, node, name: place.objects.name(node) }
+    pub fn new(deployment: &'a PluginDeployment, node: Option<&'a str>) -> Self {
+        Self { deployment, node, name: deployment.manifests.object_name(node) }
     }
 
     /// Creates the pod unless it is there, and waits until its results are ready. It is looked at more and more
-    /// rarely, and never more often than `least_pause` allows.
+    /// rarely, and never more often than `min_interval` allows.
     ///
     /// # Errors
     /// When it will have no results.
     pub async fn run(
         &self,
-        least_pause: Duration,
-        mut tell: impl FnMut(News),
-    ) -> Result<(), Trouble> {
-        let PluginPlace { pods, objects, .. } = self.place;
+        min_interval: Duration,
+        mut on_event: impl FnMut(PluginPodEvent),
+    ) -> Result<(), PluginPodError> {
+        let PluginDeployment { pods, manifests, .. } = self.deployment;
         // As a `Pod` it would lose the fields that are newer than this program.
         let kind = ApiResource::erase::<Pod>(&());
-        let api =
-            Api::<DynamicObject>::namespaced_with(pods.client(), &objects.site.namespace, &kind);
+        let api = Api::<DynamicObject>::namespaced_with(
+            pods.client(),
+            &manifests.run_namespace.namespace,
+            &kind,
+        );
         self.check_node(self.node).await?;
-        pods.make(api, objects.pod(self.node), "pod").await?;
-        let begun = Instant::now();
+        pods.create_or_get(api, manifests.pod(self.node), "pod").await?;
+        let started_at = Instant::now();
         let (mut stuck_since, mut done_since, mut failed_since) = (None, None, None);
-        let lasts = |since: &mut Option<Instant>, holds: bool| {
+        let track_duration = |since: &mut Option<Instant>, holds: bool| {
             *since = holds.then(|| since.unwrap_or_else(Instant::now));
             since.map(|since| since.elapsed())
         };
         loop {
-            match self.look().await? {
-                (Stage::Lost(why), _) => return Err(Trouble::Lost(why)),
-                (Stage::Failed(why), _) => return Err(Trouble::Failed(why)),
-                (Stage::Waiting { why, timeout, stuck }, node) => {
+            match self.read_stage().await? {
+                (PluginPodStage::Lost(reason), _) => return Err(PluginPodError::Lost(reason)),
+                (PluginPodStage::Failed(reason), _) => return Err(PluginPodError::Failed(reason)),
+                (PluginPodStage::Waiting { why: reason, timeout, stuck }, node) => {
                     self.check_node(node.as_deref()).await?;
-                    if lasts(&mut stuck_since, stuck).unwrap_or(begun.elapsed()) >= timeout {
-                        return Err(Trouble::Failed(why));
+                    if track_duration(&mut stuck_since, stuck).unwrap_or(started_at.elapsed())
+                        >= timeout
+                    {
+                        return Err(PluginPodError::Failed(reason));
                     }
-                    tell(if stuck { News::Stuck(why) } else { News::Starting(why) });
+                    on_event(if stuck {
+                        PluginPodEvent::Stuck(reason)
+                    } else {
+                        PluginPodEvent::Starting(reason)
+                    });
                 }
-                (Stage::Started { is_running, failure }, _) => {
-                    let (is_done, progress) =
-                        sidecar::seen(&self.command(&[LOOK], LOOK_TIMEOUT).await?);
-                    tell(News::Running(progress));
-                    let stays_done = lasts(&mut done_since, is_done) >= Some(DONE_DELAY);
-                    let stays_failed =
-                        lasts(&mut failed_since, failure.is_some()) >= Some(AFTER_FAILURE_TIMEOUT);
+                (PluginPodStage::Started { is_running, failure }, _) => {
+                    let (is_done, progress) = sidecar::parse_status(
+                        &self.exec_in_sidecar(&[STATUS_SCRIPT], STATUS_TIMEOUT).await?,
+                    );
+                    on_event(PluginPodEvent::Running(progress));
+                    let stays_done = track_duration(&mut done_since, is_done) >= Some(DONE_DELAY);
+                    let stays_failed = track_duration(&mut failed_since, failure.is_some())
+                        >= Some(AFTER_FAILURE_TIMEOUT);
                     match failure.filter(|_| !is_done) {
-                        Some(why) if !is_running || stays_failed => {
-                            return Err(Trouble::Failed(why));
+                        Some(reason) if !is_running || stays_failed => {
+                            return Err(PluginPodError::Failed(reason));
                         }
                         _ if !is_running || stays_done => return Ok(()),
                         _ => {}
                     }
                 }
             }
-            sleep((begun.elapsed() / 10).min(DONE_DELAY).max(least_pause)).await;
+            sleep((started_at.elapsed() / 10).min(DONE_DELAY).max(min_interval)).await;
         }
     }
 
@@ -158,37 +169,38 @@ impl<'a> PluginPod<'a> {
     /// When they are too large, or do not arrive whole.
     pub async fn fetch(
         &self,
-        wanted: Wanted,
+        files: PluginResultFiles,
         out: &mut (impl Write + Send),
-    ) -> Result<(), Trouble> {
-        let which = if wanted == Wanted::Named { "named" } else { "all" };
-        let said = self.command(&[PACK, which], PACK_TIMEOUT).await?;
-        let said = String::from_utf8_lossy(&said);
-        let found =
-            said.trim().split_once(' ').and_then(|(size, path)| Some((size.parse().ok()?, path)));
-        let (size, path): (u64, _) =
-            found.ok_or_else(|| Trouble::Failed("its results cannot be packed".to_owned()))?;
+    ) -> Result<(), PluginPodError> {
+        let mode = if files == PluginResultFiles::Named { "named" } else { "all" };
+        let output = self.exec_in_sidecar(&[PACK_SCRIPT, mode], PACK_TIMEOUT).await?;
+        let output = String::from_utf8_lossy(&output);
+        let parsed =
+            output.trim().split_once(' ').and_then(|(size, path)| Some((size.parse().ok()?, path)));
+        let (size, path): (u64, _) = parsed
+            .ok_or_else(|| PluginPodError::Failed("its results cannot be packed".to_owned()))?;
         if size > MAX_PACKED_BYTES {
-            let [most, size] = [MAX_PACKED_BYTES, size].map(multibeam_text::size);
-            return Err(Trouble::Failed(format!(
-                "expected at most {most} of compressed results, got {size}"
+            let [limit, size] = [MAX_PACKED_BYTES, size].map(multibeam_text::size);
+            return Err(PluginPodError::Failed(format!(
+                "expected at most {limit} of compressed results, got {size}"
             )));
         }
         for start in (0..size).step_by((PART_MIB << 20) as usize) {
             let numbers = [start >> 20, PART_MIB].map(|number| number.to_string());
-            let (length, end) =
+            let (length, deadline) =
                 ((size - start).min(PART_MIB << 20), Instant::now() + UNREACHABLE_TIMEOUT);
             // Some container runtimes drop the end of an output, and still report a success.
             loop {
-                let part =
-                    self.command(&[READ, path, &numbers[0], &numbers[1]], READ_TIMEOUT).await?;
+                let part = self
+                    .exec_in_sidecar(&[READ_SCRIPT, path, &numbers[0], &numbers[1]], READ_TIMEOUT)
+                    .await?;
                 if part.len() as u64 == length {
                     out.write_all(&part)?;
                     break;
-                } else if Instant::now() >= end {
-                    return Err(Trouble::Failed("its results are truncated".to_owned()));
+                } else if Instant::now() >= deadline {
+                    return Err(PluginPodError::Failed("its results are truncated".to_owned()));
                 }
-                sleep(PAUSE).await;
+                sleep(RETRY_DELAY).await;
             }
         }
         Ok(())
@@ -196,15 +208,17 @@ impl<'a> PluginPod<'a> {
 
     /// The names and the logs of the plugin's containers, as far as they can be read.
     pub async fn logs(&self) -> Vec<(String, String)> {
-        let PluginPlace { cluster, objects, .. } = self.place;
-        let spec = &objects.pod(self.node)["spec"];
+        let PluginDeployment { cluster, manifests, .. } = self.deployment;
+        let spec = &manifests.pod(self.node)["spec"];
         let mut logs = Vec::new();
         for container in items(&spec["initContainers"]).chain(items(&spec["containers"])) {
             let Some(name) = container["name"].as_str().filter(|name| *name != sidecar::NAME)
             else {
                 continue;
             };
-            let log = pod_log(cluster, &objects.site.namespace, &self.name, name, LOG).await;
+            let log =
+                pod_log(cluster, &manifests.run_namespace.namespace, &self.name, name, LOG_LIMITS)
+                    .await;
             logs.extend(log.ok().map(|log| (name.to_owned(), log)));
         }
         logs
@@ -215,17 +229,20 @@ impl<'a> PluginPod<'a> {
     /// # Errors
     /// If the cluster refuses it.
     pub async fn remove(&self, grace: Duration) -> Result<(), ClusterError> {
-        let (pods, end) = (&self.place.pods, Instant::now() + grace + DELETION_TIMEOUT);
+        let (pods, deadline) = (&self.deployment.pods, Instant::now() + grace + DELETION_TIMEOUT);
         let api = pods.api();
         for seconds in [grace.as_secs(), 0] {
             let params =
                 DeleteParams::default().grace_period(u32::try_from(seconds).unwrap_or(u32::MAX));
-            match pods.ask("delete the pod of a plugin", api.delete(&self.name, &params)).await {
+            match pods
+                .with_context("delete the pod of a plugin", api.delete(&self.name, &params))
+                .await
+            {
                 Err(error) if error.is_not_found() => break,
                 deleted => drop(deleted?),
             }
-            while self.get().await?.is_some() && Instant::now() < end {
-                sleep(PAUSE).await;
+            while self.get().await?.is_some() && Instant::now() < deadline {
+                sleep(RETRY_DELAY).await;
             }
         }
         Ok(())
@@ -237,67 +254,77 @@ impl<'a> PluginPod<'a> {
     }
 
     async fn get(&self) -> Result<Option<Pod>, ClusterError> {
-        let pods = &self.place.pods;
-        pods.ask("read the pod of a plugin", pods.api().get_opt(&self.name)).await
+        let pods = &self.deployment.pods;
+        pods.with_context("read the pod of a plugin", pods.api().get_opt(&self.name)).await
     }
 
     /// How far the pod is, and its node. An API server may be gone for a while.
-    async fn look(&self) -> Result<(Stage, Option<String>), ClusterError> {
-        let end = Instant::now() + UNREACHABLE_TIMEOUT;
+    async fn read_stage(&self) -> Result<(PluginPodStage, Option<String>), ClusterError> {
+        let deadline = Instant::now() + UNREACHABLE_TIMEOUT;
         loop {
             match self.get().await {
                 Ok(Some(pod)) => {
-                    return Ok((stage(&pod), pod.spec.and_then(|spec| spec.node_name)));
+                    return Ok((plugin_pod_stage(&pod), pod.spec.and_then(|spec| spec.node_name)));
                 }
-                Ok(None) => return Ok((Stage::Lost("its pod was deleted".to_owned()), None)),
-                Err(error) if error.is_transient() && Instant::now() < end => sleep(PAUSE).await,
+                Ok(None) => {
+                    return Ok((PluginPodStage::Lost("its pod was deleted".to_owned()), None));
+                }
+                Err(error) if error.is_transient() && Instant::now() < deadline => {
+                    sleep(RETRY_DELAY).await
+                }
                 Err(error) => return Err(error),
             }
         }
     }
 
     /// Fails if a node is known to be lost. Its pods seem to run for minutes after that.
-    async fn check_node(&self, node: Option<&str>) -> Result<(), Trouble> {
-        let (Some(node), pods) = (node, &self.place.pods) else { return Ok(()) };
-        let found = pods.ask("read a node", Api::<Node>::all(pods.client()).get_opt(node)).await;
-        match found.map(|found| found.map(NodeView::of)) {
-            Ok(None) => Err(Trouble::Lost(format!("the node {node} was deleted"))),
-            Ok(Some(found)) if !found.ready => {
-                Err(Trouble::Lost(format!("the node {node} is not ready")))
+    async fn check_node(&self, node: Option<&str>) -> Result<(), PluginPodError> {
+        let (Some(node), pods) = (node, &self.deployment.pods) else { return Ok(()) };
+        let current =
+            pods.with_context("read a node", Api::<Node>::all(pods.client()).get_opt(node)).await;
+        match current.map(|current| current.map(NodeView::from_node)) {
+            Ok(None) => Err(PluginPodError::Lost(format!("the node {node} was deleted"))),
+            Ok(Some(current)) if !current.ready => {
+                Err(PluginPodError::Lost(format!("the node {node} is not ready")))
             }
             Ok(Some(_)) | Err(_) => Ok(()),
         }
     }
 
     /// What a script with these arguments prints in the sidecar. It is tried again for as long as the pod lives.
-    async fn command(&self, words: &[&str], limit: Duration) -> Result<Vec<u8>, Trouble> {
-        let (pods, mut since) = (&self.place.pods, None);
-        let (api, line) =
-            (pods.api(), [&["sh", "-c", words[0], sidecar::NAME], &words[1..]].concat());
+    async fn exec_in_sidecar(
+        &self,
+        args: &[&str],
+        limit: Duration,
+    ) -> Result<Vec<u8>, PluginPodError> {
+        let (pods, mut failing_since) = (&self.deployment.pods, None);
+        let (api, argv) =
+            (pods.api(), [&["sh", "-c", args[0], sidecar::NAME], &args[1..]].concat());
         loop {
-            let output = exec::output(&api, &self.name, sidecar::NAME, &line, PART_MIB << 20);
-            let output = pods.ask("run a command in the pod of a plugin", output);
-            let (why, is_answer) = match timeout(limit, output).await {
-                Ok(Ok((Ended::Well, printed))) => return Ok(printed),
+            let output =
+                exec::capture_output(&api, &self.name, sidecar::NAME, &argv, PART_MIB << 20);
+            let output = pods.with_context("run a command in the pod of a plugin", output);
+            let (reason, has_responded) = match timeout(limit, output).await {
+                Ok(Ok((ExecOutcome::Succeeded, stdout))) => return Ok(stdout),
                 // Kubelets also answer like this for a container that has just ended.
-                Ok(Ok((Ended::Badly(said), _))) => {
-                    (said.lines().next().unwrap_or_default().to_owned(), true)
+                Ok(Ok((ExecOutcome::Failed(stderr), _))) => {
+                    (stderr.lines().next().unwrap_or_default().to_owned(), true)
                 }
                 Ok(Err(error @ ClusterError::Forbidden { .. })) => return Err(error.into()),
                 Ok(Err(error)) => (error.to_string(), false),
-                Ok(Ok((Ended::Unknown, _))) | Err(_) => {
+                Ok(Ok((ExecOutcome::Unknown, _))) | Err(_) => {
                     ("its pod does not answer".to_owned(), false)
                 }
             };
-            sleep(PAUSE).await;
-            let (stage, node) = self.look().await?;
-            if let Stage::Lost(why) = stage {
-                return Err(Trouble::Lost(why));
+            sleep(RETRY_DELAY).await;
+            let (stage, node) = self.read_stage().await?;
+            if let PluginPodStage::Lost(reason) = stage {
+                return Err(PluginPodError::Lost(reason));
             }
             self.check_node(node.as_deref()).await?;
-            let retry_time = if is_answer { DONE_DELAY } else { UNREACHABLE_TIMEOUT };
-            if since.get_or_insert_with(Instant::now).elapsed() >= retry_time {
-                return Err(Trouble::Failed(why));
+            let retry_time = if has_responded { DONE_DELAY } else { UNREACHABLE_TIMEOUT };
+            if failing_since.get_or_insert_with(Instant::now).elapsed() >= retry_time {
+                return Err(PluginPodError::Failed(reason));
             }
         }
     }

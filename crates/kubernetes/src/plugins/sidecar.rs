@@ -7,16 +7,16 @@ use serde_json::{Value, json};
 pub(super) const NAME: &str = "multibeam-sidecar";
 
 /// The directory of the results in all containers.
-pub(super) const RESULTS: &str = "/tmp/sonobuoy/results";
+pub(super) const RESULTS_DIR: &str = "/tmp/sonobuoy/results";
 
 /// The sidecar's working directory.
-const WORK: &str = "/run/multibeam";
+const WORK_DIR: &str = "/run/multibeam";
 
 /// A user without rights, for pods that must not have root.
-const NOBODY: u32 = 65532;
+const NONROOT_UID: u32 = 65532;
 
 /// Takes progress updates, and waits. Not every busybox can listen on loopback alone.
-const START: &str = r#"trap 'kill $server; exit 0' TERM
+const START_SCRIPT: &str = r#"trap 'kill $server; exit 0' TERM
 cd "$WORK"
 printf '%s\n' "$1" > answer
 serve="busybox nc -ll -p $SONOBUOY_PROGRESS_PORT"
@@ -26,7 +26,7 @@ server=$!
 while :; do sleep 1 & wait $!; done"#;
 
 /// Answers one HTTP request, and keeps its body.
-const ANSWER: &str = r#"length=0
+const HTTP_HANDLER_SCRIPT: &str = r#"length=0
 while read -r name value && [ ${#name} -gt 1 ]; do
   case $name in [Cc]ontent-[Ll]ength:) length=${value%%[!0-9]*} ;; esac
 done
@@ -35,12 +35,12 @@ mv progress.$$ progress
 printf 'HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n'"#;
 
 /// Prints `done` if that file exists, and in a second line the last progress update.
-pub(super) const LOOK: &str = r#"if [ -e "$RESULTS_DIR/done" ]; then echo done; else echo; fi
+pub(super) const STATUS_SCRIPT: &str = r#"if [ -e "$RESULTS_DIR/done" ]; then echo done; else echo; fi
 cat "$WORK/progress" 2> /dev/null || true"#;
 
 /// Packs the regular files of the results, and prints the size and the path of the archive. With the argument
 /// `named`, these are the ones that `done` names.
-pub(super) const PACK: &str = r#"set -e
+pub(super) const PACK_SCRIPT: &str = r#"set -e
 fail() { echo "$*" >&2; exit 1; }
 cd "$RESULTS_DIR"
 top=$(pwd -P) named= only=
@@ -63,34 +63,35 @@ tar -czf "$out/packed" "${only:-.}"
 echo $(wc -c < "$out/packed") "${out##*/}/packed""#;
 
 /// Prints a part of a file. The arguments are its path below the sidecar's directory, and the start and the length in MiB.
-pub(super) const READ: &str = r#"dd if="$WORK/$1" bs=1M skip=$2 count=$3"#;
+pub(super) const READ_SCRIPT: &str = r#"dd if="$WORK/$1" bs=1M skip=$2 count=$3"#;
 
 /// The sidecar's container and its own volume, for a pod with this `spec` and this main container.
 pub(super) fn container(image: &str, port: u16, pod: &Value, main: &Value) -> (Value, Value) {
     let mut security = json!({"allowPrivilegeEscalation": false});
-    let shared = &pod["securityContext"];
+    let pod_security = &pod["securityContext"];
     // As root it can read the files of any user.
-    if shared["runAsNonRoot"] == true || main["securityContext"]["runAsNonRoot"] == true {
-        let users = [&main["securityContext"]["runAsUser"], &shared["runAsUser"]];
+    if pod_security["runAsNonRoot"] == true || main["securityContext"]["runAsNonRoot"] == true {
+        let users = [&main["securityContext"]["runAsUser"], &pod_security["runAsUser"]];
         security["runAsUser"] =
-            users.into_iter().find(|user| user.is_u64()).cloned().unwrap_or(json!(NOBODY));
+            users.into_iter().find(|user| user.is_u64()).cloned().unwrap_or(json!(NONROOT_UID));
         security["runAsNonRoot"] = json!(true);
         security["capabilities"] = json!({"drop": ["ALL"]});
         security["seccompProfile"] = json!({"type": "RuntimeDefault"});
     }
     // Kubernetes replaces `$$` by `$`.
-    let [start, answer] = [START, ANSWER].map(|script| script.replace("$$", "$$$$"));
+    let [start, handler] =
+        [START_SCRIPT, HTTP_HANDLER_SCRIPT].map(|script| script.replace("$$", "$$$$"));
     let container = json!({
         "name": NAME,
         "image": image,
-        "command": ["sh", "-c", start, NAME, answer],
+        "command": ["sh", "-c", start, NAME, handler],
         "env": [
-            {"name": "WORK", "value": WORK},
-            {"name": "RESULTS_DIR", "value": RESULTS},
+            {"name": "WORK", "value": WORK_DIR},
+            {"name": "RESULTS_DIR", "value": RESULTS_DIR},
             {"name": "SONOBUOY_PROGRESS_PORT", "value": port.to_string()},
         ],
         "securityContext": security,
-        "volumeMounts": [{"name": "results", "mountPath": RESULTS}, {"name": NAME, "mountPath": WORK}],
+        "volumeMounts": [{"name": "results", "mountPath": RESULTS_DIR}, {"name": NAME, "mountPath": WORK_DIR}],
     });
     (container, json!({"name": NAME, "emptyDir": {}}))
 }
@@ -105,10 +106,10 @@ struct Update {
     failures: Option<Vec<String>>,
 }
 
-/// Reads what [`LOOK`] prints: whether the plugin is done, and its progress in words.
-pub(super) fn seen(printed: &[u8]) -> (bool, Option<String>) {
-    let printed = String::from_utf8_lossy(printed);
-    let (first, update) = printed.split_once('\n').unwrap_or_default();
+/// Reads what [`STATUS_SCRIPT`] prints: whether the plugin is done, and its progress in words.
+pub(super) fn parse_status(output: &[u8]) -> (bool, Option<String>) {
+    let output = String::from_utf8_lossy(output);
+    let (first, update) = output.split_once('\n').unwrap_or_default();
     let Update { msg, total, completed, failures } =
         serde_json::from_str(update).unwrap_or_default();
     let failed = failures.unwrap_or_default().len();
@@ -117,8 +118,8 @@ pub(super) fn seen(printed: &[u8]) -> (bool, Option<String>) {
         (failed > 0).then(|| format!("{failed} failed")),
         (!msg.is_empty()).then(|| multibeam_text::shorten(&msg, 200).into_owned()),
     ];
-    let words = Vec::from_iter(parts.into_iter().flatten()).join(", ");
-    (first == "done", (!words.is_empty()).then_some(words))
+    let message = Vec::from_iter(parts.into_iter().flatten()).join(", ");
+    (first == "done", (!message.is_empty()).then_some(message))
 }
 
 #[cfg(test)]
@@ -126,11 +127,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn progress_is_put_into_words() {
+    fn a_progress_update_is_formatted_as_a_message() {
         let update = br#"
 {"msg": "DNS", "total": 9, "completed": 2, "failures": ["a"], "errors": null}"#;
-        assert_eq!(seen(update), (false, Some("2 of 9 done, 1 failed, DNS".to_owned())));
-        assert_eq!(seen(b"done\n{\xff"), (true, None));
-        assert_eq!(seen(b""), (false, None));
+        assert_eq!(parse_status(update), (false, Some("2 of 9 done, 1 failed, DNS".to_owned())));
+        assert_eq!(parse_status(b"done\n{\xff"), (true, None));
+        assert_eq!(parse_status(b""), (false, None));
     }
 }

@@ -3,10 +3,12 @@
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod, PodStatus};
-use multibeam_probe::state::{Wait, has_ended};
+use multibeam_probe::state::{ContainerWaitReason, is_terminal_pod_phase};
 
 use super::sidecar;
-use crate::pods::state::{terminated, unscheduled, waiting, with_details};
+use crate::pods::state::{
+    terminated_state, unscheduled_condition, waiting_reason_and_message, with_details,
+};
 
 /// How long a node may try to get an image or to make a container. A busy registry may need several tries.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(2 * 60);
@@ -22,7 +24,7 @@ const MAX_RESTARTS: i32 = 2;
 
 /// How far the pod of a plugin has got.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Stage {
+pub(super) enum PluginPodStage {
     /// The pod has not started, and is given up after `timeout`. If it is `stuck`, the user should know why.
     Waiting { why: String, timeout: Duration, stuck: bool },
     /// The sidecar runs, so results can be fetched.
@@ -39,32 +41,32 @@ pub(super) enum Stage {
 }
 
 /// Reads the stage from the status of a pod.
-pub(super) fn stage(pod: &Pod) -> Stage {
-    let none = PodStatus::default();
-    let status = pod.status.as_ref().unwrap_or(&none);
+pub(super) fn plugin_pod_stage(pod: &Pod) -> PluginPodStage {
+    let empty = PodStatus::default();
+    let status = pod.status.as_ref().unwrap_or(&empty);
     if pod.metadata.deletion_timestamp.is_some() {
-        return Stage::Lost("its pod was deleted".to_owned());
+        return PluginPodStage::Lost("its pod was deleted".to_owned());
     }
-    let has_ended = status.phase.as_deref().is_some_and(has_ended);
+    let has_ended = status.phase.as_deref().is_some_and(is_terminal_pod_phase);
     // The pod itself has a reason after an eviction or a deadline.
     if has_ended && status.reason.is_some() {
         let details = [status.reason.as_deref(), status.message.as_deref()];
-        return Stage::Lost(with_details("its pod has ended", details));
+        return PluginPodStage::Lost(with_details("its pod has ended", details));
     }
     let policy = pod.spec.as_ref().and_then(|spec| spec.restart_policy.as_deref());
     let failure = |container| final_failure(container, policy == Some("OnFailure"));
     let init = status.init_container_statuses.as_deref().unwrap_or_default();
     let main = status.container_statuses.as_deref().unwrap_or_default();
-    if let Some(why) = init.iter().find_map(failure) {
-        return Stage::Failed(why);
+    if let Some(cause) = init.iter().find_map(failure) {
+        return PluginPodStage::Failed(cause);
     }
     if let Some(stage) = init.iter().chain(main).find_map(cannot_start) {
         return stage;
     }
     let sidecar = main.iter().find(|container| container.name == sidecar::NAME);
-    if has_ended || sidecar.and_then(terminated).is_some() {
-        let why = sidecar.and_then(failure);
-        return Stage::Lost(why.unwrap_or_else(|| "its pod has ended".to_owned()));
+    if has_ended || sidecar.and_then(terminated_state).is_some() {
+        let cause = sidecar.and_then(failure);
+        return PluginPodStage::Lost(cause.unwrap_or_else(|| "its pod has ended".to_owned()));
     }
     if main.is_empty() || main.iter().any(has_never_run) {
         return not_started(status, init, main);
@@ -72,45 +74,62 @@ pub(super) fn stage(pod: &Pod) -> Stage {
     let plugin = || main.iter().filter(|container| container.name != sidecar::NAME);
     let is_running =
         plugin().any(|container| !has_succeeded(container) && failure(container).is_none());
-    Stage::Started { is_running, failure: plugin().find_map(failure) }
+    PluginPodStage::Started { is_running, failure: plugin().find_map(failure) }
 }
 
 /// The stage of a pod that waits for a node, or for containers that show no trouble.
-fn not_started(status: &PodStatus, init: &[ContainerStatus], main: &[ContainerStatus]) -> Stage {
-    if let Some(condition) = unscheduled(status) {
+fn not_started(
+    status: &PodStatus,
+    init: &[ContainerStatus],
+    main: &[ContainerStatus],
+) -> PluginPodStage {
+    if let Some(condition) = unscheduled_condition(status) {
         let why = with_details("its pod is unschedulable", [condition.message.as_deref()]);
-        return Stage::Waiting { why, timeout: SCHEDULING_TIMEOUT, stuck: true };
+        return PluginPodStage::Waiting { why, timeout: SCHEDULING_TIMEOUT, stuck: true };
     }
-    let reason = init.iter().chain(main).find_map(waiting).map(|(reason, _)| reason);
+    let reason =
+        init.iter().chain(main).find_map(waiting_reason_and_message).map(|(reason, _)| reason);
     // An init container may do the plugin's work.
-    let is_working = |container| waiting(container).is_none() && terminated(container).is_none();
+    let is_working = |container| {
+        waiting_reason_and_message(container).is_none() && terminated_state(container).is_none()
+    };
     let timeout = if init.iter().any(is_working) { Duration::MAX } else { START_TIMEOUT };
-    Stage::Waiting { why: with_details("its pod has not started", [reason]), timeout, stuck: false }
+    PluginPodStage::Waiting {
+        why: with_details("its pod has not started", [reason]),
+        timeout,
+        stuck: false,
+    }
 }
 
 fn has_never_run(container: &ContainerStatus) -> bool {
-    waiting(container).is_some() && container.restart_count == 0
+    waiting_reason_and_message(container).is_some() && container.restart_count == 0
 }
 
 fn has_succeeded(container: &ContainerStatus) -> bool {
-    terminated(container).is_some_and(|ended| ended.exit_code == 0)
+    terminated_state(container).is_some_and(|ended| ended.exit_code == 0)
 }
 
 /// The stage of the pod, if the kubelet cannot pull the image of this container or cannot create it.
-fn cannot_start(container: &ContainerStatus) -> Option<Stage> {
+fn cannot_start(container: &ContainerStatus) -> Option<PluginPodStage> {
     let ContainerStatus { name, image, .. } = container;
-    let (reason, message) = waiting(container)?;
-    let wait = Wait::from_reason(reason);
-    let what = match wait {
-        Wait::BadConfig | Wait::RuntimeFailed => format!("the container {name} cannot start"),
-        Wait::PullFailed | Wait::ImageUnusable => format!("the image {image} cannot be pulled"),
-        Wait::Starting | Wait::Crashing | Wait::Other => return None,
+    let (reason, message) = waiting_reason_and_message(container)?;
+    let wait = ContainerWaitReason::from_reason(reason);
+    let summary = match wait {
+        ContainerWaitReason::BadConfig | ContainerWaitReason::RuntimeFailed => {
+            format!("the container {name} cannot start")
+        }
+        ContainerWaitReason::PullFailed | ContainerWaitReason::ImageUnusable => {
+            format!("the image {image} cannot be pulled")
+        }
+        ContainerWaitReason::Starting
+        | ContainerWaitReason::Crashing
+        | ContainerWaitReason::Other => return None,
     };
-    let why = with_details(&what, [Some(reason), message]);
-    if wait == Wait::ImageUnusable {
-        return Some(Stage::Failed(why));
+    let why = with_details(&summary, [Some(reason), message]);
+    if wait == ContainerWaitReason::ImageUnusable {
+        return Some(PluginPodStage::Failed(why));
     }
-    Some(Stage::Waiting { why, timeout: RETRY_TIMEOUT, stuck: true })
+    Some(PluginPodStage::Waiting { why, timeout: RETRY_TIMEOUT, stuck: true })
 }
 
 /// How a container has failed, unless it gets another try.
@@ -118,11 +137,15 @@ fn final_failure(container: &ContainerStatus, pod_restarts_it: bool) -> Option<S
     if pod_restarts_it && container.restart_count <= MAX_RESTARTS {
         return None;
     }
-    let state = if waiting(container).is_some() { &container.last_state } else { &container.state };
+    let state = if waiting_reason_and_message(container).is_some() {
+        &container.last_state
+    } else {
+        &container.state
+    };
     let ended = state.as_ref()?.terminated.as_ref().filter(|ended| ended.exit_code != 0)?;
-    let what = format!("the container {} ended with status {}", container.name, ended.exit_code);
+    let summary = format!("the container {} ended with status {}", container.name, ended.exit_code);
     let reason = ended.reason.as_deref().filter(|reason| *reason != "Error");
-    Some(with_details(&what, [reason, ended.message.as_deref()]))
+    Some(with_details(&summary, [reason, ended.message.as_deref()]))
 }
 
 #[cfg(test)]
@@ -131,9 +154,9 @@ mod tests {
 
     use super::*;
 
-    fn stage_of(policy: &str, status: &Value) -> Stage {
+    fn stage_of(policy: &str, status: &Value) -> PluginPodStage {
         let pod = json!({"metadata": {}, "spec": {"restartPolicy": policy}, "status": status});
-        stage(&serde_json::from_value(pod).unwrap())
+        plugin_pod_stage(&serde_json::from_value(pod).unwrap())
     }
 
     fn beside_sidecar(state: &Value, restarts: i32) -> Value {
@@ -143,14 +166,17 @@ mod tests {
     }
 
     #[test]
-    fn a_pod_says_how_far_it_is() {
-        let started = |is_running, failure: Option<&str>| Stage::Started {
+    fn the_stage_follows_from_the_pod_status() {
+        let started = |is_running, failure: Option<&str>| PluginPodStage::Started {
             is_running,
             failure: failure.map(str::to_owned),
         };
         let waits = |reason: &str| json!({"waiting": {"reason": reason}});
-        let waiting =
-            |why: &str, timeout, stuck| Stage::Waiting { why: why.to_owned(), timeout, stuck };
+        let waiting = |why: &str, timeout, stuck| PluginPodStage::Waiting {
+            why: why.to_owned(),
+            timeout,
+            stuck,
+        };
         for (state, expected) in [
             (json!({"running": {}}), started(true, None)),
             (json!({"terminated": {"exitCode": 0}}), started(false, None)),
@@ -168,7 +194,7 @@ mod tests {
             ),
             (
                 waits("InvalidImageName"),
-                Stage::Failed("the image i cannot be pulled: InvalidImageName".to_owned()),
+                PluginPodStage::Failed("the image i cannot be pulled: InvalidImageName".to_owned()),
             ),
         ] {
             assert_eq!(stage_of("Never", &beside_sidecar(&state, 0)), expected, "{state}");
@@ -178,10 +204,13 @@ mod tests {
         assert_eq!(again(2), started(true, None));
         assert_eq!(again(3), started(false, Some("the container p ended with status 3")));
         let evicted = stage_of("Never", &json!({"phase": "Failed", "reason": "Evicted"}));
-        assert_eq!(evicted, Stage::Lost("its pod has ended: Evicted".to_owned()));
+        assert_eq!(evicted, PluginPodStage::Lost("its pod has ended: Evicted".to_owned()));
         let first = json!([{"name": "first", "state": {"terminated": {"exitCode": 1}}}]);
         let failed = stage_of("Never", &json!({"phase": "Failed", "initContainerStatuses": first}));
-        assert_eq!(failed, Stage::Failed("the container first ended with status 1".to_owned()));
+        assert_eq!(
+            failed,
+            PluginPodStage::Failed("the container first ended with status 1".to_owned())
+        );
         let full =
             json!({"conditions": [{"type": "PodScheduled", "status": "False", "message": "0/2"}]});
         assert_eq!(

@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 
 use super::objects::MANAGED_BY;
 use super::state::{Progress, progress};
-use crate::client::{Cluster, ClusterError, Patience};
+use crate::client::{Cluster, ClusterError, RetryBudget};
 
 /// The annotation of pods whose workers nobody needs.
-const ABANDONED: &str = "multibeam.dev/abandoned";
+const ABANDONED_ANNOTATION: &str = "multibeam.dev/abandoned";
 
 /// The pod of this worker, in a namespace that was made for its run.
 #[derive(Clone, Debug)]
@@ -32,22 +32,24 @@ impl OwnPod {
     ///
     /// # Errors
     /// If the cluster does not answer, or refuses it.
-    pub async fn leave(&self) -> Result<bool, ClusterError> {
+    #[doc(hidden)]
+    pub async fn mark_abandoned(&self) -> Result<bool, ClusterError> {
         self.annotate(json!("true")).await?;
         let (key, value) = MANAGED_BY;
         let workers = ListParams::default().labels(&format!("{key}={value}"));
         let connection = &self.cluster.connection;
-        let workers = connection.explained("list the workers", self.pods().list(&workers)).await?;
+        let workers =
+            connection.with_context("list the workers", self.pods().list(&workers)).await?;
         if workers.iter().any(is_needed) {
             return Ok(false);
         }
-        let namespaces: Api<Namespace> = Api::all(connection.client(Patience::Full));
+        let namespaces: Api<Namespace> = Api::all(connection.client(RetryBudget::Full));
         let params = DeleteParams::default();
         let deleted = namespaces.delete(&self.namespace, &params);
-        connection.explained("delete the namespace of this run", deleted).await.map(|_| true)
+        connection.with_context("delete the namespace of this run", deleted).await.map(|_| true)
     }
 
-    /// Takes back what [`OwnPod::leave`] has noted.
+    /// Takes back what [`OwnPod::mark_abandoned`] has noted.
     ///
     /// # Errors
     /// If the cluster does not answer, or refuses it.
@@ -56,17 +58,19 @@ impl OwnPod {
     }
 
     async fn annotate(&self, value: Value) -> Result<(), ClusterError> {
-        let note = Patch::Merge(json!({"metadata": {"annotations": {ABANDONED: value}}}));
+        let patch =
+            Patch::Merge(json!({"metadata": {"annotations": {ABANDONED_ANNOTATION: value}}}));
         let (pods, params) = (self.pods(), PatchParams::default());
-        let patched = pods.patch(&self.name, &params, &note);
-        self.cluster.connection.explained("annotate this pod", patched).await.map(drop)
+        let patched = pods.patch(&self.name, &params, &patch);
+        self.cluster.connection.with_context("annotate this pod", patched).await.map(drop)
     }
 
     fn pods(&self) -> Api<Pod> {
-        Api::namespaced(self.cluster.connection.client(Patience::Full), &self.namespace)
+        Api::namespaced(self.cluster.connection.client(RetryBudget::Full), &self.namespace)
     }
 }
 
 fn is_needed(pod: &Pod) -> bool {
-    !matches!(progress(pod), Progress::Over(_)) && !pod.annotations().contains_key(ABANDONED)
+    !matches!(progress(pod), Progress::Over(_))
+        && !pod.annotations().contains_key(ABANDONED_ANNOTATION)
 }

@@ -49,10 +49,10 @@ pub fn write_kubeconfig(
     directory: &Path,
     variable: impl Fn(&str) -> Option<String>,
 ) -> Result<PathBuf, AccountError> {
-    let wanted = |name| {
+    let required = |name| {
         variable(name).filter(|value| !value.is_empty()).ok_or(AccountError::NotInPod { name })
     };
-    let (host, port) = (wanted("KUBERNETES_SERVICE_HOST")?, wanted("KUBERNETES_SERVICE_PORT")?);
+    let (host, port) = (required("KUBERNETES_SERVICE_HOST")?, required("KUBERNETES_SERVICE_PORT")?);
     let token = credentials.join("token");
     std::fs::File::open(&token)
         .map_err(|source| AccountError::NoToken { path: token.clone(), source })?;

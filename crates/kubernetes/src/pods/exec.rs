@@ -8,42 +8,42 @@ use kube::Api;
 use kube::api::AttachParams;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 
-use super::objects::CONTAINER;
+use super::objects::WORKER_CONTAINER_NAME;
 
 /// How much input or output is on its way at once.
-const INPUT_BYTES: usize = 256 << 10;
+const BUFFER_BYTES: usize = 256 << 10;
 
 /// How much of a command's standard error is kept.
 const MAX_STDERR_BYTES: u64 = 4 << 10;
 
 /// How a command has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Ended {
+pub(crate) enum ExecOutcome {
     /// The exit status was 0.
-    Well,
+    Succeeded,
     /// The command failed. This is the beginning of what it wrote to standard error.
-    Badly(String),
+    Failed(String),
     /// Nobody knows: the connection broke.
     Unknown,
 }
 
 /// Runs a command in a worker's pod. It must know the length of `input`: an older API server cannot signal the end.
-pub(super) async fn run(
+pub(super) async fn run_with_input(
     pods: &Api<Pod>,
     pod: &str,
     command: &[&str],
     input: Bytes,
-) -> kube::Result<Ended> {
+) -> kube::Result<ExecOutcome> {
     let streams = AttachParams::default()
-        .container(CONTAINER)
+        .container(WORKER_CONTAINER_NAME)
         .stdin(true)
         .stdout(false)
         .stderr(true)
-        .max_stdin_buf_size(INPUT_BYTES);
+        .max_stdin_buf_size(BUFFER_BYTES);
     let mut process = pods.exec(pod, command.iter().copied(), &streams).await?;
     let (stdin, stderr, status) = (process.stdin(), process.stderr(), process.take_status());
     let (Some(mut stdin), Some(stderr), Some(status)) = (stdin, stderr, status) else {
-        return Ok(Ended::Unknown);
+        return Ok(ExecOutcome::Unknown);
     };
     let write = async {
         // If the command has ended, its status says more than this error.
@@ -51,60 +51,65 @@ pub(super) async fn run(
         // Closing it could close the whole connection.
         std::future::pending::<()>().await;
     };
-    let listen = beginning(stderr, MAX_STDERR_BYTES);
-    let (write, end) = (std::pin::pin!(write), std::pin::pin!(unless_broken(status, listen)));
+    let read_output = read_head(stderr, MAX_STDERR_BYTES);
+    let (write, end) =
+        (std::pin::pin!(write), std::pin::pin!(join_status_and_output(status, read_output)));
     match select(end, write).await {
-        Either::Left((Some((status, said)), _)) => Ok(ended(&status, &said)),
-        _ => Ok(Ended::Unknown),
+        Either::Left((Some((status, error_output)), _)) => {
+            Ok(outcome_from_status(&status, &error_output))
+        }
+        _ => Ok(ExecOutcome::Unknown),
     }
 }
 
-/// Runs a command in a container, and gives the first `most` bytes of its standard output.
-pub(crate) async fn output(
+/// Runs a command in a container, and gives the first `max_bytes` bytes of its standard output.
+pub(crate) async fn capture_output(
     pods: &Api<Pod>,
     pod: &str,
     container: &str,
     command: &[&str],
-    most: u64,
-) -> kube::Result<(Ended, Vec<u8>)> {
-    let streams = AttachParams::default().container(container).max_stdout_buf_size(INPUT_BYTES);
+    max_bytes: u64,
+) -> kube::Result<(ExecOutcome, Vec<u8>)> {
+    let streams = AttachParams::default().container(container).max_stdout_buf_size(BUFFER_BYTES);
     let mut process = pods.exec(pod, command.iter().copied(), &streams).await?;
     let (stdout, stderr, status) = (process.stdout(), process.stderr(), process.take_status());
     let (Some(stdout), Some(stderr), Some(status)) = (stdout, stderr, status) else {
-        return Ok((Ended::Unknown, Vec::new()));
+        return Ok((ExecOutcome::Unknown, Vec::new()));
     };
-    let listen = join(beginning(stdout, most), beginning(stderr, MAX_STDERR_BYTES));
-    Ok(match unless_broken(status, listen).await {
-        Some((status, (printed, said))) => (ended(&status, &said), printed),
-        None => (Ended::Unknown, Vec::new()),
+    let read_output = join(read_head(stdout, max_bytes), read_head(stderr, MAX_STDERR_BYTES));
+    Ok(match join_status_and_output(status, read_output).await {
+        Some((status, (captured, error_output))) => {
+            (outcome_from_status(&status, &error_output), captured)
+        }
+        None => (ExecOutcome::Unknown, Vec::new()),
     })
 }
 
 /// Waits for the status of a command, and for the end of its output. If the connection breaks, `kube` gives up the status
 /// but never ends the output, so this gives `None` at once.
-async fn unless_broken<T>(
+async fn join_status_and_output<T>(
     status: impl Future<Output = Option<Status>>,
     output: impl Future<Output = T>,
 ) -> Option<(Status, T)> {
     try_join(async { status.await.ok_or(()) }, async { Ok(output.await) }).await.ok()
 }
 
-/// Reads a stream to its end, and keeps the first `most` bytes.
-async fn beginning(mut stream: impl AsyncRead + Unpin, most: u64) -> Vec<u8> {
+/// Reads a stream to its end, and keeps the first `max_bytes` bytes.
+async fn read_head(mut stream: impl AsyncRead + Unpin, max_bytes: u64) -> Vec<u8> {
     let mut kept = Vec::new();
-    let _ = (&mut stream).take(most).read_to_end(&mut kept).await;
+    let _ = (&mut stream).take(max_bytes).read_to_end(&mut kept).await;
     // A command that nobody listens to does not end.
     let _ = tokio::io::copy(&mut stream, &mut tokio::io::sink()).await;
     kept
 }
 
-fn ended(status: &Status, said: &[u8]) -> Ended {
-    let said = String::from_utf8_lossy(said).trim().to_owned();
+fn outcome_from_status(status: &Status, error_output: &[u8]) -> ExecOutcome {
+    let error_output = String::from_utf8_lossy(error_output).trim().to_owned();
     if status.status.as_deref() == Some("Success") {
-        return Ended::Well;
+        return ExecOutcome::Succeeded;
     }
     match status.message.as_deref() {
-        Some(message) if said.is_empty() => Ended::Badly(message.to_owned()),
-        _ => Ended::Badly(said),
+        Some(message) if error_output.is_empty() => ExecOutcome::Failed(message.to_owned()),
+        _ => ExecOutcome::Failed(error_output),
     }
 }

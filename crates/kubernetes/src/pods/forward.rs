@@ -8,11 +8,11 @@ use kube::api::ListParams;
 use kube::{Api, ResourceExt as _};
 use tokio::io::DuplexStream;
 
-use crate::client::{Cluster, ClusterError, Patience};
+use crate::client::{Cluster, ClusterError, RetryBudget};
 
 /// The pods with some labels. Unlike `kubectl port-forward`, each connection chooses its pod anew.
 #[derive(Clone, Debug)]
-pub struct Replicas {
+pub struct ReplicaForwarder {
     cluster: Cluster,
     namespace: String,
     labels: ListParams,
@@ -20,7 +20,7 @@ pub struct Replicas {
     turn: Arc<AtomicUsize>,
 }
 
-impl Replicas {
+impl ReplicaForwarder {
     /// The pods that a label selector matches; does not contact the cluster.
     #[must_use]
     pub fn new(cluster: Cluster, namespace: String, selector: &str) -> Self {
@@ -32,7 +32,7 @@ impl Replicas {
     ///
     /// # Errors
     /// If the cluster does not list them.
-    pub async fn exist(&self) -> Result<bool, ClusterError> {
+    pub async fn has_pods(&self) -> Result<bool, ClusterError> {
         Ok(!self.list().await?.is_empty())
     }
 
@@ -48,19 +48,20 @@ impl Replicas {
         let (api, name) = (self.api(), pod.name_any());
         let operation = format!("connect to the pod {name}");
         let ports = [port];
-        let forward = self.cluster.connection.explained(&operation, api.portforward(&name, &ports));
+        let forward =
+            self.cluster.connection.with_context(&operation, api.portforward(&name, &ports));
         Ok(forward.await?.take_stream(port))
     }
 
     async fn list(&self) -> Result<Vec<Pod>, ClusterError> {
         let operation = format!("list the pods in {}", self.namespace);
         let api = self.api();
-        Ok(self.cluster.connection.explained(&operation, api.list(&self.labels)).await?.items)
+        Ok(self.cluster.connection.with_context(&operation, api.list(&self.labels)).await?.items)
     }
 
     /// It does not retry: the next connection may find a better pod.
     fn api(&self) -> Api<Pod> {
-        Api::namespaced(self.cluster.connection.client(Patience::None), &self.namespace)
+        Api::namespaced(self.cluster.connection.client(RetryBudget::None), &self.namespace)
     }
 }
 
@@ -95,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn the_best_pods_take_turns() {
+    fn pods_are_chosen_round_robin_preferring_ready_ones() {
         let pods = [
             pod("deleted", "Running", "True"),
             pod("new", "Pending", "False"),

@@ -6,9 +6,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::time::timeout;
 
-use super::exec::{self, Ended};
-use super::place::{PodError, RunPods};
-use super::program::{Packed, Program, ProgramError, pack};
+use super::binary::{CompressedFile, Program, ProgramError, compress_file};
+use super::exec::{self, ExecOutcome};
+use super::lifecycle::{PodError, RunPods};
 use crate::client::ClusterError;
 
 /// A file that the suite needs has its absolute path on the user's host below this directory of a pod.
@@ -21,34 +21,34 @@ const COPY_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How often the installation begins if the connection breaks, or a command takes too long.
-const TRIES: u32 = 3;
+const MAX_ATTEMPTS: u32 = 3;
 
 /// Succeeds if the program is in the pod already.
-const IS_THERE: &str = "test -x multibeam";
+const IS_INSTALLED_SCRIPT: &str = "test -x multibeam";
 
 /// Unpacks a file from standard input and checks that it is complete. The arguments are its packed size, its
 /// SHA-256, and its name.
-const UNPACK: &str = r#"mkdir -p "./${3%"${3##*/}"}"
+const UNPACK_SCRIPT: &str = r#"mkdir -p "./${3%"${3##*/}"}"
 head -c "$1" | gzip -dc > "$3"
 echo "$2  $3" | sha256sum -c - > /dev/null
 chmod 755 "$3""#;
 
 /// Checks that the program runs here, and gives it the name that the pod waits for.
-const ACTIVATE: &str = "./new --version > /dev/null\nmv new multibeam";
+const ACTIVATE_SCRIPT: &str = "./new --version > /dev/null\nmv new multibeam";
 
 /// Moves the program to where its libraries will be.
-const MOVE_TO_LIBRARIES: &str = "mkdir -p multibeam.lib\nmv new multibeam.lib/multibeam";
+const MOVE_TO_LIBRARIES_SCRIPT: &str = "mkdir -p multibeam.lib\nmv new multibeam.lib/multibeam";
 
 /// A script, and the file that it gets.
-type Step<'a> = (&'static str, Option<&'a Packed>);
+type Step<'a> = (&'static str, Option<&'a CompressedFile>);
 
 impl RunPods {
     /// Copies the program into a running pod, where it starts by itself. Does nothing if it is there.
     ///
     /// # Errors
     /// If it does not run there, or the connection breaks again and again.
-    pub async fn install(&self, pod: &str, image: &str, program: &Program) -> Result<(), PodError> {
-        self.install_with(pod, image, program, &BTreeMap::new()).await
+    pub async fn install(&self, pod: &str, image: &str, binary: &Program) -> Result<(), PodError> {
+        self.install_with(pod, image, binary, &BTreeMap::new()).await
     }
 
     /// Like [`Self::install`], and also copies files into [`INPUTS`], by their absolute paths.
@@ -59,20 +59,20 @@ impl RunPods {
         &self,
         pod: &str,
         image: &str,
-        program: &Program,
+        binary: &Program,
         inputs: &BTreeMap<String, Vec<u8>>,
     ) -> Result<(), PodError> {
-        let mut ended = Ended::Unknown;
-        for _ in 0..TRIES {
-            ended = self.try_to_install(pod, program, inputs).await?;
-            if ended != Ended::Unknown {
+        let mut outcome = ExecOutcome::Unknown;
+        for _ in 0..MAX_ATTEMPTS {
+            outcome = self.try_to_install(pod, binary, inputs).await?;
+            if outcome != ExecOutcome::Unknown {
                 break;
             }
         }
-        let why = match ended {
-            Ended::Well => return Ok(()),
-            Ended::Badly(why) => why,
-            Ended::Unknown => "the connection to the pod broke".to_owned(),
+        let why = match outcome {
+            ExecOutcome::Succeeded => return Ok(()),
+            ExecOutcome::Failed(why) => why,
+            ExecOutcome::Unknown => "the connection to the pod broke".to_owned(),
         };
         Err(PodError::NotInstalled {
             cluster: self.name().to_owned(),
@@ -84,39 +84,45 @@ impl RunPods {
     async fn try_to_install(
         &self,
         pod: &str,
-        program: &Program,
+        binary: &Program,
         inputs: &BTreeMap<String, Vec<u8>>,
-    ) -> Result<Ended, PodError> {
-        match self.run(pod, &[(IS_THERE, None)]).await? {
-            Ended::Badly(_) => {}
+    ) -> Result<ExecOutcome, PodError> {
+        match self.run_scripts(pod, &[(IS_INSTALLED_SCRIPT, None)]).await? {
+            ExecOutcome::Failed(_) => {}
             other => return Ok(other),
         }
         let inputs = inputs.iter().map(|(path, content)| {
-            pack(format!("inputs{path}"), content)
+            compress_file(format!("inputs{path}"), content)
                 .map_err(|source| ProgramError::Unreadable { path: path.into(), source })
         });
         let inputs = inputs.collect::<Result<Vec<_>, _>>()?;
-        let files = inputs.iter().chain([program.packed().await?]);
-        let steps: Vec<Step<'_>> = files.map(|file| (UNPACK, Some(file))).collect();
-        match self.run(pod, &steps).await? {
-            Ended::Well => self.activate(pod, program).await,
+        let files = inputs.iter().chain([binary.compressed().await?]);
+        let steps: Vec<Step<'_>> = files.map(|file| (UNPACK_SCRIPT, Some(file))).collect();
+        match self.run_scripts(pod, &steps).await? {
+            ExecOutcome::Succeeded => self.activate(pod, binary).await,
             other => Ok(other),
         }
     }
 
-    async fn activate(&self, pod: &str, program: &Program) -> Result<Ended, PodError> {
-        let alone = self.run(pod, &[(ACTIVATE, None)]).await?;
-        if !matches!(alone, Ended::Badly(_)) || program.libraries().await?.is_empty() {
-            return Ok(alone);
+    async fn activate(&self, pod: &str, binary: &Program) -> Result<ExecOutcome, PodError> {
+        let without_libraries = self.run_scripts(pod, &[(ACTIVATE_SCRIPT, None)]).await?;
+        if !matches!(without_libraries, ExecOutcome::Failed(_))
+            || binary.libraries().await?.is_empty()
+        {
+            return Ok(without_libraries);
         }
-        let mut steps = vec![(MOVE_TO_LIBRARIES, None)];
-        steps.extend(program.libraries().await?.iter().map(|file| (UNPACK, Some(file))));
-        steps.push((ACTIVATE, None));
-        Ok(self.run(pod, &steps).await?)
+        let mut steps = vec![(MOVE_TO_LIBRARIES_SCRIPT, None)];
+        steps.extend(binary.libraries().await?.iter().map(|file| (UNPACK_SCRIPT, Some(file))));
+        steps.push((ACTIVATE_SCRIPT, None));
+        Ok(self.run_scripts(pod, &steps).await?)
     }
 
     /// Runs scripts in the directory of the worker, until one fails.
-    async fn run(&self, pod: &str, steps: &[Step<'_>]) -> Result<Ended, ClusterError> {
+    async fn run_scripts(
+        &self,
+        pod: &str,
+        steps: &[Step<'_>],
+    ) -> Result<ExecOutcome, ClusterError> {
         let pods = self.api();
         for (script, file) in steps {
             let script = format!("set -e\ncd {}\n{script}", super::objects::DIRECTORY);
@@ -125,13 +131,13 @@ impl RunPods {
             let mut command = vec!["/bin/sh", "-c", &script, "install"];
             command.extend(file.iter().flat_map(|file| [size.as_str(), &file.sha256, &file.name]));
             let limit = if file.is_some() { COPY_TIMEOUT } else { COMMAND_TIMEOUT };
-            let ended = timeout(limit, exec::run(&pods, pod, &command, input)).await;
-            let ended = async { ended.unwrap_or(Ok(Ended::Unknown)) };
-            match self.ask("run a command in a worker pod", ended).await? {
-                Ended::Well => {}
+            let outcome = timeout(limit, exec::run_with_input(&pods, pod, &command, input)).await;
+            let outcome = async { outcome.unwrap_or(Ok(ExecOutcome::Unknown)) };
+            match self.with_context("run a command in a worker pod", outcome).await? {
+                ExecOutcome::Succeeded => {}
                 other => return Ok(other),
             }
         }
-        Ok(Ended::Well)
+        Ok(ExecOutcome::Succeeded)
     }
 }

@@ -1,7 +1,7 @@
 //! The namespaces that Multibeam makes for its own pods: their names, their labels, and how they are found and deleted.
 //!
 //! The namespace for a run's workers or plugins is named after the run, so that a resumed run finds it again. A
-//! [`Scratch`] namespace has a new name each time, and lasts for one check.
+//! [`ScratchNamespace`] namespace has a new name each time, and lasts for one check.
 
 mod scratch;
 
@@ -12,29 +12,29 @@ use kube::api::ListParams;
 use kube::{Api, ResourceExt as _};
 use serde_json::{Value, json};
 
-pub(crate) use scratch::{Purpose, Scratch, restricted_pod_spec};
+pub(crate) use scratch::{ScratchNamespace, ScratchPurpose, restricted_pod_spec};
 
-use super::objects::{MANAGED_BY, RUN};
-use crate::client::{Cluster, ClusterError, Patience, read};
+use super::objects::{MANAGED_BY, RUN_LABEL};
+use crate::client::{Cluster, ClusterError, RetryBudget, read};
 
 /// The name of the namespace for the workers of a run.
-pub(super) fn name_for_run(run: &str) -> String {
+pub(super) fn run_namespace_name(run: &str) -> String {
     format!("multibeam-{run}").to_lowercase()
 }
 
 /// Whether Multibeam gives this name to a namespace whose label names this `run`.
-pub(crate) fn is_our_name(name: &str, run: Option<&String>) -> bool {
-    let rest = run.and_then(|run| name.strip_prefix(&name_for_run(run)));
-    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with("-plugins-"))
-        || Purpose::has_named(name)
+pub(crate) fn is_multibeam_namespace_name(name: &str, run: Option<&String>) -> bool {
+    let suffix = run.and_then(|run| name.strip_prefix(&run_namespace_name(run)));
+    suffix.is_some_and(|suffix| suffix.is_empty() || suffix.starts_with("-plugins-"))
+        || ScratchPurpose::is_scratch_name(name)
 }
 
 /// The object that creates a namespace.
-pub(super) fn manifest(name: &str, labels: &BTreeMap<&str, &str>) -> Value {
+pub(super) fn namespace_manifest(name: &str, labels: &BTreeMap<&str, &str>) -> Value {
     json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": labels}})
 }
 
-/// Labels a [`manifest`] so that Pod Security admits any pod to the namespace.
+/// Labels a [`namespace_manifest`] so that Pod Security admits any pod to the namespace.
 pub(crate) fn allow_privileged_pods(manifest: &mut Value) {
     manifest["metadata"]["labels"]["pod-security.kubernetes.io/enforce"] = json!("privileged");
 }
@@ -43,16 +43,16 @@ pub(crate) fn allow_privileged_pods(manifest: &mut Value) {
 pub(super) async fn delete(
     cluster: &Cluster,
     name: &str,
-    patience: Patience,
+    retry_budget: RetryBudget,
 ) -> Result<(), ClusterError> {
-    let namespaces = Api::<Namespace>::all(cluster.connection.client(patience));
+    let namespaces = Api::<Namespace>::all(cluster.connection.client(retry_budget));
     cluster.connection.delete(&namespaces, name).await
 }
 
 /// A namespace for worker pods, plugins, journals, or a probe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct OwnNamespace {
+pub struct ManagedNamespace {
     /// The namespace's name.
     pub name: String,
     /// The id of its run. Namespaces for journals and probes have none.
@@ -61,23 +61,24 @@ pub struct OwnNamespace {
     pub is_terminating: bool,
 }
 
-impl OwnNamespace {
+impl ManagedNamespace {
     /// Lists the namespaces of a cluster that have Multibeam's label.
     ///
     /// # Errors
     /// If the cluster does not list its namespaces.
     pub async fn list(cluster: &Cluster) -> Result<Vec<Self>, ClusterError> {
-        let (label, program) = MANAGED_BY;
-        let api = Api::<Namespace>::all(cluster.connection.client(Patience::Full));
-        let ours = ListParams::default().labels(&format!("{label}={program}"));
-        let all = read::each(cluster, "the namespaces", &api, ours, |namespace| Self {
-            name: namespace.name_any(),
-            run: namespace.labels().get(RUN).cloned(),
-            is_terminating: namespace.metadata.deletion_timestamp.is_some()
-                || namespace.status.and_then(|status| status.phase).as_deref()
-                    == Some("Terminating"),
-        });
-        all.await
+        let (label, value) = MANAGED_BY;
+        let api = Api::<Namespace>::all(cluster.connection.client(RetryBudget::Full));
+        let selector = ListParams::default().labels(&format!("{label}={value}"));
+        let listing =
+            read::list_mapped(cluster, "the namespaces", &api, selector, |namespace| Self {
+                name: namespace.name_any(),
+                run: namespace.labels().get(RUN_LABEL).cloned(),
+                is_terminating: namespace.metadata.deletion_timestamp.is_some()
+                    || namespace.status.and_then(|status| status.phase).as_deref()
+                        == Some("Terminating"),
+            });
+        listing.await
     }
 
     /// Deletes the namespace, and does not wait. Its cluster role binding belongs to it, and goes with it.
@@ -85,6 +86,6 @@ impl OwnNamespace {
     /// # Errors
     /// If the cluster refuses it.
     pub async fn delete(&self, cluster: &Cluster) -> Result<(), ClusterError> {
-        delete(cluster, &self.name, Patience::Full).await
+        delete(cluster, &self.name, RetryBudget::Full).await
     }
 }

@@ -10,15 +10,15 @@ use crate::diagnosis::doctor::node::NodeView;
 
 /// The names of the nodes with these labels that are worse than others. The best are ready, untainted, and have room
 /// for the pod. Without one of those, any that is ready and not cordoned will do.
-pub(super) fn to_avoid(
+pub(super) fn nodes_to_avoid(
     nodes: Vec<Node>,
     labels: &BTreeMap<String, String>,
-    has_room: impl Fn(&NodeView) -> bool,
+    has_capacity: impl Fn(&NodeView) -> bool,
 ) -> Vec<String> {
-    let fits =
+    let has_labels =
         |node: &Node| labels.iter().all(|(key, value)| node.labels().get(key) == Some(value));
-    let nodes = Vec::from_iter(nodes.into_iter().filter(fits).map(NodeView::of));
-    let avoids_taints = nodes.iter().any(|node| node.is_usable() && has_room(node));
+    let nodes = Vec::from_iter(nodes.into_iter().filter(has_labels).map(NodeView::from_node));
+    let avoids_taints = nodes.iter().any(|node| node.is_usable() && has_capacity(node));
     let is_good = |node: &NodeView| {
         node.ready && !node.cordoned && (node.taints.is_empty() || !avoids_taints)
     };
@@ -51,22 +51,25 @@ mod tests {
             node("other", "True", false, "windows"),
         ];
         assert_eq!(
-            to_avoid(nodes.clone(), &linux, |_| true),
+            nodes_to_avoid(nodes.clone(), &linux, |_| true),
             [""; 0],
             "no other node can take the pod"
         );
         nodes.push(node("good", "True", false, "linux"));
-        assert_eq!(to_avoid(nodes.clone(), &linux, |_| true), ["lost", "cordoned"]);
+        assert_eq!(nodes_to_avoid(nodes.clone(), &linux, |_| true), ["lost", "cordoned"]);
 
         let mut tainted = node("tainted", "True", false, "linux");
         let taints = json!([{"key": "karpenter.sh/disrupted", "effect": "NoSchedule"}]);
         tainted.spec.as_mut().unwrap().taints = serde_json::from_value(taints).unwrap();
-        assert_eq!(to_avoid(vec![tainted.clone()], &linux, |_| true), [""; 0]);
+        assert_eq!(nodes_to_avoid(vec![tainted.clone()], &linux, |_| true), [""; 0]);
         nodes.push(tainted);
-        assert_eq!(to_avoid(nodes.clone(), &linux, |_| true), ["lost", "cordoned", "tainted"]);
+        assert_eq!(
+            nodes_to_avoid(nodes.clone(), &linux, |_| true),
+            ["lost", "cordoned", "tainted"]
+        );
         let is_empty = |node: &NodeView| node.name != "good";
         assert_eq!(
-            to_avoid(nodes, &linux, is_empty),
+            nodes_to_avoid(nodes, &linux, is_empty),
             ["lost", "cordoned"],
             "the other one is full"
         );

@@ -6,8 +6,9 @@ use std::time::Duration;
 use multibeam_model::run::PodSpec;
 use serde_json::{Value, json};
 
-use super::namespace::{manifest, name_for_run};
-use crate::pods::pull_secret::{KEY, PullSecret};
+use super::namespace::{namespace_manifest, run_namespace_name};
+pub use crate::compat::pods_objects_names::*;
+use crate::pods::pull_secret::{DOCKER_CONFIG_KEY, PullSecret};
 
 /// The service account of the workers.
 pub const ACCOUNT: &str = "multibeam-worker";
@@ -19,31 +20,31 @@ pub const DIRECTORY: &str = "/run/multibeam";
 pub const CREDENTIALS: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 /// Where a worker has the logins for registries.
-const LOGINS: &str = "/run/multibeam-logins";
+const PULL_SECRET_DIR: &str = "/run/multibeam-logins";
 
 /// The port on which a worker accepts connections. Each pod has a loopback interface of its own.
 pub const PORT: u16 = 7420;
 
 /// The label with the id of the run.
-pub const RUN: &str = "multibeam.dev/run";
+pub const RUN_LABEL: &str = "multibeam.dev/run";
 
 /// The label with the number of a worker, from 1.
-pub const WORKER: &str = "multibeam.dev/worker";
+pub const WORKER_LABEL: &str = "multibeam.dev/worker";
 
 /// The label with the number of pods that the worker has had.
 pub const START_NUMBER: &str = "multibeam.dev/start";
 
 /// The container of a worker. There may be others that somebody has put beside it.
-pub(super) const CONTAINER: &str = "worker";
+pub(super) const WORKER_CONTAINER_NAME: &str = "worker";
 
 /// The label and its value on everything that this program creates for itself.
 pub const MANAGED_BY: (&str, &str) = ("app.kubernetes.io/managed-by", "multibeam");
 
 /// A user and group without rights, as in the program's own image.
-const NOBODY: u32 = 65532;
+const NONROOT_ID: u32 = 65532;
 
 /// How long a pod may exist at most, whatever happens to its run.
-const DEADLINE: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+const MAX_POD_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 /// How long a node may be unreachable before its worker gets another pod.
 const LOST_NODE_TIMEOUT: Duration = Duration::from_secs(120);
@@ -53,7 +54,7 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Waits for an hour until the program has been copied into the pod, and becomes it. Without the trap, a pod that is
 /// deleted before that would take its whole grace period to end.
-const START: &str = r#"trap 'exit 143' TERM
+const ENTRYPOINT_SCRIPT: &str = r#"trap 'exit 143' TERM
 waited=0
 until [ -x /run/multibeam/multibeam ]; do
   sleep 0.2
@@ -67,7 +68,7 @@ exec /run/multibeam/multibeam "$@""#;
 
 /// Where the pods of one run are in a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Site {
+pub struct RunNamespace {
     /// The run's id.
     pub run: String,
     /// The namespace.
@@ -99,7 +100,7 @@ pub struct WorkerPod {
 /// The path of [`WorkerPod::secret`] in the pod.
 #[must_use]
 pub fn docker_config() -> String {
-    format!("{LOGINS}/{KEY}")
+    format!("{PULL_SECRET_DIR}/{DOCKER_CONFIG_KEY}")
 }
 
 impl WorkerPod {
@@ -112,11 +113,11 @@ impl WorkerPod {
     }
 }
 
-impl Site {
+impl RunNamespace {
     /// The place for a run: a namespace of its own, or an existing one.
     #[must_use]
     pub fn new(run: &str, existing: Option<&str>) -> Self {
-        let namespace = existing.map_or_else(|| name_for_run(run), str::to_owned);
+        let namespace = existing.map_or_else(|| run_namespace_name(run), str::to_owned);
         Self { run: run.to_owned(), namespace, own: existing.is_none() }
     }
 
@@ -125,18 +126,18 @@ impl Site {
     #[must_use]
     pub fn pod_name(&self, number: u32, start: u32) -> String {
         let run = if self.own { String::new() } else { format!("-{}", self.run) };
-        let again = if start > 1 { format!("-{start}") } else { String::new() };
-        format!("worker{run}-{number}{again}").to_lowercase()
+        let restart_suffix = if start > 1 { format!("-{start}") } else { String::new() };
+        format!("worker{run}-{number}{restart_suffix}").to_lowercase()
     }
 
     pub(crate) fn labels(&self) -> BTreeMap<&str, &str> {
-        BTreeMap::from([MANAGED_BY, (RUN, &self.run)])
+        BTreeMap::from([MANAGED_BY, (RUN_LABEL, &self.run)])
     }
 
     /// The manifest of the namespace.
     #[must_use]
     pub fn namespace(&self) -> Value {
-        manifest(&self.namespace, &self.labels())
+        namespace_manifest(&self.namespace, &self.labels())
     }
 
     /// The manifest of the workers' service account.
@@ -184,7 +185,7 @@ impl Site {
     /// The Secret of a pod. It has the pod's name, and Kubernetes deletes it together with that.
     pub(super) fn secret(&self, secret: &PullSecret, pod: &str, uid: &str) -> Value {
         let owner = json!({"apiVersion": "v1", "kind": "Pod", "name": pod, "uid": uid});
-        secret.object(&json!({"name": pod, "labels": self.labels(), "ownerReferences": [owner]}))
+        secret.manifest(&json!({"name": pod, "labels": self.labels(), "ownerReferences": [owner]}))
     }
 
     /// A worker's pod, on any node but these. It fits the level "restricted" of Pod Security.
@@ -193,7 +194,7 @@ impl Site {
         let WorkerPod { number, image, arguments, grace, settings, .. } = worker;
         let (number, start_number) = (number.to_string(), start.to_string());
         let mut labels = self.labels();
-        labels.extend([(WORKER, &*number), (START_NUMBER, &*start_number)]);
+        labels.extend([(WORKER_LABEL, &*number), (START_NUMBER, &*start_number)]);
         let mut secrets: Vec<Value> =
             settings.pull_secrets.iter().map(|name| json!({"name": name})).collect();
         let mut mounts = vec![
@@ -205,14 +206,14 @@ impl Site {
         let name = self.pod_name(worker.number, start);
         if worker.secret.is_some() {
             secrets.push(json!({"name": name}));
-            mounts.push(json!({"name": "logins", "mountPath": LOGINS}));
+            mounts.push(json!({"name": "logins", "mountPath": PULL_SECRET_DIR}));
             volumes.push(json!({"name": "logins", "secret": {"secretName": name}}));
         }
         let mut environment = vec![json!({"name": "HOME", "value": DIRECTORY})];
         if self.own {
             // The last worker removes the namespace when nobody comes back.
-            let own = format!("{}/{name}", self.namespace);
-            environment.push(json!({"name": "MULTIBEAM_POD", "value": own}));
+            let full_name = format!("{}/{name}", self.namespace);
+            environment.push(json!({"name": "MULTIBEAM_POD", "value": full_name}));
         }
         json!({
             "apiVersion": "v1",
@@ -229,7 +230,7 @@ impl Site {
             },
             "spec": {
                 "restartPolicy": "Never",
-                "activeDeadlineSeconds": DEADLINE.as_secs(),
+                "activeDeadlineSeconds": MAX_POD_LIFETIME.as_secs(),
                 "terminationGracePeriodSeconds": (*grace + SHUTDOWN_TIMEOUT).as_secs(),
                 "serviceAccountName": ACCOUNT,
                 "enableServiceLinks": false,
@@ -252,15 +253,15 @@ impl Site {
                 "imagePullSecrets": secrets,
                 "securityContext": {
                     "runAsNonRoot": true,
-                    "runAsUser": NOBODY,
-                    "runAsGroup": NOBODY,
-                    "fsGroup": NOBODY,
+                    "runAsUser": NONROOT_ID,
+                    "runAsGroup": NONROOT_ID,
+                    "fsGroup": NONROOT_ID,
                     "seccompProfile": {"type": "RuntimeDefault"},
                 },
                 "containers": [{
-                    "name": CONTAINER,
+                    "name": WORKER_CONTAINER_NAME,
                     "image": image,
-                    "command": ["/bin/sh", "-c", START, "multibeam"],
+                    "command": ["/bin/sh", "-c", ENTRYPOINT_SCRIPT, "multibeam"],
                     "args": arguments,
                     "workingDir": DIRECTORY,
                     "env": environment,
@@ -285,9 +286,9 @@ fn affinity(avoided: &[String]) -> Value {
     if avoided.is_empty() {
         return json!({});
     }
-    let other =
+    let exclude =
         |name: &String| json!({"key": "metadata.name", "operator": "NotIn", "values": [name]});
-    let fields: Vec<Value> = avoided.iter().map(other).collect();
+    let fields: Vec<Value> = avoided.iter().map(exclude).collect();
     let terms = json!([{"matchFields": fields}]);
     json!({"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": terms}}})
 }
@@ -318,44 +319,45 @@ mod tests {
 
     #[test]
     fn names_tell_runs_and_starts_apart() {
-        let own = Site::new("20261224-172144-AB12", None);
+        let own = RunNamespace::new("20261224-172144-AB12", None);
         assert_eq!(own.namespace, "multibeam-20261224-172144-ab12");
         assert_eq!(
             (own.pod_name(1, 1), own.pod_name(1, 2)),
             ("worker-1".into(), "worker-1-2".into())
         );
-        let shared = Site::new("r", Some("tests"));
+        let shared = RunNamespace::new("r", Some("tests"));
         assert_eq!((shared.namespace.as_str(), shared.own), ("tests", false));
         assert_eq!(shared.pod_name(3, 1), "worker-r-3");
     }
 
     /// Every key has to be one that Kubernetes knows: others would be ignored without a word.
     #[test]
-    fn a_pod_is_what_kubernetes_reads_in_it() {
-        let written = Site::new("r", None).pod(&worker(), 1, &["lost".to_owned()]);
-        let read: Pod = serde_json::from_value(written.clone()).unwrap();
-        assert_eq!(serde_json::to_value(read).unwrap(), written);
+    fn the_pod_manifest_has_only_known_fields() {
+        let manifest = RunNamespace::new("r", None).pod(&worker(), 1, &["lost".to_owned()]);
+        let parsed: Pod = serde_json::from_value(manifest.clone()).unwrap();
+        assert_eq!(serde_json::to_value(parsed).unwrap(), manifest);
     }
 
     #[test]
     fn an_administrator_creates_the_same_objects() {
-        let site = Site::new("r", Some("multibeam-workers"));
+        let run_namespace = RunNamespace::new("r", Some("multibeam-workers"));
         let parts = |object: &Value| {
             let mut object = object.clone();
             let metadata = object["metadata"].as_object_mut().unwrap();
             metadata.retain(|key, _| ["name", "namespace"].contains(&key.as_str()));
             object
         };
-        let ours =
-            [site.namespace(), site.account(), site.binding("")].map(|object| parts(&object));
+        let generated =
+            [run_namespace.namespace(), run_namespace.account(), run_namespace.binding("")]
+                .map(|object| parts(&object));
         let texts = super::super::PREPARED.split("\n---\n");
         let prepared = texts.map(|text| parts(&serde_saphyr::from_str::<Value>(text).unwrap()));
-        assert_eq!(prepared.collect::<Vec<_>>(), ours);
+        assert_eq!(prepared.collect::<Vec<_>>(), generated);
     }
 
     #[test]
     fn a_pod_fits_the_level_restricted_and_every_linux_node() {
-        let pod = Site::new("r", None).pod(&worker(), 1, &[]);
+        let pod = RunNamespace::new("r", None).pod(&worker(), 1, &[]);
         let spec = &pod["spec"];
         let tolerations = spec["tolerations"].as_array().unwrap();
         assert_eq!(tolerations.last(), Some(&json!({"operator": "Exists"})));

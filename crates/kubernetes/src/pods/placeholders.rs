@@ -15,9 +15,9 @@ use tokio::time::sleep;
 
 use super::namespace::restricted_pod_spec;
 use super::objects::MANAGED_BY;
-use crate::client::{Cluster, ClusterError, Patience, each};
+use crate::client::{Cluster, ClusterError, RetryBudget, list_mapped};
+use crate::diagnosis::doctor::capacity::{ClusterActivity, PodAllowance};
 use crate::diagnosis::doctor::node::NodeView;
-use crate::diagnosis::doctor::room::{Company, Places};
 
 /// The only namespace in which the suite looks for add-ons.
 const NAMESPACE: &str = "kube-system";
@@ -26,7 +26,7 @@ const NAMESPACE: &str = "kube-system";
 const ADD_ONS: &str = "kube-proxy-fluentd-elasticsearch-node-problem-detector";
 
 /// The label whose value is the name of one set of placeholders.
-const INSTANCE: &str = "app.kubernetes.io/instance";
+const INSTANCE_LABEL: &str = "app.kubernetes.io/instance";
 
 /// After how many seconds Kubernetes deletes the pods. A spec needs them only at its beginning.
 const LIFETIME_SECONDS: u64 = 90;
@@ -35,13 +35,13 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// One placeholder pod on each node that runs specs.
 #[derive(Clone, Debug)]
-pub struct Placeholders {
+pub struct PlaceholderPods {
     cluster: Cluster,
     /// The name of the Job.
     name: String,
 }
 
-impl Placeholders {
+impl PlaceholderPods {
     /// Chooses a unique name, and creates nothing yet.
     #[must_use]
     pub fn new(cluster: &Cluster) -> Self {
@@ -50,8 +50,8 @@ impl Placeholders {
     }
 
     /// Whether each node has a place that specs do not need.
-    pub async fn have_room(&self) -> bool {
-        Places::read(&self.cluster, Company::Specs).await.least() > 0
+    pub async fn has_capacity(&self) -> bool {
+        PodAllowance::read(&self.cluster, ClusterActivity::SpecsRunning).await.minimum() > 0
     }
 
     /// Creates the pods from a `pause` image, and waits until all of them run. The caller limits the time.
@@ -61,7 +61,9 @@ impl Placeholders {
     pub async fn start(&self, image: &str) -> Result<(), ClusterError> {
         let cluster = &self.cluster;
         let nodes = Api::<Node>::all(self.client());
-        let mut nodes = each(cluster, "nodes", &nodes, ListParams::default(), NodeView::of).await?;
+        let mut nodes =
+            list_mapped(cluster, "nodes", &nodes, ListParams::default(), NodeView::from_node)
+                .await?;
         nodes.retain(NodeView::is_usable);
         let job = json!({"metadata": self.metadata(&self.name), "spec": {
             "parallelism": 0, "activeDeadlineSeconds": LIFETIME_SECONDS, "ttlSecondsAfterFinished": 0,
@@ -76,7 +78,10 @@ impl Placeholders {
         }
         let is_running = |pod: DynamicObject| pod.data["status"]["phase"] == "Running";
         let pods = self.api::<Pod>(NAMESPACE);
-        while each(cluster, "pods", &pods, self.selector(), is_running).await?.contains(&false) {
+        while list_mapped(cluster, "pods", &pods, self.selector(), is_running)
+            .await?
+            .contains(&false)
+        {
             sleep(POLL_INTERVAL).await;
         }
         Ok(())
@@ -86,18 +91,20 @@ impl Placeholders {
     ///
     /// # Errors
     /// If the cluster refuses a request.
-    pub async fn await_earlier_pods(&self) -> Result<(), ClusterError> {
-        let (cluster, of_specs) = (&self.cluster, ListParams::default().labels("e2e-framework"));
+    pub async fn wait_for_earlier_pods_to_terminate(&self) -> Result<(), ClusterError> {
+        let (cluster, test_namespaces) =
+            (&self.cluster, ListParams::default().labels("e2e-framework"));
         let deleted = |namespace: Namespace| {
             namespace.metadata.deletion_timestamp.and(namespace.metadata.name)
         };
         let namespaces =
-            each(cluster, "namespaces", &Api::all(self.client()), of_specs, deleted).await?;
+            list_mapped(cluster, "namespaces", &Api::all(self.client()), test_namespaces, deleted)
+                .await?;
         for namespace in namespaces.into_iter().flatten() {
-            let (pods, one) = (self.api::<Pod>(&namespace), ListParams::default().limit(1));
+            let (pods, limit_one) = (self.api::<Pod>(&namespace), ListParams::default().limit(1));
             while !cluster
                 .connection
-                .explained("list pods", pods.list(&one))
+                .with_context("list pods", pods.list(&limit_one))
                 .await?
                 .items
                 .is_empty()
@@ -124,7 +131,7 @@ impl Placeholders {
             let object = serde_json::from_value(object).map_err(kube::Error::SerdeError)?;
             self.api::<K>(NAMESPACE).create(&PostParams::default(), &object).await
         };
-        self.cluster.connection.explained(operation, created).await
+        self.cluster.connection.with_context(operation, created).await
     }
 
     fn api<K: Resource<DynamicType = ()>>(&self, namespace: &str) -> Api<DynamicObject> {
@@ -132,18 +139,18 @@ impl Placeholders {
     }
 
     fn client(&self) -> Client {
-        self.cluster.connection.client(Patience::Short)
+        self.cluster.connection.client(RetryBudget::Short)
     }
 
     fn selector(&self) -> ListParams {
-        ListParams::default().labels(&format!("{INSTANCE}={}", self.name))
+        ListParams::default().labels(&format!("{INSTANCE_LABEL}={}", self.name))
     }
 
     fn metadata(&self, name: &str) -> Value {
-        let (managed_by, program) = MANAGED_BY;
+        let (managed_by, manager) = MANAGED_BY;
         json!({
             "name": name,
-            "labels": {managed_by: program, "app.kubernetes.io/component": "placeholder", INSTANCE: self.name},
+            "labels": {managed_by: manager, "app.kubernetes.io/component": "placeholder", INSTANCE_LABEL: self.name},
             "annotations": {"kubernetes.io/description":
                 "Created by `multibeam run --skip-idle-waits` to end a test's wait. It does nothing, and is deleted automatically."}})
     }

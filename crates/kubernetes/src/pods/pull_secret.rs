@@ -5,7 +5,7 @@ use std::fmt;
 use serde_json::{Value, json};
 
 /// The key of the logins in their Secret, and so the name of their file in a volume.
-pub(crate) const KEY: &str = ".dockerconfigjson";
+pub(crate) const DOCKER_CONFIG_KEY: &str = ".dockerconfigjson";
 
 /// The content of a file with `auths`, as `docker login` writes it.
 #[derive(Clone, PartialEq, Eq)]
@@ -22,13 +22,13 @@ impl PullSecret {
     }
 
     /// A Secret with this metadata.
-    pub(crate) fn object(&self, metadata: &Value) -> Value {
+    pub(crate) fn manifest(&self, metadata: &Value) -> Value {
         json!({
             "apiVersion": "v1",
             "kind": "Secret",
             "metadata": metadata,
             "type": "kubernetes.io/dockerconfigjson",
-            "stringData": {KEY: self.0},
+            "stringData": {DOCKER_CONFIG_KEY: self.0},
         })
     }
 }

@@ -4,13 +4,14 @@ use k8s_openapi::api::core::v1::{
     ContainerStateTerminated, ContainerStatus, Pod, PodCondition, PodStatus,
 };
 use kube::ResourceExt as _;
-use multibeam_probe::state::{Wait, has_ended};
+use multibeam_probe::state::{ContainerWaitReason, is_terminal_pod_phase};
 
-use super::objects::{CONTAINER, START_NUMBER, WORKER};
+use super::objects::{START_NUMBER, WORKER_CONTAINER_NAME, WORKER_LABEL};
+pub use crate::compat::pods_state_names::*;
 
 /// A worker's pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Found {
+pub struct WorkerPodSummary {
     /// The pod's name.
     pub name: String,
     /// The worker's number.
@@ -21,13 +22,13 @@ pub struct Found {
     pub is_alive: bool,
 }
 
-impl Found {
+impl WorkerPodSummary {
     pub(super) fn from_pod(pod: &Pod) -> Self {
         let number =
             |label| pod.labels().get(label).and_then(|text| text.parse().ok()).unwrap_or(0);
         Self {
             name: pod.name_any(),
-            worker: number(WORKER),
+            worker: number(WORKER_LABEL),
             start: number(START_NUMBER),
             is_alive: !matches!(progress(pod), Progress::Over(_)),
         }
@@ -36,7 +37,7 @@ impl Found {
 
 /// The newest pod of a worker.
 #[must_use]
-pub fn newest(pods: &[Found], worker: u32) -> Option<Found> {
+pub fn newest(pods: &[WorkerPodSummary], worker: u32) -> Option<WorkerPodSummary> {
     pods.iter().filter(|pod| pod.worker == worker).max_by_key(|pod| pod.start).cloned()
 }
 
@@ -56,55 +57,63 @@ pub enum Progress {
 /// How far a pod with one container is.
 #[must_use]
 pub fn progress(pod: &Pod) -> Progress {
-    let none = PodStatus::default();
-    let status = pod.status.as_ref().unwrap_or(&none);
+    let empty = PodStatus::default();
+    let status = pod.status.as_ref().unwrap_or(&empty);
     if pod.metadata.deletion_timestamp.is_some() {
         return Progress::Over("it was deleted".to_owned());
     }
     let containers = status.container_statuses.as_deref().unwrap_or_default();
-    let container = containers.iter().find(|container| container.name == CONTAINER);
+    let container = containers.iter().find(|container| container.name == WORKER_CONTAINER_NAME);
     match status.phase.as_deref() {
-        Some(phase) if has_ended(phase) => return Progress::Over(end(status, container)),
+        Some(phase) if is_terminal_pod_phase(phase) => {
+            return Progress::Over(termination_reason(status, container));
+        }
         Some("Running") => {
             let node = pod.spec.as_ref().and_then(|spec| spec.node_name.clone());
             return Progress::Running(node.unwrap_or_default());
         }
         _ => {}
     }
-    if let Some((reason, message)) = container.and_then(waiting) {
-        let state = match Wait::from_reason(reason) {
-            Wait::ImageUnusable | Wait::BadConfig | Wait::RuntimeFailed => Progress::Over,
-            Wait::PullFailed => Progress::Unpulled,
+    if let Some((reason, message)) = container.and_then(waiting_reason_and_message) {
+        let state = match ContainerWaitReason::from_reason(reason) {
+            ContainerWaitReason::ImageUnusable
+            | ContainerWaitReason::BadConfig
+            | ContainerWaitReason::RuntimeFailed => Progress::Over,
+            ContainerWaitReason::PullFailed => Progress::Unpulled,
             _ => Progress::Waiting,
         };
         return state(with_details(reason, [message]));
     }
-    let why = unscheduled(status).and_then(|condition| condition.message.clone());
+    let why = unscheduled_condition(status).and_then(|condition| condition.message.clone());
     Progress::Waiting(why.unwrap_or_else(|| "it was just created".to_owned()))
 }
 
 /// Why a pod has ended: eviction and deadlines are reasons of the pod, everything else is one of its container.
-fn end(status: &PodStatus, container: Option<&ContainerStatus>) -> String {
+fn termination_reason(status: &PodStatus, container: Option<&ContainerStatus>) -> String {
     if let Some(reason) = &status.reason {
         return with_details(reason, [status.message.as_deref()]);
     }
-    let Some(ended) = container.and_then(terminated) else { return "it has ended".to_owned() };
+    let Some(ended) = container.and_then(terminated_state) else {
+        return "it has ended".to_owned();
+    };
     let reason = ended.reason.as_deref().filter(|reason| !["Error", "Completed"].contains(reason));
     with_details(&format!("its process exited with status {}", ended.exit_code), [reason])
 }
 
 /// The reason and the message of a container that waits.
-pub(crate) fn waiting(container: &ContainerStatus) -> Option<(&str, Option<&str>)> {
+pub(crate) fn waiting_reason_and_message(
+    container: &ContainerStatus,
+) -> Option<(&str, Option<&str>)> {
     let waiting = container.state.as_ref()?.waiting.as_ref()?;
     Some((waiting.reason.as_deref().unwrap_or_default(), waiting.message.as_deref()))
 }
 
-pub(crate) fn terminated(container: &ContainerStatus) -> Option<&ContainerStateTerminated> {
+pub(crate) fn terminated_state(container: &ContainerStatus) -> Option<&ContainerStateTerminated> {
     container.state.as_ref()?.terminated.as_ref()
 }
 
 /// The condition in which the scheduler says that it has found no node.
-pub(crate) fn unscheduled(status: &PodStatus) -> Option<&PodCondition> {
+pub(crate) fn unscheduled_condition(status: &PodStatus) -> Option<&PodCondition> {
     let mut conditions = status.conditions.iter().flatten();
     conditions.find(|condition| condition.type_ == "PodScheduled" && condition.status == "False")
 }
@@ -134,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pod_says_how_far_it_is() {
+    fn progress_follows_from_the_pod_status() {
         let text = str::to_owned;
         assert_eq!(progress_of(json!({"phase": "Running"})), Progress::Running(text("n")));
         assert_eq!(progress_of(json!({})), Progress::Waiting(text("it was just created")));
@@ -158,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn a_program_that_ended_has_a_status() {
+    fn an_exited_process_is_reported_with_its_exit_status() {
         let state = json!({"terminated": {"exitCode": 137, "reason": "OOMKilled"}});
         let ended = progress_of(
             json!({"phase": "Failed", "containerStatuses": [{"name": "worker", "image": "",

@@ -3,17 +3,17 @@
 use std::time::Duration;
 
 use http::Method;
-use multibeam_kubernetes::checkup::{read_needs, try_needs};
-use multibeam_kubernetes::doctor::room::Places;
+use multibeam_kubernetes::checkup::{run_active_checks, run_read_only_checks};
+use multibeam_kubernetes::doctor::capacity::PodAllowance;
 use multibeam_kubernetes::probe::ProbeSettings;
 use multibeam_probe::needs::Checkup;
 use serde_json::json;
 
-use crate::stand_in::{Entrance, Reply, StandIn};
+use crate::stand_in::{FakeApiServer, FakeServerAccess, Reply};
 
 const LONG: Duration = Duration::from_secs(600);
 
-async fn tried(server: &StandIn) -> Checkup {
+async fn tried(server: &FakeApiServer) -> Checkup {
     let (patience, poll) = (Duration::from_millis(20), Duration::from_millis(5));
     let settings = ProbeSettings {
         patience,
@@ -21,15 +21,15 @@ async fn tried(server: &StandIn) -> Checkup {
         deadline: LONG,
         ..ProbeSettings::new("agnhost:1".into(), None, None)
     };
-    let tried = try_needs(
+    let tried = run_active_checks(
         &server.connect().await,
         &settings,
-        &Places::default(),
+        &PodAllowance::default(),
         &Default::default(),
         std::future::pending(),
     )
     .await;
-    assert_eq!(tried.left_after(LONG).await, None);
+    assert_eq!(tried.namespace_remaining_after(LONG).await, None);
     tried.checkup
 }
 
@@ -39,14 +39,14 @@ fn proof<'a>(checkup: &'a Checkup, id: &str) -> Option<&'a str> {
 
 #[tokio::test]
 async fn nothing_is_claimed_if_the_namespace_never_gets_ready() {
-    let checkup = tried(&StandIn::start().await).await;
+    let checkup = tried(&FakeApiServer::start().await).await;
     assert_eq!((checkup.met.len(), checkup.unmet), (0, Vec::new()));
     assert_eq!(checkup.untried["controller-cronjob"], "a new namespace gets no root certificate");
 }
 
 #[tokio::test]
-async fn needs_are_met_unmet_or_untried_side_by_side() {
-    let server = StandIn::start().await;
+async fn one_checkup_reports_met_unmet_and_unchecked_requirements() {
+    let server = FakeApiServer::start().await;
     let hook = json!({"name": "mirror.example", "rules": [{"resources": ["pods"]}]});
     server.objects(|objects| {
         objects.put(
@@ -74,8 +74,8 @@ async fn needs_are_met_unmet_or_untried_side_by_side() {
 }
 
 #[tokio::test]
-async fn a_run_finds_what_doctor_finds_but_not_what_its_specs_bring_about() {
-    let server = StandIn::start().await;
+async fn a_run_reports_doctor_findings_except_those_caused_by_its_specs() {
+    let server = FakeApiServer::start().await;
     let broken = json!({"status": {"conditions": [{"type": "Available", "status": "False"}]}});
     server.objects(|objects| {
         for name in ["v1beta1.metrics.k8s.io", "v1alpha1.wardle.example.com"] {
@@ -87,10 +87,10 @@ async fn a_run_finds_what_doctor_finds_but_not_what_its_specs_bring_about() {
     });
     let cluster = server.connect().await;
     assert_eq!(
-        proof(&read_needs(&cluster, None, true).await, "nodes"),
+        proof(&run_read_only_checks(&cluster, None, true).await, "nodes"),
         Some("the cluster has no node")
     );
-    let later = read_needs(&cluster, None, false).await;
+    let later = run_read_only_checks(&cluster, None, false).await;
     assert_eq!(
         proof(&later, "api-services"),
         Some("API services are not available: v1beta1.metrics.k8s.io")

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::stand_in::{Entrance, Objects, Reply, StandIn};
+use crate::stand_in::{FakeApiServer, FakeServerAccess, Objects, Reply};
 use http::Method;
 use multibeam_kubernetes::cleanup::{Kind, clean_up, clean_up_checked};
 use multibeam_kubernetes::{Baseline, Scope, SuiteMark};
@@ -42,7 +42,7 @@ fn names(entries: &[multibeam_kubernetes::cleanup::Entry]) -> Vec<&str> {
 
 #[tokio::test]
 async fn a_spec_that_begins_during_a_clean_up_keeps_its_namespace() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let cluster = server.connect().await;
     let baseline = Baseline::take(&cluster).await.unwrap();
     server.objects(|objects| {
@@ -58,8 +58,8 @@ async fn a_spec_that_begins_during_a_clean_up_keeps_its_namespace() {
 }
 
 #[tokio::test]
-async fn what_a_killed_process_left_goes_and_the_rest_stays() {
-    let server = StandIn::start().await;
+async fn only_the_leftovers_of_a_killed_process_are_removed() {
+    let server = FakeApiServer::start().await;
     let cluster = server.connect().await;
     server.objects(|objects| {
         namespace(objects, "old", "run-o", "e2e.test");
@@ -95,7 +95,7 @@ async fn what_a_killed_process_left_goes_and_the_rest_stays() {
 
 #[tokio::test]
 async fn a_namespace_held_by_a_finalizer_is_reported() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let cluster = server.connect().await;
     let baseline = Baseline::take(&cluster).await.unwrap();
     server.objects(|objects| {
@@ -130,7 +130,7 @@ async fn a_namespace_held_by_a_finalizer_is_reported() {
 
 #[tokio::test]
 async fn custom_resources_are_removed_and_waited_for() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let cluster = server.connect().await;
     let baseline = Baseline::take(&cluster).await.unwrap();
     server.objects(|objects| {
@@ -150,7 +150,7 @@ async fn custom_resources_are_removed_and_waited_for() {
 
 #[tokio::test]
 async fn a_node_gets_its_labels_taints_and_schedulability_back() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let cluster = server.connect().await;
     let kept_taint = json!({"key": "dedicated", "value": "x", "effect": "NoSchedule"});
     server.objects(|objects| {
@@ -200,8 +200,8 @@ async fn a_node_gets_its_labels_taints_and_schedulability_back() {
 }
 
 #[tokio::test]
-async fn what_cannot_be_removed_is_reported_and_does_not_stop_the_rest() {
-    let server = StandIn::start().await;
+async fn a_failed_removal_is_reported_and_does_not_stop_the_rest() {
+    let server = FakeApiServer::start().await;
     let cluster = server.connect().await;
     let baseline = Baseline::take(&cluster).await.unwrap();
     server.objects(|objects| {
@@ -240,7 +240,7 @@ async fn what_cannot_be_removed_is_reported_and_does_not_stop_the_rest() {
 
 #[tokio::test]
 async fn a_busy_api_server_is_retried() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let cluster = server.connect().await;
     let baseline = Baseline::take(&cluster).await.unwrap();
     server.objects(|objects| webhook(objects, "deny", "e2e.test.mb-aaaa"));
@@ -256,7 +256,7 @@ async fn a_busy_api_server_is_retried() {
 
 /// What conformance specs create under fixed names, and what else would make their next attempt fail.
 #[tokio::test]
-async fn what_has_a_fixed_name_is_free_for_the_next_attempt() {
+async fn objects_with_fixed_names_are_removed_before_the_next_attempt() {
     const CRITICAL: &str = "/api/v1/namespaces/kube-system/pods/critical-pod";
     const LEFT: [&str; 6] = [
         "/apis/scheduling.k8s.io/v1/priorityclasses/p1",
@@ -266,7 +266,7 @@ async fn what_has_a_fixed_name_is_free_for_the_next_attempt() {
         "/api/v1/nodes/e2e-fake-node-x",
         CRITICAL,
     ];
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let cluster = server.connect().await;
     server.objects(|objects| {
         objects.put(NODE, json!({"metadata": {"managedFields": by("kubelet")}}))
@@ -323,7 +323,7 @@ async fn what_has_a_fixed_name_is_free_for_the_next_attempt() {
 async fn finalizers_without_a_controller_are_removed() {
     const PODS: &str = "/api/v1/namespaces/pods-1/pods";
     const JOB: &str = "/apis/batch/v1/namespaces/pods-1/jobs/indexed";
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let cluster = server.connect().await;
     let baseline = Baseline::take(&cluster).await.unwrap();
     server.objects(|objects| {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::stand_in::{Entrance, Options, Reply, StandIn, patient, refused};
+use crate::stand_in::{FakeApiServer, FakeServerAccess, Options, Reply, patient, refused};
 use multibeam_kubernetes::{Cluster, ClusterError, Obstacle, Readiness, Timeouts};
 use serde_json::json;
 
@@ -17,8 +17,8 @@ fn obstacle(error: &ClusterError) -> &Obstacle {
 }
 
 #[tokio::test]
-async fn a_cluster_tells_who_it_is() {
-    let server = StandIn::start().await;
+async fn a_cluster_reports_its_identity() {
+    let server = FakeApiServer::start().await;
     let cluster = Cluster::connect(&server.access(TOKEN), patient()).await.unwrap();
     let identity = cluster.identify().await.unwrap();
     assert_eq!(identity.uid, "uid-of-kube-system");
@@ -36,7 +36,7 @@ async fn a_cluster_tells_who_it_is() {
 
 #[tokio::test]
 async fn one_cluster_under_two_names_has_one_uid() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let by_address = Cluster::connect(&server.access(TOKEN), patient()).await.unwrap();
     let name = format!("https://localhost:{}", server.address.port());
     let by_name = Cluster::connect(&server.access_to(&name, TOKEN), patient()).await.unwrap();
@@ -46,7 +46,7 @@ async fn one_cluster_under_two_names_has_one_uid() {
 
 #[tokio::test]
 async fn a_refused_token_says_so() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     server.on(|_, _| Some(Reply::failure(401, "Unauthorized", "Unauthorized")));
     let error = refused(&server.access(TOKEN), patient()).await;
     assert!(matches!(error, ClusterError::Unauthorized { .. }), "{error}");
@@ -55,7 +55,7 @@ async fn a_refused_token_says_so() {
 
 #[tokio::test]
 async fn a_cluster_that_hides_kube_system_is_known_by_its_address() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     server.on(|asked, _| {
         let forbidden = "namespaces \"kube-system\" is forbidden";
         (asked.path != "/version").then(|| Reply::failure(403, "Forbidden", forbidden))
@@ -65,8 +65,8 @@ async fn a_cluster_that_hides_kube_system_is_known_by_its_address() {
 }
 
 #[tokio::test]
-async fn an_expired_certificate_is_not_just_a_wrong_one() {
-    let server = StandIn::start().await;
+async fn an_expired_certificate_gets_a_specific_error() {
+    let server = FakeApiServer::start().await;
     server.on(|_, _| Some(Reply::failure(401, "Unauthorized", "Unauthorized")));
     let error = refused(&server.access_with_certificate(2020), patient()).await;
     assert!(error.to_string().contains("expired at 2020-06-07T00:00:00Z"), "{error}");
@@ -76,7 +76,8 @@ async fn an_expired_certificate_is_not_just_a_wrong_one() {
 
 #[tokio::test]
 async fn an_expired_certificate_refused_in_the_handshake_is_explained_too() {
-    let server = StandIn::start_with(Options { verify_clients: true, ..Options::default() }).await;
+    let server =
+        FakeApiServer::start_with(Options { verify_clients: true, ..Options::default() }).await;
     Cluster::connect(&server.access_with_certificate(2090), patient()).await.unwrap();
     let error = refused(&server.access_with_certificate(2020), patient()).await;
     assert!(matches!(error, ClusterError::ExpiredCertificate { .. }), "{error}");
@@ -86,7 +87,7 @@ async fn an_expired_certificate_refused_in_the_handshake_is_explained_too() {
 
 /// A user with an exec plugin that runs `script`. The shell reads it as data: a file that is
 /// executed must not be open for writing anywhere, and another test may just be forking.
-fn plugin(server: &StandIn, script: &str) -> String {
+fn plugin(server: &FakeApiServer, script: &str) -> String {
     let path = server.dir.path().join("login");
     std::fs::write(&path, script).unwrap();
     format!(
@@ -98,7 +99,7 @@ fn plugin(server: &StandIn, script: &str) -> String {
 
 #[tokio::test]
 async fn an_exec_plugin_gives_the_token() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let script = r#"[ "$1" = get-token ] && [ "$PASS" = sesame-in-environment ] || exit 1
 cat <<C
 {"kind": "ExecCredential", "apiVersion": "client.authentication.k8s.io/v1", "status": {"token": "from-plugin"}}
@@ -115,7 +116,7 @@ C"#;
 
 #[tokio::test]
 async fn a_failing_exec_plugin_is_quoted_without_secrets() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let script = r#"echo '{"status": {"token": "sesame-on-stdout"}}'
 echo "session for $PASS expired ($2), eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJtZSJ9.c2ln is stale: run login" >&2; exit 3"#;
     let error = refused(&server.access(&plugin(&server, script)), patient()).await;
@@ -131,7 +132,7 @@ echo "session for $PASS expired ($2), eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJtZSJ9.c2ln
 
 #[tokio::test]
 async fn a_message_that_arrives_after_the_exit_of_a_plugin_is_quoted() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let script =
         "(while kill -0 $$ 2>/dev/null; do :; done; echo 'run login' >&2) >/dev/null & exit 3";
     let text = refused(&server.access(&plugin(&server, script)), patient()).await.to_string();
@@ -142,7 +143,7 @@ const EXPIRED: &str = "2020-01-01T00:00:00Z";
 
 #[tokio::test]
 async fn a_plugin_is_not_asked_again_in_the_last_minute_of_its_token() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let soon = jiff::Timestamp::now() + jiff::SignedDuration::from_secs(59);
     let script =
         format!(r#"echo "{{'status': {{'token': 'cached', 'expirationTimestamp': '{soon}'}}}}""#);
@@ -155,7 +156,7 @@ async fn a_plugin_is_not_asked_again_in_the_last_minute_of_its_token() {
 
 #[tokio::test]
 async fn a_token_that_runs_out_is_fetched_again_and_a_failure_then_is_explained() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let script = format!(
         r#"echo "{{'status': {{'token': '$(date +%N)', 'expirationTimestamp': '{}'}}}}""#,
         EXPIRED
@@ -176,7 +177,7 @@ async fn a_token_that_runs_out_is_fetched_again_and_a_failure_then_is_explained(
 #[tokio::test]
 async fn a_certificate_from_an_exec_plugin_is_fetched_again_when_it_runs_out() {
     let options = Options { verify_clients: true, ..Options::default() };
-    let server = StandIn::start_with(options).await;
+    let server = FakeApiServer::start_with(options).await;
     let (certificate, key) = server.client_certificate(2090);
     let credential = json!({"status": {"clientCertificateData": certificate, "clientKeyData": key,
         "expirationTimestamp": EXPIRED}});
@@ -191,7 +192,7 @@ async fn a_certificate_from_an_exec_plugin_is_fetched_again_when_it_runs_out() {
 
 #[tokio::test]
 async fn odd_exec_plugins_are_named() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let error = refused(&server.access(&plugin(&server, "echo sesame [")), patient()).await;
     assert!(error.to_string().contains("printed no ExecCredential"), "{error}");
 
@@ -210,7 +211,7 @@ async fn odd_exec_plugins_are_named() {
 
 #[tokio::test]
 async fn credentials_that_cannot_be_read_are_named() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let error =
         refused(&server.access("{client-certificate: gone.crt, client-key: gone.key}"), patient())
             .await;
@@ -221,7 +222,7 @@ async fn credentials_that_cannot_be_read_are_named() {
 
 #[tokio::test]
 async fn something_else_than_kubernetes_is_noticed() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     server.on(|_, _| Some(Reply::text(200, "<html>Welcome</html>")));
     let error = refused(&server.access(TOKEN), patient()).await;
     assert!(matches!(error, ClusterError::NotKubernetes { .. }), "{error}");
@@ -240,7 +241,7 @@ async fn something_else_than_kubernetes_is_noticed() {
 
 #[tokio::test]
 async fn a_new_cluster_may_not_have_its_namespaces_yet() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let mut asked_before = 0;
     server.on(move |asked, _| {
         asked_before += u32::from(asked.path.ends_with("/kube-system"));
@@ -252,8 +253,8 @@ async fn a_new_cluster_may_not_have_its_namespaces_yet() {
 }
 
 #[tokio::test]
-async fn a_slow_server_is_given_up() {
-    let server = StandIn::start().await;
+async fn a_slow_server_times_out() {
+    let server = FakeApiServer::start().await;
     server.on(|_, _| Some(Reply::text(200, "{}").after(Duration::from_secs(60))));
     let limit = Duration::from_millis(300);
     let error = refused(&server.access(TOKEN), Timeouts { request: limit, ..patient() }).await;
@@ -263,8 +264,8 @@ async fn a_slow_server_is_given_up() {
 }
 
 #[tokio::test]
-async fn an_unreachable_server_is_named_with_what_stands_in_the_way() {
-    let server = StandIn::start().await;
+async fn an_unreachable_server_is_reported_with_the_cause() {
+    let server = FakeApiServer::start().await;
     // Bound and closed again: nobody listens there.
     let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let brief = Timeouts { request: Duration::from_secs(3), ..patient() };
@@ -279,7 +280,7 @@ async fn an_unreachable_server_is_named_with_what_stands_in_the_way() {
 
 #[tokio::test]
 async fn a_certificate_of_another_authority_is_refused() {
-    let (server, other) = (StandIn::start().await, StandIn::start().await);
+    let (server, other) = (FakeApiServer::start().await, FakeApiServer::start().await);
     let error = refused(&other.access_to(&server.url(), TOKEN), patient()).await;
     assert_eq!(obstacle(&error), &Obstacle::UnknownAuthority);
     assert!(!error.is_transient());
@@ -289,11 +290,12 @@ async fn a_certificate_of_another_authority_is_refused() {
 #[tokio::test]
 async fn a_certificate_for_another_name_or_time_is_refused() {
     let names = vec!["elsewhere.example".to_owned()];
-    let server = StandIn::start_with(Options { names, ..Options::default() }).await;
+    let server = FakeApiServer::start_with(Options { names, ..Options::default() }).await;
     let error = refused(&server.access(TOKEN), patient()).await;
     assert_eq!(obstacle(&error), &Obstacle::WrongName);
 
-    let server = StandIn::start_with(Options { server_expired: true, ..Options::default() }).await;
+    let server =
+        FakeApiServer::start_with(Options { server_expired: true, ..Options::default() }).await;
     let error = refused(&server.access(TOKEN), patient()).await;
     assert_eq!(obstacle(&error), &Obstacle::ServerCertificateExpired);
 }
@@ -301,7 +303,7 @@ async fn a_certificate_for_another_name_or_time_is_refused() {
 #[tokio::test]
 async fn readiness_tells_not_ready_from_unreachable() {
     let limit = Duration::from_secs(30);
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let cluster = server.connect().await;
     assert_eq!(cluster.ready(limit).await, Readiness::Ready);
 

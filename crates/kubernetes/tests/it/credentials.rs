@@ -3,7 +3,9 @@
 use std::fs;
 use std::time::Duration;
 
-use crate::stand_in::{Entrance, Options, Proxy, Reply, Speaks, StandIn, patient, refused};
+use crate::stand_in::{
+    FakeApiServer, FakeServerAccess, Options, Proxy, ProxyProtocol, Reply, patient, refused,
+};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use jiff::{SignedDuration, Timestamp};
@@ -14,7 +16,7 @@ use rustls::pki_types::pem::PemObject;
 use serde_json::{Value, json};
 
 /// Accepts only requests with this token.
-fn wants(server: &StandIn, token: &str) {
+fn wants(server: &FakeApiServer, token: &str) {
     let wanted = format!("Bearer {token}");
     server.on(move |asked, _| {
         (asked.authorization.as_deref() != Some(&wanted))
@@ -36,7 +38,7 @@ fn with_cluster(access: &Access, change: impl FnOnce(&str) -> String) {
     fs::write(path, format!("{head}cluster: {{{changed}}}}}]{tail}")).unwrap();
 }
 
-fn plugin(server: &StandIn, script: &str) -> String {
+fn plugin(server: &FakeApiServer, script: &str) -> String {
     let path = server.dir.path().join("login");
     fs::write(&path, script).unwrap();
     format!(
@@ -47,7 +49,7 @@ fn plugin(server: &StandIn, script: &str) -> String {
 
 #[tokio::test]
 async fn a_refused_token_of_a_plugin_is_replaced() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let token = server.dir.path().join("token");
     fs::write(&token, "first").unwrap();
     // No `expirationTimestamp`: only the server can tell that it has expired.
@@ -74,7 +76,7 @@ async fn a_refused_token_of_a_plugin_is_replaced() {
 
 #[tokio::test]
 async fn a_token_file_may_end_in_a_newline_and_change() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let file = server.dir.path().join("token");
     fs::write(&file, "first\n").unwrap();
     wants(&server, "first");
@@ -88,7 +90,7 @@ async fn a_token_file_may_end_in_a_newline_and_change() {
 
 #[tokio::test]
 async fn a_new_login_is_used() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     wants(&server, "first");
     let cluster = connect(&server.access("{token: first}")).await;
     wants(&server, "second");
@@ -109,7 +111,7 @@ fn id_token(name: &str, life: SignedDuration) -> String {
 
 #[tokio::test]
 async fn a_token_of_an_identity_provider_is_renewed_and_kept() {
-    let (server, provider) = (StandIn::start().await, StandIn::start().await);
+    let (server, provider) = (FakeApiServer::start().await, FakeApiServer::start().await);
     let hour = SignedDuration::from_hours(1);
     let (old, new) = (id_token("old", -hour), id_token("new", hour));
     let (url, given) = (provider.url(), new.clone());
@@ -146,7 +148,8 @@ async fn a_token_of_an_identity_provider_is_renewed_and_kept() {
 
     // The suite's processes get the token itself, and leave renewals to us.
     let dir = tempfile::tempdir().unwrap();
-    let copy = fs::read_to_string(cluster.share(dir.path()).await.unwrap()).unwrap();
+    let copy =
+        fs::read_to_string(cluster.write_suite_kubeconfig(dir.path()).await.unwrap()).unwrap();
     let copy: Value = serde_json::from_str(&copy).unwrap();
     let user_copy = &copy["users"][0]["user"];
     assert_eq!(user_copy["auth-provider"], Value::Null);
@@ -163,9 +166,9 @@ async fn a_token_of_an_identity_provider_is_renewed_and_kept() {
 
 #[tokio::test]
 async fn a_proxy_of_the_kubeconfig_is_used_with_its_login() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let port = server.address.port();
-    for (speaks, scheme) in [(Speaks::Http, "http"), (Speaks::Socks5, "socks5")] {
+    for (speaks, scheme) in [(ProxyProtocol::Http, "http"), (ProxyProtocol::Socks5, "socks5")] {
         let proxy = Proxy::start(speaks, server.address).await;
         // The proxy resolves the name: here it has no address.
         let access = server.access_to(&format!("https://cluster.invalid:{port}"), "{token: t}");
@@ -175,8 +178,8 @@ async fn a_proxy_of_the_kubeconfig_is_used_with_its_login() {
         });
         connect(&access).await;
         let login = match speaks {
-            Speaks::Http => format!("Basic {}", STANDARD.encode("me:p@ss")),
-            Speaks::Socks5 => "me:p@ss".to_owned(),
+            ProxyProtocol::Http => format!("Basic {}", STANDARD.encode("me:p@ss")),
+            ProxyProtocol::Socks5 => "me:p@ss".to_owned(),
         };
         assert_eq!(proxy.asked()[0], format!("{login} cluster.invalid:{port}"));
     }
@@ -201,14 +204,15 @@ async fn keys_and_authorities_of_every_kind_are_trusted() {
         for own_authority in [false, true] {
             let options =
                 Options { keys, own_authority, verify_clients: true, ..Options::default() };
-            let server = StandIn::start_with(options).await;
+            let server = FakeApiServer::start_with(options).await;
             connect(&server.access_with_certificate(2090)).await;
         }
     }
     // The name and the validity of a self-signed certificate are checked as well.
     let names = vec!["elsewhere.example".to_owned()];
     let server =
-        StandIn::start_with(Options { names, own_authority: true, ..Options::default() }).await;
+        FakeApiServer::start_with(Options { names, own_authority: true, ..Options::default() })
+            .await;
     let error = refused(&server.access("{token: t}"), patient()).await;
     assert!(
         matches!(error, ClusterError::Unreachable { obstacle: Obstacle::WrongName, .. }),
@@ -227,7 +231,7 @@ async fn keys_and_authorities_of_every_kind_are_trusted() {
 
 #[tokio::test]
 async fn no_authority_is_needed_without_verification() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let access = server.access("{token: t}");
     with_cluster(&access, |cluster| format!("{cluster}, insecure-skip-tls-verify: true"));
     let error = refused(&access, patient()).await;
@@ -238,7 +242,7 @@ async fn no_authority_is_needed_without_verification() {
 
 #[tokio::test]
 async fn impersonation_is_sent_in_headers() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let user =
         "{token: t, as: ann, as-uid: u-1, as-groups: [ops, dev], as-user-extra: {scopes: [a]}}";
     connect(&server.access(user)).await;
@@ -288,7 +292,7 @@ async fn client_certificates_come_in_all_forms() {
         (&rcgen::PKCS_ECDSA_P521_SHA512, "EC PRIVATE KEY"),
     ] {
         let options = Options { keys, verify_clients: true, ..Options::default() };
-        let server = StandIn::start_with(options).await;
+        let server = FakeApiServer::start_with(options).await;
         let (certificate, key) = server.client_certificate(2090);
         let older = pem(label, &unwrapped(&key));
         // As `openssl ecparam -genkey` and `openssl x509 -text` write them.
@@ -311,7 +315,7 @@ async fn client_certificates_come_in_all_forms() {
         );
         connect(&server.access(&user)).await;
     }
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let (_, key) = server.client_certificate(2090);
     let (certificate, _) = server.client_certificate(2090);
     fs::write(server.dir.path().join("me.crt"), certificate).unwrap();

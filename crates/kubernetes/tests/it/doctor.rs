@@ -2,10 +2,10 @@
 
 use http::Method;
 use jiff::{SignedDuration, Timestamp};
-use multibeam_kubernetes::{Cluster, ClusterError, Diagnosis, Severity, Wanted, diagnose};
+use multibeam_kubernetes::{Cluster, ClusterError, Diagnosis, RunRequirements, Severity, diagnose};
 use serde_json::{Value, json};
 
-use crate::stand_in::{Entrance, Objects, Reply, StandIn, patient};
+use crate::stand_in::{FakeApiServer, FakeServerAccess, Objects, Reply, patient};
 
 const WEBHOOKS: &str = "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations";
 const SLICES: &str = "/apis/discovery.k8s.io/v1/namespaces";
@@ -29,8 +29,8 @@ fn endpoint(objects: &mut Objects, namespace: &str, service: &str, ready: bool) 
 }
 
 /// A cluster with two nodes and DNS.
-async fn healthy() -> StandIn {
-    let server = StandIn::start().await;
+async fn healthy() -> FakeApiServer {
+    let server = FakeApiServer::start().await;
     server.objects(|objects| {
         node(objects, "a", json!({}), "True");
         node(objects, "b", json!({}), "True");
@@ -45,9 +45,9 @@ async fn healthy() -> StandIn {
     server
 }
 
-async fn examine(server: &StandIn) -> Diagnosis {
+async fn examine(server: &FakeApiServer) -> Diagnosis {
     let cluster = server.connect().await;
-    let wanted = Wanted { release: Some("v1.36.0".to_owned()), certified: true };
+    let wanted = RunRequirements { release: Some("v1.36.0".to_owned()), certified: true };
     let diagnosis = diagnose(&cluster, &wanted).await.unwrap();
     println!("{diagnosis:#?}");
     diagnosis
@@ -72,7 +72,7 @@ async fn a_healthy_cluster_is_only_read() {
 }
 
 #[tokio::test]
-async fn what_the_api_server_knows_of_problems_is_found() {
+async fn problems_visible_in_the_api_are_reported() {
     let server = healthy().await;
     server.objects(|objects| {
         objects.allowed = false;
@@ -99,8 +99,8 @@ async fn what_the_api_server_knows_of_problems_is_found() {
         objects.put(&format!("{leases}/multibeam-run"), lease);
     });
     let diagnosis = examine(&server).await;
-    let mut found = checks(&diagnosis);
-    found.sort_unstable();
+    let mut reported = checks(&diagnosis);
+    reported.sort_unstable();
     let expected = [
         "api-services",
         "dns",
@@ -112,7 +112,7 @@ async fn what_the_api_server_knows_of_problems_is_found() {
         "taints",
         "webhooks",
     ];
-    assert_eq!(found, expected);
+    assert_eq!(reported, expected);
     assert!(diagnosis.has_errors());
     let of = |check| diagnosis.findings.iter().find(|finding| finding.check == check).unwrap();
     assert!(of("pending-pods").what.contains("shop/web"));
@@ -124,7 +124,7 @@ async fn what_the_api_server_knows_of_problems_is_found() {
 }
 
 #[tokio::test]
-async fn other_clocks_are_noticed() {
+async fn clock_skew_is_detected() {
     let server = healthy().await;
     let past = Timestamp::now() - SignedDuration::from_secs(100);
     let date =
@@ -150,7 +150,7 @@ async fn large_collections_are_read_in_pages() {
 }
 
 #[tokio::test]
-async fn what_may_not_be_read_does_not_hide_the_rest() {
+async fn forbidden_resources_do_not_hide_other_findings() {
     let server = healthy().await;
     server.on(|asked, _| {
         let hidden = asked.path.ends_with("/nodes") || asked.path.contains("webhookconfigurations");
@@ -170,10 +170,10 @@ async fn a_server_that_cannot_be_used_is_an_error() {
     let mut server = healthy().await;
     let cluster = Cluster::open(&server.access("{token: sesame-open}"), patient()).await.unwrap();
     server.on(|_, _| Some(Reply::failure(401, "Unauthorized", "Unauthorized")));
-    let error = diagnose(&cluster, &Wanted::default()).await.unwrap_err();
+    let error = diagnose(&cluster, &RunRequirements::default()).await.unwrap_err();
     assert!(matches!(error, ClusterError::Unauthorized { .. }), "{error}");
     server.die().await;
-    let error = diagnose(&cluster, &Wanted::default()).await.unwrap_err();
+    let error = diagnose(&cluster, &RunRequirements::default()).await.unwrap_err();
     assert!(error.is_unreachable(), "{error}");
 }
 
@@ -189,16 +189,16 @@ async fn a_namespace_that_is_being_deleted_is_a_leftover_only_if_it_is_stuck() {
         server.objects(|objects| objects.put(&path, json!({"metadata": metadata})));
     }
     let diagnosis = examine(&server).await;
-    let found = diagnosis.findings.iter().find(|finding| finding.check == "leftovers").unwrap();
-    assert!(found.what.contains("stuck") && !found.what.contains("going"), "{found:?}");
+    let reported = diagnosis.findings.iter().find(|finding| finding.check == "leftovers").unwrap();
+    assert!(reported.what.contains("stuck") && !reported.what.contains("going"), "{reported:?}");
 }
 
 #[tokio::test]
-async fn one_node_is_not_enough_for_a_certificate() {
+async fn one_node_is_not_enough_for_certification() {
     let server = healthy().await;
     server.objects(|objects| objects.all.remove("/api/v1/nodes/b"));
     let diagnosis = examine(&server).await;
-    let found = diagnosis.findings.iter().find(|finding| finding.check == "nodes").unwrap();
-    assert_eq!(found.severity, Severity::Error);
-    assert!(found.what.contains('1') && found.why.contains("two"), "{found:?}");
+    let reported = diagnosis.findings.iter().find(|finding| finding.check == "nodes").unwrap();
+    assert_eq!(reported.severity, Severity::Error);
+    assert!(reported.what.contains('1') && reported.why.contains("two"), "{reported:?}");
 }

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use multibeam_kubernetes::host::{Needs, missing_for_official_suite};
+use multibeam_kubernetes::host::{SuiteHostCheck, missing_for_official_suite};
 
 #[test]
 fn a_missing_loader_or_an_old_glibc_is_named() {
     let program = fs::read("/bin/sleep").unwrap();
-    assert_eq!(Needs::of(Path::new("/bin/sleep")).unloadable(), None);
+    assert_eq!(SuiteHostCheck::of(Path::new("/bin/sleep")).unloadable(), None);
     let file = tempfile::NamedTempFile::new().unwrap();
     for (old, new, said) in
         [("/ld-linux", "/ld-other", "needs the loader"), ("GLIBC_2.", "GLIBC_9.", "GLIBC_9.")]
@@ -17,12 +17,15 @@ fn a_missing_loader_or_an_old_glibc_is_named() {
         let at = program.windows(old.len()).position(|bytes| bytes == old.as_bytes()).unwrap();
         let changed = [&program[..at], new.as_bytes(), &program[at + old.len()..]].concat();
         fs::write(file.path(), changed).unwrap();
-        let found = Needs::of(file.path()).unloadable().unwrap();
-        assert!(found.what.contains(said) && found.todo.contains("--in-cluster"), "{found:?}");
+        let reported = SuiteHostCheck::of(file.path()).unloadable().unwrap();
+        assert!(
+            reported.what.contains(said) && reported.todo.contains("--in-cluster"),
+            "{reported:?}"
+        );
     }
     for other in [&b"#!/bin/sh\n"[..], b"", &program[..100]] {
         fs::write(file.path(), other).unwrap();
-        assert_eq!(Needs::of(file.path()).unloadable(), None);
+        assert_eq!(SuiteHostCheck::of(file.path()).unloadable(), None);
     }
 }
 
@@ -31,11 +34,15 @@ fn programs_are_looked_for_as_the_suite_does() {
     let mut env = BTreeMap::from([("PATH".to_owned(), "/nowhere".to_owned())]);
     let missing = |args: &[&str], env: &BTreeMap<String, String>| -> Vec<String> {
         let args: Vec<String> = args.iter().map(ToString::to_string).collect();
-        let needs =
-            Needs { binary: Path::new("x"), directory: Path::new("/bin"), args: &args, env };
+        let needs = SuiteHostCheck {
+            binary: Path::new("x"),
+            directory: Path::new("/bin"),
+            args: &args,
+            env,
+        };
         assert_eq!(needs.missing_programs(|_| false), []);
-        let found = needs.missing_programs(|_| true);
-        found.iter().map(|finding| finding.what.split('`').nth(1).unwrap().to_owned()).collect()
+        let reported = needs.missing_programs(|_| true);
+        reported.iter().map(|finding| finding.what.split('`').nth(1).unwrap().to_owned()).collect()
     };
     assert_eq!(missing(&[], &env), ["kubectl", "diff"]);
     assert!(

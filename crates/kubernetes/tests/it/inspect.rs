@@ -5,13 +5,13 @@ use multibeam_kubernetes::inspect::{LogOptions, list, node_log, pod_log};
 use multibeam_kubernetes::watch::{Change, Kind, watch};
 use serde_json::json;
 
-use crate::stand_in::{Entrance as _, Reply, StandIn};
+use crate::stand_in::{FakeApiServer, FakeServerAccess as _, Reply};
 
 const OPTIONS: LogOptions = LogOptions { previous: true, since: None, lines: 9, bytes: 30 };
 
 #[tokio::test]
 async fn a_list_is_read_page_by_page_up_to_its_limit_and_masked() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     server.objects(|objects| {
         for number in 0..600 {
             let pod = json!({"spec": {"env": [{"name": "TOKEN", "value": "sesame"}]}});
@@ -25,7 +25,7 @@ async fn a_list_is_read_page_by_page_up_to_its_limit_and_masked() {
 
 #[tokio::test]
 async fn of_a_long_log_the_last_whole_lines_are_kept() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let cluster = server.connect().await;
     server.on(|asked, _| {
         let log = "old\n".repeat(99_999) + "password=cut-off-secret\ntoken=sesame\nlast\n";
@@ -40,7 +40,7 @@ async fn of_a_long_log_the_last_whole_lines_are_kept() {
 
 #[tokio::test]
 async fn only_a_node_that_offers_its_log_is_asked_for_it() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let cluster = server.connect().await;
     server.on(|asked, _| {
         let settings =
@@ -57,7 +57,7 @@ async fn only_a_node_that_offers_its_log_is_asked_for_it() {
 
 #[tokio::test]
 async fn a_watch_lists_again_after_it_has_missed_changes_and_ends_without_rights() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let cluster = server.connect().await;
     let pod = |version: &str| json!({"metadata": {"name": version, "resourceVersion": version}});
     let mut versions = ["1", "5"].into_iter();

@@ -9,7 +9,7 @@ use multibeam_kubernetes::cleanup::Entry;
 use multibeam_kubernetes::{Cluster, ClusterError, LockError};
 use serde_json::{Value, json};
 
-use crate::stand_in::{Entrance, Objects, Reply, StandIn};
+use crate::stand_in::{FakeApiServer, FakeServerAccess, Objects, Reply};
 
 const LONG: Duration = Duration::from_secs(60);
 const ID: &str = "0b9c6a3e-5f1d-4c7a-9e2b-7d8f1a2b3c4d";
@@ -96,8 +96,8 @@ fn litter(objects: &mut Objects) {
     objects.put(NODE, node);
 }
 
-async fn littered() -> (StandIn, Cluster) {
-    let server = StandIn::start().await;
+async fn littered() -> (FakeApiServer, Cluster) {
+    let server = FakeApiServer::start().await;
     server.objects(litter);
     let cluster = server.connect().await;
     (server, cluster)
@@ -114,17 +114,17 @@ fn names(entries: &[Entry]) -> Vec<&str> {
 }
 
 #[tokio::test]
-async fn what_runs_have_left_goes_and_the_rest_stays() {
+async fn only_leftovers_of_runs_are_removed() {
     let (server, cluster) = littered().await;
     let before = server.log().len();
-    let found = look(&cluster).await;
+    let scan = look(&cluster).await;
     assert!(server.log()[before..].iter().all(|asked| asked.method == Method::GET));
-    assert_eq!(found.busy, [""; 0]);
-    assert_eq!(names(&found.kept), ["operator", "widgets.vendor.io", "prepared", "tools"]);
-    let pods = found.leftovers.iter().find(|leftover| leftover.name() == "pods-1").unwrap();
+    assert_eq!(scan.busy, [""; 0]);
+    assert_eq!(names(&scan.kept), ["operator", "widgets.vendor.io", "prepared", "tools"]);
+    let pods = scan.leftovers.iter().find(|leftover| leftover.name() == "pods-1").unwrap();
     assert_eq!(pods.made, Some(OLD.parse().unwrap()));
 
-    let report = remove(&cluster, &found.leftovers, "here", LONG, false).await.unwrap();
+    let report = remove(&cluster, &scan.leftovers, "here", LONG, false).await.unwrap();
     assert!(report.is_clean(), "{report:?}");
     let mut gone = names(&report.removed);
     gone.sort_unstable();
@@ -177,24 +177,24 @@ async fn a_name_alone_is_no_proof() {
         (later["manager"], later["time"]) = (json!("helm"), json!("2026-01-03T00:00:00Z"));
         managed.as_array_mut().unwrap().push(later);
     });
-    let found = survey(&cluster, false).await.unwrap();
-    let gone: Vec<String> = found.leftovers.iter().map(|leftover| leftover.name()).collect();
+    let scan = survey(&cluster, false).await.unwrap();
+    let gone: Vec<String> = scan.leftovers.iter().map(|leftover| leftover.name()).collect();
     for name in ["deny", "noxus.mygroup.example.com", "n1 color", "n1"] {
         assert!(!gone.iter().any(|gone| gone == name), "{name} in {gone:?}");
     }
     for name in ["PriorityClass p1", "pods-1", "sonobuoy"] {
         assert!(gone.iter().any(|gone| gone == name), "{name} not in {gone:?}");
     }
-    assert!(names(&found.kept).contains(&"deny"), "{found:?}");
-    let found = look(&cluster).await;
+    assert!(names(&scan.kept).contains(&"deny"), "{scan:?}");
+    let scan = look(&cluster).await;
     assert!(
-        !found.leftovers.iter().any(|leftover| leftover.name().contains("standard")),
+        !scan.leftovers.iter().any(|leftover| leftover.name().contains("standard")),
         "only changed"
     );
 }
 
 #[tokio::test]
-async fn what_a_run_may_need_stays() {
+async fn objects_that_an_active_run_may_need_are_kept() {
     let (server, cluster) = littered().await;
     let lease = json!({"metadata": {"annotations": {"multibeam.io/run": "r1"}},
         "spec": {"holderIdentity": "multibeam run r1 on far-away", "leaseDurationSeconds": 60,
@@ -205,28 +205,28 @@ async fn what_a_run_may_need_stays() {
         objects.put(&format!("{NAMESPACES}/jobs-1"), recent);
         objects.put("/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/multibeam-run", lease);
     });
-    let found = look(&cluster).await;
+    let scan = look(&cluster).await;
     let expected = [
         "multibeam run r1 on far-away",
         "Sonobuoy in the namespace sonobuoy",
         "a suite that created",
     ];
-    assert_eq!(found.busy.len(), 3);
-    for (busy, begin) in found.busy.iter().zip(expected) {
+    assert_eq!(scan.busy.len(), 3);
+    for (busy, begin) in scan.busy.iter().zip(expected) {
         assert!(busy.starts_with(begin), "{busy}");
     }
-    let refused = remove(&cluster, &found.leftovers, "here", LONG, false).await.unwrap_err();
+    let refused = remove(&cluster, &scan.leftovers, "here", LONG, false).await.unwrap_err();
     assert!(
         matches!(&refused, LockError::Held { holder, .. } if holder.contains("r1")),
         "{refused}"
     );
     assert!(server.objects(|objects| objects.has(&format!("{NAMESPACES}/pods-1"))));
-    let report = remove(&cluster, &found.leftovers, "here", LONG, true).await.unwrap();
+    let report = remove(&cluster, &scan.leftovers, "here", LONG, true).await.unwrap();
     assert!(names(&report.removed).contains(&"jobs-1"), "{report:?}");
 }
 
 #[tokio::test]
-async fn what_cannot_be_removed_is_named() {
+async fn failed_removals_are_reported() {
     let (server, cluster) = littered().await;
     server.objects(|objects| {
         let mut held = objects.all[&format!("{NAMESPACES}/pods-1")].clone();
@@ -237,9 +237,9 @@ async fn what_cannot_be_removed_is_named() {
         let locked = asked.method == Method::DELETE && asked.path.ends_with("/deny");
         locked.then(|| Reply::failure(403, "Forbidden", "not you"))
     });
-    let found = look(&cluster).await;
+    let scan = look(&cluster).await;
     let patience = Duration::from_millis(50);
-    let report = remove(&cluster, &found.leftovers, "here", patience, false).await.unwrap();
+    let report = remove(&cluster, &scan.leftovers, "here", patience, false).await.unwrap();
     assert_eq!(names(&report.failed), ["deny", "pods-1"]);
     assert!(report.failed[0].why.contains("not you"), "{report:?}");
     assert!(report.failed[1].why.contains("vendor.io/hold"), "{report:?}");
@@ -250,8 +250,8 @@ async fn what_cannot_be_removed_is_named() {
 }
 
 #[tokio::test]
-async fn what_could_be_somebodys_own_is_listed_and_stays() {
-    let server = StandIn::start().await;
+async fn objects_that_may_belong_to_users_are_listed_and_kept() {
+    let server = FakeApiServer::start().await;
     let ours = json!({"app.kubernetes.io/managed-by": "multibeam"});
     let of_run = json!({"app.kubernetes.io/managed-by": "multibeam", "multibeam.dev/run": "R1"});
     let of_spec = |base: &str| json!({"e2e-run": ID, "e2e-framework": base});
@@ -302,9 +302,9 @@ async fn what_could_be_somebodys_own_is_listed_and_stays() {
         node["spec"] = json!({"taints": [{"key": "example.com/e2e-only", "effect": "NoSchedule"}]});
     });
     let cluster = server.connect().await;
-    let found = look(&cluster).await;
-    assert_eq!((&found.leftovers[..], &found.busy[..]), (&[][..], &[][..]));
-    let mut kept = names(&found.kept);
+    let scan = look(&cluster).await;
+    assert_eq!((&scan.leftovers[..], &scan.busy[..]), (&[][..], &[][..]));
+    let mut kept = names(&scan.kept);
     kept.sort_unstable();
     let mut expected = vec![
         "ClusterRole conformance-serviceaccount:conformance",

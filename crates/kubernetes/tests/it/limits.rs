@@ -6,7 +6,7 @@ use std::process::Command;
 use multibeam_kubernetes::kubeconfig::look_up;
 use multibeam_kubernetes::{Access, ClusterError};
 
-use crate::stand_in::{Entrance, StandIn, patient, refused};
+use crate::stand_in::{FakeApiServer, FakeServerAccess, patient, refused};
 
 fn at(path: impl Into<std::path::PathBuf>) -> Access {
     Access { cluster: "lab-a".into(), kubeconfig: Some(path.into()), context: None }
@@ -76,7 +76,7 @@ fn aliases_and_nesting_are_limited() {
 
 #[tokio::test]
 async fn files_and_plugins_of_a_kubeconfig_are_limited() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let plugin = |script: &str| {
         format!(
             "{{exec: {{apiVersion: client.authentication.k8s.io/v1, command: /bin/sh, args: [-c, '{script}'], provideClusterInfo: true}}}}"

@@ -5,19 +5,19 @@ use std::time::Duration;
 
 use multibeam_kubernetes::Cluster;
 use multibeam_kubernetes::pods::state::Progress;
-use multibeam_kubernetes::pods::{OwnPod, PodError, Program, RunPods, Site, WorkerPod};
+use multibeam_kubernetes::pods::{OwnPod, PodError, Program, RunNamespace, RunPods, WorkerPod};
 use multibeam_model::run::PodSpec;
 use serde_json::json;
 
-use crate::stand_in::{Entrance, StandIn, patient};
+use crate::stand_in::{FakeApiServer, FakeServerAccess, patient};
 
 const GRACE: Duration = Duration::from_secs(1);
 
-async fn place(server: &StandIn, namespace: Option<&str>) -> RunPods {
+async fn place(server: &FakeApiServer, namespace: Option<&str>) -> RunPods {
     server.run_pods();
     let cluster =
         Cluster::connect(&server.access("{token: sesame-open}"), patient()).await.unwrap();
-    RunPods::new(cluster, Site::new("run-1", namespace))
+    RunPods::new(cluster, RunNamespace::new("run-1", namespace))
 }
 
 /// A worker whose program is `sleep`.
@@ -34,24 +34,24 @@ fn worker(number: u32) -> WorkerPod {
 }
 
 /// What is there besides the cluster's own objects.
-fn objects(server: &StandIn) -> Vec<String> {
+fn objects(server: &FakeApiServer) -> Vec<String> {
     let is_own = |path: &&String| !path.contains("kube-system");
     server.objects(|objects| objects.all.keys().filter(is_own).cloned().collect())
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_pod_gets_its_program_and_leaves_nothing() {
-    let server = StandIn::start().await;
+async fn a_pod_gets_the_binary_and_leaves_nothing_behind() {
+    let server = FakeApiServer::start().await;
     let place = place(&server, None).await;
     // A second start finds everything there.
     place.prepare().await.unwrap();
     place.prepare().await.unwrap();
     let pod = place.create(&worker(1), 1).await.unwrap();
-    assert_eq!(place.started(&pod, |_| {}).await.unwrap(), "this-machine");
+    assert_eq!(place.wait_until_running(&pod, |_| {}).await.unwrap(), "this-machine");
     let program = Program::at(Path::new("/bin/sleep")).unwrap();
     place.install(&pod, "image", &program).await.unwrap();
     place.install(&pod, "image", &program).await.unwrap();
-    assert!(matches!(place.look(&pod).await, Ok(Progress::Running(_))));
+    assert!(matches!(place.pod_state(&pod).await, Ok(Progress::Running(_))));
     let [found] = &place.pods().await.unwrap()[..] else { panic!("expected one pod") };
     assert_eq!((found.worker, found.start, found.is_alive), (1, 1, true));
     place.remove(GRACE).await.unwrap();
@@ -59,8 +59,8 @@ async fn a_pod_gets_its_program_and_leaves_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_broken_connection_does_not_keep_a_pod_from_its_program() {
-    let server = StandIn::start().await;
+async fn the_binary_is_installed_despite_a_broken_connection() {
+    let server = FakeApiServer::start().await;
     let place = place(&server, None).await;
     place.prepare().await.unwrap();
     let program = Program::at(Path::new("/bin/sleep")).unwrap();
@@ -73,7 +73,7 @@ async fn a_broken_connection_does_not_keep_a_pod_from_its_program() {
     ];
     for (number, (breaks, is_installed)) in (1..).zip(cases) {
         let pod = place.create(&worker(number), 1).await.unwrap();
-        place.started(&pod, |_| {}).await.unwrap();
+        place.wait_until_running(&pod, |_| {}).await.unwrap();
         server.break_commands(breaks);
         // This is shorter than every time limit, so none of them can stand in for noticing the break.
         let install = place.install(&pod, "image", &program);
@@ -89,7 +89,7 @@ async fn a_broken_connection_does_not_keep_a_pod_from_its_program() {
 /// A pod that tolerates all taints could get a lost node, where it never starts.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_pod_keeps_away_from_a_lost_node() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let place = place(&server, None).await;
     place.prepare().await.unwrap();
     let labels = json!({"kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64"});
@@ -99,7 +99,7 @@ async fn a_pod_keeps_away_from_a_lost_node() {
         server.objects(|objects| objects.put(&format!("/api/v1/nodes/{name}"), node));
     }
     let pod = place.create(&worker(1), 1).await.unwrap();
-    let path = format!("/api/v1/namespaces/{}/pods/{pod}", place.site().namespace);
+    let path = format!("/api/v1/namespaces/{}/pods/{pod}", place.run_namespace().namespace);
     let pod = server.objects(|objects| objects.all[&path].clone());
     let affinity = &pod["spec"]["affinity"]["nodeAffinity"];
     let terms = &affinity["requiredDuringSchedulingIgnoredDuringExecution"]["nodeSelectorTerms"];
@@ -109,12 +109,12 @@ async fn a_pod_keeps_away_from_a_lost_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_program_that_does_not_run_says_why() {
-    let server = StandIn::start().await;
+async fn a_binary_that_does_not_run_is_reported_with_the_reason() {
+    let server = FakeApiServer::start().await;
     let place = place(&server, None).await;
     place.prepare().await.unwrap();
     let pod = place.create(&worker(1), 1).await.unwrap();
-    place.started(&pod, |_| {}).await.unwrap();
+    place.wait_until_running(&pod, |_| {}).await.unwrap();
     // `false --version` fails in no other way than a program that misses a library.
     let program = Program::at(Path::new("/bin/false")).unwrap();
     let error = place.install(&pod, "mine:1", &program).await.unwrap_err().to_string();
@@ -124,7 +124,7 @@ async fn a_program_that_does_not_run_says_why() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_namespace_that_is_not_prepared_is_refused() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let place = place(&server, Some("tests")).await;
     let error = place.prepare().await.unwrap_err();
     assert!(matches!(error, PodError::NotPrepared { .. }), "{error}");
@@ -132,8 +132,8 @@ async fn a_namespace_that_is_not_prepared_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_last_worker_that_nobody_needs_removes_the_namespace() {
-    let server = StandIn::start().await;
+async fn the_last_abandoned_worker_deletes_the_namespace() {
+    let server = FakeApiServer::start().await;
     let place = place(&server, None).await;
     place.prepare().await.unwrap();
     let access = server.access("{token: sesame-open}");
@@ -141,12 +141,12 @@ async fn the_last_worker_that_nobody_needs_removes_the_namespace() {
     for number in [1, 2] {
         let pod = place.create(&worker(number), 1).await.unwrap();
         let cluster = Cluster::connect(&access, patient()).await.unwrap();
-        own.push(OwnPod::new(cluster, &place.site().namespace, &pod));
+        own.push(OwnPod::new(cluster, &place.run_namespace().namespace, &pod));
     }
-    assert!(!own[0].leave().await.unwrap(), "the second is still needed");
+    assert!(!own[0].mark_abandoned().await.unwrap(), "the second is still needed");
     own[0].stay().await.unwrap();
-    assert!(!own[1].leave().await.unwrap(), "the first is needed again");
-    assert!(own[0].leave().await.unwrap());
+    assert!(!own[1].mark_abandoned().await.unwrap(), "the first is needed again");
+    assert!(own[0].mark_abandoned().await.unwrap());
     while !objects(&server).is_empty() {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use http::Method;
 use multibeam_kubernetes::PullSecret;
-use multibeam_kubernetes::doctor::room::Places;
-use multibeam_kubernetes::probe::overtime::Overtime;
-use multibeam_kubernetes::probe::{ProbeSettings, probe, probe_in};
+use multibeam_kubernetes::doctor::capacity::PodAllowance;
+use multibeam_kubernetes::probe::overtime::DeadlineExtension;
+use multibeam_kubernetes::probe::{ProbeSettings, probe, probe_with_limits};
 use serde_json::{Value, json};
 use tokio::sync::watch;
 
-use crate::stand_in::{Entrance, Reply, StandIn};
+use crate::stand_in::{FakeApiServer, FakeServerAccess, Reply};
 
 const LONG: Duration = Duration::from_secs(600);
 
@@ -21,8 +21,8 @@ fn settings(patience: Duration) -> ProbeSettings {
 }
 
 /// A cluster whose kubelets can use no image, and of whose nodes only `a` and `b` get specs.
-async fn cluster() -> StandIn {
-    let server = StandIn::start().await;
+async fn cluster() -> FakeApiServer {
+    let server = FakeApiServer::start().await;
     server.objects(|objects| {
         for (name, os, ready) in [
             ("a", "linux", "True"),
@@ -50,7 +50,7 @@ async fn cluster() -> StandIn {
     server
 }
 
-fn sent(server: &StandIn, method: Method, end: &str) -> Vec<Value> {
+fn sent(server: &FakeApiServer, method: Method, end: &str) -> Vec<Value> {
     let all = server.log().into_iter();
     all.filter(|asked| asked.method == method && asked.path.ends_with(end))
         .map(|asked| asked.body)
@@ -62,13 +62,14 @@ async fn faults_are_found_side_by_side_with_harmless_pods() {
     let server = cluster().await;
     let settings = settings(Duration::from_millis(20));
     let probed = probe(&server.connect().await, &settings, std::future::pending()).await;
-    let found: Vec<String> = probed.findings().into_iter().map(|finding| finding.what).collect();
+    let summaries: Vec<String> =
+        probed.findings().into_iter().map(|finding| finding.what).collect();
     let expected = [
         "the scheduler does not schedule pods",
         "controllers do not act on DaemonSets, Deployments, Jobs, StatefulSets, and kube-root-ca.crt",
         "an image cannot be pulled on any node (a, b)",
     ];
-    assert_eq!(found, expected);
+    assert_eq!(summaries, expected);
     assert_eq!(probed.left_after(LONG).await, None);
     let pods = sent(&server, Method::POST, "/pods");
     assert_eq!(pods.len(), 5);
@@ -82,7 +83,7 @@ async fn faults_are_found_side_by_side_with_harmless_pods() {
 }
 
 #[tokio::test]
-async fn an_inconclusive_probe_goes_on_after_its_usual_time_and_publishes_what_it_finds() {
+async fn an_inconclusive_probe_extends_its_deadline_and_publishes_its_suspicions() {
     let server = cluster().await;
     let settings =
         ProbeSettings { deadline: Duration::ZERO, ..settings(Duration::from_millis(20)) };
@@ -91,9 +92,15 @@ async fn an_inconclusive_probe_goes_on_after_its_usual_time_and_publishes_what_i
     assert!(probed.findings().iter().all(|finding| finding.check == "unprobed"));
 
     let suspicions = watch::Sender::default();
-    let overtime = Overtime::new(suspicions.clone());
-    let probed =
-        probe_in(&cluster, &settings, &Places::default(), &overtime, std::future::pending()).await;
+    let overtime = DeadlineExtension::new(suspicions.clone());
+    let probed = probe_with_limits(
+        &cluster,
+        &settings,
+        &PodAllowance::default(),
+        &overtime,
+        std::future::pending(),
+    )
+    .await;
     assert_eq!(probed.findings()[0].check, "probe");
     assert_eq!(suspicions.borrow().faults[0].problem.what, probed.findings()[0].what);
 }

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use http::Method;
 use multibeam_kubernetes::Severity;
-use multibeam_kubernetes::pull::{PullSettings, Unpulled, pull};
+use multibeam_kubernetes::pull::{PullFailure, PullSettings, pull};
 use serde_json::{Value, json};
 
-use crate::stand_in::{Entrance, Reply, StandIn};
+use crate::stand_in::{FakeApiServer, FakeServerAccess, Reply};
 
 const LONG: Duration = Duration::from_secs(60);
 
@@ -44,8 +44,8 @@ fn status(image: &str) -> Value {
     json!({"phase": phase, "containerStatuses": [container]})
 }
 
-async fn with_kubelets() -> StandIn {
-    let server = StandIn::start().await;
+async fn with_kubelets() -> FakeApiServer {
+    let server = FakeApiServer::start().await;
     server.on(|asked, objects| {
         if asked.method != Method::POST || !asked.path.ends_with("/pods") {
             return None;
@@ -60,7 +60,7 @@ async fn with_kubelets() -> StandIn {
     server
 }
 
-fn namespaces(server: &StandIn) -> usize {
+fn namespaces(server: &FakeApiServer) -> usize {
     let is_ours = |path: &&String| {
         path.starts_with("/api/v1/namespaces/multibeam-pull-") && path.matches('/').count() == 4
     };
@@ -74,7 +74,7 @@ async fn each_node_tries_each_image_and_nothing_is_left() {
     let (nodes, images) = (texts(&["a", "b"]), texts(&["good", "fine", "missing"]));
     let never = std::future::pending();
     let pulled = pull(&cluster, &nodes, &images, &settings(), never).await.unwrap();
-    let failed = |node: &str| Unpulled {
+    let failed = |node: &str| PullFailure {
         image: "missing".to_owned(),
         node: node.to_owned(),
         why: "no such image".to_owned(),

@@ -74,7 +74,7 @@ fn sorted(entries: &[Entry]) -> BTreeSet<(Kind, &str)> {
 
 #[tokio::test]
 #[ignore = "needs KUBERNETES_BIN"]
-async fn who_and_whether_ready() {
+async fn identity_and_readiness_are_read() {
     let server = ControlPlane::start().await;
     let cluster = server.cluster().await;
     let identity = cluster.identify().await.unwrap();
@@ -106,7 +106,7 @@ async fn the_lock_is_held_shared_and_freed() {
 
 #[tokio::test]
 #[ignore = "needs KUBERNETES_BIN"]
-async fn what_a_killed_process_left_is_found_by_its_argv0() {
+async fn leftovers_of_a_killed_process_are_found_by_its_argv0() {
     let server = ControlPlane::start().await;
     let cluster = server.cluster().await;
     let unique = std::process::id();
@@ -274,7 +274,7 @@ fn leftovers() -> Vec<(&'static str, &'static str, &'static str, Option<&'static
 
 #[tokio::test]
 #[ignore = "needs KUBERNETES_BIN"]
-async fn leftovers_of_every_kind_go_and_their_names_are_free_again() {
+async fn leftovers_of_every_kind_are_removed_and_their_names_are_reusable() {
     let server = ControlPlane::start().await;
     let cluster = server.cluster().await;
     let by_vendor = server.client("helm").await;
@@ -336,7 +336,7 @@ async fn leftovers_of_every_kind_go_and_their_names_are_free_again() {
 
 #[tokio::test]
 #[ignore = "needs KUBERNETES_BIN"]
-async fn a_restart_and_credentials_that_end_are_waited_out() {
+async fn requests_survive_a_restart_and_expiring_credentials() {
     let mut server = ControlPlane::start().await;
     let token = server.dir.path().join("token");
     fs::write(&token, TOKEN).unwrap();

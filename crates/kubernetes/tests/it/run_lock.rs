@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use crate::stand_in::{Entrance, Reply, StandIn, patient};
+use crate::stand_in::{FakeApiServer, FakeServerAccess, Reply, patient};
 use http::Method;
 use jiff::{SignedDuration, Timestamp};
 use multibeam_kubernetes::clean::survey;
@@ -26,13 +26,13 @@ async fn acquire(cluster: &Cluster, me: &Member, policy: Policy) -> Result<RunLo
     RunLock::acquire(cluster, settings(), me.clone(), policy, |_| {}).await
 }
 
-fn lease(server: &StandIn) -> Option<Value> {
+fn lease(server: &FakeApiServer) -> Option<Value> {
     server.objects(|objects| objects.all.get(LEASE).cloned())
 }
 
 #[tokio::test]
 async fn a_second_run_stops_with_the_holders_name() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let cluster = server.connect().await;
     let first = acquire(&cluster, &worker("run-1", "w1"), Policy::Fail).await.unwrap();
     let spec = lease(&server).unwrap()["spec"].clone();
@@ -53,7 +53,7 @@ async fn a_second_run_stops_with_the_holders_name() {
 
 #[tokio::test]
 async fn a_run_that_waits_gets_the_cluster_when_it_is_free() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let cluster = server.connect().await;
     let first = acquire(&cluster, &worker("run-1", "w1"), Policy::Fail).await.unwrap();
     let seen = Arc::new(Mutex::new(Vec::new()));
@@ -78,7 +78,7 @@ async fn a_run_that_waits_gets_the_cluster_when_it_is_free() {
 
 #[tokio::test]
 async fn waiting_ends_with_the_holders_name() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let cluster = server.connect().await;
     acquire(&cluster, &worker("run-1", "w1"), Policy::Fail).await.unwrap();
     let policy = Policy::Wait { at_most: Some(Duration::from_millis(100)) };
@@ -88,7 +88,7 @@ async fn waiting_ends_with_the_holders_name() {
 
 #[tokio::test]
 async fn workers_of_one_run_share_the_lock_and_the_last_one_frees_it() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let cluster = server.connect().await;
     let first = acquire(&cluster, &worker("run-1", "w1"), Policy::Fail).await.unwrap();
     let second = acquire(&cluster, &worker("run-1", "w2"), Policy::Fail).await.unwrap();
@@ -102,7 +102,7 @@ async fn workers_of_one_run_share_the_lock_and_the_last_one_frees_it() {
     again.release().await.unwrap();
 }
 
-fn put_lease(server: &StandIn, run: &str, renewed: Timestamp) {
+fn put_lease(server: &FakeApiServer, run: &str, renewed: Timestamp) {
     let lease = json!({
         "apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
         "metadata": {"namespace": "kube-system", "annotations": {"multibeam.io/run": run}},
@@ -114,7 +114,7 @@ fn put_lease(server: &StandIn, run: &str, renewed: Timestamp) {
 
 #[tokio::test]
 async fn the_lock_of_a_dead_run_is_taken_over() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let cluster = server.connect().await;
     put_lease(&server, "run-0", Timestamp::now() - SignedDuration::from_secs(100));
     acquire(&cluster, &worker("run-1", "w1"), Policy::Fail).await.unwrap();
@@ -127,7 +127,7 @@ async fn the_lock_of_a_dead_run_is_taken_over() {
 
 #[tokio::test]
 async fn a_resumed_run_takes_its_own_old_lock() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let cluster = server.connect().await;
     put_lease(&server, "run-1", Timestamp::now() - SignedDuration::from_secs(10));
     acquire(&cluster, &worker("run-1", "w1"), Policy::Fail).await.unwrap();
@@ -135,7 +135,7 @@ async fn a_resumed_run_takes_its_own_old_lock() {
 
 #[tokio::test]
 async fn after_a_conflict_the_lease_is_read_again() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let cluster = server.connect().await;
     // Another run creates the Lease between our read and our write.
     server.on(|asked, objects| {
@@ -169,7 +169,7 @@ async fn after_a_conflict_the_lease_is_read_again() {
 
 #[tokio::test]
 async fn a_stolen_lock_is_noticed_by_the_holder() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let cluster = server.connect().await;
     let short = LockSettings { duration: Duration::from_secs(1), ..settings() };
     let lock = RunLock::acquire(&cluster, short, worker("run-1", "w1"), Policy::Fail, |_| {})
@@ -190,7 +190,7 @@ async fn a_stolen_lock_is_noticed_by_the_holder() {
 
 #[tokio::test]
 async fn renewals_keep_the_lock() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let cluster = server.connect().await;
     let short = LockSettings { duration: Duration::from_millis(60), ..settings() };
     let lock = RunLock::acquire(&cluster, short, worker("run-1", "w1"), Policy::Fail, |_| {})
@@ -205,7 +205,7 @@ async fn renewals_keep_the_lock() {
 
 #[tokio::test]
 async fn a_refusal_is_passed_on() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let cluster = server.connect().await;
     server.on(|asked, _| {
         asked
@@ -220,8 +220,8 @@ async fn a_refusal_is_passed_on() {
 
 const FALLBACK: &str = "/apis/coordination.k8s.io/v1/namespaces/default/leases/multibeam-run";
 
-/// Refuses the leases of kube-system to the user of `Entrance::connect`: writing, or reading as well.
-fn close(server: &StandIn, status: u16, reads: bool) {
+/// Refuses the leases of kube-system to the user of `FakeServerAccess::connect`: writing, or reading as well.
+fn close(server: &FakeApiServer, status: u16, reads: bool) {
     server.on(move |asked, _| {
         let is_user = asked.authorization.as_deref() == Some("Bearer sesame-open");
         let is_meant =
@@ -233,7 +233,7 @@ fn close(server: &StandIn, status: u16, reads: bool) {
 #[tokio::test]
 async fn the_lock_works_where_kube_system_is_closed() {
     for (status, reads) in [(403, false), (403, true), (400, false), (422, false)] {
-        let server = StandIn::start().await;
+        let server = FakeApiServer::start().await;
         let admin =
             Cluster::connect(&server.access("{token: sesame-admin}"), patient()).await.unwrap();
         let cluster = server.connect().await;
@@ -259,7 +259,7 @@ async fn the_lock_works_where_kube_system_is_closed() {
 /// Earlier versions know only the Lease in kube-system.
 #[tokio::test]
 async fn a_lease_in_kube_system_counts_for_those_who_cannot_write_it() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let cluster = server.connect().await;
     close(&server, 403, false);
     put_lease(&server, "old", Timestamp::now());
@@ -275,7 +275,7 @@ async fn a_lease_in_kube_system_counts_for_those_who_cannot_write_it() {
 
 #[tokio::test]
 async fn a_run_gives_way_to_one_that_took_the_other_lease_at_the_same_time() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     let cluster = server.connect().await;
     server.on(|asked, objects| {
         if asked.method == Method::POST {

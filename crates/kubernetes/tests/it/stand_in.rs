@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-pub use multibeam_apiserver::{Objects, Options, Proxy, Reply, Speaks, StandIn};
+pub use multibeam_apiserver::{FakeApiServer, Objects, Options, Proxy, ProxyProtocol, Reply};
 use multibeam_kubernetes::{Access, Cluster, ClusterError, Timeouts};
 
 /// Ways to connect to a stand-in.
-pub trait Entrance {
+pub trait FakeServerAccess {
     /// With a kubeconfig for `user` (YAML flow mapping).
     fn access(&self, user: &str) -> Access;
     /// The same with another URL.
@@ -18,7 +18,7 @@ pub trait Entrance {
     async fn connect(&self) -> Cluster;
 }
 
-impl Entrance for StandIn {
+impl FakeServerAccess for FakeApiServer {
     fn access(&self, user: &str) -> Access {
         access(self.kubeconfig(user))
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use crate::stand_in::{Entrance, Reply, StandIn, patient, refused};
+use crate::stand_in::{FakeApiServer, FakeServerAccess, Reply, patient, refused};
 use http::Method;
 use multibeam_kubernetes::{
     Baseline, Cluster, ClusterError, LockSettings, Member, Policy, Readiness, RunLock, Timeouts,
@@ -28,7 +28,7 @@ fn troubles() -> [Reply; 6] {
 
 #[tokio::test]
 async fn every_request_survives_every_temporary_problem() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     for trouble in troubles() {
         // Every path fails once.
         let mut had = std::collections::BTreeSet::new();
@@ -43,8 +43,8 @@ async fn every_request_survives_every_temporary_problem() {
 }
 
 #[tokio::test]
-async fn a_lasting_problem_is_named_in_the_end() {
-    let server = StandIn::start().await;
+async fn a_persistent_failure_is_eventually_reported() {
+    let server = FakeApiServer::start().await;
     let brief = Timeouts { request: Duration::from_millis(1500), ..patient() };
     server.on(|_, _| Some(Reply::failure(503, "ServiceUnavailable", "etcd is away")));
     let error = refused(&server.access(TOKEN), brief).await;
@@ -65,7 +65,7 @@ async fn a_lasting_problem_is_named_in_the_end() {
 
 #[tokio::test]
 async fn a_lock_that_may_have_been_written_is_read_again() {
-    let server = StandIn::start().await;
+    let server = FakeApiServer::start().await;
     for (done, reply) in [
         (true, Reply::cut()),
         (true, Reply::failure(504, "Timeout", "request timed out")),

@@ -2,7 +2,7 @@
 
 use multibeam_model::attachment::Attachment;
 use multibeam_model::command::{Command, Reply};
-use multibeam_model::reopen::Reopen;
+use multibeam_model::reopen::ReopenEntry;
 use raft::eraftpb::{Entry, EntryType};
 
 use super::disk::{NodeId, ReadLog};
@@ -11,15 +11,19 @@ use super::members::{self, MemberChange};
 use super::{Node, NodeError, convert};
 
 impl<L: ReadLog> Node<L> {
-    pub(super) fn apply(&mut self, entries: Vec<Entry>) -> Outcome<()> {
+    pub(super) fn apply_committed_entries(&mut self, entries: Vec<Entry>) -> Outcome<()> {
         for entry in entries {
             let (index, term) = (entry.index, entry.term);
             match entry.get_entry_type() {
                 EntryType::EntryNormal if entry.data.is_empty() => {
                     self.ledger.apply_members(index, None);
                 }
-                EntryType::EntryNormal if Attachment::is_in(&entry.data) => self.attach(&entry)?,
-                EntryType::EntryNormal if Reopen::is_in(&entry.data) => self.reopen(&entry)?,
+                EntryType::EntryNormal if Attachment::is_attachment(&entry.data) => {
+                    self.apply_attachment(&entry)?
+                }
+                EntryType::EntryNormal if ReopenEntry::is_reopen_entry(&entry.data) => {
+                    self.apply_reopen_entry(&entry)?
+                }
                 EntryType::EntryNormal => self.apply_command(&entry)?,
                 EntryType::EntryConfChange | EntryType::EntryConfChangeV2 => {
                     self.apply_members(&entry)?;
@@ -27,12 +31,12 @@ impl<L: ReadLog> Node<L> {
             }
             self.raw.mut_store().set_applied(index, term);
             if index.is_multiple_of(self.config.witness_every) {
-                self.bear_witness(index);
+                self.record_state_hash(index);
             }
         }
         let applied = self.ledger.applied();
-        for ticket in self.reads.readable(applied) {
-            let answer = self.confirmed(ticket);
+        for ticket in self.reads.take_ready(applied) {
+            let answer = self.confirmed_answer(ticket);
             self.answers.push((ticket, answer));
         }
         Ok(())
@@ -42,62 +46,65 @@ impl<L: ReadLog> Node<L> {
         let index = entry.index;
         let command = (self.config.codec.decode)(&entry.data)
             .map_err(|source| NodeError::Entry { index, source })?;
-        if let Command::Witness { index: at, hash } = command
-            && self.own_hash.is_some_and(|(own, own_hash)| own == at && own_hash != hash)
+        if let Command::Witness { index: checked_index, hash } = command
+            && self.last_state_hash.is_some_and(|(local_index, local_hash)| {
+                local_index == checked_index && local_hash != hash
+            })
         {
-            return Err(NodeError::Diverged { index: at });
+            return Err(NodeError::Diverged { index: checked_index });
         }
         let expired = match &command {
             Command::Expire { runs } => runs.iter().flat_map(|id| self.ledger.run(id)).collect(),
             _ => Vec::new(),
         };
-        let expired =
-            Vec::from_iter(expired.into_iter().flat_map(|run| self.ledger.entries_of(run)));
+        let expired = Vec::from_iter(
+            expired.into_iter().flat_map(|run| self.ledger.referenced_log_indexes(run)),
+        );
         let reply = self.ledger.apply(index, &command);
         if reply == Reply::Done {
-            self.forget.extend(expired);
+            self.expired_payloads.extend(expired);
         }
-        self.proposals.applied(index, entry.term, reply, &mut self.answers);
+        self.proposals.on_applied(index, entry.term, reply, &mut self.answers);
         Ok(())
     }
 
-    fn attach(&mut self, entry: &Entry) -> Outcome<()> {
+    fn apply_attachment(&mut self, entry: &Entry) -> Outcome<()> {
         let index = entry.index;
         let (attachment, _) =
             Attachment::decode(&entry.data).map_err(|source| NodeError::Entry { index, source })?;
         let (reply, replaced) = self.ledger.attach(index, &attachment);
-        self.forget.extend(replaced);
-        self.proposals.applied(index, entry.term, reply, &mut self.answers);
+        self.expired_payloads.extend(replaced);
+        self.proposals.on_applied(index, entry.term, reply, &mut self.answers);
         Ok(())
     }
 
-    fn reopen(&mut self, entry: &Entry) -> Outcome<()> {
+    fn apply_reopen_entry(&mut self, entry: &Entry) -> Outcome<()> {
         let index = entry.index;
-        let reopen =
-            Reopen::decode(&entry.data).map_err(|source| NodeError::Entry { index, source })?;
+        let reopen = ReopenEntry::decode(&entry.data)
+            .map_err(|source| NodeError::Entry { index, source })?;
         let reply = self.ledger.reopen(index, &reopen);
-        self.proposals.applied(index, entry.term, reply, &mut self.answers);
+        self.proposals.on_applied(index, entry.term, reply, &mut self.answers);
         Ok(())
     }
 
     fn apply_members(&mut self, entry: &Entry) -> Outcome<()> {
         let index = entry.index;
-        let (change, ours) =
-            members::read(&entry.data).map_err(|source| NodeError::Entry { index, source })?;
+        let (change, member_change) = members::decode_change(&entry.data)
+            .map_err(|source| NodeError::Entry { index, source })?;
         let state = self.raw.apply_conf_change(&change)?;
         self.raw.mut_store().set_membership(convert::membership(&state));
-        if let Some(MemberChange::Remove { id }) = &ours {
-            self.formats.remove(id);
-            self.removed |= *id == self.config.id;
+        if let Some(MemberChange::Remove { id }) = &member_change {
+            self.peer_formats.remove(id);
+            self.is_removed_from_group |= *id == self.config.id;
         }
-        self.ledger.apply_members(index, ours.as_ref());
+        self.ledger.apply_members(index, member_change.as_ref());
         Ok(())
     }
 
     /// Records the hash of this node's state. The leader also sends its own to the others.
-    fn bear_witness(&mut self, index: u64) {
-        let hash = self.ledger.hash_and_keep();
-        self.own_hash = Some((index, hash));
+    fn record_state_hash(&mut self, index: u64) {
+        let hash = self.ledger.hash_and_cache();
+        self.last_state_hash = Some((index, hash));
         if self.leads() {
             self.follow_ups.push(Command::Witness { index, hash });
         }

@@ -1,7 +1,7 @@
 //! When the disk gets a newer base, and where the log begins after that.
 
 use super::Node;
-use super::disk::{Base, Compact, ReadLog, Start};
+use super::disk::{Base, CompactedSnapshot, ReadLog, Start};
 use crate::Ledger;
 
 /// A newer state for the disk. Encoding it takes long if there are many reports, so another thread can do
@@ -11,17 +11,17 @@ pub struct Compaction {
     base: Base,
     start: Start,
     /// Where the log began before.
-    begun: u64,
+    previous_first: u64,
     ledger: Ledger,
 }
 
 impl Compaction {
     /// Encodes the state for the disk. Call [`Node::compacted`] when the disk has stored the result.
     #[must_use]
-    pub fn make(self) -> Compact {
-        Compact {
+    pub fn make(self) -> CompactedSnapshot {
+        CompactedSnapshot {
             state: self.ledger.snapshot(),
-            keep: self.ledger.payloads(self.begun..self.start.first),
+            keep: self.ledger.payloads(self.previous_first..self.start.first),
             base: self.base,
             start: self.start,
         }
@@ -33,28 +33,30 @@ impl<L: ReadLog> Node<L> {
     /// this after every compaction that no install has made void: until then there is no other one.
     pub fn compacted(&mut self, bytes: u64) {
         self.compacting = false;
-        self.base_bytes = bytes;
+        self.snapshot_bytes = bytes;
     }
 
     /// A newer base for the disk, if enough was applied since the last one, and the disk has stored that one.
-    pub(super) fn compact(&mut self) -> Option<Compaction> {
+    pub(super) fn start_compaction_if_due(&mut self) -> Option<Compaction> {
         let (applied, _) = self.raw.store().applied();
         let config = &self.config;
-        let worth = config.compact_every.max(self.base_bytes / config.state_bytes_per_entry.max(1));
-        if self.compacting || applied.saturating_sub(self.base) < worth {
+        let threshold =
+            config.compact_every.max(self.snapshot_bytes / config.state_bytes_per_entry.max(1));
+        if self.compacting || applied.saturating_sub(self.snapshot_index) < threshold {
             return None;
         }
-        let old = self.raw.store().start();
-        let kept = (applied + 1).saturating_sub(self.config.trailing);
-        let most = (applied + 1).saturating_sub(self.config.trailing_most);
-        let first = kept.min(self.needed_by_others().max(most)).max(old.first);
-        let before = self.raw.store().term_at(first - 1)?;
-        let start = Start { first, before };
-        let (base, ledger) = (self.raw.store().base(), self.ledger.clone());
-        self.base = applied;
+        let old_start = self.raw.store().start();
+        let default_first = (applied + 1).saturating_sub(self.config.trailing);
+        let earliest_first = (applied + 1).saturating_sub(self.config.trailing_most);
+        let first =
+            default_first.min(self.needed_by_others().max(earliest_first)).max(old_start.first);
+        let previous_term = self.raw.store().term_at(first - 1)?;
+        let start = Start { first, before: previous_term };
+        let (base, ledger) = (self.raw.store().snapshot_metadata(), self.ledger.clone());
+        self.snapshot_index = applied;
         self.compacting = true;
-        self.raw.mut_store().begin_at(start);
-        Some(Compaction { base, start, begun: old.first, ledger })
+        self.raw.mut_store().set_start(start);
+        Some(Compaction { base, start, previous_first: old_start.first, ledger })
     }
 
     /// The first entry that some other member still needs, as far as the leader knows.

@@ -5,9 +5,9 @@ use std::fmt;
 use std::time::Duration;
 
 use multibeam_model::command::{Command, DecodeError};
-use multibeam_model::record::OFFER_FORMAT;
+use multibeam_model::record::SKIP_RETRY_FORMAT;
 
-use super::disk::{Base, HardState, Membership, NodeId, Recovered, Start};
+use super::disk::{Base, DiskContents, HardState, Membership, NodeId, Start};
 use super::members::Member;
 use crate::Ledger;
 
@@ -75,51 +75,51 @@ impl NodeConfig {
             boot,
             election_ticks: 12..24,
             heartbeat_ticks: 2,
-            office_silence: ACTIVE_SILENCE,
+            office_silence: COORDINATOR_TIMEOUT,
             compact_every: COMPACT_EVERY,
             state_bytes_per_entry: STATE_BYTES_PER_ENTRY,
-            trailing: TRAILING,
-            trailing_most: MAX_TRAILING,
-            witness_every: WITNESS_EVERY,
-            codec: Codec { reads: OFFER_FORMAT, decode: Command::decode },
+            trailing: TRAILING_ENTRIES,
+            trailing_most: MAX_TRAILING_ENTRIES,
+            witness_every: COMPARE_STATES_EVERY,
+            codec: Codec { reads: SKIP_RETRY_FORMAT, decode: Command::decode },
             log: |_, _| {},
         }
     }
 
-    pub(super) fn raft(&self, applied: u64) -> raft::Config {
+    pub(super) fn to_raft_config(&self, applied: u64) -> raft::Config {
         raft::Config {
             election_tick: self.election_ticks.start as usize,
             min_election_tick: self.election_ticks.start as usize,
             max_election_tick: self.election_ticks.end as usize,
             heartbeat_tick: self.heartbeat_ticks as usize,
             applied,
-            max_size_per_msg: MESSAGE_BYTES,
-            max_inflight_msgs: IN_FLIGHT,
+            max_size_per_msg: MAX_MESSAGE_BYTES,
+            max_inflight_msgs: MAX_IN_FLIGHT,
             check_quorum: true,
             pre_vote: true,
-            max_uncommitted_size: UNCOMMITTED_BYTES,
-            max_committed_size_per_ready: APPLIED_BYTES,
+            max_uncommitted_size: MAX_UNCOMMITTED_BYTES,
+            max_committed_size_per_ready: MAX_APPLIED_BYTES,
             ..raft::Config::new(self.id.0)
         }
     }
 }
 
 // The values of NodeConfig::new; its fields explain them.
-const ACTIVE_SILENCE: Duration = Duration::from_secs(15);
+const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(15);
 const COMPACT_EVERY: u64 = 10_000;
 const STATE_BYTES_PER_ENTRY: u64 = 256;
-const TRAILING: u64 = 5_000;
-const MAX_TRAILING: u64 = 200_000;
-const WITNESS_EVERY: u64 = 10_000;
+const TRAILING_ENTRIES: u64 = 5_000;
+const MAX_TRAILING_ENTRIES: u64 = 200_000;
+const COMPARE_STATES_EVERY: u64 = 10_000;
 
 /// The most bytes of entries in one message to a follower; a larger entry is sent alone.
-pub(super) const MESSAGE_BYTES: u64 = 1 << 20;
+pub(super) const MAX_MESSAGE_BYTES: u64 = 1 << 20;
 /// How many messages to a follower may be unanswered.
-const IN_FLIGHT: usize = 64;
+const MAX_IN_FLIGHT: usize = 64;
 /// The most bytes of entries that may wait for a majority. Above that, the answer is `Busy`.
-const UNCOMMITTED_BYTES: u64 = 64 << 20;
+const MAX_UNCOMMITTED_BYTES: u64 = 64 << 20;
 /// The most bytes of entries applied in one step.
-const APPLIED_BYTES: u64 = 8 << 20;
+const MAX_APPLIED_BYTES: u64 = 8 << 20;
 
 /// The index of the state with which a group begins. It is not 0, so that an empty member that joins later
 /// cannot think that the log is complete without that state.
@@ -127,11 +127,11 @@ pub const FOUNDING_INDEX: u64 = 1;
 
 /// The initial content of each founding member's disk. All of them must get the same members.
 #[must_use]
-pub fn founding(members: &BTreeMap<NodeId, Member>) -> Recovered {
+pub fn founding(members: &BTreeMap<NodeId, Member>) -> DiskContents {
     let membership =
         Membership { voters: members.keys().copied().collect(), ..Membership::default() };
     let base = Base { index: FOUNDING_INDEX, term: 1, membership };
-    Recovered {
+    DiskContents {
         state: Ledger::founded(members.clone()).snapshot(),
         hard: HardState { term: 1, vote: 0, commit: FOUNDING_INDEX },
         start: Start { first: FOUNDING_INDEX + 1, before: 1 },

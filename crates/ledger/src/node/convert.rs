@@ -4,7 +4,7 @@ use raft::eraftpb::{ConfState, Entry, EntryType, HardState as RaftHardState};
 
 use super::disk::{EntryKind, HardState, LogEntry, Membership, NodeId};
 
-pub(super) fn stored(entry: &Entry) -> LogEntry {
+pub(super) fn log_entry(entry: &Entry) -> LogEntry {
     LogEntry {
         index: entry.index,
         term: entry.term,
@@ -16,7 +16,7 @@ pub(super) fn stored(entry: &Entry) -> LogEntry {
     }
 }
 
-pub(super) fn entry(stored: LogEntry) -> Entry {
+pub(super) fn raft_entry(stored: LogEntry) -> Entry {
     let mut entry =
         Entry { index: stored.index, term: stored.term, data: stored.data, ..Entry::default() };
     entry.set_entry_type(match stored.kind {

@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 
 pub use super::id::NodeId;
 use super::members::Member;
+pub use crate::compat::node_disk_names::*;
 
 /// One entry of the replicated log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -89,7 +90,7 @@ pub struct Start {
 
 /// The content of a disk when a node starts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Recovered {
+pub struct DiskContents {
     /// Where the state ends. Index 0: this node has nothing yet and waits to be added to a group.
     pub base: Base,
     /// The state at the base: [`crate::Ledger::snapshot`]; empty when the base's index is 0.
@@ -117,7 +118,7 @@ pub struct Write {
 
 /// A newer state for the disk, so that the log can begin later.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Compact {
+pub struct CompactedSnapshot {
     /// Where the state ends from now on. Nothing after it changes.
     pub base: Base,
     /// The state there.
@@ -129,7 +130,7 @@ pub struct Compact {
     pub keep: Vec<u64>,
 }
 
-impl Compact {
+impl CompactedSnapshot {
     /// Drops payloads that have expired in the meantime, so that their entries need not stay.
     pub fn forget(&mut self, payloads: &BTreeSet<u64>) {
         self.keep.retain(|index| !payloads.contains(index));
@@ -175,13 +176,13 @@ impl crate::Ledger {
 // === impl LogEntry ===
 
 /// Bytes before an entry's data when it is stored: its kind and its term.
-const HEAD: usize = 1 + size_of::<u64>();
+const HEADER_LEN: usize = 1 + size_of::<u64>();
 
 impl LogEntry {
     /// The entry as it is stored; its index is its key.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        let mut bytes = Vec::with_capacity(HEAD + self.data.len());
+        let mut bytes = Vec::with_capacity(HEADER_LEN + self.data.len());
         bytes.push(match self.kind {
             EntryKind::Command => 0,
             EntryKind::Members => 1,
@@ -199,7 +200,7 @@ impl LogEntry {
             1 => EntryKind::Members,
             _ => return None,
         };
-        let term = u64::from_le_bytes(*bytes.get(1..HEAD)?.first_chunk()?);
-        Some(Self { index, term, kind, data: bytes.slice(HEAD..) })
+        let term = u64::from_le_bytes(*bytes.get(1..HEADER_LEN)?.first_chunk()?);
+        Some(Self { index, term, kind, data: bytes.slice(HEADER_LEN..) })
     }
 }

@@ -9,10 +9,11 @@ use protobuf::Message as _;
 use raft::eraftpb::{Message, MessageType};
 
 use super::id::NodeId;
+pub use crate::compat::node_envelope_names::*;
 
 /// A message from another member, checked and parsed.
 #[derive(Clone, Debug)]
-pub struct Received {
+pub struct ReceivedMessage {
     pub(super) message: Message,
 }
 
@@ -30,13 +31,13 @@ pub enum EnvelopeError {
     Local,
 }
 
-impl Received {
+impl ReceivedMessage {
     /// Reads a message.
     ///
     /// # Errors
     /// If these bytes are not a message from another member.
     pub fn decode(bytes: &Bytes) -> Result<Self, EnvelopeError> {
-        check(bytes, &MESSAGE)?;
+        reject_protobuf_groups(bytes, &MESSAGE)?;
         let message = Message::parse_from_carllerche_bytes(bytes);
         let message = message.map_err(|_| EnvelopeError::Malformed)?;
         // Proposals reach the leader through its service, which checks them first.
@@ -86,25 +87,25 @@ const MESSAGE: Shape = Shape { nested: &[(7, &FLAT), (9, &SNAPSHOT)] };
 const CHANGE: Shape = Shape { nested: &[(2, &FLAT)] };
 
 /// Checks the bytes of a change of members before they are parsed.
-pub(super) fn check_change(bytes: &[u8]) -> Result<(), EnvelopeError> {
-    check(bytes, &CHANGE)
+pub(super) fn validate_membership_change_bytes(bytes: &[u8]) -> Result<(), EnvelopeError> {
+    reject_protobuf_groups(bytes, &CHANGE)
 }
 
-fn check(mut bytes: &[u8], shape: &Shape) -> Result<(), EnvelopeError> {
+fn reject_protobuf_groups(mut bytes: &[u8], shape: &Shape) -> Result<(), EnvelopeError> {
     while !bytes.is_empty() {
-        let key = varint(&mut bytes)?;
+        let key = read_varint(&mut bytes)?;
         match key & 7 {
-            0 => drop(varint(&mut bytes)?),
-            1 => drop(take(&mut bytes, 8)?),
+            0 => drop(read_varint(&mut bytes)?),
+            1 => drop(take_bytes(&mut bytes, 8)?),
             2 => {
-                let length = varint(&mut bytes)?;
-                let body = take(&mut bytes, length)?;
+                let length = read_varint(&mut bytes)?;
+                let body = take_bytes(&mut bytes, length)?;
                 if let Some((_, inner)) = shape.nested.iter().find(|(field, _)| *field == key >> 3)
                 {
-                    check(body, inner)?;
+                    reject_protobuf_groups(body, inner)?;
                 }
             }
-            5 => drop(take(&mut bytes, 4)?),
+            5 => drop(take_bytes(&mut bytes, 4)?),
             3 | 4 => return Err(EnvelopeError::Group),
             _ => return Err(EnvelopeError::Malformed),
         }
@@ -112,14 +113,14 @@ fn check(mut bytes: &[u8], shape: &Shape) -> Result<(), EnvelopeError> {
     Ok(())
 }
 
-fn take<'a>(bytes: &mut &'a [u8], length: u64) -> Result<&'a [u8], EnvelopeError> {
+fn take_bytes<'a>(bytes: &mut &'a [u8], length: u64) -> Result<&'a [u8], EnvelopeError> {
     let length = usize::try_from(length).map_err(|_| EnvelopeError::Malformed)?;
     let (body, rest) = bytes.split_at_checked(length).ok_or(EnvelopeError::Malformed)?;
     *bytes = rest;
     Ok(body)
 }
 
-fn varint(bytes: &mut &[u8]) -> Result<u64, EnvelopeError> {
+fn read_varint(bytes: &mut &[u8]) -> Result<u64, EnvelopeError> {
     let mut value = 0;
     for shift in (0..64).step_by(7) {
         let (&byte, rest) = bytes.split_first().ok_or(EnvelopeError::Malformed)?;
@@ -149,7 +150,7 @@ mod tests {
         let entry = Entry { term: 7, index: 9, data: vec![0xff; 300].into(), ..Entry::default() };
         message.set_entries(vec![entry].into());
         message.mut_snapshot().mut_metadata().mut_conf_state().set_voters(vec![1, 2, 3]);
-        let received = Received::decode(&bytes(&message)).unwrap();
+        let received = ReceivedMessage::decode(&bytes(&message)).unwrap();
         assert_eq!(received.message, message);
         assert_eq!((received.from(), received.to()), (NodeId(2), NodeId(3)));
     }
@@ -159,7 +160,10 @@ mod tests {
         // Field 99, group start, more often than the parser's stack would survive.
         let start = [0x9b, 0x06];
         let groups: Vec<u8> = start.iter().copied().cycle().take(200_000).collect();
-        assert_eq!(Received::decode(&groups.clone().into()).unwrap_err(), EnvelopeError::Group);
+        assert_eq!(
+            ReceivedMessage::decode(&groups.clone().into()).unwrap_err(),
+            EnvelopeError::Group
+        );
         let within = |field: u8, body: &[u8]| {
             let mut out = vec![field << 3 | 2];
             let mut length = body.len();
@@ -177,19 +181,19 @@ mod tests {
             within(9, &within(2, &groups)),
             within(9, &within(2, &within(1, &groups))),
         ] {
-            assert_eq!(Received::decode(&nested.into()).unwrap_err(), EnvelopeError::Group);
+            assert_eq!(ReceivedMessage::decode(&nested.into()).unwrap_err(), EnvelopeError::Group);
         }
     }
 
     #[test]
-    fn what_is_cut_or_local_is_refused() {
+    fn truncated_and_local_messages_are_refused() {
         let mut message = Message { from: 2, ..Message::default() };
         message.set_msg_type(MessageType::MsgHup);
-        assert_eq!(Received::decode(&bytes(&message)).unwrap_err(), EnvelopeError::Local);
+        assert_eq!(ReceivedMessage::decode(&bytes(&message)).unwrap_err(), EnvelopeError::Local);
         let whole = bytes(&message);
         let cut = whole.slice(..whole.len() - 1);
-        assert_eq!(Received::decode(&cut).unwrap_err(), EnvelopeError::Malformed);
+        assert_eq!(ReceivedMessage::decode(&cut).unwrap_err(), EnvelopeError::Malformed);
         let endless = Bytes::from_static(&[0xff; 40]);
-        assert_eq!(Received::decode(&endless).unwrap_err(), EnvelopeError::Malformed);
+        assert_eq!(ReceivedMessage::decode(&endless).unwrap_err(), EnvelopeError::Malformed);
     }
 }

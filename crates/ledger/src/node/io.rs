@@ -7,9 +7,10 @@ use multibeam_model::command::{Command, Reply};
 use super::NodeError;
 use super::compact::Compaction;
 use super::disk::{Install, NodeId, Write};
-use super::envelope::Received;
+use super::envelope::ReceivedMessage;
 use super::members::{MemberChange, MemberRefusal};
 use crate::Ledger;
+pub use crate::compat::node_io_names::*;
 
 /// Identifies the answer to a question. The caller chooses it, and never uses it twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -21,7 +22,7 @@ pub enum Input {
     /// One step of the election clock.
     Tick,
     /// A message from another member.
-    Message(Received),
+    Message(ReceivedMessage),
     /// Commands to replicate, one after the other and without others in between. Answered by
     /// [`Answer::Replies`].
     Propose {
@@ -72,7 +73,7 @@ pub enum Input {
     /// A state came from another member; its payloads are staged on the disk.
     Snapshot {
         /// The message that announced the state.
-        message: Received,
+        message: ReceivedMessage,
         /// The state, as [`crate::Ledger::snapshot`] wrote it.
         state: Vec<u8>,
     },
@@ -112,10 +113,10 @@ pub enum Answer {
 
 /// A message to another member.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Outgoing {
+pub struct OutgoingMessage {
     /// The member.
     pub to: NodeId,
-    /// The message, as [`Received::decode`] reads it.
+    /// The message, as [`ReceivedMessage::decode`] reads it.
     pub message: Bytes,
 }
 
@@ -160,7 +161,7 @@ pub struct OutgoingState {
 #[derive(Debug, Default)]
 pub struct Work {
     /// To be sent at once.
-    pub send: Vec<Outgoing>,
+    pub send: Vec<OutgoingMessage>,
     /// To be started at once.
     pub snapshots: Vec<SnapshotOrder>,
     /// To be sent at once: all of them are about what is already durable.
@@ -175,9 +176,9 @@ pub struct Work {
 
 /// What follows from a finished [`Work`].
 #[derive(Debug, Default)]
-pub struct Done {
+pub struct FollowUpWork {
     /// To be sent at once.
-    pub send: Vec<Outgoing>,
+    pub send: Vec<OutgoingMessage>,
     /// To be started at once.
     pub snapshots: Vec<SnapshotOrder>,
     /// To be sent at once.

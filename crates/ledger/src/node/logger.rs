@@ -6,9 +6,9 @@ use slog::{Drain, Logger, OwnedKVList, Record, o};
 
 use super::config::Level;
 
-struct Forward(fn(Level, &fmt::Arguments<'_>));
+struct ForwardingDrain(fn(Level, &fmt::Arguments<'_>));
 
-impl Drain for Forward {
+impl Drain for ForwardingDrain {
     type Ok = ();
     type Err = slog::Never;
 
@@ -25,6 +25,6 @@ impl Drain for Forward {
     }
 }
 
-pub(super) fn logger(to: fn(Level, &fmt::Arguments<'_>)) -> Logger {
-    Logger::root(Forward(to), o!())
+pub(super) fn logger(sink: fn(Level, &fmt::Arguments<'_>)) -> Logger {
+    Logger::root(ForwardingDrain(sink), o!())
 }

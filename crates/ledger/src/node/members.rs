@@ -6,7 +6,7 @@ use protobuf::Message as _;
 use raft::eraftpb::{ConfChangeSingle, ConfChangeTransition, ConfChangeType, ConfChangeV2};
 use serde::{Deserialize, Serialize};
 
-use super::envelope::check_change;
+use super::envelope::validate_membership_change_bytes;
 use super::id::NodeId;
 
 /// A member in the ledger's state.
@@ -113,20 +113,20 @@ impl MemberChange {
 
 /// Reads the change of members in an entry: raft's part, and ours. The entry with which raft leaves a joint
 /// configuration has none of ours.
-pub(super) fn read(
+pub(super) fn decode_change(
     data: &bytes::Bytes,
 ) -> Result<(ConfChangeV2, Option<MemberChange>), DecodeError> {
     let damaged = || DecodeError::Damaged(postcard::Error::DeserializeBadEncoding);
-    check_change(data).map_err(|_| damaged())?;
+    validate_membership_change_bytes(data).map_err(|_| damaged())?;
     let change = ConfChangeV2::parse_from_carllerche_bytes(data).map_err(|_| damaged())?;
-    let ours = match change.context.as_ref() {
+    let member_change = match change.context.as_ref() {
         [] => None,
         [CHANGE_FORMAT, body @ ..] => {
             Some(postcard::from_bytes(body).map_err(DecodeError::Damaged)?)
         }
-        [found, ..] => return Err(DecodeError::Format { found: *found }),
+        [format, ..] => return Err(DecodeError::Format { found: *format }),
     };
-    Ok((change, ours))
+    Ok((change, member_change))
 }
 
 impl crate::Ledger {

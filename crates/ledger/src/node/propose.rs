@@ -13,11 +13,11 @@ use super::disk::ReadLog;
 use super::io::{Answer, Ticket};
 
 /// Bytes that go into the log together: as many as fit into one message to a follower.
-const MAX_BYTES: usize = super::config::MESSAGE_BYTES as usize;
+const MAX_BATCH_BYTES: usize = super::config::MAX_MESSAGE_BYTES as usize;
 
 /// Proposals that were accepted and are not in the log yet.
 #[derive(Debug, Default)]
-pub(super) struct Gathered {
+pub(super) struct ProposalBatch {
     entries: Vec<Entry>,
     bytes: usize,
     /// Who waits, and for how many of the entries, in the same order.
@@ -26,17 +26,17 @@ pub(super) struct Gathered {
 
 impl<L: ReadLog> Node<L> {
     pub(super) fn propose(&mut self, ticket: Ticket, commands: Vec<(Command, Bytes)>) {
-        if let Some(answer) = self.refuse(&commands) {
+        if let Some(answer) = self.immediate_answer(&commands) {
             self.answers.push((ticket, answer));
             return;
         }
         let claims: Vec<_> = commands.iter().filter_map(|(command, _)| claim_of(command)).collect();
         let bytes = commands.iter().map(|(_, data)| data.len()).sum();
-        self.gather(ticket, bytes, commands.into_iter().map(|(_, data)| data));
+        self.add_to_batch(ticket, bytes, commands.into_iter().map(|(_, data)| data));
         // Whether the next claim is accepted depends on whether this one is in the log.
-        if !claims.is_empty() && self.put_gathered() {
+        if !claims.is_empty() && self.flush_batch() {
             for (coordinator, at) in claims {
-                self.incumbent.put(coordinator, at, self.now);
+                self.active_coordinator.record_claim(coordinator, at, self.now);
             }
         }
     }
@@ -51,41 +51,46 @@ impl<L: ReadLog> Node<L> {
         } else if entries.iter().any(|data| data.first().is_some_and(|format| *format > newest)) {
             self.answers.push((ticket, Answer::Format { newest }));
         } else {
-            self.gather(ticket, entries.iter().map(Bytes::len).sum(), entries.into_iter());
+            self.add_to_batch(ticket, entries.iter().map(Bytes::len).sum(), entries.into_iter());
         }
     }
 
-    fn gather(&mut self, ticket: Ticket, bytes: usize, all: impl ExactSizeIterator<Item = Bytes>) {
-        if self.gathered.bytes + bytes > MAX_BYTES {
-            self.put_gathered();
+    fn add_to_batch(
+        &mut self,
+        ticket: Ticket,
+        bytes: usize,
+        entries: impl ExactSizeIterator<Item = Bytes>,
+    ) {
+        if self.batch.bytes + bytes > MAX_BATCH_BYTES {
+            self.flush_batch();
         }
-        let gathered = &mut self.gathered;
-        gathered.bytes += bytes;
-        gathered.proposals.push((ticket, all.len()));
-        gathered.entries.extend(all.map(|data| Entry { data, ..Entry::default() }));
+        let batch = &mut self.batch;
+        batch.bytes += bytes;
+        batch.proposals.push((ticket, entries.len()));
+        batch.entries.extend(entries.map(|data| Entry { data, ..Entry::default() }));
     }
 
     /// Puts what was gathered into the log; false when there was no room for it.
-    pub(super) fn put_gathered(&mut self) -> bool {
-        let Gathered { entries, proposals, .. } = std::mem::take(&mut self.gathered);
+    pub(super) fn flush_batch(&mut self) -> bool {
+        let ProposalBatch { entries, proposals, .. } = std::mem::take(&mut self.batch);
         if entries.is_empty() {
             return true;
         }
         let (term, mut first) = (self.raw.raft.term, self.raw.raft.raft_log.last_index() + 1);
-        let put = self.put(entries).is_ok();
+        let is_appended = self.append_entries(entries).is_ok();
         for (ticket, count) in proposals {
-            if put {
-                self.proposals.wait(ticket, term, first, count);
+            if is_appended {
+                self.proposals.add(ticket, term, first, count);
                 first += count as u64;
             } else {
                 self.answers.push((ticket, Answer::Busy));
             }
         }
-        put
+        is_appended
     }
 
     /// The answer to a proposal that does not go into the log.
-    fn refuse(&self, commands: &[(Command, Bytes)]) -> Option<Answer> {
+    fn immediate_answer(&self, commands: &[(Command, Bytes)]) -> Option<Answer> {
         if !self.leads() {
             return Some(Answer::NotLeader(self.leader()));
         }
@@ -102,9 +107,14 @@ impl<L: ReadLog> Node<L> {
             if self.raw.store().applied().1 != self.raw.raft.term {
                 return Some(Answer::Busy);
             }
-            let admitted =
-                self.incumbent.admits(&self.ledger, coordinator, *at, *take_over, self.now);
-            if let Err(refusal) = admitted {
+            let checked = self.active_coordinator.check_claim(
+                &self.ledger,
+                coordinator,
+                *at,
+                *take_over,
+                self.now,
+            );
+            if let Err(refusal) = checked {
                 return Some(Answer::Replies(vec![Reply::Refused(refusal); commands.len()]));
             }
         }
@@ -112,7 +122,7 @@ impl<L: ReadLog> Node<L> {
     }
 
     /// Puts entries into the log, all or none.
-    pub(super) fn put(&mut self, entries: Vec<Entry>) -> raft::Result<()> {
+    pub(super) fn append_entries(&mut self, entries: Vec<Entry>) -> raft::Result<()> {
         let mut message = Message { from: self.config.id.0, ..Message::default() };
         message.set_msg_type(MessageType::MsgPropose);
         message.set_entries(entries.into());

@@ -58,7 +58,7 @@ impl<L: ReadLog> Node<L> {
     pub fn status(&self) -> Status {
         let raft = &self.raw.raft;
         let store = self.raw.store();
-        let voters = store.base().membership.voters;
+        let voters = store.snapshot_metadata().membership.voters;
         let progress = |id: NodeId| raft.prs().get(id.0).filter(|_| self.leads());
         let members = self.ledger().members().iter().map(|(id, member)| MemberStatus {
             id: *id,
@@ -78,7 +78,7 @@ impl<L: ReadLog> Node<L> {
             leader: self.leader(),
             commit: raft.raft_log.committed,
             applied: store.applied().0,
-            last: store.last(),
+            last: store.last_log_index(),
             first: store.start().first,
             members: members.collect(),
         }

@@ -9,7 +9,7 @@ use raft::eraftpb::{Entry, Snapshot};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};
 
 use super::convert;
-use super::disk::{Base, HardState, LogEntry, Membership, ReadLog, Recovered, Start};
+use super::disk::{Base, DiskContents, HardState, LogEntry, Membership, ReadLog, Start};
 
 /// Bytes of entries that are kept in memory: those that followers and the state machine need next.
 const CACHE_BYTES: usize = 16 << 20;
@@ -17,7 +17,7 @@ const CACHE_BYTES: usize = 16 << 20;
 /// The log of one node.
 pub(super) struct LogStore<L> {
     disk: L,
-    hard: HardState,
+    hard_state: HardState,
     start: Start,
     last: u64,
     /// The first index of each run of equal terms, and that term.
@@ -38,12 +38,12 @@ struct Cache {
 // === impl LogStore ===
 
 impl<L: ReadLog> LogStore<L> {
-    pub(super) fn new(recovered: &Recovered, disk: L) -> Self {
+    pub(super) fn new(recovered: &DiskContents, disk: L) -> Self {
         // A commit index alone is written without a sync, so the base may have a newer one.
         let commit = recovered.hard.commit.max(recovered.base.index);
         Self {
             disk,
-            hard: HardState { commit, ..recovered.hard },
+            hard_state: HardState { commit, ..recovered.hard },
             start: recovered.start,
             last: recovered.last,
             terms: recovered.terms.iter().copied().collect(),
@@ -58,7 +58,7 @@ impl<L: ReadLog> LogStore<L> {
         self.start
     }
 
-    pub(super) fn last(&self) -> u64 {
+    pub(super) fn last_log_index(&self) -> u64 {
         self.last
     }
 
@@ -76,17 +76,17 @@ impl<L: ReadLog> LogStore<L> {
     }
 
     /// The base at the last applied entry.
-    pub(super) fn base(&self) -> Base {
+    pub(super) fn snapshot_metadata(&self) -> Base {
         let (index, term) = self.applied;
         Base { index, term, membership: self.membership.clone() }
     }
 
-    pub(super) fn hard(&self) -> HardState {
-        self.hard
+    pub(super) fn hard_state(&self) -> HardState {
+        self.hard_state
     }
 
-    pub(super) fn set_hard(&mut self, hard: HardState) {
-        self.hard = hard;
+    pub(super) fn set_hard_state(&mut self, hard: HardState) {
+        self.hard_state = hard;
     }
 
     pub(super) fn take_failure(&mut self) -> Option<Box<dyn Error + Send + Sync>> {
@@ -109,7 +109,7 @@ impl<L: ReadLog> LogStore<L> {
     }
 
     /// The log begins later from now on.
-    pub(super) fn begin_at(&mut self, start: Start) {
+    pub(super) fn set_start(&mut self, start: Start) {
         self.start = start;
         // The run of terms that contains the first entry stays.
         while self.terms.get(1).is_some_and(|(from, _)| *from <= start.first) {
@@ -126,7 +126,7 @@ impl<L: ReadLog> LogStore<L> {
         self.last = base.index;
         self.terms.clear();
         self.cache = Cache::default();
-        self.hard = hard;
+        self.hard_state = hard;
         self.applied = (base.index, base.term);
         self.membership = base.membership.clone();
     }
@@ -144,10 +144,10 @@ impl<L: ReadLog> LogStore<L> {
 
     fn read(&self, index: u64) -> raft::Result<Entry> {
         if let Some(entry) = self.cache.get(index) {
-            return Ok(convert::entry(entry.clone()));
+            return Ok(convert::raft_entry(entry.clone()));
         }
         let failure = match self.disk.entry(index) {
-            Ok(Some(entry)) => return Ok(convert::entry(entry)),
+            Ok(Some(entry)) => return Ok(convert::raft_entry(entry)),
             Ok(None) => format!("entry {index} is missing from the log").into(),
             Err(error) => error,
         };
@@ -160,7 +160,7 @@ impl<L: ReadLog> LogStore<L> {
 impl<L: ReadLog> Storage for LogStore<L> {
     fn initial_state(&self) -> raft::Result<RaftState> {
         Ok(RaftState {
-            hard_state: convert::raft_hard_state(self.hard),
+            hard_state: convert::raft_hard_state(self.hard_state),
             conf_state: convert::conf_state(&self.membership),
         })
     }
@@ -175,13 +175,13 @@ impl<L: ReadLog> Storage for LogStore<L> {
         if low < self.start.first {
             return Err(raft::Error::Store(StorageError::Compacted));
         }
-        let most = max_size.into().unwrap_or(u64::MAX);
+        let max_bytes = max_size.into().unwrap_or(u64::MAX);
         let mut entries = Vec::new();
         let mut bytes = 0;
         for index in low..high {
             let entry = self.read(index)?;
             bytes += entry.data.len() as u64;
-            if bytes > most && !entries.is_empty() {
+            if bytes > max_bytes && !entries.is_empty() {
                 break;
             }
             entries.push(entry);

@@ -1,12 +1,12 @@
 //! Hand-outs, reports, seals, losses.
 
-use multibeam_model::reopen::Reopen;
+use multibeam_model::reopen::ReopenEntry;
 
 use super::*;
 
 #[test]
 fn the_last_report_seals_in_whatever_order_they_come() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     assert_eq!(bench.hand_out(0, 1, 3), Reply::Done);
     assert_eq!(bench.report(0, 1, 2), Reply::Done);
     assert_eq!(bench.report(0, 1, 0), Reply::Done);
@@ -17,8 +17,8 @@ fn the_last_report_seals_in_whatever_order_they_come() {
 }
 
 #[test]
-fn a_hand_out_needs_a_free_group_and_the_next_number() {
-    let mut bench = Bench::new();
+fn an_assignment_needs_a_free_group_and_the_next_attempt_number() {
+    let mut bench = Fixture::new();
     assert_eq!(bench.hand_out(0, 2, 1), refused(Refusal::WrongNumber { expected: 1 }));
     assert_eq!(bench.hand_out(0, 1, 0), refused(Refusal::WrongNumber { expected: 1 }));
     assert_eq!(bench.hand_out(0, 1, 1), Reply::Done);
@@ -40,8 +40,8 @@ fn a_hand_out_needs_a_free_group_and_the_next_number() {
 }
 
 #[test]
-fn a_hand_out_needs_a_catalog_and_an_open_session_of_the_target() {
-    let mut bench = Bench::new();
+fn an_assignment_needs_a_catalog_and_an_open_session_of_the_target() {
+    let mut bench = Fixture::new();
     assert_eq!(
         bench.decide(Decision::CloseSession { session: SessionId(0), lost: false }),
         Reply::Done
@@ -62,7 +62,7 @@ fn a_hand_out_needs_a_catalog_and_an_open_session_of_the_target() {
 
 #[test]
 fn a_seal_voids_a_later_loss_and_a_loss_voids_later_reports() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     bench.hand_out(0, 1, 1);
     assert_eq!(bench.report(0, 1, 0), Reply::Sealed);
     assert_eq!(bench.lose(0, 1), Reply::AlreadySealed);
@@ -84,8 +84,8 @@ fn a_seal_voids_a_later_loss_and_a_loss_voids_later_reports() {
 }
 
 #[test]
-fn a_returned_attempt_costs_its_number_and_no_loss() {
-    let mut bench = Bench::new();
+fn a_returned_attempt_uses_up_its_number_but_is_not_a_loss() {
+    let mut bench = Fixture::new();
     bench.hand_out(0, 1, 1);
     assert_eq!(bench.decide(Decision::Return { attempt: attempt(0, 1) }), Reply::Done);
     assert_eq!(bench.report(0, 1, 0), refused(Refusal::AttemptLost));
@@ -95,7 +95,7 @@ fn a_returned_attempt_costs_its_number_and_no_loss() {
 
 #[test]
 fn losing_the_cluster_holds_the_seal_back_once_per_group() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     let failed = |number| {
         let report = report(0, number, 0, SpecState::Failed);
         Change::Report(Report { cluster_lost: true, ..report })
@@ -110,7 +110,7 @@ fn losing_the_cluster_holds_the_seal_back_once_per_group() {
 
 #[test]
 fn another_report_under_a_known_ordinal_or_of_a_known_spec_is_refused() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     bench.hand_out(0, 1, 3);
     assert_eq!(bench.report(0, 1, 0), Reply::Done);
     let other = report(0, 1, 0, SpecState::Failed);
@@ -122,7 +122,7 @@ fn another_report_under_a_known_ordinal_or_of_a_known_spec_is_refused() {
 
 #[test]
 fn unknown_attempts_are_refused() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     assert_eq!(bench.report(0, 1, 0), refused(Refusal::Unknown));
     assert_eq!(bench.lose(0, 1), refused(Refusal::Unknown));
     bench.hand_out(0, 1, 1);
@@ -132,7 +132,7 @@ fn unknown_attempts_are_refused() {
 
 #[test]
 fn giving_up_ends_a_live_attempt_and_the_group() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     let give_up =
         |group| Decision::GiveUp { target: TARGET, group: GroupId(group), cause: worker_lost() };
     assert_eq!(bench.decide(give_up(0)), refused(Refusal::Unknown));
@@ -149,7 +149,7 @@ fn giving_up_ends_a_live_attempt_and_the_group() {
 }
 
 /// Assigns a group with `reports` specs to a process of the bench's session.
-fn give(bench: &mut Bench, group: u32, to: u32, reports: u32) {
+fn give(bench: &mut Fixture, group: u32, to: u32, reports: u32) {
     let decision = Decision::HandOut {
         attempt: attempt(group, 1),
         process: process(0, to),
@@ -159,13 +159,13 @@ fn give(bench: &mut Bench, group: u32, to: u32, reports: u32) {
     assert_eq!(bench.decide(decision), Reply::Done);
 }
 
-fn queued(bench: &Bench) -> Vec<u32> {
+fn queued(bench: &Fixture) -> Vec<u32> {
     bench.record().queued().into_iter().map(|attempt| attempt.group.0).collect()
 }
 
 #[test]
-fn a_queued_group_has_not_begun_while_the_one_before_it_is_running() {
-    let mut bench = Bench::new();
+fn a_queued_group_has_not_started_while_the_previous_one_is_running() {
+    let mut bench = Fixture::new();
     // In another order than that of the groups.
     give(&mut bench, 5, 1, 2);
     give(&mut bench, 2, 1, 1);
@@ -180,8 +180,8 @@ fn a_queued_group_has_not_begun_while_the_one_before_it_is_running() {
 }
 
 #[test]
-fn a_serial_share_is_run_in_the_order_of_its_hand_outs() {
-    let mut bench = Bench::new();
+fn serial_groups_run_in_assignment_order() {
+    let mut bench = Fixture::new();
     for group in 10..14 {
         give(&mut bench, group, 1, 1);
     }
@@ -191,8 +191,8 @@ fn a_serial_share_is_run_in_the_order_of_its_hand_outs() {
 }
 
 #[test]
-fn a_process_goes_on_after_a_group_that_was_lost_to_the_cluster() {
-    let mut bench = Bench::new();
+fn a_process_continues_after_a_group_is_lost_to_a_cluster_outage() {
+    let mut bench = Fixture::new();
     give(&mut bench, 0, 1, 2);
     give(&mut bench, 1, 1, 1);
     let lost = Report { cluster_lost: true, ..report(0, 1, 0, SpecState::Failed) };
@@ -203,13 +203,13 @@ fn a_process_goes_on_after_a_group_that_was_lost_to_the_cluster() {
 #[test]
 fn only_a_result_with_a_skip_and_without_a_failure_is_reopened() {
     use SpecState::{Failed, Passed, Skipped};
-    let mut bench = Bench::new();
-    let reopen = |bench: &mut Bench, group, epoch| {
+    let mut bench = Fixture::new();
+    let reopen = |bench: &mut Fixture, group, epoch| {
         bench.index += 1;
-        let entry = Reopen { run: run(), epoch: Epoch(epoch), attempt: attempt(group, 1) };
-        bench.ledger.reopen(bench.index, &Reopen::decode(&entry.encode()).unwrap())
+        let entry = ReopenEntry { run: run(), epoch: Epoch(epoch), attempt: attempt(group, 1) };
+        bench.ledger.reopen(bench.index, &ReopenEntry::decode(&entry.encode()).unwrap())
     };
-    let send = |bench: &mut Bench, group, ordinal, state| {
+    let send = |bench: &mut Fixture, group, ordinal, state| {
         bench.change(Change::Report(Report { explained: true, ..report(group, 1, ordinal, state) }))
     };
     for (group, states) in (0..).zip([[Passed, Passed], [Skipped, Failed], [Passed, Skipped]]) {

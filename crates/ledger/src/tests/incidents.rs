@@ -16,7 +16,7 @@ fn note(run: RunId, incident: &Incident) -> Command {
 
 #[test]
 fn the_newest_count_of_each_process_stays_as_long_as_its_run() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     let unknown = bench.apply(note(RunId::from("nope"), &cut(1, 1)));
     assert_eq!(unknown, Reply::Refused(Refusal::NoSuchRun));
     let before = bench.ledger.hash();

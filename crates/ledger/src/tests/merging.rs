@@ -14,7 +14,7 @@ fn plan(groups: &[(u32, u32)]) -> Vec<PlannedGroup> {
     groups.iter().map(group).collect()
 }
 
-fn merged(bench: &Bench, groups: &[(u32, u32)]) -> Merge {
+fn merged(bench: &Fixture, groups: &[(u32, u32)]) -> Merge {
     merge(bench.record(), TARGET, &plan(groups))
 }
 
@@ -32,7 +32,7 @@ fn words(merge: &Merge) -> Vec<String> {
     merge.items.iter().map(word).collect()
 }
 
-fn give(bench: &mut Bench, group: u32, session: u32, number: u32, reports: u32) {
+fn give(bench: &mut Fixture, group: u32, session: u32, number: u32, reports: u32) {
     let decision = Decision::HandOut {
         attempt: attempt(group, 1),
         process: process(session, number),
@@ -44,7 +44,7 @@ fn give(bench: &mut Bench, group: u32, session: u32, number: u32, reports: u32) 
 
 #[test]
 fn reports_are_ordered_by_session_and_by_the_end_of_their_process() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     bench.decide(open(1));
     give(&mut bench, 0, 0, 3, 1);
     give(&mut bench, 1, 0, 2, 1);
@@ -69,7 +69,7 @@ fn reports_are_ordered_by_session_and_by_the_end_of_their_process() {
 
 #[test]
 fn nodes_of_lost_sessions_are_left_out_and_failed_ones_fail_the_suite() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     bench.decide(open(1));
     bench.change(node(process(0, 1), 0, SpecState::Failed));
     bench.change(node(process(1, 1), 0, SpecState::Passed));
@@ -81,9 +81,9 @@ fn nodes_of_lost_sessions_are_left_out_and_failed_ones_fail_the_suite() {
 }
 
 #[test]
-fn a_failed_process_fails_the_suite_whatever_becomes_of_its_session() {
+fn a_failed_process_fails_the_suite_regardless_of_its_session() {
     for lost in [false, true] {
-        let mut bench = Bench::new();
+        let mut bench = Fixture::new();
         bench.decide(open(1));
         bench.change(node(process(0, 2), 0, SpecState::Passed));
         let end = node(process(0, 2), SuiteNode::END, SpecState::Failed);
@@ -103,7 +103,7 @@ fn a_failed_process_fails_the_suite_whatever_becomes_of_its_session() {
 #[test]
 fn a_suite_that_skipped_itself_has_only_skipped_specs() {
     for (verdict, succeeded) in [(Verdict::Passed, true), (Verdict::Failed, false)] {
-        let mut bench = Bench::new();
+        let mut bench = Fixture::new();
         let after_suite = if succeeded { SpecState::Passed } else { SpecState::Failed };
         bench.change(node(process(0, 1), 0, after_suite));
         let cause = Some(Cause::Refused("no such cloud".to_owned()));
@@ -118,7 +118,7 @@ fn a_suite_that_skipped_itself_has_only_skipped_specs() {
 
 #[test]
 fn a_lost_group_gives_its_last_reports_and_says_what_is_missing() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     bench.hand_out(0, 1, 3);
     bench.report(0, 1, 0);
     bench.report(0, 1, 1);
@@ -142,8 +142,8 @@ fn a_lost_group_gives_its_last_reports_and_says_what_is_missing() {
 }
 
 #[test]
-fn what_was_not_run_says_why() {
-    let mut bench = Bench::new();
+fn specs_that_did_not_run_have_a_cause() {
+    let mut bench = Fixture::new();
     bench.hand_out(0, 1, 1);
     bench.decide(Decision::Return { attempt: attempt(0, 1) });
     let open = merged(&bench, &[(0, 1), (1, 2)]);
@@ -164,7 +164,7 @@ fn what_was_not_run_says_why() {
 
 #[test]
 fn a_group_that_waits_for_another_attempt_has_no_result_until_its_target_ends() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     bench.hand_out(0, 1, 2);
     bench.report(0, 1, 0);
     assert_eq!(words(&merged(&bench, &[(0, 2)])), ["x0", "x1"]);
@@ -184,7 +184,7 @@ fn a_group_that_waits_for_another_attempt_has_no_result_until_its_target_ends() 
 
 #[test]
 fn unselected_members_of_a_group_are_left_to_the_catalog() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     bench.hand_out(0, 1, 2);
     bench.change(Change::Report(report(0, 1, 0, SpecState::Skipped)));
     bench.report(0, 1, 1);

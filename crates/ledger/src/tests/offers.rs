@@ -1,15 +1,15 @@
 //! Groups with results from several clusters, and failures of attempts that were lost.
 
 use multibeam_model::outcome::{ProcessEnd, Verdict};
-use multibeam_model::record::OFFER_FORMAT;
+use multibeam_model::record::SKIP_RETRY_FORMAT;
 
 use super::*;
 use crate::merge::{Item, PlannedGroup, merge};
 use SpecState::{Failed, Interrupted, Passed, Skipped};
 
 /// Session `n` is on cluster `n`.
-fn three_clusters(format: u8) -> Bench {
-    let mut bench = Bench::new();
+fn three_clusters(format: u8) -> Fixture {
+    let mut bench = Fixture::new();
     bench.apply(Command::Raise { format });
     for n in 1..3 {
         let (session, cluster) = (SessionId(n), ClusterId(n));
@@ -18,7 +18,7 @@ fn three_clusters(format: u8) -> Bench {
     bench
 }
 
-impl Bench {
+impl Fixture {
     /// Assigns an attempt of group 0, which has two specs.
     fn offer(&mut self, number: u32, session: u32) -> Reply {
         let (attempt, process) = (attempt(0, number), process(session, 1));
@@ -55,7 +55,7 @@ fn died() -> LossCause {
 
 #[test]
 fn a_group_with_skips_runs_once_on_each_cluster() {
-    let mut bench = three_clusters(OFFER_FORMAT);
+    let mut bench = three_clusters(SKIP_RETRY_FORMAT);
     bench.offer(1, 0);
     assert_eq!(bench.offer(2, 1), refused(Refusal::LiveAttempt), "nothing was skipped yet");
     bench.ends_as(1, &[Skipped, Skipped]);
@@ -69,7 +69,7 @@ fn a_group_with_skips_runs_once_on_each_cluster() {
 
 #[test]
 fn no_offer_is_accepted_without_skips_or_before_all_members_know_offers() {
-    for (format, second) in [(OFFER_FORMAT, Passed), (OFFER_FORMAT - 1, Skipped)] {
+    for (format, second) in [(SKIP_RETRY_FORMAT, Passed), (SKIP_RETRY_FORMAT - 1, Skipped)] {
         let mut bench = three_clusters(format);
         bench.offer(1, 0);
         bench.ends_as(1, &[Passed, second]);
@@ -80,7 +80,7 @@ fn no_offer_is_accepted_without_skips_or_before_all_members_know_offers() {
 #[test]
 fn a_skip_does_not_count_if_the_spec_died_on_another_cluster() {
     for (cause, second) in [(died(), (Interrupted, 2)), (worker_lost(), (Skipped, 1))] {
-        let mut bench = three_clusters(OFFER_FORMAT);
+        let mut bench = three_clusters(SKIP_RETRY_FORMAT);
         bench.offer(1, 0);
         bench.ends_as(1, &[Passed, Skipped]);
         bench.offer(2, 1);
@@ -91,7 +91,7 @@ fn a_skip_does_not_count_if_the_spec_died_on_another_cluster() {
 
 #[test]
 fn a_lost_offer_is_blamed_on_the_step_that_was_running() {
-    let mut bench = three_clusters(OFFER_FORMAT);
+    let mut bench = three_clusters(SKIP_RETRY_FORMAT);
     bench.offer(1, 0);
     bench.ends_as(1, &[Skipped, Passed]);
     bench.offer(2, 1);
@@ -102,7 +102,7 @@ fn a_lost_offer_is_blamed_on_the_step_that_was_running() {
 
 #[test]
 fn a_skip_does_not_count_if_another_cluster_was_lost_twice_with_the_spec() {
-    let mut bench = three_clusters(OFFER_FORMAT);
+    let mut bench = three_clusters(SKIP_RETRY_FORMAT);
     bench.offer(1, 0);
     bench.ends_as(1, &[Passed, Skipped]);
     for number in [2, 3] {
@@ -114,20 +114,20 @@ fn a_skip_does_not_count_if_another_cluster_was_lost_twice_with_the_spec() {
 
 #[test]
 fn a_spec_that_was_held_back_elsewhere_is_still_open() {
-    let mut bench = three_clusters(OFFER_FORMAT);
+    let mut bench = three_clusters(SKIP_RETRY_FORMAT);
     bench.offer(1, 0);
     bench.ends_as(1, &[Skipped, Skipped]);
     bench.offer(2, 1);
     bench.ends_as(2, &[Failed]);
     bench.change(Change::Report(report(0, 2, 1, Skipped)));
     let group = bench.record().group(TARGET, GroupId(0)).unwrap();
-    assert_eq!(Vec::from_iter(group.open_skips()), [spec(0, 1)]);
+    assert_eq!(Vec::from_iter(group.unresolved_skips()), [spec(0, 1)]);
 }
 
 #[test]
 fn a_crash_counts_instead_of_an_earlier_failure() {
     for (explained, counts) in [(true, 1), (false, 2)] {
-        let mut bench = three_clusters(OFFER_FORMAT);
+        let mut bench = three_clusters(SKIP_RETRY_FORMAT);
         bench.offer(1, 0);
         bench.ends_as(1, &[Failed, Skipped]);
         bench.offer(2, 1);
@@ -142,13 +142,13 @@ fn a_resume_ignores_a_before_suite_that_was_interrupted_or_repeated() {
     for (state, has_ended, counts) in
         [(Failed, false, true), (Failed, true, false), (Interrupted, false, false)]
     {
-        let mut bench = Bench::new();
+        let mut bench = Fixture::new();
         let (worker, share) = ("w".into(), Vec::new());
         bench.decide(Decision::StartProcess { process: process(0, 1), worker, total: 2, share });
         bench.decide(Decision::EndProcess { process: process(0, 1), complete: has_ended });
         bench.decide(open(1));
         bench.change(node(process(1, 1), 0, state));
-        assert_eq!(bench.record().has_own_failure(SessionId(1)), counts);
+        assert_eq!(bench.record().has_counted_failure(SessionId(1)), counts);
     }
 }
 
@@ -162,7 +162,7 @@ fn a_failed_step_of_a_lost_attempt_counts_unless_an_outage_or_a_stop_explains_it
         (Failed, true, cluster_lost(), (Passed, 2)),
         (Interrupted, false, worker_lost(), (Passed, 2)),
     ] {
-        let mut bench = three_clusters(OFFER_FORMAT);
+        let mut bench = three_clusters(SKIP_RETRY_FORMAT);
         bench.offer(1, 0);
         bench.change(Change::Report(Report {
             cluster_lost: is_unreachable,
@@ -178,7 +178,7 @@ fn a_failed_step_of_a_lost_attempt_counts_unless_an_outage_or_a_stop_explains_it
 #[test]
 fn a_crash_in_set_up_counts_unless_the_suite_was_started_once_more() {
     for has_ended in [false, true] {
-        let mut bench = Bench::new();
+        let mut bench = Fixture::new();
         let (worker, share) = ("w".into(), Vec::new());
         bench.decide(Decision::StartProcess { process: process(0, 1), worker, total: 2, share });
         bench.decide(Decision::EndProcess { process: process(0, 1), complete: has_ended });

@@ -1,20 +1,20 @@
 //! Payloads in parts.
 
-use multibeam_model::command::{Change, Part, PartOf, Refusal, Reply};
+use multibeam_model::command::{Change, Part, Refusal, Reply, ReportId};
 use multibeam_model::record::PayloadRef;
 
-use super::{Bench, attempt, node, process, refused};
+use super::{Fixture, attempt, node, process, refused};
 use multibeam_model::SpecState;
 
-fn part(bench: &mut Bench, of: PartOf, number: u32) -> Reply {
+fn part(bench: &mut Fixture, of: ReportId, number: u32) -> Reply {
     bench.change(Change::Part(Part { of, number, payload: vec![number as u8] }))
 }
 
 #[test]
 fn parts_belong_to_the_report_that_follows_them() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     bench.hand_out(3, 1, 1);
-    let of = PartOf::Report { attempt: attempt(3, 1), ordinal: 0 };
+    let of = ReportId::Report { attempt: attempt(3, 1), ordinal: 0 };
     let first = bench.index + 1;
     assert_eq!(part(&mut bench, of, 0), Reply::Done);
     assert_eq!(part(&mut bench, of, 0), Reply::Duplicate, "its answer was lost");
@@ -35,9 +35,9 @@ fn parts_belong_to_the_report_that_follows_them() {
 
 #[test]
 fn parts_of_a_lost_attempt_stay_with_its_late_report() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     bench.hand_out(3, 1, 1);
-    let of = PartOf::Report { attempt: attempt(3, 1), ordinal: 0 };
+    let of = ReportId::Report { attempt: attempt(3, 1), ordinal: 0 };
     assert_eq!(part(&mut bench, of, 0), Reply::Done);
     let index = bench.index;
     bench.lose(3, 1);
@@ -48,13 +48,13 @@ fn parts_of_a_lost_attempt_stay_with_its_late_report() {
 
 #[test]
 fn parts_of_something_unknown_are_refused() {
-    let mut bench = Bench::new();
-    let of = PartOf::Report { attempt: attempt(9, 1), ordinal: 0 };
+    let mut bench = Fixture::new();
+    let of = ReportId::Report { attempt: attempt(9, 1), ordinal: 0 };
     assert_eq!(part(&mut bench, of, 0), refused(Refusal::Unknown));
-    let of = PartOf::SuiteNode { process: process(7, 1), ordinal: 0 };
+    let of = ReportId::SuiteNode { process: process(7, 1), ordinal: 0 };
     assert_eq!(part(&mut bench, of, 0), refused(Refusal::Unknown));
     // A suite node may.
-    let of = PartOf::SuiteNode { process: process(0, 1), ordinal: 0 };
+    let of = ReportId::SuiteNode { process: process(0, 1), ordinal: 0 };
     assert_eq!(part(&mut bench, of, 0), Reply::Done);
     assert_eq!(bench.change(node(process(0, 1), 0, SpecState::Passed)), Reply::Done);
     assert_eq!(bench.ledger.places(PayloadRef { index: bench.index }).len(), 2);

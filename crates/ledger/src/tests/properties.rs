@@ -143,8 +143,8 @@ fn command(op: &Op, newest: Epoch, log: &[Step]) -> Option<Command> {
 }
 
 /// Runs the operations and checks what can be checked at each step.
-fn play(ops: &[Op]) -> (Bench, Vec<Step>) {
-    let mut bench = Bench::new();
+fn play(ops: &[Op]) -> (Fixture, Vec<Step>) {
+    let mut bench = Fixture::new();
     let mut log: Vec<Step> = Vec::new();
     for op in ops {
         let Some(command) = command(op, bench.ledger.epoch(), &log) else {
@@ -167,7 +167,7 @@ fn play(ops: &[Op]) -> (Bench, Vec<Step>) {
 
 /// What the oracle finds out about one attempt.
 #[derive(Debug, Default)]
-struct Story {
+struct ExpectedAttempt {
     /// First report of each ordinal that came while it was live, by ordinal: spec and index.
     reports: BTreeMap<u32, (SpecIndex, PayloadRef, SpecState)>,
     /// The failures among them that no outage explains.
@@ -180,14 +180,14 @@ struct Story {
 /// Derives the story of every attempt of a group from the log. It lives from the assignment that was done to
 /// the first loss, return, or give-up that was done. It is sealed if all its ordinals arrived in between, and
 /// if it was not the group's first loss of its cluster.
-fn stories(log: &[Step], group: u32) -> BTreeMap<u32, Story> {
+fn stories(log: &[Step], group: u32) -> BTreeMap<u32, ExpectedAttempt> {
     let mut stories = BTreeMap::new();
     let mut excuse_used = false;
     for (place, step) in log.iter().enumerate() {
         let Some(number) = done_hand_out(step, group) else {
             continue;
         };
-        let mut story = Story::default();
+        let mut story = ExpectedAttempt::default();
         let mut gone = false;
         for step in &log[place..] {
             let Command::Run { change, .. } = &step.command else {
@@ -254,7 +254,7 @@ fn plan() -> Vec<PlannedGroup> {
 
 /// What the report must say about each spec of a group, according to the log. During the run, only sealed
 /// attempts count; at the end, the last attempt that began does. The first failure of a spec always counts.
-fn expected(log: &[Step], bench: &Bench, group: u32) -> BTreeMap<SpecIndex, Option<PayloadRef>> {
+fn expected(log: &[Step], bench: &Fixture, group: u32) -> BTreeMap<SpecIndex, Option<PayloadRef>> {
     let stories = stories(log, group);
     let record = &bench.record().targets[&TARGET];
     let given_up = record.groups.get(&GroupId(group)).is_some_and(|g| g.given_up.is_some());
@@ -283,17 +283,17 @@ proptest! {
         let (bench, log) = play(&ops);
         let merged = merge(bench.record(), TARGET, &plan());
         // Every selected spec once, and from where the oracle says.
-        let mut found = BTreeMap::new();
+        let mut payload_by_spec = BTreeMap::new();
         let mut nodes = BTreeSet::new();
         for item in &merged.items {
             match item {
                 Item::Spec { spec, payload, .. } => {
-                    prop_assert!(found.insert(*spec, Some(*payload)).is_none());
+                    prop_assert!(payload_by_spec.insert(*spec, Some(*payload)).is_none());
                 }
                 Item::Interrupted { spec, .. }
                 | Item::Skipped { spec }
                 | Item::NotRun { spec, .. } => {
-                    prop_assert!(found.insert(*spec, None).is_none());
+                    prop_assert!(payload_by_spec.insert(*spec, None).is_none());
                 }
                 Item::SuiteNode { payload, .. } | Item::FailedProcess { payload, .. } => {
                     prop_assert!(nodes.insert(*payload));
@@ -302,8 +302,8 @@ proptest! {
         }
         let expected: BTreeMap<_, _> =
             (0..GROUPS).flat_map(|group| expected(&log, &bench, group)).collect();
-        prop_assert_eq!(&found, &expected);
-        let complete = found.values().all(Option::is_some);
+        prop_assert_eq!(&payload_by_spec, &expected);
+        let complete = payload_by_spec.values().all(Option::is_some);
         prop_assert_eq!(complete, merged.interrupted + merged.not_run == 0);
         for group in 0..GROUPS {
             let stories = stories(&log, group);
@@ -335,7 +335,7 @@ proptest! {
         cut in 0..80_usize,
     ) {
         let (bench, log) = play(&ops);
-        let mut replica = Bench::new();
+        let mut replica = Fixture::new();
         for (place, step) in log.iter().enumerate() {
             if place == cut {
                 let bytes = replica.ledger.snapshot();
@@ -344,7 +344,7 @@ proptest! {
             let command = Command::decode(&step.command.encode()).unwrap();
             prop_assert_eq!(replica.ledger.apply(step.index, &command), step.reply.clone());
             // What is kept from one comparison is right at the next one.
-            let _ = replica.ledger.hash_and_keep();
+            let _ = replica.ledger.hash_and_cache();
             let again = replica.ledger.apply(step.index + 1, &command);
             prop_assert!(!matches!(again, Reply::Done), "{:?}", command);
         }

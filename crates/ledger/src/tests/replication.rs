@@ -2,9 +2,9 @@
 
 mod group;
 
-use multibeam_model::attachment::{ATTACHMENT_FORMAT, Attachment, Subject};
+use multibeam_model::attachment::{ATTACHMENT_FORMAT, Attachment, AttachmentSubject};
 use multibeam_model::command::{Change, Command, Decision, DecodeError, Refusal, Reply, SuiteNode};
-use multibeam_model::record::OFFER_FORMAT;
+use multibeam_model::record::SKIP_RETRY_FORMAT;
 use multibeam_model::{
     ClusterId, Epoch, ProcessId, ProcessNumber, RunId, SessionId, SpecState, TargetId, Timestamp,
 };
@@ -63,7 +63,7 @@ fn begin(group: &mut Group) {
 }
 
 #[test]
-fn one_node_needs_nobody_and_finds_everything_after_a_crash() {
+fn a_single_node_commits_alone_and_recovers_after_a_crash() {
     let mut group = Group::new(1, |_| {});
     assert!(group.nodes[&ONE].leads(), "there is nothing to wait for");
     begin(&mut group);
@@ -77,7 +77,7 @@ fn one_node_needs_nobody_and_finds_everything_after_a_crash() {
 }
 
 #[test]
-fn what_is_answered_survives_its_leader_and_is_never_doubled() {
+fn acknowledged_commands_survive_their_leader_without_duplicates() {
     let mut group = Group::new(3, |_| {});
     begin(&mut group);
     let first = group.leader();
@@ -115,7 +115,7 @@ fn a_minority_answers_nothing() {
 }
 
 #[test]
-fn a_node_that_was_away_for_long_gets_the_state_and_its_payloads() {
+fn a_node_that_was_down_for_long_gets_a_snapshot_and_its_payloads() {
     let mut group = Group::new(3, |config| {
         config.compact_every = 100;
         config.trailing = 20;
@@ -155,8 +155,8 @@ fn a_node_that_was_away_for_long_gets_the_state_and_its_payloads() {
     assert_eq!(nodes.values().map(|nodes| nodes.len()).sum::<usize>(), 400);
 }
 
-fn empty() -> crate::node::disk::Recovered {
-    crate::node::disk::Recovered::default()
+fn empty() -> crate::node::disk::DiskContents {
+    crate::node::disk::DiskContents::default()
 }
 
 #[test]
@@ -178,7 +178,7 @@ fn a_restart_after_compaction_continues_from_the_base() {
 }
 
 #[test]
-fn a_state_that_takes_long_to_encode_is_that_of_its_start() {
+fn a_slow_snapshot_holds_the_state_from_when_it_started() {
     let mut group = Group::new(1, |config| {
         config.compact_every = 10;
         config.trailing = 0;
@@ -275,7 +275,7 @@ fn proposals_see_the_log_as_if_each_had_come_alone() {
 }
 
 #[test]
-fn a_read_anywhere_sees_what_was_answered_anywhere() {
+fn a_read_on_any_node_sees_all_acknowledged_commands() {
     let mut group = Group::new(3, |_| {});
     begin(&mut group);
     group.propose(vec![node(0)]);
@@ -297,7 +297,7 @@ fn a_read_anywhere_sees_what_was_answered_anywhere() {
 }
 
 #[test]
-fn members_come_as_learners_and_go() {
+fn members_join_as_learners_and_can_be_removed() {
     let mut group = Group::new(3, |config| config.compact_every = 10);
     begin(&mut group);
     group.propose((0..30).map(node).collect());
@@ -472,7 +472,7 @@ fn of_two_claims_that_come_together_one_is_admitted() {
 }
 
 #[test]
-fn nobody_is_active_while_a_claim_is_on_its_way() {
+fn no_coordinator_is_confirmed_while_a_claim_is_pending() {
     let mut group = Group::new(3, |_| {});
     assert_eq!(group.propose(vec![claim("a", 1)]), [Reply::Claimed(Epoch(1))]);
     group.run(15_000 / u32::try_from(TICK.as_millis()).unwrap() + 10);
@@ -552,7 +552,7 @@ fn a_node_whose_state_differs_stops() {
     group.assert_equal();
 }
 
-const NEXT: u8 = OFFER_FORMAT + 1;
+const NEXT: u8 = SKIP_RETRY_FORMAT + 1;
 
 /// Commands of the next format: as the first one's, with another number in front.
 fn next_format(bytes: &[u8]) -> Result<Command, DecodeError> {
@@ -598,7 +598,7 @@ fn members_are_upgraded_one_by_one_and_newer_commands_wait_for_the_last() {
         for (at, node, format) in [ONE, TWO, THREE]
             .into_iter()
             .flat_map(|at| [ONE, TWO, THREE].map(|n| (at, n, n)))
-            .map(|(at, node, n)| (at, node, if n <= id { NEXT } else { OFFER_FORMAT }))
+            .map(|(at, node, n)| (at, node, if n <= id { NEXT } else { SKIP_RETRY_FORMAT }))
         {
             group.handle(at, Input::Reads { node, format });
         }
@@ -624,7 +624,7 @@ fn members_are_upgraded_one_by_one_and_newer_commands_wait_for_the_last() {
 }
 
 #[test]
-fn attachments_wait_for_the_last_upgrade_and_reach_a_member_that_was_away() {
+fn attachments_wait_for_the_last_upgrade_and_reach_a_member_that_was_down() {
     let mut group = Group::new(3, |config| {
         config.compact_every = 10;
         config.trailing = 2;
@@ -634,7 +634,7 @@ fn attachments_wait_for_the_last_upgrade_and_reach_a_member_that_was_away() {
     let attach = |group: &mut Group, version| {
         let (leader, ticket) = (group.leader(), group.ticket());
         let attachment =
-            Attachment { run: run(), subject: Subject::Plan, version, payload: vec![1] };
+            Attachment { run: run(), subject: AttachmentSubject::Plan, version, payload: vec![1] };
         group
             .nodes
             .get_mut(&leader)

@@ -16,7 +16,7 @@ fn end_target(verdict: Verdict) -> Decision {
 
 #[test]
 fn a_newer_claim_fences_the_older_coordinator() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     assert_eq!(bench.apply(claim("b", 5)), Reply::Claimed(Epoch(2)));
     assert_eq!(bench.apply(claim("b", 5)), Reply::Claimed(Epoch(2)), "asked again");
     let old = Change::Decide { epoch: Epoch(1), decision: hand_out(0, 1, 1) };
@@ -29,8 +29,8 @@ fn a_newer_claim_fences_the_older_coordinator() {
 }
 
 #[test]
-fn a_run_is_made_once() {
-    let mut bench = Bench::new();
+fn a_run_is_created_once() {
+    let mut bench = Fixture::new();
     assert_eq!(bench.apply(create("r", 7)), Reply::Duplicate);
     assert_eq!(bench.apply(create("r", 8)), refused(Refusal::RunExists));
     assert_eq!(bench.apply(create("s", 8)), Reply::Done);
@@ -42,7 +42,7 @@ fn a_run_is_made_once() {
 
 #[test]
 fn the_first_catalog_stays() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     assert_eq!(bench.decide(catalog("d")), Reply::Duplicate);
     assert_eq!(bench.decide(catalog("e")), refused(Refusal::OtherCatalog));
     let catalog = bench.record().targets[&TARGET].catalog.clone().unwrap();
@@ -51,7 +51,7 @@ fn the_first_catalog_stays() {
 
 #[test]
 fn sessions_open_and_close_once() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     let close = |lost| Decision::CloseSession { session: SessionId(0), lost };
     assert_eq!(bench.decide(open(0)), Reply::Duplicate);
     let other =
@@ -66,7 +66,7 @@ fn sessions_open_and_close_once() {
 
 #[test]
 fn every_process_of_a_session_is_on_record() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     let process = |session| ProcessId {
         session: SessionId(session),
         number: ProcessNumber(1),
@@ -102,7 +102,7 @@ fn every_process_of_a_session_is_on_record() {
 
 #[test]
 fn the_first_fact_of_a_kind_stays() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     let before = |data: &[u8]| Change::Fact {
         session: SessionId(0),
         fact: SessionFact::BeforeSuite { state: SpecState::Passed, data: Some(data.to_vec()) },
@@ -123,7 +123,7 @@ fn the_first_fact_of_a_kind_stays() {
 
 #[test]
 fn suite_nodes_are_identified_by_process_and_ordinal() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     let passed = |number, ordinal| node(process(0, number), ordinal, SpecState::Passed);
     assert_eq!(bench.change(passed(1, 0)), Reply::Done);
     assert_eq!(bench.change(passed(1, 0)), Reply::Duplicate);
@@ -136,8 +136,8 @@ fn suite_nodes_are_identified_by_process_and_ordinal() {
 }
 
 #[test]
-fn nothing_is_handed_out_after_a_cancel_and_reports_still_count() {
-    let mut bench = Bench::new();
+fn nothing_is_assigned_after_a_cancel_and_reports_still_count() {
+    let mut bench = Fixture::new();
     bench.hand_out(0, 1, 1);
     assert_eq!(bench.change(cancel(false)), Reply::Done);
     assert_eq!(bench.change(cancel(false)), Reply::Duplicate);
@@ -150,7 +150,7 @@ fn nothing_is_handed_out_after_a_cancel_and_reports_still_count() {
 
 #[test]
 fn ends_are_final_until_a_resume() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     bench.hand_out(0, 1, 1);
     bench.lose(0, 1);
     bench.decide(Decision::GiveUp { target: TARGET, group: GroupId(0), cause: worker_lost() });
@@ -172,7 +172,7 @@ fn ends_are_final_until_a_resume() {
 
 #[test]
 fn a_resume_leaves_complete_targets_closed() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     bench.decide(end_target(Verdict::Failed));
     bench.decide(Decision::EndRun { at: Timestamp(10) });
     bench.decide(Decision::Resume { at: Timestamp(12) });
@@ -181,7 +181,7 @@ fn a_resume_leaves_complete_targets_closed() {
 
 #[test]
 fn a_clean_up_that_is_reported_twice_is_recorded_once() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     let clean = |name: &str| Decision::Clean {
         cluster: ClusterId(0),
         removed: vec![format!("namespace {name}")],
@@ -195,14 +195,14 @@ fn a_clean_up_that_is_reported_twice_is_recorded_once() {
 #[test]
 #[should_panic(expected = "out of order")]
 fn going_back_in_the_log_stops_the_replica() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     bench.index -= 1;
     bench.apply(claim("b", 5));
 }
 
 #[test]
 fn damaged_and_unknown_snapshots_have_different_errors() {
-    let bench = Bench::new();
+    let bench = Fixture::new();
     let bytes = bench.ledger.snapshot();
     assert_eq!(Ledger::from_snapshot(&bytes).unwrap(), bench.ledger);
     let mut damaged = bytes.clone();
@@ -217,7 +217,7 @@ fn damaged_and_unknown_snapshots_have_different_errors() {
 
 #[test]
 fn a_record_survives_the_wire() {
-    let mut bench = Bench::new();
+    let mut bench = Fixture::new();
     bench.hand_out(0, 1, 2);
     bench.report(0, 1, 0);
     let record = bench.record();

@@ -97,9 +97,12 @@ fn encode<T: Serialize>(format: u8, value: &T) -> Vec<u8> {
         .expect("writing to memory cannot fail and every type has a known shape")
 }
 
-fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8], newest: u8) -> Result<(u8, T), DecodeError> {
+fn decode<'a, T: Deserialize<'a>>(
+    bytes: &'a [u8],
+    newest_format: u8,
+) -> Result<(u8, T), DecodeError> {
     let (format, body) = bytes.split_first().ok_or(DecodeError::Empty)?;
-    if !(FIRST_FORMAT..=newest).contains(format) {
+    if !(FIRST_FORMAT..=newest_format).contains(format) {
         return Err(DecodeError::Format { found: *format });
     }
     let value = postcard::from_bytes(body).map_err(DecodeError::Damaged)?;

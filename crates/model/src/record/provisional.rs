@@ -55,10 +55,13 @@ impl GroupRecord {
     #[doc(hidden)]
     #[must_use]
     pub fn provisional(&self) -> Option<&AttemptRecord> {
-        let has_one = |of: &&AttemptRecord| of.received.values().any(ReportRecord::is_provisional);
+        let has_provisional_report =
+            |attempt: &&AttemptRecord| attempt.received.values().any(ReportRecord::is_provisional);
         self.attempts
             .iter()
-            .rfind(|of| of.state != AttemptState::Returned || has_one(of))
-            .filter(has_one)
+            .rfind(|attempt| {
+                attempt.state != AttemptState::Returned || has_provisional_report(attempt)
+            })
+            .filter(has_provisional_report)
     }
 }

@@ -25,33 +25,33 @@ impl Reports {
         self.0.is_empty()
     }
 
-    fn place(&self, ordinal: u32) -> Result<usize, usize> {
+    fn search(&self, ordinal: u32) -> Result<usize, usize> {
         self.0.binary_search_by_key(&ordinal, |(ordinal, _)| *ordinal)
     }
 
     /// The report with this ordinal.
     #[must_use]
     pub fn get(&self, ordinal: u32) -> Option<&ReportRecord> {
-        let place = self.place(ordinal).ok()?;
-        self.0.get(place).map(|(_, report)| report)
+        let index = self.search(ordinal).ok()?;
+        self.0.get(index).map(|(_, report)| report)
     }
 
     /// Whether there is a report with this ordinal.
     #[must_use]
     pub fn contains(&self, ordinal: u32) -> bool {
-        self.place(ordinal).is_ok()
+        self.search(ordinal).is_ok()
     }
 
     /// Adds a report, or replaces the one with the same ordinal.
     pub fn insert(&mut self, ordinal: u32, report: ReportRecord) {
-        match self.place(ordinal) {
-            Ok(place) => self.0[place].1 = report,
-            Err(place) => {
+        match self.search(ordinal) {
+            Ok(index) => self.0[index].1 = report,
+            Err(index) => {
                 // Exactly one at first. Only later insertions double the capacity.
                 if self.0.is_empty() {
                     self.0.reserve_exact(1);
                 }
-                self.0.insert(place, (ordinal, report));
+                self.0.insert(index, (ordinal, report));
             }
         }
     }
@@ -69,11 +69,11 @@ impl Reports {
 
 impl FromIterator<(u32, ReportRecord)> for Reports {
     fn from_iter<I: IntoIterator<Item = (u32, ReportRecord)>>(reports: I) -> Self {
-        let mut all = Self::default();
+        let mut sorted = Self::default();
         for (ordinal, report) in reports {
-            all.insert(ordinal, report);
+            sorted.insert(ordinal, report);
         }
-        all
+        sorted
     }
 }
 

@@ -10,13 +10,13 @@ use crate::outcome::{LossCause, SpecState};
 /// The format of a ledger from which a group with skips can have attempts on several clusters, also at the same time.
 /// It is counted together with the formats of commands, but no entry starts with it.
 #[doc(hidden)]
-pub const OFFER_FORMAT: u8 = 6;
+pub const SKIP_RETRY_FORMAT: u8 = 6;
 
 impl LossCause {
     /// Whether the spec or its cluster may have caused the loss, and not an outage or a stop.
     #[doc(hidden)]
     #[must_use]
-    pub fn is_evidence(&self) -> bool {
+    pub fn is_crash_or_hang(&self) -> bool {
         matches!(self, Self::ProcessDied { .. } | Self::Hung { .. })
     }
 }
@@ -25,7 +25,7 @@ impl ReportRecord {
     /// Whether the spec skipped itself.
     #[doc(hidden)]
     #[must_use]
-    pub fn is_own_skip(&self) -> bool {
+    pub fn is_self_skip(&self) -> bool {
         self.state == SpecState::Skipped && self.explained
     }
 
@@ -37,7 +37,7 @@ impl ReportRecord {
         let is_fatal =
             !self.explained || matches!(self.state, SpecState::Interrupted | SpecState::Aborted);
         let failure = self.state.is_failure().then_some(is_fatal);
-        (failure, self.state == SpecState::Passed, !self.is_own_skip())
+        (failure, self.state == SpecState::Passed, !self.is_self_skip())
     }
 }
 
@@ -50,7 +50,7 @@ impl AttemptRecord {
     }
 
     /// All reports of a result. Of any other attempt, the failures that neither an outage nor a stop explains.
-    fn counting(&self) -> impl Iterator<Item = &ReportRecord> {
+    fn counted_reports(&self) -> impl Iterator<Item = &ReportRecord> {
         let is_result = self.is_result();
         let is_hung = matches!(self.state, AttemptState::Lost(LossCause::Hung { .. }));
         self.received.values().filter(move |report| match report.state {
@@ -70,10 +70,10 @@ impl GroupRecord {
     pub fn best_reports(&self) -> BTreeMap<SpecIndex, (&AttemptRecord, &ReportRecord)> {
         let mut best = BTreeMap::new();
         for attempt in &self.attempts {
-            for report in attempt.counting() {
-                let known = best.entry(report.spec).or_insert((attempt, report));
-                if report.precedence() > known.1.precedence() {
-                    *known = (attempt, report);
+            for report in attempt.counted_reports() {
+                let current = best.entry(report.spec).or_insert((attempt, report));
+                if report.precedence() > current.1.precedence() {
+                    *current = (attempt, report);
                 }
             }
         }
@@ -90,15 +90,18 @@ impl GroupRecord {
     /// The specs that it was offered for, and that have not run anywhere.
     #[doc(hidden)]
     #[must_use]
-    pub fn open_skips(&self) -> BTreeSet<SpecIndex> {
+    pub fn unresolved_skips(&self) -> BTreeSet<SpecIndex> {
         let Some(first) = self.first_with_skips() else { return BTreeSet::new() };
         let best = self.best_reports();
-        let skips = first.received.values().filter(|report| report.is_own_skip());
-        skips.map(|of| of.spec).filter(|spec| best[spec].1.state == SpecState::Skipped).collect()
+        let skips = first.received.values().filter(|report| report.is_self_skip());
+        skips
+            .map(|record| record.spec)
+            .filter(|spec| best[spec].1.state == SpecState::Skipped)
+            .collect()
     }
 
     fn first_with_skips(&self) -> Option<&AttemptRecord> {
-        self.attempts.iter().find(|attempt| attempt.is_result() && attempt.own_skips() > 0)
+        self.attempts.iter().find(|attempt| attempt.is_result() && attempt.self_skip_count() > 0)
     }
 }
 
@@ -122,18 +125,18 @@ impl RunRecord {
     /// not skipped the group.
     #[doc(hidden)]
     #[must_use]
-    pub fn unanswered_loss<'a>(
+    pub fn unresolved_loss<'a>(
         &self,
         group: &'a GroupRecord,
     ) -> Option<(&'a AttemptRecord, &'a LossCause)> {
-        let answered = self.clusters_with_result(group);
+        let with_result = self.clusters_with_result(group);
         let mut lost_on = BTreeSet::new();
-        let open = group.attempts.iter().filter_map(|attempt| {
+        let unresolved = group.attempts.iter().filter_map(|attempt| {
             let AttemptState::Lost(cause) = &attempt.state else { return None };
-            let cluster = self.cluster_of(attempt).filter(|id| !answered.contains(id))?;
-            (!lost_on.insert(cluster) || cause.is_evidence()).then_some((attempt, cause))
+            let cluster = self.cluster_of(attempt).filter(|id| !with_result.contains(id))?;
+            (!lost_on.insert(cluster) || cause.is_crash_or_hang()).then_some((attempt, cause))
         });
-        open.fold(None, |_, last| Some(last))
+        unresolved.fold(None, |_, last| Some(last))
     }
 
     /// Whether the suite had come to its end on a session's cluster before that session.
@@ -143,7 +146,7 @@ impl RunRecord {
         let Some(session) = self.sessions.get(&id) else { return false };
         self.sessions.range(..id).any(|(_, earlier)| {
             (earlier.target, earlier.cluster) == (session.target, session.cluster)
-                && earlier.has_come_to_end()
+                && earlier.has_completed_suite()
         })
     }
 
@@ -151,18 +154,18 @@ impl RunRecord {
     /// again, and its before-suite would not have been interrupted.
     #[doc(hidden)]
     #[must_use]
-    pub fn has_own_failure(&self, id: SessionId) -> bool {
-        let has_begun = self.attempts().any(|(_, attempt)| attempt.process.session == id);
-        self.counting_nodes(id).any(|(.., node)| {
+    pub fn has_counted_failure(&self, id: SessionId) -> bool {
+        let has_attempts = self.attempts().any(|(_, attempt)| attempt.process.session == id);
+        self.counted_nodes(id).any(|(.., node)| {
             node.state.is_failure()
-                && (has_begun || node.state != SpecState::Interrupted && !self.repeats_suite(id))
+                && (has_attempts || node.state != SpecState::Interrupted && !self.repeats_suite(id))
         })
     }
 
     /// The suite-node reports of a session that count. A process that only failed to start the suite once more has
     /// none: the plain suite would have started once.
     #[doc(hidden)]
-    pub fn counting_nodes(
+    pub fn counted_nodes(
         &self,
         id: SessionId,
     ) -> impl Iterator<Item = (ProcessId, u32, &NodeRecord)> {
@@ -181,7 +184,7 @@ impl super::SessionRecord {
     /// Whether its last process 1 has completed the suite.
     #[doc(hidden)]
     #[must_use]
-    pub fn has_come_to_end(&self) -> bool {
+    pub fn has_completed_suite(&self) -> bool {
         let first = self.processes.iter().rfind(|(id, _)| id.number.is_first());
         first.is_some_and(|(_, process)| process.ended == Some(true))
     }

@@ -37,9 +37,9 @@ fn encode<T: Serialize>(format: u8, record: &T) -> Vec<u8> {
 }
 
 fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, RecordError> {
-    let (&found, body) = bytes.split_first().ok_or(RecordError::Empty)?;
-    if !(FIRST_FORMAT..=RECORD_FORMAT).contains(&found) {
-        return Err(RecordError::Format { found });
+    let (&format, body) = bytes.split_first().ok_or(RecordError::Empty)?;
+    if !(FIRST_FORMAT..=RECORD_FORMAT).contains(&format) {
+        return Err(RecordError::Format { found: format });
     }
     postcard::from_bytes(body).map_err(RecordError::Damaged)
 }
@@ -68,16 +68,16 @@ wire!(RunRecord);
 wire!(RunLine);
 
 impl RunRecord {
-    /// The bytes for a reader that knows formats up to `reads`; 0 when it did not say.
+    /// The bytes for a reader that knows formats up to `reader_format`; 0 when it did not say.
     #[must_use]
-    pub fn encode_for(&self, reads: u32) -> Vec<u8> {
-        encode(format_for(reads), self)
+    pub fn encode_for(&self, reader_format: u32) -> Vec<u8> {
+        encode(format_for(reader_format), self)
     }
 }
 
 /// The newest format that both sides know.
-fn format_for(reads: u32) -> u8 {
-    u8::try_from(reads).unwrap_or(u8::MAX).clamp(FIRST_FORMAT, RECORD_FORMAT)
+fn format_for(reader_format: u32) -> u8 {
+    u8::try_from(reader_format).unwrap_or(u8::MAX).clamp(FIRST_FORMAT, RECORD_FORMAT)
 }
 
 #[cfg(test)]

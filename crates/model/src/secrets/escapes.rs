@@ -3,52 +3,52 @@
 use std::ops::Range;
 
 /// Programs wrap Base64 after 60, 64, or 76 characters.
-const SHORTEST_WRAPPED: usize = 60;
+const MIN_WRAPPED_LINE_LEN: usize = 60;
 
 /// A kind of escape.
 pub(super) struct Escape {
     /// The byte with which the escape begins.
     marker: u8,
     /// Reads what follows the marker. Gives the meaning, and how many bytes were read.
-    read: fn(&[u8]) -> Option<(Meaning, usize)>,
+    parse: fn(&[u8]) -> Option<(EscapeValue, usize)>,
 }
 
-enum Meaning {
+enum EscapeValue {
     Byte(u8),
-    Letter(char),
+    Char(char),
 }
 
 /// The escape sequences of JSON, YAML, Go, and shells; of URLs; and of XML and HTML.
 pub(super) const ESCAPES: [Escape; 3] = [
-    Escape { marker: b'\\', read: backslash },
-    Escape { marker: b'%', read: hex_byte },
-    Escape { marker: b'&', read: entity },
+    Escape { marker: b'\\', parse: parse_backslash_escape },
+    Escape { marker: b'%', parse: parse_hex_byte },
+    Escape { marker: b'&', parse: parse_xml_entity },
 ];
 
 /// A text without one kind of escapes.
 #[derive(Default)]
-pub(super) struct Decoded {
+pub(super) struct UnescapedText {
     pub(super) text: Vec<u8>,
     /// For each escape: where its meaning is in `text`, and where it was in the original.
     escapes: Vec<(Range<usize>, Range<usize>)>,
 }
 
-impl Decoded {
+impl UnescapedText {
     /// `None` if the text has no such escape.
     pub(super) fn new(text: &[u8], escape: &Escape) -> Option<Self> {
         if !text.contains(&escape.marker) {
             return None;
         }
-        let (mut decoded, mut at) = (Self::default(), 0);
-        while let Some(next) = text[at..].iter().position(|byte| *byte == escape.marker) {
-            let start = at + next;
-            at = start + 1;
-            let Some((meaning, length)) = (escape.read)(&text[at..]) else { continue };
-            at += length;
-            match meaning {
-                Meaning::Byte(byte) => decoded.replace(text, start..at, &[byte]),
-                Meaning::Letter(letter) => {
-                    decoded.replace(text, start..at, letter.encode_utf8(&mut [0; 4]).as_bytes());
+        let (mut decoded, mut offset) = (Self::default(), 0);
+        while let Some(next) = text[offset..].iter().position(|byte| *byte == escape.marker) {
+            let start = offset + next;
+            offset = start + 1;
+            let Some((replacement, length)) = (escape.parse)(&text[offset..]) else { continue };
+            offset += length;
+            match replacement {
+                EscapeValue::Byte(byte) => decoded.replace(text, start..offset, &[byte]),
+                EscapeValue::Char(ch) => {
+                    decoded.replace(text, start..offset, ch.encode_utf8(&mut [0; 4]).as_bytes());
                 }
             }
         }
@@ -56,13 +56,13 @@ impl Decoded {
     }
 
     /// Joins the lines of Base64, with or without indentation. `None` if the text has none.
-    pub(super) fn from_wrapped(text: &[u8]) -> Option<Self> {
+    pub(super) fn from_wrapped_base64(text: &[u8]) -> Option<Self> {
         let (mut decoded, mut end) = (Self::default(), 0);
         let is_base64 = |byte: &u8| byte.is_ascii_alphanumeric() || b"+/_-".contains(byte);
         for line in text.split_inclusive(|byte| *byte == b'\n') {
             end += line.len();
             let content = line.trim_ascii_end();
-            let last = content.last_chunk::<SHORTEST_WRAPPED>();
+            let last = content.last_chunk::<MIN_WRAPPED_LINE_LEN>();
             if end < text.len() && last.is_some_and(|last| last.iter().all(is_base64)) {
                 let indent = text[end..].iter().take_while(|byte| b" \t".contains(byte)).count();
                 decoded.replace(text, end - line.len() + content.len()..end + indent, &[]);
@@ -72,25 +72,25 @@ impl Decoded {
     }
 
     /// Where a part of the decoded text is in the original.
-    pub(super) fn origin(&self, part: Range<usize>) -> Range<usize> {
+    pub(super) fn original_range(&self, part: Range<usize>) -> Range<usize> {
         self.origin_of_byte(part.start).start..self.origin_of_byte(part.end - 1).end
     }
 
-    fn origin_of_byte(&self, at: usize) -> Range<usize> {
-        let before = self.escapes.partition_point(|(meaning, _)| meaning.start <= at);
-        let at = match self.escapes[..before].last() {
-            Some((meaning, original)) if at < meaning.end => return original.clone(),
-            Some((meaning, original)) => original.end + (at - meaning.end),
-            None => at,
+    fn origin_of_byte(&self, offset: usize) -> Range<usize> {
+        let before = self.escapes.partition_point(|(replacement, _)| replacement.start <= offset);
+        let offset = match self.escapes[..before].last() {
+            Some((replacement, original)) if offset < replacement.end => return original.clone(),
+            Some((replacement, original)) => original.end + (offset - replacement.end),
+            None => offset,
         };
-        at..at + 1
+        offset..offset + 1
     }
 
-    fn replace(&mut self, text: &[u8], original: Range<usize>, meaning: &[u8]) {
+    fn replace(&mut self, text: &[u8], original: Range<usize>, replacement: &[u8]) {
         let copied = self.escapes.last().map_or(0, |(_, last)| last.end);
         self.text.extend_from_slice(&text[copied..original.start]);
         let start = self.text.len();
-        self.text.extend_from_slice(meaning);
+        self.text.extend_from_slice(replacement);
         self.escapes.push((start..self.text.len(), original));
     }
 
@@ -100,20 +100,20 @@ impl Decoded {
     }
 }
 
-fn number(digits: &[u8], radix: u32) -> Option<u32> {
+fn parse_number(digits: &[u8], radix: u32) -> Option<u32> {
     digits.iter().try_fold(0_u32, |sum, digit| {
         sum.checked_mul(radix)?.checked_add(char::from(*digit).to_digit(radix)?)
     })
 }
 
-fn hex_byte(rest: &[u8]) -> Option<(Meaning, usize)> {
-    Some((Meaning::Byte(u8::try_from(number(rest.get(..2)?, 16)?).ok()?), 2))
+fn parse_hex_byte(rest: &[u8]) -> Option<(EscapeValue, usize)> {
+    Some((EscapeValue::Byte(u8::try_from(parse_number(rest.get(..2)?, 16)?).ok()?), 2))
 }
 
-fn backslash(rest: &[u8]) -> Option<(Meaning, usize)> {
-    let hex = |digits: Range<usize>| number(rest.get(digits)?, 16);
+fn parse_backslash_escape(rest: &[u8]) -> Option<(EscapeValue, usize)> {
+    let hex = |digits: Range<usize>| parse_number(rest.get(digits)?, 16);
     let (code, length) = match *rest.first()? {
-        b'x' => return hex_byte(&rest[1..]).map(|(byte, length)| (byte, length + 1)),
+        b'x' => return parse_hex_byte(&rest[1..]).map(|(byte, length)| (byte, length + 1)),
         b'u' => match hex(1..5)? {
             high @ 0xd800..0xdc00 if rest[5..].starts_with(br"\u") => {
                 (0x1_0000 + ((high & 0x3ff) << 10) + (hex(7..11)? & 0x3ff), 11)
@@ -127,20 +127,20 @@ fn backslash(rest: &[u8]) -> Option<(Meaning, usize)> {
         other if other == b' ' || other.is_ascii_punctuation() => (other.into(), 1),
         _ => return None,
     };
-    Some((Meaning::Letter(char::from_u32(code)?), length))
+    Some((EscapeValue::Char(char::from_u32(code)?), length))
 }
 
-fn entity(rest: &[u8]) -> Option<(Meaning, usize)> {
+fn parse_xml_entity(rest: &[u8]) -> Option<(EscapeValue, usize)> {
     let end = rest.iter().take("#x0010FFFF;".len()).position(|byte| *byte == b';')?;
-    let letter = match &rest[..end] {
+    let ch = match &rest[..end] {
         b"amp" => '&',
         b"lt" => '<',
         b"gt" => '>',
         b"quot" => '"',
         b"apos" => '\'',
-        [b'#', b'x' | b'X', digits @ ..] => char::from_u32(number(digits, 16)?)?,
-        [b'#', digits @ ..] => char::from_u32(number(digits, 10)?)?,
+        [b'#', b'x' | b'X', digits @ ..] => char::from_u32(parse_number(digits, 16)?)?,
+        [b'#', digits @ ..] => char::from_u32(parse_number(digits, 10)?)?,
         _ => return None,
     };
-    Some((Meaning::Letter(letter), end + 1))
+    Some((EscapeValue::Char(ch), end + 1))
 }

@@ -7,61 +7,61 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
-use super::escapes::{Decoded, ESCAPES};
-use super::mask::{base64_text, names_secret, secret_settings};
-use super::{REDACTED, is_secret, is_token, words};
+use super::escapes::{ESCAPES, UnescapedText};
+use super::mask::{decode_base64_text, is_secret_by_name, secret_value_ranges};
+use super::{REDACTED, is_secret, is_token, split_name_into_words};
 
 /// How often parts are divided again: a login in Base64 in JSON in Base64 takes four steps.
-const MAX_DIVISIONS: usize = 5;
+const MAX_SPLIT_DEPTH: usize = 5;
 
 /// The longest part that is also found in Base64 within Base64. The lines of keys are longer.
-const LONGEST_PASSWORD: usize = 63;
+const MAX_DOUBLE_ENCODED_LEN: usize = 63;
 
 /// The longest ordinary word, or two words that are joined.
-const LONGEST_WORD: usize = 24;
+const MAX_WORD_LEN: usize = 24;
 
 /// The longest ordinary number: a time in nanoseconds.
-const LONGEST_NUMBER: usize = 19;
+const MAX_NUMBER_LEN: usize = 19;
 
 /// A secret as it is within a JSON string: as most programs write it, and as Go does.
 #[must_use]
 pub fn json_forms(secret: &str) -> [String; 2] {
     let quoted = Value::from(secret).to_string();
     let json = quoted[1..quoted.len() - 1].to_owned();
-    let of_go = json.replace('&', r"\u0026").replace('<', r"\u003c").replace('>', r"\u003e");
-    [json, of_go]
+    let go_json = json.replace('&', r"\u0026").replace('<', r"\u003c").replace('>', r"\u003e");
+    [json, go_json]
 }
 
 /// A secret, and what a program may print of it alone: its lines, and the passwords and tokens in it.
-pub(super) fn parts(secret: &str) -> BTreeSet<String> {
+pub(super) fn secret_parts(secret: &str) -> BTreeSet<String> {
     // The line break at the end of a secret stays in the text.
-    let mut newest = vec![secret.trim().to_owned()];
-    let mut all = BTreeSet::from_iter(newest.clone());
-    for _ in 0..MAX_DIVISIONS {
-        newest = newest.iter().flat_map(|part| divide(part)).collect();
-        newest.retain(|part| all.insert(part.clone()));
+    let mut new_parts = vec![secret.trim().to_owned()];
+    let mut parts = BTreeSet::from_iter(new_parts.clone());
+    for _ in 0..MAX_SPLIT_DEPTH {
+        new_parts = new_parts.iter().flat_map(|part| split_secret(part)).collect();
+        new_parts.retain(|part| parts.insert(part.clone()));
     }
-    all
+    parts
 }
 
-fn divide(secret: &str) -> Vec<String> {
+fn split_secret(secret: &str) -> Vec<String> {
     let mut parts = Vec::new();
     if let Ok(json) = serde_json::from_str(secret) {
-        json_values(&json, "", &mut parts);
+        collect_json_secrets(&json, "", &mut parts);
     }
     if secret.contains('\n') {
-        let lines = secret.lines().map(str::trim).filter(|line| !is_frame(line));
+        let lines = secret.lines().map(str::trim).filter(|line| !is_boilerplate(line));
         return lines.map(str::to_owned).chain(parts).collect();
     }
-    parts.extend(base64_text(secret));
-    for login in logins(secret) {
+    parts.extend(decode_base64_text(secret));
+    for login in extract_credentials(secret) {
         let password = login.split_once(':').map_or(login, |(_, password)| password);
         let decoded = |text| percent_decode_str(text).decode_utf8_lossy().into_owned();
         parts.extend([login.to_owned(), password.to_owned(), decoded(login), decoded(password)]);
     }
-    for value in secret.split(['&', ';', ',']).chain([secret]).flat_map(settings) {
+    for value in secret.split(['&', ';', ',']).chain([secret]).flat_map(secret_setting_values) {
         let [backslashes, ..] = &ESCAPES;
-        let plain = Decoded::new(value.as_bytes(), backslashes);
+        let plain = UnescapedText::new(value.as_bytes(), backslashes);
         parts.extend(plain.and_then(|plain| String::from_utf8(plain.text).ok()));
         parts
             .extend([value.to_owned(), percent_decode_str(value).decode_utf8_lossy().into_owned()]);
@@ -72,19 +72,21 @@ fn divide(secret: &str) -> Vec<String> {
 }
 
 /// Adds the strings in JSON that look like secrets.
-fn json_values(json: &Value, name: &str, parts: &mut Vec<String>) {
+fn collect_json_secrets(json: &Value, name: &str, parts: &mut Vec<String>) {
     match json {
         Value::String(text) if is_secret(name, text) => parts.push(text.trim().to_owned()),
-        Value::Array(items) => items.iter().for_each(|item| json_values(item, name, parts)),
+        Value::Array(items) => {
+            items.iter().for_each(|item| collect_json_secrets(item, name, parts))
+        }
         Value::Object(fields) => {
-            fields.iter().for_each(|(name, field)| json_values(field, name, parts));
+            fields.iter().for_each(|(name, field)| collect_json_secrets(field, name, parts));
         }
         _ => {}
     }
 }
 
 /// Whether a line has no value of its own, so that many harmless texts have it too.
-fn is_frame(line: &str) -> bool {
+fn is_boilerplate(line: &str) -> bool {
     let is_name = |name: &str| {
         let is_quoted = name.starts_with('"') && name.ends_with('"');
         is_quoted
@@ -99,9 +101,10 @@ fn is_frame(line: &str) -> bool {
 }
 
 /// The `USER:PASSWORD` of URLs, of MySQL's addresses, and of a value that is nothing else.
-fn logins(secret: &str) -> Vec<&str> {
+fn extract_credentials(secret: &str) -> Vec<&str> {
     let Some((_, urls)) = secret.split_once("://") else {
-        let is_login = secret.contains(':') && !secret.contains([' ', '"']) && !is_time(secret);
+        let is_login =
+            secret.contains(':') && !secret.contains([' ', '"']) && !looks_like_timestamp(secret);
         let login = ["@tcp(", "@unix(", "@/"].iter().find_map(|host| secret.rsplit_once(host));
         return Vec::from_iter(login.map(|(login, _)| login).or(is_login.then_some(secret)));
     };
@@ -111,22 +114,23 @@ fn logins(secret: &str) -> Vec<&str> {
 }
 
 /// The values with the name of a secret. In a `.netrc` only a space is between them.
-fn settings(line: &str) -> Vec<&str> {
-    let named = secret_settings(line).into_iter().map(|value| &line[value]);
+fn secret_setting_values(line: &str) -> Vec<&str> {
+    let named = secret_value_ranges(line).into_iter().map(|value| &line[value]);
     let pairs = line.split_whitespace().zip(line.split_whitespace().skip(1));
     let spaced = pairs.filter(|(name, value)| {
-        *name == "Basic" || (name.chars().all(char::is_alphabetic) && names_secret(name, value))
+        *name == "Basic"
+            || (name.chars().all(char::is_alphabetic) && is_secret_by_name(name, value))
     });
     let signature = line.rsplit('?').next().and_then(|query| query.strip_prefix("sig="));
     named.chain(spaced.map(|(_, value)| value)).chain(signature).collect()
 }
 
 /// How a part may stand in a text, apart from escapes.
-pub(super) fn forms(part: &str) -> Vec<String> {
-    let [json, of_go] = json_forms(part);
-    let written = BTreeSet::from([part.to_owned(), json, of_go]);
+pub(super) fn encoded_forms(part: &str) -> Vec<String> {
+    let [json, go_json] = json_forms(part);
+    let literals = BTreeSet::from([part.to_owned(), json, go_json]);
     // A query; quotes of YAML, of two kinds of shells' scripts, and of CSV; the line ends of Windows.
-    let changes = [
+    let substitutions = [
         (" ", "+"),
         ("'", "''"),
         ("'", r"'\''"),
@@ -134,26 +138,26 @@ pub(super) fn forms(part: &str) -> Vec<String> {
         ("\"", "\"\""),
         ("\n", "\r\n"),
     ];
-    let mut forms = Vec::from(changes.map(|(old, new)| part.replace(old, new)));
+    let mut forms = Vec::from(substitutions.map(|(old, new)| part.replace(old, new)));
     let hex = String::from_iter(part.bytes().map(|byte| format!("{byte:02x}")));
     forms.extend([hex.to_uppercase(), hex]);
     if part.is_ascii() {
         // UTF-16, in either order of bytes.
         forms.push(Vec::from_iter(part.chars().map(String::from)).join("\0"));
     }
-    for form in &written {
+    for form in &literals {
         // After `password=`, the text may be masked already, but only up to a space or a quote.
         let ends =
             [form.find(|letter: char| letter.is_whitespace() || letter == '"'), form.find('\'')];
-        let rests = ends.into_iter().flatten().map(|end| &form[end..]);
-        let rests = rests.filter(|rest| rest.contains(char::is_alphanumeric));
-        forms.extend(rests.map(|rest| format!("{REDACTED}{rest}")));
+        let unmasked_tails = ends.into_iter().flatten().map(|end| &form[end..]);
+        let unmasked_tails = unmasked_tails.filter(|tail| tail.contains(char::is_alphanumeric));
+        forms.extend(unmasked_tails.map(|tail| format!("{REDACTED}{tail}")));
         forms.extend(base64_forms(form));
     }
-    if part.len() <= LONGEST_PASSWORD {
+    if part.len() <= MAX_DOUBLE_ENCODED_LEN {
         // A Secret with the login for a registry.
-        let once = BTreeSet::from_iter(base64_forms(part));
-        forms.extend(once.iter().flat_map(|form| base64_forms(form)));
+        let single_encoded = BTreeSet::from_iter(base64_forms(part));
+        forms.extend(single_encoded.iter().flat_map(|form| base64_forms(form)));
     }
     forms
 }
@@ -164,9 +168,10 @@ fn base64_forms(text: &str) -> Vec<String> {
     for alphabet in [STANDARD, URL_SAFE] {
         let alone = alphabet.encode(text);
         forms.extend([alone.trim_end_matches('=').to_owned(), alone]);
-        for before in 0..3 {
-            let within = alphabet.encode(" ".repeat(before) + text);
-            forms.push(within[(before * 8).div_ceil(6)..(before + text.len()) * 8 / 6].to_owned());
+        for offset in 0..3 {
+            let embedded = alphabet.encode(" ".repeat(offset) + text);
+            forms
+                .push(embedded[(offset * 8).div_ceil(6)..(offset + text.len()) * 8 / 6].to_owned());
         }
     }
     forms
@@ -174,24 +179,24 @@ fn base64_forms(text: &str) -> Vec<String> {
 
 /// Whether a text has only the characters of a date with a time, or of a part of one.
 #[must_use]
-pub fn is_time(text: &str) -> bool {
+pub fn looks_like_timestamp(text: &str) -> bool {
     text.contains(['-', ':'])
         && text.bytes().all(|byte| byte.is_ascii_digit() || b"-:.+TZ ".contains(&byte))
 }
 
 /// Whether a text can be in a key, name, state, or time by chance: words, a number, a date, or a path.
-pub(super) fn is_ordinary(text: &str) -> bool {
+pub(super) fn could_occur_by_chance(text: &str) -> bool {
     let is_word = |word: &str| {
-        let words = words(word);
-        word.len() <= LONGEST_WORD
+        let words = split_name_into_words(word);
+        word.len() <= MAX_WORD_LEN
             && word.chars().all(|letter| letter.is_ascii_alphabetic() || "-_.".contains(letter))
             && word.matches(['-', '_', '.']).count() <= 1
             && (words.len() <= 2 || words.iter().all(|word| word.len() >= 3))
     };
-    let is_number = text.len() <= LONGEST_NUMBER && text.bytes().all(|byte| byte.is_ascii_digit());
+    let is_number = text.len() <= MAX_NUMBER_LEN && text.bytes().all(|byte| byte.is_ascii_digit());
     let is_path = text.starts_with('/')
         && text
             .bytes()
             .all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'/' | b'-' | b'_' | b'.'));
-    is_number || is_path || is_time(text) || text.split(' ').all(is_word)
+    is_number || is_path || looks_like_timestamp(text) || text.split(' ').all(is_word)
 }

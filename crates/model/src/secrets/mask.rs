@@ -9,37 +9,38 @@ use percent_encoding::percent_decode_str;
 use super::{REDACTED, Redactor, is_secret};
 
 /// The minimum length of a word that counts as a secret because of its form.
-const SHORTEST_TOKEN: usize = 16;
+const MIN_TOKEN_LEN: usize = 16;
 
 /// The minimum length of a word that is decoded or examined at all.
-const SHORTEST_BASE64: usize = 11;
+const MIN_BASE64_LEN: usize = 11;
 
 /// The minimum length of a masked value that a program was given. Shorter ones (`1`, `eu`, `true`) would hide the words
 /// of its error.
-const SHORTEST_GIVEN: usize = 6;
+const MIN_INPUT_LEN: usize = 6;
 
 /// Shorter than any access token, and longer than a UUID.
-const LONG_WORD: usize = 40;
+const MIN_OPAQUE_TOKEN_LEN: usize = 40;
 
 /// How many encodings within one another are undone.
-const MAX_ENCODINGS: u8 = 2;
+const MAX_ENCODING_DEPTH: u8 = 2;
 
 /// Masks a log or a message: PEM blocks, tokens, logins in URLs, and what follows a name such as `password`.
 #[must_use]
 pub fn mask_text(text: &str) -> String {
-    mask_nested(text, MAX_ENCODINGS)
+    mask_nested(text, MAX_ENCODING_DEPTH)
 }
 
 /// Masks the error of a program that handles credentials. There a name such as `token:` begins the reason, and any
-/// long word may be a token. `given` are the values that the program got.
+/// long word may be a token. `inputs` are the values that the program got.
 #[must_use]
-pub fn mask_error<'a>(text: &str, given: impl IntoIterator<Item = &'a str>) -> String {
-    let given = given.into_iter().map(str::to_owned).collect();
-    let text = without_pem(&Redactor::with_shortest(given, SHORTEST_GIVEN).redact(text));
+pub fn mask_error<'a>(text: &str, inputs: impl IntoIterator<Item = &'a str>) -> String {
+    let inputs = inputs.into_iter().map(str::to_owned).collect();
+    let text = without_pem(&Redactor::with_min_len(inputs, MIN_INPUT_LEN).redact(text));
     let ends_word = |letter: char| !letter.is_ascii_alphanumeric() && !"_-+=.~".contains(letter);
     // A JSON web token begins with `{"` in Base64, and can be short.
     let is_jwt = |word: &str| word.starts_with("eyJ") && word.len() >= 12;
-    let is_token = |word: &str| is_jwt(word) || (word.len() >= LONG_WORD && !is_api_resource(word));
+    let is_token =
+        |word: &str| is_jwt(word) || (word.len() >= MIN_OPAQUE_TOKEN_LEN && !is_api_resource(word));
     mask_words(&replace_words(&text, ends_word, is_token))
 }
 
@@ -49,10 +50,10 @@ fn is_api_resource(word: &str) -> bool {
         .is_some_and(|name| name.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'.'))
 }
 
-fn mask_nested(text: &str, encodings: u8) -> String {
+fn mask_nested(text: &str, depth_left: u8) -> String {
     let text = without_data_urls(&without_pem(text));
-    let mut yaml = Yaml::default();
-    let mask = |line: &str| mask_encoded(&mask_words(&mask_settings(line)), encodings);
+    let mut yaml = YamlMasker::default();
+    let mask = |line: &str| mask_encoded(&mask_words(&mask_settings(line)), depth_left);
     text.split_inclusive('\n').map(|line| yaml.mask(line).unwrap_or_else(|| mask(line))).collect()
 }
 
@@ -101,22 +102,22 @@ pub(super) fn data_url_header(text: &str) -> Option<&str> {
 }
 
 /// Masks the words that show a secret when their percent escapes or their Base64 are decoded.
-fn mask_encoded(line: &str, encodings: u8) -> String {
-    let Some(inner) = encodings.checked_sub(1) else { return line.to_owned() };
-    let has_secret = |text: &str| mask_nested(text, inner) != text;
+fn mask_encoded(line: &str, depth_left: u8) -> String {
+    let Some(next_depth) = depth_left.checked_sub(1) else { return line.to_owned() };
+    let has_secret = |text: &str| mask_nested(text, next_depth) != text;
     let ends_word = |letter: char| letter.is_whitespace() || "\"`<>\\&".contains(letter);
     let line = replace_words(line, ends_word, |word| {
         word.contains('%') && has_secret(&percent_decode_str(word).decode_utf8_lossy())
     });
     let ends_base64 = |letter: char| !letter.is_ascii_alphanumeric() && !"+/_-".contains(letter);
     replace_words(&line, ends_base64, |word| {
-        base64_text(word).is_some_and(|text| has_secret(&text))
+        decode_base64_text(word).is_some_and(|text| has_secret(&text))
     })
 }
 
 /// The text that a word is the Base64 of, in either alphabet.
-pub(super) fn base64_text(word: &str) -> Option<String> {
-    if word.len() < SHORTEST_BASE64 {
+pub(super) fn decode_base64_text(word: &str) -> Option<String> {
+    if word.len() < MIN_BASE64_LEN {
         return None;
     }
     let word = word.trim_end_matches('=');
@@ -127,14 +128,14 @@ pub(super) fn base64_text(word: &str) -> Option<String> {
 
 /// Masks the secrets in YAML whose name stands on an earlier line.
 #[derive(Default)]
-struct Yaml {
+struct YamlMasker {
     /// The indentation of a secret's key, while its block of lines goes on.
-    block: Option<usize>,
+    block_indent: Option<usize>,
     /// Whether the last line was `name: PASSWORD`.
-    is_named: bool,
+    follows_secret_name: bool,
 }
 
-impl Yaml {
+impl YamlMasker {
     /// The masked line, if it holds such a secret.
     fn mask(&mut self, line: &str) -> Option<String> {
         let indent = line.len() - line.trim_start_matches([' ', '-']).len();
@@ -142,30 +143,31 @@ impl Yaml {
         if content.is_empty() {
             return None;
         }
-        self.block = self.block.filter(|key| indent > *key);
-        if self.block.is_some() {
+        self.block_indent = self.block_indent.filter(|key| indent > *key);
+        if self.block_indent.is_some() {
             return Some(format!("{}{REDACTED}{end}", &line[..indent]));
         }
-        let was_named = std::mem::take(&mut self.is_named);
+        let follows_secret_name = std::mem::take(&mut self.follows_secret_name);
         let (key, value) = content.split_once(": ")?;
-        self.is_named = key == "name" && names_secret(value.trim_matches(['"', '\'']), "any");
-        let is_value = was_named && key == "value";
-        if value.starts_with(['|', '>']) && (is_value || names_secret(key, "any")) {
-            self.block = Some(indent);
+        self.follows_secret_name =
+            key == "name" && is_secret_by_name(value.trim_matches(['"', '\'']), "any");
+        let is_value = follows_secret_name && key == "value";
+        if value.starts_with(['|', '>']) && (is_value || is_secret_by_name(key, "any")) {
+            self.block_indent = Some(indent);
         }
         is_value.then(|| format!("{}value: {REDACTED}{end}", &line[..indent]))
     }
 }
 
 /// Whether a value is a secret because of its name. In a cluster, a webhook is a Service and not a secret address.
-pub(super) fn names_secret(name: &str, value: &str) -> bool {
+pub(super) fn is_secret_by_name(name: &str, value: &str) -> bool {
     let name = name.replace("webhook", "").replace("Webhook", "");
     is_secret(&name, "any") && is_secret(&name, value)
 }
 
 fn mask_settings(line: &str) -> String {
     let (mut out, mut copied) = (String::with_capacity(line.len()), 0);
-    for value in secret_settings(line) {
+    for value in secret_value_ranges(line) {
         out.extend([&line[copied..value.start], REDACTED]);
         copied = value.end;
     }
@@ -173,7 +175,7 @@ fn mask_settings(line: &str) -> String {
 }
 
 /// Where the secret values of `NAME=VALUE`, `"NAME": "VALUE"`, and `--NAME VALUE` are.
-pub(super) fn secret_settings(line: &str) -> Vec<Range<usize>> {
+pub(super) fn secret_value_ranges(line: &str) -> Vec<Range<usize>> {
     let (mut values, mut rest) = (Vec::new(), line);
     while let Some(at) = rest.find(['=', ':', ' ']) {
         let (head, tail) = rest.split_at(at + 1);
@@ -188,17 +190,17 @@ pub(super) fn secret_settings(line: &str) -> Vec<Range<usize>> {
                     || tail.starts_with("= ")
             }
             // A port, or a line of a file.
-            b':' => !is_number(tail),
+            b':' => !starts_with_small_number(tail),
             _ => true,
         };
-        if !is_setting || name.is_empty() || !names_secret(name, "any") {
+        if !is_setting || name.is_empty() || !is_secret_by_name(name, "any") {
             continue;
         }
         let (value, after) = split_value(tail);
         let end = line.len() - after.len();
         let is_quoted = line[..end - value.len()].ends_with(['"', '\'']);
         // A map or a list has names of its own.
-        if (is_quoted || !value.starts_with(['{', '['])) && names_secret(name, value) {
+        if (is_quoted || !value.starts_with(['{', '['])) && is_secret_by_name(name, value) {
             values.push(end - value.len()..end);
             rest = after;
         }
@@ -207,7 +209,7 @@ pub(super) fn secret_settings(line: &str) -> Vec<Range<usize>> {
 }
 
 /// Whether a text begins with a number of at most five digits.
-fn is_number(text: &str) -> bool {
+fn starts_with_small_number(text: &str) -> bool {
     let word = text.split(|c: char| !c.is_alphanumeric()).next().unwrap_or_default();
     word.parse::<u16>().is_ok()
 }
@@ -231,7 +233,7 @@ fn split_value(text: &str) -> (&str, &str) {
 
 /// Masks the words that are secrets by their form.
 fn mask_words(line: &str) -> String {
-    let is_token = |word: &str| word.len() >= SHORTEST_TOKEN && is_secret("", word);
+    let is_token = |word: &str| word.len() >= MIN_TOKEN_LEN && is_secret("", word);
     let is_address = |word: &str| {
         word.contains('@') || word.split_once("://").is_some_and(|(_, rest)| !rest.contains(':'))
     };
@@ -241,7 +243,7 @@ fn mask_words(line: &str) -> String {
     replace_words(&line, ends_token, |word| {
         // Base64 has lost its padding here. With `=`, a name would look like a setting.
         let padded = format!("{word}{}", &word[..word.len().wrapping_neg() % 4]);
-        word.len() >= SHORTEST_TOKEN && (is_token(&padded) || word.split('/').any(is_token))
+        word.len() >= MIN_TOKEN_LEN && (is_token(&padded) || word.split('/').any(is_token))
     })
 }
 
@@ -253,7 +255,7 @@ fn replace_words(
     let mut out = String::with_capacity(line.len());
     for part in line.split_inclusive(ends_word) {
         let word = part.trim_end_matches(ends_word);
-        let is_masked = word.len() >= SHORTEST_BASE64 && is_masked(word);
+        let is_masked = word.len() >= MIN_BASE64_LEN && is_masked(word);
         out.extend([if is_masked { REDACTED } else { word }, &part[word.len()..]]);
     }
     out
@@ -264,7 +266,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn secrets_leave_a_log_and_the_rest_of_each_line_stays() {
+    fn secrets_are_masked_and_the_rest_of_each_line_is_kept() {
         for (line, expected) in [
             ("DB_PASSWORD=hunter2\nnext", "DB_PASSWORD=[redacted]\nnext"),
             (
@@ -298,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn what_explains_a_failure_stays() {
+    fn failure_details_are_not_masked() {
         for line in [
             r#"MountVolume.SetUp failed for volume "certs" : secret "sample-webhook-secret" not found"#,
             r#"failed calling webhook: Post "https://e2e-test-webhook.webhook-1.svc:8443/a?timeout=10s": EOF"#,

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 
-use super::mask::{data_url_header, mask_text, names_secret};
+use super::mask::{data_url_header, is_secret_by_name, mask_text};
 use super::{REDACTED, is_secret, redact_arguments};
 
 /// This annotation repeats the whole object, also the data of a Secret.
@@ -14,8 +14,8 @@ pub fn mask_object(object: &mut Value) {
     match object {
         Value::String(text) => *text = mask_string(text),
         // Any list of words may be a command line.
-        Value::Array(words) if words.iter().all(Value::is_string) => {
-            let texts = words.iter().filter_map(Value::as_str).map(mask_string);
+        Value::Array(strings) if strings.iter().all(Value::is_string) => {
+            let texts = strings.iter().filter_map(Value::as_str).map(mask_string);
             *object = redact_arguments(&texts.collect::<Vec<_>>()).into();
         }
         Value::Array(items) => items.iter_mut().for_each(mask_object),
@@ -31,13 +31,13 @@ fn mask_fields(fields: &mut Map<String, Value>) {
     let has_secrets = fields.get("kind").is_some_and(|kind| kind == "Secret")
         || fields.contains_key("type") && fields.contains_key("metadata");
     // Variables, and headers of probes.
-    let named = fields.get("name").and_then(Value::as_str).map(str::to_owned);
+    let name_field = fields.get("name").and_then(Value::as_str).map(str::to_owned);
     for (key, value) in fields {
         match (key.as_str(), &mut *value) {
             ("data" | "stringData" | "binaryData", Value::Object(data)) => {
                 for (name, value) in data {
                     let text = value.as_str().unwrap_or_default();
-                    if has_secrets || key == "binaryData" || names_secret(name, text) {
+                    if has_secrets || key == "binaryData" || is_secret_by_name(name, text) {
                         *value = REDACTED.into()
                     } else {
                         mask_object(value)
@@ -45,13 +45,15 @@ fn mask_fields(fields: &mut Map<String, Value>) {
                 }
             }
             ("value", Value::String(text))
-                if named.as_ref().is_some_and(|name| is_secret(name, text)) =>
+                if name_field.as_ref().is_some_and(|name| is_secret(name, text)) =>
             {
                 *value = REDACTED.into();
             }
             // These select nodes and pods.
             ("key" | "topologyKey", _) => mask_object(value),
-            (name, Value::String(text)) if names_secret(name, text) => *value = REDACTED.into(),
+            (name, Value::String(text)) if is_secret_by_name(name, text) => {
+                *value = REDACTED.into()
+            }
             (name, Value::Number(_)) if name.to_lowercase().ends_with("password") => {
                 *value = REDACTED.into();
             }
@@ -59,14 +61,15 @@ fn mask_fields(fields: &mut Map<String, Value>) {
                 if inner
                     .get("value")
                     .and_then(Value::as_str)
-                    .is_some_and(|text| names_secret(name, text)) =>
+                    .is_some_and(|text| is_secret_by_name(name, text)) =>
             {
                 inner.insert("value".to_owned(), REDACTED.into());
                 mask_fields(inner);
             }
             (name, Value::Array(items)) if items.iter().all(Value::is_string) => {
-                let is_secret =
-                    |item: &&mut Value| item.as_str().is_some_and(|text| names_secret(name, text));
+                let is_secret = |item: &&mut Value| {
+                    item.as_str().is_some_and(|text| is_secret_by_name(name, text))
+                };
                 items.iter_mut().filter(is_secret).for_each(|item| *item = REDACTED.into());
                 mask_object(value);
             }
@@ -109,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_leave_the_lists_and_numbers_of_any_resource() {
+    fn secrets_in_lists_and_numbers_are_masked_in_any_resource() {
         let mut object = json!({
             "extraArgs": ["--password", "hunter2", "--v", "2"],
             "apiKey": ["hunter2"],
@@ -124,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn objects_lose_their_secrets_wherever_they_are() {
+    fn secrets_are_masked_anywhere_in_an_object() {
         let inner = json!({"env": [{"name": "TOKEN", "value": "sesame"}]}).to_string();
         let mut list = json!({"items": [
             {"metadata": {"annotations": {LAST_APPLIED: "sesame"}}, "type": "Opaque", "data": {"a": "sesame"}},

@@ -9,18 +9,18 @@ use std::sync::Arc;
 use aho_corasick::{AhoCorasick, AhoCorasickKind};
 
 use super::REDACTED;
-use super::escapes::{Decoded, ESCAPES};
-use super::forms::{forms, is_ordinary, parts};
+use super::escapes::{ESCAPES, UnescapedText};
+use super::forms::{could_occur_by_chance, encoded_forms, secret_parts};
 use crate::run::SuiteSpec;
 
 /// The minimum length of a secret that is searched for in texts: shorter ones would be found by chance.
-const SHORTEST_SEARCHED: usize = 8;
+const MIN_SECRET_LEN: usize = 8;
 
 /// The minimum length of a value that a suite itself calls a secret.
-const SHORTEST_DECLARED: usize = 4;
+const MIN_DECLARED_SECRET_LEN: usize = 4;
 
 /// How many kinds of escapes within one another are undone, as for a URL in JSON in a quoted string.
-const MAX_ESCAPES: u8 = 3;
+const MAX_ESCAPE_DEPTH: u8 = 3;
 
 /// Takes the secrets of a suite out of what the suite prints.
 #[derive(Clone, Default)]
@@ -38,7 +38,7 @@ struct Patterns {
 
 /// What kind of text is searched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum RedactionContext {
     /// Free text. Every secret is found.
     Text,
     /// A key, name, state, or time. A secret that is an ordinary word, a date, or a path is there by chance.
@@ -64,7 +64,7 @@ impl Redactor {
     #[must_use]
     pub fn from_arguments(args: &[String]) -> Self {
         let mut secrets = Vec::new();
-        super::replace_in_arguments(&mut args.to_vec(), &mut |_, value: &str| {
+        super::replace_secrets_in_arguments(&mut args.to_vec(), &mut |_, value: &str| {
             secrets.push(value.to_owned());
             String::new()
         });
@@ -74,13 +74,13 @@ impl Redactor {
     /// A redactor for these secrets.
     #[must_use]
     pub fn of_values(secrets: Vec<String>) -> Self {
-        Self::with_shortest(secrets, SHORTEST_SEARCHED)
+        Self::with_min_len(secrets, MIN_SECRET_LEN)
     }
 
-    pub(super) fn with_shortest(mut secrets: Vec<String>, shortest: usize) -> Self {
-        secrets.retain(|secret| secret.len() >= shortest);
+    pub(super) fn with_min_len(mut secrets: Vec<String>, min_len: usize) -> Self {
+        secrets.retain(|secret| secret.len() >= min_len);
         secrets.sort_by_key(|secret| Reverse(secret.len()));
-        let patterns = Patterns::new(all_forms(&secrets, shortest));
+        let patterns = Patterns::new(all_forms(&secrets, min_len));
         Self { secrets, patterns }
     }
 
@@ -94,7 +94,7 @@ impl Redactor {
     /// This redactor with more secrets.
     #[doc(hidden)]
     #[must_use]
-    pub fn with(&self, more: &[String]) -> Self {
+    pub fn with_secrets(&self, more: &[String]) -> Self {
         Self::of_values([&self.secrets, more].concat())
     }
 
@@ -103,11 +103,12 @@ impl Redactor {
     #[must_use]
     pub fn with_declared(&self, declared: &[String]) -> Self {
         let mut secrets = [&self.secrets, declared].concat();
-        secrets.retain(|secret| secret.len() >= SHORTEST_DECLARED && !REDACTED.contains(secret));
-        let mut all = all_forms(&secrets, SHORTEST_SEARCHED);
-        let short = secrets.iter().filter(|secret| secret.len() < SHORTEST_SEARCHED);
-        all.extend(short.map(|secret| (secret.clone(), true)));
-        Self { secrets, patterns: Patterns::new(all) }
+        secrets
+            .retain(|secret| secret.len() >= MIN_DECLARED_SECRET_LEN && !REDACTED.contains(secret));
+        let mut search_patterns = all_forms(&secrets, MIN_SECRET_LEN);
+        let short = secrets.iter().filter(|secret| secret.len() < MIN_SECRET_LEN);
+        search_patterns.extend(short.map(|secret| (secret.clone(), true)));
+        Self { secrets, patterns: Patterns::new(search_patterns) }
     }
 
     /// The secrets that the redactor looks for.
@@ -120,7 +121,7 @@ impl Redactor {
     #[must_use]
     pub fn redact<'a>(&self, text: &'a str) -> Cow<'a, str> {
         let (mut out, mut copied) = (String::new(), 0);
-        for secret in self.find(text.as_bytes(), Place::Text) {
+        for secret in self.find(text.as_bytes(), RedactionContext::Text) {
             out.extend([&text[copied..secret.start], REDACTED]);
             copied = secret.end;
         }
@@ -130,20 +131,22 @@ impl Redactor {
     /// Where the secrets are, in order and without overlaps. In UTF-8 they begin and end between characters.
     #[doc(hidden)]
     #[must_use]
-    pub fn find(&self, text: &[u8], place: Place) -> Vec<Range<usize>> {
+    pub fn find(&self, text: &[u8], context: RedactionContext) -> Vec<Range<usize>> {
         let Some(patterns) = &self.patterns else { return Vec::new() };
-        let mut found = Vec::new();
-        patterns.search(text, place, MAX_ESCAPES, &mut |secret| add(&mut found, secret));
-        found.sort_by_key(|secret| secret.start);
+        let mut ranges = Vec::new();
+        patterns.search(text, context, MAX_ESCAPE_DEPTH, &mut |secret| {
+            push_or_merge(&mut ranges, secret)
+        });
+        ranges.sort_by_key(|secret| secret.start);
         let mut merged = Vec::new();
-        found.into_iter().for_each(|secret| add(&mut merged, secret));
+        ranges.into_iter().for_each(|secret| push_or_merge(&mut merged, secret));
         merged
     }
 
     /// The length of the longest form of a secret, without escapes.
     #[doc(hidden)]
     #[must_use]
-    pub fn longest(&self) -> usize {
+    pub fn max_pattern_len(&self) -> usize {
         self.patterns.as_ref().map_or(0, |patterns| patterns.automaton.max_pattern_len())
     }
 }
@@ -155,20 +158,20 @@ impl std::fmt::Debug for Redactor {
 }
 
 /// All forms of all parts of some secrets, each with whether it can be in a name by chance.
-fn all_forms(secrets: &[String], shortest: usize) -> BTreeMap<String, bool> {
-    let mut all = BTreeMap::new();
-    let parts = secrets.iter().flat_map(|secret| parts(secret));
-    for part in parts.filter(|part| part.len() >= shortest && !REDACTED.contains(part)) {
-        for form in forms(&part) {
-            all.entry(form).or_insert(false);
+fn all_forms(secrets: &[String], min_len: usize) -> BTreeMap<String, bool> {
+    let mut patterns = BTreeMap::new();
+    let parts = secrets.iter().flat_map(|secret| secret_parts(secret));
+    for part in parts.filter(|part| part.len() >= min_len && !REDACTED.contains(part)) {
+        for form in encoded_forms(&part) {
+            patterns.entry(form).or_insert(false);
         }
-        all.insert(part.clone(), is_ordinary(&part));
+        patterns.insert(part.clone(), could_occur_by_chance(&part));
     }
-    all
+    patterns
 }
 
 /// Adds a range, or extends the last one if they overlap.
-fn add(ranges: &mut Vec<Range<usize>>, new: Range<usize>) {
+fn push_or_merge(ranges: &mut Vec<Range<usize>>, new: Range<usize>) {
     match ranges.last_mut().filter(|last| new.start < last.end && last.start < new.end) {
         Some(last) => *last = last.start.min(new.start)..last.end.max(new.end),
         None => ranges.push(new),
@@ -178,39 +181,52 @@ fn add(ranges: &mut Vec<Range<usize>>, new: Range<usize>) {
 // === impl Patterns ===
 
 impl Patterns {
-    fn new(all: BTreeMap<String, bool>) -> Option<Arc<Self>> {
-        (!all.is_empty()).then(|| {
+    fn new(patterns: BTreeMap<String, bool>) -> Option<Arc<Self>> {
+        (!patterns.is_empty()).then(|| {
             // The fastest kind would take megabytes for a single private key.
             let kind = Some(AhoCorasickKind::ContiguousNFA);
-            let automaton = AhoCorasick::builder().kind(kind).build(all.keys());
+            let automaton = AhoCorasick::builder().kind(kind).build(patterns.keys());
             let automaton = automaton.expect("secrets are far smaller than the automaton's limit");
-            Arc::new(Self { automaton, is_ordinary: all.into_values().collect() })
+            Arc::new(Self { automaton, is_ordinary: patterns.into_values().collect() })
         })
     }
 
     /// Programs differ in which characters they escape, so the text is decoded instead of the secrets encoded.
-    fn search(&self, text: &[u8], place: Place, escapes: u8, found: &mut dyn FnMut(Range<usize>)) {
-        self.search_plain(text, place, found);
-        if let Some(joined) = Decoded::from_wrapped(text) {
-            self.search_plain(&joined.text, place, &mut |secret| found(joined.origin(secret)));
+    fn search(
+        &self,
+        text: &[u8],
+        context: RedactionContext,
+        depth_left: u8,
+        on_match: &mut dyn FnMut(Range<usize>),
+    ) {
+        self.search_plain(text, context, on_match);
+        if let Some(joined) = UnescapedText::from_wrapped_base64(text) {
+            self.search_plain(&joined.text, context, &mut |secret| {
+                on_match(joined.original_range(secret))
+            });
         }
-        let Some(inner) = escapes.checked_sub(1) else { return };
+        let Some(next_depth) = depth_left.checked_sub(1) else { return };
         let mut start = 0;
         for line in text.split_inclusive(|byte| *byte == b'\n') {
-            for decoded in ESCAPES.iter().filter_map(|escape| Decoded::new(line, escape)) {
-                self.search(&decoded.text, place, inner, &mut |secret| {
-                    let secret = decoded.origin(secret);
-                    found(start + secret.start..start + secret.end);
+            for decoded in ESCAPES.iter().filter_map(|escape| UnescapedText::new(line, escape)) {
+                self.search(&decoded.text, context, next_depth, &mut |secret| {
+                    let secret = decoded.original_range(secret);
+                    on_match(start + secret.start..start + secret.end);
                 });
             }
             start += line.len();
         }
     }
 
-    fn search_plain(&self, text: &[u8], place: Place, found: &mut dyn FnMut(Range<usize>)) {
+    fn search_plain(
+        &self,
+        text: &[u8],
+        context: RedactionContext,
+        on_match: &mut dyn FnMut(Range<usize>),
+    ) {
         for hit in self.automaton.find_overlapping_iter(text) {
-            if place == Place::Text || !self.is_ordinary[hit.pattern().as_usize()] {
-                found(hit.range());
+            if context == RedactionContext::Text || !self.is_ordinary[hit.pattern().as_usize()] {
+                on_match(hit.range());
             }
         }
     }

@@ -4,49 +4,55 @@ use std::time::Duration;
 
 use super::{
     ClusterStatus, Failure, Outlook, Queue, RefusedWorker, RunStatus, RunningSpec, SessionStatus,
-    Silence, TargetStatus, Unsealed,
+    Silence, TargetStatus, UnsealedAttempt,
 };
-use crate::counted::Counted;
-use crate::event::{Event, Phase, What, Work};
+use crate::counted::LedgerCounts;
+use crate::event::{Event, EventKind, Phase, Work};
 use crate::ids::{AttemptId, ClusterId, TargetId};
 use crate::outcome::{SUITE_PROCESS, SpecState, Verdict};
-use crate::remark::Waiting;
+use crate::remark::SpecWait;
 use crate::time::Timestamp;
 
 impl TargetStatus {
     /// Remembers what an attempt has reported until it is sealed or lost.
-    fn note(&mut self, attempt: AttemptId, state: SpecState, expected: Duration, serial: bool) {
-        let left = self.left.part_mut(serial);
-        let done = expected.min(*left);
-        *left -= done;
-        let known = self.unsealed.iter().position(|unsealed| unsealed.attempt == attempt);
-        let place = known.unwrap_or_else(|| {
+    fn track_unsealed(
+        &mut self,
+        attempt: AttemptId,
+        state: SpecState,
+        expected: Duration,
+        serial: bool,
+    ) {
+        let remaining_work = self.left.part_mut(serial);
+        let finished_work = expected.min(*remaining_work);
+        *remaining_work -= finished_work;
+        let existing = self.unsealed.iter().position(|unsealed| unsealed.attempt == attempt);
+        let index = existing.unwrap_or_else(|| {
             let work = Work::default();
-            self.unsealed.push(Unsealed { attempt, states: Vec::new(), work });
+            self.unsealed.push(UnsealedAttempt { attempt, states: Vec::new(), work });
             self.unsealed.len() - 1
         });
-        let unsealed = &mut self.unsealed[place];
+        let unsealed = &mut self.unsealed[index];
         unsealed.states.push(state);
-        *unsealed.work.part_mut(serial) += done;
+        *unsealed.work.part_mut(serial) += finished_work;
     }
 
     /// Replaces the numbers with those of the ledger.
-    fn count(&mut self, counted: &Counted) {
-        self.done = counted.states.values().sum();
-        self.states.clone_from(&counted.states);
-        self.lost_attempts = counted.lost_attempts;
-        self.failed_suite_nodes = counted.failed_suite_nodes;
-        self.failures.clone_from(&counted.failures);
+    fn replace_counts(&mut self, counts: &LedgerCounts) {
+        self.done = counts.states.values().sum();
+        self.states.clone_from(&counts.states);
+        self.lost_attempts = counts.lost_attempts;
+        self.failed_suite_nodes = counts.failed_suite_nodes;
+        self.failures.clone_from(&counts.failures);
         self.unsealed.clear();
     }
 
     /// Removes the reports of a lost attempt, unless its group was given up: then they count. Its failed specs stay
     /// in the list of failures.
-    fn lose(&mut self, attempt: AttemptId, given_up: bool) {
-        let Some(place) = self.unsealed.iter().position(|u| u.attempt == attempt) else {
+    fn discard_lost_attempt(&mut self, attempt: AttemptId, given_up: bool) {
+        let Some(index) = self.unsealed.iter().position(|u| u.attempt == attempt) else {
             return;
         };
-        let unsealed = self.unsealed.swap_remove(place);
+        let unsealed = self.unsealed.swap_remove(index);
         if given_up {
             return;
         }
@@ -71,17 +77,17 @@ impl RunStatus {
         // After a takeover, earlier ends are replayed with their old times.
         self.updated = self.updated.max(at);
         self.waiting.retain(|wait| match &event.what {
-            What::SpecStarted { process, .. }
-            | What::SpecDone { process, .. }
-            | What::ProcessEnded { process, .. }
-            | What::SpecWaiting(Waiting { process, .. }) => wait.process != *process,
-            What::SessionClosed { session, .. } => wait.process.session != *session,
+            EventKind::SpecStarted { process, .. }
+            | EventKind::SpecDone { process, .. }
+            | EventKind::ProcessEnded { process, .. }
+            | EventKind::SpecWaiting(SpecWait { process, .. }) => wait.process != *process,
+            EventKind::SessionClosed { session, .. } => wait.process.session != *session,
             _ => true,
         });
         match &event.what {
-            What::SpecWaiting(wait) if wait.note.is_empty() => {}
-            What::SpecWaiting(wait) => self.waiting.push(wait.clone()),
-            What::RunStarted {
+            EventKind::SpecWaiting(wait) if wait.note.is_empty() => {}
+            EventKind::SpecWaiting(wait) => self.waiting.push(wait.clone()),
+            EventKind::RunStarted {
                 run,
                 name,
                 certified,
@@ -95,7 +101,7 @@ impl RunStatus {
                     run: run.0.clone(),
                     name: name.clone(),
                     certified: *certified,
-                    started: sent_or(*since, at),
+                    started: start_time_or(*since, at),
                     resumed: *resumed,
                     updated: at,
                     targets: targets
@@ -117,37 +123,44 @@ impl RunStatus {
                     ..Self::default()
                 };
             }
-            What::Queued { behind, cluster } => {
+            EventKind::Queued { behind, cluster } => {
                 self.queued = Some(Queue { behind: behind.0.clone(), cluster: *cluster });
             }
-            What::Dequeued => self.queued = None,
-            What::WorkerJoined { worker, cluster, slots } => {
+            EventKind::Dequeued => self.queued = None,
+            EventKind::WorkerJoined { worker, cluster, slots } => {
                 if let Some(cluster) = self.cluster_mut(*cluster) {
                     cluster.workers.insert(worker.clone(), *slots);
                     cluster.silent.remove(worker);
                     let name = cluster.name.clone();
-                    self.no_longer_waits_for(&name);
+                    self.clear_no_worker_warning(&name);
                 }
             }
-            What::WorkerLeft { worker, cluster, .. } => {
+            EventKind::WorkerLeft { worker, cluster, .. } => {
                 if let Some(cluster) = self.cluster_mut(*cluster) {
                     cluster.workers.remove(worker);
                     cluster.silent.remove(worker);
                 }
             }
-            What::WorkerSilent { worker, cluster, since, until } => {
+            EventKind::WorkerSilent { worker, cluster, since, until } => {
                 if let Some(cluster) = self.cluster_mut(*cluster) {
                     let silence = Silence { since: *since, until: *until };
                     cluster.silent.insert(worker.clone(), silence);
                 }
             }
-            What::WorkerHeard { worker, cluster } => {
+            EventKind::WorkerHeard { worker, cluster } => {
                 if let Some(cluster) = self.cluster_mut(*cluster) {
                     cluster.silent.remove(worker);
                 }
             }
-            What::TargetPrepared {
-                target, selected, serial, done, expected, work, since, ..
+            EventKind::TargetPrepared {
+                target,
+                selected,
+                serial,
+                done,
+                expected,
+                work,
+                since,
+                ..
             } => {
                 if let Some(target) = self.target_mut(*target) {
                     target.prepared = true;
@@ -156,33 +169,33 @@ impl RunStatus {
                     target.done = *done;
                     target.expected = *expected;
                     target.left = *work;
-                    target.prepared_at = sent_or(*since, at);
+                    target.prepared_at = start_time_or(*since, at);
                 }
             }
-            What::WorkerRefused { worker, cluster, target, reason } => {
-                self.accept(worker, *target);
+            EventKind::WorkerRefused { worker, cluster, target, reason } => {
+                self.clear_refusal(worker, *target);
                 if let Some(target) = self.target_mut(*target) {
                     let (worker, cluster, reason) = (worker.clone(), *cluster, reason.clone());
                     target.refused.push(RefusedWorker { worker, cluster, reason });
                 }
             }
-            What::WorkerAccepted { worker, target } => self.accept(worker, *target),
-            What::TargetCounted { target, counted } => {
+            EventKind::WorkerAccepted { worker, target } => self.clear_refusal(worker, *target),
+            EventKind::TargetCounted { target, counted } => {
                 if let Some(target) = self.target_mut(*target) {
-                    target.count(counted);
+                    target.replace_counts(counted);
                 }
             }
-            What::TargetPlanned { target, planned } => {
+            EventKind::TargetPlanned { target, planned } => {
                 if let Some(target) = self.target_mut(*target) {
                     target.planned = Some(*planned);
                 }
             }
-            What::Outlook { target, left } => {
+            EventKind::Outlook { target, left } => {
                 if let Some(target) = self.target_mut(*target) {
                     target.outlook = Some(Outlook { at, left: *left });
                 }
             }
-            What::SessionOpened { session, target, cluster, processes } => {
+            EventKind::SessionOpened { session, target, cluster, processes } => {
                 self.sessions.insert(
                     *session,
                     SessionStatus {
@@ -195,26 +208,26 @@ impl RunStatus {
                     },
                 );
             }
-            What::PhaseBegan { session, phase } => {
+            EventKind::PhaseBegan { session, phase } => {
                 if let Some(session) = self.sessions.get_mut(session) {
                     session.phase = *phase;
                 }
             }
-            What::SerialShare { session, expected } => {
+            EventKind::SerialShare { session, expected } => {
                 if let Some(session) = self.sessions.get_mut(session) {
                     session.serial_left = Some(*expected);
                 }
             }
-            What::SessionClosed { session, .. } => {
+            EventKind::SessionClosed { session, .. } => {
                 self.sessions.remove(session);
             }
-            What::ProcessEnded { process, .. } => {
+            EventKind::ProcessEnded { process, .. } => {
                 if let Some(session) = self.sessions.get_mut(&process.session) {
                     session.running.retain(|running| running.process != *process);
                 }
             }
-            What::SpecStarted { attempt, process, spec, .. } => {
-                self.supersede(*attempt);
+            EventKind::SpecStarted { attempt, process, spec, .. } => {
+                self.discard_earlier_attempts(*attempt);
                 if let Some(session) = self.sessions.get_mut(&process.session) {
                     session.running.retain(|running| running.process != *process);
                     session.running.push(RunningSpec {
@@ -225,7 +238,7 @@ impl RunStatus {
                     });
                 }
             }
-            What::SpecDone {
+            EventKind::SpecDone {
                 attempt,
                 process,
                 cluster,
@@ -251,7 +264,7 @@ impl RunStatus {
                     target.ran += *run_time;
                     target.ran_expected += *expected;
                     *target.states.entry(*state).or_default() += 1;
-                    target.note(*attempt, *state, *expected, serial);
+                    target.track_unsealed(*attempt, *state, *expected, serial);
                     let is_listed = |failure: &Failure| {
                         failure.spec == *spec
                             && failure.attempt.is_some_and(|earlier| {
@@ -270,9 +283,9 @@ impl RunStatus {
                     }
                 }
             }
-            What::SuiteNodeDone { session, node, state, message } if state.is_failure() => {
-                let place = self.sessions.get(session).map(|s| (s.target, s.cluster));
-                if let Some((target, cluster)) = place
+            EventKind::SuiteNodeDone { session, node, state, message } if state.is_failure() => {
+                let location = self.sessions.get(session).map(|s| (s.target, s.cluster));
+                if let Some((target, cluster)) = location
                     && let Some(target) = self.open_target_mut(target)
                 {
                     target.failed_suite_nodes += u32::from(node != SUITE_PROCESS);
@@ -286,18 +299,18 @@ impl RunStatus {
                     });
                 }
             }
-            What::AttemptSealed { attempt } => {
+            EventKind::AttemptSealed { attempt } => {
                 if let Some(target) = self.target_mut(attempt.target) {
                     target.unsealed.retain(|unsealed| unsealed.attempt != *attempt);
                 }
             }
-            What::AttemptLost { attempt, given_up, .. } => {
+            EventKind::AttemptLost { attempt, given_up, .. } => {
                 if let Some(target) = self.open_target_mut(attempt.target) {
                     target.lost_attempts += 1;
-                    target.lose(*attempt, *given_up);
+                    target.discard_lost_attempt(*attempt, *given_up);
                 }
             }
-            What::ClusterReady { cluster, ready, detail } => {
+            EventKind::ClusterReady { cluster, ready, detail } => {
                 if let Some(cluster) = self.cluster_mut(*cluster) {
                     cluster.unready = !ready;
                     // If one of several workers can reach it again, there is no other detail.
@@ -306,70 +319,74 @@ impl RunStatus {
                     }
                 }
             }
-            What::ClusterGivenUp { cluster, reason } => {
+            EventKind::ClusterGivenUp { cluster, reason } => {
                 if let Some(cluster) = self.cluster_mut(*cluster) {
                     cluster.given_up = Some(reason.clone());
                 }
             }
-            What::Cancelling { .. } => {
+            EventKind::Cancelling { .. } => {
                 self.cancelling = true;
                 // It may end before it has begun.
                 self.queued = None;
             }
-            What::Warning { message } => self.warnings.push(message.clone()),
-            What::TargetEnded { target, verdict, cause } => {
+            EventKind::Warning { message } => self.warnings.push(message.clone()),
+            EventKind::TargetEnded { target, verdict, cause } => {
                 if let Some(target) = self.target_mut(*target) {
                     if *verdict <= Verdict::Failed && cause.is_some() {
                         // The suite skipped itself: no spec is missing.
-                        let rest = target.selected.saturating_sub(target.done);
-                        *target.states.entry(SpecState::Skipped).or_default() += rest;
-                        target.done += rest;
+                        let unreported = target.selected.saturating_sub(target.done);
+                        *target.states.entry(SpecState::Skipped).or_default() += unreported;
+                        target.done += unreported;
                     }
                     target.verdict = Some(*verdict);
                     target.cause.clone_from(cause);
                     target.ended = Some(at);
                 }
             }
-            What::RunEnded { verdict } => self.verdict = Some(*verdict),
-            What::SuiteNodeDone { .. } | What::CleanedUp { .. } => {}
+            EventKind::RunEnded { verdict } => self.verdict = Some(*verdict),
+            EventKind::SuiteNodeDone { .. } | EventKind::CleanedUp { .. } => {}
         }
     }
 
     /// Removes what is left of the earlier attempts of a group. No event says that they were returned.
-    fn supersede(&mut self, by: AttemptId) {
-        if by.number == 1 {
+    fn discard_earlier_attempts(&mut self, current: AttemptId) {
+        if current.number == 1 {
             return;
         }
-        let is_earlier = |id: &AttemptId| AttemptId { number: by.number, ..*id } == by && *id != by;
+        let is_earlier = |id: &AttemptId| {
+            AttemptId { number: current.number, ..*id } == current && *id != current
+        };
         for session in self.sessions.values_mut() {
             session.running.retain(|running| !is_earlier(&running.attempt));
         }
-        if let Some(target) = self.open_target_mut(by.target) {
-            let open = target.unsealed.iter().map(|unsealed| unsealed.attempt);
-            for attempt in open.filter(is_earlier).collect::<Vec<_>>() {
-                target.lose(attempt, false);
+        if let Some(target) = self.open_target_mut(current.target) {
+            let attempts = target.unsealed.iter().map(|unsealed| unsealed.attempt);
+            for attempt in attempts.filter(is_earlier).collect::<Vec<_>>() {
+                target.discard_lost_attempt(attempt, false);
             }
         }
     }
 
     /// Removes a worker from the refused ones, and the warning about it.
-    fn accept(&mut self, worker: &str, target: TargetId) {
+    fn clear_refusal(&mut self, worker: &str, target: TargetId) {
         let Some(target) = self.targets.get_mut(target.0 as usize) else { return };
-        let Some(place) = target.refused.iter().position(|refused| refused.worker == worker) else {
+        let Some(index) = target.refused.iter().position(|refused| refused.worker == worker) else {
             return;
         };
-        let text = target.refused.remove(place).text(&target.name);
+        let text = target.refused.remove(index).text(&target.name);
         self.warnings.retain(|warning| *warning != text);
     }
 
     /// Takes a cluster out of the warning that it has no worker.
-    fn no_longer_waits_for(&mut self, cluster: &str) {
+    fn clear_no_worker_warning(&mut self, cluster: &str) {
         self.warnings.retain_mut(|warning| {
-            let Some(clusters) = warning.strip_prefix(WAITING) else { return true };
+            let Some(clusters) = warning.strip_prefix(NO_WORKER_WARNING_PREFIX) else {
+                return true;
+            };
             let others: Vec<&str> = clusters.split(", ").filter(|name| *name != cluster).collect();
-            let is_left = !others.is_empty();
+            let keep_warning = !others.is_empty();
             *warning = waiting_for(&others);
-            is_left
+            keep_warning
         });
     }
 
@@ -389,15 +406,15 @@ impl RunStatus {
 }
 
 /// Events and snapshots carry warnings as text, also those of other versions, so these words must stay.
-const WAITING: &str = "waiting for a worker of cluster ";
+const NO_WORKER_WARNING_PREFIX: &str = "waiting for a worker of cluster ";
 
 /// The warning that these clusters have no worker. It is withdrawn when one joins.
 #[must_use]
 pub fn waiting_for(clusters: &[&str]) -> String {
-    format!("{WAITING}{}", clusters.join(", "))
+    format!("{NO_WORKER_WARNING_PREFIX}{}", clusters.join(", "))
 }
 
 /// Older coordinators do not send this start time. Then the time of the event is used.
-fn sent_or(since: Timestamp, at: Timestamp) -> Timestamp {
-    if since == Timestamp::default() { at } else { since }
+fn start_time_or(since: Timestamp, event_time: Timestamp) -> Timestamp {
+    if since == Timestamp::default() { event_time } else { since }
 }

@@ -1,9 +1,9 @@
 use super::*;
-use crate::event::{Event, What};
+use crate::event::{Event, EventKind};
 use crate::ids::{GroupId, ProcessNumber, RunId};
 use crate::outcome::LossCause;
 
-fn fold(events: Vec<What>) -> RunStatus {
+fn fold(events: Vec<EventKind>) -> RunStatus {
     let mut status = RunStatus::default();
     for (at, what) in events.into_iter().enumerate() {
         let at = Timestamp(i64::try_from(at).unwrap());
@@ -12,12 +12,12 @@ fn fold(events: Vec<What>) -> RunStatus {
     status
 }
 
-fn one_spec_done() -> Vec<What> {
+fn one_spec_done() -> Vec<EventKind> {
     let (target, cluster, session) = (TargetId(0), ClusterId(0), SessionId(1));
     let process = ProcessId { session, number: ProcessNumber::FIRST, incarnation: 1 };
     let attempt = AttemptId { target, group: GroupId(4), number: 1 };
     vec![
-        What::RunStarted {
+        EventKind::RunStarted {
             run: RunId::from("r"),
             name: "nightly".into(),
             certified: false,
@@ -27,7 +27,7 @@ fn one_spec_done() -> Vec<What> {
             since: Timestamp(0),
             resumed: false,
         },
-        What::TargetPrepared {
+        EventKind::TargetPrepared {
             target,
             selected: 3,
             total: 3,
@@ -37,9 +37,9 @@ fn one_spec_done() -> Vec<What> {
             work: Work { parallel: Duration::from_secs(10), serial: Duration::ZERO },
             since: Timestamp(0),
         },
-        What::SessionOpened { session, target, cluster, processes: 2 },
-        What::SpecStarted { attempt, process, cluster, spec: "a".into() },
-        What::SpecDone {
+        EventKind::SessionOpened { session, target, cluster, processes: 2 },
+        EventKind::SpecStarted { attempt, process, cluster, spec: "a".into() },
+        EventKind::SpecDone {
             attempt,
             process,
             cluster,
@@ -71,7 +71,7 @@ fn reports_of_a_lost_attempt_are_not_counted_unless_it_was_the_last() {
     for given_up in [false, true] {
         let mut events = one_spec_done();
         let attempt = AttemptId { target: TargetId(0), group: GroupId(4), number: 1 };
-        events.push(What::AttemptLost {
+        events.push(EventKind::AttemptLost {
             attempt,
             spec: "a".into(),
             cause: LossCause::Killed,
@@ -87,10 +87,10 @@ fn reports_of_a_lost_attempt_are_not_counted_unless_it_was_the_last() {
 }
 
 #[test]
-fn news_after_the_end_of_a_target_does_not_count() {
+fn events_after_the_end_of_a_target_do_not_count() {
     let mut events = one_spec_done();
     let late = events.last().cloned().unwrap();
-    let end = What::TargetEnded { target: TargetId(0), verdict: Verdict::Failed, cause: None };
+    let end = EventKind::TargetEnded { target: TargetId(0), verdict: Verdict::Failed, cause: None };
     events.push(end);
     let ended = fold(events.clone());
     events.push(late);
@@ -108,7 +108,7 @@ fn events_survive_json() {
 
 #[test]
 fn a_cluster_is_waited_for_until_it_has_a_worker() {
-    let run = What::RunStarted {
+    let run = EventKind::RunStarted {
         run: RunId::from("r"),
         name: "nightly".into(),
         certified: false,
@@ -118,8 +118,8 @@ fn a_cluster_is_waited_for_until_it_has_a_worker() {
         since: Timestamp(0),
         resumed: false,
     };
-    let warning = |message: &str| What::Warning { message: message.to_owned() };
-    let joined = |worker: &str, cluster| What::WorkerJoined {
+    let warning = |message: &str| EventKind::Warning { message: message.to_owned() };
+    let joined = |worker: &str, cluster| EventKind::WorkerJoined {
         worker: worker.to_owned(),
         cluster: ClusterId(cluster),
         slots: 1,
@@ -134,7 +134,7 @@ fn a_cluster_is_waited_for_until_it_has_a_worker() {
 #[test]
 fn a_cluster_keeps_the_reason_why_it_is_not_ready() {
     let mut events = one_spec_done();
-    let told = |ready, detail: &str| What::ClusterReady {
+    let told = |ready, detail: &str| EventKind::ClusterReady {
         cluster: ClusterId(0),
         ready,
         detail: detail.to_owned(),

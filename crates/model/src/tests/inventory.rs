@@ -3,7 +3,7 @@
 use crate::ids::{ProcessId, ProcessNumber, RunId, SessionId, TargetId};
 use crate::incident::OutputCut;
 use crate::inventory::ProcessInventory;
-use crate::link::{ProcessNews, ProcessOrder, StartProcess};
+use crate::link::{ProcessEvent, ProcessOrder, StartProcess};
 use crate::time::Moment;
 
 #[test]
@@ -14,10 +14,10 @@ fn only_the_newest_count_of_lost_output_is_listed() {
     let (target, serial_share) = (TargetId(0), Vec::new());
     let start = StartProcess { target, total: 2, serial_share, facts: Vec::new() };
     inventory.note_order(&run, process, &ProcessOrder::Start(start));
-    let cut = |bytes| ProcessNews::OutputCut(OutputCut { bytes, error: String::new() });
-    for news in [cut(1), ProcessNews::Aborted, cut(7)] {
+    let cut = |bytes| ProcessEvent::OutputCut(OutputCut { bytes, error: String::new() });
+    for news in [cut(1), ProcessEvent::Aborted, cut(7)] {
         inventory.note_news(&run, process, &news, now);
     }
     let (_, state) = inventory.processes(now).remove(0);
-    assert_eq!(state.news, [ProcessNews::Aborted, cut(7)]);
+    assert_eq!(state.news, [ProcessEvent::Aborted, cut(7)]);
 }

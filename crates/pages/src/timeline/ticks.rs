@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use maud::{Markup, html};
 
-use super::tenths;
+use super::tenths_of_second;
 
 /// Seconds between two ticks.
-const STEPS: [u64; 19] = [
+const TICK_INTERVALS_SECS: [u64; 19] = [
     1, 2, 5, 10, 30, 60, 120, 300, 600, 1_800, 3_600, 7_200, 21_600, 43_200, 86_400, 172_800,
     604_800, 1_209_600, 6_048_000,
 ];
@@ -18,18 +18,21 @@ const MAX_TICKS: [u64; 3] = [6, 24, 96];
 /// The ticks up to `end` in seconds, each with its level: the first is always shown.
 fn ticks(end: Duration) -> Vec<(u64, usize)> {
     let end = end.as_secs();
-    let fits = |most: u64| STEPS.into_iter().find(|step| end / step < most).unwrap_or(end.max(1));
-    let coarse = fits(MAX_TICKS[0]);
+    let smallest_fitting_step = |max_ticks: u64| {
+        TICK_INTERVALS_SECS.into_iter().find(|step| end / step < max_ticks).unwrap_or(end.max(1))
+    };
+    let coarse = smallest_fitting_step(MAX_TICKS[0]);
     // A finer step has to meet all ticks of the coarser one.
-    let finer = |above: u64, most| {
-        let mut steps = STEPS.into_iter().filter(|step| above.is_multiple_of(*step));
-        steps.find(|step| end / step < most).unwrap_or(above)
+    let finer = |coarser: u64, max_ticks| {
+        let mut steps =
+            TICK_INTERVALS_SECS.into_iter().filter(|step| coarser.is_multiple_of(*step));
+        steps.find(|step| end / step < max_ticks).unwrap_or(coarser)
     };
     let middle = finer(coarse, MAX_TICKS[1]);
     let fine = finer(middle, MAX_TICKS[2]);
-    let level = |at: u64| match at {
-        at if at.is_multiple_of(coarse) => 0,
-        at if at.is_multiple_of(middle) => 1,
+    let level = |secs: u64| match secs {
+        secs if secs.is_multiple_of(coarse) => 0,
+        secs if secs.is_multiple_of(middle) => 1,
         _ => 2,
     };
     (0..=end / fine).map(|n| (n * fine, level(n * fine))).collect()
@@ -37,12 +40,12 @@ fn ticks(end: Duration) -> Vec<(u64, usize)> {
 
 /// The times above the chart.
 pub(super) fn axis(end: Duration) -> Markup {
-    let all = end.as_secs_f64().max(0.1);
+    let total_secs = end.as_secs_f64().max(0.1);
     html! {
         svg.axis aria-hidden="true" {
-            @for (at, level) in ticks(end) {
-                text.t2[level == 1].t3[level == 2] x=(format!("{:.2}%", 100.0 * at as f64 / all)) y="16" {
-                    (time(at))
+            @for (secs, level) in ticks(end) {
+                text.t2[level == 1].t3[level == 2] x=(format!("{:.2}%", 100.0 * secs as f64 / total_secs)) y="16" {
+                    (tick_label(secs))
                 }
             }
         }
@@ -52,22 +55,22 @@ pub(super) fn axis(end: Duration) -> Markup {
 /// The lines behind the bars.
 pub(super) fn lines(end: Duration) -> Markup {
     html! {
-        @for (at, _) in ticks(end).into_iter().filter(|(at, level)| *at > 0 && *level == 0) {
-            @let x = tenths(Duration::from_secs(at));
+        @for (secs, _) in ticks(end).into_iter().filter(|(secs, level)| *secs > 0 && *level == 0) {
+            @let x = tenths_of_second(Duration::from_secs(secs));
             line x1=(x) x2=(x) y2="100%" {}
         }
     }
 }
 
 /// `0`, `30s`, `1m30s`, `10m`, `1h`, `1h30m`, `2d`.
-fn time(secs: u64) -> String {
+fn tick_label(secs: u64) -> String {
     let units = [(86_400, "d"), (3_600, "h"), (60, "m"), (1, "s")];
-    let mut rest = secs;
+    let mut remaining_secs = secs;
     let mut text = String::new();
     for (unit, name) in units {
-        if rest >= unit {
-            text += &format!("{}{name}", rest / unit);
-            rest %= unit;
+        if remaining_secs >= unit {
+            text += &format!("{}{name}", remaining_secs / unit);
+            remaining_secs %= unit;
         }
     }
     if text.is_empty() { "0".to_owned() } else { text }
@@ -80,7 +83,7 @@ mod tests {
     #[test]
     fn times_are_short() {
         assert_eq!(
-            [0, 30, 90, 600, 5_400, 172_800].map(time),
+            [0, 30, 90, 600, 5_400, 172_800].map(tick_label),
             ["0", "30s", "1m30s", "10m", "1h30m", "2d"]
         );
     }
@@ -90,9 +93,9 @@ mod tests {
         for end in [0, 1, 7, 59, 60, 523, 3_599, 7_260, 40_000, 400_000, 90_000_000, 9_000_000_000]
         {
             let ticks = ticks(Duration::from_secs(end));
-            for (level, most) in MAX_TICKS.into_iter().enumerate() {
-                let shown = ticks.iter().filter(|(_, at)| *at <= level).count() as u64;
-                assert!((1..=most).contains(&shown), "{end}: {shown} of level {level}");
+            for (level, max_ticks) in MAX_TICKS.into_iter().enumerate() {
+                let shown = ticks.iter().filter(|(_, secs)| *secs <= level).count() as u64;
+                assert!((1..=max_ticks).contains(&shown), "{end}: {shown} of level {level}");
             }
             assert!(!(5..10_000_000).contains(&end) || ticks.len() >= 5, "{end}: {ticks:?}");
         }

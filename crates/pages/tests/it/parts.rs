@@ -17,7 +17,7 @@ fn body(page: &str) -> String {
 }
 
 #[test]
-fn text_of_others_stays_text() {
+fn untrusted_text_is_escaped() {
     let attack =
         "\"'><script>alert(1)</script><img src=x onerror=alert(1)>\u{202e}\u{0}\u{1b}[2J&lt;";
     let page = page(attack);
@@ -28,7 +28,7 @@ fn text_of_others_stays_text() {
 }
 
 #[test]
-fn a_page_needs_nothing_else() {
+fn a_page_is_self_contained() {
     let page = page("x");
     let body = body(&page);
     assert!(page.contains("default-src 'none'") && !page.contains("unsafe"));

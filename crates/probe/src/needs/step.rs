@@ -6,10 +6,10 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::Pattern;
-use crate::state::items;
+use crate::state::json_items;
 
 /// Stands for the status of an answer whose connection was closed before its end.
-pub const BROKEN_OFF: u16 = 599;
+pub const STATUS_TRUNCATED: u16 = 599;
 
 /// A request with its right answer. Its texts may have variables, such as `$NS`.
 #[derive(Debug, Default, Deserialize)]
@@ -63,11 +63,11 @@ pub enum Request {
 
 /// What an answer shows.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum StepVerdict {
     /// The step has passed.
-    Right,
+    Passed,
     /// The cluster does not do what the step expects, or not yet.
-    Wrong(String),
+    Failed(String),
     /// It has not for a while, but the cluster may be slow.
     Suspected(String),
     /// The cluster is busy.
@@ -91,14 +91,14 @@ impl Variables {
         is_plain
     }
 
-    fn fill(&self, text: &str) -> String {
+    fn substitute(&self, text: &str) -> String {
         // The reverse order puts `$NODES` before `$NODE`.
         self.0.iter().rev().fold(text.to_owned(), |text, (name, value)| text.replace(name, value))
     }
 }
 
 /// What every script can use. `url` puts an IPv6 address in brackets.
-const FUNCTIONS: &str = r#"exec 2>&1
+const SHELL_FUNCTIONS: &str = r#"exec 2>&1
 get() { curl -gsS --noproxy '*' -m 4 "$@"; }
 url() { case $1 in *:*) echo "http://[$1]:$2/";; *) echo "http://$1:$2/";; esac; }
 ask() { dig +short +search +tries=1 +time=3 "$@"; }
@@ -109,10 +109,10 @@ impl Step {
     #[must_use]
     pub fn request(&self, variables: &Variables) -> Request {
         let Some((method, path)) = self.ask.split_once(' ') else {
-            let pod = variables.fill(self.pod.as_deref().unwrap_or("pod-$INDEX"));
+            let pod = variables.substitute(self.pod.as_deref().unwrap_or("pod-$INDEX"));
             return Request::Exec {
                 pod,
-                script: format!("{FUNCTIONS}{}\ntrue", variables.fill(&self.run)),
+                script: format!("{SHELL_FUNCTIONS}{}\ntrue", variables.substitute(&self.run)),
             };
         };
         let root = match path.split('/').next() {
@@ -120,19 +120,20 @@ impl Step {
             Some("v1") => "/api/",
             _ => "/apis/",
         };
-        let path = variables.fill(&format!("{root}{path}").replace('~', "namespaces/$NS"));
+        let path = variables.substitute(&format!("{root}{path}").replace('~', "namespaces/$NS"));
         let body = if self.with.is_null() {
             String::new()
         } else {
-            variables.fill(&self.with.to_string())
+            variables.substitute(&self.with.to_string())
         };
         // A port is a number in JSON.
-        let ports = ["$PORT", "$LOCAL_PORT"].map(|name| variables.fill(name));
+        let ports = ["$PORT", "$LOCAL_PORT"].map(|name| variables.substitute(name));
         let body = ports.iter().fold(body, |body, port| body.replace(&format!("\"{port}\""), port));
         let format = if method == "PATCH" { "strategic-merge-patch+json" } else { "json" };
         let mut headers = vec![("Content-Type".to_owned(), format!("application/{format}"))];
-        headers
-            .extend(self.headers.iter().map(|(name, value)| (name.clone(), variables.fill(value))));
+        headers.extend(
+            self.headers.iter().map(|(name, value)| (name.clone(), variables.substitute(value))),
+        );
         Request::Api { method: method.to_owned(), path, headers, body }
     }
 
@@ -141,34 +142,41 @@ impl Step {
     pub fn bound_pod(&self, variables: &Variables) -> Option<(String, String)> {
         let (node, name) =
             (self.with["spec"]["nodeName"].as_str()?, self.with["metadata"]["name"].as_str()?);
-        (self.ask == "POST v1/~/pods").then(|| (variables.fill(node), variables.fill(name)))
+        (self.ask == "POST v1/~/pods")
+            .then(|| (variables.substitute(node), variables.substitute(name)))
     }
 
     /// Judges an answer. The body of an error is its message.
-    pub fn judge(&self, status: u16, body: &str, variables: &mut Variables) -> Verdict {
-        let wrong = |got: &str| {
-            let got = if got.is_empty() { "nothing" } else { got };
-            let words = variables.fill(self.otherwise.as_deref().unwrap_or("$GOT"));
-            Verdict::Wrong(words.replace("$GOT", got))
+    pub fn check_response(
+        &self,
+        status: u16,
+        body: &str,
+        variables: &mut Variables,
+    ) -> StepVerdict {
+        let fail = |actual: &str| {
+            let actual = if actual.is_empty() { "nothing" } else { actual };
+            let message = variables.substitute(self.otherwise.as_deref().unwrap_or("$GOT"));
+            StepVerdict::Failed(message.replace("$GOT", actual))
         };
-        let is_expected = self.status.map_or((200..300).contains(&status), |right| right == status);
+        let is_expected =
+            self.status.map_or((200..300).contains(&status), |expected| expected == status);
         match status {
             _ if is_expected => {}
             // An earlier try, or another trial, has made the object.
-            409 if self.ask.starts_with("POST") => return Verdict::Right,
-            403 if body.contains("\" cannot ") => return Verdict::Impossible(body.to_owned()),
+            409 if self.ask.starts_with("POST") => return StepVerdict::Passed,
+            403 if body.contains("\" cannot ") => return StepVerdict::Impossible(body.to_owned()),
             // Something has deleted the pod of the trial.
-            404 if body.starts_with("pods \"") => return Verdict::Impossible(body.to_owned()),
-            503 if body.contains("error trying to reach") => return wrong(body.trim()),
-            BROKEN_OFF if self.must_last => return wrong(body),
-            401 | 409 | 429 | 500.. => return Verdict::Unknown(body.to_owned()),
-            ..300 => return wrong("no error"),
-            _ => return wrong(body.trim()),
+            404 if body.starts_with("pods \"") => return StepVerdict::Impossible(body.to_owned()),
+            503 if body.contains("error trying to reach") => return fail(body.trim()),
+            STATUS_TRUNCATED if self.must_last => return fail(body),
+            401 | 409 | 429 | 500.. => return StepVerdict::Unknown(body.to_owned()),
+            ..300 => return fail("no error"),
+            _ => return fail(body.trim()),
         }
         if !self.run.is_empty()
             && body.lines().any(|line| line.contains("sh: ") && line.ends_with("not found"))
         {
-            return Verdict::Impossible(body.to_owned());
+            return StepVerdict::Impossible(body.to_owned());
         }
         let json: Value = if self.at.is_empty() && self.has.is_null() {
             Value::Null
@@ -176,23 +184,23 @@ impl Step {
             serde_json::from_str(body).unwrap_or_default()
         };
         if !self.has.is_null()
-            && let Some(difference) = difference("", &self.has, &json, variables)
+            && let Some(difference) = first_difference("", &self.has, &json, variables)
         {
-            return wrong(difference.trim_start_matches('.'));
+            return fail(difference.trim_start_matches('.'));
         }
-        let got = match json.pointer(&self.at) {
+        let actual = match json.pointer(&self.at) {
             _ if self.at.is_empty() => body.trim(),
-            None | Some(Value::Null) => return wrong(""),
+            None | Some(Value::Null) => return fail(""),
             Some(Value::String(text)) => text,
             Some(other) => &other.to_string(),
         };
-        if !self.like.is_empty() && !self.like.finds(got) || self.unlike.finds(got) {
-            return wrong(got);
+        if !self.like.is_empty() && !self.like.is_match(actual) || self.unlike.is_match(actual) {
+            return fail(actual);
         }
-        if self.keep.as_ref().is_some_and(|name| !variables.set(name, got)) {
-            return Verdict::Impossible(format!("`{got}` is not a plain name or address"));
+        if self.keep.as_ref().is_some_and(|name| !variables.set(name, actual)) {
+            return StepVerdict::Impossible(format!("`{actual}` is not a plain name or address"));
         }
-        Verdict::Right
+        StepVerdict::Passed
     }
 
     /// The patterns of the step.
@@ -202,24 +210,30 @@ impl Step {
     }
 }
 
-/// Describes the first part of `wanted` that `got` lacks. `field` is the path of both in the answer.
-fn difference(field: &str, wanted: &Value, got: &Value, variables: &Variables) -> Option<String> {
-    match wanted {
+/// Describes the first part of `expected` that `actual` lacks. `field` is the path of both in the answer.
+fn first_difference(
+    field: &str,
+    expected: &Value,
+    actual: &Value,
+    variables: &Variables,
+) -> Option<String> {
+    match expected {
         Value::Object(fields) => fields.iter().find_map(|(key, value)| {
-            difference(&format!("{field}.{key}"), value, &got[key], variables)
+            first_difference(&format!("{field}.{key}"), value, &actual[key], variables)
         }),
-        Value::Array(all) => all.iter().find_map(|item| {
-            let compare = |other| difference(field, item, other, variables);
-            let name = item["name"].as_str().map(|name| variables.fill(name));
-            let mut namesakes = items(got)
+        Value::Array(elements) => elements.iter().find_map(|item| {
+            let compare = |other| first_difference(field, item, other, variables);
+            let name = item["name"].as_str().map(|name| variables.substitute(name));
+            let mut candidates = json_items(actual)
                 .iter()
                 .filter(|other| name.as_ref().is_none_or(|name| other["name"] == *name));
-            let first = compare(namesakes.next().unwrap_or(&Value::Null))?;
-            namesakes.all(|other| compare(other).is_some()).then_some(first)
+            let first = compare(candidates.next().unwrap_or(&Value::Null))?;
+            candidates.all(|other| compare(other).is_some()).then_some(first)
         }),
         _ => {
-            let (wanted, got) = (variables.fill(&wanted.to_string()), got.to_string());
-            (got != wanted).then(|| format!("{field} is {got}, expected {wanted}"))
+            let (expected, actual) =
+                (variables.substitute(&expected.to_string()), actual.to_string());
+            (actual != expected).then(|| format!("{field} is {actual}, expected {expected}"))
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::admission::{added, changed, unmet};
+use crate::admission::{added_fields, changed_fields, unmet_needs};
 
 /// A pod as an API server without policies returns it.
 fn pod() -> Value {
@@ -21,8 +21,8 @@ fn pod() -> Value {
 }
 
 #[test]
-fn what_kubernetes_itself_adds_is_no_change() {
-    assert_eq!(added(&pod()), []);
+fn fields_that_kubernetes_itself_adds_are_ignored() {
+    assert_eq!(added_fields(&pod()), []);
 }
 
 #[test]
@@ -36,7 +36,7 @@ fn each_change_belongs_to_one_need_and_shows_no_secret() {
     main["image"] = json!("mirror/a:1");
     got["metadata"]["annotations"] = json!({"login": "sesame"});
     let asked = json!({"spec": {"containers": [{"name": "main", "image": "a:1"}]}});
-    let found = unmet("it", &changed(&asked, &got));
+    let violations = unmet_needs("it", &changed_fields(&asked, &got));
     let expected = [
         "added-containers: it got spec.containers[proxy]",
         "changed-users: it got spec.securityContext.runAsUser=1000",
@@ -45,17 +45,17 @@ fn each_change_belongs_to_one_need_and_shows_no_secret() {
         "changed-objects: it got metadata.annotations.login and spec.containers[main].env[KEY]",
     ];
     assert_eq!(
-        Vec::from_iter(found.iter().map(|one| format!("{}: {}", one.kind, one.proof))),
+        Vec::from_iter(violations.iter().map(|one| format!("{}: {}", one.kind, one.proof))),
         expected
     );
 }
 
 #[test]
-fn without_the_owners_of_defaults_nothing_is_claimed() {
+fn no_change_is_reported_for_applied_objects_or_without_managed_fields() {
     let mut got = pod();
     got["spec"]["dnsPolicy"] = json!("ClusterFirst");
     got["metadata"]["managedFields"][0]["operation"] = json!("Apply");
-    assert_eq!(added(&got), []);
+    assert_eq!(added_fields(&got), []);
     got["metadata"]["managedFields"] = Value::Null;
-    assert_eq!(added(&got), []);
+    assert_eq!(added_fields(&got), []);
 }

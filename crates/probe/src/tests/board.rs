@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::board::Board;
 use crate::diagnose::{diagnose, doubts};
 use crate::fault::Kind;
 use crate::observation::{Check, Path};
-use crate::site::{Node, Role, Service, Site};
+use crate::site::{Node, ProbeTopology, Role, Service};
 use crate::suspicion::Certainty;
+use crate::tracker::CheckTracker;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -21,14 +21,17 @@ fn addresses(kind: u8, node: usize) -> Vec<IpAddr> {
         .into()
 }
 
-fn board(nodes: usize) -> Board {
+fn board(nodes: usize) -> CheckTracker {
     let node = |index: usize| {
         let node_port = Some(30_000 + u16::try_from(index).unwrap());
         let service = Ok(Service { addresses: addresses(2, index), node_port });
         Node { name: format!("n{index}"), addresses: addresses(3, index), service }
     };
     let (nodes, api) = ((0..nodes).map(node).collect(), "10.2.99.1:443".parse().unwrap());
-    Board::new(Site { nodes, api, dns: None, domain: "cluster.local".into() }, 25 * SECOND)
+    CheckTracker::new(
+        ProbeTopology { nodes, api, dns: None, domain: "cluster.local".into() },
+        25 * SECOND,
+    )
 }
 
 fn pods(nodes: usize, status: impl Fn(usize) -> Value) -> Value {
@@ -38,12 +41,12 @@ fn pods(nodes: usize, status: impl Fn(usize) -> Value) -> Value {
 }
 
 /// A board on which only the checks of the clients are left.
-fn running(nodes: usize) -> Board {
+fn running(nodes: usize) -> CheckTracker {
     running_after(nodes, 0)
 }
 
 /// Like [`running`], with pods that took so many seconds to start.
-fn running_after(nodes: usize, seconds: u64) -> Board {
+fn running_after(nodes: usize, seconds: u64) -> CheckTracker {
     let mut board = board(nodes);
     (0..seconds).for_each(|_| board.tick(SECOND));
     let status = |node| {
@@ -64,7 +67,7 @@ fn running_after(nodes: usize, seconds: u64) -> Board {
 
 /// Makes one round on each node. `fails` gets the client's node, a command, and the seconds for which that may wait.
 fn make_rounds(
-    board: &mut Board,
+    board: &mut CheckTracker,
     nodes: usize,
     each: u64,
     fails: impl Fn(usize, &str, u64) -> bool,
@@ -85,7 +88,7 @@ fn make_rounds(
             ))
         };
         let output: String = script.lines().filter_map(answer).collect();
-        board.heard(round, &output, Duration::from_secs(each));
+        board.record_round_output(round, &output, Duration::from_secs(each));
     }
 }
 
@@ -122,7 +125,7 @@ fn a_busy_cluster_whose_services_work_late_is_not_suspected() {
 
 #[test]
 fn a_scheduler_is_not_suspected_while_pods_are_as_slow() {
-    let suspects = |mut board: Board| {
+    let suspects = |mut board: CheckTracker| {
         board.fail(Path::at(Check::Schedule, ""), None);
         (0..30).for_each(|_| board.tick(SECOND));
         !board.faults(Certainty::Suspected).is_empty()
@@ -157,7 +160,7 @@ fn run(
 }
 
 #[test]
-fn what_works_late_is_no_fault() {
+fn a_check_that_passes_late_is_not_a_fault() {
     assert_eq!(
         run(3, 2, |now, _, command| now < 22 && command.contains("10.2.")),
         (vec![], vec![])
@@ -204,7 +207,7 @@ fn is_of(command: &str, node: usize) -> bool {
 }
 
 #[test]
-fn a_fault_of_the_second_family_is_minor() {
+fn a_fault_of_the_secondary_ip_family_is_minor() {
     let (faults, _) = run(2, 2, |_, node, command| node == 1 && command.contains("fd00:2:"));
     assert_eq!(faults, [r#"Services ["n1"] true"#]);
 }

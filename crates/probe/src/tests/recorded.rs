@@ -45,7 +45,7 @@ fn each_fault_is_named_with_its_node_and_nothing_else_is() {
 }
 
 #[test]
-fn what_follows_is_a_part_of_its_cause() {
+fn a_consequence_is_reported_with_its_cause() {
     let headline = fault("routes").headline();
     let first =
         "pods on different nodes cannot reach each other (east-1 → east-2, east-2 → east-1)";
@@ -53,7 +53,7 @@ fn what_follows_is_a_part_of_its_cause() {
 }
 
 #[test]
-fn specs_are_known_by_what_they_need() {
+fn a_fault_identifies_the_specs_that_it_breaks() {
     let dns = "[sig-network] DNS should provide DNS for services [Conformance]";
     let udp = "[sig-network] Networking Granular Checks: Pods should function for intra-pod communication: udp";
     let breaks = |name| [dns, udp].map(|spec| fault(name).breaks(spec));

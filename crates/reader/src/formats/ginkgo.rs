@@ -3,15 +3,15 @@
 use std::io::Read;
 use std::time::Duration;
 
-use multibeam_ginkgo::compat::Fate;
+use multibeam_ginkgo::compat::SpecDisposition;
 use multibeam_ginkgo::report::{NodeType, ReportError, SpecSummary, SuiteHeader, read_reports};
 use multibeam_ginkgo::spec::{self, match_text};
 use multibeam_model::outcome::{SUITE_PROCESS, SpecState};
 use multibeam_results::run_json::timestamp;
 use serde_json::value::RawValue;
 
-use crate::cases::Content;
-use crate::end::{Reason, Stated};
+use crate::cases::FileResults;
+use crate::end::{Reason, ReportedRunStatus};
 use crate::error::FileError;
 use crate::model::{Role, Test};
 use crate::outcome::Outcome;
@@ -33,9 +33,9 @@ pub fn read(report: impl Read) -> Result<Target, ReportError> {
 /// Adds the outcome of the next spec or suite node in a report.
 pub fn add(target: &mut Target, summary: &SpecSummary) {
     if let Some(outcome) = outcome(summary) {
-        let took = u64::try_from(summary.run_time).unwrap_or_default();
-        if took > 0 {
-            target.took.insert(name(summary), Duration::from_nanos(took));
+        let nanos = u64::try_from(summary.run_time).unwrap_or_default();
+        if nanos > 0 {
+            target.took.insert(name(summary), Duration::from_nanos(nanos));
         }
         match summary.leaf_node_type {
             NodeType::It => target.add(name(summary), outcome),
@@ -46,38 +46,41 @@ pub fn add(target: &mut Target, summary: &SpecSummary) {
 
 /// Adds what follows from a report that has been read to its end.
 pub fn conclude(target: &mut Target) {
-    let process = process();
+    let process = process_node_name();
     if !target.specs.is_empty() && !target.specs.contains_key(&process) {
         target.add_suite_node(process, Outcome::Passed);
     }
 }
 
 /// The suite node for suite processes. A report has it only if one of them failed, so otherwise it has passed.
-fn process() -> String {
+fn process_node_name() -> String {
     format!("[ReportAfterSuite] {SUITE_PROCESS}")
 }
 
 /// Adds what a report says, as far as it can be read.
-pub(crate) fn collect(report: impl Read, content: &mut Content) -> Result<(), FileError> {
-    let mut added = Ok(());
+pub(crate) fn collect_results(
+    report: impl Read,
+    content: &mut FileResults,
+) -> Result<(), FileError> {
+    let mut result = Ok(());
     let suites = read_reports(report, |summary: SpecSummary| {
-        if added.is_ok() {
-            added = add_test(content, &summary);
+        if result.is_ok() {
+            result = add_test(content, &summary);
         }
     })?;
-    added.and_then(|()| add_suites(content, &suites))
+    result.and_then(|()| add_suites(content, &suites))
 }
 
 /// Adds what a report says, and shows each spec to an observer.
-pub(crate) fn observe(
+pub(crate) fn collect_results_observed(
     report: impl Read,
-    content: &mut Content,
+    content: &mut FileResults,
     observer: &mut dyn FnMut(&SpecSummary, &RawValue),
 ) -> Result<(), FileError> {
-    let mut added = Ok(());
+    let mut result = Ok(());
     let suites = read_reports(report, |raw: Box<RawValue>| {
-        if added.is_ok() {
-            added = SpecSummary::parse(raw.get().as_bytes()).map_err(FileError::from).and_then(
+        if result.is_ok() {
+            result = SpecSummary::parse(raw.get().as_bytes()).map_err(FileError::from).and_then(
                 |summary| {
                     observer(&summary, &raw);
                     add_test(content, &summary)
@@ -85,19 +88,19 @@ pub(crate) fn observe(
             );
         }
     })?;
-    added.and_then(|()| add_suites(content, &suites))
+    result.and_then(|()| add_suites(content, &suites))
 }
 
-fn add_test(content: &mut Content, summary: &SpecSummary) -> Result<(), FileError> {
+fn add_test(content: &mut FileResults, summary: &SpecSummary) -> Result<(), FileError> {
     if summary.state == spec::SpecState::Invalid || summary.leaf_node_type == NodeType::Invalid {
         content.unknown_spec.get_or_insert_with(|| summary.leaf_text.clone());
-        content.state(Stated::Incomplete(Reason::NotUnderstood));
+        content.merge_status(ReportedRunStatus::Incomplete(Reason::NotUnderstood));
     }
     content.roster.add(summary);
     let Some(outcome) = outcome(summary) else { return Ok(()) };
     let role = if summary.is_spec() { Role::Test } else { Role::Setup };
     let mut test = Test::new(name(summary), role, outcome);
-    test.lacks_result = Fate::read(summary).lacks_result();
+    test.lacks_result = SpecDisposition::from_summary(summary).lacks_result();
     test.attempts = test.attempts.max(u32::try_from(summary.num_attempts).unwrap_or_default());
     match u64::try_from(summary.run_time) {
         Ok(nanos) => test.took = Some(Duration::from_nanos(nanos)),
@@ -106,13 +109,13 @@ fn add_test(content: &mut Content, summary: &SpecSummary) -> Result<(), FileErro
     content.add(test, None)
 }
 
-fn add_suites(content: &mut Content, suites: &[SuiteHeader]) -> Result<(), FileError> {
+fn add_suites(content: &mut FileResults, suites: &[SuiteHeader]) -> Result<(), FileError> {
     let times = suites.iter().map(|suite| &suite.start_time).filter(|time| !time.is_zero());
     content.started = times.map(timestamp).min();
     content.suites = suites.to_vec();
     content.roster.add_suites(suites);
-    content.state(Stated::of_suites(suites));
-    content.add(Test::new(process(), Role::Setup, Outcome::Passed), None)
+    content.merge_status(ReportedRunStatus::of_suites(suites));
+    content.add(Test::new(process_node_name(), Role::Setup, Outcome::Passed), None)
 }
 
 /// The text of a spec, which is the same for all versions of Ginkgo. Suite nodes have their type before it.
@@ -172,10 +175,10 @@ mod tests {
             ("twice", failed(SpecState::TimedOut, "late")),
         ];
         let expected = expected.map(|(name, outcome)| (name.to_owned(), outcome));
-        let found = read(json.as_bytes()).unwrap();
-        assert_eq!(found.specs, BTreeMap::from(expected));
-        assert_eq!(found.took, BTreeMap::from([("a b".to_owned(), Duration::from_nanos(1500))]));
+        let actual = read(json.as_bytes()).unwrap();
+        assert_eq!(actual.specs, BTreeMap::from(expected));
+        assert_eq!(actual.took, BTreeMap::from([("a b".to_owned(), Duration::from_nanos(1500))]));
         let nodes = ["[ReportAfterSuite] suite process", "[SynchronizedBeforeSuite]"];
-        assert_eq!(found.suite_nodes, BTreeSet::from(nodes.map(str::to_owned)));
+        assert_eq!(actual.suite_nodes, BTreeSet::from(nodes.map(str::to_owned)));
     }
 }

@@ -5,21 +5,21 @@ use std::io::Read;
 use std::path::Path;
 use std::time::Duration;
 
-use multibeam_conformance::junit::{Elements, JunitError, Printed, Step};
-use multibeam_conformance::limits::MESSAGE;
-use multibeam_ginkgo::compat::Fate;
+use multibeam_conformance::junit::{Elements, FailedCaseText, JunitError, Step};
+use multibeam_conformance::limits::MAX_MESSAGE_BYTES;
+use multibeam_ginkgo::compat::SpecDisposition;
 use multibeam_model::SpecState;
 
 use super::message;
-use crate::cases::{self, Content};
-use crate::end::{Reason, Stated};
+use crate::cases::{self, FileResults};
+use crate::end::{Reason, ReportedRunStatus};
 use crate::error::{FileError, Warning};
 use crate::model::Role;
 use crate::outcome::Outcome;
 use crate::time;
 
 /// The names that Jest, Vitest, and Mocha give their files. They write one case for each test, and titles may repeat.
-const WITHOUT_RETRIES: [&str; 3] = ["jest tests", "vitest tests", "Mocha Tests"];
+const SUITES_WITHOUT_RETRIES: [&str; 3] = ["jest tests", "vitest tests", "Mocha Tests"];
 
 /// How many filters of the suites in a file are kept.
 const MAX_FILTERS: usize = 16;
@@ -29,9 +29,9 @@ const MAX_FILTERS: usize = 16;
 struct Suite {
     name: String,
     /// The number of each of its classes in the file. Only within one, a pass can be a retry.
-    classes: BTreeMap<String, usize>,
+    scope_by_class: BTreeMap<String, usize>,
     /// Whether its header counts failures.
-    counts_failures: bool,
+    declares_failures: bool,
     /// How many failures the file had before it.
     failures_before: usize,
     /// Ginkgo's `SuiteSucceeded`. Ginkgo writes one case for each spec, so two with the same name are two specs.
@@ -53,15 +53,15 @@ struct Case {
     retries: u32,
     /// What is not understood.
     unknown: Option<String>,
-    printed: Printed,
+    texts: FailedCaseText,
 }
 
 struct Reader<'a, R> {
     xml: Elements<R>,
     path: &'a Path,
-    content: &'a mut Content,
+    content: &'a mut FileResults,
     suites: Vec<Suite>,
-    classes: usize,
+    last_scope: usize,
     /// Failed attempts so far.
     failures: usize,
     /// Whether there is a warning about a time, and about a case. One of each is enough for a file.
@@ -69,14 +69,18 @@ struct Reader<'a, R> {
 }
 
 /// Adds what a file says, as far as it can be read.
-pub(crate) fn read(input: impl Read, path: &Path, content: &mut Content) -> Result<(), FileError> {
+pub(crate) fn read(
+    input: impl Read,
+    path: &Path,
+    content: &mut FileResults,
+) -> Result<(), FileError> {
     let xml = Elements::new(input);
     Reader {
         xml,
         path,
         content,
         suites: Vec::new(),
-        classes: 0,
+        last_scope: 0,
         failures: 0,
         warned: (false, false),
     }
@@ -98,7 +102,7 @@ impl<R: Read> Reader<'_, R> {
             }
             match self.xml.name() {
                 "testsuites" | "testsuite" => {
-                    self.begin_suite();
+                    self.start_suite();
                     open.push(true);
                     continue;
                 }
@@ -108,13 +112,13 @@ impl<R: Read> Reader<'_, R> {
                     );
                 }
                 "testcase" => {
-                    self.case()?;
+                    self.read_case()?;
                     continue;
                 }
-                "property" => self.property(),
+                "property" => self.read_property(),
                 "failure" | "error" if open.last() == Some(&true) => {
                     let message = self.message();
-                    self.content.state(Stated::failed(if message.is_empty() {
+                    self.content.merge_status(ReportedRunStatus::failed(if message.is_empty() {
                         "a suite has an error"
                     } else {
                         &message
@@ -127,25 +131,25 @@ impl<R: Read> Reader<'_, R> {
         Ok(())
     }
 
-    fn begin_suite(&mut self) {
+    fn start_suite(&mut self) {
         let count = |name| self.xml.attribute(name).trim().parse::<u64>().unwrap_or_default();
         self.suites.push(Suite {
-            name: cut(self.xml.attribute("name")),
-            counts_failures: count("failures") > 0 || count("errors") > 0,
+            name: truncated(self.xml.attribute("name")),
+            declares_failures: count("failures") > 0 || count("errors") > 0,
             failures_before: self.failures,
             ..Suite::default()
         });
         let text = self.xml.attribute("timestamp");
         match time::parse(text) {
             // Tools that do not know the time write the year 1 or 1970.
-            Some(time) if time.0 > time::AHEAD => {
+            Some(time) if time.0 > time::TIME_ZONE_TOLERANCE => {
                 self.content.started =
                     Some(self.content.started.map_or(time, |earlier| earlier.min(time)));
             }
             None if !text.trim().is_empty() && !std::mem::replace(&mut self.warned.0, true) => {
                 self.content
                     .warnings
-                    .push(Warning::Time { path: self.path.to_owned(), text: cut(text) });
+                    .push(Warning::Time { path: self.path.to_owned(), text: truncated(text) });
             }
             _ => {}
         }
@@ -155,13 +159,13 @@ impl<R: Read> Reader<'_, R> {
         let Some(suite) = self.suites.pop() else { return };
         // That it succeeded says nothing about the run: other files may be missing.
         if suite.succeeded == Some(false) {
-            self.content.state(Stated::failed(&suite.reasons));
-        } else if suite.counts_failures && self.failures == suite.failures_before {
-            self.content.state(Stated::Failed);
+            self.content.merge_status(ReportedRunStatus::failed(&suite.reasons));
+        } else if suite.declares_failures && self.failures == suite.failures_before {
+            self.content.merge_status(ReportedRunStatus::Failed);
         }
     }
 
-    fn property(&mut self) {
+    fn read_property(&mut self) {
         let Some(suite) = self.suites.last_mut() else { return };
         let value = self.xml.attribute("value");
         match self.xml.attribute("name") {
@@ -169,107 +173,111 @@ impl<R: Read> Reader<'_, R> {
                 // Ginkgo joins patterns with commas, so they only tell one selection from another.
                 let others = &mut self.content.roster.filters.others;
                 if others.len() < MAX_FILTERS {
-                    others.push(cut(value));
+                    others.push(truncated(value));
                 }
             }
             "FailFast" => suite.fails_fast = value == "true",
             "SuiteSucceeded" => suite.succeeded = value.parse().ok(),
-            "SpecialSuiteFailureReason" => suite.reasons = cut(value),
+            "SpecialSuiteFailureReason" => suite.reasons = truncated(value),
             _ => {}
         }
     }
 
     fn message(&self) -> String {
-        cut(self.xml.attribute("message"))
+        truncated(self.xml.attribute("message"))
     }
 
     /// Reads a case to its end.
-    fn case(&mut self) -> Result<(), FileError> {
+    fn read_case(&mut self) -> Result<(), FileError> {
         let (line, name) = (self.xml.line(), self.xml.attribute("name").to_owned());
-        let time = cut(self.xml.attribute("time").trim());
+        let time = truncated(self.xml.attribute("time").trim());
         let is_nameless = name.is_empty() && self.xml.attribute("classname").is_empty();
         let class = match self.xml.attribute("classname") {
             "" => self.suites.last().map(|suite| suite.name.clone()).unwrap_or_default(),
-            class => cut(class),
+            class => truncated(class),
         };
         let mut case = Case::default();
-        case.status("status", self.xml.attribute("status"));
-        case.status("result", self.xml.attribute("result"));
-        self.elements(&mut case)?;
+        case.apply_status("status", self.xml.attribute("status"));
+        case.apply_status("result", self.xml.attribute("result"));
+        self.read_case_children(&mut case)?;
         self.failures += usize::from(case.failure.is_some() || case.retries > 0);
-        let why_skipped = case.skipped.as_ref().and_then(|why| why.strip_prefix("skipped - "));
-        let lacks_result = why_skipped.is_some_and(|why| Fate::from_skip(why).lacks_result());
-        let why_skipped = why_skipped.map(str::to_owned);
+        let skip_reason =
+            case.skipped.as_ref().and_then(|skip_message| skip_message.strip_prefix("skipped - "));
+        let lacks_result = skip_reason.is_some_and(|skip_message| {
+            SpecDisposition::from_skip_message(skip_message).lacks_result()
+        });
+        let skip_reason = skip_reason.map(str::to_owned);
         // Other tools write names like Ginkgo's, but not its properties.
-        let is_listed = self.suites.last().is_some_and(|suite| suite.succeeded.is_some());
+        let is_ginkgo_suite = self.suites.last().is_some_and(|suite| suite.succeeded.is_some());
         let outcome = match (case.failure, case.skipped, case.unknown) {
             (Some((state, message)), ..) => Outcome::Failed {
                 state,
-                message: message::from_failure(&name, &message, &case.printed.failure.text),
+                message: message::from_failure(&name, &message, &case.texts.failure.text),
             },
             // Ginkgo lists the specs that were not selected, too. Only one that skipped itself says why.
-            (_, Some(why), _)
-                if cases::is_of_ginkgo(&class, &name) && !why.starts_with("skipped - ") =>
+            (_, Some(skip_message), _)
+                if cases::is_ginkgo_case(&class, &name)
+                    && !skip_message.starts_with("skipped - ") =>
             {
                 let has_stopped =
                     |suite: &Suite| suite.fails_fast && suite.succeeded == Some(false);
                 self.content.may_hide_specs |=
-                    why != "pending" && self.suites.last().is_some_and(has_stopped);
-                let spec = cases::test(&class, &name, Outcome::Skipped);
+                    skip_message != "pending" && self.suites.last().is_some_and(has_stopped);
+                let spec = cases::test_from_case(&class, &name, Outcome::Skipped);
                 if spec.role == Role::Test {
-                    self.content.roster.add_unselected(spec.name, why == "pending");
+                    self.content.roster.add_unselected(spec.name, skip_message == "pending");
                 }
                 return Ok(());
             }
             (_, Some(_), _) => Outcome::Skipped,
-            (_, _, Some(what)) => {
+            (_, _, Some(description)) => {
                 if !std::mem::replace(&mut self.warned.1, true) {
                     self.content.warnings.push(Warning::Case {
                         path: self.path.to_owned(),
                         line,
-                        what,
+                        what: description,
                     });
                 }
-                self.content.state(Stated::Incomplete(Reason::NotUnderstood));
+                self.content.merge_status(ReportedRunStatus::Incomplete(Reason::NotUnderstood));
                 Outcome::Skipped
             }
             // This is what pytest leaves of the test in which it was stopped.
             _ if is_nameless => {
-                self.content.state(Stated::Incomplete(Reason::CutOff));
+                self.content.merge_status(ReportedRunStatus::Incomplete(Reason::CutOff));
                 return Ok(());
             }
             _ if case.retries > 0 => Outcome::Flaked,
             _ => Outcome::Passed,
         };
-        let mut test = cases::test(&class, &name, outcome);
+        let mut test = cases::test_from_case(&class, &name, outcome);
         test.attempts = test.attempts.saturating_add(case.retries);
-        if test.role == Role::Test && (is_listed || why_skipped.is_some()) {
-            self.content.roster.add_selected(test.name.clone(), why_skipped.as_deref());
+        if test.role == Role::Test && (is_ginkgo_suite || skip_reason.is_some()) {
+            self.content.roster.add_selected(test.name.clone(), skip_reason.as_deref());
         }
         test.line = Some(line);
         test.lacks_result = lacks_result;
-        test.took = seconds(&time);
+        test.took = parse_seconds(&time);
         test.unread_time = test.took.is_none().then(|| time.into());
-        test.printed = (case.printed != Printed::default()).then(|| Box::new(case.printed));
+        test.printed = (case.texts != FailedCaseText::default()).then(|| Box::new(case.texts));
         let has_retries =
-            self.suites.first().is_none_or(|suite| !WITHOUT_RETRIES.contains(&&*suite.name));
+            self.suites.first().is_none_or(|suite| !SUITES_WITHOUT_RETRIES.contains(&&*suite.name));
         let suite = self.suites.last_mut().filter(|suite| has_retries && suite.succeeded.is_none());
         let scope = suite.map(|suite| {
-            self.classes += 1;
-            *suite.classes.entry(class).or_insert(self.classes)
+            self.last_scope += 1;
+            *suite.scope_by_class.entry(class).or_insert(self.last_scope)
         });
         self.content.add(test, scope)
     }
 
     /// Reads the elements within a case.
-    fn elements(&mut self, case: &mut Case) -> Result<(), FileError> {
+    fn read_case_children(&mut self, case: &mut Case) -> Result<(), FileError> {
         let (mut depth, mut has_message) = (0, false);
         while let Some(step) = self.xml.step()? {
             if step == Step::End {
                 depth -= 1;
                 match depth {
                     ..0 => break,
-                    0 => self.xml.take_text(&mut case.printed),
+                    0 => self.xml.take_text(&mut case.texts),
                     _ => {}
                 }
                 continue;
@@ -289,14 +297,14 @@ impl<R: Read> Reader<'_, R> {
                     case.retries = case.retries.saturating_add(1);
                 }
                 "system-err" if case.failure.is_some() => self.xml.keep_output(),
-                "system-out" if case.failure.is_some() && case.printed.output.text.is_empty() => {
+                "system-out" if case.failure.is_some() && case.texts.output.text.is_empty() => {
                     self.xml.keep_output()
                 }
                 "failure" | "error" => {}
                 other => {
                     let other = other.to_ascii_lowercase();
                     if ["fail", "error", "skip", "abort"].iter().any(|word| other.contains(word)) {
-                        case.unknown = Some(format!("<{}>", cut(self.xml.name())));
+                        case.unknown = Some(format!("<{}>", truncated(self.xml.name())));
                     }
                 }
             }
@@ -309,7 +317,7 @@ impl<R: Read> Reader<'_, R> {
 
 impl Case {
     /// Takes an attribute in which Ginkgo, GoogleTest, CTest, and others say how a case ended.
-    fn status(&mut self, attribute: &str, value: &str) {
+    fn apply_status(&mut self, attribute: &str, value: &str) {
         let state = match value.trim().to_ascii_lowercase().as_str() {
             "" | "run" | "completed" | "pass" | "passed" | "success" | "successful" | "ok" => {
                 return;
@@ -324,14 +332,14 @@ impl Case {
             "timedout" | "timeout" => SpecState::TimedOut,
             "interrupted" => SpecState::Interrupted,
             "aborted" => SpecState::Aborted,
-            _ => return self.unknown = Some(format!("{attribute}={:?}", cut(value))),
+            _ => return self.unknown = Some(format!("{attribute}={:?}", truncated(value))),
         };
         self.failure = Some((state, String::new()));
     }
 }
 
 /// A duration. Surefire writes `1,234.5`; a comma alone could also stand for the point.
-fn seconds(text: &str) -> Option<Duration> {
+fn parse_seconds(text: &str) -> Option<Duration> {
     let seconds = match text.split_once('.') {
         Some((whole, part)) if whole.contains(',') => {
             format!("{}.{part}", whole.replace(',', "")).parse()
@@ -341,6 +349,6 @@ fn seconds(text: &str) -> Option<Duration> {
     Duration::try_from_secs_f64(seconds.ok()?).ok()
 }
 
-fn cut(text: &str) -> String {
-    text[..text.floor_char_boundary(MESSAGE)].to_owned()
+fn truncated(text: &str) -> String {
+    text[..text.floor_char_boundary(MAX_MESSAGE_BYTES)].to_owned()
 }

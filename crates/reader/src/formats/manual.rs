@@ -2,16 +2,16 @@
 
 use std::io::Read;
 
-use multibeam_conformance::limits::FAILURE_TEXT;
+use multibeam_conformance::limits::MAX_FAILURE_TEXT_BYTES;
 use multibeam_files::read_at_most;
 use multibeam_model::SpecState;
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::cases::Content;
-use crate::end::{Reason, Stated};
+use crate::cases::FileResults;
+use crate::end::{Reason, ReportedRunStatus};
 use crate::error::FileError;
-use crate::limits::{MANUAL, MANUAL_NODES};
+use crate::limits::{MANUAL_NODES, MAX_MANUAL_FILE_BYTES};
 use crate::model::{Role, Test};
 use crate::outcomes::Outcome;
 
@@ -35,54 +35,61 @@ struct Details {
 
 /// What the leaves have besides outcomes.
 #[derive(Default)]
-struct Others {
+struct OtherStatuses {
     /// A status of the plugin's own, such as `complete`.
-    has_own: bool,
+    has_custom: bool,
     has_unknown: bool,
 }
 
 /// Reads a file, and says whether it has statuses of its own. Such a file may be an inventory without any test.
-pub(crate) fn read(input: impl Read, content: &mut Content) -> Result<bool, FileError> {
-    let too_large = FileError::Limit { most: MANUAL, what: "bytes" };
-    let text = std::io::read_to_string(&*read_at_most(input, MANUAL)?.ok_or(too_large)?)?;
+pub(crate) fn read(input: impl Read, content: &mut FileResults) -> Result<bool, FileError> {
+    let too_large = FileError::Limit { most: MAX_MANUAL_FILE_BYTES, what: "bytes" };
+    let text =
+        std::io::read_to_string(&*read_at_most(input, MAX_MANUAL_FILE_BYTES)?.ok_or(too_large)?)?;
     let options = serde_saphyr::options! {
         budget: serde_saphyr::budget! { max_nodes: MANUAL_NODES, max_events: 2 * MANUAL_NODES },
         with_snippet: false,
     };
     let documents: Vec<Item> = serde_saphyr::from_str_multiple_with_options(&text, options)
         .map_err(|error| FileError::Yaml(error.to_string()))?;
-    let mut others = Others::default();
+    let mut other_statuses = OtherStatuses::default();
     // An empty file is a result that is unknown.
     let count = documents.len().max(1);
     for mut root in documents.into_iter().chain([Item::default()]).take(count) {
         // Its name is that of the plugin, unless it is the only test.
         root.name = root.name.filter(|_| root.items.iter().flatten().flatten().next().is_none());
-        add(root, "", content, &mut others)?;
+        add_item(root, "", content, &mut other_statuses)?;
     }
-    if others.has_unknown && !others.has_own {
-        content.state(Stated::Incomplete(Reason::NotUnderstood));
+    if other_statuses.has_unknown && !other_statuses.has_custom {
+        content.merge_status(ReportedRunStatus::Incomplete(Reason::NotUnderstood));
     }
-    Ok(others.has_own)
+    Ok(other_statuses.has_custom)
 }
 
-fn add(
+fn add_item(
     item: Item,
-    above: &str,
-    content: &mut Content,
-    others: &mut Others,
+    parent_name: &str,
+    content: &mut FileResults,
+    other_statuses: &mut OtherStatuses,
 ) -> Result<(), FileError> {
-    let own = item.name.unwrap_or_default();
-    let name = [above, if above.is_empty() || own.is_empty() { "" } else { " / " }, &own].concat();
-    let mut below = item.items.into_iter().flatten().flatten().peekable();
-    if below.peek().is_some() {
-        return below.try_for_each(|item| add(item, &name, content, others));
+    let item_name = item.name.unwrap_or_default();
+    let name = [
+        parent_name,
+        if parent_name.is_empty() || item_name.is_empty() { "" } else { " / " },
+        &item_name,
+    ]
+    .concat();
+    let mut children = item.items.into_iter().flatten().flatten().peekable();
+    if children.peek().is_some() {
+        return children.try_for_each(|item| add_item(item, &name, content, other_statuses));
     }
     let Details { failure, error, output, system_out } = item.details.unwrap_or_default();
     let message = [failure, error, output, system_out].into_iter().find(|value| !value.is_null());
     let message =
         message.map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned));
     let message =
-        multibeam_text::cut(message.as_deref().unwrap_or_default(), FAILURE_TEXT).to_owned();
+        multibeam_text::cut(message.as_deref().unwrap_or_default(), MAX_FAILURE_TEXT_BYTES)
+            .to_owned();
     let outcome = match item.status.unwrap_or_default().to_lowercase().as_str() {
         "passed" | "pass" => Outcome::Passed,
         "failed" | "fail" | "failure" | "error" => {
@@ -92,8 +99,8 @@ fn add(
         "skipped" | "skip" => Outcome::Skipped,
         other => {
             let is_unknown = ["", "unknown"].contains(&other);
-            others.has_unknown |= is_unknown;
-            others.has_own |= !is_unknown;
+            other_statuses.has_unknown |= is_unknown;
+            other_statuses.has_custom |= !is_unknown;
             return Ok(());
         }
     };

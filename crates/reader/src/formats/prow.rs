@@ -10,36 +10,42 @@ use multibeam_results::build::Build;
 use serde_json::{Map, Value};
 
 use super::Format;
-use crate::end::{Reason, Stated};
+use crate::end::{Reason, ReportedRunStatus};
 use crate::error::{FileError, Warning};
-use crate::limits::BUILD_FILE;
+use crate::limits::MAX_BUILD_FILE_BYTES;
 use crate::model::{Run, TargetRun};
 use crate::time;
 
 /// The files that there are, each with its `timestamp`.
 #[derive(Debug, Default)]
-pub(crate) struct Files {
+pub(crate) struct BuildFiles {
     started: Option<(Vec<u8>, Value)>,
     finished: Option<(Vec<u8>, Value)>,
 }
 
-impl Files {
+impl BuildFiles {
     pub(crate) fn add(&mut self, format: &Format, input: impl Read) -> Result<(), FileError> {
-        let too_large = FileError::Limit { most: BUILD_FILE, what: "bytes" };
-        let bytes = read_at_most(input, BUILD_FILE)?.ok_or(too_large)?;
+        let too_large = FileError::Limit { most: MAX_BUILD_FILE_BYTES, what: "bytes" };
+        let bytes = read_at_most(input, MAX_BUILD_FILE_BYTES)?.ok_or(too_large)?;
         let text = String::from_utf8_lossy(&bytes).into_owned();
         let time = serde_json::from_str::<Map<String, Value>>(&text)?.remove("timestamp");
-        let file = if *format == Format::Started { &mut self.started } else { &mut self.finished };
+        let file =
+            if *format == Format::ProwStarted { &mut self.started } else { &mut self.finished };
         *file = Some((text.into_bytes(), time.unwrap_or_default()));
         Ok(())
     }
 
     /// Adds what Prow's files say to a target and its run, and returns what they say about the target's end.
-    pub(crate) fn conclude(self, path: &Path, target: &mut TargetRun, run: &mut Run) -> Stated {
+    pub(crate) fn apply_to(
+        self,
+        path: &Path,
+        target: &mut TargetRun,
+        run: &mut Run,
+    ) -> ReportedRunStatus {
         let files = [&self.started, &self.finished].map(Option::as_ref);
         let [started, finished] = files.map(|file| file.map(|(bytes, _)| bytes.as_slice()));
         let Ok(build) = Build::read(started, finished) else {
-            return Stated::Incomplete(Reason::Unreadable);
+            return ReportedRunStatus::Incomplete(Reason::Unreadable);
         };
         let [started, ended] = files.map(|file| -> Option<Timestamp> {
             let value = file.map(|(_, time)| time).filter(|time| !time.is_null())?;
@@ -58,15 +64,15 @@ impl Files {
             (run.name, target.name, target.labels) = (id, name, build.labels);
         }
         match (build.verdict, build.passed) {
-            _ if self.finished.is_none() => Stated::Running,
+            _ if self.finished.is_none() => ReportedRunStatus::Running,
             (Some(verdict), _) if verdict.starts_with("incomplete") => {
-                Stated::Incomplete(Reason::NotAllRan(verdict))
+                ReportedRunStatus::Incomplete(Reason::NotAllRan(verdict))
             }
-            (_, Some(true)) => Stated::Passed,
-            (_, Some(false)) => Stated::Failed,
+            (_, Some(true)) => ReportedRunStatus::Passed,
+            (_, Some(false)) => ReportedRunStatus::Failed,
             // An empty object says no more than a missing file.
-            (_, None) if ended.is_none() => Stated::Running,
-            (_, None) => Stated::Nothing,
+            (_, None) if ended.is_none() => ReportedRunStatus::Running,
+            (_, None) => ReportedRunStatus::Nothing,
         }
     }
 }

@@ -9,16 +9,16 @@ use multibeam_results::context::SHARD_LABEL;
 use multibeam_results::run_json::timestamp;
 use multibeam_results::{RunJson, TargetJson};
 
-use crate::cases::{Content, join};
-use crate::end::{End, Reason, Stated};
+use crate::cases::{FileResults, merge_tests};
+use crate::end::{End, Reason, ReportedRunStatus};
 use crate::error::ReadError;
 use crate::formats::ginkgo;
 use crate::model::{Role, Run, TargetRun, Test};
-use crate::outcomes::set_cancelled_apart;
+use crate::outcomes::mark_interrupted;
 use crate::roster::Roster;
 
 /// How many digits of a digest are kept: enough to tell two suites apart.
-const DIGEST: usize = 12;
+const DIGEST_DIGITS: usize = 12;
 
 /// The tests in a JSON report of Ginkgo. `path` is its name in errors.
 ///
@@ -34,9 +34,9 @@ pub fn tests(report: impl Read, path: &Path) -> Result<Vec<Test>, ReadError> {
 /// As [`tests`].
 #[doc(hidden)]
 pub fn tests_with_roster(report: impl Read, path: &Path) -> Result<(Vec<Test>, Roster), ReadError> {
-    let mut content = Content::default();
-    ginkgo::collect(report, &mut content).map_err(|error| ReadError::file(path, error))?;
-    Ok((join(Vec::new(), content.take_tests()), content.roster))
+    let mut content = FileResults::default();
+    ginkgo::collect_results(report, &mut content).map_err(|error| ReadError::file(path, error))?;
+    Ok((merge_tests(Vec::new(), content.take_tests()), content.roster))
 }
 
 /// The run with this summary, and with these tests in each of its targets. They may come from a ledger.
@@ -58,19 +58,19 @@ pub fn run_with_rosters(
         id: summary.run.clone(),
         name: summary.run.clone(),
         started: Some(timestamp(&summary.started)),
-        is_rerun: summary.is_extra(),
+        is_rerun: summary.is_rerun_or_repeat(),
         ..Run::default()
     };
     for (target, read) in summary.targets.iter().zip(tests) {
-        let (stated, (mut tests, mut roster)) = match read {
-            Ok(tests) => (stated(summary, target), tests),
+        let (status, (mut tests, mut roster)) = match read {
+            Ok(tests) => (reported_status(summary, target), tests),
             Err(error) => {
                 let (id, target) = (summary.run.clone(), target.name.clone());
                 run.errors.push(ReadError::Target { run: id, target, source: Box::new(error) });
-                (Stated::Incomplete(Reason::Unreadable), Default::default())
+                (ReportedRunStatus::Incomplete(Reason::Unreadable), Default::default())
             }
         };
-        set_cancelled_apart(
+        mark_interrupted(
             summary,
             target,
             tests.iter_mut().map(|test| (&test.name, &mut test.outcome)),
@@ -83,10 +83,10 @@ pub fn run_with_rosters(
             labels: target.labels.clone(),
             started: Some(timestamp(&started)),
             took: nanos.map(std::time::Duration::from_nanos),
-            end: End::of(stated, tests.iter().map(|test| (&test.outcome, test.role == Role::Test))),
+            end: End::of(status, tests.iter().map(|test| (&test.outcome, test.role == Role::Test))),
             tests,
             version: target.suite.as_ref().and_then(|suite| suite.version.clone()),
-            facts: facts(summary, target),
+            facts: environment_facts(summary, target),
             directories: vec![target.dir.clone()],
             suites: Vec::new(),
             may_hide_specs: false,
@@ -97,32 +97,34 @@ pub fn run_with_rosters(
     run
 }
 
-fn stated(run: &RunJson, target: &TargetJson) -> Stated {
-    let incomplete = |why| Stated::Incomplete(Reason::NotAllRan(why));
+fn reported_status(run: &RunJson, target: &TargetJson) -> ReportedRunStatus {
+    let incomplete = |reason| ReportedRunStatus::Incomplete(Reason::NotAllRan(reason));
     match target.verdict {
-        None if run.ended.is_none() => Stated::Running,
+        None if run.ended.is_none() => ReportedRunStatus::Running,
         None => incomplete("it has no verdict".to_owned()),
-        Some(Verdict::Passed) => Stated::Passed,
-        Some(Verdict::Failed) => Stated::Failed,
+        Some(Verdict::Passed) => ReportedRunStatus::Passed,
+        Some(Verdict::Failed) => ReportedRunStatus::Failed,
         Some(other) => incomplete(target.cause.clone().unwrap_or_else(|| other.to_string())),
     }
 }
 
-fn facts(run: &RunJson, target: &TargetJson) -> BTreeMap<String, String> {
+fn environment_facts(run: &RunJson, target: &TargetJson) -> BTreeMap<String, String> {
     let mut facts =
         vec![("clusters", target.clusters.join(", ")), ("multibeam", run.multibeam.clone())];
     if let Some(suite) = &target.suite {
-        facts
-            .push(("suite binary", suite.digest.get(..DIGEST).unwrap_or(&suite.digest).to_owned()));
-        facts.push(("suite arguments", arguments(&suite.arguments)));
+        facts.push((
+            "suite binary",
+            suite.digest.get(..DIGEST_DIGITS).unwrap_or(&suite.digest).to_owned(),
+        ));
+        facts.push(("suite arguments", format_arguments(&suite.arguments)));
     }
-    let known = facts.into_iter().filter(|(_, value)| !value.is_empty());
-    known.map(|(what, value)| (what.to_owned(), value)).collect()
+    let non_empty = facts.into_iter().filter(|(_, value)| !value.is_empty());
+    non_empty.map(|(key, value)| (key.to_owned(), value)).collect()
 }
 
 /// Each flag with its value in a line, except for the seed, which is another one in every run.
-fn arguments(all: &[String]) -> String {
-    let flags = all.chunk_by(|_, next| !next.starts_with('-')).map(|flag| flag.join(" "));
+fn format_arguments(args: &[String]) -> String {
+    let flags = args.chunk_by(|_, next| !next.starts_with('-')).map(|flag| flag.join(" "));
     let is_seed = |flag: &str| flag.trim_start_matches('-').starts_with("ginkgo.seed");
     Vec::from_iter(flags.filter(|flag| !is_seed(flag))).join("\n")
 }

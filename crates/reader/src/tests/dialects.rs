@@ -11,7 +11,7 @@ fn suite(cases: &str) -> String {
 
 #[track_caller]
 fn check(xml: &str, expected: &[&str], end: End) {
-    let run = read(&[("junit.xml", xml)]).whole().unwrap();
+    let run = read(&[("junit.xml", xml)]).require_readable().unwrap();
     assert_eq!(tests(&run.targets[0]), expected);
     assert_eq!((&run.targets[0].end, run.warnings.len()), (&end, 0));
 }
@@ -32,7 +32,7 @@ fn a_failure_counts_beside_a_skip() {
 }
 
 #[test]
-fn a_status_tells_what_did_not_run_or_failed() {
+fn status_attributes_mark_skipped_and_failed_cases() {
     let cases = "<testcase name='a' status='notrun' result='suppressed'/><testcase name='b' status='disabled'/>\
         <testcase name='c' status='run' result='skipped'/><testcase name='d' status='run' result='completed'/>";
     check(&suite(cases), &["s.a S", "s.b S", "s.c S", "s.d P"], End::NoFailure);
@@ -40,7 +40,7 @@ fn a_status_tells_what_did_not_run_or_failed() {
 }
 
 #[test]
-fn what_is_not_understood_is_no_pass() {
+fn an_unrecognised_result_is_not_a_pass() {
     for case in ["<testcase name='b' status='odd'/>", "<testcase name='b'><failed/></testcase>"] {
         let run = read(&[("junit.xml", &suite(&format!("<testcase name='a'/>\n{case}")))]);
         assert_eq!(run.targets[0].end, End::Incomplete(Reason::NotUnderstood));
@@ -73,7 +73,7 @@ fn a_pass_is_a_retry_only_in_the_same_suite() {
 }
 
 #[test]
-fn a_message_that_says_nothing_gives_way_to_the_text() {
+fn a_generic_message_is_replaced_by_the_failure_text() {
     let cases = "<testcase name='TestA'><failure message='Failed'>=== RUN   TestA\n    a_test.go:14: got 12\n--- FAIL: TestA (0.00s)</failure></testcase>\
         <testcase name='b'><failure message='b failed'>no route</failure></testcase>\
         <testcase name='c'><failure message='Failed'/></testcase>";
@@ -152,7 +152,7 @@ fn files_may_be_in_utf_16() {
     let text = "\u{feff}<?xml version='1.0' encoding='UTF-16'?><testsuite><testcase name='ä'/></testsuite>";
     let bytes = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
     std::fs::write(home.path().join("out.xml"), bytes).unwrap();
-    assert_eq!(tests(&crate::place::read(home.path(), NOW).unwrap().targets[0]), ["ä P"]);
+    assert_eq!(tests(&crate::location::read(home.path(), NOW).unwrap().targets[0]), ["ä P"]);
 }
 
 #[test]
@@ -160,21 +160,24 @@ fn a_repository_may_have_thousands_of_packages() {
     let suites: String = (0..5000)
         .map(|n| format!("<testsuite name='p{n}'><testcase name='T'/></testsuite>"))
         .collect();
-    let run =
-        read(&[("junit.xml", &format!("<testsuites>{suites}</testsuites>"))]).whole().unwrap();
+    let run = read(&[("junit.xml", &format!("<testsuites>{suites}</testsuites>"))])
+        .require_readable()
+        .unwrap();
     assert_eq!(run.targets[0].tests.len(), 5000);
 }
 
 #[test]
 fn summaries_have_limits() {
     for (name, most) in [
-        ("run.json", limits::SUMMARY),
-        ("started.json", limits::BUILD_FILE),
-        ("finished.json", limits::BUILD_FILE),
+        ("run.json", limits::MAX_SUMMARY_BYTES),
+        ("started.json", limits::MAX_BUILD_FILE_BYTES),
+        ("finished.json", limits::MAX_BUILD_FILE_BYTES),
     ] {
         let home = tree(&[]);
         std::fs::File::create(home.path().join(name)).unwrap().set_len(8 << 30).unwrap();
-        let error = crate::place::read(home.path(), NOW).and_then(|run| run.whole()).unwrap_err();
+        let error = crate::location::read(home.path(), NOW)
+            .and_then(|run| run.require_readable())
+            .unwrap_err();
         let cause = std::error::Error::source(&error).unwrap().to_string();
         assert_eq!(cause, format!("expected at most {most} bytes"), "{name}");
     }
@@ -221,7 +224,7 @@ fn the_test_in_which_pytest_was_stopped_has_not_passed() {
 }
 
 #[test]
-fn a_title_that_jest_has_twice_is_no_retry() {
+fn a_repeated_jest_title_is_not_a_retry() {
     let xml = "<testsuites name='jest tests'><testsuite>\
         <testcase name='a'><failure>no</failure></testcase><testcase name='a'/></testsuite></testsuites>";
     assert_eq!(tests(&read(&[("junit.xml", xml)]).targets[0]), ["a: no"]);

@@ -15,17 +15,17 @@ const JUNIT: &str = "<testsuite><testcase name='a'/></testsuite>";
 /// The runs in a tree with these JUnit files, each as `TARGET RUN FILES`, and the warnings.
 fn runs(paths: &[&str]) -> (Vec<String>, Vec<Warning>) {
     let home = tree(&Vec::from_iter(paths.iter().map(|path| (*path, JUNIT))));
-    let found = find(home.path()).unwrap();
-    let places = found
+    let discovered = find(home.path()).unwrap();
+    let places = discovered
         .places
         .iter()
         .map(|place| format!("{} {} {}", place.target, place.run, place.files.len()));
-    (places.collect(), found.warnings)
+    (places.collect(), discovered.warnings)
 }
 
 #[test]
-fn folders_below_a_run_belong_to_it() {
-    let (found, warnings) = runs(&[
+fn subdirectories_of_a_run_belong_to_it() {
+    let (discovered, warnings) = runs(&[
         "a/7/artifacts/junit_01.xml",
         "a/7/target/surefire-reports/TEST-Cart.xml",
         "a/run-8/_artifacts/anything.xml",
@@ -44,14 +44,14 @@ fn folders_below_a_run_belong_to_it() {
         "d/unit 1 1",
         "e/unit 1 1",
     ];
-    assert_eq!(found, expected);
+    assert_eq!(discovered, expected);
     assert!(warnings.is_empty(), "{warnings:?}");
 }
 
 #[test]
-fn what_is_left_out_or_doubtful_is_named() {
-    let (found, warnings) = runs(&["job/1/junit.xml", "job/gate.xml"]);
-    assert_eq!(found, ["job 1 1"]);
+fn skipped_or_ambiguous_input_gets_a_warning() {
+    let (discovered, warnings) = runs(&["job/1/junit.xml", "job/gate.xml"]);
+    assert_eq!(discovered, ["job 1 1"]);
     assert!(matches!(&warnings[..], [Warning::Stray { path }] if path.ends_with("gate.xml")));
     let (_, warnings) = runs(&["mon/x/junit.xml", "tue/x/junit.xml", "wed/x/junit.xml"]);
     assert!(matches!(warnings[..], [Warning::Layout { targets: 3, .. }]), "{warnings:?}");
@@ -64,23 +64,23 @@ fn what_is_left_out_or_doubtful_is_named() {
         ("job/2/build-log.txt", ""),
     ]);
     std::os::unix::fs::symlink("1", home.path().join("job/3")).unwrap();
-    let found = find(home.path()).unwrap();
+    let discovered = find(home.path()).unwrap();
     assert!(
-        matches!(found.warnings[..], [Warning::Link { .. }, Warning::Empty { .. }]),
-        "{found:?}"
+        matches!(discovered.warnings[..], [Warning::Link { .. }, Warning::Empty { .. }]),
+        "{discovered:?}"
     );
-    let [first, second] = [0, 1].map(|at| found.places[at].read(NOW).unwrap());
+    let [first, second] = [0, 1].map(|at| discovered.places[at].read(NOW).unwrap());
     assert!(
-        matches!(&first.warnings[..], [Warning::Format { found, .. }] if found == "<test-run>")
+        matches!(&first.warnings[..], [Warning::Format { found: discovered, .. }] if discovered == "<test-run>")
     );
     assert_eq!(second.targets[0].end, End::Running);
 }
 
 #[test]
 fn files_that_are_named_like_runs_are_runs_unless_they_lie_in_one() {
-    let (found, _) =
+    let (discovered, _) =
         runs(&["a/run-9.xml", "a/run-10.xml", "b/7/out/run-1.xml", "b/7/out/run-2.xml"]);
-    assert_eq!(found, ["a run-10 1", "a run-9 1", "b 7 2"]);
+    assert_eq!(discovered, ["a run-10 1", "a run-9 1", "b 7 2"]);
     let days = ["a/junit-2025-01-01.xml", "a/junit-2025-01-02.xml", "a/junit-2025-01-03.xml"];
     assert_eq!((runs(&days).0.len(), runs(&days[..2]).0.len()), (3, 1));
 }
@@ -116,7 +116,7 @@ fn the_newest_run_may_be_a_zip_file() {
 }
 
 #[test]
-fn other_archives_are_no_runs_and_hide_none() {
+fn unrelated_archives_are_not_runs_and_do_not_hide_runs() {
     let home = tree(&[
         ("job/7/artifacts/TEST-a.xml", JUNIT),
         ("job/7/artifacts/logs.tar.gz", ""),
@@ -131,7 +131,7 @@ fn other_archives_are_no_runs_and_hide_none() {
 }
 
 #[test]
-fn a_zip_file_must_be_as_large_as_it_says_and_no_bomb() {
+fn zip_files_with_wrong_sizes_and_zip_bombs_are_rejected() {
     let home = tree(&[]);
     let path = home.path().join("a.zip");
     zip(&path, "junit.xml", JUNIT.as_bytes());
@@ -154,11 +154,11 @@ fn a_zip_file_must_be_as_large_as_it_says_and_no_bomb() {
 }
 
 #[test]
-fn json_reports_that_are_not_read_are_named() {
+fn unsupported_json_reports_get_a_warning() {
     let warnings = |json: &str| {
         let home = tree(&[("job/1/junit.xml", JUNIT), ("job/1/json/more.json", json)]);
         assert_eq!(ends(home.path()), ["job 1 NoFailure"]);
-        let of_run = crate::place::read(&home.path().join("job/1"), NOW).unwrap().warnings;
+        let of_run = crate::location::read(&home.path().join("job/1"), NOW).unwrap().warnings;
         [find(home.path()).unwrap().warnings.len(), of_run.len()]
     };
     for json in [
@@ -174,7 +174,7 @@ fn json_reports_that_are_not_read_are_named() {
 }
 
 #[test]
-fn a_zip_file_is_checked_also_where_nobody_reads_it() {
+fn unread_parts_of_a_zip_file_are_checked_too() {
     let home = tree(&[]);
     let path = home.path().join("a.zip");
     let mut zip = zip::ZipWriter::new(File::create(&path).unwrap());
@@ -191,7 +191,8 @@ fn a_zip_file_is_checked_also_where_nobody_reads_it() {
         archive_files(File::open(&path).unwrap(), "it", &mut |_, _| {}).is_ok()
     };
     assert!(is_read(&whole));
-    let last = |text: &[u8]| whole.windows(text.len()).rposition(|found| found == text).unwrap();
+    let last =
+        |text: &[u8]| whole.windows(text.len()).rposition(|discovered| discovered == text).unwrap();
     // The content, a name in the index, and both numbers of files.
     let end = last(b"PK\x05\x06");
     for places in [vec![last(b"content")], vec![last(b"second")], vec![end + 8, end + 10]] {

@@ -4,7 +4,7 @@ use std::io::{Cursor, Write as _};
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use multibeam_redact::LeftOut;
+use multibeam_redact::RedactionError;
 
 use crate::clean;
 
@@ -46,18 +46,23 @@ fn an_archive_is_left_out_only_if_it_has_a_secret() {
         for archive in with_names.chain((name == "a.log").then_some(members)) {
             match clean(&["postgres", "hunter22"], "a.txt", &archive) {
                 Ok(copy) => assert!(!has_secret && copy == archive, "{name}"),
-                Err(why) => assert!(has_secret && matches!(why, LeftOut::Binary), "{name}: {why}"),
+                Err(why) => {
+                    assert!(has_secret && matches!(why, RedactionError::Binary), "{name}: {why}")
+                }
             }
         }
     }
 }
 
 #[test]
-fn what_cannot_be_searched_is_left_out() {
+fn an_unsearchable_archive_is_omitted() {
     let deep = (0..7).fold(b"a".to_vec(), |inner, _| gzip(&inner));
     let cut = zip("a", b"harmless")[..40].to_vec();
     for archive in [deep, cut, b"\xfd7zXZ\0abc".to_vec(), tar("a.bz2", b"BZh91AY&SY")] {
-        assert!(matches!(clean(&["hunter22"], "a", &archive), Err(LeftOut::Unsearchable(_))));
+        assert!(matches!(
+            clean(&["hunter22"], "a", &archive),
+            Err(RedactionError::Unsearchable(_))
+        ));
     }
 }
 
@@ -65,6 +70,6 @@ fn what_cannot_be_searched_is_left_out() {
 fn a_stream_that_was_cut_is_searched_as_far_as_it_goes() {
     let whole = gzip(&b"hunter22 ".repeat(100));
     let cut = &whole[..whole.len() - 6];
-    assert!(matches!(clean(&["hunter22"], "a.gz", cut), Err(LeftOut::Binary)));
+    assert!(matches!(clean(&["hunter22"], "a.gz", cut), Err(RedactionError::Binary)));
     assert_eq!(clean(&["hunter23"], "a.gz", cut).unwrap(), cut);
 }

@@ -37,7 +37,7 @@ fn a_marker_before_a_quote_is_not_taken_for_the_rest_of_a_secret() {
 }
 
 #[test]
-fn an_overwritten_number_stays_one() {
+fn an_overwritten_number_is_still_a_number() {
     let redactor = redactor(&["12345678"]);
     let cleaned = Cleaner::new(&redactor).overwriting().json(br#"{"pin":12345678}"#).unwrap();
     assert_eq!(&*cleaned, br#"{"pin":99999999}"#);
@@ -86,7 +86,7 @@ fn xml_keeps_its_tags_names_and_states() {
 }
 
 #[test]
-fn what_does_not_parse_is_text() {
+fn an_unparsable_document_is_treated_as_text() {
     for (name, content) in
         [("a.yaml", "a: [hunter22"), ("a.xml", "<a>hunter22</b>"), ("a.json", "hunter22")]
     {

@@ -7,13 +7,13 @@ mod reports;
 use std::io::Cursor;
 
 use multibeam_model::secrets::Redactor;
-use multibeam_redact::{Cleaner, LeftOut};
+use multibeam_redact::{Cleaner, RedactionError};
 
 fn redactor(secrets: &[&str]) -> Redactor {
     Redactor::of_values(secrets.iter().map(|secret| (*secret).to_owned()).collect())
 }
 
-fn clean(secrets: &[&str], name: &str, content: &[u8]) -> Result<Vec<u8>, LeftOut> {
+fn clean(secrets: &[&str], name: &str, content: &[u8]) -> Result<Vec<u8>, RedactionError> {
     let mut out = Vec::new();
     let copied = Cleaner::new(&redactor(secrets)).copy_file(name, Cursor::new(content), &mut out);
     copied.expect("memory can be read").map(|()| out)
@@ -23,7 +23,7 @@ fn clean(secrets: &[&str], name: &str, content: &[u8]) -> Result<Vec<u8>, LeftOu
 fn a_secret_is_found_wherever_a_stream_is_divided() {
     let redactor = redactor(&["key-1234", "key-1234:more", "p&ss\"word"]);
     let cleaner = Cleaner::new(&redactor).overwriting();
-    let held_back = (1 << 20) - redactor.longest() * 8;
+    let held_back = (1 << 20) - redactor.max_pattern_len() * 8;
     for secret in ["key-1234:more", "p&amp;ss&#34;word", r#"p\u0026ss\"word"#] {
         for before in [0, held_back - 3, (1 << 20) - 10] {
             let (padding, mut out) = (".".repeat(before), Vec::new());
@@ -42,8 +42,8 @@ fn a_log_with_odd_bytes_is_text_and_other_such_files_are_not() {
         clean(&["hunter22"], "a.log", content).unwrap(),
         b"a \xff\0 line with [redacted]\r\n"
     );
-    assert!(matches!(clean(&["hunter22"], "core", content), Err(LeftOut::Binary)));
+    assert!(matches!(clean(&["hunter22"], "core", content), Err(RedactionError::Binary)));
     assert_eq!(clean(&["hunter23"], "core", content).unwrap(), content);
     let wide = Vec::from_iter("\u{feff}a hunter22".encode_utf16().flat_map(u16::to_le_bytes));
-    assert!(matches!(clean(&["hunter22"], "a.log", &wide), Err(LeftOut::Binary)));
+    assert!(matches!(clean(&["hunter22"], "a.log", &wide), Err(RedactionError::Binary)));
 }

@@ -1,11 +1,11 @@
 //! Causes of real failures. Each file in `tests/faults` is from a run of Kubernetes' suite on a cluster with one
 //! planted fault. It has the beginnings of the titles that are true of that fault, and the evidence in short.
 
-use multibeam_evidence::cause::Seen;
-use multibeam_evidence::record::{Evidence, Needs, Spec};
+use multibeam_evidence::cause::FailureObservations;
+use multibeam_evidence::record::{Evidence, RequirementEvidence, Spec};
 use serde_json::{Value, from_value};
 
-use super::{Cause, Kind, Known, explained, known};
+use super::{Cause, Kind, RecognizedCause, find_proven_cause, known_cause};
 use crate::log::Log;
 use crate::reading::Failure;
 
@@ -23,7 +23,8 @@ fn faults() -> Vec<(String, Value)> {
 
 /// The title of the cause of a failure, if its cluster was like this.
 fn title(failed: &Value, cluster: &Value) -> Option<String> {
-    let [own, shared]: [Needs; 2] = [failed, cluster].map(|part| from_value(part.clone()).unwrap());
+    let [own, shared]: [RequirementEvidence; 2] =
+        [failed, cluster].map(|part| from_value(part.clone()).unwrap());
     let (spec, cluster): (Spec, Evidence) =
         (from_value(failed["spec"].clone()).unwrap(), from_value(cluster.clone()).unwrap());
     let text = |key: &str| failed[key].as_str().unwrap().to_owned();
@@ -34,14 +35,14 @@ fn title(failed: &Value, cluster: &Value) -> Option<String> {
         log: Log { before: text("log"), ..Log::default() },
         ..Failure::default()
     };
-    let seen = Seen {
+    let seen = FailureObservations {
         spec: &spec,
         cluster: &cluster,
         unmet: &own.unmet,
         checkups: &shared.checkups,
         suspicions: None,
     };
-    explained(&failure, Some(seen), true).map(|cause| cause.title)
+    find_proven_cause(&failure, Some(seen), true).map(|cause| cause.title)
 }
 
 #[test]
@@ -95,7 +96,7 @@ fn a_wrong_value_has_no_cause_whatever_is_broken_meanwhile() {
 }
 
 #[test]
-fn a_fault_that_was_mended_before_a_spec_began_is_not_its_cause() {
+fn a_fault_that_was_fixed_before_a_spec_started_is_not_its_cause() {
     let (_, mut fault) = faults().into_iter().find(|(file, _)| file == "routes.json").unwrap();
     let failed = fault["failures"]
         .as_array()
@@ -113,12 +114,13 @@ fn a_fault_that_was_mended_before_a_spec_began_is_not_its_cause() {
 }
 
 #[test]
-fn the_sign_of_a_cause_can_be_read_as_before() {
+fn the_legacy_sign_field_of_a_cause_is_still_readable() {
     let sign = |message: &str| {
-        let found = known(&Failure { message: message.to_owned(), ..Failure::default() }, None);
-        let known = found.map(|found| Known {
-            title: found.title,
-            advice: found.advice,
+        let diagnosis =
+            known_cause(&Failure { message: message.to_owned(), ..Failure::default() }, None);
+        let known = diagnosis.map(|diagnosis| RecognizedCause {
+            title: diagnosis.title,
+            advice: diagnosis.advice,
             proof: Vec::new(),
             nodes: [].into(),
         });

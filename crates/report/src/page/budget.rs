@@ -1,47 +1,49 @@
 //! Shares the bytes of a run's HTML page among its failures, so that the page stays small enough to open.
 
 /// Bytes of a page. Its frame and the last failure that gets details come on top, and it stays below 5 MB.
-const MAX_PAGE: usize = 4_700_000;
+const MAX_REPORT_BYTES: usize = 4_700_000;
 
 /// Bytes for the details of all failures together, if the rest of the page leaves so many.
-const MAX_DETAILS: usize = 2 << 20;
+const MAX_DETAILS_BYTES: usize = 2 << 20;
 
 /// The fewest bytes that a failure with details gets. No log fits into less.
-const MIN_SHARE: usize = 2 << 10;
+const MIN_SHARE_BYTES: usize = 2 << 10;
 
 /// The first failures have their details however large the rest of the page is.
-const MIN_DETAILS: usize = 32 * MIN_SHARE;
+const MIN_DETAILS_BYTES: usize = 32 * MIN_SHARE_BYTES;
 
 /// What is left for failures that are not written yet.
 #[derive(Debug)]
 pub(super) struct Budget {
-    left: usize,
-    waiting: usize,
+    remaining_bytes: usize,
+    remaining_failures: usize,
 }
 
 impl Budget {
-    /// The budget for a number of `failures`, on a page whose other parts take `others` bytes.
-    pub(super) fn new(failures: usize, others: usize) -> Self {
-        let left = MAX_PAGE.saturating_sub(others).clamp(MIN_DETAILS, MAX_DETAILS);
-        Self { left, waiting: failures }
+    /// The budget for a number of `failures`, on a page whose other parts take `other_bytes` bytes.
+    pub(super) fn new(failures: usize, other_bytes: usize) -> Self {
+        let remaining_bytes = MAX_REPORT_BYTES
+            .saturating_sub(other_bytes)
+            .clamp(MIN_DETAILS_BYTES, MAX_DETAILS_BYTES);
+        Self { remaining_bytes, remaining_failures: failures }
     }
 
     /// The bytes that the next failure may take; `None` if there is only room for its name. If there is not enough
     /// for all, the first ones get it.
-    pub(super) fn next(&mut self) -> Option<usize> {
-        let share = self.left / self.waiting.max(1);
-        self.waiting = self.waiting.saturating_sub(1);
-        self.is_left().then_some(share.max(MIN_SHARE))
+    pub(super) fn next_share(&mut self) -> Option<usize> {
+        let share = self.remaining_bytes / self.remaining_failures.max(1);
+        self.remaining_failures = self.remaining_failures.saturating_sub(1);
+        self.has_capacity().then_some(share.max(MIN_SHARE_BYTES))
     }
 
     /// Whether there is room for anything.
-    pub(super) fn is_left(&self) -> bool {
-        self.left >= MIN_SHARE
+    pub(super) fn has_capacity(&self) -> bool {
+        self.remaining_bytes >= MIN_SHARE_BYTES
     }
 
     /// Subtracts the bytes that a failure took. The rest of its share is left for the others.
-    pub(super) fn took(&mut self, bytes: usize) {
-        self.left = self.left.saturating_sub(bytes);
+    pub(super) fn spend(&mut self, bytes: usize) {
+        self.remaining_bytes = self.remaining_bytes.saturating_sub(bytes);
     }
 }
 
@@ -50,18 +52,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_one_does_not_need_is_there_for_the_others() {
+    fn an_unused_share_goes_to_later_failures() {
         let mut budget = Budget::new(2, 0);
-        assert_eq!(budget.next(), Some(MAX_DETAILS / 2));
-        budget.took(1000);
-        assert_eq!(budget.next(), Some(MAX_DETAILS - 1000));
+        assert_eq!(budget.next_share(), Some(MAX_DETAILS_BYTES / 2));
+        budget.spend(1000);
+        assert_eq!(budget.next_share(), Some(MAX_DETAILS_BYTES - 1000));
     }
 
     #[test]
     fn the_first_of_too_many_failures_have_details() {
-        let mut budget = Budget::new(MAX_DETAILS, 0);
-        assert_eq!(budget.next(), Some(MIN_SHARE));
-        budget.took(MAX_DETAILS);
-        assert_eq!(budget.next(), None);
+        let mut budget = Budget::new(MAX_DETAILS_BYTES, 0);
+        assert_eq!(budget.next_share(), Some(MIN_SHARE_BYTES));
+        budget.spend(MAX_DETAILS_BYTES);
+        assert_eq!(budget.next_share(), None);
     }
 }

@@ -6,20 +6,20 @@ use multibeam_pages::{Column, Markup, State, badge, html, table, verdict, visibl
 use multibeam_results::TargetJson;
 
 use super::Links;
-use super::words::{count, list, prose};
+use super::formatting::{count, list, render_message};
 use crate::input::{Answer, Certificate, Problem, Run, Target};
 
-const NOT_YET: &str = "Not yet. The run has not ended.";
-const NOT_ENOUGH: &str = "These results are not enough to decide.";
+const RUN_NOT_ENDED_MESSAGE: &str = "Not yet. The run has not ended.";
+const UNDECIDABLE_MESSAGE: &str = "These results are not enough to decide.";
 
 /// How many mistakes of a kind are listed.
 const MAX_FINDINGS: usize = 100;
 
 /// The tag of conformance tests.
-const CONFORMANCE: &str = "[Conformance]";
+const CONFORMANCE_TAG: &str = "[Conformance]";
 
 /// What a target proves.
-struct Proof<'a> {
+struct TargetCertification<'a> {
     name: &'a str,
     certificate: &'a Certificate,
     /// `None` while it has not ended and nothing has failed.
@@ -30,23 +30,23 @@ struct Proof<'a> {
 }
 
 /// Whether the reader of the page wants to know first if the run can be certified.
-pub(super) fn is_wanted(run: &Run) -> bool {
+pub(super) fn is_certification_run(run: &Run) -> bool {
     let summary = &run.summary;
-    let is_asked =
+    let is_requested =
         run.commands.is_some() && summary.asks_for_certificate() && summary.rerun_of.is_none();
-    is_asked || run.targets.iter().any(has_most_tests)
+    is_requested || run.targets.iter().any(ran_most_required_tests)
 }
 
 /// Whether more than half of the required tests ran, or if it is not known how many that is, any.
-fn has_most_tests(target: &Target) -> bool {
+fn ran_most_required_tests(target: &Target) -> bool {
     let specs = target.reported.outcomes.specs.iter();
-    let ran =
-        specs.filter(|(name, outcome)| name.contains(CONFORMANCE) && outcome.failed().is_some());
+    let ran = specs
+        .filter(|(name, outcome)| name.contains(CONFORMANCE_TAG) && outcome.failed().is_some());
     target.certificate.as_ref().is_some_and(|certificate| ran.count() * 2 > certificate.required)
 }
 
 /// The section on conformance for a run that was not made for a certificate.
-pub(super) fn aside(run: &Run, links: &Links<'_>) -> Markup {
+pub(super) fn short_section(run: &Run, links: &Links<'_>) -> Markup {
     if run.targets.iter().all(|target| target.certificate.is_none()) {
         return section(run, &[], links);
     }
@@ -57,29 +57,29 @@ pub(super) fn aside(run: &Run, links: &Links<'_>) -> Markup {
     };
     html! {
         p { "This run includes only some of the required tests. " code { "multibeam verify" } " lists what is missing." }
-        @for problem in problems.filter(has_failed) { (one(None, problem, false, links)) }
-        (others(run))
+        @for problem in problems.filter(has_failed) { (render_problem(None, problem, false, links)) }
+        (recorded_obstacles_and_notes(run))
     }
 }
 
 pub(super) fn section(run: &Run, lists: &[String], links: &Links<'_>) -> Markup {
     if run.targets.iter().all(|target| target.certificate.is_none()) {
-        return html! { (unverified(run)) (others(run)) };
+        return html! { (unverified_answer(run)) (recorded_obstacles_and_notes(run)) };
     }
-    let nothing = nothing();
+    let empty = empty_certificate();
     let targets = run.summary.targets.iter().zip(&run.targets);
     let targets = targets.filter(|(summary, _)| !run.summary.has_only_plugins(summary));
     let targets = targets.map(|(summary, target)| {
-        let certificate = target.certificate.as_ref().unwrap_or(&nothing);
-        proof(summary, target, certificate)
+        let certificate = target.certificate.as_ref().unwrap_or(&empty);
+        target_certification(summary, target, certificate)
     });
-    let targets: Vec<Proof<'_>> = targets.collect();
-    let (answer, words) = whole(run, &targets);
+    let targets: Vec<TargetCertification<'_>> = targets.collect();
+    let (answer, headline) = overall_answer(run, &targets);
     let rows = html! {
-        @for Proof { name, certificate, answer, caveat, .. } in &targets {
+        @for TargetCertification { name, certificate, answer, caveat, .. } in &targets {
             tr {
                 th.short scope="row" { (visible(name)) }
-                td { @if caveat.is_some() { (badge(State::Flaky, "no precedent")) } @else { (self::answer(*answer)) } }
+                td { @if caveat.is_some() { (badge(State::Flaky, "no precedent")) } @else { (self::answer_badge(*answer)) } }
                 td { (visible(&certificate.release)) }
                 td.number {
                     @match certificate.passed {
@@ -104,23 +104,27 @@ pub(super) fn section(run: &Run, lists: &[String], links: &Links<'_>) -> Markup 
         Column::Number("Required tests passed"),
     ];
     html! {
-        (verdict(answer, &words))
+        (verdict(answer, &headline))
         (table("Certification status by target", &columns, &rows))
         @for (list, names) in &by_list {
             p { "The required tests" @if by_list.len() > 1 { " of " (visible(&self::list(names))) } " are from " (visible(list)) "." }
         }
-        @for caveat in targets.iter().flat_map(|target| &target.caveat) { p { (prose(caveat)) } }
-        @for Proof { name, problems, .. } in &targets {
-            @for (at, problem) in problems.iter().enumerate() {
-                (one((targets.len() > 1).then_some(name), problem, at == 0, links))
+        @for caveat in targets.iter().flat_map(|target| &target.caveat) { p { (render_message(caveat)) } }
+        @for TargetCertification { name, problems, .. } in &targets {
+            @for (index, problem) in problems.iter().enumerate() {
+                (render_problem((targets.len() > 1).then_some(name), problem, index == 0, links))
             }
         }
-        (others(run))
+        (recorded_obstacles_and_notes(run))
     }
 }
 
 /// The files of a target that has not ended have its waiting specs as skipped. Only its failures are final.
-fn proof<'a>(summary: &'a TargetJson, target: &Target, certificate: &'a Certificate) -> Proof<'a> {
+fn target_certification<'a>(
+    summary: &'a TargetJson,
+    target: &Target,
+    certificate: &'a Certificate,
+) -> TargetCertification<'a> {
     let has_ended = summary.verdict.is_some();
     let failed: BTreeSet<&String> =
         target.reported.failures.iter().map(|failure| &failure.name).collect();
@@ -128,37 +132,37 @@ fn proof<'a>(summary: &'a TargetJson, target: &Target, certificate: &'a Certific
         has_ended || problem.findings.iter().any(|finding| failed.contains(finding))
     };
     let answer = (has_ended || !failed.is_empty()).then_some(certificate.answer);
-    Proof {
+    TargetCertification {
         name: &summary.name,
         certificate,
         answer,
-        caveat: summary.lack_of_precedent().filter(|_| answer == Some(Answer::Yes)),
+        caveat: summary.multi_cluster_warning().filter(|_| answer == Some(Answer::Yes)),
         problems: certificate.problems.iter().filter(is_final).collect(),
     }
 }
 
 /// The answer if nothing was verified: no conformance test ran, or there is only a JSON report.
-fn unverified(run: &Run) -> Markup {
+fn unverified_answer(run: &Run) -> Markup {
     let specs = run.targets.iter().flat_map(|target| &target.reported.outcomes.specs);
-    let tests = specs.filter(|(name, _)| name.contains(CONFORMANCE));
+    let tests = specs.filter(|(name, _)| name.contains(CONFORMANCE_TAG));
     let ran: Vec<bool> = tests.filter_map(|(_, outcome)| outcome.failed()).collect();
     let failed = ran.iter().filter(|failed| **failed).count();
     html! {
         @if failed > 0 {
             (verdict(State::Failed, &format!("No. {} failed.", count(failed, "conformance test"))))
         } @else if run.summary.verdict.is_none() {
-            (verdict(State::Running, NOT_YET))
+            (verdict(State::Running, RUN_NOT_ENDED_MESSAGE))
         } @else if ran.is_empty() {
             p { "No conformance test ran, so there is nothing to certify." }
         } @else {
-            (verdict(State::Missing, NOT_ENOUGH))
+            (verdict(State::Missing, UNDECIDABLE_MESSAGE))
             p { "Certification needs e2e.log and junit_01.xml." }
         }
     }
 }
 
 /// What a target proves in which no conformance test ran.
-fn nothing() -> Certificate {
+fn empty_certificate() -> Certificate {
     Certificate {
         answer: Answer::No,
         release: String::new(),
@@ -170,52 +174,52 @@ fn nothing() -> Certificate {
 }
 
 /// The answer for the whole run.
-fn whole(run: &Run, targets: &[Proof<'_>]) -> (State, String) {
-    let of = |answer: Option<Answer>| -> Vec<String> {
+fn overall_answer(run: &Run, targets: &[TargetCertification<'_>]) -> (State, String) {
+    let targets_with = |answer: Option<Answer>| -> Vec<String> {
         let matching = targets.iter().filter(|target| target.answer == answer);
         matching.map(|target| target.name.to_owned()).collect()
     };
     let [yes, unknown, no] =
-        [Answer::Yes, Answer::Unknown, Answer::No].map(|answer| of(Some(answer)));
-    let open = of(None);
+        [Answer::Yes, Answer::Unknown, Answer::No].map(|answer| targets_with(Some(answer)));
+    let unfinished = targets_with(None);
     if yes.len() == targets.len() {
-        let is_prevented = run.summary.has_general_obstacle() && run.commands.is_some();
-        let but = if is_prevented {
+        let is_prevented = run.summary.has_run_level_blocker() && run.commands.is_some();
+        let obstacle = if is_prevented {
             "something else prevents certification"
         } else if targets.iter().any(|target| target.caveat.is_some()) {
             "the CNCF has no precedent for results from several clusters"
         } else {
             return (State::Passed, "Yes. All required tests passed.".to_owned());
         };
-        return (State::Flaky, format!("All required tests passed, but {but}."));
+        return (State::Flaky, format!("All required tests passed, but {obstacle}."));
     }
     if unknown.len() == targets.len() {
-        return (State::Missing, NOT_ENOUGH.to_owned());
+        return (State::Missing, UNDECIDABLE_MESSAGE.to_owned());
     }
     if no.len() == targets.len() {
         return (State::Failed, "No.".to_owned());
     }
     if no.is_empty() && unknown.is_empty() {
-        return (State::Running, NOT_YET.to_owned());
+        return (State::Running, RUN_NOT_ENDED_MESSAGE.to_owned());
     }
     let has_caveat = |name: &String| targets.iter().any(|t| t.name == name && t.caveat.is_some());
-    let (unusual, yes): (Vec<_>, Vec<_>) = yes.into_iter().partition(has_caveat);
+    let (without_precedent, yes): (Vec<_>, Vec<_>) = yes.into_iter().partition(has_caveat);
     let mut parts = Vec::new();
-    for (word, names) in [
+    for (prefix, names) in [
         ("Yes for", yes),
-        ("No precedent for", unusual),
+        ("No precedent for", without_precedent),
         ("No for", no),
         ("Unknown for", unknown),
-        ("Not yet for", open),
+        ("Not yet for", unfinished),
     ] {
         if !names.is_empty() {
-            parts.push(format!("{word} {}", list(&names)));
+            parts.push(format!("{prefix} {}", list(&names)));
         }
     }
     (State::Failed, parts.join(". ") + ".")
 }
 
-fn answer(answer: Option<Answer>) -> Markup {
+fn answer_badge(answer: Option<Answer>) -> Markup {
     match answer {
         Some(Answer::Yes) => badge(State::Passed, "yes"),
         Some(Answer::Unknown) => badge(State::Missing, "unknown"),
@@ -225,50 +229,55 @@ fn answer(answer: Option<Answer>) -> Markup {
 }
 
 /// Only the first problem of a target is open. The others mostly follow from it.
-fn one(target: Option<&str>, problem: &Problem, is_first: bool, links: &Links<'_>) -> Markup {
-    let number = problem.findings.len();
+fn render_problem(
+    target: Option<&str>,
+    problem: &Problem,
+    is_first: bool,
+    links: &Links<'_>,
+) -> Markup {
+    let finding_count = problem.findings.len();
     html! {
-        details open[is_first && problem.counts && number <= 10] {
+        details open[is_first && problem.counts && finding_count <= 10] {
             summary {
                 @if let Some(target) = target { (visible(target)) ": " }
-                (prose(&problem.title)) " (" (number) ")"
+                (render_message(&problem.title)) " (" (finding_count) ")"
                 @if !problem.counts { span.muted { " does not prevent certification" } }
             }
             ul.problems {
                 @for finding in problem.findings.iter().take(MAX_FINDINGS) {
-                    li { (linked(finding, links)) }
+                    li { (linked_finding(finding, links)) }
                 }
-                @if number > MAX_FINDINGS {
-                    li { "and " (number - MAX_FINDINGS) " more; " code { "multibeam verify" } " lists all" }
+                @if finding_count > MAX_FINDINGS {
+                    li { "and " (finding_count - MAX_FINDINGS) " more; " code { "multibeam verify" } " lists all" }
                 }
             }
-            @if !problem.advice.is_empty() { p.muted { "What to do: " (prose(&problem.advice)) } }
+            @if !problem.advice.is_empty() { p.muted { "What to do: " (render_message(&problem.advice)) } }
         }
     }
 }
 
 /// A finding, with a link if it is the name of something that failed.
-fn linked(finding: &str, links: &Links<'_>) -> Markup {
+fn linked_finding(finding: &str, links: &Links<'_>) -> Markup {
     match links.get(finding) {
         Some(link) => html! { a href=(link) { (visible(finding)) } },
         // The name of a test stays as it is.
-        None if finding.contains(CONFORMANCE) => html! { (visible(finding)) },
-        None => prose(finding),
+        None if finding.contains(CONFORMANCE_TAG) => html! { (visible(finding)) },
+        None => render_message(finding),
     }
 }
 
 /// What the run itself says.
-fn others(run: &Run) -> Markup {
+fn recorded_obstacles_and_notes(run: &Run) -> Markup {
     let summary = &run.summary;
     let reasons = &summary.for_certificate().not_certifiable;
     html! {
         @if !reasons.is_empty() {
             p { "The run recorded these obstacles to certification:" }
-            ul.problems { @for reason in reasons { li { (prose(reason)) } } }
+            ul.problems { @for reason in reasons { li { (render_message(reason)) } } }
         }
         @if !summary.notes.is_empty() {
             p { "What reviewers may ask about:" }
-            ul.problems { @for note in &summary.notes { li { (prose(note)) } } }
+            ul.problems { @for note in &summary.notes { li { (render_message(note)) } } }
         }
     }
 }

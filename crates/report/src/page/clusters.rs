@@ -2,20 +2,20 @@
 
 use multibeam_pages::{Column, Markup, html, table, visible};
 
-use crate::clusters::ByCluster;
+use crate::clusters::ClusterBreakdown;
 
 /// The clusters on which failures or skips concentrate.
-pub(super) fn findings(targets: &[ByCluster]) -> Markup {
+pub(super) fn concentrated_failures(targets: &[ClusterBreakdown]) -> Markup {
     html! {
         @for target in targets {
-            @for finding in target.findings() {
+            @for finding in target.describe_concentrated_failures() {
                 p { strong { (visible(&target.target)) ": " } (visible(&finding)) "." }
             }
         }
     }
 }
 
-pub(super) fn section(targets: &[ByCluster]) -> Markup {
+pub(super) fn section(targets: &[ClusterBreakdown]) -> Markup {
     if targets.is_empty() {
         return html! {};
     }

@@ -4,8 +4,8 @@ use multibeam_pages::{Column, Markup, State, badge, html, table, visible};
 use multibeam_results::TargetJson;
 use multibeam_results::summary::{Summary, TargetSummary};
 
-use super::words::{clock, count, prose};
-use crate::evidence::lost_text;
+use super::formatting::{count, format_time, render_message};
+use crate::evidence::describe_lost_files;
 use crate::input::Run;
 
 /// How many lost attempts are listed for each target.
@@ -14,20 +14,20 @@ const MAX_LOSSES: usize = 200;
 pub(super) fn section(run: &Run, summary: &Summary<'_>) -> Markup {
     let targets = run.summary.targets.iter().zip(&summary.targets);
     let parts: Vec<Markup> = targets
-        .map(|(target, own)| one(run, target, own))
+        .map(|(target, target_summary)| target_losses(run, target, target_summary))
         .filter(|part| !part.0.is_empty())
         .collect();
     html! {
         @for part in &parts { (part) }
-        @for (target, read) in run.summary.targets.iter().zip(&run.targets) {
-            @if let Some(lost) = &read.evidence.lost {
-                p { strong { (visible(&target.name)) ": " } (visible(&lost_text(lost))) }
+        @for (target, results) in run.summary.targets.iter().zip(&run.targets) {
+            @if let Some(lost) = &results.evidence.lost_files {
+                p { strong { (visible(&target.name)) ": " } (visible(&describe_lost_files(lost))) }
             }
         }
     }
 }
 
-fn one(run: &Run, target: &TargetJson, summary: &TargetSummary) -> Markup {
+fn target_losses(run: &Run, target: &TargetJson, summary: &TargetSummary) -> Markup {
     // Until a target ends, its specs only wait.
     let not_run = target.verdict.map_or(0, |_| summary.counts.not_run as usize);
     html! {
@@ -35,22 +35,22 @@ fn one(run: &Run, target: &TargetJson, summary: &TargetSummary) -> Markup {
             p {
                 strong { (visible(&target.name)) ": " }
                 @if not_run > 0 { (count(not_run, "spec")) " not run. " }
-                @if let Some(cause) = &summary.cause { "Why: " (prose(&cause.to_string())) "." }
+                @if let Some(cause) = &summary.cause { "Why: " (render_message(&cause.to_string())) "." }
             }
         }
-        @if !target.lost_attempts.is_empty() { (lost(run, target)) }
+        @if !target.lost_attempts.is_empty() { (lost_attempts_table(run, target)) }
         @for refused in target.refused_workers.iter().filter(|refused| !summary.is_caused_by(&refused.reason)) {
             p {
                 strong { (visible(&target.name)) ": " }
                 "worker " (visible(&refused.worker)) " on " (visible(&refused.cluster)) " was refused: "
-                (prose(&refused.reason))
+                (render_message(&refused.reason))
             }
         }
     }
 }
 
-fn lost(run: &Run, target: &TargetJson) -> Markup {
-    let number = target.lost_attempts.len();
+fn lost_attempts_table(run: &Run, target: &TargetJson) -> Markup {
+    let loss_count = target.lost_attempts.len();
     let rows = html! {
         @for lost in target.lost_attempts.iter().take(MAX_LOSSES) {
             tr {
@@ -59,17 +59,17 @@ fn lost(run: &Run, target: &TargetJson) -> Markup {
                     @if lost.last { (badge(State::Lost, "no attempt was left")) }
                     @else { (badge(State::Passed, "ran again")) }
                 }
-                td { @if let Some(loss) = run.timeline.lost_attempts.get(&lost.attempt) { (clock(loss.to.0)) } }
+                td { @if let Some(loss) = run.timeline.lost_attempts.get(&lost.attempt) { (format_time(loss.to.0)) } }
                 td { (visible(lost.cluster.as_deref().unwrap_or_default())) " " (visible(&lost.process)) }
                 td { (visible(&lost.worker)) }
                 td { (visible(lost.cause.get(..lost.cause.floor_char_boundary(600)).unwrap_or_default())) }
             }
         }
     };
-    let caption = if number > MAX_LOSSES {
-        format!("{}: {number} lost attempts, the first {MAX_LOSSES} of them", target.name)
+    let caption = if loss_count > MAX_LOSSES {
+        format!("{}: {loss_count} lost attempts, the first {MAX_LOSSES} of them", target.name)
     } else {
-        format!("{}: {}", target.name, count(number, "lost attempt"))
+        format!("{}: {}", target.name, count(loss_count, "lost attempt"))
     };
     let columns = ["Specs", "Outcome", "When (UTC)", "Process", "Worker", "Why"].map(Column::Text);
     table(&caption, &columns, &rows)

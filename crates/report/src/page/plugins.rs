@@ -4,7 +4,7 @@ use multibeam_pages::{Column, Markup, State, badge, html, table, visible};
 use multibeam_results::TargetJson;
 use multibeam_results::plugins::{PLUGINS, PluginJson};
 
-use super::state;
+use super::verdict_badge_state;
 use crate::input::Run;
 
 /// Lists the plugins of each target. Without any, the section is empty.
@@ -18,7 +18,7 @@ pub(super) fn section(run: &Run, plugins: &[Vec<PluginJson>]) -> Markup {
                 th.short scope="row" { (visible(&plugin.name)) }
                 td { (visible(&target.name)) }
                 td {
-                    @if let Some(verdict) = plugin.verdict { (badge(state(Some(verdict)), &verdict.to_string())) }
+                    @if let Some(verdict) = plugin.verdict { (badge(verdict_badge_state(Some(verdict)), &verdict.to_string())) }
                     @else { (badge(State::Missing, "unfinished")) }
                 }
                 td.number { (plugin.passed) }

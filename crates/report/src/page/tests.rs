@@ -8,9 +8,9 @@ use serde_json::json;
 
 use super::page;
 use crate::foreign::{reported, summary};
-use crate::input::{Answer, Certificate, Commands, Listed, Problem, Run, Target};
+use crate::input::{Answer, Certificate, Commands, ConformanceListEntry, Problem, Run, Target};
 use crate::log::{Event, Log, Step};
-use crate::reading::{How, Ran, Reported};
+use crate::reading::{ExecutionOutcome, ReportedResults, SpecExecution};
 
 const SECOND: i64 = 1_000_000_000;
 
@@ -24,9 +24,9 @@ fn target(name: &str, failing: &[&str], passing: &[&str], message: &str) -> Targ
     for spec in passing {
         outcomes.add((*spec).to_owned(), Outcome::Passed);
     }
-    let all = failing.iter().map(|name| (name, How::Failed));
-    let all = all.chain(passing.iter().map(|name| (name, How::Passed)));
-    let ran = all.zip(0..).map(|((name, how), at)| Ran {
+    let all = failing.iter().map(|name| (name, ExecutionOutcome::Failed));
+    let all = all.chain(passing.iter().map(|name| (name, ExecutionOutcome::Passed)));
+    let ran = all.zip(0..).map(|((name, how), at)| SpecExecution {
         name: (*name).to_owned(),
         position: at,
         process: 1,
@@ -37,11 +37,12 @@ fn target(name: &str, failing: &[&str], passing: &[&str], message: &str) -> Targ
         is_serial: false,
     });
     let ran = ran.collect();
-    Target { reported: Reported { ran, ..reported(outcomes) }, ..Target::default() }
+    Target { reported: ReportedResults { ran, ..reported(outcomes) }, ..Target::default() }
 }
 
 fn run(targets: Vec<Target>) -> Run {
-    let reported: Vec<Reported> = targets.iter().map(|target| target.reported.clone()).collect();
+    let reported: Vec<ReportedResults> =
+        targets.iter().map(|target| target.reported.clone()).collect();
     let summary = summary("20260101-000000-aaaa", SECOND, &reported);
     let commands = Commands { again: "again --spec".to_owned(), log: "logs --spec".to_owned() };
     Run {
@@ -64,7 +65,7 @@ fn text(page: &str) -> String {
 }
 
 #[test]
-fn failures_with_one_message_stand_together_and_a_message_is_no_cause() {
+fn failures_with_the_same_message_are_grouped_without_a_known_cause() {
     let old = target("v1.35", &["[sig-a] x", "[sig-a] y"], &["z"], "timed out after 30s");
     let mut new = target("v1.36", &["z"], &["[sig-a] x"], "Expected\n    1\nto equal\n    2");
     new.tag = Some("v1.36.2".to_owned());
@@ -93,7 +94,7 @@ fn failures_with_one_message_stand_together_and_a_message_is_no_cause() {
 }
 
 #[test]
-fn whatever_a_suite_prints_stays_text() {
+fn suite_output_is_escaped() {
     const HOSTILE: &str = "<script>alert(1)</script>\u{202e}\"'--></style><img src=x onerror=y>";
     let mut target = target(HOSTILE, &[HOSTILE], &[], HOSTILE);
     let failure = &mut target.reported.failures[0];
@@ -109,8 +110,11 @@ fn whatever_a_suite_prints_stays_text() {
         release: HOSTILE.to_owned(),
         required: 1,
         passed: Some(0),
-        listed: [(HOSTILE.into(), Listed { since: HOSTILE.into(), description: HOSTILE.into() })]
-            .into(),
+        listed: [(
+            HOSTILE.into(),
+            ConformanceListEntry { since: HOSTILE.into(), description: HOSTILE.into() },
+        )]
+        .into(),
         problems: vec![Problem {
             title: HOSTILE.to_owned(),
             advice: HOSTILE.to_owned(),
@@ -151,7 +155,8 @@ fn many_causes_at_one_moment_are_an_outage_and_one_cause_is_not() {
 
 /// All that is required is the test `a`.
 fn proven() -> Certificate {
-    let listed = Listed { since: "v1.9".to_owned(), description: "It MUST work.".to_owned() };
+    let listed =
+        ConformanceListEntry { since: "v1.9".to_owned(), description: "It MUST work.".to_owned() };
     Certificate {
         answer: Answer::Yes,
         release: "v1.36".to_owned(),
@@ -171,7 +176,7 @@ fn a_run_that_passed_says_so() {
 }
 
 #[test]
-fn a_pass_on_several_clusters_is_no_plain_yes() {
+fn a_pass_on_several_clusters_has_a_certification_caveat() {
     let mut run = run(vec![Target { certificate: Some(proven()), ..target("t", &[], &["a"], "") }]);
     let sessions =
         serde_json::json!([{"session": 1, "cluster": "east"}, {"session": 2, "cluster": "west"}]);
@@ -222,7 +227,7 @@ fn a_large_run_gives_a_small_page() {
 }
 
 #[test]
-fn the_reason_for_no_certificate_is_always_there() {
+fn the_reason_why_a_run_is_not_certifiable_is_always_shown() {
     let good = Target { certificate: Some(proven()), ..target("good", &[], &["a"], "") };
     let mut run = run(vec![good, target("down", &[], &[], "")]);
     run.summary.not_certifiable = vec!["down: incomplete".to_owned()];

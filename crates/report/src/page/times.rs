@@ -10,26 +10,26 @@ use multibeam_pages::{Column, Markup, html, table, visible};
 use multibeam_results::TargetJson;
 
 use super::Links;
-use super::words::span;
+use super::formatting::format_duration;
 use crate::input::Run;
-use crate::reading::{How, Ran};
-use crate::timeline::{Phases, Session, sessions, waited_for};
+use crate::reading::{ExecutionOutcome, SpecExecution};
+use crate::timeline::{Phases, Session, critical_sessions, sessions};
 
 /// When nothing ran for longer than this, the next session gets a chart of its own: the run was resumed.
-const PAUSE: i64 = 600_000_000_000;
+const MAX_IDLE_GAP_NANOS: i64 = 600_000_000_000;
 
 /// How many specs are listed that decided how long the run took.
-const MAX_SPECS: usize = 10;
+const MAX_LISTED_SPECS: usize = 10;
 
 /// A session and its target.
-struct One<'a> {
+struct TargetSession<'a> {
     target: &'a TargetJson,
     session: Session<'a>,
     /// Whether the end of a target waited for it.
     is_critical: bool,
 }
 
-impl One<'_> {
+impl TargetSession<'_> {
     /// Whether both are of the same target and cluster.
     fn is_same_lane(&self, other: &Self) -> bool {
         self.target.name == other.target.name && self.session.cluster == other.session.cluster
@@ -37,38 +37,40 @@ impl One<'_> {
 }
 
 pub(super) fn section(run: &Run, links: &Links<'_>) -> Markup {
-    let mut all = Vec::new();
+    let mut entries = Vec::new();
     for (summary, target) in run.summary.targets.iter().zip(&run.targets) {
         let sessions = sessions(summary, &target.reported.ran);
-        all.extend(sessions.into_iter().map(|session| One {
+        entries.extend(sessions.into_iter().map(|session| TargetSession {
             target: summary,
             session: with_losses(run, session),
             is_critical: false,
         }));
     }
     // A session that ran no spec, because there was none left for it, only takes room.
-    all.retain(|one| {
-        one.session.lanes.iter().any(|lane| {
+    entries.retain(|entry| {
+        entry.session.lanes.iter().any(|lane| {
             !lane.lost.is_empty()
-                || lane.ran.iter().any(|ran| !ran.is_node || ran.how == How::Failed)
+                || lane.ran.iter().any(|execution| {
+                    !execution.is_node || execution.how == ExecutionOutcome::Failed
+                })
         })
     });
     // Of a session that was lost with all its reports, no time may be known.
-    all.retain(|one| one.session.to > 0);
-    if all.is_empty() {
-        return chart::unplaced(run, &[]);
+    entries.retain(|entry| entry.session.to > 0);
+    if entries.is_empty() {
+        return chart::uncharted_disruptions(run, &[]);
     }
-    let spans: Vec<_> = all.iter().map(|one| (&*one.target.name, &one.session)).collect();
-    for index in waited_for(&spans) {
-        all[index].is_critical = true;
+    let spans: Vec<_> = entries.iter().map(|entry| (&*entry.target.name, &entry.session)).collect();
+    for index in critical_sessions(&spans) {
+        entries[index].is_critical = true;
     }
-    let parts = parts(&all);
+    let parts = split_at_idle_gaps(&entries);
     html! {
-        @for (part, number) in parts.iter().zip(1..) { (chart::chart(run, part, number, links)) }
-        (chart::unplaced(run, &parts))
-        (phases(&all))
-        (critical(&all, links))
-        (plan::late(run, links))
+        @for (part, number) in parts.iter().zip(1..) { (chart::render_chart(run, part, number, links)) }
+        (chart::uncharted_disruptions(run, &parts))
+        (phases_table(&entries))
+        (critical_path_table(&entries, links))
+        (plan::late_specs_table(run, links))
     }
 }
 
@@ -83,57 +85,60 @@ fn with_losses<'a>(run: &Run, mut session: Session<'a>) -> Session<'a> {
 }
 
 /// The name of something that ran, with a link if it failed.
-fn linked(ran: &Ran, links: &Links<'_>) -> Markup {
-    match links.get(&*ran.name).filter(|_| ran.how == How::Failed) {
-        Some(link) => html! { a href=(link) { (visible(&ran.name)) } },
-        None => html! { (visible(&ran.name)) },
+fn linked_name(execution: &SpecExecution, links: &Links<'_>) -> Markup {
+    match links.get(&*execution.name).filter(|_| execution.how == ExecutionOutcome::Failed) {
+        Some(link) => html! { a href=(link) { (visible(&execution.name)) } },
+        None => html! { (visible(&execution.name)) },
     }
 }
 
 /// The sessions between two long pauses.
-fn parts<'a, 's>(all: &'s [One<'a>]) -> Vec<Vec<&'s One<'a>>> {
-    let mut order: Vec<&One<'_>> = all.iter().collect();
-    order.sort_by_key(|one| one.session.from);
+fn split_at_idle_gaps<'a, 's>(entries: &'s [TargetSession<'a>]) -> Vec<Vec<&'s TargetSession<'a>>> {
+    let mut by_start: Vec<&TargetSession<'_>> = entries.iter().collect();
+    by_start.sort_by_key(|entry| entry.session.from);
     let mut parts: Vec<(i64, BTreeSet<i64>)> = Vec::new();
-    for one in order {
-        match parts.last_mut().filter(|(end, _)| one.session.from <= end.saturating_add(PAUSE)) {
+    for entry in by_start {
+        match parts
+            .last_mut()
+            .filter(|(end, _)| entry.session.from <= end.saturating_add(MAX_IDLE_GAP_NANOS))
+        {
             Some((end, starts)) => {
-                *end = one.session.to.max(*end);
-                starts.insert(one.session.from);
+                *end = entry.session.to.max(*end);
+                starts.insert(entry.session.from);
             }
-            None => parts.push((one.session.to, BTreeSet::from([one.session.from]))),
+            None => parts.push((entry.session.to, BTreeSet::from([entry.session.from]))),
         }
     }
     // Within a part, they stay in the order of the targets.
-    let own = |starts: &BTreeSet<i64>| {
-        all.iter().filter(|one| starts.contains(&one.session.from)).collect()
+    let sessions_starting_at = |starts: &BTreeSet<i64>| {
+        entries.iter().filter(|entry| starts.contains(&entry.session.from)).collect()
     };
-    parts.iter().map(|(_, starts)| own(starts)).collect()
+    parts.iter().map(|(_, starts)| sessions_starting_at(starts)).collect()
 }
 
 /// The cluster, with its target unless both are called the same.
-fn name(one: &One<'_>) -> String {
-    let (target, cluster) = (one.target.name.as_str(), &one.session.cluster);
+fn lane_name(entry: &TargetSession<'_>) -> String {
+    let (target, cluster) = (entry.target.name.as_str(), &entry.session.cluster);
     if cluster.contains(target) { cluster.clone() } else { format!("{target}, {cluster}") }
 }
 
 /// Time spent by cluster.
-fn phases(all: &[One<'_>]) -> Markup {
+fn phases_table(entries: &[TargetSession<'_>]) -> Markup {
     let rows = html! {
-        @for (index, one) in all.iter().enumerate() {
-            @let earlier = all[..index].iter().filter(|other| other.is_same_lane(one)).count();
-            @let Phases { start, parallel, busy, waited, serial, serial_specs, end, .. } = &one.session.phases;
+        @for (index, entry) in entries.iter().enumerate() {
+            @let earlier = entries[..index].iter().filter(|other| other.is_same_lane(entry)).count();
+            @let Phases { start, parallel, busy, waited, serial, serial_specs, end, .. } = &entry.session.phases;
             tr {
                 th.short scope="row" {
-                    (visible(&name(one))) @if earlier > 0 { " (session " (earlier + 1) ")" }
+                    (visible(&lane_name(entry))) @if earlier > 0 { " (session " (earlier + 1) ")" }
                 }
-                td.number { (span(one.session.to - one.session.from)) }
-                td.number { (span(*start)) }
-                td.number { (span(*parallel)) }
+                td.number { (format_duration(entry.session.to - entry.session.from)) }
+                td.number { (format_duration(*start)) }
+                td.number { (format_duration(*parallel)) }
                 td.number { (format!("{:.0}%", busy.min(1.0) * 100.0)) }
-                td.number { (span(*waited)) }
-                td.number { (span(*serial)) @if *serial_specs > 0 { " (" (serial_specs) ")" } }
-                td.number { (span(*end)) }
+                td.number { (format_duration(*waited)) }
+                td.number { (format_duration(*serial)) @if *serial_specs > 0 { " (" (serial_specs) ")" } }
+                td.number { (format_duration(*end)) }
             }
         }
     };
@@ -151,21 +156,23 @@ fn phases(all: &[One<'_>]) -> Markup {
 }
 
 /// The longest specs that the end of each target waited for.
-fn critical(all: &[One<'_>], links: &Links<'_>) -> Markup {
-    let last = all.iter().filter(|one| one.is_critical);
-    let mut specs: Vec<(&One<'_>, &Ran)> = last
-        .flat_map(|one| one.session.phases.critical.iter().map(move |ran| (one, *ran)))
+fn critical_path_table(entries: &[TargetSession<'_>], links: &Links<'_>) -> Markup {
+    let critical_sessions = entries.iter().filter(|entry| entry.is_critical);
+    let mut specs: Vec<(&TargetSession<'_>, &SpecExecution)> = critical_sessions
+        .flat_map(|entry| {
+            entry.session.phases.critical.iter().map(move |execution| (entry, *execution))
+        })
         .collect();
-    specs.sort_by_key(|(one, ran)| {
-        (std::cmp::Reverse(ran.to - ran.from), &*ran.name, &one.target.name)
+    specs.sort_by_key(|(entry, execution)| {
+        (std::cmp::Reverse(execution.to - execution.from), &*execution.name, &entry.target.name)
     });
-    specs.truncate(MAX_SPECS);
+    specs.truncate(MAX_LISTED_SPECS);
     let rows = html! {
-        @for (one, ran) in &specs {
+        @for (entry, execution) in &specs {
             tr {
-                th scope="row" { (linked(ran, links)) }
-                td.number { (span(ran.to - ran.from)) }
-                td.short { (visible(&name(one))) }
+                th scope="row" { (linked_name(execution, links)) }
+                td.number { (format_duration(execution.to - execution.from)) }
+                td.short { (visible(&lane_name(entry))) }
             }
         }
     };

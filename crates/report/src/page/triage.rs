@@ -2,26 +2,26 @@
 
 use multibeam_pages::{Column, Markup, html, table, visible};
 use multibeam_results::Conclusion;
-use multibeam_results::triage::{Row, TRIAGE_JSON};
+use multibeam_results::triage::{TRIAGE_JSON, TriageRow};
 use multibeam_text::shorten;
 
-use super::words::count;
+use super::formatting::count;
 
 /// How many specs a table has.
 const MAX_ROWS: usize = 100;
 
 /// How many failures of a spec are listed.
-const MAX_ROUNDS: usize = 10;
+const MAX_LISTED_FAILURES: usize = 10;
 
 /// Most characters of a name or a reason.
-const MAX_TEXT: usize = 400;
+const MAX_TEXT_CHARS: usize = 400;
 
 pub(super) fn section(conclusion: &Conclusion) -> Markup {
     let columns = [Column::Text("Finding"), Column::Text("Spec")];
     html! {
-        @for section in conclusion.sections() {
+        @for section in conclusion.display_sections() {
             @if !section.rows.is_empty() {
-                (table(&section.title, &columns, &html! { @for one in section.rows.iter().take(MAX_ROWS) { (row(one)) } }))
+                (table(&section.title, &columns, &html! { @for entry in section.rows.iter().take(MAX_ROWS) { (row(entry)) } }))
             }
             @if section.rows.len() > MAX_ROWS {
                 p { "And " (section.rows.len() - MAX_ROWS) " more, all in " code { (TRIAGE_JSON) } "." }
@@ -31,24 +31,24 @@ pub(super) fn section(conclusion: &Conclusion) -> Markup {
     }
 }
 
-fn row(row: &Row<'_>) -> Markup {
+fn row(row: &TriageRow<'_>) -> Markup {
     html! {
         tr {
             th.short scope="row" { (visible(&row.finding)) }
             td {
-                (visible(&shorten(&row.subject, MAX_TEXT)))
-                @if !row.reason.is_empty() { br; em { (visible(&shorten(row.reason, MAX_TEXT))) } }
+                (visible(&shorten(&row.subject, MAX_TEXT_CHARS)))
+                @if !row.reason.is_empty() { br; em { (visible(&shorten(row.reason, MAX_TEXT_CHARS))) } }
                 @if !row.failures.is_empty() {
                     details {
                         summary { (count(row.failures.len(), "failure")) }
                         ul {
-                            @for failure in row.failures.iter().take(MAX_ROUNDS) {
+                            @for failure in row.failures.iter().take(MAX_LISTED_FAILURES) {
                                 li {
                                     "Round " (failure.round) ", log and evidence in "
                                     code { (visible(&failure.dir)) } ": " (visible(&failure.message))
                                 }
                             }
-                            @if row.failures.len() > MAX_ROUNDS { li { "The others are in " code { (TRIAGE_JSON) } "." } }
+                            @if row.failures.len() > MAX_LISTED_FAILURES { li { "The others are in " code { (TRIAGE_JSON) } "." } }
                         }
                     }
                 }

@@ -74,7 +74,7 @@ impl<'a, W: Write> Tarball<'a, W> {
     ) -> Result<Self, ExportError> {
         let mut archive = Archive::new(out, subject.ended.unwrap_or(subject.started));
         if !has_health {
-            archive.json(HEALTH, &cluster_health())?;
+            archive.json(HEALTH, &empty_cluster_health())?;
         }
         archive.json("meta/config.json", &config(subject, plugins))?;
         archive.json(INFO, &json!({"plugins": plugins}))?;
@@ -87,7 +87,7 @@ impl<'a, W: Write> Tarball<'a, W> {
     /// When a file cannot be read, is not a report, or changes in the meantime, or the output cannot be written.
     pub fn suite(&mut self, files: Files<'_>) -> Result<(), ExportError> {
         let subject = self.subject;
-        let mut items = vec![cases::junit_file(files.report, Dialect::new(subject.ginkgo))?];
+        let mut items = vec![cases::junit_file_item(files.report, Dialect::new(subject.ginkgo))?];
         // Specs that did not run count as skipped, so without this the suite could seem to have passed.
         match subject.verdict {
             Some(Verdict::Passed) => {}
@@ -139,16 +139,16 @@ impl<'a, W: Write> Tarball<'a, W> {
     /// # Errors
     /// When the output cannot be written.
     pub fn results(&mut self, plugin: &str, items: Vec<Item>) -> Result<(), ExportError> {
-        let summary = Item::over(plugin, items).with("type", "summary");
+        let summary = Item::with_children(plugin, items).with("type", "summary");
         self.archive.json(&format!("plugins/{plugin}/{RESULTS}"), &summary)
     }
 }
 
 /// `sonobuoy results` needs this file, also of a run without a snapshot.
-fn cluster_health() -> Value {
-    let nothing = json!({"total_nodes": 0, "healthy_nodes": 0});
+fn empty_cluster_health() -> Value {
+    let zero_counts = json!({"total_nodes": 0, "healthy_nodes": 0});
     json!({
-        "node_health": nothing, "pod_health": nothing, "api_version": "", "error_summary": {},
+        "node_health": zero_counts, "pod_health": zero_counts, "api_version": "", "error_summary": {},
     })
 }
 

@@ -17,16 +17,16 @@ use crate::layout::{JUNIT, LOG};
 pub const PLACES: [(&str, &str); 2] = [(LOG, "build-log.txt"), (JUNIT, "artifacts/junit_01.xml")];
 
 /// Metadata keys that have a meaning for TestGrid. Labels must not use them.
-pub(crate) const TAKEN: [&str; 8] =
+pub(crate) const RESERVED_KEYS: [&str; 8] =
     ["infra-commit", "job-version", "links", "others", "repo", "repo-commit", "repos", "revision"];
 
 #[derive(Serialize)]
-struct Started {
+struct StartedJson {
     timestamp: i64,
 }
 
 #[derive(Serialize)]
-struct Finished {
+struct FinishedJson {
     timestamp: i64,
     passed: bool,
     /// How the build ended, in Prow's words.
@@ -45,7 +45,7 @@ pub fn build(subject: &Subject) -> String {
 /// # Errors
 /// Never, in practice: a number is written.
 pub fn started(subject: &Subject) -> Result<Vec<u8>, ExportError> {
-    json(&Started { timestamp: subject.started })
+    json(&StartedJson { timestamp: subject.started })
 }
 
 /// `finished.json`.
@@ -65,8 +65,8 @@ pub fn finished(subject: &Subject) -> Result<Vec<u8>, ExportError> {
         "FAILURE"
     };
     let labels = subject.labels.iter().map(|(key, value)| {
-        let is_taken = TAKEN.contains(&key.as_str());
-        (if is_taken { format!("label-{key}") } else { key.clone() }, value.clone())
+        let is_reserved = RESERVED_KEYS.contains(&key.as_str());
+        (if is_reserved { format!("label-{key}") } else { key.clone() }, value.clone())
     });
     let mut metadata: BTreeMap<String, String> = labels.collect();
     metadata.insert("multibeam-run".to_owned(), subject.run.clone());
@@ -76,7 +76,7 @@ pub fn finished(subject: &Subject) -> Result<Vec<u8>, ExportError> {
         metadata.insert("job-version".to_owned(), version.clone());
         metadata.insert("revision".to_owned(), version.clone());
     }
-    json(&Finished { timestamp, passed, result, metadata })
+    json(&FinishedJson { timestamp, passed, result, metadata })
 }
 
 fn json(content: &impl Serialize) -> Result<Vec<u8>, ExportError> {

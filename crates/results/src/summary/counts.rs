@@ -13,7 +13,7 @@ use super::Interruption;
 /// How many selected specs have each result. Each spec is counted once.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Counts {
+pub struct SpecResultCounts {
     /// Passed.
     pub passed: u32,
     /// Failed, panicked, aborted, or took too long.
@@ -37,39 +37,49 @@ fn is_zero(number: &u32) -> bool {
     *number == 0
 }
 
-impl Counts {
+impl SpecResultCounts {
     /// The counts of a target that is watched.
     #[must_use]
     pub fn live(target: &TargetStatus) -> Self {
-        Self::of(target, &Interruption::live(target))
+        Self::from_status(target, &Interruption::live(target))
     }
 
-    pub(super) fn of(target: &TargetStatus, interruption: &Interruption) -> Self {
-        let state = |state| target.states.get(&state).copied().unwrap_or_default();
+    pub(super) fn from_status(target: &TargetStatus, interruption: &Interruption) -> Self {
+        let count_in_state =
+            |count_in_state| target.states.get(&count_in_state).copied().unwrap_or_default();
         let states = || target.states.iter();
-        let known = total(states().map(|(_, number)| *number));
-        let all = state(SpecState::Interrupted);
-        let listed = target.failures.iter().filter(|of| of.state == SpecState::Interrupted);
-        let others = listed.filter(|of| !interruption.covers(&of.spec, of.state));
-        let lost = total(others.clone().map(|of| of.lost.into())).min(all);
-        let others = total(others.map(|_| 1));
-        let interrupted = if interruption.is_possible() { all.saturating_sub(others) } else { 0 };
-        let failures = total(states().filter(|(of, _)| of.is_failure()).map(|(_, number)| *number));
+        let reported_count = saturating_sum(states().map(|(_, number)| *number));
+        let ginkgo_interrupted = count_in_state(SpecState::Interrupted);
+        let interrupted_entries =
+            target.failures.iter().filter(|entry| entry.state == SpecState::Interrupted);
+        let other_causes = interrupted_entries
+            .filter(|entry| !interruption.was_merely_interrupted(&entry.spec, entry.state));
+        let lost = saturating_sum(other_causes.clone().map(|entry| entry.lost.into()))
+            .min(ginkgo_interrupted);
+        let other_causes = saturating_sum(other_causes.map(|_| 1));
+        let interrupted = if interruption.may_have_occurred() {
+            ginkgo_interrupted.saturating_sub(other_causes)
+        } else {
+            0
+        };
+        let failures = saturating_sum(
+            states().filter(|(entry, _)| entry.is_failure()).map(|(_, number)| *number),
+        );
         Self {
-            passed: state(SpecState::Passed),
+            passed: count_in_state(SpecState::Passed),
             failed: failures.saturating_sub(interrupted + lost),
             interrupted,
             lost,
-            skipped: state(SpecState::Skipped),
-            pending: state(SpecState::Pending),
-            done_before: target.done.saturating_sub(known),
-            not_run: target.selected.saturating_sub(target.done.max(known)),
+            skipped: count_in_state(SpecState::Skipped),
+            pending: count_in_state(SpecState::Pending),
+            done_before: target.done.saturating_sub(reported_count),
+            not_run: target.selected.saturating_sub(target.done.max(reported_count)),
         }
     }
 
     /// All counts with their words.
     #[must_use]
-    pub fn named(self) -> [(&'static str, u32); 8] {
+    pub fn labeled(self) -> [(&'static str, u32); 8] {
         [
             ("done before", self.done_before),
             ("passed", self.passed),
@@ -85,58 +95,61 @@ impl Counts {
     /// The words of the columns that a table with these totals needs.
     #[must_use]
     pub fn columns(self) -> Vec<&'static str> {
-        let always = Self { passed: 1, failed: 1, ..self }.named().into_iter();
-        always.filter(|(_, number)| *number > 0).map(|(word, _)| word).collect()
+        let with_required_columns = Self { passed: 1, failed: 1, ..self }.labeled().into_iter();
+        with_required_columns.filter(|(_, number)| *number > 0).map(|(label, _)| label).collect()
     }
 
     /// The count in one of those columns.
     #[must_use]
     pub fn get(self, column: &str) -> u32 {
-        self.named().into_iter().find(|(word, _)| *word == column).map_or(0, |(_, number)| number)
+        self.labeled()
+            .into_iter()
+            .find(|(label, _)| *label == column)
+            .map_or(0, |(_, number)| number)
     }
 
     /// The selected specs.
     #[must_use]
     pub fn selected(self) -> u32 {
-        total(self.named().map(|(_, number)| number))
+        saturating_sum(self.labeled().map(|(_, number)| number))
     }
 
     /// The specs that have a result.
     #[must_use]
     pub fn finished(self) -> u32 {
-        self.selected().saturating_sub(total([self.interrupted, self.not_run]))
+        self.selected().saturating_sub(saturating_sum([self.interrupted, self.not_run]))
     }
 }
 
 /// Files can have any numbers.
-fn total(numbers: impl IntoIterator<Item = u32>) -> u32 {
+fn saturating_sum(numbers: impl IntoIterator<Item = u32>) -> u32 {
     numbers.into_iter().fold(0, u32::saturating_add)
 }
 
-impl Sum for Counts {
-    fn sum<I: Iterator<Item = Self>>(all: I) -> Self {
-        let all = Vec::from_iter(all);
-        let sum = |of: fn(&Self) -> u32| total(all.iter().map(of));
+impl Sum for SpecResultCounts {
+    fn sum<I: Iterator<Item = Self>>(items: I) -> Self {
+        let items = Vec::from_iter(items);
+        let sum = |counts: fn(&Self) -> u32| saturating_sum(items.iter().map(counts));
         Self {
-            passed: sum(|of| of.passed),
-            failed: sum(|of| of.failed),
-            interrupted: sum(|of| of.interrupted),
-            lost: sum(|of| of.lost),
-            skipped: sum(|of| of.skipped),
-            pending: sum(|of| of.pending),
-            done_before: sum(|of| of.done_before),
-            not_run: sum(|of| of.not_run),
+            passed: sum(|counts| counts.passed),
+            failed: sum(|counts| counts.failed),
+            interrupted: sum(|counts| counts.interrupted),
+            lost: sum(|counts| counts.lost),
+            skipped: sum(|counts| counts.skipped),
+            pending: sum(|counts| counts.pending),
+            done_before: sum(|counts| counts.done_before),
+            not_run: sum(|counts| counts.not_run),
         }
     }
 }
 
 /// `401 of 402 specs, 399 passed, 2 failed`.
-impl fmt::Display for Counts {
+impl fmt::Display for SpecResultCounts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} of {}", self.finished(), count(self.selected() as usize, "spec"))?;
-        let results = Self { not_run: 0, ..*self }.named().into_iter();
+        let results = Self { not_run: 0, ..*self }.labeled().into_iter();
         results
             .filter(|(_, number)| *number > 0)
-            .try_for_each(|(word, n)| write!(f, ", {n} {word}"))
+            .try_for_each(|(label, n)| write!(f, ", {n} {label}"))
     }
 }

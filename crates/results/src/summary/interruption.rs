@@ -14,39 +14,49 @@ use crate::run_json::{RunJson, TargetJson};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Interruption {
     /// The specs that have another cause, with single spaces. `None` if the target was not cut short.
-    except: Option<BTreeSet<String>>,
+    exceptions: Option<BTreeSet<String>>,
 }
 
 impl Interruption {
     /// For a target in `run.json`. It may have finished before the stop, or be merged from a job that was stopped.
     #[must_use]
-    pub fn stored(run: &RunJson, target: &TargetJson) -> Self {
+    pub fn from_run_json(run: &RunJson, target: &TargetJson) -> Self {
         let is_cut_short = !matches!(target.verdict, Some(Verdict::Passed | Verdict::Failed))
             && (run.is_cut_short() || target.cause.as_deref().is_some_and(names_stop_or_cancel));
-        let lost = target.lost_attempts.iter().filter(|of| of.last && !is_forced_stop(&of.cause));
-        let caused = target.failures.iter();
-        let caused = caused.filter(|of| of.cause.as_ref().is_some_and(|why| !is_forced_stop(why)));
-        let others = lost.flat_map(|lost| &lost.specs).chain(caused.map(|failure| &failure.spec));
-        Self { except: is_cut_short.then(|| others.map(|spec| squeeze(spec)).collect()) }
+        let lost =
+            target.lost_attempts.iter().filter(|entry| entry.last && !is_forced_stop(&entry.cause));
+        let with_other_cause = target.failures.iter();
+        let with_other_cause = with_other_cause
+            .filter(|entry| entry.cause.as_ref().is_some_and(|cause| !is_forced_stop(cause)));
+        let other_cause_specs =
+            lost.flat_map(|lost| &lost.specs).chain(with_other_cause.map(|failure| &failure.spec));
+        Self {
+            exceptions: is_cut_short.then(|| other_cause_specs.map(|spec| squeeze(spec)).collect()),
+        }
     }
 
     /// For a target that is watched. Events do not tell a time limit from a stop before the target has ended.
     pub(super) fn live(target: &TargetStatus) -> Self {
         let is_cut_short = target.verdict.is_none() || target.cause == Some(Cause::Cancelled);
         let lost = target.failures.iter().filter(|failure| failure.lost);
-        Self { except: is_cut_short.then(|| lost.map(|failure| squeeze(&failure.spec)).collect()) }
+        Self {
+            exceptions: is_cut_short.then(|| lost.map(|failure| squeeze(&failure.spec)).collect()),
+        }
     }
 
     /// Whether a spec or suite node in this state was only interrupted, which says nothing about it.
     #[must_use]
-    pub fn covers(&self, name: &str, state: SpecState) -> bool {
+    pub fn was_merely_interrupted(&self, name: &str, state: SpecState) -> bool {
         state == SpecState::Interrupted
-            && self.except.as_ref().is_some_and(|except| !except.contains(&squeeze(name)))
+            && self
+                .exceptions
+                .as_ref()
+                .is_some_and(|exceptions| !exceptions.contains(&squeeze(name)))
     }
 
     /// Whether the target was cut short at all.
     #[must_use]
-    pub fn is_possible(&self) -> bool {
-        self.except.is_some()
+    pub fn may_have_occurred(&self) -> bool {
+        self.exceptions.is_some()
     }
 }

@@ -38,7 +38,7 @@ pub enum RunState {
 impl RunState {
     /// The state that `run.json` alone shows.
     #[must_use]
-    pub fn of_files(run: &RunJson) -> Self {
+    pub fn from_run_json(run: &RunJson) -> Self {
         match run.verdict {
             _ if run.resumable => Self::Stopped,
             None => Self::Unknown,
@@ -47,7 +47,7 @@ impl RunState {
         }
     }
 
-    pub(super) fn of_status(status: &RunStatus) -> Self {
+    pub(super) fn from_status(status: &RunStatus) -> Self {
         // A status without that time was made from files, or has had no event yet.
         match (status.verdict, last_activity(status)) {
             (Some(_), _) if status.cancelling => Self::Cancelled,
@@ -76,7 +76,7 @@ impl RunState {
 
     /// The word for the state in all outputs.
     #[must_use]
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Starting => "starting",
             Self::Queued => "queued",
@@ -95,12 +95,12 @@ impl RunState {
 
 impl fmt::Display for RunState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.word())
+        f.pad(self.as_str())
     }
 }
 
 impl Serialize for RunState {
-    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        to.serialize_str(self.word())
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.as_str())
     }
 }

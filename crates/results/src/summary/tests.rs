@@ -1,7 +1,7 @@
 use serde_json::{Value, json};
 
 use super::*;
-use crate::problem::{Kind, Problem};
+use crate::problem::{Problem, ProblemKind};
 use crate::triage::Triage;
 
 /// A run whose target has a spec of each kind, and these keys.
@@ -31,7 +31,7 @@ fn run(keys: &Value, verdict: &Value, cause: &Value) -> RunJson {
 }
 
 fn summary(run: &RunJson) -> Summary<'static> {
-    Summary::stored(run, RunState::of_files(run), &RunStatus::default())
+    Summary::from_run_json(run, RunState::from_run_json(run), &RunStatus::default())
 }
 
 #[test]
@@ -40,7 +40,7 @@ fn an_interrupted_spec_has_failed_unless_its_run_was_cut_short() {
     let cancelled = json!({"ended": end, "cancelledBy": "me"});
     for (keys, verdict, cause, outcome, interrupted) in [
         (json!({"ended": end}), &incomplete, None, "incomplete", 0),
-        (json!({"resumable": true}), &incomplete, Some(STOPPED), "incomplete (stopped)", 1),
+        (json!({"resumable": true}), &incomplete, Some(STOPPED_CAUSE), "incomplete (stopped)", 1),
         (
             cancelled.clone(),
             &incomplete,
@@ -61,19 +61,25 @@ fn an_interrupted_spec_has_failed_unless_its_run_was_cut_short() {
     ] {
         let summary = summary(&run(&keys, verdict, &json!(cause)));
         let failed = 2 - interrupted;
-        let rest = Counts { passed: 1, lost: 1, skipped: 1, not_run: 1, ..Counts::default() };
-        assert_eq!(summary.counts(), Counts { failed, interrupted, ..rest }, "{keys}");
+        let rest = SpecResultCounts {
+            passed: 1,
+            lost: 1,
+            skipped: 1,
+            not_run: 1,
+            ..SpecResultCounts::default()
+        };
+        assert_eq!(summary.counts(), SpecResultCounts { failed, interrupted, ..rest }, "{keys}");
         assert_eq!((summary.counts().selected(), summary.counts().finished()), (6, 3 + failed));
         assert_eq!(summary.failures(0).count(), 1 + failed as usize);
-        assert_eq!(summary.outcome(), outcome);
-        assert_eq!(summary.targets[0].cause.as_ref().map(Halt::to_string).as_deref(), cause);
-        assert_eq!(summary.took().is_some(), keys.get("ended").is_some());
+        assert_eq!(summary.outcome_text(), outcome);
+        assert_eq!(summary.targets[0].cause.as_ref().map(HaltCause::to_string).as_deref(), cause);
+        assert_eq!(summary.elapsed().is_some(), keys.get("ended").is_some());
     }
 }
 
 #[test]
 fn a_time_limit_is_a_failure_although_the_run_is_stopped_later() {
-    let mut run = run(&json!({"resumable": true}), &json!("incomplete"), &json!(STOPPED));
+    let mut run = run(&json!({"resumable": true}), &json!("incomplete"), &json!(STOPPED_CAUSE));
     run.targets[0].failures[1].cause = Some("it ran longer than 3 s".to_owned());
     let counts = summary(&run).counts();
     assert_eq!((counts.failed, counts.interrupted, counts.lost), (2, 0, 1));
@@ -83,15 +89,20 @@ fn a_time_limit_is_a_failure_although_the_run_is_stopped_later() {
 fn a_run_has_passed_only_if_its_job_has() {
     let mut run = run(&json!({"ended": "2026-01-01T00:00:09Z"}), &json!("passed"), &Value::Null);
     run.targets.clear();
-    let outcome = |kinds: &[Kind]| {
+    let outcome = |kinds: &[ProblemKind]| {
         let problems = kinds.iter().copied().map(Problem::new).collect();
         let conclusion = Conclusion::new(&run, Triage { problems, ..Triage::default() });
-        summary(&run).concluded(Some(conclusion)).outcome()
+        summary(&run).with_conclusion(Some(conclusion)).outcome_text()
     };
     assert_eq!(outcome(&[]), "passed");
-    assert_eq!(outcome(&[Kind::MaskedByStop]), "failed");
-    for kind in [Kind::JobError, Kind::Missing, Kind::Unexamined, Kind::Inherited] {
+    assert_eq!(outcome(&[ProblemKind::MaskedByStop]), "failed");
+    for kind in [
+        ProblemKind::JobError,
+        ProblemKind::Missing,
+        ProblemKind::Unexamined,
+        ProblemKind::Inherited,
+    ] {
         assert_eq!(outcome(&[kind]), "incomplete");
     }
-    assert_eq!(summary(&run).concluded(None).outcome(), "incomplete");
+    assert_eq!(summary(&run).with_conclusion(None).outcome_text(), "incomplete");
 }

@@ -103,13 +103,13 @@ fn the_results_are_what_sonobuoy_makes_of_the_junit_file() {
             (name, status.to_owned(), text("failure").or(text("error")))
         })
         .collect();
-    let found = suite["items"].as_array().unwrap().iter().map(|item| {
+    let actual = suite["items"].as_array().unwrap().iter().map(|item| {
         let word = |value: &Value| value.as_str().unwrap().to_owned();
         let details = [&item["details"]["failure"], &item["details"]["error"]];
         let details = details.into_iter().find(|text| text.is_string()).map(word);
         (word(&item["name"]), word(&item["status"]), details)
     });
-    assert_eq!(found.collect::<Vec<_>>(), expected);
+    assert_eq!(actual.collect::<Vec<_>>(), expected);
     assert_eq!(expected.len(), 6);
 }
 

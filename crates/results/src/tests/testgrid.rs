@@ -12,7 +12,7 @@ fn read(bytes: Result<Vec<u8>, ExportError>) -> Value {
 }
 
 #[test]
-fn a_build_says_when_and_how_it_went() {
+fn a_build_records_its_times_and_result() {
     let subject = subject();
     assert_eq!(testgrid::build(&subject), "1767225600");
     assert_eq!(read(testgrid::started(&subject)), json!({"timestamp": 1_767_225_600}));
@@ -35,7 +35,7 @@ fn a_build_says_when_and_how_it_went() {
 }
 
 #[test]
-fn prow_has_three_words_for_an_end() {
+fn the_result_is_success_failure_or_aborted() {
     let result = |verdict, cancelled| {
         let subject = Subject { verdict: Some(verdict), cancelled, ..subject() };
         let finished = read(testgrid::finished(&subject));
@@ -48,7 +48,7 @@ fn prow_has_three_words_for_an_end() {
 }
 
 #[test]
-fn a_build_that_runs_has_no_end() {
+fn a_running_build_has_no_finished_json() {
     let running = Subject { ended: None, verdict: None, ..subject() };
     assert!(matches!(testgrid::finished(&running), Err(ExportError::NotEnded)));
 }

@@ -13,7 +13,7 @@ use prometheus_client::metrics::gauge::ConstGauge;
 /// The latches of a service. It is ready when all of them are released. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub struct Readiness {
-    shared: Arc<Mutex<BTreeMap<&'static str, Held>>>,
+    shared: Arc<Mutex<BTreeMap<&'static str, LatchState>>>,
 }
 
 /// One thing that a service waits for. It starts as not ready. Dropping it leaves the service not ready,
@@ -26,21 +26,21 @@ pub struct Latch {
 
 /// Something that is not ready, and why.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unready {
+pub struct UnreadyComponent {
     /// The latch.
     pub name: &'static str,
     /// Why, for people.
     pub reason: Cow<'static, str>,
 }
 
-impl fmt::Display for Unready {
+impl fmt::Display for UnreadyComponent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.name, self.reason)
     }
 }
 
 /// Why a latch is held; `None` when it is released.
-type Held = Option<(Cow<'static, str>, Cause)>;
+type LatchState = Option<(Cow<'static, str>, Cause)>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Cause {
@@ -67,9 +67,9 @@ impl Readiness {
 
     /// What is not ready, by name; empty when the service is ready.
     #[must_use]
-    pub fn unready(&self) -> Vec<Unready> {
-        let unready = |(&name, held): (&&'static str, &Held)| {
-            held.clone().map(|(reason, _)| Unready { name, reason })
+    pub fn unready(&self) -> Vec<UnreadyComponent> {
+        let unready = |(&name, state): (&&'static str, &LatchState)| {
+            state.clone().map(|(reason, _)| UnreadyComponent { name, reason })
         };
         self.lock().iter().filter_map(unready).collect()
     }
@@ -78,14 +78,14 @@ impl Readiness {
         self.lock().values().flatten().any(|(_, cause)| *cause == Cause::Problem)
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<&'static str, Held>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<&'static str, LatchState>> {
         self.shared.lock().expect("nothing that can panic runs under this lock")
     }
 
-    fn set(&self, name: &'static str, held: Held) {
-        let before = self.lock().insert(name, held.clone()).flatten();
-        if before != held {
-            match held {
+    fn set(&self, name: &'static str, state: LatchState) {
+        let before = self.lock().insert(name, state.clone()).flatten();
+        if before != state {
+            match state {
                 None => tracing::info!(latch = name, "ready"),
                 Some((reason, _)) => tracing::warn!(latch = name, %reason, "not ready"),
             }
@@ -106,7 +106,7 @@ impl Latch {
 
     /// Like [`Self::unready`], but `/ready?waiting=ok` still answers 200, so that a rollout continues.
     #[doc(hidden)]
-    pub fn waiting(&self, reason: impl Into<Cow<'static, str>>) {
+    pub fn set_waiting(&self, reason: impl Into<Cow<'static, str>>) {
         self.readiness.set(self.name, Some((reason.into(), Cause::Waiting)));
     }
 }
@@ -126,8 +126,8 @@ impl Collector for Readiness {
             None,
             MetricType::Gauge,
         )?;
-        for (name, held) in self.lock().iter() {
-            let ready = ConstGauge::new(i64::from(held.is_none()));
+        for (name, state) in self.lock().iter() {
+            let ready = ConstGauge::new(i64::from(state.is_none()));
             ready.encode(family.encode_family(&[("part", *name)])?)?;
         }
         Ok(())
@@ -151,7 +151,7 @@ mod tests {
         let [unready] = &readiness.unready()[..] else { panic!("one is unready") };
         assert_eq!(unready.to_string(), "leader: no leader since 3 s");
         assert!(readiness.has_problem());
-        leader.waiting("standby");
+        leader.set_waiting("standby");
         assert_eq!((readiness.unready().len(), readiness.has_problem()), (1, false));
         leader.ready();
         drop(disk);

@@ -22,19 +22,23 @@ use crate::limits;
 use crate::metrics::{self, Metrics};
 
 /// How long responses that have started may take during shutdown.
-const GRACE: Duration = Duration::from_secs(1);
+const SHUTDOWN_GRACE: Duration = Duration::from_secs(1);
 
 /// How long to wait after a failed accept, for example when no file descriptors are left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Debug)]
-pub(super) struct Pages {
+pub(super) struct AdminHandler {
     pub(super) readiness: Readiness,
     pub(super) metrics: Metrics,
 }
 
-/// Serves the pages until `end` is ready, or its sender is gone.
-pub(super) async fn serve(listener: TcpListener, pages: Pages, mut end: oneshot::Receiver<()>) {
+/// Serves the pages until `stop` is ready, or its sender is gone.
+pub(super) async fn serve(
+    listener: TcpListener,
+    handler: AdminHandler,
+    mut stop: oneshot::Receiver<()>,
+) {
     let listener = match tokio::net::TcpListener::from_std(listener) {
         Ok(listener) => listener,
         Err(error) => {
@@ -46,12 +50,12 @@ pub(super) async fn serve(listener: TcpListener, pages: Pages, mut end: oneshot:
     let shutdown = GracefulShutdown::new();
     loop {
         tokio::select! {
-            _ = &mut end => break,
+            _ = &mut stop => break,
             Some(_) = connections.join_next() => {}
             accepted = listener.accept(), if connections.len() < limits::ADMIN_CONNECTIONS => {
                 match accepted {
                     Ok((stream, _)) => {
-                        connections.spawn(converse(stream, pages.clone(), shutdown.watcher()));
+                        connections.spawn(serve_client(stream, handler.clone(), shutdown.watcher()));
                     }
                     Err(error) => {
                         tracing::debug!(%error, "cannot accept on the admin port");
@@ -62,12 +66,12 @@ pub(super) async fn serve(listener: TcpListener, pages: Pages, mut end: oneshot:
         }
     }
     drop(listener);
-    let _ = tokio::time::timeout(GRACE, shutdown.shutdown()).await;
+    let _ = tokio::time::timeout(SHUTDOWN_GRACE, shutdown.shutdown()).await;
 }
 
-async fn converse(stream: TcpStream, pages: Pages, shutdown: Watcher) {
+async fn serve_client(stream: TcpStream, handler: AdminHandler, shutdown: Watcher) {
     let answer = service_fn(move |request: Request<Incoming>| {
-        let answer = pages.answer(&request);
+        let answer = handler.respond(&request);
         async move { Ok::<_, Infallible>(answer) }
     });
     let connection = http1::Builder::new()
@@ -81,41 +85,44 @@ async fn converse(stream: TcpStream, pages: Pages, shutdown: Watcher) {
     }
 }
 
-impl Pages {
-    fn answer<B>(&self, request: &Request<B>) -> Response<Full<Bytes>> {
+impl AdminHandler {
+    fn respond<B>(&self, request: &Request<B>) -> Response<Full<Bytes>> {
         if !matches!(*request.method(), Method::GET | Method::HEAD) {
-            let mut answer = text(StatusCode::METHOD_NOT_ALLOWED, "expected GET\n");
-            answer.headers_mut().insert(http::header::ALLOW, HeaderValue::from_static("GET, HEAD"));
-            return answer;
+            let mut response = text_response(StatusCode::METHOD_NOT_ALLOWED, "expected GET\n");
+            response
+                .headers_mut()
+                .insert(http::header::ALLOW, HeaderValue::from_static("GET, HEAD"));
+            return response;
         }
         match request.uri().path() {
-            "/live" => text(StatusCode::OK, "live\n"),
+            "/live" => text_response(StatusCode::OK, "live\n"),
             "/ready" => {
                 let unready = self.readiness.unready();
                 if unready.is_empty()
                     || request.uri().query() == Some("waiting=ok") && !self.readiness.has_problem()
                 {
-                    return text(StatusCode::OK, "ready\n");
+                    return text_response(StatusCode::OK, "ready\n");
                 }
-                let lines: String = unready.iter().map(|what| format!("{what}\n")).collect();
-                text(StatusCode::SERVICE_UNAVAILABLE, format!("not ready\n{lines}"))
+                let lines: String =
+                    unready.iter().map(|component| format!("{component}\n")).collect();
+                text_response(StatusCode::SERVICE_UNAVAILABLE, format!("not ready\n{lines}"))
             }
             "/metrics" => {
-                let mut answer = text(StatusCode::OK, self.metrics.encode());
-                let kind = HeaderValue::from_static(metrics::CONTENT_TYPE);
-                answer.headers_mut().insert(CONTENT_TYPE, kind);
-                answer
+                let mut response = text_response(StatusCode::OK, self.metrics.encode());
+                let content_type = HeaderValue::from_static(metrics::CONTENT_TYPE);
+                response.headers_mut().insert(CONTENT_TYPE, content_type);
+                response
             }
-            _ => text(StatusCode::NOT_FOUND, "expected /live, /ready, or /metrics\n"),
+            _ => text_response(StatusCode::NOT_FOUND, "expected /live, /ready, or /metrics\n"),
         }
     }
 }
 
-fn text(status: StatusCode, body: impl Into<Bytes>) -> Response<Full<Bytes>> {
-    let mut answer = Response::new(Full::new(body.into()));
-    *answer.status_mut() = status;
-    let headers = answer.headers_mut();
+fn text_response(status: StatusCode, body: impl Into<Bytes>) -> Response<Full<Bytes>> {
+    let mut response = Response::new(Full::new(body.into()));
+    *response.status_mut() = status;
+    let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    answer
+    response
 }

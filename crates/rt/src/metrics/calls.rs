@@ -22,10 +22,10 @@ use tokio::time::Instant;
 use tonic::body::Body;
 use tonic::{Code, Status};
 
-use crate::layer::{Answer, BoxedAnswer, wrapping_layer};
+use crate::layer::{CallFuture, CallResult, wrapping_layer};
 
 /// The label for calls that no service answered: their path can be anything.
-const OTHER: &str = "other";
+const OTHER_METHOD_LABEL: &str = "other";
 
 /// The histogram's buckets, in seconds: from calls that are answered from memory to calls that reach the deadline.
 const BUCKETS: [f64; 12] =
@@ -37,7 +37,7 @@ const BUCKETS: [f64; 12] =
 #[derive(Clone, Debug)]
 pub struct CallMetrics {
     calls: Family<CallLabels, Counter>,
-    answer: Family<MethodLabel, Histogram, fn() -> Histogram>,
+    latency: Family<MethodLabel, Histogram, fn() -> Histogram>,
     in_flight: Gauge,
     /// The methods that a service has answered, so there cannot be more than exist.
     methods: Arc<Mutex<BTreeSet<String>>>,
@@ -63,7 +63,7 @@ impl CallMetrics {
     pub fn register(registry: &mut Registry) -> Self {
         let this = Self {
             calls: Family::default(),
-            answer: Family::new_with_constructor(|| Histogram::new(BUCKETS)),
+            latency: Family::new_with_constructor(|| Histogram::new(BUCKETS)),
             in_flight: Gauge::default(),
             methods: Arc::default(),
         };
@@ -72,7 +72,7 @@ impl CallMetrics {
             "grpc_server_answer",
             "Time until the response to a call starts",
             Unit::Seconds,
-            this.answer.clone(),
+            this.latency.clone(),
         );
         registry.register(
             "grpc_server_in_flight",
@@ -84,46 +84,50 @@ impl CallMetrics {
 
     /// The label for a path. A peer may ask for any path, so a path becomes a label only when a service has
     /// answered. The codes with which layers refuse a call say nothing about the path.
-    fn method(&self, path: &str, code: Code) -> String {
+    fn method_label(&self, path: &str, code: Code) -> String {
         let refused =
             matches!(code, Code::Unimplemented | Code::Unauthenticated | Code::PermissionDenied);
         let method = path.trim_start_matches('/');
         let mut methods = self.methods.lock().expect("nothing that can panic runs under this lock");
         if !methods.contains(method) {
             if refused {
-                return OTHER.to_owned();
+                return OTHER_METHOD_LABEL.to_owned();
             }
             methods.insert(method.to_owned());
         }
         method.to_owned()
     }
 
-    fn answered(&self, path: &str, code: Code, took: Duration) {
-        let method = self.method(path, code);
-        self.answer.get_or_create(&MethodLabel { method }).observe(took.as_secs_f64());
+    fn record_latency(&self, path: &str, code: Code, elapsed: Duration) {
+        let method = self.method_label(path, code);
+        self.latency.get_or_create(&MethodLabel { method }).observe(elapsed.as_secs_f64());
     }
 
-    fn ended(&self, path: &str, code: Code) {
-        let method = self.method(path, code);
-        self.calls.get_or_create(&CallLabels { method, code: word(code) }).inc();
+    fn record_completion(&self, path: &str, code: Code) {
+        let method = self.method_label(path, code);
+        self.calls.get_or_create(&CallLabels { method, code: code_name(code) }).inc();
     }
 
     /// Counts a call from now until the end of its response.
-    fn wrap<E, F>(&self, path: String, answer: F) -> BoxedAnswer<E>
+    fn wrap<E, F>(&self, path: String, answer: F) -> CallFuture<E>
     where
-        F: Future<Output = Answer<E>> + Send + 'static,
+        F: Future<Output = CallResult<E>> + Send + 'static,
     {
-        let mut call = Call::begin(self, path);
+        let mut call = Call::start(self, path);
         Box::pin(async move {
-            let begun = Instant::now();
+            let started_at = Instant::now();
             let answer = answer.await;
             // An outer layer turns errors into responses, with a status that is unknown here.
             call.code = Some(Code::Unknown);
             let response = answer?;
             // An error without a body has its status in the headers, all other responses in the trailers.
-            call.code = code(response.headers());
-            call.metrics.answered(&call.path, call.code.unwrap_or(Code::Ok), begun.elapsed());
-            Ok(response.map(|inner| Body::new(Counted { inner, call })))
+            call.code = grpc_status_code(response.headers());
+            call.metrics.record_latency(
+                &call.path,
+                call.code.unwrap_or(Code::Ok),
+                started_at.elapsed(),
+            );
+            Ok(response.map(|inner| Body::new(CountedBody { inner, call })))
         })
     }
 }
@@ -139,7 +143,7 @@ struct Call {
 }
 
 impl Call {
-    fn begin(metrics: &CallMetrics, path: String) -> Self {
+    fn start(metrics: &CallMetrics, path: String) -> Self {
         metrics.in_flight.inc();
         Self { metrics: metrics.clone(), path, code: None }
     }
@@ -148,18 +152,18 @@ impl Call {
 impl Drop for Call {
     fn drop(&mut self) {
         self.metrics.in_flight.dec();
-        self.metrics.ended(&self.path, self.code.unwrap_or(Code::Cancelled));
+        self.metrics.record_completion(&self.path, self.code.unwrap_or(Code::Cancelled));
     }
 }
 
 /// The body of a response. It reads the status at the end.
 #[derive(Debug)]
-struct Counted {
+struct CountedBody {
     inner: Body,
     call: Call,
 }
 
-impl http_body::Body for Counted {
+impl http_body::Body for CountedBody {
     type Data = Bytes;
     type Error = Status;
 
@@ -170,7 +174,7 @@ impl http_body::Body for Counted {
         let frame = ready!(Pin::new(&mut self.inner).poll_frame(cx));
         match &frame {
             Some(Ok(frame)) => {
-                if let Some(code) = frame.trailers_ref().and_then(code) {
+                if let Some(code) = frame.trailers_ref().and_then(grpc_status_code) {
                     self.call.code = Some(code);
                 }
             }
@@ -189,12 +193,12 @@ impl http_body::Body for Counted {
     }
 }
 
-fn code(headers: &HeaderMap) -> Option<Code> {
+fn grpc_status_code(headers: &HeaderMap) -> Option<Code> {
     headers.get("grpc-status").map(|status| Code::from_bytes(status.as_bytes()))
 }
 
 /// The code's name in the gRPC specification.
-fn word(code: Code) -> &'static str {
+fn code_name(code: Code) -> &'static str {
     match code {
         Code::Ok => "OK",
         Code::Cancelled => "CANCELLED",

@@ -15,17 +15,17 @@ use crate::{clock, tasks};
 /// `process_start_time_seconds`, `process_resident_memory_bytes`, `process_open_fds`, and `process_threads`:
 /// the names that dashboards for other programs use as well.
 #[derive(Debug)]
-pub(super) struct Process {
+pub(super) struct ProcessCollector {
     start_seconds: f64,
 }
 
-impl Process {
-    pub(super) fn begun_now() -> Self {
+impl ProcessCollector {
+    pub(super) fn started_now() -> Self {
         Self { start_seconds: clock::wall_ns() as f64 / 1e9 }
     }
 }
 
-impl Collector for Process {
+impl Collector for ProcessCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let mut gauge = |name, help, unit: Option<Unit>, value: f64| {
             let gauge = ConstGauge::new(value);
@@ -79,9 +79,9 @@ impl Status {
 
 /// `multibeam_task_panics_total`.
 #[derive(Debug)]
-pub(super) struct TaskPanics;
+pub(super) struct TaskPanicCollector;
 
-impl Collector for TaskPanics {
+impl Collector for TaskPanicCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let panics = ConstCounter::new(tasks::panics());
         panics.encode(encoder.encode_descriptor(

@@ -15,32 +15,34 @@ impl Collector {
     /// itself: headers, timeouts, compression, sampling, batches, and the resource.
     #[must_use]
     pub fn from_variables(variable: impl Fn(&str) -> Option<String>) -> Self {
-        let set = |name: &str| {
+        let non_empty = |name: &str| {
             let value = variable(name).map(|value| value.trim().to_owned());
             value.filter(|value| !value.is_empty())
         };
         // Variables for traces alone take precedence.
-        let either = |what: &str| {
-            let names =
-                [format!("OTEL_EXPORTER_OTLP_TRACES_{what}"), format!("OTEL_EXPORTER_OTLP_{what}")];
-            names.into_iter().find_map(|name| set(&name).map(|value| (name, value)))
+        let otlp_setting = |suffix: &str| {
+            let names = [
+                format!("OTEL_EXPORTER_OTLP_TRACES_{suffix}"),
+                format!("OTEL_EXPORTER_OTLP_{suffix}"),
+            ];
+            names.into_iter().find_map(|name| non_empty(&name).map(|value| (name, value)))
         };
-        let Some((_, endpoint)) = either("ENDPOINT") else { return Self::default() };
-        if set("OTEL_SDK_DISABLED").is_some_and(|value| value.eq_ignore_ascii_case("true")) {
+        let Some((_, endpoint)) = otlp_setting("ENDPOINT") else { return Self::default() };
+        if non_empty("OTEL_SDK_DISABLED").is_some_and(|value| value.eq_ignore_ascii_case("true")) {
             return Self::default();
         }
-        let exporters = set("OTEL_TRACES_EXPORTER").unwrap_or_else(|| "otlp".to_owned());
+        let exporters = non_empty("OTEL_TRACES_EXPORTER").unwrap_or_else(|| "otlp".to_owned());
         let mut exporters = exporters.split(',').map(str::trim);
         if exporters.clone().any(|exporter| exporter == "none") {
             return Self::default();
         }
         if !exporters.any(|exporter| exporter == "otlp") {
-            return Self::refuse(
+            return Self::disabled(
                 "OTEL_TRACES_EXPORTER names no supported exporter, expected `otlp`",
             );
         }
-        match either("PROTOCOL") {
-            Some((name, protocol)) if protocol != "grpc" => Self::refuse(&format!(
+        match otlp_setting("PROTOCOL") {
+            Some((name, protocol)) if protocol != "grpc" => Self::disabled(&format!(
                 "{name} is `{protocol}`, but traces are exported over gRPC only (hint: set \
                  OTEL_EXPORTER_OTLP_TRACES_PROTOCOL=grpc and OTEL_EXPORTER_OTLP_TRACES_ENDPOINT to the \
                  collector's gRPC port, usually 4317)"
@@ -49,8 +51,8 @@ impl Collector {
         }
     }
 
-    fn refuse(why: &str) -> Self {
-        Self { endpoint: None, warning: Some(format!("no traces are exported: {why}")) }
+    fn disabled(reason: &str) -> Self {
+        Self { endpoint: None, warning: Some(format!("no traces are exported: {reason}")) }
     }
 }
 
@@ -77,9 +79,11 @@ impl TlsFiles {
     /// # Errors
     /// A file that cannot be read, with its variable.
     pub(super) fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, ExporterError> {
-        let file = |what: &str| {
-            let names =
-                [format!("OTEL_EXPORTER_OTLP_TRACES_{what}"), format!("OTEL_EXPORTER_OTLP_{what}")];
+        let file = |suffix: &str| {
+            let names = [
+                format!("OTEL_EXPORTER_OTLP_TRACES_{suffix}"),
+                format!("OTEL_EXPORTER_OTLP_{suffix}"),
+            ];
             let named = names.into_iter().find_map(|name| {
                 let path = variable(&name).filter(|path| !path.is_empty())?;
                 Some((name, path))
@@ -103,8 +107,8 @@ mod tests {
 
     fn collector(variables: &[(&str, &str)]) -> Collector {
         Collector::from_variables(|name| {
-            let found = variables.iter().find(|(known, _)| *known == name);
-            found.map(|(_, value)| (*value).to_owned())
+            let entry = variables.iter().find(|(key, _)| *key == name);
+            entry.map(|(_, value)| (*value).to_owned())
         })
     }
 
@@ -145,10 +149,10 @@ mod tests {
             ),
         ];
         for (variables, endpoint, warning) in cases {
-            let found = collector(variables);
-            assert_eq!(found.endpoint.as_deref(), *endpoint, "{variables:?}");
-            assert_eq!(found.warning.is_some(), !warning.is_empty(), "{variables:?}: {found:?}");
-            assert!(found.warning.unwrap_or_default().contains(warning), "{variables:?}");
+            let actual = collector(variables);
+            assert_eq!(actual.endpoint.as_deref(), *endpoint, "{variables:?}");
+            assert_eq!(actual.warning.is_some(), !warning.is_empty(), "{variables:?}: {actual:?}");
+            assert!(actual.warning.unwrap_or_default().contains(warning), "{variables:?}");
         }
     }
 }

@@ -15,9 +15,9 @@ const EVENTS: &str = "OTEL_SPAN_EVENT_COUNT_LIMIT";
 const LINKS: &str = "OTEL_SPAN_LINK_COUNT_LIMIT";
 
 /// The variables that ask for more than [`TRACE_ITEMS`].
-pub(super) struct Excess(Vec<&'static str>);
+pub(super) struct OversizedVariables(Vec<&'static str>);
 
-impl Excess {
+impl OversizedVariables {
     pub(super) fn from_variables(variable: impl Fn(&str) -> Option<String>) -> Self {
         let is_too_large = |value: String| match value.parse::<u32>() {
             Ok(size) => size > TRACE_ITEMS,
@@ -64,7 +64,10 @@ mod tests {
     #[test]
     fn only_numbers_above_the_limit_are_capped() {
         let warning = |names: &[&str], value: &str| {
-            Excess::from_variables(|name| names.contains(&name).then(|| value.to_owned())).warning()
+            OversizedVariables::from_variables(|name| {
+                names.contains(&name).then(|| value.to_owned())
+            })
+            .warning()
         };
         for name in [QUEUE, BATCH, ATTRIBUTES, EVENTS, LINKS] {
             for value in ["", "many", "-1", "0", "65536"] {

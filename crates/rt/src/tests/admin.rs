@@ -70,7 +70,7 @@ fn metrics_are_openmetrics() {
 }
 
 #[tokio::test]
-async fn a_stuck_service_does_not_hold_up_the_pages() {
+async fn a_stuck_service_does_not_block_the_admin_endpoints() {
     let admin = start(&Readiness::new());
     // The request blocks the only thread of this runtime, so nothing else can run on it.
     assert_eq!(ask(admin.address(), "GET /live"), (200, "live\n".to_owned()));
@@ -109,7 +109,7 @@ fn an_address_in_use_is_named() {
 }
 
 #[test]
-fn the_end_frees_the_port() {
+fn shutdown_frees_the_port() {
     let readiness = Readiness::new();
     let admin = start(&readiness);
     let address = admin.address();

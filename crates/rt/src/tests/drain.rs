@@ -6,7 +6,7 @@ use multibeam_fixtures::process::ran_in_child;
 use nix::sys::signal::{Signal, raise};
 
 use crate::admin::Readiness;
-use crate::drain::{Asked, Drained, Signals, drain};
+use crate::drain::{DrainOutcome, ShutdownSignal, Signals, drain};
 use crate::tasks::TaskGroup;
 
 const HOUR: Duration = Duration::from_secs(3600);
@@ -29,21 +29,21 @@ async fn a_service_ends_in_time_or_by_force() {
         tokio::time::sleep(HOUR / 2).await;
     });
     raise(Signal::SIGTERM).unwrap();
-    let asked = signals.asked().await;
-    assert_eq!(asked, Asked::Terminate);
+    let asked = signals.recv().await;
+    assert_eq!(asked, ShutdownSignal::Terminate);
     let drained = drain(asked, &mut signals, &latch, group, HOUR).await;
-    assert_eq!(drained, Ok(Drained::InTime));
+    assert_eq!(drained, Ok(DrainOutcome::InTime));
 
     let group = TaskGroup::new();
     group.spawner().spawn("deaf", std::future::pending());
     let drained = drain(asked, &mut signals, &latch, group, HOUR).await;
-    assert_eq!(drained, Ok(Drained::Forced(vec!["deaf".to_owned()])));
+    assert_eq!(drained, Ok(DrainOutcome::Forced(vec!["deaf".to_owned()])));
 
     let group = TaskGroup::new();
     let deaf = group.spawner().spawn("deaf", std::future::pending());
     raise(Signal::SIGINT).unwrap();
     let drained = drain(asked, &mut signals, &latch, group, HOUR).await;
-    assert_eq!(drained, Ok(Drained::Hurried));
+    assert_eq!(drained, Ok(DrainOutcome::Hurried));
     deaf.ended().await;
 
     let group = TaskGroup::new();

@@ -27,28 +27,28 @@ type Chunks = Pin<Box<dyn Stream<Item = Result<wire::Chunk, Status>> + Send>>;
 
 /// A ledger that never answers, and counts the callers that wait.
 #[derive(Clone)]
-struct Hangs {
+struct HangingService {
     waiting: Arc<watch::Sender<usize>>,
 }
 
-impl Default for Hangs {
+impl Default for HangingService {
     fn default() -> Self {
         Self { waiting: Arc::new(watch::Sender::new(0)) }
     }
 }
 
-struct Waits(Arc<watch::Sender<usize>>);
+struct PendingCallGuard(Arc<watch::Sender<usize>>);
 
-impl Drop for Waits {
+impl Drop for PendingCallGuard {
     fn drop(&mut self) {
         self.0.send_modify(|waiting| *waiting -= 1);
     }
 }
 
-impl Hangs {
-    fn waits(&self) -> Waits {
+impl HangingService {
+    fn waits(&self) -> PendingCallGuard {
         self.waiting.send_modify(|waiting| *waiting += 1);
-        Waits(Arc::clone(&self.waiting))
+        PendingCallGuard(Arc::clone(&self.waiting))
     }
 
     async fn hang<T>(&self) -> T {
@@ -68,7 +68,7 @@ impl Hangs {
 }
 
 #[tonic::async_trait]
-impl Ledger for Hangs {
+impl Ledger for HangingService {
     type ReadCatalogStream = Chunks;
     type ReadHistoryStream = Chunks;
 
@@ -175,7 +175,7 @@ async fn line(spawner: &Spawner, server: SocketAddr) -> (SocketAddr, watch::Send
 
 #[tokio::test(start_paused = true)]
 async fn a_call_that_hangs_is_ended_at_its_deadline() {
-    let (group, hangs) = (TaskGroup::new(), Hangs::default());
+    let (group, hangs) = (TaskGroup::new(), HangingService::default());
     let deadlines =
         Deadlines::new().set("/multibeam.aggregator.v1.Ledger/ReadRun", Duration::from_secs(100));
     let server = LedgerServer::new(hangs.clone());
@@ -198,7 +198,7 @@ async fn a_call_that_hangs_is_ended_at_its_deadline() {
 
 #[tokio::test(start_paused = true)]
 async fn a_stream_has_no_deadline() {
-    let (group, hangs) = (TaskGroup::new(), Hangs::default());
+    let (group, hangs) = (TaskGroup::new(), HangingService::default());
     let server = LedgerServer::new(hangs.clone());
     let mut client = connect(serve(&group.spawner(), server, Deadlines::new()).await);
     let request = wire::ReadCatalogRequest::default();
@@ -208,8 +208,8 @@ async fn a_stream_has_no_deadline() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn both_sides_notice_a_cut_line() {
-    let (group, hangs) = (TaskGroup::new(), Hangs::default());
+async fn both_sides_notice_a_broken_connection() {
+    let (group, hangs) = (TaskGroup::new(), HangingService::default());
     let spawner = group.spawner();
     let server = LedgerServer::new(hangs.clone());
     let deadlines = Deadlines::new().without("/multibeam.aggregator.v1.Ledger/Propose");
@@ -231,8 +231,8 @@ async fn both_sides_notice_a_cut_line() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn connections_go_with_their_server() {
-    let (group, hangs) = (TaskGroup::new(), Hangs::default());
+async fn connections_close_with_their_server() {
+    let (group, hangs) = (TaskGroup::new(), HangingService::default());
     let server = LedgerServer::new(hangs.clone());
     let client = connect(serve(&group.spawner(), server, Deadlines::new()).await);
     let mut call = call(client);

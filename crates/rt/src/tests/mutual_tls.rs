@@ -96,7 +96,7 @@ async fn the_wrong_role_is_refused() {
 }
 
 #[tokio::test]
-async fn without_a_certificate_of_the_authority_nobody_gets_in() {
+async fn clients_without_a_certificate_from_the_ca_are_refused() {
     let (dir, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     pki::make_ca(dir.path(), YEAR).unwrap();
     pki::make_ca(other.path(), YEAR).unwrap();

@@ -22,14 +22,14 @@ use crate::{limits, pki};
 const YEAR: Duration = Duration::from_secs(365 * 24 * 3600);
 
 /// Two authorities, and the directory whose files a party uses.
-struct Place {
+struct CertificateDir {
     _dir: tempfile::TempDir,
     old: PathBuf,
     new: PathBuf,
     live: PathBuf,
 }
 
-impl Place {
+impl CertificateDir {
     fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
         let [old, new, live] = ["old", "new", "live"].map(|name| dir.path().join(name));
@@ -95,8 +95,8 @@ async fn report(client: &mut LedgerClient<Channel>) -> Result<(), Status> {
 }
 
 #[tokio::test]
-async fn an_authority_is_replaced_without_a_restart() {
-    let place = Place::new();
+async fn a_ca_is_replaced_without_a_restart() {
+    let place = CertificateDir::new();
     let (old, new) = (place.old.as_path(), place.new.as_path());
     place.issue("server", old, Role::Aggregator, "a");
     place.issue("early", old, Role::Worker, "blue");
@@ -140,8 +140,8 @@ async fn an_authority_is_replaced_without_a_restart() {
 }
 
 #[tokio::test]
-async fn what_does_not_fit_together_changes_nothing_until_it_does() {
-    let place = Place::new();
+async fn mismatched_files_are_ignored_until_they_match() {
+    let place = CertificateDir::new();
     let (old, new) = (place.old.as_path(), place.new.as_path());
     for (party, role) in [("server", Role::Aggregator), ("client", Role::Worker)] {
         place.issue(party, old, role, "a");
@@ -193,7 +193,7 @@ async fn what_does_not_fit_together_changes_nothing_until_it_does() {
 
 #[tokio::test(start_paused = true)]
 async fn changed_files_are_noticed_by_themselves() {
-    let place = Place::new();
+    let place = CertificateDir::new();
     let old = place.old.as_path();
     place.issue("server", old, Role::Aggregator, "a");
     place.trust("server", &[old]);
@@ -210,7 +210,7 @@ async fn changed_files_are_noticed_by_themselves() {
 
 #[tokio::test(start_paused = true)]
 async fn the_holder_of_an_expired_certificate_is_not_ready_until_it_is_replaced() {
-    let place = Place::new();
+    let place = CertificateDir::new();
     let old = place.old.as_path();
     let identity = Identity { role: Role::Worker, name: "w".to_owned() };
     let files = pki::issue(old, &identity, &[], YEAR / 4).unwrap();
@@ -231,7 +231,7 @@ async fn the_holder_of_an_expired_certificate_is_not_ready_until_it_is_replaced(
 
 #[test]
 fn a_file_that_is_no_certificate_is_not_read_to_its_end() {
-    let place = Place::new();
+    let place = CertificateDir::new();
     let old = place.old.as_path();
     place.issue("server", old, Role::Aggregator, "a");
     place.trust("server", &[old]);

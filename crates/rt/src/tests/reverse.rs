@@ -16,14 +16,14 @@ use crate::access::Peer;
 use crate::backoff::{Backoff, retry};
 use crate::endpoints::Endpoints;
 use crate::identity::{Identity, Role};
-use crate::reverse::{self, Accepted, Open};
+use crate::reverse::{self, Open, ReverseListener};
 use crate::tasks::TaskGroup;
 use crate::tests::echo::Echo;
 
 const GRACE: Duration = Duration::from_secs(60);
 
 /// The program that opens connections to a client, and serves them.
-struct Far {
+struct ReverseServer {
     echo: Echo,
     tasks: TaskGroup,
     opened: Arc<AtomicUsize>,
@@ -35,7 +35,7 @@ fn worker() -> Identity {
     Identity { role: Role::Worker, name: "east".to_owned() }
 }
 
-impl Far {
+impl ReverseServer {
     /// Starts to connect to this port.
     fn start(port: u16) -> Self {
         let (echo, tasks) = (Echo::default(), TaskGroup::new());
@@ -46,20 +46,20 @@ impl Far {
             .serve_with_incoming_shutdown(incoming, tasks.spawner().drain().requested());
         tasks.spawner().spawn("ledger", async move { server.await.unwrap() });
         let (opened, cut) = (Arc::<AtomicUsize>::default(), watch::Sender::new(0));
-        let through = Through { port, opened: Arc::clone(&opened), cut: cut.clone() };
+        let through = BreakableDialer { port, opened: Arc::clone(&opened), cut: cut.clone() };
         tasks.spawner().spawn_until_drain("connections", opener.keep_open(worker(), through));
         Self { echo, tasks, opened, cut }
     }
 }
 
 /// Connects to a port, in a way that can break.
-struct Through {
+struct BreakableDialer {
     port: u16,
     opened: Arc<AtomicUsize>,
     cut: watch::Sender<u64>,
 }
 
-impl Open for Through {
+impl Open for BreakableDialer {
     type Io = DuplexStream;
     type Error = io::Error;
 
@@ -90,10 +90,10 @@ async fn report(client: &Endpoints) -> Result<(), tonic::Status> {
 }
 
 #[tokio::test]
-async fn a_client_that_listens_goes_on_after_every_broken_connection() {
+async fn a_listening_client_recovers_from_every_broken_connection() {
     let near = TaskGroup::new();
-    let accepted = Accepted::listen(0, &near.spawner()).await.unwrap();
-    let far = Far::start(accepted.port());
+    let accepted = ReverseListener::listen(0, &near.spawner()).await.unwrap();
+    let far = ReverseServer::start(accepted.port());
     // Each has a connection of its own.
     let (one, other) = (accepted.endpoints(), accepted.endpoints());
     tokio::try_join!(report(&one), report(&other)).unwrap();
@@ -112,12 +112,12 @@ async fn a_client_that_listens_goes_on_after_every_broken_connection() {
 }
 
 #[tokio::test]
-async fn a_program_that_comes_back_is_found() {
+async fn a_client_reconnects_to_a_server_that_comes_back() {
     let near = TaskGroup::new();
-    let accepted = Accepted::listen(0, &near.spawner()).await.unwrap();
+    let accepted = ReverseListener::listen(0, &near.spawner()).await.unwrap();
     let client = accepted.endpoints();
     for _ in 0..2 {
-        let far = Far::start(accepted.port());
+        let far = ReverseServer::start(accepted.port());
         let again = retry(Backoff::SERVICE, || 0.0, || report(&client));
         tokio::time::timeout(GRACE, again).await.unwrap().unwrap();
         // There is always one more than in use.
@@ -133,6 +133,6 @@ async fn a_port_in_use_is_refused() {
     let near = TaskGroup::new();
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port();
-    let error = Accepted::listen(port, &near.spawner()).await.unwrap_err();
+    let error = ReverseListener::listen(port, &near.spawner()).await.unwrap_err();
     assert_eq!(error.kind(), io::ErrorKind::AddrInUse);
 }

@@ -35,9 +35,9 @@ pub struct Incoming {
     listener: TcpListener,
     credentials: Option<Credentials>,
     handshakes: JoinSet<io::Result<Connection>>,
-    open: Arc<Open>,
-    cut: watch::Receiver<bool>,
-    cutter: Option<Cutter>,
+    open_connections: Arc<ConnectionCounter>,
+    close_requested: watch::Receiver<bool>,
+    closer: Option<ConnectionCloser>,
     pause: Option<Pin<Box<Sleep>>>,
 }
 
@@ -45,9 +45,9 @@ pub struct Incoming {
 /// serves connections in tasks of their own, so without this they would survive when the server's task is
 /// aborted.
 #[derive(Debug)]
-pub struct Cutter(watch::Sender<bool>);
+pub struct ConnectionCloser(watch::Sender<bool>);
 
-impl Drop for Cutter {
+impl Drop for ConnectionCloser {
     fn drop(&mut self) {
         self.0.send_replace(true);
     }
@@ -57,9 +57,9 @@ impl Drop for Cutter {
 pub struct Connection {
     stream: Box<dyn Io>,
     info: ConnectInfo,
-    trust: Option<Trust>,
-    cut: Pin<Box<dyn Future<Output = ()> + Send>>,
-    _place: OpenConnection,
+    trust: Option<TrustCheck>,
+    close_requested: Pin<Box<dyn Future<Output = ()> + Send>>,
+    _slot: ConnectionSlot,
 }
 
 impl fmt::Debug for Connection {
@@ -71,7 +71,7 @@ impl fmt::Debug for Connection {
 /// Whether the peer would still be accepted. This is checked with every read. A server asks silent peers for
 /// a sign of life, so there is always a read soon.
 #[derive(Debug)]
-struct Trust {
+struct TrustCheck {
     credentials: Credentials,
     renewals: u64,
 }
@@ -87,39 +87,39 @@ pub struct ConnectInfo {
 
 /// The open connections, including handshakes.
 #[derive(Debug, Default)]
-struct Open {
+struct ConnectionCounter {
     count: AtomicUsize,
-    less: AtomicWaker,
+    on_close: AtomicWaker,
 }
 
 /// One open connection.
 #[derive(Debug)]
-struct OpenConnection(Arc<Open>);
+struct ConnectionSlot(Arc<ConnectionCounter>);
 
-impl OpenConnection {
-    fn take(open: &Arc<Open>) -> Self {
+impl ConnectionSlot {
+    fn take(open: &Arc<ConnectionCounter>) -> Self {
         open.count.fetch_add(1, Ordering::AcqRel);
         Self(Arc::clone(open))
     }
 }
 
-impl Drop for OpenConnection {
+impl Drop for ConnectionSlot {
     fn drop(&mut self) {
         self.0.count.fetch_sub(1, Ordering::AcqRel);
-        self.0.less.wake();
+        self.0.on_close.wake();
     }
 }
 
 impl Incoming {
     pub(super) fn new(listener: TcpListener, credentials: Option<Credentials>) -> Self {
-        let (cutter, cut) = watch::channel(false);
+        let (closer, close_requested) = watch::channel(false);
         Self {
             listener,
             credentials,
             handshakes: JoinSet::new(),
-            open: Arc::default(),
-            cut,
-            cutter: Some(Cutter(cutter)),
+            open_connections: Arc::default(),
+            close_requested,
+            closer: Some(ConnectionCloser(closer)),
             pause: None,
         }
     }
@@ -130,15 +130,15 @@ impl Incoming {
     /// # Panics
     /// If it was taken before.
     #[must_use]
-    pub fn cutter(&mut self) -> Cutter {
-        self.cutter.take().expect("taken once, by the server's task")
+    pub fn cutter(&mut self) -> ConnectionCloser {
+        self.closer.take().expect("taken once, by the server's task")
     }
 
     /// Whether one more connection may be accepted; wakes the stream when that changes.
-    fn has_room(&self, cx: &Context<'_>) -> bool {
-        self.open.less.register(cx.waker());
+    fn has_capacity(&self, cx: &Context<'_>) -> bool {
+        self.open_connections.on_close.register(cx.waker());
         self.handshakes.len() < limits::HANDSHAKES
-            && self.open.count.load(Ordering::Acquire) < limits::CONNECTIONS
+            && self.open_connections.count.load(Ordering::Acquire) < limits::CONNECTIONS
     }
 
     fn poll_pause(&mut self, cx: &mut Context<'_>) -> Poll<()> {
@@ -169,23 +169,29 @@ impl Stream for Incoming {
                 Poll::Ready(None) | Poll::Pending => {}
             }
             ready!(this.poll_pause(cx));
-            if !this.has_room(cx) {
+            if !this.has_capacity(cx) {
                 return Poll::Pending;
             }
             let stream = match ready!(this.listener.poll_accept(cx)) {
                 Ok((stream, _)) => stream,
-                Err(error) if is_of_one_connection(&error) => continue,
+                Err(error) if is_connection_error(&error) => continue,
                 Err(error) => {
                     tracing::warn!(%error, "cannot accept connections");
                     this.pause = Some(Box::pin(tokio::time::sleep(ACCEPT_PAUSE)));
                     continue;
                 }
             };
-            let (place, cut) = (OpenConnection::take(&this.open), this.cut.clone());
+            let (slot, close_requested) =
+                (ConnectionSlot::take(&this.open_connections), this.close_requested.clone());
             match &this.credentials {
-                None => return Poll::Ready(Some(Connection::plain(stream, cut, place))),
+                None => return Poll::Ready(Some(Connection::plain(stream, close_requested, slot))),
                 Some(credentials) => {
-                    this.handshakes.spawn(handshake(credentials.clone(), stream, cut, place));
+                    this.handshakes.spawn(handshake(
+                        credentials.clone(),
+                        stream,
+                        close_requested,
+                        slot,
+                    ));
                 }
             }
         }
@@ -195,15 +201,15 @@ impl Stream for Incoming {
 async fn handshake(
     credentials: Credentials,
     stream: TcpStream,
-    cut: watch::Receiver<bool>,
-    place: OpenConnection,
+    close_requested: watch::Receiver<bool>,
+    slot: ConnectionSlot,
 ) -> io::Result<Connection> {
     stream.set_nodelay(true)?;
     let remote = stream.peer_addr().ok();
     // Read before the certificates, so that a change in between is noticed.
     let renewals = credentials.renewals();
     // Read again for each connection, because the files may have changed.
-    let acceptor = TlsAcceptor::from(Arc::clone(&credentials.current().server));
+    let acceptor = TlsAcceptor::from(Arc::clone(&credentials.current_configs().server));
     let accepted = tokio::time::timeout(limits::HANDSHAKE_TIMEOUT, acceptor.accept(stream)).await;
     let stream = accepted.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
     let certificates = stream.get_ref().1.peer_certificates();
@@ -211,21 +217,21 @@ async fn handshake(
     Ok(Connection {
         stream: Box::new(stream),
         info: ConnectInfo { remote, certificates },
-        trust: Some(Trust { credentials, renewals }),
-        cut: Box::pin(is_cut(cut)),
-        _place: place,
+        trust: Some(TrustCheck { credentials, renewals }),
+        close_requested: Box::pin(wait_for_close(close_requested)),
+        _slot: slot,
     })
 }
 
-async fn is_cut(mut cut: watch::Receiver<bool>) {
+async fn wait_for_close(mut close_requested: watch::Receiver<bool>) {
     // An error means that nobody can close the connection any more.
-    if cut.wait_for(|cut| *cut).await.is_err() {
+    if close_requested.wait_for(|close_requested| *close_requested).await.is_err() {
         std::future::pending().await
     }
 }
 
 /// Whether an error of accept concerns one connection and not the listener.
-fn is_of_one_connection(error: &io::Error) -> bool {
+fn is_connection_error(error: &io::Error) -> bool {
     use io::ErrorKind::{ConnectionAborted, ConnectionReset, Interrupted};
     matches!(error.kind(), ConnectionAborted | ConnectionReset | Interrupted)
 }
@@ -233,24 +239,24 @@ fn is_of_one_connection(error: &io::Error) -> bool {
 impl Connection {
     fn plain(
         stream: TcpStream,
-        cut: watch::Receiver<bool>,
-        place: OpenConnection,
+        close_requested: watch::Receiver<bool>,
+        slot: ConnectionSlot,
     ) -> io::Result<Self> {
         stream.set_nodelay(true)?;
         Ok(Self {
             info: ConnectInfo { remote: stream.peer_addr().ok(), certificates: None },
             stream: Box::new(stream),
             trust: None,
-            cut: Box::pin(is_cut(cut)),
-            _place: place,
+            close_requested: Box::pin(wait_for_close(close_requested)),
+            _slot: slot,
         })
     }
 
     /// Returns an error if the connection has to end although both sides could continue.
     fn check(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
-        if self.cut.as_mut().poll(cx).is_ready() {
+        if self.close_requested.as_mut().poll(cx).is_ready() {
             // A finished future must not be polled again.
-            self.cut = Box::pin(std::future::ready(()));
+            self.close_requested = Box::pin(std::future::ready(()));
             return Err(io::Error::new(
                 io::ErrorKind::ConnectionAborted,
                 "the server has shut down",

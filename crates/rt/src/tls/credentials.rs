@@ -16,7 +16,7 @@ use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::load::{Contents, Loaded, load};
+use super::load::{PemContents, TlsConfigs, load_tls_configs};
 use super::{PemFiles, TlsError};
 use crate::admin::Latch;
 use crate::identity::Identity;
@@ -30,9 +30,9 @@ use crate::{clock, limits};
 /// Files that do not fit together change nothing: the old certificates stay in use, and one error is logged.
 /// A server also closes the connections of peers that it would no longer accept.
 #[derive(Clone)]
-pub struct Credentials(Arc<Shared>);
+pub struct Credentials(Arc<CredentialsInner>);
 
-struct Shared {
+struct CredentialsInner {
     files: PemFiles,
     identity: Identity,
     /// How often new files came into use. Every connection reads this, so it needs no lock.
@@ -41,16 +41,16 @@ struct Shared {
 }
 
 struct State {
-    current: Arc<Loaded>,
+    current: Arc<TlsConfigs>,
     /// When the files were last checked, on [`clock::now_us`].
     checked_us: u64,
     errors: u64,
     /// What was wrong the last time. The same problem is not logged or counted again.
-    refused: Option<String>,
+    last_error: Option<String>,
 }
 
 /// Makes the cryptography of this program the default for all libraries in it.
-pub(crate) fn install_provider() {
+pub(crate) fn install_crypto_provider() {
     // Two libraries in one binary may bring two providers, so this says which one to use. It fails if a
     // provider is already installed, which is just as good.
     let _ = aws_lc_rs::default_provider().install_default();
@@ -63,16 +63,16 @@ impl Credentials {
     /// # Errors
     /// See [`TlsError`].
     pub fn read(files: &PemFiles) -> Result<Self, TlsError> {
-        install_provider();
-        let (loaded, identity) = load(files, Contents::read(files)?)?;
+        install_crypto_provider();
+        let (configs, identity) = load_tls_configs(files, PemContents::read(files)?)?;
         let state = State {
-            current: Arc::new(loaded),
+            current: Arc::new(configs),
             checked_us: clock::now_us(),
             errors: 0,
-            refused: None,
+            last_error: None,
         };
         let (renewals, state) = (AtomicU64::new(0), Mutex::new(state));
-        Ok(Self(Arc::new(Shared { files: files.clone(), identity, renewals, state })))
+        Ok(Self(Arc::new(CredentialsInner { files: files.clone(), identity, renewals, state })))
     }
 
     /// The holder that the certificate names. A renewed certificate cannot change it.
@@ -102,13 +102,13 @@ impl Credentials {
         let mut state = self.lock();
         let renewed = self.renew_locked(&mut state);
         match &renewed {
-            Ok(_) => state.refused = None,
+            Ok(_) => state.last_error = None,
             Err(error) => {
                 let text = with_causes(error);
-                if state.refused.as_ref() != Some(&text) {
+                if state.last_error.as_ref() != Some(&text) {
                     tracing::error!(error = text, "the new certificates are not used");
                     state.errors += 1;
-                    state.refused = Some(text);
+                    state.last_error = Some(text);
                 }
             }
         }
@@ -143,7 +143,7 @@ impl Credentials {
                 tokio::time::sleep(limits::CERTIFICATE_INTERVAL).await;
                 let now = now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
                 let path = this.0.files.certificate.display();
-                if this.current().not_after.is_some_and(|end| end < now) {
+                if this.current_configs().not_after.is_some_and(|end| end < now) {
                     latch.unready(format!("{path} has expired"))
                 } else {
                     latch.ready()
@@ -156,12 +156,12 @@ impl Credentials {
         let mut hangup = signal(SignalKind::hangup())
             .inspect_err(|error| tracing::warn!(%error, "SIGHUP will not renew certificates"))
             .ok();
-        let mut asked = async || match &mut hangup {
+        let mut next_hangup = async || match &mut hangup {
             Some(hangup) => hangup.recv().await.is_some(),
             None => std::future::pending().await,
         };
         loop {
-            let _ = tokio::time::timeout(limits::CERTIFICATE_INTERVAL, asked()).await;
+            let _ = tokio::time::timeout(limits::CERTIFICATE_INTERVAL, next_hangup()).await;
             // Errors have been logged.
             let _ = self.renew();
         }
@@ -174,7 +174,7 @@ impl Credentials {
     }
 
     /// The settings for a new connection.
-    pub(super) fn current(&self) -> Arc<Loaded> {
+    pub(super) fn current_configs(&self) -> Arc<TlsConfigs> {
         let stale = {
             let interval = u64::try_from(limits::CERTIFICATE_INTERVAL.as_micros());
             let interval = interval.unwrap_or(u64::MAX);
@@ -189,9 +189,9 @@ impl Credentials {
 
     /// Whether a client with this chain would be accepted with the current settings.
     pub(super) fn would_accept(&self, chain: &[CertificateDer<'_>]) -> bool {
-        let clients = Arc::clone(&self.lock().current.clients);
-        chain.split_first().is_some_and(|(own, intermediates)| {
-            clients.verify_client_cert(own, intermediates, UnixTime::now()).is_ok()
+        let verifier = Arc::clone(&self.lock().current.client_verifier);
+        chain.split_first().is_some_and(|(leaf, intermediates)| {
+            verifier.verify_client_cert(leaf, intermediates, UnixTime::now()).is_ok()
         })
     }
 
@@ -199,16 +199,19 @@ impl Credentials {
         state.checked_us = clock::now_us();
         // Contents are compared, not times: a file may be replaced twice within one tick of the file system's
         // clock, or by an older one.
-        let contents = Contents::read(&self.0.files)?;
+        let contents = PemContents::read(&self.0.files)?;
         if contents == state.current.contents {
             return Ok(false);
         }
-        let (loaded, found) = load(&self.0.files, contents)?;
-        if found != self.0.identity {
-            return Err(TlsError::OtherHolder { expected: self.0.identity.clone(), found });
+        let (configs, new_identity) = load_tls_configs(&self.0.files, contents)?;
+        if new_identity != self.0.identity {
+            return Err(TlsError::OtherHolder {
+                expected: self.0.identity.clone(),
+                found: new_identity,
+            });
         }
-        tracing::info!(holder = %found, not_after = loaded.not_after, "certificates renewed");
-        state.current = Arc::new(loaded);
+        tracing::info!(holder = %new_identity, not_after = configs.not_after, "certificates renewed");
+        state.current = Arc::new(configs);
         self.0.renewals.fetch_add(1, Ordering::AcqRel);
         Ok(true)
     }

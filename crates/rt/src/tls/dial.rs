@@ -65,7 +65,7 @@ fn channel_over<S: Io, F: Future<Output = io::Result<S>> + Send + 'static>(
     let connect = tower::service_fn(move |address: Uri| {
         let (opening, name) = (open(address), name.clone());
         // Read again for each connection, because the files may have changed.
-        let config = Arc::clone(&credentials.current().client);
+        let config = Arc::clone(&credentials.current_configs().client);
         async move {
             let stream = TlsConnector::from(config).connect(name, opening.await?).await?;
             if stream.get_ref().1.alpn_protocol() != Some(b"h2") {
@@ -74,6 +74,6 @@ fn channel_over<S: Io, F: Future<Output = io::Result<S>> + Send + 'static>(
             Ok(TokioIo::new(stream))
         }
     });
-    let endpoint = transport::endpoint(Endpoint::from(address)).origin(uri);
+    let endpoint = transport::configure_endpoint(Endpoint::from(address)).origin(uri);
     Some(endpoint.connect_with_connector_lazy(connect))
 }

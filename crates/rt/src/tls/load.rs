@@ -21,7 +21,7 @@ const ALPN: &[u8] = b"h2";
 
 /// The content of the three files.
 #[derive(PartialEq, Eq)]
-pub(super) struct Contents {
+pub(super) struct PemContents {
     authority: Vec<u8>,
     chain: Vec<u8>,
     key: Vec<u8>,
@@ -30,16 +30,16 @@ pub(super) struct Contents {
 /// The TLS settings made from the certificate and key files. Both are replaced as a whole, not through resolvers inside
 /// of them. That way the sessions that a config remembers disappear with it, and nobody can resume a session that began
 /// with a certificate of an authority that is no longer trusted.
-pub(super) struct Loaded {
-    pub(super) contents: Contents,
+pub(super) struct TlsConfigs {
+    pub(super) contents: PemContents,
     pub(super) server: Arc<ServerConfig>,
     pub(super) client: Arc<ClientConfig>,
-    pub(super) clients: Arc<dyn ClientCertVerifier>,
+    pub(super) client_verifier: Arc<dyn ClientCertVerifier>,
     /// When the certificate expires, in seconds since 1970.
     pub(super) not_after: Option<u64>,
 }
 
-impl Contents {
+impl PemContents {
     pub(super) fn read(files: &PemFiles) -> Result<Self, TlsError> {
         Ok(Self {
             authority: read(&files.authority)?,
@@ -57,19 +57,22 @@ fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
 }
 
 /// Checks the content of the files and makes TLS settings from it.
-pub(super) fn load(files: &PemFiles, contents: Contents) -> Result<(Loaded, Identity), TlsError> {
-    let authority = certificates(&files.authority, &contents.authority)?;
+pub(super) fn load_tls_configs(
+    files: &PemFiles,
+    contents: PemContents,
+) -> Result<(TlsConfigs, Identity), TlsError> {
+    let ca_certificates = certificates(&files.authority, &contents.authority)?;
     let chain = certificates(&files.certificate, &contents.chain)?;
     let not_valid = |source| TlsError::NotValid {
         path: files.certificate.clone(),
         authority: files.authority.clone(),
         source,
     };
-    check_chain(&authority, &chain, UnixTime::now()).map_err(not_valid)?;
+    check_chain(&ca_certificates, &chain, UnixTime::now()).map_err(not_valid)?;
     let identity = Identity::from_certificate(&chain[0])
         .map_err(|source| TlsError::Identity { path: files.certificate.clone(), source })?;
     let key = check_key(files, &chain, &contents.key)?;
-    let not_after = not_after(&authority, &chain);
+    let not_after = not_after(&ca_certificates, &chain);
 
     let setup = |source| TlsError::Setup {
         certificate: files.certificate.clone(),
@@ -77,30 +80,30 @@ pub(super) fn load(files: &PemFiles, contents: Contents) -> Result<(Loaded, Iden
         source,
     };
     let mut roots = RootCertStore::empty();
-    for anchor in authority {
+    for anchor in ca_certificates {
         roots.add(anchor).map_err(setup)?;
     }
     let (roots, provider) = (Arc::new(roots), Arc::new(aws_lc_rs::default_provider()));
-    let clients =
+    let client_verifier =
         WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider))
             .build()
             .map_err(|error| setup(rustls::Error::General(error.to_string())))?;
-    let server =
-        server_config(&clients, &provider, chain.clone(), key.clone_key()).map_err(setup)?;
+    let server = server_config(&client_verifier, &provider, chain.clone(), key.clone_key())
+        .map_err(setup)?;
     let client = client_config(&roots, &provider, chain, key).map_err(setup)?;
     let (server, client) = (Arc::new(server), Arc::new(client));
-    Ok((Loaded { contents, server, client, clients, not_after }, identity))
+    Ok((TlsConfigs { contents, server, client, client_verifier, not_after }, identity))
 }
 
 fn server_config(
-    clients: &Arc<dyn ClientCertVerifier>,
+    client_verifier: &Arc<dyn ClientCertVerifier>,
     provider: &Arc<CryptoProvider>,
     chain: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
 ) -> Result<ServerConfig, rustls::Error> {
     let mut config = ServerConfig::builder_with_provider(Arc::clone(provider))
         .with_safe_default_protocol_versions()?
-        .with_client_cert_verifier(Arc::clone(clients))
+        .with_client_cert_verifier(Arc::clone(client_verifier))
         .with_single_cert(chain, key)?;
     config.alpn_protocols = vec![ALPN.to_vec()];
     Ok(config)
@@ -124,20 +127,22 @@ fn certificates(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>,
     CertificateDer::pem_slice_iter(pem)
         .collect::<Result<Vec<_>, _>>()
         .ok()
-        .filter(|found| !found.is_empty())
+        .filter(|parsed| !parsed.is_empty())
         .ok_or_else(|| TlsError::Pem { path: path.to_owned(), expected: "certificate" })
 }
 
 fn check_chain(
-    authority: &[CertificateDer<'_>],
+    ca_certificates: &[CertificateDer<'_>],
     chain: &[CertificateDer<'_>],
     at: UnixTime,
 ) -> Result<(), webpki::Error> {
-    let anchors =
-        authority.iter().map(webpki::anchor_from_trusted_cert).collect::<Result<Vec<_>, _>>()?;
-    let (own, intermediates) = chain.split_first().ok_or(webpki::Error::BadDer)?;
+    let anchors = ca_certificates
+        .iter()
+        .map(webpki::anchor_from_trusted_cert)
+        .collect::<Result<Vec<_>, _>>()?;
+    let (leaf, intermediates) = chain.split_first().ok_or(webpki::Error::BadDer)?;
     // Every server is also a client of another one. Names of servers are checked in the handshake.
-    webpki::EndEntityCert::try_from(own)?
+    webpki::EndEntityCert::try_from(leaf)?
         .verify_for_usage(
             webpki::ALL_VERIFICATION_ALGS,
             &anchors,
@@ -152,9 +157,10 @@ fn check_chain(
 
 /// When the chain expires. The library says this only about a chain that has expired, so it is asked about a
 /// time in the far future.
-fn not_after(authority: &[CertificateDer<'_>], chain: &[CertificateDer<'_>]) -> Option<u64> {
-    let late = UnixTime::since_unix_epoch(std::time::Duration::from_secs(u32::MAX.into()) * 64);
-    match check_chain(authority, chain, late) {
+fn not_after(ca_certificates: &[CertificateDer<'_>], chain: &[CertificateDer<'_>]) -> Option<u64> {
+    let far_future =
+        UnixTime::since_unix_epoch(std::time::Duration::from_secs(u32::MAX.into()) * 64);
+    match check_chain(ca_certificates, chain, far_future) {
         Err(webpki::Error::CertExpired { not_after, .. }) => Some(not_after.as_secs()),
         _ => None,
     }

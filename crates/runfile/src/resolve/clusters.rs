@@ -7,39 +7,39 @@ use multibeam_document::diagnostic::Code;
 use multibeam_document::render::quote;
 use multibeam_document::yaml::Span;
 
-use super::Seen;
-use super::scope::Writer;
+use super::ResolveState;
+use super::scope::TemplateExpander;
 use crate::bounds::MAX_CLUSTERS;
-use crate::mention::Mentioned;
-use crate::name::{PLAIN_RULE, is_plain};
+use crate::mention::MentionedResource;
+use crate::name::{RUN_OR_CLUSTER_NAME_RULE, is_run_or_cluster_name};
 use crate::settings::cluster::{
     AUTO_PROCESSES, Cluster, DEFAULT_PROCESSES, DEFAULT_WORKERS, RawCluster,
 };
 use crate::settings::run::RawRun;
 use crate::settings::target::RawTarget;
-use crate::template::{Row, Template};
+use crate::template::{MatrixRow, Template};
 
 /// A kubeconfig and a context, as written.
-type Access = (String, Option<String>);
+type KubeconfigAndContext = (String, Option<String>);
 
 /// Which cluster each name of the run stands for. A cluster can be in several targets, but must have the
 /// same name in all of them: they share its serial phase, and workers know their cluster by its name.
 #[derive(Default)]
-pub(super) struct Bindings {
-    by_name: BTreeMap<String, Binding>,
-    by_access: BTreeMap<Access, (String, Span)>,
+pub(super) struct ClusterNameRegistry {
+    by_name: BTreeMap<String, RegisteredCluster>,
+    by_access: BTreeMap<KubeconfigAndContext, (String, Span)>,
 }
 
 /// The cluster that a name stands for, and where the name was written first.
-struct Binding {
-    access: Option<Access>,
-    size: Size,
-    at: Span,
+struct RegisteredCluster {
+    access: Option<KubeconfigAndContext>,
+    size: WorkerCapacity,
+    span: Span,
 }
 
 /// How many workers a cluster has, and how many processes each of them has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Size {
+struct WorkerCapacity {
     workers: u32,
     processes: u32,
 }
@@ -48,105 +48,119 @@ struct Size {
 pub(super) fn resolve(
     raw: &RawRun,
     target: &RawTarget,
-    row: &Row,
-    seen: &mut Seen,
-    out: &mut Writer<'_, '_>,
+    row: &MatrixRow,
+    state: &mut ResolveState,
+    expander: &mut TemplateExpander<'_, '_>,
 ) -> Vec<Cluster> {
     let mut clusters: Vec<Cluster> = Vec::new();
-    let mut here: BTreeMap<String, Span> = BTreeMap::new();
+    let mut names_in_target: BTreeMap<String, Span> = BTreeMap::new();
     for entry in &target.clusters {
-        check_once(entry, out);
-        let size = size(raw, target, entry);
+        check_row_independent(entry, expander);
+        let size = worker_capacity(raw, target, entry);
         for index in 1..=entry.count {
-            let Some(at) = &entry.name else { continue };
-            let name = out.write(at, row, index);
-            if !is_plain(&name) {
+            let Some(template) = &entry.name else { continue };
+            let name = expander.expand(template, row, index);
+            if !is_run_or_cluster_name(&name) {
                 let message = format!("a cluster cannot be named {}", quote(&name));
-                out.once(Code::BadName, at.span, message, Some(PLAIN_RULE.to_owned()));
+                expander.error_once(
+                    Code::BadName,
+                    template.span,
+                    message,
+                    Some(RUN_OR_CLUSTER_NAME_RULE.to_owned()),
+                );
                 continue;
             }
-            let mut path = |t: &Option<Template>, key: &str| {
-                let t = t.as_ref()?;
-                let text = out.write(t, row, index);
+            let mut path = |value: &Option<Template>, key: &str| {
+                let value = value.as_ref()?;
+                let text = expander.expand(value, row, index);
                 if text.trim().is_empty() {
                     let hint = "remove the key, or give it a value".to_owned();
-                    out.once(Code::BadValue, t.span, format!("{key} is empty"), Some(hint));
+                    expander.error_once(
+                        Code::BadValue,
+                        value.span,
+                        format!("{key} is empty"),
+                        Some(hint),
+                    );
                 }
                 Some(text)
             };
             let kubeconfig = path(&entry.kubeconfig, "kubeconfig");
             let context = path(&entry.context, "context");
-            if let Some(first) = here.get(&name) {
+            if let Some(first) = names_in_target.get(&name) {
                 let message = format!("the target has two clusters named {}", quote(&name));
-                let hint = if first.start == at.span.start {
+                let hint = if first.start == template.span.start {
                     "put ${cluster.index} into the name".to_owned()
                 } else {
                     format!("the other one is on line {}", first.start.line)
                 };
-                out.once(Code::Duplicate, at.span, message, Some(hint));
+                expander.error_once(Code::Duplicate, template.span, message, Some(hint));
                 continue;
             }
-            here.insert(name.clone(), at.span);
-            let readable = entry.kubeconfig.is_some() || !entry.names_kubeconfig;
-            if readable {
+            names_in_target.insert(name.clone(), template.span);
+            let is_kubeconfig_valid = entry.kubeconfig.is_some() || !entry.has_kubeconfig_key;
+            if is_kubeconfig_valid {
                 let access = kubeconfig.clone().map(|path| (path, context.clone()));
-                let first = seen.bindings.add(&name, at, entry, access, size, out);
-                if let (true, Some(path), Some(at)) = (first, &kubeconfig, &entry.kubeconfig) {
+                let first = state.cluster_names.add(&name, template, entry, access, size, expander);
+                if let (true, Some(path), Some(template)) = (first, &kubeconfig, &entry.kubeconfig)
+                {
                     let (cluster, path) = (name.clone(), path.clone());
-                    let what = Mentioned::Kubeconfig { cluster, path, context: context.clone() };
+                    let resource =
+                        MentionedResource::Kubeconfig { cluster, path, context: context.clone() };
                     let context = entry.context.as_ref().map(|context| context.span);
-                    seen.mentions.add_with_context(what, at.span, context);
+                    state.mentions.add_with_context(resource, template.span, context);
                 }
             }
-            let Size { workers, processes } = size;
+            let WorkerCapacity { workers, processes } = size;
             clusters.push(Cluster { name, kubeconfig, context, workers, processes });
         }
     }
     if clusters.len() > MAX_CLUSTERS {
         let message = format!("the target has more than {MAX_CLUSTERS} clusters");
-        out.once(Code::TooLarge, target.span, message, None);
+        expander.error_once(Code::TooLarge, target.span, message, None);
     }
     clusters
 }
 
 /// The size of the clusters of an entry. The most specific setting applies.
-fn size(raw: &RawRun, target: &RawTarget, entry: &RawCluster) -> Size {
-    let pick = |own: Option<u32>, of_target: Option<u32>, of_run: Option<u32>, default: u32| {
-        own.or(of_target).or(of_run).unwrap_or(default)
-    };
-    Size {
+fn worker_capacity(raw: &RawRun, target: &RawTarget, entry: &RawCluster) -> WorkerCapacity {
+    let pick =
+        |from_cluster: Option<u32>,
+         from_target: Option<u32>,
+         from_run: Option<u32>,
+         default: u32| { from_cluster.or(from_target).or(from_run).unwrap_or(default) };
+    WorkerCapacity {
         workers: pick(entry.workers, target.workers, raw.workers, DEFAULT_WORKERS),
         processes: pick(entry.processes, target.processes, raw.processes, DEFAULT_PROCESSES),
     }
 }
 
 /// Checks what does not depend on the row of the matrix.
-fn check_once(entry: &RawCluster, out: &mut Writer<'_, '_>) {
-    if let (Some(context), false) = (&entry.context, entry.names_kubeconfig) {
+fn check_row_independent(entry: &RawCluster, expander: &mut TemplateExpander<'_, '_>) {
+    if let (Some(context), false) = (&entry.context, entry.has_kubeconfig_key) {
         let message = "context without kubeconfig".to_owned();
         let hint = "say which kubeconfig has the context, or remove it".to_owned();
-        out.once(Code::MissingKey, context.span, message, Some(hint));
+        expander.error_once(Code::MissingKey, context.span, message, Some(hint));
     }
     if let Some(name) = entry.name.as_ref().filter(|t| entry.count > 1 && !t.has_cluster_index()) {
         let message = "with count, each cluster needs a different name".to_owned();
         let hint = "put ${cluster.index} into the name".to_owned();
-        out.once(Code::Duplicate, name.span, message, Some(hint));
+        expander.error_once(Code::Duplicate, name.span, message, Some(hint));
     }
 }
 
-impl Bindings {
+impl ClusterNameRegistry {
     /// Records which cluster a name stands for. Returns whether the name is new and can be used.
     fn add(
         &mut self,
         name: &str,
-        at: &Template,
+        template: &Template,
         entry: &RawCluster,
-        access: Option<Access>,
-        size: Size,
-        out: &mut Writer<'_, '_>,
+        access: Option<KubeconfigAndContext>,
+        size: WorkerCapacity,
+        expander: &mut TemplateExpander<'_, '_>,
     ) -> bool {
         if let Some(access) = &access {
-            let span = entry.kubeconfig.as_ref().map_or(at.span, |t| t.span);
+            let span = entry.kubeconfig.as_ref().map_or(template.span, |t| t.span);
             match self.by_access.get(access) {
                 Some((other, first)) if other != name => {
                     let message = format!(
@@ -154,31 +168,33 @@ impl Bindings {
                         quote(other),
                         quote(name)
                     );
-                    let hint = if first.start == at.span.start {
+                    let hint = if first.start == template.span.start {
                         "put ${cluster.index} or ${matrix.AXIS} into the kubeconfig or context"
                             .to_owned()
                     } else {
                         format!("the other one is on line {}", first.start.line)
                     };
-                    out.once(Code::Duplicate, span, message, Some(hint));
+                    expander.error_once(Code::Duplicate, span, message, Some(hint));
                     return false;
                 }
                 Some(_) => {}
                 None => {
-                    self.by_access.insert(access.clone(), (name.to_owned(), at.span));
+                    self.by_access.insert(access.clone(), (name.to_owned(), template.span));
                 }
             }
         }
-        let Some(Binding { access: other, size: other_size, at: first }) = self.by_name.get(name)
+        let Some(RegisteredCluster { access: other, size: other_size, span: first }) =
+            self.by_name.get(name)
         else {
-            self.by_name.insert(name.to_owned(), Binding { access, size, at: at.span });
+            self.by_name
+                .insert(name.to_owned(), RegisteredCluster { access, size, span: template.span });
             return true;
         };
-        let written_once = first.start == at.span.start;
+        let is_same_entry = first.start == template.span.start;
         let line = first.start.line;
         let (message, hint) = if *other != access {
             let message = format!("two different clusters are named {}", quote(name));
-            let hint = if written_once {
+            let hint = if is_same_entry {
                 "put the axis that the kubeconfig depends on into the name".to_owned()
             } else {
                 format!("line {line} has a different kubeconfig or context; use another name here")
@@ -193,14 +209,14 @@ impl Bindings {
         } else {
             return false;
         };
-        out.once(Code::Duplicate, at.span, message, Some(hint));
+        expander.error_once(Code::Duplicate, template.span, message, Some(hint));
         false
     }
 }
 
-impl fmt::Display for Size {
+impl fmt::Display for WorkerCapacity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let count = |number: u32, one| multibeam_text::count(number as usize, one);
+        let count = |number: u32, noun| multibeam_text::count(number as usize, noun);
         let processes = match self.processes {
             AUTO_PROCESSES => "processes: auto".to_owned(),
             number => count(number, "process"),

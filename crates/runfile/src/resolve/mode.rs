@@ -3,35 +3,46 @@
 use multibeam_document::diagnostic::Code;
 use multibeam_document::yaml::Span;
 
-use super::scope::Writer;
+use super::scope::TemplateExpander;
 use crate::mode::Mode;
 use crate::settings::suite::{RawSuite, Suite};
 
 impl Mode {
     /// Makes a target's suite select the specs of the mode. The file may select only the same ones itself.
-    pub(super) fn apply(self, raw: &RawSuite, suite: &mut Suite, out: &mut Writer<'_, '_>) {
-        let list = |key, written: &[String], span, own: &[String], out: &mut Writer<'_, '_>| {
-            if !written.is_empty() && written != own {
-                self.refuse(key, span, out);
-            }
-        };
+    pub(super) fn apply(
+        self,
+        raw: &RawSuite,
+        suite: &mut Suite,
+        expander: &mut TemplateExpander<'_, '_>,
+    ) {
+        let check_patterns =
+            |key,
+             from_file: &[String],
+             span,
+             from_mode: &[String],
+             expander: &mut TemplateExpander<'_, '_>| {
+                if !from_file.is_empty() && from_file != from_mode {
+                    self.report_conflict(key, span, expander);
+                }
+            };
         let (focus, skip) = (self.focus(), self.skip());
-        if let Some(written) = &raw.focus {
-            list("suite.focus", &suite.focus, written.span, &focus, out);
+        if let Some(from_file) = &raw.focus {
+            check_patterns("suite.focus", &suite.focus, from_file.span, &focus, expander);
         }
         // In a certified run every skip is refused anyway.
-        if let Some(written) = raw.skip.as_ref().filter(|_| !self.certifies()) {
-            list("suite.skip", &suite.skip, written.span, &skip, out);
+        if let Some(from_file) = raw.skip.as_ref().filter(|_| !self.certifies()) {
+            check_patterns("suite.skip", &suite.skip, from_file.span, &skip, expander);
         }
-        if let Some(written) = raw.label_filter.as_ref().filter(|_| suite.label_filter.is_some()) {
-            self.refuse("suite.labelFilter", written.span, out);
+        if let Some(from_file) = raw.label_filter.as_ref().filter(|_| suite.label_filter.is_some())
+        {
+            self.report_conflict("suite.labelFilter", from_file.span, expander);
         }
         (suite.focus, suite.skip) = (focus, skip);
     }
 
-    fn refuse(self, key: &str, span: Span, out: &mut Writer<'_, '_>) {
+    fn report_conflict(self, key: &str, span: Span, expander: &mut TemplateExpander<'_, '_>) {
         let message = format!("{key} selects different specs than --mode {self}");
         let hint = format!("remove either {key} or --mode");
-        out.once(Code::ModeConflict, span, message, Some(hint));
+        expander.error_once(Code::ModeConflict, span, message, Some(hint));
     }
 }

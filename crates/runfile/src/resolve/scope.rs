@@ -11,49 +11,59 @@ use crate::bounds::{MAX_EXPANDED_BYTES, MAX_RESOLVED_BYTES};
 use crate::settings::run::RawRun;
 use crate::settings::suite::RawSuite;
 use crate::settings::target::RawTarget;
-use crate::template::{Row, Template};
+use crate::template::{MatrixRow, Template};
 
 /// Replaces references, and counts the bytes of the result. Reports each mistake once, even if many rows
 /// have it.
-pub(crate) struct Writer<'s, 'l> {
+pub(crate) struct TemplateExpander<'s, 'l> {
     pub(super) sink: &'s mut Sink<'l>,
-    written: usize,
-    full: bool,
-    said: BTreeSet<(Pos, Code)>,
+    expanded_bytes: usize,
+    is_over_limit: bool,
+    reported: BTreeSet<(Pos, Code)>,
 }
 
-impl<'s, 'l> Writer<'s, 'l> {
+impl<'s, 'l> TemplateExpander<'s, 'l> {
     pub(super) fn new(sink: &'s mut Sink<'l>) -> Self {
-        Writer { sink, written: 0, full: false, said: BTreeSet::new() }
+        TemplateExpander {
+            sink,
+            expanded_bytes: 0,
+            is_over_limit: false,
+            reported: BTreeSet::new(),
+        }
     }
 
     /// The string for one row of the matrix and one index of the cluster.
-    pub(super) fn write(&mut self, template: &Template, row: &Row, index: u32) -> String {
-        if self.full {
+    pub(super) fn expand(
+        &mut self,
+        template: &Template,
+        row: &MatrixRow,
+        cluster_index: u32,
+    ) -> String {
+        if self.is_over_limit {
             return String::new();
         }
         // Checked before the string is built: a few hundred references to a long value are megabytes.
         let length = template.expanded_len(row);
         if length > MAX_EXPANDED_BYTES {
-            self.full = true;
+            self.is_over_limit = true;
             let message =
                 format!("longer than {MAX_EXPANDED_BYTES} bytes with its references replaced");
-            self.once(Code::TooLarge, template.span, message, None);
+            self.error_once(Code::TooLarge, template.span, message, None);
             return String::new();
         }
-        self.written += length;
-        if self.written > MAX_RESOLVED_BYTES {
-            self.full = true;
+        self.expanded_bytes += length;
+        if self.expanded_bytes > MAX_RESOLVED_BYTES {
+            self.is_over_limit = true;
             let message =
                 format!("all targets together have more than {MAX_RESOLVED_BYTES} bytes of text");
-            self.once(Code::TooLarge, template.span, message, None);
+            self.error_once(Code::TooLarge, template.span, message, None);
         }
-        template.expand(row, index)
+        template.expand(row, cluster_index)
     }
 
     /// Whether a limit on size was exceeded, so that there is no point in continuing.
-    pub(super) fn is_full(&self) -> bool {
-        self.full
+    pub(super) fn is_over_limit(&self) -> bool {
+        self.is_over_limit
     }
 
     /// Reports a warning that several rows of a matrix may have, but only for the first of them.
@@ -64,27 +74,33 @@ impl<'s, 'l> Writer<'s, 'l> {
         message: String,
         hint: Option<String>,
     ) {
-        if !self.full && self.said.insert((span.start, code)) {
+        if !self.is_over_limit && self.reported.insert((span.start, code)) {
             self.sink.warning(code, span, message, hint);
         }
     }
 
     /// Reports an error that several rows of a matrix may have, but only for the first of them.
-    pub(crate) fn once(&mut self, code: Code, span: Span, message: String, hint: Option<String>) {
+    pub(crate) fn error_once(
+        &mut self,
+        code: Code,
+        span: Span,
+        message: String,
+        hint: Option<String>,
+    ) {
         // Once the limit is exceeded strings are empty, and other errors about them are meaningless.
-        let genuine = !self.full || code == Code::TooLarge;
-        if genuine && self.said.insert((span.start, code)) {
+        let is_meaningful = !self.is_over_limit || code == Code::TooLarge;
+        if is_meaningful && self.reported.insert((span.start, code)) {
             self.sink.error(code, span, message, hint);
         }
     }
 }
 
 /// Checks that every axis that a target refers to exists, and that every axis is used.
-pub(super) fn check(
+pub(super) fn check_axis_references(
     raw: &RawRun,
     target: &RawTarget,
     suite: &RawSuite,
-    out: &mut Writer<'_, '_>,
+    expander: &mut TemplateExpander<'_, '_>,
 ) -> bool {
     let labels = raw.labels.iter().chain(&target.labels).map(|(_, value)| value);
     let clusters = target.clusters.iter().flat_map(|cluster| cluster.templates());
@@ -98,18 +114,18 @@ pub(super) fn check(
         .chain(target.also_skip.iter().map(|skip| &skip.reason))
         .chain(plugins)
         .collect();
-    let axes = target.matrix.as_ref().map(|matrix| matrix.names()).unwrap_or_default();
-    let mut good = true;
+    let axes = target.matrix.as_ref().map(|matrix| matrix.axis_names()).unwrap_or_default();
+    let mut is_valid = true;
     let mut used = BTreeSet::new();
     for axis in templates.iter().flat_map(|template| template.axes()) {
         used.insert(axis.value.as_str());
         if axes.contains(&axis.value.as_str()) {
             continue;
         }
-        good = false;
+        is_valid = false;
         // If the reference is in a shared section, the message must say which target is meant.
-        let shared = axis.span.start < target.span.start;
-        let whose = match (shared, target.matrix.is_some()) {
+        let is_in_shared_section = axis.span.start < target.span.start;
+        let message_prefix = match (is_in_shared_section, target.matrix.is_some()) {
             (true, _) => format!("the target on line {} has no axis", target.span.start.line),
             (false, true) => "the matrix has no axis".to_owned(),
             (false, false) => "the target has no matrix, and so no axis".to_owned(),
@@ -118,28 +134,28 @@ pub(super) fn check(
             Some(_) => suggest::hint(&axis.value, &axes),
             None => Some("give the target a matrix, or write the value instead".to_owned()),
         };
-        out.sink.error(
+        expander.sink.error(
             Code::BadReference,
             axis.span,
-            format!("{whose} {}", quote(&axis.value)),
+            format!("{message_prefix} {}", quote(&axis.value)),
             hint,
         );
     }
     // If a reference has a typo, or the name is missing, an axis may only look unused.
-    if good && target.name.is_some() && !out.sink.has(Code::BadReference) {
+    if is_valid && target.name.is_some() && !expander.sink.has(Code::BadReference) {
         for axis in target.matrix.iter().flat_map(|matrix| &matrix.axes) {
             let name = axis.name.value.as_str();
             // It may be used under a key that has a typo.
-            let seen = used.contains(name) || !crate::name::is_axis(name);
-            if !seen && !target.mentions.contains(&format!("matrix.{name}}}")) {
+            let counts_as_used = used.contains(name) || !crate::name::is_axis_name(name);
+            if !counts_as_used && !target.reference_text.contains(&format!("matrix.{name}}}")) {
                 let message = format!("the axis {} is never used", quote(&axis.name.value));
                 let hint = format!(
                     "use ${{matrix.{}}} in the name and in what it changes, or make it a label",
                     axis.name.value
                 );
-                out.sink.error(Code::BadMatrix, axis.name.span, message, Some(hint));
+                expander.sink.error(Code::BadMatrix, axis.name.span, message, Some(hint));
             }
         }
     }
-    good
+    is_valid
 }

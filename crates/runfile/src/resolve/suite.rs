@@ -4,15 +4,15 @@ use multibeam_document::diagnostic::Code;
 use multibeam_document::render::quote;
 use multibeam_document::yaml::{Span, Spanned};
 
-use super::scope::Writer;
+use super::scope::TemplateExpander;
 use crate::label_filter;
 use crate::mode::Mode;
 use crate::pattern;
-use crate::settings::args::{self, Conflict};
+use crate::settings::args::{self, ForbiddenSetting};
 use crate::settings::run::RawRun;
 use crate::settings::suite::{DEFAULT_SUITE_TIMEOUT, RawSuite, Suite};
 use crate::settings::target::RawTarget;
-use crate::template::{Row, Template};
+use crate::template::{MatrixRow, Template};
 
 /// Pods have the suite in their image, and plugins can run without one.
 fn needs_binary(raw: &RawRun) -> bool {
@@ -20,109 +20,117 @@ fn needs_binary(raw: &RawRun) -> bool {
 }
 
 /// Checks what does not depend on the row of the matrix.
-pub(super) fn check_once(
+pub(super) fn check_row_independent(
     suite: &RawSuite,
     target: &RawTarget,
     raw: &RawRun,
-    out: &mut Writer<'_, '_>,
+    expander: &mut TemplateExpander<'_, '_>,
 ) {
     let certified = raw.run.certified;
-    if !suite.names_suite && needs_binary(raw) {
+    if !suite.has_binary_or_release && needs_binary(raw) {
         let message = "the target has no suite.binary".to_owned();
         let hint = "write the path of the test binary in the suite of the run or of the target, or a release such as v1.36.2";
-        out.once(Code::MissingKey, target.span, message, Some(hint.to_owned()));
+        expander.error_once(Code::MissingKey, target.span, message, Some(hint.to_owned()));
     }
     if let Some(release) = &suite.release {
         let others = [(&suite.binary, "binary"), (&suite.sha256, "sha256")];
         for (_, key) in others.iter().filter(|(value, _)| value.is_some()) {
             let message = format!("suite.release cannot be combined with suite.{key}");
             let hint = "a release brings its own binary, checked by the digest of its image";
-            out.once(Code::BadValue, release.span, message, Some(hint.to_owned()));
+            expander.error_once(Code::BadValue, release.span, message, Some(hint.to_owned()));
         }
     }
     for (name, _) in &suite.env {
-        if let Some(conflict) = args::variable(&name.value) {
-            reserved(conflict, name.span, certified, out);
+        if let Some(conflict) = args::check_variable(&name.value) {
+            report_conflict(conflict, name.span, certified, expander);
         }
     }
     let mut skips = suite.skip.iter().flat_map(|skip| &skip.value);
     if certified && let Some(skip) = skips.find(|skip| !skip.is_empty()) {
         let message = "suite.skip is not allowed: a certified run must run every selected spec";
         let hint = "remove it, or set certified: false".to_owned();
-        out.once(Code::NotCertifiable, skip.span, message.to_owned(), Some(hint));
+        expander.error_once(Code::NotCertifiable, skip.span, message.to_owned(), Some(hint));
     }
 }
 
 /// The suite for one row of the matrix; `None` if it lacks its binary.
 pub(super) fn resolve(
     suite: &RawSuite,
-    row: &Row,
+    row: &MatrixRow,
     raw: &RawRun,
-    out: &mut Writer<'_, '_>,
+    expander: &mut TemplateExpander<'_, '_>,
 ) -> Option<Suite> {
     let certified = raw.run.certified;
-    let mut written = Vec::new();
+    let mut expanded_args = Vec::new();
     for template in suite.args.iter().flat_map(|list| &list.value) {
-        let arg = out.write(template, row, 0);
-        if let Some(conflict) = args::argument(&arg) {
-            reserved(conflict, template.span, certified, out);
+        let arg = expander.expand(template, row, 0);
+        if let Some(conflict) = args::check_argument(&arg) {
+            report_conflict(conflict, template.span, certified, expander);
         }
-        if certified && args::is_flake_attempts(&arg) {
+        if certified && args::is_flake_attempts_flag(&arg) {
             let message =
                 "failed specs are retried (flake attempts): such results have been accepted, \
                  but the submission shows it"
                     .to_owned();
             let hint = "remove it if the product passes without it".to_owned();
-            out.warn_once(Code::FlakeAttempts, template.span, message, Some(hint));
+            expander.warn_once(Code::FlakeAttempts, template.span, message, Some(hint));
         }
         if arg.is_empty() {
             let hint = "Go's flag parser stops at it; remove it".to_owned();
-            out.once(Code::BadValue, template.span, "an empty argument".to_owned(), Some(hint));
+            expander.error_once(
+                Code::BadValue,
+                template.span,
+                "an empty argument".to_owned(),
+                Some(hint),
+            );
         }
-        written.push(arg);
+        expanded_args.push(arg);
     }
     let mut env = std::collections::BTreeMap::new();
     for (name, value) in &suite.env {
-        env.insert(name.value.clone(), out.write(value, row, 0));
+        env.insert(name.value.clone(), expander.expand(value, row, 0));
     }
     // As for Ginkgo, an empty filter is no filter.
     let label_filter = suite.label_filter.as_ref().filter(|t| t.expanded_len(row) > 0);
-    let label_filter = label_filter.map(|t| filled("suite.labelFilter", t, row, out));
-    if let (true, Some(filter), Some(at)) = (certified, &label_filter, &suite.label_filter)
+    let label_filter =
+        label_filter.map(|t| expand_non_empty("suite.labelFilter", t, row, expander));
+    if let (true, Some(filter), Some(source)) = (certified, &label_filter, &suite.label_filter)
         && filter.contains('!')
     {
         let message =
             "a label filter with \"!\" is not allowed: a certified run must not skip specs";
         let hint = "remove it, or set certified: false".to_owned();
-        out.once(Code::NotCertifiable, at.span, message.to_owned(), Some(hint));
+        expander.error_once(Code::NotCertifiable, source.span, message.to_owned(), Some(hint));
     }
-    if let (Some(filter), Some(at)) = (&label_filter, &suite.label_filter)
+    if let (Some(filter), Some(source)) = (&label_filter, &suite.label_filter)
         && let Err(error) = label_filter::check(filter)
     {
         let message = format!("suite.labelFilter: {}", error.message);
-        let at = at.within(error.from, error.length);
-        out.once(Code::BadLabelFilter, at, message, Some(error.hint));
+        let source = source.subspan(error.start, error.length);
+        expander.error_once(Code::BadLabelFilter, source, message, Some(error.hint));
     }
     if raw.skips_idle_waits {
-        crate::compat::skip_idle_waits(&mut env);
+        crate::compat::set_skip_idle_waits_variable(&mut env);
     }
-    let focus = patterns("focus", suite.focus.as_ref(), row, out);
-    let skip = patterns("skip", suite.skip.as_ref(), row, out);
-    let workdir = suite.workdir.as_ref().map(|t| filled("suite.workdir", t, row, out));
-    let release = suite.release.as_ref().map(|template| release(template, row, out));
-    let registry = suite.registry.as_ref().map(|t| filled("suite.registry", t, row, out));
+    let focus = expand_patterns("focus", suite.focus.as_ref(), row, expander);
+    let skip = expand_patterns("skip", suite.skip.as_ref(), row, expander);
+    let workdir =
+        suite.workdir.as_ref().map(|t| expand_non_empty("suite.workdir", t, row, expander));
+    let release = suite.release.as_ref().map(|template| expand_release(template, row, expander));
+    let registry =
+        suite.registry.as_ref().map(|t| expand_non_empty("suite.registry", t, row, expander));
     let binary = match (&suite.binary, &release) {
-        (Some(binary), _) => filled("suite.binary", binary, row, out),
+        (Some(binary), _) => expand_non_empty("suite.binary", binary, row, expander),
         (None, None) if needs_binary(raw) => return None,
         (None, _) => String::new(),
     };
-    let sha256 = suite.sha256.as_ref().map(|template| digest(template, row, out));
+    let sha256 = suite.sha256.as_ref().map(|template| expand_sha256(template, row, expander));
     Some(Suite {
         binary,
         release,
         registry,
         sha256,
-        args: written,
+        args: expanded_args,
         env,
         focus,
         skip,
@@ -134,7 +142,11 @@ pub(super) fn resolve(
 
 /// Warns about a certified run that does not select specs. With the suite of Kubernetes v1.36, more than
 /// 7,000 specs would run, but a certificate needs only 446.
-pub(super) fn warn_of_whole(suite: &Suite, certified: Span, out: &mut Writer<'_, '_>) {
+pub(super) fn warn_if_unfiltered(
+    suite: &Suite,
+    certified_span: Span,
+    expander: &mut TemplateExpander<'_, '_>,
+) {
     let filter = suite.label_filter.as_deref().unwrap_or_default();
     if suite.focus.is_empty() && filter.trim().is_empty() {
         let message =
@@ -144,48 +156,58 @@ pub(super) fn warn_of_whole(suite: &Suite, certified: Span, out: &mut Writer<'_,
             "to run only conformance specs, use focus: ['\\[Conformance\\]'], or --mode {}",
             Mode::CertifiedConformance
         );
-        out.sink.warning(Code::WholeSuite, certified, message, Some(hint));
+        expander.sink.warning(Code::WholeSuite, certified_span, message, Some(hint));
     }
 }
 
-fn reserved(conflict: Conflict, span: Span, certified: bool, out: &mut Writer<'_, '_>) {
+fn report_conflict(
+    conflict: ForbiddenSetting,
+    span: Span,
+    certified: bool,
+    expander: &mut TemplateExpander<'_, '_>,
+) {
     if conflict.certified_only && !certified {
         return;
     }
     let code = if conflict.certified_only { Code::NotCertifiable } else { Code::Reserved };
-    let message = format!("{} is not allowed: {}", conflict.name, conflict.why);
-    out.once(code, span, message, Some(conflict.hint));
+    let message = format!("{} is not allowed: {}", conflict.name, conflict.reason);
+    expander.error_once(code, span, message, Some(conflict.hint));
 }
 
-fn patterns(
+fn expand_patterns(
     key: &str,
     list: Option<&Spanned<Vec<Template>>>,
-    row: &Row,
-    out: &mut Writer<'_, '_>,
+    row: &MatrixRow,
+    expander: &mut TemplateExpander<'_, '_>,
 ) -> Vec<String> {
-    let mut all = Vec::new();
+    let mut expanded = Vec::new();
     for template in list.iter().flat_map(|list| &list.value) {
-        let text = out.write(template, row, 0);
+        let text = expander.expand(template, row, 0);
         if text.is_empty() {
             continue;
         }
         if text.trim().is_empty() {
             let message =
                 format!("suite.{key}: a whitespace-only pattern matches nearly every spec");
-            out.once(Code::BadPattern, template.span, message, Some("remove it".to_owned()));
+            expander.error_once(
+                Code::BadPattern,
+                template.span,
+                message,
+                Some("remove it".to_owned()),
+            );
         } else if let Err(error) = pattern::check(&text) {
             let message = format!("suite.{key}: not a Go regular expression: {}", error.message);
-            let shown: String = text.chars().skip(error.from).take(error.length).collect();
-            let mut hint = format!("see {}", quote(&shown));
+            let excerpt: String = text.chars().skip(error.start).take(error.length).collect();
+            let mut hint = format!("see {}", quote(&excerpt));
             if template.axes().next().is_some() {
                 hint = format!("{hint} in {}", quote(&text));
             }
             if error.message.starts_with("unclosed") {
                 hint.push_str("; write \\[ or \\( to match the character itself");
             }
-            out.once(
+            expander.error_once(
                 Code::BadPattern,
-                template.within(error.from, error.length),
+                template.subspan(error.start, error.length),
                 message,
                 Some(hint),
             );
@@ -193,63 +215,71 @@ fn patterns(
             let message = format!("suite.skip: {} matches every spec", quote(&text));
             let hint =
                 "remove the part that matches the empty string, such as a | with nothing beside it";
-            out.once(Code::BadPattern, template.span, message, Some(hint.to_owned()));
-        } else if let Some((from, tag)) = pattern::unescaped_tag(&text) {
+            expander.error_once(Code::BadPattern, template.span, message, Some(hint.to_owned()));
+        } else if let Some((from, tag)) = pattern::find_unescaped_tag(&text) {
             let message = format!("suite.{key}: {tag} matches any one of its letters, not the tag");
-            let at = template.within(from, tag.chars().count());
+            let span = template.subspan(from, tag.chars().count());
             let hint = format!("write \\[{}\\]", &tag[1..tag.len() - 1]);
-            out.once(Code::BadPattern, at, message, Some(hint));
+            expander.error_once(Code::BadPattern, span, message, Some(hint));
         }
-        all.push(text);
+        expanded.push(text);
     }
-    all
+    expanded
 }
 
 /// A release of Kubernetes, with the `v` that its image has.
-fn release(template: &Template, row: &Row, out: &mut Writer<'_, '_>) -> String {
-    let text = out.write(template, row, 0);
+fn expand_release(
+    template: &Template,
+    row: &MatrixRow,
+    expander: &mut TemplateExpander<'_, '_>,
+) -> String {
+    let text = expander.expand(template, row, 0);
     let release = format!("v{}", text.trim().trim_start_matches('v'));
     if !is_release(&release) {
         let message = format!("suite.release: {} is not a release of Kubernetes", quote(&text));
         let hint = "write all three numbers, such as v1.36.2".to_owned();
-        out.once(Code::BadValue, template.span, message, Some(hint));
+        expander.error_once(Code::BadValue, template.span, message, Some(hint));
     }
     release
 }
 
 /// `v1.36.2`, `v1.37.0-rc.1`.
 fn is_release(text: &str) -> bool {
-    let (numbers, pre) = text.split_once('-').unwrap_or((text, "rc.0"));
+    let (numbers, prerelease) = text.split_once('-').unwrap_or((text, "rc.0"));
     let numbers: Vec<&str> = numbers.trim_start_matches('v').split('.').collect();
     let is_number = |part: &&str| !part.is_empty() && part.bytes().all(|b| b.is_ascii_digit());
-    let is_pre = pre
+    let is_valid_prerelease = prerelease
         .split('.')
         .all(|part| !part.is_empty() && part.bytes().all(|b| b.is_ascii_alphanumeric()));
-    numbers.len() == 3 && numbers.iter().all(is_number) && is_pre
+    numbers.len() == 3 && numbers.iter().all(is_number) && is_valid_prerelease
 }
 
 /// The SHA-256 of a file, in lower case.
-fn digest(template: &Template, row: &Row, out: &mut Writer<'_, '_>) -> String {
-    let text = out.write(template, row, 0);
+fn expand_sha256(
+    template: &Template,
+    row: &MatrixRow,
+    expander: &mut TemplateExpander<'_, '_>,
+) -> String {
+    let text = expander.expand(template, row, 0);
     if text.len() != 64 || !text.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         let message = format!("suite.sha256: {} is not a SHA-256", quote(&text));
         let hint = "write 64 hexadecimal digits, the first word that sha256sum prints";
-        out.once(Code::BadValue, template.span, message, Some(hint.to_owned()));
+        expander.error_once(Code::BadValue, template.span, message, Some(hint.to_owned()));
     }
     text.to_ascii_lowercase()
 }
 
 /// A string that must not be empty.
-pub(super) fn filled(
+pub(super) fn expand_non_empty(
     key: &str,
     template: &Template,
-    row: &Row,
-    out: &mut Writer<'_, '_>,
+    row: &MatrixRow,
+    expander: &mut TemplateExpander<'_, '_>,
 ) -> String {
-    let text = out.write(template, row, 0);
+    let text = expander.expand(template, row, 0);
     if text.trim().is_empty() {
         let hint = "remove the key, or give it a value".to_owned();
-        out.once(Code::BadValue, template.span, format!("{key} is empty"), Some(hint));
+        expander.error_once(Code::BadValue, template.span, format!("{key} is empty"), Some(hint));
     }
     text
 }

@@ -4,9 +4,9 @@ use multibeam_document::diagnostic::{Code, Sink};
 use multibeam_document::table::{Object, Ty, required};
 use multibeam_document::yaml::{Node, Spanned};
 
+use super::read_template;
 use super::suite::RawSuite;
-use super::text;
-use crate::template::{Scope, Template};
+use crate::template::{ReferenceScope, Template};
 
 static SKIP: Object = Object {
     name: "a skip",
@@ -32,7 +32,7 @@ pub(super) fn read(target: &Node, sink: &mut Sink<'_>) -> Vec<RawSkip> {
     let entries = target.get("alsoSkip").map(Node::items).unwrap_or_default();
     let read = |node: &Node| {
         let [pattern, reason] =
-            ["pattern", "reason"].map(|key| text(node, key, Scope::Target, sink));
+            ["pattern", "reason"].map(|key| read_template(node, key, ReferenceScope::Target, sink));
         let is_blank = |value: &&Node| value.string().is_some_and(|text| text.trim().is_empty());
         if let Some(value) = node.get("reason").filter(is_blank) {
             let hint = "say why these specs do not run here".to_owned();
@@ -45,7 +45,7 @@ pub(super) fn read(target: &Node, sink: &mut Sink<'_>) -> Vec<RawSkip> {
 
 impl RawSuite {
     /// This suite with further skips. So all that is checked of `suite.skip` holds for them too.
-    pub(crate) fn also_skipping(mut self, skips: &[RawSkip]) -> Self {
+    pub(crate) fn with_skips(mut self, skips: &[RawSkip]) -> Self {
         for RawSkip { pattern, .. } in skips {
             let list =
                 self.skip.get_or_insert_with(|| Spanned { value: Vec::new(), span: pattern.span });

@@ -3,11 +3,11 @@
 
 /// What is wrong with an argument or variable.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Conflict {
+pub(crate) struct ForbiddenSetting {
     /// The flag or variable, as in its documentation.
     pub(crate) name: String,
     /// The reason, for a message that begins with "is not allowed: ".
-    pub(crate) why: &'static str,
+    pub(crate) reason: &'static str,
     /// What to do instead.
     pub(crate) hint: String,
     /// Whether it is refused only in a certified run.
@@ -15,11 +15,11 @@ pub(crate) struct Conflict {
 }
 
 /// Why a flag is refused.
-enum Verdict {
+enum Restriction {
     /// The run file has a key for it.
     UseKey(&'static str),
     /// Multibeam sets it itself.
-    Own,
+    SetByMultibeam,
     /// Each process needs its own value, which Multibeam sets.
     OutputPath,
     /// The binary would print something and exit.
@@ -28,11 +28,11 @@ enum Verdict {
     NotCertified,
 }
 
-use Verdict::{NotCertified, OutputPath, Own, PrintsAndExits, UseKey};
+use Restriction::{NotCertified, OutputPath, PrintsAndExits, SetByMultibeam, UseKey};
 
 /// Flags of Ginkgo, without `ginkgo.`, and why they are refused. Older spellings are included, because
 /// Ginkgo still accepts them.
-const GINKGO: &[(&str, Verdict)] = &[
+const GINKGO_FLAGS: &[(&str, Restriction)] = &[
     ("seed", UseKey("seed")),
     ("focus", UseKey("suite.focus")),
     ("skip", UseKey("suite.skip")),
@@ -40,8 +40,8 @@ const GINKGO: &[(&str, Verdict)] = &[
     ("timeout", UseKey("suite.timeout")),
     ("fail-fast", UseKey("failFast")),
     ("failFast", UseKey("failFast")),
-    ("dry-run", Own),
-    ("dryRun", Own),
+    ("dry-run", SetByMultibeam),
+    ("dryRun", SetByMultibeam),
     ("json-report", OutputPath),
     ("gojson-report", OutputPath),
     ("junit-report", OutputPath),
@@ -52,7 +52,7 @@ const GINKGO: &[(&str, Verdict)] = &[
 ];
 
 /// Flags of `e2e.test` and of Go's test binaries, and why they are refused.
-const OTHERS: &[(&str, Verdict)] = &[
+const OTHER_FLAGS: &[(&str, Restriction)] = &[
     ("report-dir", OutputPath),
     ("kubeconfig", UseKey("targets[].clusters[].kubeconfig")),
     ("kube-context", UseKey("targets[].clusters[].context")),
@@ -68,40 +68,40 @@ const OTHERS: &[(&str, Verdict)] = &[
 ];
 
 /// Checks an argument. For Go, `-flag` and `--flag` are the same.
-pub(crate) fn argument(arg: &str) -> Option<Conflict> {
+pub(crate) fn check_argument(arg: &str) -> Option<ForbiddenSetting> {
     let body = arg.strip_prefix("--").or_else(|| arg.strip_prefix('-'))?;
     let flag = body.split_once('=').map_or(body, |(flag, _)| flag);
-    let find = |table: &'static [(&str, Verdict)], flag: &str| {
-        table.iter().find(|(name, _)| *name == flag).map(|(_, verdict)| verdict)
+    let find = |table: &'static [(&str, Restriction)], flag: &str| {
+        table.iter().find(|(name, _)| *name == flag).map(|(_, restriction)| restriction)
     };
-    let verdict = match flag.strip_prefix("ginkgo.") {
-        Some(own) if own.starts_with("parallel.") => Some(&Own),
-        Some(own) => find(GINKGO, own),
-        None => find(OTHERS, flag),
+    let restriction = match flag.strip_prefix("ginkgo.") {
+        Some(ginkgo_flag) if ginkgo_flag.starts_with("parallel.") => Some(&SetByMultibeam),
+        Some(ginkgo_flag) => find(GINKGO_FLAGS, ginkgo_flag),
+        None => find(OTHER_FLAGS, flag),
     }?;
-    Some(explain(format!("--{flag}"), verdict))
+    Some(explain(format!("--{flag}"), restriction))
 }
 
 /// Whether an argument makes Ginkgo retry failed specs. A certified run may do that, but with a warning.
-pub(crate) fn is_flake_attempts(arg: &str) -> bool {
+pub(crate) fn is_flake_attempts_flag(arg: &str) -> bool {
     let flag = arg.trim_start_matches('-').split('=').next();
     matches!(flag, Some("ginkgo.flake-attempts" | "ginkgo.flakeAttempts"))
 }
 
 /// Checks an environment variable.
-pub(crate) fn variable(name: &str) -> Option<Conflict> {
-    let verdict = match name {
+pub(crate) fn check_variable(name: &str) -> Option<ForbiddenSetting> {
+    let restriction = match name {
         "KUBECONFIG" => UseKey("targets[].clusters[].kubeconfig, or the flag --kubeconfig"),
-        "GINKGO_PARALLEL_PROTOCOL" => Own,
+        "GINKGO_PARALLEL_PROTOCOL" => SetByMultibeam,
         _ => return None,
     };
-    Some(explain(name.to_owned(), &verdict))
+    Some(explain(name.to_owned(), &restriction))
 }
 
-fn explain(name: String, verdict: &Verdict) -> Conflict {
-    let (why, hint) = match verdict {
+fn explain(name: String, restriction: &Restriction) -> ForbiddenSetting {
+    let (reason, hint) = match restriction {
         UseKey(key) => ("the run file has a key for it", format!("use the key {key}")),
-        Own => ("Multibeam sets it for each process", "remove it".to_owned()),
+        SetByMultibeam => ("Multibeam sets it for each process", "remove it".to_owned()),
         OutputPath => (
             "all processes would write to the same place; Multibeam gives each its own",
             "remove it; the reports are in results.dir".to_owned(),
@@ -112,7 +112,7 @@ fn explain(name: String, verdict: &Verdict) -> Conflict {
             "remove it, or set certified: false".to_owned(),
         ),
     };
-    Conflict { name, why, hint, certified_only: matches!(verdict, NotCertified) }
+    ForbiddenSetting { name, reason, hint, certified_only: matches!(restriction, NotCertified) }
 }
 
 #[cfg(test)]
@@ -130,7 +130,7 @@ mod tests {
             ("--ginkgo.fail-fast", "failFast"),
             ("--kubeconfig=/x", "clusters[].kubeconfig"),
         ] {
-            let conflict = argument(arg).expect(arg);
+            let conflict = check_argument(arg).expect(arg);
             assert!(conflict.hint.contains(key), "{arg}: {conflict:?}");
             assert!(!conflict.certified_only, "{arg}");
         }
@@ -148,21 +148,21 @@ mod tests {
             "--report-dir=/tmp",
             "--version",
         ] {
-            assert!(argument(arg).is_some_and(|c| !c.certified_only), "{arg}");
+            assert!(check_argument(arg).is_some_and(|c| !c.certified_only), "{arg}");
         }
     }
 
     #[test]
     fn flags_that_skip_files_are_refused_only_in_certified_runs() {
-        assert!(argument("--ginkgo.skip-file=a").unwrap().certified_only);
+        assert!(check_argument("--ginkgo.skip-file=a").unwrap().certified_only);
     }
 
     #[test]
     fn flake_attempts_are_accepted_and_recognised() {
         for arg in ["--ginkgo.flake-attempts=2", "-ginkgo.flakeAttempts"] {
-            assert!(argument(arg).is_none() && is_flake_attempts(arg), "{arg}");
+            assert!(check_argument(arg).is_none() && is_flake_attempts_flag(arg), "{arg}");
         }
-        assert!(!is_flake_attempts("--ginkgo.v"));
+        assert!(!is_flake_attempts_flag("--ginkgo.v"));
     }
 
     #[test]
@@ -179,9 +179,9 @@ mod tests {
             "--",
             "",
         ] {
-            assert_eq!(argument(arg), None, "{arg}");
+            assert_eq!(check_argument(arg), None, "{arg}");
         }
-        assert_eq!(variable("HOME"), None);
-        assert!(variable("KUBECONFIG").is_some());
+        assert_eq!(check_variable("HOME"), None);
+        assert!(check_variable("KUBECONFIG").is_some());
     }
 }

@@ -5,9 +5,9 @@ use multibeam_document::table::{AUTO, Object, Ty, optional, required};
 use multibeam_document::yaml::Node;
 use serde::{Deserialize, Serialize};
 
-use super::{number, text};
+use super::{read_template, read_u32};
 use crate::bounds::MAX_CLUSTERS;
-use crate::template::{Scope, Template};
+use crate::template::{ReferenceScope, Template};
 
 /// Suite processes per worker. Kubernetes' own parallel jobs use at least as many. With `e2e.test`, they need
 /// 1.4 GB of memory, about 340 MB each.
@@ -25,8 +25,8 @@ pub const DEFAULT_WORKERS: u32 = 1;
 /// Most workers that `multibeam run` itself can start for one cluster.
 pub const MAX_WORKERS: u32 = 64;
 
-pub(crate) const PROCESSES: Ty = Ty::IntOrAuto { min: 1, max: MAX_PROCESSES as i64 };
-pub(crate) const WORKERS: Ty = Ty::Int { min: 1, max: MAX_WORKERS as i64 };
+pub(crate) const PROCESSES_TY: Ty = Ty::IntOrAuto { min: 1, max: MAX_PROCESSES as i64 };
+pub(crate) const WORKERS_TY: Ty = Ty::Int { min: 1, max: MAX_WORKERS as i64 };
 
 pub(crate) static CLUSTER: Object = Object {
     name: "a cluster",
@@ -51,10 +51,10 @@ pub(crate) static CLUSTER: Object = Object {
         ),
         optional(
             "processes",
-            PROCESSES,
+            PROCESSES_TY,
             "Suite processes per worker, or auto. Default: the target's.",
         ),
-        optional("workers", WORKERS, "Workers that this machine starts. Default: the target's."),
+        optional("workers", WORKERS_TY, "Workers that this machine starts. Default: the target's."),
     ],
     extra: None,
 };
@@ -86,7 +86,7 @@ pub(crate) struct RawCluster {
     pub(crate) processes: Option<u32>,
     pub(crate) workers: Option<u32>,
     /// Whether there is a `kubeconfig` key, even if its value is invalid.
-    pub(crate) names_kubeconfig: bool,
+    pub(crate) has_kubeconfig_key: bool,
 }
 
 impl RawCluster {
@@ -97,20 +97,20 @@ impl RawCluster {
 }
 
 /// Reads the `processes` of a mapping.
-pub(crate) fn processes(node: &Node) -> Option<u32> {
+pub(crate) fn read_processes(node: &Node) -> Option<u32> {
     let is_auto = node.get("processes")?.string() == Some(AUTO);
-    if is_auto { Some(AUTO_PROCESSES) } else { number(node, "processes") }
+    if is_auto { Some(AUTO_PROCESSES) } else { read_u32(node, "processes") }
 }
 
 /// Reads one entry of `clusters`.
 pub(crate) fn read(node: &Node, sink: &mut Sink<'_>) -> RawCluster {
     RawCluster {
-        name: text(node, "name", Scope::Cluster, sink),
-        kubeconfig: text(node, "kubeconfig", Scope::Cluster, sink),
-        context: text(node, "context", Scope::Cluster, sink),
-        count: number(node, "count").unwrap_or(1).clamp(1, MAX_CLUSTERS as u32),
-        processes: processes(node),
-        workers: number(node, "workers"),
-        names_kubeconfig: node.get("kubeconfig").is_some(),
+        name: read_template(node, "name", ReferenceScope::Cluster, sink),
+        kubeconfig: read_template(node, "kubeconfig", ReferenceScope::Cluster, sink),
+        context: read_template(node, "context", ReferenceScope::Cluster, sink),
+        count: read_u32(node, "count").unwrap_or(1).clamp(1, MAX_CLUSTERS as u32),
+        processes: read_processes(node),
+        workers: read_u32(node, "workers"),
+        has_kubeconfig_key: node.get("kubeconfig").is_some(),
     }
 }

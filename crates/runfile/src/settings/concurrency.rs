@@ -6,9 +6,9 @@ use multibeam_document::yaml::Node;
 use serde::{Deserialize, Serialize};
 
 use super::cluster::{MAX_PROCESSES, MAX_WORKERS};
-use super::{number, tag};
+use super::{read_rule_match, read_u32};
 
-const SOME: Ty = Ty::Int { min: 1, max: (MAX_PROCESSES * MAX_WORKERS) as i64 };
+const CONCURRENCY_LIMIT: Ty = Ty::Int { min: 1, max: (MAX_PROCESSES * MAX_WORKERS) as i64 };
 
 static RULE: Object = Object {
     name: "a rule of concurrency",
@@ -21,7 +21,7 @@ static RULE: Object = Object {
         ),
         required(
             "atOnce",
-            SOME,
+            CONCURRENCY_LIMIT,
             "Maximum number of matching specs that run concurrently on one cluster.",
         ),
     ],
@@ -36,7 +36,7 @@ pub(crate) static CONCURRENCY: Object = Object {
     fields: &[
         optional(
             "perCluster",
-            SOME,
+            CONCURRENCY_LIMIT,
             "Maximum number of suite processes per cluster, even if its workers offer more. Default: as many \
              as they offer.",
         ),
@@ -84,12 +84,14 @@ pub(crate) fn read(run: &Node, sink: &mut Sink<'_>) -> Concurrency {
     };
     let mut by_tag = Vec::new();
     for rule in node.get("byTag").map(Node::items).unwrap_or_default() {
-        let Some(at_once) = number(rule, "atOnce") else { continue };
-        let Some((_, word)) = tag(rule, "concurrency.perCluster", sink) else { continue };
-        by_tag.push(ConcurrencyRule { matches: word.to_owned(), at_once });
+        let Some(at_once) = read_u32(rule, "atOnce") else { continue };
+        let Some((_, pattern)) = read_rule_match(rule, "concurrency.perCluster", sink) else {
+            continue;
+        };
+        by_tag.push(ConcurrencyRule { matches: pattern.to_owned(), at_once });
     }
     Concurrency {
-        per_cluster: number(node, "perCluster"),
+        per_cluster: read_u32(node, "perCluster"),
         adaptive: node.get("adaptive").and_then(Node::boolean).unwrap_or(false),
         by_tag,
     }

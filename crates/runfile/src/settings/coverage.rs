@@ -40,14 +40,16 @@ pub(crate) fn read(run: &Node, targets: &[Target], sink: &mut Sink<'_>) -> Optio
     let node = run.get("coverage")?.get("audit")?;
     let clusters: BTreeSet<&String> =
         targets.iter().flat_map(|target| &target.clusters).map(|cluster| &cluster.name).collect();
-    let found = parse(node.string()?, clusters.len());
-    found
-        .map_err(|[what, hint]| sink.error(Code::BadValue, node.span, what, Some(hint.to_owned())))
+    let parsed = parse(node.string()?, clusters.len());
+    parsed
+        .map_err(|[message, hint]| {
+            sink.error(Code::BadValue, node.span, message, Some(hint.to_owned()))
+        })
         .ok()
 }
 
 /// An error is a message and its hint.
-fn parse(text: &str, clusters: usize) -> Result<Coverage, [&'static str; 2]> {
+fn parse(text: &str, cluster_count: usize) -> Result<Coverage, [&'static str; 2]> {
     if text.trim().is_empty() {
         return Err([
             "coverage.audit is empty",
@@ -60,7 +62,7 @@ fn parse(text: &str, clusters: usize) -> Result<Coverage, [&'static str; 2]> {
             "only ${cluster.name} can be used here",
         ]);
     }
-    if clusters > 1 && !text.contains(CLUSTER_NAME) {
+    if cluster_count > 1 && !text.contains(CLUSTER_NAME) {
         return Err([
             "each cluster needs its own audit events",
             "put ${cluster.name} into the path",

@@ -5,8 +5,8 @@ use multibeam_document::table::{Object, Ty, optional};
 use multibeam_document::yaml::{Node, Span};
 use serde::{Deserialize, Serialize};
 
-use super::text;
-use crate::template::{Row, Scope};
+use super::read_template;
+use crate::template::{MatrixRow, ReferenceScope};
 
 pub(crate) static IMAGES: Object = Object {
     name: "images",
@@ -49,8 +49,8 @@ pub(crate) fn read(run: &Node, sink: &mut Sink<'_>) -> (Images, Option<Span>) {
     let Some(node) = run.get("images") else {
         return (Images::default(), None);
     };
-    let mirror = text(node, "mirror", Scope::Run, sink).map(|template| {
-        let mirror = template.expand(&Row::new(), 0);
+    let mirror = read_template(node, "mirror", ReferenceScope::Run, sink).map(|template| {
+        let mirror = template.expand(&MatrixRow::new(), 0);
         if !is_registry(&mirror) {
             let message = "images.mirror is not a registry".to_owned();
             let hint = "write it as in the names of images, such as registry.example.com/k8s";
@@ -58,14 +58,14 @@ pub(crate) fn read(run: &Node, sink: &mut Sink<'_>) -> (Images, Option<Span>) {
         }
         mirror
     });
-    let config = text(node, "dockerConfig", Scope::Run, sink);
-    let at = config.as_ref().map(|template| template.span);
-    let docker_config = config.map(|template| template.expand(&Row::new(), 0));
-    if let (Some(at), Some("")) = (at, docker_config.as_deref().map(str::trim)) {
+    let config = read_template(node, "dockerConfig", ReferenceScope::Run, sink);
+    let span = config.as_ref().map(|template| template.span);
+    let docker_config = config.map(|template| template.expand(&MatrixRow::new(), 0));
+    if let (Some(span), Some("")) = (span, docker_config.as_deref().map(str::trim)) {
         let hint = "remove the key, or write the path of a file".to_owned();
-        sink.error(Code::BadValue, at, "images.dockerConfig is empty", Some(hint));
+        sink.error(Code::BadValue, span, "images.dockerConfig is empty", Some(hint));
     }
-    (Images { mirror, docker_config }, at)
+    (Images { mirror, docker_config }, span)
 }
 
 /// Whether a text is a host, with or without a port and a path, as images are named.

@@ -6,7 +6,7 @@ use multibeam_document::table::{Object, Ty, optional};
 use multibeam_document::yaml::Node;
 use serde::{Deserialize, Serialize};
 
-use super::{number, unit};
+use super::{read_duration_or_size, read_u32};
 
 const SECOND: HumanDuration = HumanDuration::from_secs(1);
 const HOUR: HumanDuration = HumanDuration::from_secs(3_600);
@@ -134,22 +134,22 @@ pub(crate) fn read(run: &Node, sink: &mut Sink<'_>) -> Limits {
         ("clusterUnreadyGiveUp", &mut limits.cluster_unready_give_up),
         ("noWorkerGiveUp", &mut limits.no_worker_give_up),
     ];
-    for (key, place) in durations {
-        if let Some(found) = unit(node, key) {
-            *place = found;
+    for (key, field) in durations {
+        if let Some(value) = read_duration_or_size(node, key) {
+            *field = value;
         }
     }
-    limits.attempts = number(node, "attempts").unwrap_or(limits.attempts);
-    limits.spool_limit = unit(node, "spoolLimit").unwrap_or(limits.spool_limit);
+    limits.attempts = read_u32(node, "attempts").unwrap_or(limits.attempts);
+    limits.spool_limit = read_duration_or_size(node, "spoolLimit").unwrap_or(limits.spool_limit);
     if limits.heartbeat.0.saturating_mul(MIN_HEARTBEATS_PER_LEASE) > limits.lease.0
-        && let Some(at) = node.get("heartbeat").or_else(|| node.get("lease"))
+        && let Some(culprit) = node.get("heartbeat").or_else(|| node.get("lease"))
     {
         let message = format!(
             "a heartbeat every {} is not enough for a lease of {}",
             limits.heartbeat, limits.lease
         );
         let hint = format!("at least {MIN_HEARTBEATS_PER_LEASE} heartbeats must fit into a lease");
-        sink.error(Code::BadValue, at.span, message, Some(hint));
+        sink.error(Code::BadValue, culprit.span, message, Some(hint));
     }
     limits
 }

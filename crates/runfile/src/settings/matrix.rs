@@ -8,19 +8,19 @@ use multibeam_document::suggest;
 use multibeam_document::table::{Extra, KeyRule, Object, Ty, optional};
 use multibeam_document::yaml::{Kind, Node, Span, Spanned};
 
-use super::{SCALAR, warn_number};
+use super::{SCALAR, warn_if_number_needs_quotes};
 use crate::bounds::MAX_TARGETS;
-use crate::template::Row;
+use crate::template::MatrixRow;
 
 /// The keys of `matrix` that are not axes.
-const RULES: [&str; 2] = ["include", "exclude"];
+const RULE_KEYS: [&str; 2] = ["include", "exclude"];
 
 const fn axis_rule() -> KeyRule {
     KeyRule {
         what: "a matrix axis",
         pattern: "^[A-Za-z][A-Za-z0-9_-]{0,62}$",
         rule: "up to 63 letters, digits, dashes, and underscores, starting with a letter",
-        allows: crate::name::is_axis,
+        allows: crate::name::is_axis_name,
     }
 }
 
@@ -63,7 +63,7 @@ pub(crate) struct RawMatrix {
     include: Vec<Rule>,
     exclude: Vec<Rule>,
     /// Whether it has a mistake that was reported, so that its rows would be wrong.
-    broken: bool,
+    has_errors: bool,
 }
 
 /// An axis and its values.
@@ -77,34 +77,36 @@ pub(crate) struct Axis {
 #[derive(Debug, Clone)]
 struct Rule {
     span: Span,
-    cells: Row,
+    cells: MatrixRow,
 }
 
 impl RawMatrix {
     /// The names of the axes.
-    pub(crate) fn names(&self) -> Vec<&str> {
+    pub(crate) fn axis_names(&self) -> Vec<&str> {
         self.axes.iter().map(|axis| axis.name.value.as_str()).collect()
     }
 
     /// All rows: the combinations without the excluded ones, then the included ones. `None` if there are
     /// none or too many; the sink has the reason.
-    pub(crate) fn rows(&self, sink: &mut Sink<'_>) -> Option<Vec<Row>> {
-        if self.broken {
+    pub(crate) fn rows(&self, sink: &mut Sink<'_>) -> Option<Vec<MatrixRow>> {
+        if self.has_errors {
             return None;
         }
-        let written = self.axes.iter().filter(|axis| !axis.values.is_empty());
-        let product = written.clone().try_fold(1_usize, |n, axis| n.checked_mul(axis.values.len()));
+        let axes_with_values = self.axes.iter().filter(|axis| !axis.values.is_empty());
+        let combination_count =
+            axes_with_values.clone().try_fold(1_usize, |n, axis| n.checked_mul(axis.values.len()));
         // Checked before any row is built: five axes of 500 values have 31 million million combinations.
         let limit = 64 * MAX_TARGETS;
-        let Some(_) = product.filter(|n| *n <= limit) else {
+        let Some(_) = combination_count.filter(|n| *n <= limit) else {
             let message = format!("the matrix has more than {limit} combinations");
             sink.error(Code::TooLarge, self.span, message, None);
             return None;
         };
         let mut rows = Vec::new();
-        for axis in written {
-            let before = if rows.is_empty() { vec![Row::new()] } else { std::mem::take(&mut rows) };
-            for row in before {
+        for axis in axes_with_values {
+            let partial_rows =
+                if rows.is_empty() { vec![MatrixRow::new()] } else { std::mem::take(&mut rows) };
+            for row in partial_rows {
                 for value in &axis.values {
                     let mut row = row.clone();
                     row.insert(axis.name.value.clone(), value.clone());
@@ -113,9 +115,9 @@ impl RawMatrix {
             }
         }
         for rule in &self.exclude {
-            let all = rows.len();
+            let rows_before = rows.len();
             rows.retain(|row| !rule.cells.iter().all(|(axis, value)| row.get(axis) == Some(value)));
-            if rows.len() == all {
+            if rows.len() == rows_before {
                 let message = "this exclude rule matches no row";
                 let hint = "write the values exactly as in the axis".to_owned();
                 sink.warning(Code::BadMatrix, rule.span, message, Some(hint));
@@ -153,29 +155,29 @@ pub(crate) fn read(target: &Node, sink: &mut Sink<'_>) -> Option<RawMatrix> {
         axes: Vec::new(),
         include: Vec::new(),
         exclude: Vec::new(),
-        broken: !matches!(node.kind, Kind::Map(_)),
+        has_errors: !matches!(node.kind, Kind::Map(_)),
     };
-    for entry in node.entries().iter().filter(|e| !RULES.contains(&e.key.value.as_str())) {
+    for entry in node.entries().iter().filter(|e| !RULE_KEYS.contains(&e.key.value.as_str())) {
         let mut values: Vec<String> = Vec::new();
         for item in entry.value.items() {
             let Some(value) = item.scalar() else {
-                matrix.broken = true;
+                matrix.has_errors = true;
                 continue;
             };
-            warn_number(item, sink);
-            if values.iter().any(|known| known == value) {
+            warn_if_number_needs_quotes(item, sink);
+            if values.iter().any(|existing| existing == value) {
                 let message =
                     format!("{} is on the axis {} twice", quote(value), quote(&entry.key.value));
                 sink.error(Code::BadMatrix, item.span, message, Some("remove one".to_owned()));
-                matrix.broken = true;
+                matrix.has_errors = true;
             }
             values.push(value.to_owned());
         }
-        matrix.broken |= values.is_empty();
+        matrix.has_errors |= values.is_empty();
         matrix.axes.push(Axis { name: entry.key.clone(), values });
     }
-    let listed = !matrix.axes.is_empty();
-    if !listed {
+    let has_axes = !matrix.axes.is_empty();
+    if !has_axes {
         // All rows are written one by one: the axes are those that the rows name.
         let mut seen = BTreeSet::new();
         for cell in node.get("include").iter().flat_map(|n| n.items()).flat_map(|r| r.entries()) {
@@ -184,25 +186,25 @@ pub(crate) fn read(target: &Node, sink: &mut Sink<'_>) -> Option<RawMatrix> {
             }
         }
     }
-    for key in RULES {
+    for key in RULE_KEYS {
         for row in node.get(key).map(Node::items).unwrap_or_default() {
-            let rule = rule(row, key, &mut matrix, sink);
+            let rule = read_rule(row, key, &mut matrix, sink);
             if key == "include" { matrix.include.push(rule) } else { matrix.exclude.push(rule) }
         }
     }
     Some(matrix)
 }
 
-fn rule(node: &Node, key: &str, matrix: &mut RawMatrix, sink: &mut Sink<'_>) -> Rule {
-    let mut cells = Row::new();
-    let known: Vec<String> = matrix.axes.iter().map(|a| a.name.value.clone()).collect();
-    let known: Vec<&str> = known.iter().map(String::as_str).collect();
+fn read_rule(node: &Node, key: &str, matrix: &mut RawMatrix, sink: &mut Sink<'_>) -> Rule {
+    let mut cells = MatrixRow::new();
+    let axis_names: Vec<String> = matrix.axes.iter().map(|a| a.name.value.clone()).collect();
+    let axis_names: Vec<&str> = axis_names.iter().map(String::as_str).collect();
     if !matches!(node.kind, Kind::Map(_)) {
-        matrix.broken = true;
+        matrix.has_errors = true;
         return Rule { span: node.span, cells };
     }
     for entry in node.entries() {
-        if !known.contains(&entry.key.value.as_str()) {
+        if !axis_names.contains(&entry.key.value.as_str()) {
             let message = format!(
                 "{key} names the axis {}, which the matrix does not have",
                 quote(&entry.key.value)
@@ -211,26 +213,26 @@ fn rule(node: &Node, key: &str, matrix: &mut RawMatrix, sink: &mut Sink<'_>) -> 
                 Code::BadMatrix,
                 entry.key.span,
                 message,
-                suggest::hint(&entry.key.value, &known),
+                suggest::hint(&entry.key.value, &axis_names),
             );
-            matrix.broken = true;
+            matrix.has_errors = true;
         }
         match entry.value.scalar() {
             Some(value) => {
-                warn_number(&entry.value, sink);
+                warn_if_number_needs_quotes(&entry.value, sink);
                 cells.insert(entry.key.value.clone(), value.to_owned());
             }
-            None => matrix.broken = true,
+            None => matrix.has_errors = true,
         }
     }
     let span = node.entries().first().map_or(node.span, |e| e.key.span);
     let missing: Vec<&str> =
-        known.iter().copied().filter(|axis| node.get(axis).is_none()).collect();
+        axis_names.iter().copied().filter(|axis| node.get(axis).is_none()).collect();
     if key == "include" && !missing.is_empty() {
         let message =
             format!("include must name every axis; this row lacks {}", missing.join(", "));
         sink.error(Code::BadMatrix, span, message, None);
-        matrix.broken = true;
+        matrix.has_errors = true;
     }
     if key == "exclude" && node.entries().is_empty() {
         let hint = "name at least one axis and its value".to_owned();
@@ -240,7 +242,7 @@ fn rule(node: &Node, key: &str, matrix: &mut RawMatrix, sink: &mut Sink<'_>) -> 
             "an exclude rule without values matches every row",
             Some(hint),
         );
-        matrix.broken = true;
+        matrix.has_errors = true;
     }
     Rule { span, cells }
 }

@@ -8,7 +8,7 @@ use multibeam_document::table::{Object, Ty, optional, required};
 use multibeam_document::yaml::{Node, Spanned};
 
 use super::suite::ENV;
-use super::{pairs, unit};
+use super::{read_duration_or_size, read_template_map};
 use crate::template::Template;
 
 static ENV_MAP: Object = Object {
@@ -87,31 +87,35 @@ pub struct PluginEntry {
 /// The variables of an entry as they are written.
 pub(crate) type RawEnv = Vec<(Spanned<String>, Template)>;
 
-/// Reads the `plugins` of a run, which may `need_suite` for another reason than its keys. The variables of each
+/// Reads the `plugins` of a run, which may `needs_suite` for another reason than its keys. The variables of each
 /// entry come apart from it, because they have references.
-pub(crate) fn read(run: &Node, need_suite: bool, sink: &mut Sink<'_>) -> (PluginList, Vec<RawEnv>) {
+pub(crate) fn read(
+    run: &Node,
+    needs_suite: bool,
+    sink: &mut Sink<'_>,
+) -> (PluginList, Vec<RawEnv>) {
     let items = |key| run.get(key).map(Node::items).unwrap_or_default();
     let entry = |node: &Node| {
-        let mut text = |key: &str| {
+        let mut read_string = |key: &str| {
             let value = node.get(key)?;
-            let text = value.string()?.to_owned();
-            if text.trim().is_empty() {
+            let read_string = value.string()?.to_owned();
+            if read_string.trim().is_empty() {
                 let hint = "give it a value".to_owned();
                 sink.error(Code::BadValue, value.span, format!("{key} is empty"), Some(hint));
             }
-            Some(text)
+            Some(read_string)
         };
         let entry = PluginEntry {
-            path: text("path").unwrap_or_default(),
+            path: read_string("path").unwrap_or_default(),
             env: Vec::new(),
-            timeout: unit(node, "timeout"),
-            namespace: text("namespace"),
-            sidecar_image: text("sidecarImage"),
+            timeout: read_duration_or_size(node, "timeout"),
+            namespace: read_string("namespace"),
+            sidecar_image: read_string("sidecarImage"),
         };
-        (entry, pairs(node, "env", sink))
+        (entry, read_template_map(node, "env", sink))
     };
     let (entries, env): (Vec<_>, _) = items("plugins").iter().map(entry).unzip();
     let has_suite = items("targets").iter().chain([run]).any(|node| node.get("suite").is_some());
-    let is_alone = !entries.is_empty() && !has_suite && !need_suite;
+    let is_alone = !entries.is_empty() && !has_suite && !needs_suite;
     (PluginList { entries, is_alone }, env)
 }

@@ -9,9 +9,9 @@ use multibeam_document::table::{Object, Ty, optional};
 use multibeam_document::yaml::{Node, Span};
 use serde::{Deserialize, Serialize};
 
-use super::{LABELS, TEXT, unit};
+use super::{LABELS, TEXT, read_duration_or_size};
 
-static NODES: Object = Object {
+static NODE_SELECTOR: Object = Object {
     name: "nodeSelector",
     doc: "Node selector for the pods.",
     fields: &[],
@@ -38,7 +38,7 @@ pub(crate) static PODS: Object = Object {
             "An existing namespace, prepared with `multibeam init --example pods`. Default: a temporary \
              namespace for the run.",
         ),
-        optional("nodeSelector", Ty::Object(&NODES), "Node selector for the pods."),
+        optional("nodeSelector", Ty::Object(&NODE_SELECTOR), "Node selector for the pods."),
         optional(
             "pullSecrets",
             Ty::List { item: &TEXT, min: 0 },
@@ -106,8 +106,8 @@ pub(crate) fn read(run: &Node, sink: &mut Sink<'_>) -> Option<Pods> {
         cpu: text("cpu"),
         memory: text("memory"),
         program: text("program"),
-        patience: unit(node, "patience"),
-        node_selector: selector(node),
+        patience: read_duration_or_size(node, "patience"),
+        node_selector: read_node_selector(node),
         pull_secrets: node
             .get("pullSecrets")
             .map(Node::items)
@@ -116,18 +116,18 @@ pub(crate) fn read(run: &Node, sink: &mut Sink<'_>) -> Option<Pods> {
             .filter_map(|item| item.string().map(str::to_owned))
             .collect(),
     };
-    if let (Some(name), Some(at)) = (&pods.namespace, node.get("namespace")) {
-        check_namespace(name, at.span, sink);
+    if let (Some(name), Some(setting)) = (&pods.namespace, node.get("namespace")) {
+        check_namespace(name, setting.span, sink);
     }
-    if let (None, Some(at)) = (&pods.namespace, node.get("pullSecrets")) {
+    if let (None, Some(setting)) = (&pods.namespace, node.get("pullSecrets")) {
         let hint = "create a namespace with these secrets, and name it with pods.namespace";
         let message = "pullSecrets without namespace";
-        sink.error(Code::BadValue, at.span, message, Some(hint.to_owned()));
+        sink.error(Code::BadValue, setting.span, message, Some(hint.to_owned()));
     }
     Some(pods)
 }
 
-fn selector(node: &Node) -> BTreeMap<String, String> {
+fn read_node_selector(node: &Node) -> BTreeMap<String, String> {
     let entries = node.get("nodeSelector").map(Node::entries).unwrap_or_default();
     let label = |value: &Node| value.scalar().map(str::to_owned);
     entries
@@ -136,15 +136,15 @@ fn selector(node: &Node) -> BTreeMap<String, String> {
         .collect()
 }
 
-fn check_namespace(name: &str, at: Span, sink: &mut Sink<'_>) {
-    let plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
+fn check_namespace(name: &str, span: Span, sink: &mut Sink<'_>) {
+    let is_alphanumeric = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
     let valid = name.len() <= 63
-        && name.starts_with(plain)
-        && name.ends_with(plain)
-        && name.chars().all(|c| plain(c) || c == '-');
+        && name.starts_with(is_alphanumeric)
+        && name.ends_with(is_alphanumeric)
+        && name.chars().all(|c| is_alphanumeric(c) || c == '-');
     if !valid && !name.is_empty() {
         let message = format!("a namespace cannot be named {}", quote(name));
         let hint = "up to 63 lower-case letters, digits, and dashes, with no dash at either end";
-        sink.error(Code::BadName, at, message, Some(hint.to_owned()));
+        sink.error(Code::BadName, span, message, Some(hint.to_owned()));
     }
 }

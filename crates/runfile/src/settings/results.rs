@@ -5,8 +5,8 @@ use multibeam_document::table::{Object, Ty, optional};
 use multibeam_document::yaml::{Node, Span};
 use serde::{Deserialize, Serialize};
 
-use super::text;
-use crate::template::{Row, Scope};
+use super::read_template;
+use crate::template::{MatrixRow, ReferenceScope};
 
 /// The default directory for reports: beside the run file, with a name that does not look like sources.
 pub const DEFAULT_RESULTS_DIR: &str = "results";
@@ -46,9 +46,9 @@ pub(crate) fn read(run: &Node, sink: &mut Sink<'_>) -> (Results, Option<Span>) {
     let Some(node) = run.get("results") else {
         return (results, None);
     };
-    let dir = text(node, "dir", Scope::Run, sink);
+    let dir = read_template(node, "dir", ReferenceScope::Run, sink);
     if let Some(template) = &dir {
-        results.dir = template.expand(&Row::new(), 0);
+        results.dir = template.expand(&MatrixRow::new(), 0);
         if results.dir.trim().is_empty() {
             let hint = "write \".\" for the directory of the run file".to_owned();
             sink.error(Code::BadValue, template.span, "results.dir is empty", Some(hint));

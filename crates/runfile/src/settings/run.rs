@@ -7,7 +7,7 @@ use multibeam_document::table::{Object, Ty, optional, required};
 use multibeam_document::yaml::{Node, Span, Spanned};
 use serde::{Deserialize, Serialize};
 
-use super::cluster::{PROCESSES, WORKERS, processes};
+use super::cluster::{PROCESSES_TY, WORKERS_TY, read_processes};
 use super::concurrency::{self, CONCURRENCY, Concurrency};
 use super::coverage::{COVERAGE, Coverage};
 use super::images::{self, IMAGES, Images};
@@ -18,11 +18,11 @@ use super::results::{self, RESULTS, Results};
 use super::spec_timeout::{self, SPEC_TIMEOUT, SpecTimeouts};
 use super::suite::{self, RawSuite, SUITE};
 use super::target::{self, LABELS_TY, RawTarget, TARGET, Target};
-use super::{number, pairs, text};
+use super::{read_template, read_template_map, read_u32};
 use crate::bounds::{MAX_CONFIRM_SPECS, MAX_TARGETS};
 use crate::mode::Mode;
-use crate::name::{PLAIN_RULE, is_plain};
-use crate::template::{Row, Scope, Template};
+use crate::name::{RUN_OR_CLUSTER_NAME_RULE, is_run_or_cluster_name};
+use crate::template::{MatrixRow, ReferenceScope, Template};
 
 /// The version of the format that this build reads.
 pub const API_VERSION: &str = "multibeam.dev/v1";
@@ -44,12 +44,12 @@ static DEFAULTS: Object = Object {
     fields: &[
         optional(
             "processes",
-            PROCESSES,
+            PROCESSES_TY,
             "Suite processes per worker, or auto for as many as the cluster and the host can handle. Default 4.",
         ),
         optional(
             "workers",
-            WORKERS,
+            WORKERS_TY,
             "Workers that this machine starts for each cluster. Default 1.",
         ),
         optional("labels", LABELS_TY, "Labels for every target."),
@@ -258,14 +258,14 @@ pub(crate) struct RawRun {
     /// Everything but the targets.
     pub(crate) run: RunFile,
     /// Where `certified` is written.
-    pub(crate) certified_at: Option<Span>,
+    pub(crate) certified_span: Option<Span>,
     pub(crate) skips_idle_waits: bool,
     /// Whether its workers are services, which can get a suite by themselves.
     pub(crate) is_for_services: bool,
     /// Where `results.dir` is written.
-    pub(crate) results_dir: Option<Span>,
+    pub(crate) results_dir_span: Option<Span>,
     /// Where `images.dockerConfig` is written.
-    pub(crate) docker_config: Option<Span>,
+    pub(crate) docker_config_span: Option<Span>,
     pub(crate) suite: RawSuite,
     pub(crate) plugins: PluginList,
     /// The variables of each of them.
@@ -279,17 +279,17 @@ pub(crate) struct RawRun {
 /// Reads the whole file.
 pub(crate) fn read(node: &Node, mode: Option<Mode>, sink: &mut Sink<'_>) -> RawRun {
     let boolean = |key| node.get(key).and_then(Node::boolean).unwrap_or(false);
-    let certified = certified(node, mode, sink);
+    let certified = read_certified(node, mode, sink);
     let seed = node.get("seed").and_then(Node::integer).and_then(|n| u64::try_from(n).ok());
     let cleanup = match node.get("cleanup").and_then(Node::string) {
         Some("off") => Cleanup::Off,
         _ => Cleanup::Auto,
     };
-    let (results, results_dir) = results::read(node, sink);
-    let (images, docker_config) = images::read(node, sink);
+    let (results, results_dir_span) = results::read(node, sink);
+    let (images, docker_config_span) = images::read(node, sink);
     let run = RunFile {
         api_version: API_VERSION.to_owned(),
-        name: name(node, sink),
+        name: read_run_name(node, sink),
         certified,
         mode,
         seed,
@@ -309,11 +309,11 @@ pub(crate) fn read(node: &Node, mode: Option<Mode>, sink: &mut Sink<'_>) -> RawR
         plugins::read(node, certified || mode.is_some() || run.pods.is_some(), sink);
     let mut raw = RawRun {
         run,
-        certified_at: node.get("certified").map(|value| value.span),
+        certified_span: node.get("certified").map(|value| value.span),
         skips_idle_waits: boolean("skipIdleWaits"),
         is_for_services: false,
-        results_dir,
-        docker_config,
+        results_dir_span,
+        docker_config_span,
         suite,
         plugins,
         plugin_env,
@@ -328,9 +328,9 @@ pub(crate) fn read(node: &Node, mode: Option<Mode>, sink: &mut Sink<'_>) -> RawR
         sink.error(Code::NotCertifiable, value.span, message, Some(hint));
     }
     if let Some(defaults) = node.get("defaults") {
-        raw.processes = processes(defaults);
-        raw.workers = number(defaults, "workers");
-        raw.labels = pairs(defaults, "labels", sink);
+        raw.processes = read_processes(defaults);
+        raw.workers = read_u32(defaults, "workers");
+        raw.labels = read_template_map(defaults, "labels", sink);
     }
     let targets = node.get("targets").map(Node::items).unwrap_or_default();
     raw.targets = targets.iter().map(|node| target::read(node, sink)).collect();
@@ -338,27 +338,32 @@ pub(crate) fn read(node: &Node, mode: Option<Mode>, sink: &mut Sink<'_>) -> RawR
 }
 
 /// Whether the results are to be submitted, according to the file or the mode.
-fn certified(node: &Node, mode: Option<Mode>, sink: &mut Sink<'_>) -> bool {
-    let asks = node.get("certified").filter(|value| value.boolean() == Some(true));
-    match (asks, mode) {
+fn read_certified(node: &Node, mode: Option<Mode>, sink: &mut Sink<'_>) -> bool {
+    let certified_key = node.get("certified").filter(|value| value.boolean() == Some(true));
+    match (certified_key, mode) {
         (Some(value), Some(mode)) if !mode.certifies() => {
             let message = format!("certified: true cannot be combined with --mode {mode}");
             let hint = format!("use --mode {}", Mode::CertifiedConformance);
             sink.error(Code::ModeConflict, value.span, message, Some(hint));
             false
         }
-        (asks, mode) => asks.is_some() || mode.is_some_and(Mode::certifies),
+        (certified_key, mode) => certified_key.is_some() || mode.is_some_and(Mode::certifies),
     }
 }
 
-fn name(node: &Node, sink: &mut Sink<'_>) -> String {
-    let Some(template) = text(node, "name", Scope::Run, sink) else {
+fn read_run_name(node: &Node, sink: &mut Sink<'_>) -> String {
+    let Some(template) = read_template(node, "name", ReferenceScope::Run, sink) else {
         return DEFAULT_RUN_NAME.to_owned();
     };
-    let name = template.expand(&Row::new(), 0);
-    if !is_plain(&name) {
+    let name = template.expand(&MatrixRow::new(), 0);
+    if !is_run_or_cluster_name(&name) {
         let message = format!("a run cannot be named {}", quote(&name));
-        sink.error(Code::BadName, template.span, message, Some(PLAIN_RULE.to_owned()));
+        sink.error(
+            Code::BadName,
+            template.span,
+            message,
+            Some(RUN_OR_CLUSTER_NAME_RULE.to_owned()),
+        );
     }
     name
 }

@@ -6,14 +6,14 @@ use multibeam_document::table::{OFF, Object, Ty, optional, required};
 use multibeam_document::yaml::Node;
 use serde::{Deserialize, Serialize};
 
-use super::tag;
+use super::read_rule_match;
 
 /// When a spec counts as hung, if the run is not certified. No conformance spec of any release takes half as
 /// long, and a hung one does not cost a whole night. A certified run has no such limit unless the file sets
 /// one, because a plain run has none either.
 pub const DEFAULT_SPEC_TIMEOUT: HumanDuration = HumanDuration::from_secs(3_600);
 
-const BOUNDS: Ty = Ty::DurationOrOff {
+const TIMEOUT_TY: Ty = Ty::DurationOrOff {
     min: HumanDuration::from_secs(1),
     max: HumanDuration::from_secs(7 * 86_400),
 };
@@ -27,7 +27,7 @@ static RULE: Object = Object {
             Ty::Text,
             "Text in the full name of a spec, or one of its labels, such as \"[Slow]\". It is not a regular expression.",
         ),
-        required("timeout", BOUNDS, "The timeout for these specs, such as 30m, or off."),
+        required("timeout", TIMEOUT_TY, "The timeout for these specs, such as 30m, or off."),
     ],
     extra: None,
 };
@@ -40,7 +40,7 @@ pub(crate) static SPEC_TIMEOUT: Object = Object {
     fields: &[
         optional(
             "default",
-            BOUNDS,
+            TIMEOUT_TY,
             "The timeout for specs that no rule matches, such as 20m, or off. Default 1h; off in a certified run.",
         ),
         optional(
@@ -81,26 +81,32 @@ pub(crate) fn read(run: &Node, certified: bool, sink: &mut Sink<'_>) -> SpecTime
     };
     let mut by_tag: Vec<SpecTimeoutRule> = Vec::new();
     for rule in node.get("byTag").map(Node::items).unwrap_or_default() {
-        let Some((matches, word)) = tag(rule, "specTimeout.default", sink) else { continue };
-        if !word.trim().is_empty()
-            && let Some(first) = by_tag.iter().find(|r| word.contains(r.matches.as_str()))
+        let Some((match_node, pattern)) = read_rule_match(rule, "specTimeout.default", sink) else {
+            continue;
+        };
+        if !pattern.trim().is_empty()
+            && let Some(earlier_rule) = by_tag.iter().find(|r| pattern.contains(r.matches.as_str()))
         {
             let message = format!(
                 "this rule never applies: the earlier one for {} matches the same specs",
-                multibeam_document::render::quote(&first.matches)
+                multibeam_document::render::quote(&earlier_rule.matches)
             );
             let hint = "the first match applies; put the more specific rule first".to_owned();
-            sink.warning(Code::BadValue, matches.span, message, Some(hint));
+            sink.warning(Code::BadValue, match_node.span, message, Some(hint));
         }
         by_tag.push(SpecTimeoutRule {
-            matches: word.to_owned(),
-            timeout: or_off(rule, "timeout", None),
+            matches: pattern.to_owned(),
+            timeout: duration_or_off(rule, "timeout", None),
         });
     }
-    SpecTimeouts { default: or_off(node, "default", fallback), by_tag }
+    SpecTimeouts { default: duration_or_off(node, "default", fallback), by_tag }
 }
 
-fn or_off(node: &Node, key: &str, fallback: Option<HumanDuration>) -> Option<HumanDuration> {
+fn duration_or_off(
+    node: &Node,
+    key: &str,
+    fallback: Option<HumanDuration>,
+) -> Option<HumanDuration> {
     match node.get(key).and_then(Node::string) {
         None => fallback,
         Some(OFF) => None,

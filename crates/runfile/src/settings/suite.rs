@@ -8,8 +8,8 @@ use multibeam_document::table::{Extra, KeyRule, Object, Ty, optional};
 use multibeam_document::yaml::{Node, Spanned};
 use serde::{Deserialize, Serialize};
 
-use super::{TEXT, pairs, text, texts, unit};
-use crate::template::{Scope, Template};
+use super::{TEXT, read_duration_or_size, read_template, read_template_list, read_template_map};
+use crate::template::{ReferenceScope, Template};
 
 /// The time limit for a whole suite, the same as in Kubernetes' conformance image. Ginkgo's own default is
 /// one hour, after which it reports all remaining specs as skipped.
@@ -20,7 +20,7 @@ pub(super) static ENV: Extra = Extra {
         what: "an environment variable",
         pattern: "^[A-Za-z_][A-Za-z0-9_]{0,127}$",
         rule: "letters, digits, and underscores, not starting with a digit",
-        allows: crate::name::is_variable,
+        allows: crate::name::is_variable_name,
     },
     value: Ty::Scalar,
 };
@@ -141,22 +141,24 @@ pub(crate) struct RawSuite {
     pub(crate) timeout: Option<HumanDuration>,
     pub(crate) workdir: Option<Template>,
     /// Whether there is a `binary` or `release` key, even if its value is invalid.
-    pub(crate) names_suite: bool,
+    pub(crate) has_binary_or_release: bool,
 }
 
 impl RawSuite {
     /// This suite, with the values of the shared one for keys that it does not have.
-    pub(crate) fn over(&self, shared: &RawSuite) -> RawSuite {
+    pub(crate) fn with_defaults_from(&self, shared: &RawSuite) -> RawSuite {
         let mut env = shared.env.clone();
-        env.retain(|(name, _)| !self.env.iter().any(|(own, _)| own.value == name.value));
+        env.retain(|(name, _)| {
+            !self.env.iter().any(|(overridden, _)| overridden.value == name.value)
+        });
         env.extend(self.env.iter().cloned());
         // These belong together: the shared SHA-256 is that of the shared binary.
-        let named = if self.names_suite { self } else { shared };
+        let binary_source = if self.has_binary_or_release { self } else { shared };
         RawSuite {
-            binary: named.binary.clone(),
-            release: named.release.clone(),
+            binary: binary_source.binary.clone(),
+            release: binary_source.release.clone(),
             registry: self.registry.clone().or_else(|| shared.registry.clone()),
-            sha256: self.sha256.clone().or_else(|| named.sha256.clone()),
+            sha256: self.sha256.clone().or_else(|| binary_source.sha256.clone()),
             args: self.args.clone().or_else(|| shared.args.clone()),
             env,
             focus: self.focus.clone().or_else(|| shared.focus.clone()),
@@ -164,15 +166,15 @@ impl RawSuite {
             label_filter: self.label_filter.clone().or_else(|| shared.label_filter.clone()),
             timeout: self.timeout.or(shared.timeout),
             workdir: self.workdir.clone().or_else(|| shared.workdir.clone()),
-            names_suite: self.names_suite || shared.names_suite,
+            has_binary_or_release: self.has_binary_or_release || shared.has_binary_or_release,
         }
     }
 
     /// Every string in it.
     pub(crate) fn templates(&self) -> impl Iterator<Item = &Template> {
         let lists = [&self.args, &self.focus, &self.skip];
-        let named = [&self.binary, &self.release, &self.registry, &self.sha256];
-        let singles = named.into_iter().chain([&self.label_filter, &self.workdir]);
+        let binary_keys = [&self.binary, &self.release, &self.registry, &self.sha256];
+        let singles = binary_keys.into_iter().chain([&self.label_filter, &self.workdir]);
         singles
             .flatten()
             .chain(lists.into_iter().flatten().flat_map(|list| &list.value))
@@ -186,17 +188,19 @@ pub(crate) fn read(parent: &Node, sink: &mut Sink<'_>) -> RawSuite {
         return RawSuite::default();
     };
     RawSuite {
-        binary: text(node, "binary", Scope::Target, sink),
-        release: node.get("release").and_then(|value| Template::read(value, Scope::Target, sink)),
-        registry: text(node, "registry", Scope::Target, sink),
-        sha256: text(node, "sha256", Scope::Target, sink),
-        args: texts(node, "args", sink),
-        env: pairs(node, "env", sink),
-        focus: texts(node, "focus", sink),
-        skip: texts(node, "skip", sink),
-        label_filter: text(node, "labelFilter", Scope::Target, sink),
-        timeout: unit(node, "timeout"),
-        workdir: text(node, "workdir", Scope::Target, sink),
-        names_suite: node.get("binary").is_some() || node.get("release").is_some(),
+        binary: read_template(node, "binary", ReferenceScope::Target, sink),
+        release: node
+            .get("release")
+            .and_then(|value| Template::read(value, ReferenceScope::Target, sink)),
+        registry: read_template(node, "registry", ReferenceScope::Target, sink),
+        sha256: read_template(node, "sha256", ReferenceScope::Target, sink),
+        args: read_template_list(node, "args", sink),
+        env: read_template_map(node, "env", sink),
+        focus: read_template_list(node, "focus", sink),
+        skip: read_template_list(node, "skip", sink),
+        label_filter: read_template(node, "labelFilter", ReferenceScope::Target, sink),
+        timeout: read_duration_or_size(node, "timeout"),
+        workdir: read_template(node, "workdir", ReferenceScope::Target, sink),
+        has_binary_or_release: node.get("binary").is_some() || node.get("release").is_some(),
     }
 }

@@ -8,11 +8,11 @@ use multibeam_document::yaml::{Node, Span, Spanned};
 use serde::{Deserialize, Serialize};
 
 use super::also_skip::{self, RawSkip, SKIP_TY};
-use super::cluster::{self, CLUSTER, Cluster, PROCESSES, RawCluster, WORKERS};
+use super::cluster::{self, CLUSTER, Cluster, PROCESSES_TY, RawCluster, WORKERS_TY};
 use super::matrix::{self, MATRIX, RawMatrix};
 use super::suite::{self, RawSuite, SUITE, Suite};
-use super::{LABELS, number, pairs, text};
-use crate::template::{Scope, Template};
+use super::{LABELS, read_template, read_template_map, read_u32};
+use crate::template::{ReferenceScope, Template};
 
 static CLUSTER_TY: Ty = Ty::Object(&CLUSTER);
 
@@ -57,12 +57,12 @@ pub(crate) static TARGET: Object = Object {
         ),
         optional(
             "processes",
-            PROCESSES,
+            PROCESSES_TY,
             "Suite processes per worker, or auto. Default: the value in defaults.",
         ),
         optional(
             "workers",
-            WORKERS,
+            WORKERS_TY,
             "Workers that this machine starts for each cluster. Default: the value in defaults.",
         ),
         required(
@@ -105,7 +105,7 @@ pub(crate) struct RawTarget {
     pub(crate) workers: Option<u32>,
     pub(crate) clusters: Vec<RawCluster>,
     /// All strings in it that have a `$`, joined together. Includes those under unknown keys.
-    pub(crate) mentions: String,
+    pub(crate) reference_text: String,
 }
 
 /// Reads one entry of `targets`.
@@ -113,20 +113,22 @@ pub(crate) fn read(node: &Node, sink: &mut Sink<'_>) -> RawTarget {
     let clusters = node.get("clusters").map(Node::items).unwrap_or_default();
     RawTarget {
         span: node.entries().first().map_or(node.span, |e| e.key.span),
-        name: text(node, "name", Scope::Target, sink),
-        labels: pairs(node, "labels", sink),
+        name: read_template(node, "name", ReferenceScope::Target, sink),
+        labels: read_template_map(node, "labels", sink),
         matrix: matrix::read(node, sink),
         suite: suite::read(node, sink),
         also_skip: also_skip::read(node, sink),
-        processes: cluster::processes(node),
-        workers: number(node, "workers"),
+        processes: cluster::read_processes(node),
+        workers: read_u32(node, "workers"),
         clusters: clusters.iter().map(|node| cluster::read(node, sink)).collect(),
-        mentions: mentions(node),
+        reference_text: collect_reference_text(node),
     }
 }
 
-fn mentions(node: &Node) -> String {
+fn collect_reference_text(node: &Node) -> String {
     let text = node.scalar().filter(|text| text.contains('$')).unwrap_or_default();
-    let below = node.items().iter().chain(node.entries().iter().map(|entry| &entry.value));
-    below.map(mentions).fold(text.to_owned(), |all, more| all + &more)
+    let children = node.items().iter().chain(node.entries().iter().map(|entry| &entry.value));
+    children
+        .map(collect_reference_text)
+        .fold(text.to_owned(), |joined, child_text| joined + &child_text)
 }

@@ -123,23 +123,23 @@ fn a_matrix_gives_all_combinations_except_the_excluded_ones() {
 
 #[test]
 fn bytes_that_are_not_text_are_reported() {
-    let found = parse_bytes("run.yaml", b"apiVersion: x\nn\xc3\xa4me: \xff\n").unwrap_err();
-    assert_eq!(found.items.len(), 1);
-    assert_eq!((found.items[0].line, found.items[0].column), (2, 7));
+    let diagnostics = parse_bytes("run.yaml", b"apiVersion: x\nn\xc3\xa4me: \xff\n").unwrap_err();
+    assert_eq!(diagnostics.items.len(), 1);
+    assert_eq!((diagnostics.items[0].line, diagnostics.items[0].column), (2, 7));
 }
 
 #[test]
 fn a_file_that_is_too_large_is_not_read() {
-    let found = parse("run.yaml", &"#".repeat(1024 * 1024 + 1)).unwrap_err();
-    assert_eq!(found.items.len(), 1);
-    assert!(found.to_string().contains("at most 1048576 bytes"));
+    let diagnostics = parse("run.yaml", &"#".repeat(1024 * 1024 + 1)).unwrap_err();
+    assert_eq!(diagnostics.items.len(), 1);
+    assert!(diagnostics.to_string().contains("at most 1048576 bytes"));
 }
 
 #[test]
 fn json_for_scripts_has_code_position_and_hint() {
-    let found =
+    let diagnostics =
         parse("run.yaml", "apiVersion: multibeam.dev/v1\nkind: Run\nspeed: 9\n").unwrap_err();
-    let json = found.to_json();
+    let json = diagnostics.to_json();
     assert_eq!(json["file"], "run.yaml");
     let item =
         json["items"].as_array().unwrap().iter().find(|i| i["code"] == "unknown-key").unwrap();

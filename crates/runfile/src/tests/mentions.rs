@@ -2,7 +2,7 @@
 //! mistakes.
 
 use crate::examine;
-use crate::mention::{Mention, Mentioned};
+use crate::mention::{Mention, MentionedResource};
 
 const TEXT: &str = "apiVersion: multibeam.dev/v1
 kind: Run
@@ -24,17 +24,17 @@ images: {dockerConfig: ./logins}
 
 fn shown(mention: &Mention) -> (usize, usize, String) {
     let what = match &mention.what {
-        Mentioned::Binary { target, path } => format!("{target} runs {path}"),
-        Mentioned::Release { target, release } => format!("{target} runs {release}"),
-        Mentioned::Digest { path, sha256 } => format!("{path} is {}", &sha256[..4]),
-        Mentioned::WorkDir { path } => format!("in {path}"),
-        Mentioned::Kubeconfig { cluster, path, context } => {
+        MentionedResource::Binary { target, path } => format!("{target} runs {path}"),
+        MentionedResource::Release { target, release } => format!("{target} runs {release}"),
+        MentionedResource::Digest { path, sha256 } => format!("{path} is {}", &sha256[..4]),
+        MentionedResource::WorkDir { path } => format!("in {path}"),
+        MentionedResource::Kubeconfig { cluster, path, context } => {
             let place = mention.context.as_ref();
             let place = place.map(|place| (place.line, place.column)).unwrap_or_default();
             format!("{cluster} by {path} {} {place:?}", context.as_deref().unwrap_or_default())
         }
-        Mentioned::DockerConfig { path } => format!("logins in {path}"),
-        Mentioned::Results { path } => format!("results in {path}"),
+        MentionedResource::DockerConfig { path } => format!("logins in {path}"),
+        MentionedResource::Results { path } => format!("results in {path}"),
     };
     (mention.place.line, mention.place.column, what)
 }

@@ -17,13 +17,15 @@ fn all(bytes: &[u8]) -> Option<RunFile> {
             assert_eq!(serde_json::from_str::<RunFile>(&text).unwrap(), parsed.run);
             Some(parsed.run)
         }
-        Err(found) => {
-            assert!(found.has_errors());
-            assert!(found.items.iter().all(|d| d.line >= 1 && d.column >= 1 && d.length >= 1));
-            let plain = found.render(&Styles::PLAIN);
+        Err(diagnostics) => {
+            assert!(diagnostics.has_errors());
+            assert!(
+                diagnostics.items.iter().all(|d| d.line >= 1 && d.column >= 1 && d.length >= 1)
+            );
+            let plain = diagnostics.render(&Styles::PLAIN);
             assert!(plain.chars().all(|c| c == '\n' || !c.is_control()), "{plain:?}");
-            assert!(found.render(&Styles::ANSI).len() > plain.len());
-            assert!(found.to_json()["items"].is_array());
+            assert!(diagnostics.render(&Styles::ANSI).len() > plain.len());
+            assert!(diagnostics.to_json()["items"].is_array());
             None
         }
     }
@@ -130,9 +132,9 @@ fn matrices_and_aliases_cannot_multiply_without_end() {
             "{header}suite: {{binary: x, args: [{}]}}\ntargets:\n  - name: x-${{matrix.b}}\n    matrix: {{a: [{long}], b: [1, 2, 3, 4, 5, 6, 7, 8]}}\n    clusters: [{{name: c}}]\n",
             arg.repeat(args)
         );
-        let found = parse("run.yaml", &big).unwrap_err();
-        assert_eq!(found.items.len(), 1, "{found}");
-        assert!(found.items[0].message.contains(said), "{found}");
+        let diagnostics = parse("run.yaml", &big).unwrap_err();
+        assert_eq!(diagnostics.items.len(), 1, "{diagnostics}");
+        assert!(diagnostics.items[0].message.contains(said), "{diagnostics}");
     }
 }
 
@@ -142,11 +144,11 @@ fn aliases_cannot_multiply_long_strings() {
     for first in [long.clone(), format!("{{? {long} : 1}}")] {
         let text =
             format!("a: &a {first}\nb: &b [{}]\nc: [{}]\n", "*a,".repeat(100), "*b,".repeat(100));
-        let found = parse("run.yaml", &text).unwrap_err();
+        let diagnostics = parse("run.yaml", &text).unwrap_err();
         assert!(
-            found.items[0].message.contains("after expanding aliases"),
+            diagnostics.items[0].message.contains("after expanding aliases"),
             "{}",
-            found.items[0].message
+            diagnostics.items[0].message
         );
     }
 }

@@ -23,12 +23,12 @@ fn the_encoding_of_an_editor_changes_nothing() {
 }
 
 #[test]
-fn what_comes_along_from_a_web_page_is_named() {
-    for (text, said) in [
+fn pasted_no_break_spaces_and_code_fences_are_diagnosed() {
+    for (text, expected) in [
         (CLEAN.replacen(": ", ":\u{a0}", 1), "1:12: error: a no-break space"),
         (format!("```yaml\n{CLEAN}```\n"), "1:1: error: a code fence"),
     ] {
         let error = parse_bytes("run.yaml", text.as_bytes()).unwrap_err().to_string();
-        assert!(error.contains(said), "{error}");
+        assert!(error.contains(expected), "{error}");
     }
 }

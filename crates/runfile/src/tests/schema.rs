@@ -80,8 +80,12 @@ fn the_checked_in_schema_is_the_generated_one() {
     if std::env::var_os("MULTIBEAM_BLESS").is_some() {
         fs::write(&path, schema_text()).unwrap();
     }
-    let found = fs::read_to_string(&path).unwrap_or_default();
-    assert!(found == schema_text(), "{} is old (MULTIBEAM_BLESS=1 rewrites it)", path.display());
+    let checked_in = fs::read_to_string(&path).unwrap_or_default();
+    assert!(
+        checked_in == schema_text(),
+        "{} is old (MULTIBEAM_BLESS=1 rewrites it)",
+        path.display()
+    );
 }
 
 #[test]
@@ -117,8 +121,8 @@ fn what_the_type_check_refuses_is_not_valid_under_the_schema() {
         let Some(value) = to_json(&text) else {
             continue;
         };
-        let found = parse_bytes("run.yaml", text.as_bytes()).unwrap_err();
-        let by_type = found.items.iter().any(|d| {
+        let diagnostics = parse_bytes("run.yaml", text.as_bytes()).unwrap_err();
+        let by_type = diagnostics.items.iter().any(|d| {
             d.severity == Severity::Error
                 && types.contains(&d.code)
                 && !beyond.contains(&d.message.as_str())

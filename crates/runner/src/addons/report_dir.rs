@@ -17,12 +17,12 @@ use multibeam_rt::walk::files_below;
 use serde::{Deserialize, Serialize};
 
 use crate::results::runs::report_file::ReportFile;
-use crate::setup::suites::questions::has_flag;
+use crate::setup::suites::query::suite_accepts_flag;
 use crate::support::error::{Error, ErrorKind};
-use crate::support::files::{copy_file, replaceable, unwritten, write_with};
+use crate::support::files::{copy_file, resolve_regular_file, write_error, write_file_with};
 
 /// The suite's flag. Each process gets a directory of its own in place of its value.
-const FLAG: &str = "report-dir";
+const REPORT_DIR_FLAG: &str = "report-dir";
 
 /// Where reports are copied at the end of a run. With several targets, each has a folder there.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,21 +37,24 @@ impl ReportDir {
     /// The report directory that the arguments of a suite name.
     #[must_use]
     pub fn in_arguments(args: &[String]) -> Option<Self> {
-        let path = value_of(args, FLAG).filter(|path| !path.is_empty())?.into();
+        let path = value_of(args, REPORT_DIR_FLAG).filter(|path| !path.is_empty())?.into();
         Some(Self { path, prefix: value_of(args, "report-prefix").unwrap_or_default() })
     }
 
     /// What the flags of Multibeam and the suite's arguments ask for together.
-    pub(crate) fn of_both(own: Option<Self>, args: &[String]) -> Result<Option<Self>, Error> {
-        let given = Self::in_arguments(args);
-        let Some(mut own) = own else { return Ok(given) };
-        if given.is_some_and(|given| given.path != own.path) {
+    pub(crate) fn combine(
+        from_flags: Option<Self>,
+        args: &[String],
+    ) -> Result<Option<Self>, Error> {
+        let from_suite_args = Self::in_arguments(args);
+        let Some(mut from_flags) = from_flags else { return Ok(from_suite_args) };
+        if from_suite_args.is_some_and(|from_suite_args| from_suite_args.path != from_flags.path) {
             return Err(Error::input("--report-dir names two directories, before and after `--`"));
         }
-        if own.prefix.is_empty() {
-            own.prefix = value_of(args, "report-prefix").unwrap_or_default();
+        if from_flags.prefix.is_empty() {
+            from_flags.prefix = value_of(args, "report-prefix").unwrap_or_default();
         }
-        Ok(Some(own))
+        Ok(Some(from_flags))
     }
 
     /// Makes the directory, so that a mistake shows before the run.
@@ -63,26 +66,27 @@ impl ReportDir {
             )));
         }
         fs::create_dir_all(&self.path).map_err(|error| {
-            let what = format!("cannot create the report directory {}", self.path.display());
-            Error::new(ErrorKind::of_directory(&error), what).caused_by(error)
+            let message = format!("cannot create the report directory {}", self.path.display());
+            Error::new(ErrorKind::of_directory(&error), message).caused_by(error)
         })
     }
 
     /// Passes `--report-dir` to each suite that knows this flag.
     pub(crate) async fn pass_to_suites(spec: &mut RunSpec) {
-        let usual = PodSpec::default().suite;
-        let mut asked = std::collections::BTreeMap::new();
+        let default_binary = PodSpec::default().suite;
+        let mut flag_support = std::collections::BTreeMap::new();
         for suite in spec.targets.iter_mut().map(|target| &mut target.suite) {
             let binary = spec.pods.as_ref().map_or(&suite.binary, |pods| &pods.suite);
-            if value_of(&suite.args, FLAG).is_some() {
+            if value_of(&suite.args, REPORT_DIR_FLAG).is_some() {
                 continue;
             }
-            if !asked.contains_key(binary) {
-                let has = *binary == usual || has_flag(Path::new(binary), FLAG).await;
-                asked.insert(binary.clone(), has);
+            if !flag_support.contains_key(binary) {
+                let is_supported = *binary == default_binary
+                    || suite_accepts_flag(Path::new(binary), REPORT_DIR_FLAG).await;
+                flag_support.insert(binary.clone(), is_supported);
             }
-            if asked[binary] {
-                suite.args.insert(0, format!("--{FLAG}={SUITE_FILES}"));
+            if flag_support[binary] {
+                suite.args.insert(0, format!("--{REPORT_DIR_FLAG}={SUITE_FILES}"));
             }
         }
     }
@@ -94,38 +98,41 @@ impl ReportDir {
         let mut paths = Vec::from_iter(spec.is_none().then(|| self.path.join(&junit)));
         let targets = spec.map_or(&[][..], |spec| &spec.targets);
         for target in targets {
-            let folder = self.folder(&target.dir_name, targets.len());
-            paths.push(folder.join(&junit));
+            let directory = self.target_dir(&target.dir_name, targets.len());
+            paths.push(directory.join(&junit));
             if wants_complete_reports(&target.suite.args) {
-                paths.extend([COMPLETE_JSON, COMPLETE_JUNIT].map(|name| folder.join(name)));
+                paths.extend([COMPLETE_JSON, COMPLETE_JUNIT].map(|name| directory.join(name)));
             }
         }
         // A link stays, and a file that is mounted into a container can only be emptied.
-        let files = paths.iter().filter_map(|path| replaceable(path)).filter(|path| path.is_file());
+        let files = paths
+            .iter()
+            .filter_map(|path| resolve_regular_file(path))
+            .filter(|path| path.is_file());
         for path in files.filter(|_| !self.prefix.contains('/')) {
             fs::remove_file(&path)
                 .or_else(|_| fs::write(&path, ""))
-                .map_err(|error| unwritten(&path, error))?;
+                .map_err(|error| write_error(&path, error))?;
         }
         Ok(())
     }
 
-    fn folder(&self, target: &str, targets: usize) -> PathBuf {
-        if targets == 1 { self.path.clone() } else { self.path.join(target) }
+    fn target_dir(&self, target: &str, target_count: usize) -> PathBuf {
+        if target_count == 1 { self.path.clone() } else { self.path.join(target) }
     }
 
     /// Copies the files of a run into the report directory.
-    pub(crate) fn fill(&self, run: &RunDirectory, summary: &RunJson) -> Result<(), Error> {
+    pub(crate) fn copy_reports(&self, run: &RunDirectory, summary: &RunJson) -> Result<(), Error> {
         let run = run.path();
         for target in &summary.targets {
             let Some(suite) = &target.suite else { continue };
             let from = run.join(&target.dir);
-            let to = self.folder(&target.dir, summary.targets.len());
+            let to = self.target_dir(&target.dir, summary.targets.len());
             copy_file(&from.join(JUNIT), &to.join(junit_name(&self.prefix)))?;
             if wants_complete_reports(&suite.arguments) {
                 copy_file(&from.join(REPORT), &to.join(COMPLETE_JSON))?;
                 let (report, path) = (ReportFile::of(run, target)?, to.join(COMPLETE_JUNIT));
-                write_with(&path, |out| {
+                write_file_with(&path, |out| {
                     junit::write_complete(&report, report.dialect, out).map_err(io::Error::other)
                 })?;
             }

@@ -13,18 +13,18 @@ mod settings;
 mod write;
 
 #[doc(hidden)]
-pub use command::Recorder;
+pub use command::CommandRecorder;
 pub use compat::FAILED_MARK;
 pub use compat::merge;
 #[doc(hidden)]
 #[expect(deprecated, reason = "it was released")]
 pub use compat::merge_with_notes;
 #[doc(hidden)]
-pub use cover::merge_profiles;
-pub(crate) use job::{Job, shared_durations, variables};
+pub use cover::merge_coverage_profiles;
+pub(crate) use job::{ShardJob, env_digests, load_saved_durations};
 pub use merge::{Merge, is_merged};
 #[doc(hidden)]
-pub use multibeam_shards::merge::PER_TRY_FLAGS;
+pub use multibeam_shards::merge::PER_ATTEMPT_FLAGS;
 #[allow(deprecated)]
 pub use multibeam_shards::{Division, MAX_SHARDS, MOST_SHARDS, Shard};
 pub use settings::{Settings, Sharding};

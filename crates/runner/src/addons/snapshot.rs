@@ -15,26 +15,26 @@ use multibeam_results::layout::{RunDirectory, is_plain_name};
 use multibeam_results::{RunJson, TargetJson};
 use serde::{Deserialize, Serialize};
 
-use crate::addons::plugins::plan::Plan;
-use crate::services::secrets::{decrypted_text, encrypted_text};
+use crate::addons::plugins::plan::PluginPlan;
+use crate::services::secrets::{decrypt_text, encrypt_text};
 use crate::setup::run_file::clusters::open_cluster;
-use crate::setup::suites::repo_list::busybox;
+use crate::setup::suites::repo_list::busybox_image;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::support::files::{MAX_TEXT, read, unwritten, write_json};
+use crate::support::files::{MAX_TEXT, read, write_error, write_json};
 use crate::support::notice::Notices;
 
 /// The folder of snapshots in a run, with a directory for each cluster. No target can have this name.
 #[doc(hidden)]
-pub const SNAPSHOTS: &str = "_snapshot";
+pub const SNAPSHOTS_DIR: &str = "_snapshot";
 
 /// The file in a run's hidden directory that says which snapshots to take at its end.
-const SAVED: &str = "snapshot.json";
+const PLAN_FILE: &str = "snapshot.json";
 
-/// The format version of [`SAVED`].
+/// The format version of [`PLAN_FILE`].
 const FORMAT: u32 = 1;
 
 /// How many of the things that a snapshot lacks are named in notes.
-const MAX_SHOWN: usize = 5;
+const MAX_GAPS_SHOWN: usize = 5;
 
 /// What a snapshot may do to get the journals of nodes whose kubelets do not offer them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,7 +50,7 @@ pub enum Journals {
 /// The snapshots that a run is to take.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Planned {
+pub(crate) struct SnapshotPlan {
     format: u32,
     clusters: Vec<ClusterSpec>,
     journals: Journals,
@@ -62,7 +62,7 @@ pub(crate) struct Planned {
 }
 
 impl Journals {
-    async fn settings(
+    async fn snapshot_settings(
         &self,
         cluster: &Cluster,
         since: Timestamp,
@@ -71,7 +71,7 @@ impl Journals {
         let journal_image = match self {
             Self::KubeletOnly => None,
             Self::Pod(Some(image)) => Some(image.clone()),
-            Self::Pod(None) => Some(busybox(
+            Self::Pod(None) => Some(busybox_image(
                 cluster.identify().await.ok().and_then(|identity| identity.minor()),
                 repo_list,
             )),
@@ -80,14 +80,14 @@ impl Journals {
     }
 }
 
-impl Planned {
+impl SnapshotPlan {
     /// Plans the snapshots of a new run.
     ///
     /// # Errors
     /// When this host cannot reach its clusters.
     pub(crate) fn new(
         run: &RunSpec,
-        plugins: Option<&Plan>,
+        plugins: Option<&PluginPlan>,
         journals: Journals,
         notices: &Notices,
     ) -> Result<Self, Error> {
@@ -100,36 +100,38 @@ impl Planned {
             .hint("`multibeam doctor --snapshot DIR` takes a snapshot without a run"));
         }
         let repo_list = run.targets.iter().find_map(|target| target.suite.images.repo_list.clone());
-        let of_suites = run.targets.iter().map(|target| Redactor::of(&target.suite));
-        let all = of_suites.chain(plugins.into_iter().flat_map(Plan::redactors));
-        let secrets = BTreeSet::from_iter(all.flat_map(|redactor| redactor.secrets().to_vec()));
-        let secrets = secrets.iter().map(|secret| encrypted_text(secret, notices)).collect();
+        let suite_redactors = run.targets.iter().map(|target| Redactor::of(&target.suite));
+        let redactors = suite_redactors.chain(plugins.into_iter().flat_map(PluginPlan::redactors));
+        let secrets =
+            BTreeSet::from_iter(redactors.flat_map(|redactor| redactor.secrets().to_vec()));
+        let secrets = secrets.iter().map(|secret| encrypt_text(secret, notices)).collect();
         Ok(Self { format: FORMAT, clusters, journals, repo_list, secrets })
     }
 
     /// Saves the plan, for whichever program sees the end of the run.
     pub(crate) fn save(&self, run: &RunDirectory) -> Result<(), Error> {
-        write_json(&run.hidden().join(SAVED), self)
+        write_json(&run.hidden().join(PLAN_FILE), self)
     }
 }
 
 /// Takes the snapshots of a run that has ended, if it is to have some. What goes wrong does not change its result.
-pub(crate) async fn after_run(
+pub(crate) async fn take_planned_snapshots(
     run: &RunDirectory,
     summary: &RunJson,
     stop: impl Future<Output = ()>,
     notices: &Notices,
 ) {
-    let Ok(saved) = read(&run.hidden().join(SAVED), MAX_TEXT) else { return };
+    let Ok(plan_json) = read(&run.hidden().join(PLAN_FILE), MAX_TEXT) else { return };
     if summary.ended.is_none() || summary.cancelled_by.is_some() {
         return;
     }
-    let planned =
-        serde_json::from_slice::<Planned>(&saved).ok().filter(|plan| plan.format == FORMAT);
-    let Some(Planned { clusters, journals, repo_list, secrets, .. }) = planned else {
+    let saved_plan = serde_json::from_slice::<SnapshotPlan>(&plan_json)
+        .ok()
+        .filter(|plan| plan.format == FORMAT);
+    let Some(SnapshotPlan { clusters, journals, repo_list, secrets, .. }) = saved_plan else {
         return notices.warn("no snapshot was taken: another version has started this run");
     };
-    let redactor = match secrets.iter().map(|secret| decrypted_text(secret)).collect() {
+    let redactor = match secrets.iter().map(|secret| decrypt_text(secret)).collect() {
         Ok(secrets) => Redactor::of_values(secrets),
         Err(error) => {
             return notices.warn(format_args!(
@@ -138,17 +140,18 @@ pub(crate) async fn after_run(
         }
     };
     let since = Timestamp::from_second(summary.started.to_unix().0).unwrap_or_default();
-    let folder = run.path().join(SNAPSHOTS);
+    let directory = run.path().join(SNAPSHOTS_DIR);
     // An earlier end of a resumed run has left them.
-    let _ = fs::remove_dir_all(&folder);
+    let _ = fs::remove_dir_all(&directory);
     let stop = stop.shared();
-    let all = clusters.iter().map(|spec| async {
+    let snapshots = clusters.iter().map(|spec| async {
         let cluster = open_cluster(&*spec).await.or_fail(ErrorKind::Environment)?;
-        let settings = journals.settings(&cluster, since, repo_list.as_deref()).await;
+        let settings = journals.snapshot_settings(&cluster, since, repo_list.as_deref()).await;
         let settings = Settings { redactor: redactor.clone(), ..settings };
-        take_one(&cluster, &folder.join(&spec.name), &settings, stop.clone(), notices).await
+        snapshot_cluster(&cluster, &directory.join(&spec.name), &settings, stop.clone(), notices)
+            .await
     });
-    for error in join_all(all).await.into_iter().filter_map(Result::err) {
+    for error in join_all(snapshots).await.into_iter().filter_map(Result::err) {
         notices.warn(format_args!("cannot take a snapshot: {}", error.message()));
     }
 }
@@ -160,7 +163,7 @@ pub(crate) async fn after_run(
 /// When the directory is not empty, or cannot be written.
 pub async fn take(
     clusters: &[&Cluster],
-    are_several: bool,
+    use_subdirs: bool,
     directory: &Path,
     journals: &Journals,
     stop: impl Future<Output = ()>,
@@ -172,51 +175,55 @@ pub async fn take(
     }
     let since = Timestamp::now() - jiff::SignedDuration::from_hours(1);
     let stop = stop.shared();
-    let all = clusters.iter().map(|cluster| async {
-        let place = if are_several { directory.join(cluster.name()) } else { directory.to_owned() };
-        let settings = journals.settings(cluster, since, None).await;
-        take_one(cluster, &place, &settings, stop.clone(), notices).await
+    let snapshots = clusters.iter().map(|cluster| async {
+        let destination =
+            if use_subdirs { directory.join(cluster.name()) } else { directory.to_owned() };
+        let settings = journals.snapshot_settings(cluster, since, None).await;
+        snapshot_cluster(cluster, &destination, &settings, stop.clone(), notices).await
     });
-    join_all(all).await.into_iter().try_for_each(|taken| taken)?;
+    join_all(snapshots).await.into_iter().try_for_each(|result| result)?;
     Ok(stop.peek().is_none())
 }
 
-async fn take_one(
+async fn snapshot_cluster(
     cluster: &Cluster,
     directory: &Path,
     settings: &Settings,
     stop: impl Future<Output = ()>,
     notices: &Notices,
 ) -> Result<(), Error> {
-    let (name, shown) = (cluster.name(), directory.display());
+    let (name, path) = (cluster.name(), directory.display());
     let work = multibeam_kubernetes::snapshot::take(cluster, directory, settings, stop);
     let gaps = notices.while_waiting(&format!("taking a snapshot of {name}"), work).await;
-    let gaps = gaps.map_err(|error| unwritten(directory, error))?;
-    notices.info(format_args!("the snapshot of {name} is in {shown}"));
-    for gap in gaps.iter().take(MAX_SHOWN) {
+    let gaps = gaps.map_err(|error| write_error(directory, error))?;
+    notices.info(format_args!("the snapshot of {name} is in {path}"));
+    for gap in gaps.iter().take(MAX_GAPS_SHOWN) {
         notices.note(format_args!("it lacks {}: {}", gap.what, gap.why));
     }
-    if gaps.len() > MAX_SHOWN {
-        notices.note(format_args!("it lacks {} more, see {shown}/{INDEX}", gaps.len() - MAX_SHOWN));
+    if gaps.len() > MAX_GAPS_SHOWN {
+        notices.note(format_args!(
+            "it lacks {} more, see {path}/{INDEX}",
+            gaps.len() - MAX_GAPS_SHOWN
+        ));
     }
     Ok(())
 }
 
 /// The finished snapshots of a target's clusters, with their names.
-pub(crate) fn of_target<'a>(run: &Path, target: &'a TargetJson) -> Vec<(&'a str, PathBuf)> {
+pub(crate) fn list_for_target<'a>(run: &Path, target: &'a TargetJson) -> Vec<(&'a str, PathBuf)> {
     let names = target.clusters.iter().map(String::as_str).filter(|name| is_plain_name(name));
-    let places = names.map(|name| (name, run.join(SNAPSHOTS).join(name)));
-    places.filter(|(_, directory)| directory.join(INDEX).is_file()).collect()
+    let snapshots = names.map(|name| (name, run.join(SNAPSHOTS_DIR).join(name)));
+    snapshots.filter(|(_, directory)| directory.join(INDEX).is_file()).collect()
 }
 
 /// The journals in a snapshot, with the names of their nodes.
-pub(crate) fn journals(snapshot: &Path) -> Vec<(String, PathBuf)> {
+pub(crate) fn node_journals(snapshot: &Path) -> Vec<(String, PathBuf)> {
     let nodes = fs::read_dir(snapshot.join("hosts")).into_iter().flatten().flatten();
-    let all = nodes
+    let candidates = nodes
         .map(|node| (node.file_name().to_string_lossy().into_owned(), node.path().join(JOURNAL)));
-    let mut found = Vec::from_iter(
-        all.filter(|(_, file)| file.symlink_metadata().is_ok_and(|meta| meta.is_file())),
+    let mut existing = Vec::from_iter(
+        candidates.filter(|(_, file)| file.symlink_metadata().is_ok_and(|meta| meta.is_file())),
     );
-    found.sort();
-    found
+    existing.sort();
+    existing
 }

@@ -1,5 +1,5 @@
 //! Decides whether the results of a target can be certified. The summary of a run, `run.json`, the HTML report, `bundle`,
-//! and `verify` all show the answer of [`judge`].
+//! and `verify` all show the answer of [`verify_certifiability`].
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -9,27 +9,29 @@ use multibeam_conformance::catalog::Lists;
 use multibeam_conformance::input::{self, InputError};
 use multibeam_conformance::log::Component;
 use multibeam_conformance::rules::Rule;
-use multibeam_conformance::{Checked, Evidence, Release, Request, Verdict, claim, verify_with};
+use multibeam_conformance::{
+    Evidence, Release, Request, Verdict, VerificationReport, claim, verify_with,
+};
 use multibeam_model::SpecState;
 use multibeam_model::outcome;
 use multibeam_reader::RunResults;
-use multibeam_results::compat::OWN_LIST;
+use multibeam_results::compat::REQUIRED_TESTS_UNKNOWN_NOTE;
 use multibeam_results::layout::{JUNIT, LOG, REQUIRED_TESTS};
 use multibeam_results::run_json::SpecsJson;
 use multibeam_results::{RunJson, TargetJson};
 use multibeam_shards::Shard;
 
-use crate::setup::suites::required::known;
+use crate::setup::suites::required::required_test_lists;
 use crate::support::clock::today;
 
 /// The answers in words.
-const YES: &str = "the results can be used for certification";
-const NO: &str = "the results cannot be used for certification";
-const UNKNOWN: &str = "cannot tell whether the results can be used for certification";
+const CERTIFIABLE_HEADLINE: &str = "the results can be used for certification";
+const NOT_CERTIFIABLE_HEADLINE: &str = "the results cannot be used for certification";
+const UNKNOWN_HEADLINE: &str = "cannot tell whether the results can be used for certification";
 
 /// A setting of a run that rules out certification, whatever its results are.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Obstacle {
+pub enum CertificationObstacle {
     /// The target is one shard.
     Shard(Shard),
     /// The run had `--repeat`.
@@ -42,10 +44,10 @@ pub enum Obstacle {
     Mode(String),
 }
 
-impl Obstacle {
+impl CertificationObstacle {
     /// The first obstacle of a target.
     #[must_use]
-    pub fn of(run: &RunJson, target: &TargetJson) -> Option<Self> {
+    pub fn find(run: &RunJson, target: &TargetJson) -> Option<Self> {
         let mode = run.mode.as_ref().filter(|mode| mode.cannot_certify.is_some());
         (Shard::of(&target.labels).map(Self::Shard))
             .or(run.is_repeated().then_some(Self::Repeated))
@@ -55,7 +57,7 @@ impl Obstacle {
     }
 }
 
-impl fmt::Display for Obstacle {
+impl fmt::Display for CertificationObstacle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Shard(shard) => f.write_str(&shard.warning()),
@@ -69,33 +71,33 @@ impl fmt::Display for Obstacle {
 
 /// Whether the files of a target can be certified: yes, no, or cannot tell, with the outcome of each rule.
 #[must_use]
-pub fn judge(
+pub fn verify_certifiability(
     run: &RunJson,
     target: &TargetJson,
     evidence: &Evidence,
     request: &Request,
     lists: &Lists,
-) -> Checked {
+) -> VerificationReport {
     let mut request = request.clone();
     if claim(evidence, &request).is_none() {
-        request.version = release(target);
+        request.version = suite_release(target);
     }
-    let mut checked = verify_with(evidence, &request, lists);
+    let mut verification = verify_with(evidence, &request, lists);
     // The files mostly show a bad end too, and each cause is reported once.
-    let obstacle = match (Obstacle::of(run, target), target.verdict) {
+    let obstacle = match (CertificationObstacle::find(run, target), target.verdict) {
         (Some(obstacle), _) => Some(obstacle.to_string()),
         _ if !run.asks_for_certificate() && has_mixed_builds(evidence) => {
             Some("its clusters run different builds".to_owned())
         }
         (None, Some(outcome::Verdict::Passed)) => None,
-        _ if checked.verdict == Verdict::NotVerified => None,
+        _ if verification.verdict == Verdict::NotVerified => None,
         (None, Some(verdict)) => Some(format!("its verdict is {verdict}")),
         (None, None) => Some("it has not ended".to_owned()),
     };
     if let Some(obstacle) = obstacle {
-        checked.break_rule(Rule::RunDry, obstacle);
+        verification.add_violation(Rule::RunDry, obstacle);
     }
-    checked
+    verification
 }
 
 /// Whether a log names several versions of the API server. A run that asks for certification refuses such clusters.
@@ -107,151 +109,176 @@ fn has_mixed_builds(evidence: &Evidence) -> bool {
 
 /// The release of a target's suite.
 #[must_use]
-pub fn release(target: &TargetJson) -> Option<Release> {
+pub fn suite_release(target: &TargetJson) -> Option<Release> {
     Release::parse(target.suite.as_ref()?.version.as_deref()?)
 }
 
 /// Whether a number of a target's specs is more than half of its required tests. Fewer make a smoke test. `None` if
 /// its release is unknown.
 #[must_use]
-pub fn is_most_of(
+pub fn covers_most_required_tests(
     target: &TargetJson,
-    count: fn(&SpecsJson) -> u32,
+    count_specs: fn(&SpecsJson) -> u32,
     lists: &Lists,
 ) -> Option<bool> {
-    let (specs, minor) = (target.specs.as_ref()?, release(target)?.minor);
+    let (specs, minor) = (target.specs.as_ref()?, suite_release(target)?.minor);
     let list = lists.get(minor).or_else(|| lists.get(lists.newest_with_list()))?;
-    Some(count(specs) as usize * 2 > list.len().min(specs.total as usize))
+    Some(count_specs(specs) as usize * 2 > list.len().min(specs.total as usize))
 }
 
 /// Reads the files in the directory of a target.
 ///
 /// # Errors
 /// When its log or its JUnit file cannot be read.
-pub fn evidence(directory: &Path) -> Result<Evidence, InputError> {
+pub fn read_evidence(directory: &Path) -> Result<Evidence, InputError> {
     let list = Some(directory.join(REQUIRED_TESTS)).filter(|path| path.is_file());
     let files = [LOG, JUNIT].map(|name| directory.join(name)).into_iter().chain(list);
-    let nothing = || InputError::Nothing { path: directory.display().to_string() };
-    input::collect(&Vec::from_iter(files))?.pop().ok_or_else(nothing)
+    let not_found = || InputError::Nothing { path: directory.display().to_string() };
+    input::collect(&Vec::from_iter(files))?.pop().ok_or_else(not_found)
 }
 
 /// The request of a command that has no flags for it.
-pub(crate) fn plain_request() -> Request {
+pub(crate) fn default_verification_request() -> Request {
     Request { today: Some(today()), ..Request::default() }
 }
 
 /// The answer for one target of a run.
 #[derive(Clone, Debug)]
-pub struct Answer {
+pub struct CertificationAnswer {
     /// The name of the target.
     pub target: String,
     /// `None` if its files cannot be read.
-    checked: Option<Checked>,
+    verification: Option<VerificationReport>,
 }
 
-impl Answer {
+impl CertificationAnswer {
     /// Whether the target can be certified.
     #[must_use]
-    pub fn is_yes(&self) -> bool {
-        self.checked.as_ref().is_some_and(|checked| checked.verdict == Verdict::Verified)
+    pub fn is_certifiable(&self) -> bool {
+        self.verification
+            .as_ref()
+            .is_some_and(|verification| verification.verdict == Verdict::Verified)
     }
 
     /// The answer in a few words.
     #[must_use]
     pub fn headline(&self) -> &'static str {
-        match self.checked.as_ref().map(|checked| checked.verdict) {
-            Some(Verdict::Verified) => YES,
-            Some(Verdict::NotVerified) => NO,
-            _ => UNKNOWN,
+        match self.verification.as_ref().map(|verification| verification.verdict) {
+            Some(Verdict::Verified) => CERTIFIABLE_HEADLINE,
+            Some(Verdict::NotVerified) => NOT_CERTIFIABLE_HEADLINE,
+            _ => UNKNOWN_HEADLINE,
         }
     }
 
     /// The number of required tests that passed, followed by the reasons for any answer but yes.
     #[must_use]
     pub fn details(&self) -> Vec<String> {
-        match &self.checked {
-            Some(checked) => [vec![checked.tests_passed()], checked.reasons()].concat(),
+        match &self.verification {
+            Some(verification) => {
+                [vec![verification.describe_passed_tests()], verification.rejection_reasons()]
+                    .concat()
+            }
             None => vec![format!("its {LOG} or {JUNIT} cannot be read")],
         }
     }
 }
 
 /// Whether a run asks for certification, or has a target that may have earned it.
-pub(crate) fn is_candidate(run: &RunJson, lists: &Lists) -> bool {
-    let has_chance = |target: &TargetJson| {
+pub(crate) fn is_certification_candidate(run: &RunJson, lists: &Lists) -> bool {
+    let may_qualify = |target: &TargetJson| {
         let passed = |specs: &SpecsJson| specs.states.get(&SpecState::Passed).copied().unwrap_or(0);
         target.verdict == Some(outcome::Verdict::Passed)
-            && Obstacle::of(run, target).is_none()
-            && is_most_of(target, passed, lists) == Some(true)
+            && CertificationObstacle::find(run, target).is_none()
+            && covers_most_required_tests(target, passed, lists) == Some(true)
     };
-    run.asks_for_certificate() || run.targets.iter().any(has_chance)
+    run.asks_for_certificate() || run.targets.iter().any(may_qualify)
 }
 
-/// The answers for the targets that have ended, if the run asks for certification or has earned it. `judged` has those
+/// The answers for the targets that have ended, if the run asks for certification or has earned it. `precomputed` has those
 /// that are known already, by the index of their target.
-pub(crate) fn answers(
+pub(crate) fn certification_answers(
     run: &RunJson,
     directory: &Path,
-    judged: Vec<Option<Checked>>,
-) -> Vec<Answer> {
-    let (lists, request, is_asked) = (known(), plain_request(), run.asks_for_certificate());
-    if !is_candidate(run, &lists) {
+    precomputed: Vec<Option<VerificationReport>>,
+) -> Vec<CertificationAnswer> {
+    let (lists, request, is_requested) =
+        (required_test_lists(), default_verification_request(), run.asks_for_certificate());
+    if !is_certification_candidate(run, &lists) {
         return Vec::new();
     }
-    let targets = run.targets.iter().zip(judged.into_iter().chain(std::iter::repeat(None)));
-    let ended = targets.filter(|(target, _)| target.suite.is_some() && target.ended.is_some());
-    let answers = Vec::from_iter(ended.map(|(target, judged)| {
-        let checked = judged.or_else(|| {
-            let evidence = evidence(&directory.join(&target.dir)).ok()?;
-            Some(judge(run, target, &evidence, &request, &lists))
+    let targets = run.targets.iter().zip(precomputed.into_iter().chain(std::iter::repeat(None)));
+    let ended_targets =
+        targets.filter(|(target, _)| target.suite.is_some() && target.ended.is_some());
+    let answers = Vec::from_iter(ended_targets.map(|(target, precomputed)| {
+        let verification = precomputed.or_else(|| {
+            let evidence = read_evidence(&directory.join(&target.dir)).ok()?;
+            Some(verify_certifiability(run, target, &evidence, &request, &lists))
         });
-        Answer { target: target.name.clone(), checked }
+        CertificationAnswer { target: target.name.clone(), verification }
     }));
-    if is_asked || answers.iter().any(Answer::is_yes) { answers } else { Vec::new() }
+    if is_requested || answers.iter().any(CertificationAnswer::is_certifiable) {
+        answers
+    } else {
+        Vec::new()
+    }
 }
 
 /// The answers for the run in a directory. Its plugins have no part in them.
-pub(crate) fn answers_in(directory: &Path) -> Vec<Answer> {
-    let found = RunResults::of(directory);
-    found.map(|found| answers(&found.summary, directory, Vec::new())).unwrap_or_default()
+pub(crate) fn read_certification_answers(directory: &Path) -> Vec<CertificationAnswer> {
+    let results = RunResults::of(directory);
+    results
+        .map(|results| certification_answers(&results.summary, directory, Vec::new()))
+        .unwrap_or_default()
 }
 
 /// Puts the answers into the summary of a run, in place of earlier ones: a better list may be known by now.
-pub(crate) fn record(run: &mut RunJson, directory: &Path) {
-    let answers = answers(run, directory, Vec::new());
-    run.require_request(!answers.iter().any(Answer::is_yes));
-    run.not_certifiable.retain(|why| !why.contains(NO) && !why.contains(UNKNOWN));
-    run.notes.retain(|note| !note.ends_with(OWN_LIST));
+pub(crate) fn record_answers(run: &mut RunJson, directory: &Path) {
+    let answers = certification_answers(run, directory, Vec::new());
+    run.require_certification_request(!answers.iter().any(CertificationAnswer::is_certifiable));
+    run.not_certifiable.retain(|reason| {
+        !reason.contains(NOT_CERTIFIABLE_HEADLINE) && !reason.contains(UNKNOWN_HEADLINE)
+    });
+    run.notes.retain(|note| !note.ends_with(REQUIRED_TESTS_UNKNOWN_NOTE));
     for answer in answers {
         let line = |text: &str| format!("{}: {text}", answer.target);
         // The verdict or a setting of the target may be there already.
-        if !answer.is_yes() && !run.not_certifiable.iter().any(|why| why.starts_with(&line(""))) {
+        if !answer.is_certifiable()
+            && !run.not_certifiable.iter().any(|reason| reason.starts_with(&line("")))
+        {
             let details = answer.details().join("; ");
             run.not_certifiable.push(line(&format!("{}: {details}", answer.headline())));
         }
-        if answer.checked.as_ref().is_some_and(Checked::rests_on_suite) {
-            run.notes.push(line(OWN_LIST));
+        if answer.verification.as_ref().is_some_and(VerificationReport::uses_suite_list) {
+            run.notes.push(line(REQUIRED_TESTS_UNKNOWN_NOTE));
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use multibeam_results::compat::UNCERTIFIED;
+    use multibeam_results::compat::UNCERTIFIED_REASON;
 
     use super::*;
 
     #[test]
     fn a_target_of_several_builds_cannot_be_certified() {
-        let run = RunJson { not_certifiable: vec![UNCERTIFIED.to_owned()], ..RunJson::default() };
+        let run =
+            RunJson { not_certifiable: vec![UNCERTIFIED_REASON.to_owned()], ..RunJson::default() };
         for (builds, is_mixed) in [(["gke.1", "gke.1"], false), (["gke.1", "gke.2"], true)] {
-            let place = tempfile::tempdir().unwrap();
+            let directory = tempfile::tempdir().unwrap();
             let log = builds.map(|build| format!("kube-apiserver version: v1.36.2-{build}\n"));
-            std::fs::write(place.path().join(LOG), log.concat()).unwrap();
-            std::fs::write(place.path().join(JUNIT), "<testsuites/>").unwrap();
-            let (evidence, target) = (evidence(place.path()).unwrap(), TargetJson::default());
-            let checked = judge(&run, &target, &evidence, &Request::default(), &Lists::default());
-            assert_eq!(format!("{checked:?}").contains("run different builds"), is_mixed);
+            std::fs::write(directory.path().join(LOG), log.concat()).unwrap();
+            std::fs::write(directory.path().join(JUNIT), "<testsuites/>").unwrap();
+            let (evidence, target) =
+                (read_evidence(directory.path()).unwrap(), TargetJson::default());
+            let verification = verify_certifiability(
+                &run,
+                &target,
+                &evidence,
+                &Request::default(),
+                &Lists::default(),
+            );
+            assert_eq!(format!("{verification:?}").contains("run different builds"), is_mixed);
         }
     }
 }

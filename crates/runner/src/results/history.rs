@@ -5,16 +5,17 @@ mod local;
 
 use std::path::Path;
 
-pub use import::{ImportError, Imported, import};
+pub use import::{DurationImport, ImportError, import};
 pub use local::LocalHistory;
-pub(crate) use local::history_of;
+pub(crate) use local::build_history;
 use multibeam_history::History;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
 use multibeam_proto::coordinator::v1::{LearnRequest, ReadHistoryRequest};
 use multibeam_rt::endpoints::Endpoints;
 
+pub use crate::compat::results_history_names::*;
 use crate::services::connect;
-use crate::services::served::Served;
+use crate::services::served::RunClient;
 use crate::support::blocking::block_on;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::location::Location;
@@ -22,16 +23,16 @@ use crate::support::notice::Notices;
 
 /// Where durations are stored.
 #[derive(Debug)]
-pub enum Memory {
+pub enum HistoryStore {
     /// In a file next to the results.
     Here(LocalHistory),
     /// By a coordinator service.
     There(Box<CoordinatorClient<Endpoints>>),
 }
 
-// === impl Memory ===
+// === impl HistoryStore ===
 
-impl Memory {
+impl HistoryStore {
     /// The durations that belong to a location. `results` is its results directory.
     ///
     /// # Errors
@@ -41,16 +42,16 @@ impl Memory {
             return Ok(Self::Here(LocalHistory::new(results)));
         };
         let channel = connect::coordinators(urls, &location.tls, notices).await?;
-        Ok(Self::There(Box::new(Served::over(channel, String::new()).coordinator)))
+        Ok(Self::There(Box::new(RunClient::over(channel, String::new()).coordinator)))
     }
 
     /// Reads the durations. Of a damaged file, the good lines are used.
     ///
     /// # Errors
     /// When the coordinator refuses.
-    pub async fn recall(&mut self, notices: &Notices) -> Result<History, Error> {
+    pub async fn load(&mut self, notices: &Notices) -> Result<History, Error> {
         let client = match self {
-            Self::Here(local) => return Ok(local.recall(notices)),
+            Self::Here(local) => return Ok(local.load(notices)),
             Self::There(client) => client,
         };
         let mut bytes = Vec::new();
@@ -65,11 +66,13 @@ impl Memory {
     ///
     /// # Errors
     /// When they cannot be stored.
-    pub async fn learn(&mut self, new: &History) -> Result<(), Error> {
+    pub async fn learn(&mut self, new_durations: &History) -> Result<(), Error> {
         match self {
-            Self::Here(local) => local.learn(&new.measurements()).or_fail(ErrorKind::Environment),
+            Self::Here(local) => local
+                .add_measurements(&new_durations.measurements())
+                .or_fail(ErrorKind::Environment),
             Self::There(client) => {
-                let request = LearnRequest { history: new.encode().into() };
+                let request = LearnRequest { history: new_durations.encode().into() };
                 client.learn(request).await?;
                 Ok(())
             }
@@ -77,15 +80,20 @@ impl Memory {
     }
 }
 
-/// Reads the stored durations with [`Memory::recall`], for commands that are not async.
+/// Reads the stored durations with [`HistoryStore::load`], for commands that are not async.
 ///
 /// # Errors
-/// As for [`Memory::recall`].
-pub fn recall(location: &Location, results: &Path, notices: &Notices) -> Result<History, Error> {
+/// As for [`HistoryStore::load`].
+pub fn load_history_blocking(
+    location: &Location,
+    results_dir: &Path,
+    notices: &Notices,
+) -> Result<History, Error> {
     if location.endpoint.is_none() {
-        return Ok(LocalHistory::new(results).recall(notices));
+        return Ok(LocalHistory::new(results_dir).load(notices));
     }
-    let recalled =
-        block_on(async { Memory::at(location, results, notices).await?.recall(notices).await });
-    recalled.or_fail(ErrorKind::Environment)?
+    let history = block_on(async {
+        HistoryStore::at(location, results_dir, notices).await?.load(notices).await
+    });
+    history.or_fail(ErrorKind::Environment)?
 }

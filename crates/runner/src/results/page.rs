@@ -1,139 +1,155 @@
-//! The HTML page of a run (`index.html`): collecting what it shows, and writing it.
+//! Collects the data for a run's HTML report (`index.html`), and writes it.
 
 mod certificate;
 mod evidence;
-mod others;
-mod own;
-mod written;
+mod html_report;
+mod other_tools;
+mod run_data;
 
 use std::path::{Path, PathBuf};
 
+pub use html_report::{HtmlReport, KnownCause};
 use multibeam_reader::own::is_foreign;
 #[doc(hidden)]
-pub use multibeam_report::clusters::ByCluster;
-use multibeam_report::page::render_alone;
+pub use multibeam_report::clusters::ClusterBreakdown;
+use multibeam_report::page::render_standalone;
 use multibeam_results::layout::PAGE;
 use multibeam_state::Owner;
-pub(crate) use own::failed_suite_nodes;
-pub use written::{KnownCause, Written};
+pub(crate) use run_data::failed_suite_nodes;
 
-use crate::results::certification::answers;
-use crate::results::runs::checksums::{is_sealed, seal};
+pub use crate::compat::results_page_names::*;
+use crate::results::certification::certification_answers;
+use crate::results::runs::checksums::{add_missing_checksums, has_final_checksums};
 pub use crate::results::runs::compat::without_phase::add;
 use crate::results::runs::paste::RunAt;
 use crate::results::runs::read::RunResults;
-use crate::results::runs::summary::add_causes;
+use crate::results::runs::summary::add_failure_causes;
 use crate::support::error::Error;
 use crate::support::files::write_file;
 use crate::support::notice::Notices;
 
-/// Writes the page of a run, or of another tool's results; without a name, of the newest run. Gives its path.
+/// Writes the HTML report of a run or of another tool's results, and returns its path. `run` defaults to the newest
+/// run.
 ///
 /// # Errors
-/// When there are no such results, or they cannot be read, or the page cannot be written.
+/// When the results are missing or unreadable, or the report cannot be written.
 pub fn write(
-    results: &Path,
+    results_dir: &Path,
     run: Option<&str>,
     output: Option<&Path>,
     notices: &Notices,
 ) -> Result<PathBuf, Error> {
-    let (text, usual) = match run.map(Path::new).filter(|path| is_foreign(results, path)) {
+    let (html, default_path) = match run.map(Path::new).filter(|path| is_foreign(results_dir, path))
+    {
         Some(path) => {
-            let (run, details) = others::input(path, notices)?;
-            (render_alone(&run, &[], &details), beside(path))
+            let (run, details) = other_tools::load(path, notices)?;
+            (render_standalone(&run, &[], &details), foreign_report_path(path))
         }
         None => {
-            let found = RunResults::open(results, run)?;
-            (text_in_place(&found.directory)?, found.directory.join(PAGE))
+            let run_results = RunResults::open(results_dir, run)?;
+            (render_local_run(&run_results.directory)?, run_results.directory.join(PAGE))
         }
     };
-    let path = output.map_or(usual, Path::to_owned);
-    write_file(&path, text.as_bytes())?;
+    let path = output.map_or(default_path, Path::to_owned);
+    write_file(&path, html.as_bytes())?;
     Ok(path)
 }
 
-/// Writes the page of a run that has just ended, and the checksums of its files. The run is not worse without them,
-/// so the user only gets a note if that fails. `place` is where commands find the run, and `results` has earlier
-/// runs.
-pub(crate) fn finish(
+/// Writes the HTML report and the file checksums of a run that has just finished. A failure does not affect the run,
+/// and is only reported. `location` is used in suggested commands, and `results_dir` contains earlier runs.
+pub(crate) fn write_report_and_checksums(
     owner: &Owner,
-    results: &Path,
-    place: RunAt<'_>,
+    results_dir: &Path,
+    location: RunAt<'_>,
     notices: &Notices,
-) -> Written {
+) -> HtmlReport {
     let directory = owner.path();
     let path = directory.join(PAGE);
-    let Some(found) = RunResults::of(directory) else { return Written::default() };
-    let input = own::input(found.clone(), results, place).and_then(|input| {
-        write_file(&path, own::page(&input, directory, false).as_bytes()).map(|()| input)
-    });
-    let is_sealed = is_sealed(directory);
-    let written = match input {
-        Ok(own::PageInput { run, details, judged }) => {
-            let certification = answers(&found.summary, directory, judged);
-            let written = Written::new(run, details.omissions, certification, path);
-            if !is_sealed && let Err(error) = add_causes(owner, &written) {
+    let Some(run_results) = RunResults::of(directory) else { return HtmlReport::default() };
+    let report_data =
+        run_data::load(run_results.clone(), results_dir, location).and_then(|report_data| {
+            write_file(&path, run_data::render_html(&report_data, directory, false).as_bytes())
+                .map(|()| report_data)
+        });
+    let has_checksums = has_final_checksums(directory);
+    let report = match report_data {
+        Ok(run_data::ReportData { run, details, verifications }) => {
+            let certification =
+                certification_answers(&run_results.summary, directory, verifications);
+            let report = HtmlReport::new(run, details.omissions, certification, path);
+            if !has_checksums && let Err(error) = add_failure_causes(owner, &report) {
                 tracing::warn!(%error, "the summary of the run lacks its causes");
             }
-            written
+            report
         }
         Err(error) => {
             let _ = notices.announce(error);
             notices.note("the run has no HTML report (hint: `multibeam report` generates it)");
-            Written::read(&found.clone().with_plugins(), None)
+            HtmlReport::read(&run_results.clone().with_plugins(), None)
         }
     };
-    if !is_sealed
-        && found.summary.ended.is_some()
-        && let Err(error) = seal(owner, &found)
+    if !has_checksums
+        && run_results.summary.ended.is_some()
+        && let Err(error) = add_missing_checksums(owner, &run_results)
     {
         notices.note(format_args!("the files of the run have no checksums: {error}"));
     }
-    written
+    report
 }
 
-/// Writes only the page of a run.
-pub(crate) fn refresh(owner: &Owner) -> Result<(), Error> {
-    write_file(&owner.path().join(PAGE), text_in_place(owner.path())?.as_bytes())
+/// Rewrites the HTML report of a run, and no other file.
+pub(crate) fn rewrite_html_report(owner: &Owner) -> Result<(), Error> {
+    write_file(&owner.path().join(PAGE), render_local_run(owner.path())?.as_bytes())
 }
 
-/// The page of a run that may lie outside of the usual results directory.
-fn text_in_place(directory: &Path) -> Result<String, Error> {
-    let place =
-        directory.parent().filter(|at| !at.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    text(directory, place, RunAt::Here(place))
+/// Renders the HTML report of a run, treating its parent as the results directory.
+fn render_local_run(directory: &Path) -> Result<String, Error> {
+    let results_dir = directory
+        .parent()
+        .filter(|parent| !parent.as_os_str().is_empty())
+        .unwrap_or(Path::new("."));
+    text(directory, results_dir, RunAt::Here(results_dir))
 }
 
-/// Reads the page's path, the causes, and the failures of a run that another program has finished.
-pub fn written(found: &RunResults) -> Written {
-    Written::read(found, Some(found.directory.join(PAGE)).filter(|path| path.is_file()))
+/// Reads the HTML report's path, the failures, and their causes for a run that another process has finished.
+pub fn read_report(run_results: &RunResults) -> HtmlReport {
+    HtmlReport::read(
+        run_results,
+        Some(run_results.directory.join(PAGE)).filter(|path| path.is_file()),
+    )
 }
 
-/// The page of the run in a directory, without writing it.
+/// Renders the HTML report of the run in a directory, without writing it.
 ///
 /// # Errors
 /// When its results cannot be read.
-pub fn text(directory: &Path, results: &Path, place: RunAt<'_>) -> Result<String, Error> {
-    text_of(directory, results, place, false)
+pub fn text(directory: &Path, results_dir: &Path, location: RunAt<'_>) -> Result<String, Error> {
+    render_html(directory, results_dir, location, false)
 }
 
-/// Like [`text`]. `is_running`: whether the files have just come from the coordinator of the run.
+/// Renders the HTML report of a run. Set `is_running` if the files were just fetched from a run that is still in
+/// progress.
 ///
 /// # Errors
-/// The same.
+/// When the run's results cannot be read.
 #[doc(hidden)]
-pub fn text_of(
+pub fn render_html(
     directory: &Path,
-    results: &Path,
-    place: RunAt<'_>,
+    results_dir: &Path,
+    location: RunAt<'_>,
     is_running: bool,
 ) -> Result<String, Error> {
-    let found = RunResults::in_directory(directory.to_owned())?;
-    Ok(own::page(&own::input(found, results, place)?, directory, is_running))
+    let run_results = RunResults::in_directory(directory.to_owned())?;
+    Ok(run_data::render_html(
+        &run_data::load(run_results, results_dir, location)?,
+        directory,
+        is_running,
+    ))
 }
 
-/// The path of the page for another tool's results: beside them. Nothing is written into directories of other tools.
-pub fn beside(path: &Path) -> PathBuf {
+/// The path of the HTML report for another tool's results: `path` plus `.html`. Nothing is written into the directories
+/// of other tools.
+pub fn foreign_report_path(path: &Path) -> PathBuf {
     let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
     let mut name = path.into_os_string();
     name.push(".html");

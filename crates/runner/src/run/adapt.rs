@@ -9,45 +9,47 @@ use multibeam_model::compat::{idle_waits, repeat_mode};
 use multibeam_model::run::{PodSpec, RunSpec};
 use multibeam_worker::discover::inspect_blocking;
 
-use super::options::{Options, Probe};
+use super::options::{Options, StoredProbeMode};
 use crate::services::inputs;
 use crate::support::error::Error;
 
 /// Writes the options that the coordinator and the workers act on into a run.
-pub(super) fn apply(options: &Options, spec: &mut RunSpec) {
+pub(super) fn apply_options(options: &Options, spec: &mut RunSpec) {
     spec.seed = options.seed.or(spec.seed);
     for suite in spec.targets.iter_mut().map(|target| &mut target.suite) {
-        if let Some(Probe(mode)) = options.probe {
+        if let Some(StoredProbeMode(mode)) = options.probe {
             mode.set(&mut suite.env);
         }
         if options.skip_idle_waits {
             idle_waits::skip(suite);
         }
     }
-    idle_waits::mark(spec);
+    idle_waits::set_run_mode(spec);
     if let Some(rounds) = options.repeat {
         spec.certified = false;
         spec.mode = Some(repeat_mode(rounds));
     }
-    if let Some(wanted) = &options.pods {
+    if let Some(overrides) = &options.pods {
         let pods = spec.pods.get_or_insert_default();
-        pods.namespace = wanted.namespace.clone().or(pods.namespace.take());
-        if let Some(image) = &wanted.image {
+        pods.namespace = overrides.namespace.clone().or(pods.namespace.take());
+        if let Some(image) = &overrides.image {
             pods.image.clone_from(image);
         }
     }
 }
 
 /// Takes out of a run what is only on this host, if its suites run in pods.
-pub(super) fn fit_into_pods(spec: &mut RunSpec) -> Result<(), Error> {
-    let usual = PodSpec::default().suite;
+pub(super) fn adapt_to_pods(spec: &mut RunSpec) -> Result<(), Error> {
+    let default_suite = PodSpec::default().suite;
     let Some(pods) = &mut spec.pods else { return Ok(()) };
-    let is_usual = pods.suite == usual;
+    let is_default_suite = pods.suite == default_suite;
     for target in &mut spec.targets {
         let suite = &mut target.suite;
-        if is_usual && Path::new(&suite.binary).file_name() != Path::new(&usual).file_name() {
-            let what = format!("worker pods would run {usual}, not {}", suite.binary);
-            return Err(Error::input(what)
+        if is_default_suite
+            && Path::new(&suite.binary).file_name() != Path::new(&default_suite).file_name()
+        {
+            let message = format!("worker pods would run {default_suite}, not {}", suite.binary);
+            return Err(Error::input(message)
                 .hint("only a run file can name a suite at another path of the image: set `pods.image` and `pods.suite`"));
         }
         if let Some(path) = &mut suite.images.docker_config {
@@ -55,7 +57,7 @@ pub(super) fn fit_into_pods(spec: &mut RunSpec) -> Result<(), Error> {
             pods.docker_config.get_or_insert(std::mem::replace(path, docker_config()));
         }
         take(&mut suite.args, &["kubectl-path"]);
-        inputs::redirect(suite);
+        inputs::redirect_file_arguments(suite);
         suite.working_dir = None;
     }
     Ok(())
@@ -63,13 +65,13 @@ pub(super) fn fit_into_pods(spec: &mut RunSpec) -> Result<(), Error> {
 
 /// If a suite is also on this host, the run expects exactly this one, so that workers with another one are
 /// refused.
-pub(super) fn expect_suites(spec: &mut RunSpec) {
-    let mut known = BTreeMap::new();
+pub(super) fn pin_suite_digests(spec: &mut RunSpec) {
+    let mut digests = BTreeMap::new();
     for target in spec.targets.iter_mut().filter(|target| target.suite_digest.is_none()) {
         let binary = &target.suite.binary;
-        let digest = known.entry(binary.clone()).or_insert_with(|| {
-            let found = inspect_blocking(Path::new(binary));
-            found.ok().map(|found| found.digest)
+        let digest = digests.entry(binary.clone()).or_insert_with(|| {
+            let inspection = inspect_blocking(Path::new(binary));
+            inspection.ok().map(|inspection| inspection.digest)
         });
         target.suite_digest.clone_from(digest);
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures::future::{join, join_all};
 use multibeam_coordinator::plan::{Bounds, Environment};
-use multibeam_kubernetes::doctor::load::{Nodes, Requested};
+use multibeam_kubernetes::doctor::load::{NodeRequests, Nodes};
 use multibeam_model::ClusterId;
 use multibeam_model::load::{AUTO, Capacity, HostId, Load};
 use multibeam_model::run::{ClusterSpec, RunSpec};
@@ -20,77 +20,91 @@ const _: () = assert!(AUTO == multibeam_runfile::AUTO_PROCESSES);
 const CAPACITY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Looks at this host and at the clusters with `processes: auto`, and says what follows from that. Where a cluster
-/// cannot be asked, it is taken to have `assumed`. The workers of a run measure all this again.
+/// cannot be asked, it is taken to have `fallback_capacity`. The workers of a run measure all this again.
 #[doc(hidden)]
-pub async fn look_at_environment(
+pub async fn inspect_environment(
     run: &RunSpec,
-    assumed: Option<Capacity>,
+    fallback_capacity: Option<Capacity>,
     notices: &Notices,
 ) -> Environment {
-    let auto =
+    let auto_clusters =
         || (0..).map(ClusterId).zip(&run.clusters).filter(|(_, cluster)| cluster.processes == AUTO);
-    let looks = join_all(auto().map(|(_, cluster)| look(cluster))).await;
-    let workers = auto().map(|(_, cluster)| cluster.workers).sum();
-    let here = (run.pods.is_none() && workers > 0).then(|| processes_on_this_host(workers));
-    let processes = here.unwrap_or(Load::ASSUMED.processes);
+    let estimates = join_all(auto_clusters().map(|(_, cluster)| inspect_cluster(cluster))).await;
+    let workers = auto_clusters().map(|(_, cluster)| cluster.workers).sum();
+    let local_processes =
+        (run.pods.is_none() && workers > 0).then(|| processes_on_this_host(workers));
+    let processes = local_processes.unwrap_or(Load::ASSUMED.processes);
     let mut environment = Environment::default();
-    let mut lines: Vec<(Look, Vec<&str>)> = Vec::new();
-    for ((id, cluster), look) in auto().zip(looks) {
-        let look = look.unwrap_or_default();
-        let load = Load { processes, room: look.room.or(assumed), ..Load::default() };
+    let mut estimates_by_host: Vec<(CapacityEstimate, Vec<&str>)> = Vec::new();
+    for ((id, cluster), estimate) in auto_clusters().zip(estimates) {
+        let estimate = estimate.unwrap_or_default();
+        let load =
+            Load { processes, room: estimate.available.or(fallback_capacity), ..Load::default() };
         let limit = Bounds::of(load.room).first;
         environment.loads.insert(id, load);
-        environment.hosts.extend(look.host.clone().map(|host| (id, host)));
-        match lines.iter_mut().find(|(other, _)| look.host.is_some() && other.host == look.host) {
-            Some((first, names)) => {
+        environment.hosts.extend(estimate.host.clone().map(|host| (id, host)));
+        match estimates_by_host
+            .iter_mut()
+            .find(|(other, _)| estimate.host.is_some() && other.host == estimate.host)
+        {
+            Some((combined, names)) => {
                 names.push(&cluster.name);
-                if let Some((all, own)) = first.room.as_mut().zip(look.room) {
-                    all.pods += own.pods;
+                if let Some((total, added)) = combined.available.as_mut().zip(estimate.available) {
+                    total.pods += added.pods;
                 }
-                first.limit += limit;
+                combined.limit += limit;
             }
-            None => lines.push((Look { limit, ..look }, vec![&cluster.name])),
+            None => estimates_by_host
+                .push((CapacityEstimate { limit, ..estimate }, vec![&cluster.name])),
         }
     }
-    for (look, names) in lines {
-        notices.info(first_limit_text(&names, &look, assumed));
+    for (estimate, names) in estimates_by_host {
+        notices.info(initial_limit_message(&names, &estimate, fallback_capacity));
     }
     environment
 }
 
 /// What a cluster has free, and where its nodes are.
 #[derive(Default)]
-struct Look {
-    room: Option<Capacity>,
+struct CapacityEstimate {
+    available: Option<Capacity>,
     host: Option<HostId>,
     /// Its first limit, and that of the other clusters in its line.
     limit: u32,
 }
 
-async fn look(cluster: &ClusterSpec) -> Option<Look> {
+async fn inspect_cluster(cluster: &ClusterSpec) -> Option<CapacityEstimate> {
     cluster.kubeconfig.as_ref()?;
     let cluster = open_cluster(cluster).await.ok()?;
-    let read = join(Requested::read(&cluster), Nodes::read(&cluster));
+    let read = join(NodeRequests::read(&cluster), Nodes::read(&cluster));
     let (requested, nodes) = tokio::time::timeout(CAPACITY_TIMEOUT, read).await.ok()?;
     let nodes = nodes.ok()?;
-    Some(Look { room: requested.unwrap_or_default().room_on(&nodes), host: nodes.host(), limit: 0 })
+    Some(CapacityEstimate {
+        available: requested.unwrap_or_default().free_capacity_on(&nodes),
+        host: nodes.shared_host(),
+        limit: 0,
+    })
 }
 
 /// The line for a cluster, or for those of one host.
-fn first_limit_text(clusters: &[&str], look: &Look, assumed: Option<Capacity>) -> String {
-    let measured = look.room;
-    let free = measured.or(assumed);
-    let why = free.map_or(
+fn initial_limit_message(
+    clusters: &[&str],
+    estimate: &CapacityEstimate,
+    fallback_capacity: Option<Capacity>,
+) -> String {
+    let measured = estimate.available;
+    let free = measured.or(fallback_capacity);
+    let basis = free.map_or(
         "no usable node is known".to_owned(),
         |Capacity { millicores, memory, pods, .. }| {
-            let how = if measured.is_some() { "available" } else { "assumed" };
-            let processors = f64::from(millicores) / 1000.0;
-            format!("{processors:.1} CPUs, {}, and {pods} pods {how}", size(memory))
+            let qualifier = if measured.is_some() { "available" } else { "assumed" };
+            let cpus = f64::from(millicores) / 1000.0;
+            format!("{cpus:.1} CPUs, {}, and {pods} pods {qualifier}", size(memory))
         },
     );
-    let (who, first) = (list(clusters), look.limit.min(Bounds::of_host(free).first));
+    let (names, limit) = (list(clusters), estimate.limit.min(Bounds::for_host(free).first));
     let shared = if clusters.len() > 1 { " share a host" } else { "" };
     format!(
-        "{who}{shared}: starting with {first} concurrent specs, more if they are mostly idle ({why})"
+        "{names}{shared}: starting with {limit} concurrent specs, more if they are mostly idle ({basis})"
     )
 }

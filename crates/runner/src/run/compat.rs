@@ -7,12 +7,12 @@ use multibeam_ginkgo::argv::given::take_switch;
 use multibeam_results::layout::RunDirectory;
 use serde::Deserialize;
 
-use super::describe::{Run, Source};
-use super::dry::{DRY_RUN_FLAGS, dry_runs};
+use super::describe::{Run, RunSource};
+use super::dry::{DRY_RUN_FLAGS, dry_runs_dir};
 use super::options::Options;
-use super::request::Request;
+use super::request::RunRequest;
 use crate::addons::report_dir::ReportDir;
-use crate::addons::triage::examine::is_certified;
+use crate::addons::triage::examine::requests_certification;
 use crate::results::runs::find;
 use crate::setup::suites::selection::Selection;
 use crate::support::files::{MAX_TEXT, read};
@@ -22,7 +22,7 @@ const FORMAT: u32 = 1;
 
 /// What a run is to find out about its failures.
 #[derive(Clone, Debug, Default)]
-pub struct Wanted {
+pub struct TriageOptions {
     /// Run each failed spec again alone, within this budget.
     pub confirm: Option<Budget>,
     /// Run all specs this many times.
@@ -43,7 +43,7 @@ pub struct Budget {
 impl Run {
     /// Sets `--confirm-failures`, `--repeat`, and `--notes`.
     #[doc(hidden)]
-    pub fn triage(self, triage: Wanted) -> Self {
+    pub fn triage(self, triage: TriageOptions) -> Self {
         self.notes(triage.notes)
             .repeat(triage.repeat)
             .confirm_failures(triage.confirm.is_some())
@@ -53,32 +53,35 @@ impl Run {
 }
 
 /// What is known of the options of a run without an `options.json`.
-pub(super) fn request(directory: &RunDirectory) -> Request {
+pub(super) fn reconstruct_request(directory: &RunDirectory) -> RunRequest {
     #[derive(Deserialize)]
-    struct Saved {
+    struct ReportDirFile {
         format: u32,
         path: PathBuf,
         prefix: String,
     }
     let json = read(&directory.hidden().join("report-dir.json"), MAX_TEXT).unwrap_or_default();
-    let mut request = Request::new(Options::default());
-    if let Ok(Saved { format: FORMAT, path, prefix }) = serde_json::from_slice(&json) {
-        request.options.set_reports(Some(ReportDir { path, prefix }));
+    let mut request = RunRequest::new(Options::default());
+    if let Ok(ReportDirFile { format: FORMAT, path, prefix }) = serde_json::from_slice(&json) {
+        request.options.set_report_dir(Some(ReportDir { path, prefix }));
     }
-    request.is_certified = find::summary(directory).is_some_and(|summary| is_certified(&summary));
+    request.is_certified =
+        find::read_summary(directory).is_some_and(|summary| requests_certification(&summary));
     request
 }
 
 /// Whether a run is to be a dry one. If so, removes the switch, and sends the results to the cache.
-pub(super) fn take_dry_run(run: &mut Run) -> bool {
+pub(super) fn take_dry_run_flag(run: &mut Run) -> bool {
     // In any other run the switch stays, and is refused.
-    let is_plain = run.is_detached && run.location.endpoint.is_none() && run.options.pods.is_none();
-    let (Source::Described(None, selection), true) = (&mut run.source, is_plain) else {
+    let supports_dry_run =
+        run.is_detached && run.location.endpoint.is_none() && run.options.pods.is_none();
+    let (RunSource::FileOrFlags(None, selection), true) = (&mut run.source, supports_dry_run)
+    else {
         return false;
     };
     let is_dry = take_switch(&mut selection.args, &DRY_RUN_FLAGS) == Some(true);
     if is_dry {
-        run.location.results = Some(dry_runs(&run.notices));
+        run.location.results = Some(dry_runs_dir(&run.notices));
     }
     is_dry
 }

@@ -5,42 +5,42 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use multibeam_ginkgo::argv::given::take;
-use multibeam_ginkgo::compat::Fate;
+use multibeam_ginkgo::compat::SpecDisposition;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::run::TargetSpec;
 use multibeam_model::spec_id::SpecId;
-use multibeam_pages::short;
+use multibeam_pages::short_duration;
 use multibeam_reader::RunResults;
-use multibeam_results::triage::{FailedRound, NotedSpec, Tally};
+use multibeam_results::triage::{FailedRound, KnownFailureSpec, PassFailTally};
 use multibeam_results::{RunJson, TargetJson};
 use multibeam_text::{count, list};
 
-use super::again::{Again, CutShort, focus_on};
+use super::follow_up::{FollowUpRun, UnfinishedReason, focus_on_specs};
 use super::options::Options;
-use crate::addons::triage::repeat::{Trial, failure_outside, trials};
-use crate::addons::triage::reported::Reported;
-use crate::addons::triage::{CONFIRM_SPECS, CONFIRM_TIME};
+use crate::addons::triage::repeat::{RoundResult, failure_outside_specs, round_results};
+use crate::addons::triage::target_report::TargetSpecReport;
+use crate::addons::triage::{DEFAULT_CONFIRM_SPECS, DEFAULT_CONFIRM_TIME};
 use crate::support::error::Error;
 use crate::support::notice::Notices;
 
 /// How often a failed spec runs again.
-const TRIES: usize = 3;
+const RETRIES_PER_SPEC: usize = 3;
 
 /// A failed spec.
-struct Suspect {
+struct FailedSpec {
     id: SpecId,
     /// Its target, which selects only the spec and its Ordered container. `None` if no filter finds the spec.
     target: Option<TargetSpec>,
-    tally: Tally,
+    tally: PassFailTally,
     /// How many of its failed tries have failed only outside of the spec.
-    failed_outside: usize,
+    non_spec_failures: usize,
     /// The name of the cluster where it failed.
     cluster: String,
-    elsewhere: Vec<Elsewhere>,
+    other_clusters: Vec<CrossClusterRetry>,
 }
 
 /// The try of a failed spec on another cluster.
-struct Elsewhere {
+struct CrossClusterRetry {
     cluster: String,
     target: TargetSpec,
     /// `None` without a result.
@@ -48,15 +48,15 @@ struct Elsewhere {
 }
 
 /// The failed specs of a run, and which of them run again. The same results give the same plan.
-pub(super) struct Plan {
+pub(super) struct RetryPlan {
     /// Those that run again come first.
-    all: Vec<Suspect>,
+    failed_specs: Vec<FailedSpec>,
     round: Vec<TargetSpec>,
-    pub(super) limit: Duration,
+    pub(super) timeout: Duration,
 }
 
 /// Whether a run has ended so that its failed specs can run again.
-pub(super) fn has_suspects(summary: &RunJson) -> bool {
+pub(super) fn has_retryable_failures(summary: &RunJson) -> bool {
     let has_failures = |target: &TargetJson| target.suite.is_some() && !target.failures.is_empty();
     summary.cancelled_by.is_none()
         && summary.verdict.is_some_and(|verdict| verdict != Verdict::Environment)
@@ -64,45 +64,52 @@ pub(super) fn has_suspects(summary: &RunJson) -> bool {
 }
 
 /// Runs the failed specs of a run again, and gives the findings.
-pub(super) async fn confirm(
-    mut again: Again<'_>,
+pub(super) async fn retry_failed_specs(
+    mut follow_up: FollowUpRun<'_>,
     options: &Options,
-    known: &[NotedSpec],
-) -> Result<Vec<Tally>, Error> {
-    let plan = Plan::new(&mut again, options, known).await?;
+    known_failures: &[KnownFailureSpec],
+) -> Result<Vec<PassFailTally>, Error> {
+    let plan = RetryPlan::new(&mut follow_up, options, known_failures).await?;
     if plan.is_empty() {
         return Ok(plan.tallies(None));
     }
-    plan.announce(again.notices);
-    let say = |at, verdict| plan.say(at, verdict, again.notices);
-    let (found, cut_short) = again.run(&plan.targets(), plan.limit, say).await;
-    Ok(plan.conclude(&again, found, cut_short))
+    plan.announce(follow_up.notices);
+    let on_result = |index, verdict| plan.report_result(index, verdict, follow_up.notices);
+    let (results, unfinished_reason) =
+        follow_up.run(&plan.targets(), plan.timeout, on_result).await;
+    Ok(plan.evaluate_results(&follow_up, results, unfinished_reason))
 }
 
-impl Plan {
-    /// Specs that are `known` come last, so new ones get the budget.
+impl RetryPlan {
+    /// Specs that are `known_failures` come last, so new ones get the budget.
     pub(super) async fn new(
-        again: &mut Again<'_>,
+        follow_up: &mut FollowUpRun<'_>,
         options: &Options,
-        known: &[NotedSpec],
+        known_failures: &[KnownFailureSpec],
     ) -> Result<Self, Error> {
-        for cluster in &mut again.spec.clusters {
+        for cluster in &mut follow_up.spec.clusters {
             cluster.workers = 1;
             cluster.processes = 1;
         }
-        let mut all = suspects(again).await?;
-        all.sort_by_key(|Suspect { tally, target, .. }| {
+        let mut failed_specs = collect_failed_specs(follow_up).await?;
+        failed_specs.sort_by_key(|FailedSpec { tally, target, .. }| {
             (
                 target.is_none(),
-                known.iter().any(|note| note.target == tally.target && note.spec == tally.spec),
+                known_failures
+                    .iter()
+                    .any(|note| note.target == tally.target && note.spec == tally.spec),
             )
         });
-        let budget = options.confirm_specs.unwrap_or(CONFIRM_SPECS) as usize;
-        let round = all.iter().filter_map(|one| one.target.clone()).take(budget).collect();
+        let max_specs = options.confirm_specs.unwrap_or(DEFAULT_CONFIRM_SPECS) as usize;
+        let round = failed_specs
+            .iter()
+            .filter_map(|failed| failed.target.clone())
+            .take(max_specs)
+            .collect();
         Ok(Self {
-            all,
+            failed_specs,
             round,
-            limit: options.confirm_timeout.map_or(CONFIRM_TIME, |limit| limit.0),
+            timeout: options.confirm_timeout.map_or(DEFAULT_CONFIRM_TIME, |limit| limit.0),
         })
     }
 
@@ -113,211 +120,250 @@ impl Plan {
     /// A target for each try: the first one of each spec, then the second one, and so on. Those on other clusters
     /// come last.
     pub(super) fn targets(&self) -> Vec<TargetSpec> {
-        let mut all = [&self.round[..]; TRIES].concat();
-        all.extend(self.elsewhere().map(|(_, other)| other.target.clone()));
-        all
+        let mut targets = [&self.round[..]; RETRIES_PER_SPEC].concat();
+        targets.extend(self.cross_cluster_retries().map(|(_, other)| other.target.clone()));
+        targets
     }
 
-    fn elsewhere(&self) -> impl Iterator<Item = (&Suspect, &Elsewhere)> {
-        let tried = self.all.iter().take(self.round.len());
-        tried.flat_map(|one| one.elsewhere.iter().map(move |other| (one, other)))
+    fn cross_cluster_retries(&self) -> impl Iterator<Item = (&FailedSpec, &CrossClusterRetry)> {
+        let retried = self.failed_specs.iter().take(self.round.len());
+        retried.flat_map(|failed| failed.other_clusters.iter().map(move |other| (failed, other)))
     }
 
     pub(super) fn announce(&self, notices: &Notices) {
         notices.info(format_args!(
-            "retrying {} of {} in isolation, {TRIES} times each, for at most {}",
+            "retrying {} of {} in isolation, {RETRIES_PER_SPEC} times each, for at most {}",
             self.round.len(),
-            count(self.all.len(), "failed spec"),
-            short(self.limit)
+            count(self.failed_specs.len(), "failed spec"),
+            short_duration(self.timeout)
         ));
     }
 
     /// Says how the try at a position of [`Self::targets`] has ended.
-    pub(super) fn say(&self, at: usize, verdict: Verdict, notices: &Notices) {
-        let other =
-            at.checked_sub(self.round.len() * TRIES).and_then(|at| self.elsewhere().nth(at));
-        if let Some((one, Elsewhere { cluster, .. })) = other {
-            return notices.info(format_args!("try on {cluster} {verdict}: {}", one.id.text()));
+    pub(super) fn report_result(&self, index: usize, verdict: Verdict, notices: &Notices) {
+        let other = index
+            .checked_sub(self.round.len() * RETRIES_PER_SPEC)
+            .and_then(|index| self.cross_cluster_retries().nth(index));
+        if let Some((failed, CrossClusterRetry { cluster, .. })) = other {
+            return notices.info(format_args!("try on {cluster} {verdict}: {}", failed.id.text()));
         }
-        let spec = self.all[at % self.round.len()].id.text();
-        let number = at / self.round.len() + 1;
-        notices.info(format_args!("try {number} of {TRIES} {verdict}: {spec}"));
+        let spec = self.failed_specs[index % self.round.len()].id.text();
+        let number = index / self.round.len() + 1;
+        notices.info(format_args!("try {number} of {RETRIES_PER_SPEC} {verdict}: {spec}"));
     }
 
     /// The findings from the results of the tries.
-    pub(super) fn conclude(
+    pub(super) fn evaluate_results(
         mut self,
-        again: &Again<'_>,
-        found: Result<RunResults, Error>,
-        cut_short: Option<CutShort>,
-    ) -> Vec<Tally> {
-        let tried = &mut self.all[..self.round.len()];
-        if let Err(error) = found.and_then(|found| add_tries(again, &found, tried)) {
-            again.notices.warn(format_args!("the failed specs were not run again: {error}"));
+        follow_up: &FollowUpRun<'_>,
+        results: Result<RunResults, Error>,
+        unfinished_reason: Option<UnfinishedReason>,
+    ) -> Vec<PassFailTally> {
+        let retried = &mut self.failed_specs[..self.round.len()];
+        if let Err(error) = results.and_then(|results| count_retries(follow_up, &results, retried))
+        {
+            follow_up.notices.warn(format_args!("the failed specs were not run again: {error}"));
         }
-        self.tallies(cut_short)
+        self.tallies(unfinished_reason)
     }
 
     /// The findings from the tries that were counted.
-    pub(super) fn tallies(mut self, cut_short: Option<CutShort>) -> Vec<Tally> {
-        let tried = self.all.iter_mut().take(self.round.len());
-        tried.for_each(|one| one.tally.finding = one.finding(cut_short));
-        self.all.into_iter().map(|one| one.tally).collect()
+    pub(super) fn tallies(
+        mut self,
+        unfinished_reason: Option<UnfinishedReason>,
+    ) -> Vec<PassFailTally> {
+        let retried = self.failed_specs.iter_mut().take(self.round.len());
+        retried.for_each(|failed| failed.tally.finding = failed.finding(unfinished_reason));
+        self.failed_specs.into_iter().map(|failed| failed.tally).collect()
     }
 }
 
-async fn suspects(again: &Again<'_>) -> Result<Vec<Suspect>, Error> {
-    let mut all = Vec::new();
-    for result in again.first.summary.targets.iter().filter(|result| !result.failures.is_empty()) {
-        let target = again.target(result)?;
-        let reported = Reported::read(again.first, result)?;
-        let catalog = again.catalog(target).await?;
-        let list = catalog.as_ref().map_or_else(|| reported.list(), |catalog| catalog.list());
-        let is_selected =
-            |at: &usize| catalog.as_ref().is_none_or(|all| all.specs[*at].is_selected());
+async fn collect_failed_specs(follow_up: &FollowUpRun<'_>) -> Result<Vec<FailedSpec>, Error> {
+    let mut entries = Vec::new();
+    for result in
+        follow_up.first_run.summary.targets.iter().filter(|result| !result.failures.is_empty())
+    {
+        let target = follow_up.target(result)?;
+        let target_report = TargetSpecReport::read(follow_up.first_run, result)?;
+        let catalog = follow_up.catalog(target).await?;
+        let list = catalog
+            .as_ref()
+            .map_or_else(|| target_report.spec_list(), |catalog| catalog.spec_list());
+        let is_selected = |spec_index: &usize| {
+            catalog.as_ref().is_none_or(|entries| entries.specs[*spec_index].is_selected())
+        };
         let mut seen = BTreeSet::new();
-        for spec in
-            reported.specs.iter().filter(|spec| spec.fate.is_failure() && seen.insert(&spec.id))
+        for spec in target_report
+            .specs
+            .iter()
+            .filter(|spec| spec.outcome.is_failure() && seen.insert(&spec.id))
         {
-            let place = list.specs().iter().position(|listed| *listed == spec.id);
-            let mut own = target.clone();
-            own.clusters.retain(|index| {
+            let position = list.specs().iter().position(|listed| *listed == spec.id);
+            let mut retry_target = target.clone();
+            retry_target.clusters.retain(|index| {
                 spec.session.is_none_or(|session| {
-                    session.cluster == again.spec.clusters[*index as usize].name
+                    session.cluster == follow_up.spec.clusters[*index as usize].name
                 })
             });
             let texts = list
-                .with_companions(place)
+                .with_inseparable_specs(position)
                 .into_iter()
                 .filter(is_selected)
-                .map(|at| list.specs()[at].text());
-            focus_on(&mut own.suite, &reported.suite.suite_description, texts)?;
-            own.suite.flake_attempts = 1;
-            take(&mut own.suite.args, &["ginkgo.flake-attempts", "ginkgo.flakeAttempts"]);
-            let own = Some(own).filter(|own| !own.suite.focus.is_empty());
-            let why =
-                if own.is_some() { "too many failures" } else { "its name changes at each start" };
-            let tally = Tally {
+                .map(|spec_index| list.specs()[spec_index].text());
+            focus_on_specs(&mut retry_target.suite, &target_report.suite.suite_description, texts)?;
+            retry_target.suite.flake_attempts = 1;
+            take(&mut retry_target.suite.args, &["ginkgo.flake-attempts", "ginkgo.flakeAttempts"]);
+            let retry_target =
+                Some(retry_target).filter(|retry_target| !retry_target.suite.focus.is_empty());
+            let reason = if retry_target.is_some() {
+                "too many failures"
+            } else {
+                "its name changes at each start"
+            };
+            let tally = PassFailTally {
                 target: target.name.clone(),
                 spec: spec.id.text().to_owned(),
-                finding: format!("not run again: {why}"),
-                ..Tally::default()
+                finding: format!("not run again: {reason}"),
+                ..PassFailTally::default()
             };
-            let elsewhere = own.as_ref().map(|own| elsewhere(again, result, target, own));
-            all.push(Suspect {
+            let other_clusters = retry_target.as_ref().map(|retry_target| {
+                plan_cross_cluster_retries(follow_up, result, target, retry_target)
+            });
+            entries.push(FailedSpec {
                 id: spec.id.clone(),
-                target: own,
+                target: retry_target,
                 tally,
-                failed_outside: 0,
+                non_spec_failures: 0,
                 cluster: spec.session.map(|session| session.cluster.clone()).unwrap_or_default(),
-                elsewhere: elsewhere.unwrap_or_default(),
+                other_clusters: other_clusters.unwrap_or_default(),
             });
         }
     }
-    Ok(all)
+    Ok(entries)
 }
 
-/// The tries on the clusters of a target that are not those of `own`. One that was of no use in the run gets none.
-fn elsewhere(
-    again: &Again<'_>,
+/// The tries on the clusters of a target that are not those of `retry_target`. One that was of no use in the run gets none.
+fn plan_cross_cluster_retries(
+    follow_up: &FollowUpRun<'_>,
     result: &TargetJson,
     target: &TargetSpec,
-    own: &TargetSpec,
-) -> Vec<Elsewhere> {
-    let others = target.clusters.iter().filter(|index| !own.clusters.contains(index));
-    let tries = others.map(|&index| Elsewhere {
-        cluster: again.spec.clusters[index as usize].name.clone(),
-        target: TargetSpec { clusters: vec![index], ..own.clone() },
+    retry_target: &TargetSpec,
+) -> Vec<CrossClusterRetry> {
+    let others = target.clusters.iter().filter(|index| !retry_target.clusters.contains(index));
+    let retries = others.map(|&index| CrossClusterRetry {
+        cluster: follow_up.spec.clusters[index as usize].name.clone(),
+        target: TargetSpec { clusters: vec![index], ..retry_target.clone() },
         has_passed: None,
     });
-    let is_usable = |Elsewhere { cluster, .. }: &Elsewhere| {
-        result.sessions.iter().any(|of| of.cluster == *cluster && of.lost == Some(false))
+    let is_usable = |CrossClusterRetry { cluster, .. }: &CrossClusterRetry| {
+        result
+            .sessions
+            .iter()
+            .any(|session| session.cluster == *cluster && session.lost == Some(false))
             && result.refused_workers.iter().all(|refused| refused.cluster != *cluster)
     };
-    tries.filter(is_usable).collect()
+    retries.filter(is_usable).collect()
 }
 
 /// Whether a try was ended by a stop or a cancel. What that has interrupted says nothing.
-fn is_cut_short(found: &RunResults, reported: &Reported<'_>) -> bool {
-    let mut all = reported.nodes.iter().chain(reported.specs.iter().map(|spec| &spec.report));
-    found.summary.is_cut_short() && all.any(|report| Fate::read(report) == Fate::CutShort)
+fn was_interrupted(results: &RunResults, target_report: &TargetSpecReport<'_>) -> bool {
+    let mut reports =
+        target_report.suite_nodes.iter().chain(target_report.specs.iter().map(|spec| &spec.report));
+    results.summary.is_cut_short()
+        && reports.any(|report| SpecDisposition::from_summary(report) == SpecDisposition::CutShort)
 }
 
-/// Counts the tries, which are the targets of `found` in the order of [`Plan::targets`].
-fn add_tries(again: &Again<'_>, found: &RunResults, suspects: &mut [Suspect]) -> Result<(), Error> {
-    let mut rest = found.summary.targets.iter().skip(suspects.len() * TRIES);
-    for suspect in &mut *suspects {
-        for (other, target) in suspect.elsewhere.iter_mut().zip(&mut rest) {
-            let reported = Reported::read(found, target)?;
-            other.has_passed = match trials(&reported).remove(&suspect.id) {
-                _ if is_cut_short(found, &reported) => None,
-                Some(Trial::Failed(_)) => Some(false),
-                Some(Trial::Passed) if target.verdict == Some(Verdict::Passed) => Some(true),
+/// Counts the tries, which are the targets of `results` in the order of [`RetryPlan::targets`].
+fn count_retries(
+    follow_up: &FollowUpRun<'_>,
+    results: &RunResults,
+    failed_specs: &mut [FailedSpec],
+) -> Result<(), Error> {
+    let mut cross_cluster_results =
+        results.summary.targets.iter().skip(failed_specs.len() * RETRIES_PER_SPEC);
+    for failed in &mut *failed_specs {
+        for (other, target) in failed.other_clusters.iter_mut().zip(&mut cross_cluster_results) {
+            let target_report = TargetSpecReport::read(results, target)?;
+            other.has_passed = match round_results(&target_report).remove(&failed.id) {
+                _ if was_interrupted(results, &target_report) => None,
+                Some(RoundResult::Failed(_)) => Some(false),
+                Some(RoundResult::Passed) if target.verdict == Some(Verdict::Passed) => Some(true),
                 _ => None,
             };
         }
     }
-    for (targets, round) in found.summary.targets.chunks(suspects.len()).take(TRIES).zip(1..) {
-        for ((target, suspect), number) in targets.iter().zip(&mut *suspects).zip(1..) {
-            let reported = Reported::read(found, target)?;
-            if is_cut_short(found, &reported) {
+    for (targets, round) in
+        results.summary.targets.chunks(failed_specs.len()).take(RETRIES_PER_SPEC).zip(1..)
+    {
+        for ((target, failed), number) in targets.iter().zip(&mut *failed_specs).zip(1..) {
+            let target_report = TargetSpecReport::read(results, target)?;
+            if was_interrupted(results, &target_report) {
                 continue;
             }
-            let message = match (trials(&reported).remove(&suspect.id), failure_outside(&reported))
-            {
-                (Some(Trial::Failed(message)), _) => message,
+            let message = match (
+                round_results(&target_report).remove(&failed.id),
+                failure_outside_specs(&target_report),
+            ) {
+                (Some(RoundResult::Failed(message)), _) => message,
                 (_, Some(message)) => {
-                    suspect.failed_outside += 1;
+                    failed.non_spec_failures += 1;
                     message
                 }
-                (trial, None) => {
+                (result, None) => {
                     // Without a verdict, nobody knows how its process would have ended.
-                    suspect.tally.passed +=
-                        usize::from(trial == Some(Trial::Passed) && target.verdict.is_some());
+                    failed.tally.passed += usize::from(
+                        result == Some(RoundResult::Passed) && target.verdict.is_some(),
+                    );
                     continue;
                 }
             };
-            let dir = again.keep(found, target, &format!("spec-{number}-round-{round}"))?;
-            suspect.tally.failures.push(FailedRound { round, message, dir });
+            let dir = follow_up.keep_artifacts(
+                results,
+                target,
+                &format!("spec-{number}-round-{round}"),
+            )?;
+            failed.tally.failures.push(FailedRound { round, message, dir });
         }
     }
     Ok(())
 }
 
-impl Suspect {
-    fn finding(&self, cut_short: Option<CutShort>) -> String {
+impl FailedSpec {
+    fn finding(&self, unfinished_reason: Option<UnfinishedReason>) -> String {
         let failed = self.tally.failures.len();
-        let all = failed + self.tally.passed;
-        match cut_short {
-            Some(why) if all == 0 => format!("no result alone: {why}"),
-            None if all == 0 => "no result alone: skipped or not started".to_owned(),
-            _ if failed == 0 => format!("passed alone, {all} of {all}"),
-            _ if failed == self.failed_outside => {
-                format!("its process failed in {failed} of {all} tries")
+        let total = failed + self.tally.passed;
+        match unfinished_reason {
+            Some(reason) if total == 0 => format!("no result alone: {reason}"),
+            None if total == 0 => "no result alone: skipped or not started".to_owned(),
+            _ if failed == 0 => format!("passed alone, {total} of {total}"),
+            _ if failed == self.non_spec_failures => {
+                format!("its process failed in {failed} of {total} tries")
             }
-            _ if failed == all => self.steady_finding(all),
-            _ => format!("flaky alone, failed {failed} of {all}"),
+            _ if failed == total => self.consistent_failure_finding(total),
+            _ => format!("flaky alone, failed {failed} of {total}"),
         }
     }
 
     /// The finding for a spec that has failed all its tries on its own cluster.
-    fn steady_finding(&self, tries: usize) -> String {
-        let with = |has_passed| {
-            let others = self.elsewhere.iter().filter(|other| other.has_passed == Some(has_passed));
+    fn consistent_failure_finding(&self, retries: usize) -> String {
+        let clusters_where = |has_passed| {
+            let others =
+                self.other_clusters.iter().filter(|other| other.has_passed == Some(has_passed));
             Vec::from_iter(others.map(|other| &other.cluster))
         };
-        let (passing, failing, own) = (with(true), with(false), &self.cluster);
-        let tries = format!("{tries} of {tries}");
+        let (passing, failing, original) =
+            (clusters_where(true), clusters_where(false), &self.cluster);
+        let retries = format!("{retries} of {retries}");
         match (list(&passing), list(&failing)) {
-            _ if passing.is_empty() && failing.is_empty() => format!("fails alone, {tries}"),
+            _ if passing.is_empty() && failing.is_empty() => format!("fails alone, {retries}"),
             (_, failing) if passing.is_empty() => {
-                format!("fails everywhere: {tries} on {own}, and on {failing}")
+                format!("fails everywhere: {retries} on {original}, and on {failing}")
             }
             (passing, _) if failing.is_empty() => {
-                format!("fails only on {own}, {tries}; passes on {passing}")
+                format!("fails only on {original}, {retries}; passes on {passing}")
             }
             (passing, failing) => {
-                format!("fails on {own}, {tries}, and on {failing}; passes on {passing}")
+                format!("fails on {original}, {retries}, and on {failing}; passes on {passing}")
             }
         }
     }

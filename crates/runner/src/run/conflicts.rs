@@ -4,45 +4,48 @@ use multibeam_probe::Mode as ProbeMode;
 use multibeam_runfile::bounds::{MAX_CONFIRM_SPECS, MAX_TARGETS};
 use multibeam_text::count;
 
-use super::options::{Options, Probe};
-use crate::services::limits::Limit;
+use super::options::{Options, StoredProbeMode};
+use crate::services::limits::ServiceLimitation;
 use crate::support::error::Error;
 
 /// What kind of run the options are for.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Circumstances {
+pub(super) struct RunProperties {
     pub(super) is_certified: bool,
     pub(super) is_on_service: bool,
     pub(super) is_detached: bool,
     pub(super) is_dry: bool,
     pub(super) is_rerun: bool,
     /// Whether its specs are selected already, and not by a run file or by flags.
-    pub(super) has_selection: bool,
+    pub(super) has_fixed_specs: bool,
     pub(super) has_plugins: bool,
     pub(super) has_only_plugins: bool,
-    pub(super) targets: usize,
+    pub(super) target_count: usize,
 }
 
 /// Why a certified run is refused with notes, and what to do.
-pub(crate) fn notes_in_certified_run() -> Error {
+pub(crate) fn certified_run_with_notes_error() -> Error {
     Error::input("a certified run takes no --notes: each of its specs has to pass")
         .hint(r"leave out --notes, or use --focus '\[Conformance\]' instead of the mode or key that asks for certification")
 }
 
 /// Refuses, by its name, the first option that could not take effect.
-pub(super) fn check(options: &Options, run: Circumstances) -> Result<(), Error> {
+pub(super) fn reject_conflicting_options(
+    options: &Options,
+    run: RunProperties,
+) -> Result<(), Error> {
     let is_shard = options.shard.is_some();
     let repeats = options.repeat.is_some();
-    let confirms = options.confirm_failures;
+    let confirms_failures = options.confirm_failures;
     let has_reports = options.report_dir.is_some();
     if run.is_certified && !repeats && options.notes.is_some() {
-        return Err(notes_in_certified_run());
+        return Err(certified_run_with_notes_error());
     }
-    let max_rounds = MAX_TARGETS / run.targets.max(1);
+    let max_rounds = MAX_TARGETS / run.target_count.max(1);
     if let Some(rounds) =
         options.repeat.filter(|rounds| !(1..=max_rounds).contains(&(*rounds as usize)))
     {
-        let targets = count(run.targets, "target");
+        let targets = count(run.target_count, "target");
         return Err(Error::input(format!(
             "--repeat: expected 1 to {max_rounds} rounds for {targets}, got {rounds}"
         )));
@@ -54,15 +57,17 @@ pub(super) fn check(options: &Options, run: Circumstances) -> Result<(), Error> 
             "--confirm-specs: expected 1 to {MAX_CONFIRM_SPECS}, got {specs}"
         )));
     }
-    let limits = [
-        (run.has_plugins, Limit::Plugins),
-        (options.snapshot, Limit::Snapshot),
-        (options.pods.is_some(), Limit::InCluster),
-        (is_shard, Limit::Shard),
-        (run.is_detached && has_reports, Limit::DetachedReports),
+    let service_limitations = [
+        (run.has_plugins, ServiceLimitation::Plugins),
+        (options.snapshot, ServiceLimitation::Snapshot),
+        (options.pods.is_some(), ServiceLimitation::InCluster),
+        (is_shard, ServiceLimitation::Shard),
+        (run.is_detached && has_reports, ServiceLimitation::DetachedReports),
     ];
-    if let Some((_, limit)) = limits.into_iter().find(|(is_met, _)| *is_met && run.is_on_service) {
-        return Err(limit.refusal());
+    if let Some((_, limitation)) =
+        service_limitations.into_iter().find(|(is_met, _)| *is_met && run.is_on_service)
+    {
+        return Err(limitation.into_error());
     }
     let conflicts = [
         (
@@ -71,7 +76,7 @@ pub(super) fn check(options: &Options, run: Circumstances) -> Result<(), Error> 
             "leave out --skip-idle-waits, or the mode or key that asks for certification",
         ),
         (
-            run.has_selection && options.mode.is_some(),
+            run.has_fixed_specs && options.mode.is_some(),
             "--mode cannot select the specs of this run",
             "give it a run file or a selection",
         ),
@@ -87,7 +92,7 @@ pub(super) fn check(options: &Options, run: Circumstances) -> Result<(), Error> 
             "`multibeam list` shows the specs of a shard",
         ),
         (
-            run.is_dry && (confirms || options.notes.is_some()),
+            run.is_dry && (confirms_failures || options.notes.is_some()),
             "a dry run has no failures",
             "leave out --notes and --confirm-failures",
         ),
@@ -97,12 +102,13 @@ pub(super) fn check(options: &Options, run: Circumstances) -> Result<(), Error> 
             "use a separate run for --repeat",
         ),
         (
-            repeats && confirms,
+            repeats && confirms_failures,
             "--confirm-failures cannot be used with --repeat",
             "the rounds show how often a spec fails",
         ),
         (
-            !confirms && (options.confirm_specs.is_some() || options.confirm_timeout.is_some()),
+            !confirms_failures
+                && (options.confirm_specs.is_some() || options.confirm_timeout.is_some()),
             "--confirm-specs and --confirm-timeout need --confirm-failures",
             "add it",
         ),
@@ -117,11 +123,11 @@ pub(super) fn check(options: &Options, run: Circumstances) -> Result<(), Error> 
             "add it",
         ),
         (
-            run.has_only_plugins && options.probe == Some(Probe(ProbeMode::Require)),
+            run.has_only_plugins && options.probe == Some(StoredProbeMode(ProbeMode::Require)),
             "--require-ready needs Kubernetes' suite, not only plugins",
             "--mode or --focus adds the suite",
         ),
     ];
-    let first = conflicts.into_iter().find(|(holds, ..)| *holds);
-    first.map_or(Ok(()), |(_, what, hint)| Err(Error::input(what).hint(hint)))
+    let first_conflict = conflicts.into_iter().find(|(applies, ..)| *applies);
+    first_conflict.map_or(Ok(()), |(_, message, hint)| Err(Error::input(message).hint(hint)))
 }

@@ -2,7 +2,7 @@
 
 use tokio::sync::watch;
 
-use crate::services::served::{Served, user_name};
+use crate::services::served::{RunClient, user_name};
 use crate::support::error::{Error, ErrorKind};
 
 /// Asks a run to end, from any task. The run obeys while its [`Handle`](super::Handle) is polled.
@@ -13,13 +13,13 @@ pub struct Control(watch::Sender<Requests>);
 struct Requests {
     stop: bool,
     /// Whether a stop was asked for more than once.
-    is_repeated: bool,
+    is_stop_repeated: bool,
     /// Who has cancelled the run.
-    cancel: Option<String>,
-    cut_short: bool,
+    cancelled_by: Option<String>,
+    abort_teardown: bool,
     leave: bool,
     /// The run, once its coordinator has it.
-    served: Option<Served>,
+    client: Option<RunClient>,
 }
 
 impl Control {
@@ -27,14 +27,14 @@ impl Control {
     /// torn down, and a resume runs them again. A run on a coordinator service cannot be stopped, and is left.
     pub fn stop(&self) {
         self.0.send_modify(|requests| {
-            requests.is_repeated |= std::mem::replace(&mut requests.stop, true)
+            requests.is_stop_repeated |= std::mem::replace(&mut requests.stop, true)
         });
     }
 
     /// Kills what is still cleaning up after a stop. The results are written, and the run can be resumed.
     #[doc(hidden)]
-    pub fn cut_short(&self) {
-        self.0.send_modify(|requests| requests.cut_short = true);
+    pub fn abort_teardown(&self) {
+        self.0.send_modify(|requests| requests.abort_teardown = true);
     }
 
     /// Cancels the run for good, as soon as it has started. With `force`, running specs are killed. This returns when
@@ -48,19 +48,19 @@ impl Control {
 
     pub(crate) fn cancel_as(
         &self,
-        by: String,
+        requester: String,
         force: bool,
     ) -> impl Future<Output = Result<(), Error>> + Send + use<> {
         self.0.send_modify(|requests| {
-            requests.cancel = Some(by.clone());
-            requests.cut_short |= force;
+            requests.cancelled_by = Some(requester.clone());
+            requests.abort_teardown |= force;
         });
         let mut requests = self.0.subscribe();
         async move {
-            let started = requests.wait_for(|requests| requests.served.is_some()).await;
-            let served = started.ok().and_then(|requests| requests.served.clone());
-            let mut served = served.ok_or_else(|| Error::input("the run has not started"))?;
-            served.cancel_as(by, force).await?;
+            let started = requests.wait_for(|requests| requests.client.is_some()).await;
+            let client = started.ok().and_then(|requests| requests.client.clone());
+            let mut client = client.ok_or_else(|| Error::input("the run has not started"))?;
+            client.cancel_as(requester, force).await?;
             Ok(())
         }
     }
@@ -71,8 +71,8 @@ impl Control {
         self.0.send_modify(|requests| requests.leave = true);
     }
 
-    pub(super) fn started(&self, served: &Served) {
-        self.0.send_modify(|requests| requests.served = Some(served.clone()));
+    pub(super) fn mark_started(&self, client: &RunClient) {
+        self.0.send_modify(|requests| requests.client = Some(client.clone()));
     }
 
     pub(super) fn is_cancelled(&self) -> bool {
@@ -80,24 +80,24 @@ impl Control {
     }
 
     pub(super) fn cancelled_by(&self) -> Option<String> {
-        self.0.borrow().cancel.clone()
+        self.0.borrow().cancelled_by.clone()
     }
 
-    pub(super) fn is_cut_short(&self) -> bool {
-        self.0.borrow().cut_short
+    pub(super) fn is_teardown_aborted(&self) -> bool {
+        self.0.borrow().abort_teardown
     }
 
-    pub(super) async fn cut_short_requested(&self) {
-        self.until(|requests| requests.cut_short).await;
+    pub(super) async fn teardown_abort_requested(&self) {
+        self.wait_until(|requests| requests.abort_teardown).await;
     }
 
     pub(super) async fn stop_requested(&self) {
-        self.until(|requests| requests.stop).await;
+        self.wait_until(|requests| requests.stop).await;
     }
 
-    /// Waits until the run is left, or with `or_stopped` also stopped. Gives the error that it ends with.
-    pub(crate) async fn left(&self, or_stopped: bool) -> Error {
-        self.until(|requests| requests.leave || (or_stopped && requests.stop)).await;
+    /// Waits until the run is left, or with `includes_stop` also stopped. Gives the error that it ends with.
+    pub(crate) async fn leave_requested(&self, includes_stop: bool) -> Error {
+        self.wait_until(|requests| requests.leave || (includes_stop && requests.stop)).await;
         Error::new(ErrorKind::Interrupted, "interrupted before the run has ended")
     }
 
@@ -108,8 +108,8 @@ impl Control {
     ) -> Result<T, Error> {
         tokio::select! {
             biased;
-            done = Box::pin(step) => done,
-            () = self.until(|requests| requests.stop || requests.leave) => {
+            result = Box::pin(step) => result,
+            () = self.wait_until(|requests| requests.stop || requests.leave) => {
                 Err(Error::new(ErrorKind::Interrupted, "interrupted before the first spec"))
             }
         }
@@ -117,12 +117,18 @@ impl Control {
 
     /// Waits until the run is asked to end in any way.
     pub(crate) async fn end_requested(&self) {
-        self.until(|requests| requests.stop || requests.cancel.is_some() || requests.leave).await;
+        self.wait_until(|requests| {
+            requests.stop || requests.cancelled_by.is_some() || requests.leave
+        })
+        .await;
     }
 
     /// Waits until the user wants the run to end even at the cost of its files.
-    pub(crate) async fn insists(&self) {
-        self.until(|requests| requests.is_repeated || requests.cut_short || requests.leave).await;
+    pub(crate) async fn forced_exit_requested(&self) {
+        self.wait_until(|requests| {
+            requests.is_stop_repeated || requests.abort_teardown || requests.leave
+        })
+        .await;
     }
 
     /// Waits for the next request of any kind.
@@ -130,8 +136,8 @@ impl Control {
         let _ = self.0.subscribe().changed().await;
     }
 
-    async fn until(&self, holds: impl FnMut(&Requests) -> bool) {
+    async fn wait_until(&self, condition: impl FnMut(&Requests) -> bool) {
         // The sender is here, so this cannot fail.
-        let _ = self.0.subscribe().wait_for(holds).await;
+        let _ = self.0.subscribe().wait_for(condition).await;
     }
 }

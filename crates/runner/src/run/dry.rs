@@ -23,11 +23,11 @@ use multibeam_worker::agent::discover_suite;
 use multibeam_worker::suite::process::GuardProgram;
 
 use crate::results::runs::report_file::ReportFile;
-use crate::results::runs::summary::update;
+use crate::results::runs::summary::update_run_json;
 use crate::setup::suites::cache;
-use crate::support::clock::go_now;
+use crate::support::clock::now_as_go_time;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::support::files::{write_whole, write_with};
+use crate::support::files::{write_creating_dirs, write_file_with};
 use crate::support::notice::Notices;
 
 /// Ginkgo's names for the switch.
@@ -38,18 +38,19 @@ const NO_SPEC_RAN: &str = "it is a dry run: no spec has run";
 
 /// The directory that has the directories of dry runs.
 #[must_use]
-pub fn dry_runs(notices: &Notices) -> PathBuf {
+pub fn dry_runs_dir(notices: &Notices) -> PathBuf {
     cache::directory(notices).join("dry-runs")
 }
 
 /// Writes the files of the targets and the summary. The run has ended then, unless it has plugins.
-pub(super) async fn write(
+pub(super) async fn write_dry_run_results(
     spec: &RunSpec,
     owner: &Owner,
     notices: &Notices,
 ) -> Result<RunJson, Error> {
     let directory = owner.directory();
-    let (started, seed) = (go_now(), spec.seed.unwrap_or_else(multibeam_coordinator::random_seed));
+    let (started, seed) =
+        (now_as_go_time(), spec.seed.unwrap_or_else(multibeam_coordinator::random_seed));
     let mut targets = Vec::new();
     for target in &spec.targets {
         targets.push(write_target(spec, target, seed, directory).await?);
@@ -60,13 +61,13 @@ pub(super) async fn write(
         mode: spec.mode.clone(),
         not_certifiable: vec![NO_SPEC_RAN.to_owned()],
         notes: vec![NO_SPEC_RAN.to_owned()],
-        ended: Some(go_now()),
+        ended: Some(now_as_go_time()),
         verdict: Some(Verdict::Passed),
         seed,
         targets,
         ..RunJson::new(directory.name(), started)
     };
-    let summary = update(owner, summary)?;
+    let summary = update_run_json(owner, summary)?;
     notices.warn(format_args!(
         "this is a dry run: no spec runs, and {} shows the selected ones as passed",
         directory.path().display()
@@ -83,21 +84,21 @@ async fn write_target(
     let guard = GuardProgram::this_program().or_fail(ErrorKind::Environment)?;
     // No process of a run would correct a list from the usual cache.
     let empty_cache = tempfile::tempdir_in(directory.hidden()).or_fail(ErrorKind::Environment)?;
-    let started = go_now();
-    let found =
+    let started = now_as_go_time();
+    let discovery =
         discover_suite(&guard, &target.suite, None, empty_cache.path(), seed, spec.certified).await;
-    let found = found.map_err(Error::input)?;
-    let summary = summary_of_target(spec, target, &found.catalog, started);
+    let discovery = discovery.map_err(Error::input)?;
+    let summary = summary_of_target(spec, target, &discovery.catalog, started);
     let path = |name| directory.path().join(&target.dir_name).join(name);
-    write_whole(&path(REPORT), |out| {
-        io::copy(&mut File::open(&found.dry_run)?, out)?;
+    write_creating_dirs(&path(REPORT), |out| {
+        io::copy(&mut File::open(&discovery.dry_run)?, out)?;
         Ok(())
     })?;
     let report = ReportFile::of(directory.path(), &summary)?;
-    write_with(&path(JUNIT), |out| {
+    write_file_with(&path(JUNIT), |out| {
         junit::write(&report, report.dialect, out).map_err(io::Error::other)
     })?;
-    write_with(&path(LOG), |out| {
+    write_file_with(&path(LOG), |out| {
         console::write(&report, report.dialect, out).map_err(io::Error::other)
     })?;
     Ok(summary)
@@ -121,7 +122,7 @@ fn summary_of_target(
         clusters: target.clusters.iter().map(cluster_name).collect(),
         verdict: Some(Verdict::Passed),
         started: Some(started),
-        ended: Some(go_now()),
+        ended: Some(now_as_go_time()),
         suite: Some(SuiteJson {
             digest: catalog.suite_digest.clone(),
             catalog_digest: String::new(),

@@ -8,16 +8,16 @@ use multibeam_model::secrets::{ENCRYPTED, mask_line};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::describe::{Run, Source};
+use super::describe::{Run, RunSource};
 use crate::addons::plugins::Plugins;
-use crate::services::secrets::{decrypted_text, encrypted_text};
-use crate::setup::run_file::clusters::Clusters;
+use crate::services::secrets::{decrypt_text, encrypt_text};
+use crate::setup::run_file::clusters::ClusterSelection;
 use crate::setup::suites::selection::Selection;
 use crate::support::files::read_text;
 use crate::support::notice::Notices;
 
 /// What messages call the arguments after `--`.
-const ARGUMENTS: &str = "the suite's arguments";
+const SUITE_ARGUMENTS_LABEL: &str = "the suite's arguments";
 
 /// The values of the flags that select specs, clusters, and plugins, by the name that messages give each flag. A flag
 /// without values cannot be compared.
@@ -29,29 +29,33 @@ pub(super) struct GivenFlags(BTreeMap<&'static str, Vec<String>>);
 pub(super) struct FlagDigests(BTreeMap<String, String>);
 
 impl GivenFlags {
-    pub(super) fn of(run: &Run) -> Self {
+    pub(super) fn from_run(run: &Run) -> Self {
         let mut flags = Self::default();
         match &run.source {
-            Source::Described(file, selection) => flags.add_description(file.as_deref(), selection),
-            Source::FailuresOf { run, only, file, flags: selection } => {
-                flags.add("--rerun-failed", [run]);
-                flags.add("--spec", only);
-                flags.add_description(file.as_deref(), selection);
+            RunSource::FileOrFlags(file, selection) => {
+                flags.add_file_and_selection(file.as_deref(), selection)
             }
-            Source::Resume { repeated, .. } => return repeated.clone(),
-            Source::Spec(_) | Source::Tries(_) => {}
+            RunSource::FailuresOf { run, name_filter, file, flags: selection } => {
+                flags.add("--rerun-failed", [run]);
+                flags.add("--spec", name_filter);
+                flags.add_file_and_selection(file.as_deref(), selection);
+            }
+            RunSource::Resume { repeated_flags: repeated, .. } => return repeated.clone(),
+            RunSource::Spec(_) | RunSource::Retries(_) => {}
         }
         flags.add("--target", &run.target);
         flags.add_clusters(&run.clusters);
         let Plugins { paths, env, timeout, sidecar_image: _ } = &run.plugins;
         flags.add_paths("--plugin", paths);
-        let env = env.iter().flat_map(|one| [one.plugin.clone(), pair(&one.name, &one.value)]);
+        let env = env
+            .iter()
+            .flat_map(|variable| [variable.plugin.clone(), pair(&variable.name, &variable.value)]);
         flags.add("--plugin-env", env);
         flags.add("--plugin-timeout", timeout.map(|time| time.as_millis()));
         flags
     }
 
-    fn add_description(&mut self, file: Option<&Path>, selection: &Selection) {
+    fn add_file_and_selection(&mut self, file: Option<&Path>, selection: &Selection) {
         // No `..`, so that a new flag cannot be forgotten.
         let Selection {
             clusters,
@@ -93,14 +97,14 @@ impl GivenFlags {
         self.add("--timeout", timeout.map(|time| time.as_millis()));
         self.add("--fail-fast", fail_fast.then_some(true));
         self.add("--env", sorted_pairs(env));
-        self.add(ARGUMENTS, args);
+        self.add(SUITE_ARGUMENTS_LABEL, args);
         self.add("--processes", processes);
         self.add_paths("--save", save.as_slice());
         self.add_paths("--plugin", plugins);
         self.add("--plugin-timeout", plugin_timeout.map(|time| time.as_millis()));
     }
 
-    fn add_clusters(&mut self, Clusters { kubeconfig, context }: &Clusters) {
+    fn add_clusters(&mut self, ClusterSelection { kubeconfig, context }: &ClusterSelection) {
         self.add_paths("--kubeconfig", kubeconfig);
         self.add("--context", context);
     }
@@ -128,25 +132,26 @@ impl GivenFlags {
         let comparable = self.0.iter().filter(|(_, values)| !values.is_empty());
         let digests = comparable.map(|(flag, values)| {
             let is_secret = match *flag {
-                "--env" | ARGUMENTS => has_secret,
+                "--env" | SUITE_ARGUMENTS_LABEL => has_secret,
                 // These can also have secrets of plugins, or of targets that do not run.
                 "--file" => has_secret || values.iter().any(|line| mask_line(line) != *line),
                 "--plugin-env" => true,
                 _ => false,
             };
             let digest = digest(values);
-            ((*flag).to_owned(), if is_secret { encrypted_text(&digest, notices) } else { digest })
+            ((*flag).to_owned(), if is_secret { encrypt_text(&digest, notices) } else { digest })
         });
         FlagDigests(digests.collect())
     }
 
     /// The flags that are not known to have had the same values in the first command.
-    pub(super) fn differing_from(&self, first: &FlagDigests) -> Vec<String> {
-        let first = |flag: &str| match first.0.get(flag)? {
-            stored if stored.starts_with(ENCRYPTED) => decrypted_text(stored).ok(),
+    pub(super) fn differing_from(&self, original: &FlagDigests) -> Vec<String> {
+        let original = |flag: &str| match original.0.get(flag)? {
+            stored if stored.starts_with(ENCRYPTED) => decrypt_text(stored).ok(),
             stored => Some(stored.clone()),
         };
-        let differing = self.0.iter().filter(|(flag, values)| first(flag) != Some(digest(values)));
+        let differing =
+            self.0.iter().filter(|(flag, values)| original(flag) != Some(digest(values)));
         differing.map(|(flag, _)| (*flag).to_owned()).collect()
     }
 }

@@ -62,13 +62,13 @@ pub struct Handle<T> {
 }
 
 enum Work<T> {
-    UnderWay(Pin<Box<dyn Future<Output = Result<T, Error>> + Send>>),
+    InProgress(Pin<Box<dyn Future<Output = Result<T, Error>> + Send>>),
     Done(Box<Result<T, Error>>),
 }
 
 /// The run's side of a [`Handle`]: it sends events to the caller, and takes the caller's requests.
 #[derive(Debug)]
-pub(super) struct FrontEnd {
+pub(super) struct CallerChannel {
     events: mpsc::Sender<Event>,
     pub(super) control: Control,
 }
@@ -76,7 +76,7 @@ pub(super) struct FrontEnd {
 // === impl Event ===
 
 impl Event {
-    pub(super) fn apply(&self, status: &mut RunStatus) {
+    pub(super) fn update_status(&self, status: &mut RunStatus) {
         match self {
             Self::Snapshot(snapshot) => status.clone_from(snapshot),
             Self::Run(event) => status.apply(event),
@@ -88,13 +88,13 @@ impl Event {
 // === impl Handle ===
 
 impl<T> Handle<T> {
-    pub(super) fn new<F>(control: Control, work: impl FnOnce(FrontEnd) -> F) -> Self
+    pub(super) fn new<F>(control: Control, work: impl FnOnce(CallerChannel) -> F) -> Self
     where
         F: Future<Output = Result<T, Error>> + Send + 'static,
     {
         let (sender, events) = mpsc::channel(1);
-        let work = Box::pin(work(FrontEnd { events: sender, control: control.clone() }));
-        Self { work: Work::UnderWay(work), events, control, status: RunStatus::default() }
+        let work = Box::pin(work(CallerChannel { events: sender, control: control.clone() }));
+        Self { work: Work::InProgress(work), events, control, status: RunStatus::default() }
     }
 
     /// The next event; `None` when all is done. Nothing is lost if this is dropped before it is ready.
@@ -121,7 +121,7 @@ impl<T> Handle<T> {
     pub async fn finish(self) -> Result<T, Error> {
         drop(self.events);
         match self.work {
-            Work::UnderWay(work) => work.await,
+            Work::InProgress(work) => work.await,
             Work::Done(result) => *result,
         }
     }
@@ -131,14 +131,14 @@ impl<T> Stream for Handle<T> {
     type Item = Event;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Event>> {
-        if let Work::UnderWay(work) = &mut self.work
+        if let Work::InProgress(work) = &mut self.work
             && let Poll::Ready(result) = work.as_mut().poll(cx)
         {
             self.work = Work::Done(Box::new(result));
         }
         let event = std::task::ready!(self.events.poll_recv(cx));
         if let Some(event) = &event {
-            event.apply(&mut self.status);
+            event.update_status(&mut self.status);
         }
         Poll::Ready(event)
     }
@@ -150,9 +150,9 @@ impl<T> fmt::Debug for Handle<T> {
     }
 }
 
-// === impl FrontEnd ===
+// === impl CallerChannel ===
 
-impl FrontEnd {
+impl CallerChannel {
     /// Sends an event, and waits until it is handled. So no notice overtakes it.
     pub(super) async fn send(&self, event: Event) {
         // If nobody listens, the run goes on all the same.

@@ -11,7 +11,7 @@ use std::time::Duration;
 use multibeam_ginkgo::argv::given::take;
 use multibeam_ginkgo::argv::quote_meta;
 use multibeam_ginkgo::catalog::SpecIndex as CatalogIndex;
-use multibeam_ginkgo::compat::Fate;
+use multibeam_ginkgo::compat::SpecDisposition;
 use multibeam_model::compat::Round;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::record::RunRecord;
@@ -19,19 +19,19 @@ use multibeam_model::run::{RunSpec, TargetSpec};
 use multibeam_model::spec_id::SpecId;
 use multibeam_model::spec_text::squeeze;
 use multibeam_model::{ClusterId, ProcessId, SessionId, SpecIndex, SpecState, TargetId};
-use multibeam_results::problem::{Kind, Problem};
+use multibeam_results::problem::{Problem, ProblemKind};
 use multibeam_text::count;
-use multibeam_worker::agent::host::directory_of;
+use multibeam_worker::agent::host::suite_working_dir;
 use multibeam_worker::discover::{DEFAULT_TIMEOUT, may_fail_in_main};
 use multibeam_worker::guard::clock::BootMillis;
 use multibeam_worker::suite::process::{GuardProgram, Launch, spawn};
 
-use super::again::{Again, focus_on};
-use crate::addons::triage::reported::{Reported, Spec};
+use super::follow_up::{FollowUpRun, focus_on_specs};
+use crate::addons::triage::target_report::{Spec, TargetSpecReport};
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 
 /// Whether a stop may hide a failure of one of these suites.
-pub(super) async fn is_possible(spec: &RunSpec) -> bool {
+pub(super) async fn can_test_main_fail(spec: &RunSpec) -> bool {
     for target in &spec.targets {
         if may_fail_in_main(Path::new(&target.suite.binary)).await {
             return true;
@@ -41,98 +41,108 @@ pub(super) async fn is_possible(spec: &RunSpec) -> bool {
 }
 
 /// Removes the targets whose suite has no `TestMain` that could fail.
-pub(super) async fn keep_possible(targets: &mut BTreeSet<String>, spec: &RunSpec) {
+pub(super) async fn retain_fallible_targets(targets: &mut BTreeSet<String>, spec: &RunSpec) {
     for target in &spec.targets {
         if !may_fail_in_main(Path::new(&target.suite.binary)).await {
-            targets.remove(Round::read(spec.mode.as_ref(), &target.name).target);
+            targets.remove(Round::parse(spec.mode.as_ref(), &target.name).target);
         }
     }
 }
 
-/// What failures and stops have hidden in some targets. An interrupt leaves the run [`Kind::Unexamined`].
-pub(super) async fn uncover(
-    again: Again<'_>,
-    wanted: &BTreeSet<String>,
+/// What failures and stops have hidden in some targets. An interrupt leaves the run [`ProblemKind::Unexamined`].
+pub(super) async fn find_failures(
+    follow_up: FollowUpRun<'_>,
+    target_names: &BTreeSet<String>,
     record: &RunRecord,
 ) -> Result<Vec<Problem>, Error> {
-    let (kind, cause, folder) = if again.first.summary.verdict == Some(Verdict::Passed) {
-        (Kind::MaskedByStop, "a stop", "after-stop")
+    let (kind, cause, dir_prefix) = if follow_up.first_run.summary.verdict == Some(Verdict::Passed)
+    {
+        (ProblemKind::MaskedByStop, "a stop", "after-stop")
     } else {
-        (Kind::Masked, "a known failure", "without-known")
+        (ProblemKind::Masked, "a known failure", "without-known")
     };
-    let masked = |target: &TargetSpec, how: String| Problem {
+    let problem = |target: &TargetSpec, detail: String| Problem {
         target: target.name.clone(),
-        ..Problem::new(kind).about(how)
+        ..Problem::new(kind).with_subject(detail)
     };
     let mut problems = Vec::new();
     let mut targets = Vec::new();
-    for (id, result) in (0..).map(TargetId).zip(&again.first.summary.targets) {
-        let target = again.target(result)?;
-        if !wanted.contains(&target.name) {
+    for (id, result) in (0..).map(TargetId).zip(&follow_up.first_run.summary.targets) {
+        let target = follow_up.target(result)?;
+        if !target_names.contains(&target.name) {
             continue;
         }
-        let reported = Reported::read(again.first, result)?;
-        let Neighbours { by_filter, inseparable } = Neighbours::find(&reported, record);
+        let target_report = TargetSpecReport::read(follow_up.first_run, result)?;
+        let SpecsToRecheck { by_filter, inseparable } =
+            SpecsToRecheck::find(&target_report, record);
         problems.extend(inseparable.into_iter().map(|text| Problem {
-            kind: Kind::Inseparable,
-            ..masked(target, format!("{:?}", squeeze(text)))
+            kind: ProblemKind::Inseparable,
+            ..problem(target, format!("{:?}", squeeze(text)))
         }));
         if by_filter.is_empty() && !result.failures.is_empty() {
             let has_passed = tokio::select! {
-                has_passed = passes_without_tests(&again, target) => has_passed?,
-                () = again.control.end_requested() => return Ok(vec![Problem::new(Kind::Unexamined)]),
+                has_passed = passes_without_tests(&follow_up, target) => has_passed?,
+                () = follow_up.control.end_requested() => return Ok(vec![Problem::new(ProblemKind::Unexamined)]),
             };
             problems.extend(
                 (!has_passed)
-                    .then(|| masked(target, "its TestMain fails without any test".to_owned())),
+                    .then(|| problem(target, "its TestMain fails without any test".to_owned())),
             );
         }
-        let mut specs = 0;
+        let mut spec_count = 0;
         for (filter, texts) in by_filter {
             let mut target = target.clone();
-            focus_on(&mut target.suite, &reported.suite.suite_description, texts.iter().copied())?;
+            focus_on_specs(
+                &mut target.suite,
+                &target_report.suite.suite_description,
+                texts.iter().copied(),
+            )?;
             if filter.is_some() {
                 take(&mut target.suite.args, &["ginkgo.label-filter"]);
                 target.suite.label_filter = filter;
             }
             if !targets.contains(&target) {
-                specs += texts.len();
+                spec_count += texts.len();
                 targets.push(target);
             }
         }
-        let repeats = repeated_passes(record, id);
-        if !repeats.is_empty()
-            && let Some(catalog) = again.catalog(target).await?
+        let superseded = superseded_passes(record, id);
+        if !superseded.is_empty()
+            && let Some(catalog) = follow_up.catalog(target).await?
         {
-            for (cluster, passed) in repeats {
-                let known = passed.iter().filter(|spec| (spec.0 as usize) < catalog.specs.len());
-                let texts = Vec::from_iter(known.map(|of| catalog.full_text(CatalogIndex(of.0))));
+            for (cluster, passed) in superseded {
+                let in_catalog =
+                    passed.iter().filter(|spec| (spec.0 as usize) < catalog.specs.len());
+                let texts = Vec::from_iter(
+                    in_catalog.map(|index| catalog.full_text(CatalogIndex(index.0))),
+                );
                 let mut target = TargetSpec { clusters: vec![cluster.0], ..target.clone() };
-                let description = &reported.suite.suite_description;
-                focus_on(&mut target.suite, description, texts.iter().map(String::as_str))?;
-                specs += texts.len();
+                let description = &target_report.suite.suite_description;
+                focus_on_specs(&mut target.suite, description, texts.iter().map(String::as_str))?;
+                spec_count += texts.len();
                 targets.push(target);
             }
         }
-        if specs > 0 {
-            again.notices.info(format_args!(
+        if spec_count > 0 {
+            follow_up.notices.info(format_args!(
                 "{}: running {} again, because {cause} hides the status of TestMain",
                 target.name,
-                count(specs, "spec")
+                count(spec_count, "spec")
             ));
         }
     }
     if targets.is_empty() {
         return Ok(problems);
     }
-    let (found, None) = again.run(&targets, Duration::MAX, |_, _| ()).await else {
-        return Ok(vec![Problem::new(Kind::Unexamined)]);
+    let (results, None) = follow_up.run(&targets, Duration::MAX, |_, _| ()).await else {
+        return Ok(vec![Problem::new(ProblemKind::Unexamined)]);
     };
-    let found = found?;
-    for ((target, result), number) in targets.iter().zip(&found.summary.targets).zip(1..) {
+    let results = results?;
+    for ((target, result), number) in targets.iter().zip(&results.summary.targets).zip(1..) {
         if result.verdict != Some(Verdict::Passed) {
-            let dir = again.keep(&found, result, &format!("{folder}-{number}"))?;
-            problems.push(masked(target, format!("see {dir}")));
+            let dir =
+                follow_up.keep_artifacts(&results, result, &format!("{dir_prefix}-{number}"))?;
+            problems.push(problem(target, format!("see {dir}")));
         }
     }
     Ok(problems)
@@ -140,77 +150,82 @@ pub(super) async fn uncover(
 
 /// The texts of the specs that have passed in a process with a failure, or in one that did not come to its end.
 #[derive(Default)]
-struct Neighbours<'a> {
+struct SpecsToRecheck<'a> {
     /// By the label filter that keeps a failed spec with the same text out. Most need none.
     by_filter: BTreeMap<Option<String>, BTreeSet<&'a str>>,
     /// Those that have both the text and the labels of a failed spec.
     inseparable: BTreeSet<&'a str>,
 }
 
-impl<'a> Neighbours<'a> {
-    fn find(reported: &'a Reported<'_>, record: &RunRecord) -> Self {
-        let process =
-            |spec: &Spec<'_>| (spec.session.map(|own| own.session), spec.report.parallel_process);
-        let specs = || reported.specs.iter();
+impl<'a> SpecsToRecheck<'a> {
+    fn find(target_report: &'a TargetSpecReport<'_>, record: &RunRecord) -> Self {
+        let process = |spec: &Spec<'_>| {
+            (spec.session.map(|session| session.session), spec.report.parallel_process)
+        };
+        let specs = || target_report.specs.iter();
         let failed = failed_processes(record).map(|id| (Some(id.session.0), id.number.0.into()));
         let processes: BTreeSet<_> =
-            specs().filter(|spec| spec.fate.is_failure()).map(process).chain(failed).collect();
+            specs().filter(|spec| spec.outcome.is_failure()).map(process).chain(failed).collect();
         // A spec that was held back has a note, and may fail too.
-        let unwanted = specs().filter(|spec| spec.fate.is_failure() || spec.fate == Fate::HeldBack);
-        let unwanted: BTreeSet<_> = unwanted.map(|spec| &spec.id).collect();
-        let unwanted_texts: BTreeSet<_> = unwanted.iter().map(|id| id.text()).collect();
-        let mut found = Self::default();
+        let excluded = specs()
+            .filter(|spec| spec.outcome.is_failure() || spec.outcome == SpecDisposition::HeldBack);
+        let excluded: BTreeSet<_> = excluded.map(|spec| &spec.id).collect();
+        let excluded_texts: BTreeSet<_> = excluded.iter().map(|id| id.text()).collect();
+        let mut to_recheck = Self::default();
         for spec in specs() {
-            if spec.fate != Fate::Passed
-                || !processes.contains(&process(spec)) && !was_cut_off(spec, record)
+            if spec.outcome != SpecDisposition::Passed
+                || !processes.contains(&process(spec)) && !was_process_interrupted(spec, record)
             {
                 continue;
             }
             let text = spec.id.text();
-            if !unwanted_texts.contains(text) {
-                found.by_filter.entry(None).or_default().insert(text);
-            } else if unwanted.iter().any(|id| id.text() == text && labels(id) == labels(&spec.id))
+            if !excluded_texts.contains(text) {
+                to_recheck.by_filter.entry(None).or_default().insert(text);
+            } else if excluded.iter().any(|id| id.text() == text && labels(id) == labels(&spec.id))
             {
-                found.inseparable.insert(text);
+                to_recheck.inseparable.insert(text);
             } else {
-                let namesakes = specs().map(|other| &other.id).filter(|id| id.text() == text);
-                let filter = label_filter(&spec.id, namesakes);
-                found.by_filter.entry(Some(filter)).or_default().insert(text);
+                let same_text = specs().map(|other| &other.id).filter(|id| id.text() == text);
+                let filter = label_filter(&spec.id, same_text);
+                to_recheck.by_filter.entry(Some(filter)).or_default().insert(text);
             }
         }
-        found
+        to_recheck
     }
 }
 
 /// The specs that have passed in a process with a failure, although the report of another attempt counts.
-fn repeated_passes(record: &RunRecord, id: TargetId) -> BTreeMap<ClusterId, BTreeSet<SpecIndex>> {
+fn superseded_passes(record: &RunRecord, id: TargetId) -> BTreeMap<ClusterId, BTreeSet<SpecIndex>> {
     let failed = BTreeSet::from_iter(failed_processes(record));
-    let mut found: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+    let mut by_cluster: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
     for group in record.targets.get(&id).into_iter().flat_map(|target| target.groups.values()) {
         let best = group.best_reports();
-        for attempt in
-            group.attempts.iter().filter(|of| of.is_result() && failed.contains(&of.process))
+        for attempt in group
+            .attempts
+            .iter()
+            .filter(|entry| entry.is_result() && failed.contains(&entry.process))
         {
             let passed = attempt.received.values().filter(|report| {
                 report.state == SpecState::Passed && best[&report.spec].0.number != attempt.number
             });
-            for (cluster, report) in passed.filter_map(|of| Some((record.cluster_of(attempt)?, of)))
+            for (cluster, report) in
+                passed.filter_map(|entry| Some((record.cluster_of(attempt)?, entry)))
             {
-                found.entry(cluster).or_default().insert(report.spec);
+                by_cluster.entry(cluster).or_default().insert(report.spec);
             }
         }
     }
-    found
+    by_cluster
 }
 
 /// The processes with a failed spec, also where another report of that spec counts.
 fn failed_processes(record: &RunRecord) -> impl Iterator<Item = ProcessId> {
-    record.attempts().filter(|(_, attempt)| attempt.has_failed()).map(|(_, of)| of.process)
+    record.attempts().filter(|(_, attempt)| attempt.has_failed()).map(|(_, failed)| failed.process)
 }
 
 /// Whether the process of a spec was stopped, cancelled, or lost.
-fn was_cut_off(spec: &Spec<'_>, record: &RunRecord) -> bool {
-    let session = spec.session.and_then(|own| record.sessions.get(&SessionId(own.session)));
+fn was_process_interrupted(spec: &Spec<'_>, record: &RunRecord) -> bool {
+    let session = spec.session.and_then(|summary| record.sessions.get(&SessionId(summary.session)));
     session.into_iter().flat_map(|session| &session.processes).any(|(id, process)| {
         i64::from(id.number.0) == spec.report.parallel_process && process.ended != Some(true)
     })
@@ -220,19 +235,22 @@ fn labels(spec: &SpecId) -> BTreeSet<&str> {
     spec.labels().iter().map(String::as_str).collect()
 }
 
-/// A filter that selects, among `namesakes`, only the specs with the labels of `wanted`.
-fn label_filter<'a>(wanted: &'a SpecId, namesakes: impl Iterator<Item = &'a SpecId>) -> String {
-    let own = labels(wanted);
-    let all: BTreeSet<_> = namesakes.flat_map(labels).collect();
+/// A filter that selects, among `same_text`, only the specs with the labels of `spec`.
+fn label_filter<'a>(spec: &'a SpecId, same_text: impl Iterator<Item = &'a SpecId>) -> String {
+    let spec_labels = labels(spec);
+    let all_labels: BTreeSet<_> = same_text.flat_map(labels).collect();
     // Only a regular expression tells upper case from lower case. A label has no slash.
     let term = |label: &str| {
-        format!("{}/^{}$/", if own.contains(label) { "" } else { "!" }, quote_meta(label))
+        format!("{}/^{}$/", if spec_labels.contains(label) { "" } else { "!" }, quote_meta(label))
     };
-    all.into_iter().map(term).collect::<Vec<_>>().join(" && ")
+    all_labels.into_iter().map(term).collect::<Vec<_>>().join(" && ")
 }
 
 /// Starts a suite so that only its `TestMain` runs.
-async fn passes_without_tests(again: &Again<'_>, target: &TargetSpec) -> Result<bool, Error> {
+async fn passes_without_tests(
+    follow_up: &FollowUpRun<'_>,
+    target: &TargetSpec,
+) -> Result<bool, Error> {
     let guard = GuardProgram::this_program().or_fail(ErrorKind::Environment)?;
     // Its output may have secrets.
     let scratch = tempfile::tempdir().or_fail(ErrorKind::Environment)?;
@@ -241,10 +259,10 @@ async fn passes_without_tests(again: &Again<'_>, target: &TargetSpec) -> Result<
     take(&mut args, &["test.run", "report-dir"]);
     let lease = BootMillis::now().after(DEFAULT_TIMEOUT);
     let args = ["-test.run=^$", "-ginkgo.skip=."].map(str::to_owned).into_iter().chain(args);
-    let cluster = &again.spec.clusters[target.clusters[0] as usize];
+    let cluster = &follow_up.spec.clusters[target.clusters[0] as usize];
     let mut launch = Launch::new(
         binary,
-        &directory_of(&target.suite, binary),
+        &suite_working_dir(&target.suite, binary),
         &scratch.path().join("output"),
         lease,
     )

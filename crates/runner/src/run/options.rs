@@ -18,7 +18,7 @@ use crate::addons::snapshot::Journals;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 
 /// The options that a resume may change. They concern only what happens after the specs.
-const CHANGEABLE: [&str; 6] =
+const CHANGEABLE_ON_RESUME: [&str; 6] =
     ["notes", "confirmFailures", "confirmSpecs", "confirmTimeout", "reportDir", "reportPrefix"];
 
 /// `None` and `false` mean that the user has said nothing.
@@ -28,9 +28,9 @@ pub(crate) struct Options {
     pub(crate) mode: Option<Mode>,
     pub(crate) seed: Option<i64>,
     pub(crate) skip_idle_waits: bool,
-    pub(super) probe: Option<Probe>,
+    pub(super) probe: Option<StoredProbeMode>,
     pub(super) keep_arguments: bool,
-    pub(super) pods: Option<Pods>,
+    pub(super) pods: Option<PodOverrides>,
     pub(super) shard: Option<Shard>,
     pub(super) durations: Option<PathBuf>,
     pub(super) report_dir: Option<PathBuf>,
@@ -46,18 +46,18 @@ pub(crate) struct Options {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Probe(#[serde(with = "ProbeWords")] pub(super) ProbeMode);
+pub(super) struct StoredProbeMode(#[serde(with = "ProbeModeDef")] pub(super) ProbeMode);
 
 #[derive(Serialize, Deserialize)]
 #[serde(remote = "ProbeMode", rename_all = "lowercase")]
-enum ProbeWords {
+enum ProbeModeDef {
     Off,
     Warn,
     Require,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Pods {
+pub(super) struct PodOverrides {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) namespace: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -86,7 +86,7 @@ impl Run {
 
     /// Says what to do about probes of the clusters. By default, a run of Kubernetes' suite warns of what they find.
     pub fn probe(mut self, probe: Option<ProbeMode>) -> Self {
-        self.options.probe = probe.map(Probe);
+        self.options.probe = probe.map(StoredProbeMode);
         self
     }
 
@@ -100,7 +100,7 @@ impl Run {
     /// Runs the workers as pods of the clusters.
     pub fn in_cluster(mut self, in_cluster: Option<InCluster>) -> Self {
         self.options.pods =
-            in_cluster.map(|InCluster { namespace, image }| Pods { namespace, image });
+            in_cluster.map(|InCluster { namespace, image }| PodOverrides { namespace, image });
         self
     }
 
@@ -114,7 +114,7 @@ impl Run {
 
     /// Also copies the JUnit file, and all that the suite writes into its report directory, to this place.
     pub fn report_dir(mut self, report_dir: Option<ReportDir>) -> Self {
-        self.options.set_reports(report_dir);
+        self.options.set_report_dir(report_dir);
         self
     }
 
@@ -165,33 +165,34 @@ impl Run {
     /// When a path is not UTF-8.
     #[doc(hidden)]
     pub fn stored_options(&self) -> Result<Map<String, Value>, Error> {
-        self.options.keys()
+        self.options.entries()
     }
 }
 
 impl Options {
     /// Reads options by their keys. Other keys are ignored.
-    pub(crate) fn from_keys(
-        keys: impl IntoIterator<Item = (String, Value)>,
+    pub(crate) fn from_entries(
+        entries: impl IntoIterator<Item = (String, Value)>,
     ) -> serde_json::Result<Self> {
-        serde_json::from_value(Value::Object(keys.into_iter().collect()))
+        serde_json::from_value(Value::Object(entries.into_iter().collect()))
     }
 
     /// The options that are set.
-    fn keys(&self) -> Result<Map<String, Value>, Error> {
+    fn entries(&self) -> Result<Map<String, Value>, Error> {
         let keys = serde_json::to_value(self).and_then(serde_json::from_value);
         let mut keys: Map<String, Value> = keys.or_fail(ErrorKind::Input)?;
         keys.retain(|_, value| !matches!(value, Value::Null | Value::Bool(false)));
         Ok(keys)
     }
 
-    /// These options, and `others` where these say nothing.
-    pub(super) fn or(&self, others: &Self) -> Result<Self, Error> {
-        Self::from_keys(others.keys()?.into_iter().chain(self.keys()?)).or_fail(ErrorKind::Input)
+    /// These options, and `defaults` where these say nothing.
+    pub(super) fn with_defaults(&self, defaults: &Self) -> Result<Self, Error> {
+        Self::from_entries(defaults.entries()?.into_iter().chain(self.entries()?))
+            .or_fail(ErrorKind::Input)
     }
 
     /// Lets relative paths begin at a directory.
-    pub(crate) fn anchored(mut self, directory: &Path) -> Self {
+    pub(crate) fn resolve_paths(mut self, directory: &Path) -> Self {
         for path in
             [&mut self.notes, &mut self.durations, &mut self.report_dir].into_iter().flatten()
         {
@@ -201,29 +202,29 @@ impl Options {
     }
 
     /// The lines for a run file. The mode and the seed are written with the selection.
-    pub(crate) fn lines(&self) -> Result<String, Error> {
-        let keys = Self { mode: None, seed: None, ..self.clone() }.keys()?;
+    pub(crate) fn to_run_file_lines(&self) -> Result<String, Error> {
+        let entries = Self { mode: None, seed: None, ..self.clone() }.entries()?;
         // JSON is YAML.
-        Ok(keys.iter().map(|(key, value)| format!("{key}: {value}\n")).collect())
+        Ok(entries.iter().map(|(key, value)| format!("{key}: {value}\n")).collect())
     }
 
-    /// The flags of the options that would change a run which began with `first`, and cannot.
-    pub(super) fn too_late(&self, first: &Self) -> Result<Vec<String>, Error> {
-        let first = first.keys()?;
-        let mut keys = self.keys()?;
-        keys.retain(|key, value| {
-            !CHANGEABLE.contains(&key.as_str()) && first.get(key) != Some(value)
+    /// The flags of the options that would change a run which began with `original`, and cannot.
+    pub(super) fn forbidden_changes(&self, original: &Self) -> Result<Vec<String>, Error> {
+        let original = original.entries()?;
+        let mut changed_options = self.entries()?;
+        changed_options.retain(|key, value| {
+            !CHANGEABLE_ON_RESUME.contains(&key.as_str()) && original.get(key) != Some(value)
         });
-        Ok(keys.keys().map(|key| flag(key)).collect())
+        Ok(changed_options.keys().map(|key| flag_name(key)).collect())
     }
 
-    pub(crate) fn set_reports(&mut self, reports: Option<ReportDir>) {
+    pub(crate) fn set_report_dir(&mut self, reports: Option<ReportDir>) {
         let (path, prefix) = reports.map(|reports| (reports.path, reports.prefix)).unzip();
         self.report_dir = path;
         self.report_prefix = prefix.filter(|prefix| !prefix.is_empty());
     }
 
-    pub(super) fn reports(&self) -> Option<ReportDir> {
+    pub(super) fn report_destination(&self) -> Option<ReportDir> {
         Some(ReportDir {
             path: self.report_dir.clone()?,
             prefix: self.report_prefix.clone().unwrap_or_default(),
@@ -234,20 +235,20 @@ impl Options {
         Sharding { shard: self.shard, durations: self.durations.clone() }
     }
 
-    pub(super) fn journals(&self) -> Option<Journals> {
+    pub(super) fn snapshot_journals(&self) -> Option<Journals> {
         let pod =
             |image: &String| Journals::Pod(Some(image.clone()).filter(|image| !image.is_empty()));
         self.snapshot.then(|| self.journal_pod.as_ref().map_or(Journals::KubeletOnly, pod))
     }
 }
 
-fn flag(key: &str) -> String {
+fn flag_name(key: &str) -> String {
     match key {
         "pods" => "--in-cluster".to_owned(),
         "probe" => "--no-probe or --require-ready".to_owned(),
         _ => key.chars().fold("--".to_owned(), |flag, letter| {
-            let gap = if letter.is_ascii_uppercase() { "-" } else { "" };
-            format!("{flag}{gap}{}", letter.to_ascii_lowercase())
+            let separator = if letter.is_ascii_uppercase() { "-" } else { "" };
+            format!("{flag}{separator}{}", letter.to_ascii_lowercase())
         }),
     }
 }
@@ -259,8 +260,8 @@ mod tests {
     #[test]
     fn each_option_has_a_key_in_the_run_file() {
         let schema = multibeam_runfile::schema();
-        let all = serde_json::to_value(Options::default()).unwrap();
-        let keys = all.as_object().unwrap().keys();
+        let all_options = serde_json::to_value(Options::default()).unwrap();
+        let keys = all_options.as_object().unwrap().keys();
         let missing: Vec<_> = keys.filter(|key| schema["properties"].get(key).is_none()).collect();
         assert_eq!(missing, ["mode"], "a mode is saved as its filters");
     }

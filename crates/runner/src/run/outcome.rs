@@ -5,13 +5,13 @@ use multibeam_reader::RunResults;
 use multibeam_results::layout::RunDirectory;
 use multibeam_results::{Conclusion, RunJson};
 
-use crate::results::page::Written;
+use crate::results::page::HtmlReport;
 use crate::results::runs::conclusion::conclude;
 use crate::support::error::Error;
 
 /// A run that is left to another program.
 #[derive(Debug)]
-pub enum Detached {
+pub enum DetachedRun {
     /// A coordinator service runs it under this id.
     Submitted(String),
     /// The run is checked and saved in this directory. [`Run::resume`](super::Run::resume) begins or continues it.
@@ -28,7 +28,7 @@ pub struct Outcome {
     /// Where the run's files are.
     pub directory: RunDirectory,
     /// The run's HTML page, and why specs failed.
-    pub page: Written,
+    pub page: HtmlReport,
 }
 
 impl Outcome {

@@ -9,68 +9,78 @@ use multibeam_state::Owner;
 use super::compat;
 use super::control::Control;
 use super::options::Options;
-use super::request::Request;
-use super::resolve::Resolved;
+use super::request::RunRequest;
+use super::resolve::ResolvedRun;
 use crate::addons::plugins::stage;
-use crate::addons::shards::Job;
-use crate::results::runs::access::{require_this_host, take_over};
+use crate::addons::shards::ShardJob;
+use crate::results::runs::access::{ensure_no_other_host_writes, take_over_directory};
 use crate::results::runs::find;
-use crate::services::claim::Claim;
-use crate::services::embedded::Start;
-use crate::services::limits::Limit;
-use crate::services::served::Served;
+use crate::services::claim::RunClaim;
+use crate::services::embedded::StartKind;
+use crate::services::limits::ServiceLimitation;
+use crate::services::served::RunClient;
 use crate::support::error::Error;
 
 /// Where a run is about to start.
-pub(super) enum Prepared {
-    InThisProcess(Box<Claim>),
-    OnService(Box<Served>, SubmitRequest),
+pub(super) enum PreparedRun {
+    InThisProcess(Box<RunClaim>),
+    OnService(Box<RunClient>, SubmitRequest),
 }
 
-pub(super) async fn prepare(run: &mut Resolved, control: &Control) -> Result<Prepared, Error> {
-    let (location, resumes, notices) = (&run.location, &run.resumes, &run.notices);
+pub(super) async fn prepare_run(
+    run: &mut ResolvedRun,
+    control: &Control,
+) -> Result<PreparedRun, Error> {
+    let (location, resume_id, notices) = (&run.location, &run.resume_id, &run.notices);
     Ok(match (&run.start, &location.endpoint) {
-        (Start::New(spec), None) => {
-            let claim = match run.opening.claim.take() {
+        (StartKind::New(spec), None) => {
+            let claim = match run.startup.claim.take() {
                 Some(claim) => claim,
-                None => Box::new(Claim::create(location.results(), &spec.name, control).await?),
+                None => Box::new(RunClaim::create(location.results(), &spec.name, control).await?),
             };
-            if let Err(error) = save(run, spec, &claim.owner) {
+            if let Err(error) = save_for_resume(run, spec, &claim.owner) {
                 claim.release(Some(&error)).await;
                 return Err(error);
             }
-            Prepared::InThisProcess(claim)
+            PreparedRun::InThisProcess(claim)
         }
-        (&Start::Resume { force }, None) => {
-            let directory = find::resumable(location.results(), resumes.as_deref())?;
+        (&StartKind::Resume { force }, None) => {
+            let directory = find::find_resumable_run(location.results(), resume_id.as_deref())?;
             if !force {
-                require_this_host(&directory)?;
+                ensure_no_other_host_writes(&directory)?;
             }
-            let owner = control.unless_stopped(take_over(&directory, notices)).await?;
-            Job::ensure_same_shard(run.shards.shard, &directory)?;
-            let stored = Request::load(&directory)?;
-            let is_whole = stored.is_some();
-            run.continue_with(stored.unwrap_or_else(|| compat::request(&directory)), is_whole)?;
+            let owner = control.unless_stopped(take_over_directory(&directory, notices)).await?;
+            ShardJob::ensure_same_shard(run.shards.shard, &directory)?;
+            let stored_request = RunRequest::load(&directory)?;
+            let has_stored_options = stored_request.is_some();
+            run.adopt_original_options(
+                stored_request.unwrap_or_else(|| compat::reconstruct_request(&directory)),
+                has_stored_options,
+            )?;
             run.request.save(&owner)?;
-            Prepared::InThisProcess(Box::new(Claim::resume(owner, force, control).await?))
+            PreparedRun::InThisProcess(Box::new(RunClaim::resume(owner, force, control).await?))
         }
-        (Start::New(spec), Some(urls)) => {
+        (StartKind::New(spec), Some(urls)) => {
             // The run has no id yet.
-            let served = Served::at(urls, &location.tls, Some(""), false, notices);
-            let served = control.unless_stopped(served).await?;
-            let spec_json = run.request.submission(spec)?.into();
-            Prepared::OnService(
-                Box::new(served),
+            let client = RunClient::connect(urls, &location.tls, Some(""), false, notices);
+            let client = control.unless_stopped(client).await?;
+            let spec_json = run.request.to_submission_json(spec)?.into();
+            PreparedRun::OnService(
+                Box::new(client),
                 SubmitRequest { spec_json, ..SubmitRequest::default() },
             )
         }
-        (&Start::Resume { force }, Some(urls)) => {
-            let served = Served::at(urls, &location.tls, resumes.as_deref(), true, notices);
-            let served = control.unless_stopped(served).await?;
-            continue_on_service(run, control.unless_stopped(Request::fetch(&served)).await?)?;
-            let resume_run = Some(served.run.clone());
-            Prepared::OnService(
-                Box::new(served),
+        (&StartKind::Resume { force }, Some(urls)) => {
+            let client =
+                RunClient::connect(urls, &location.tls, resume_id.as_deref(), true, notices);
+            let client = control.unless_stopped(client).await?;
+            restore_service_options(
+                run,
+                control.unless_stopped(RunRequest::fetch(&client)).await?,
+            )?;
+            let resume_run = Some(client.run.clone());
+            PreparedRun::OnService(
+                Box::new(client),
                 SubmitRequest { resume_run, force, ..Default::default() },
             )
         }
@@ -78,41 +88,49 @@ pub(super) async fn prepare(run: &mut Resolved, control: &Control) -> Result<Pre
 }
 
 /// A service keeps the options with which a run was submitted. Later ones hold only for this program.
-fn continue_on_service(run: &mut Resolved, stored: Option<Request>) -> Result<(), Error> {
-    let is_whole = stored.is_some();
-    let mut first = stored.unwrap_or_else(|| Request::new(Options::default()));
+fn restore_service_options(
+    run: &mut ResolvedRun,
+    stored_request: Option<RunRequest>,
+) -> Result<(), Error> {
+    let has_stored_options = stored_request.is_some();
+    let mut original = stored_request.unwrap_or_else(|| RunRequest::new(Options::default()));
     let notes = &run.request.criteria.notes;
-    let has_other_notes = notes.is_some() && *notes != first.criteria.notes;
-    let given = &run.request.options;
-    let tries = |of: &Options| (of.confirm_failures, of.confirm_specs, of.confirm_timeout);
-    let has_other_tries = tries(&given.or(&first.options)?) != tries(&first.options);
-    if run.is_detached && (has_other_notes || has_other_tries) {
-        return Err(Limit::DetachedChange.refusal());
+    let changes_notes = notes.is_some() && *notes != original.criteria.notes;
+    let given_options = &run.request.options;
+    let retry_options = |options: &Options| {
+        (options.confirm_failures, options.confirm_specs, options.confirm_timeout)
+    };
+    let changes_retries = retry_options(&given_options.with_defaults(&original.options)?)
+        != retry_options(&original.options);
+    if run.is_detached && (changes_notes || changes_retries) {
+        return Err(ServiceLimitation::DetachedChange.into_error());
     }
-    if has_other_tries && first.options.confirm_failures {
-        return Err(Limit::OtherTries.refusal());
+    if changes_retries && original.options.confirm_failures {
+        return Err(ServiceLimitation::RetryChange.into_error());
     }
     // Whoever has submitted the run must not choose where this program writes.
-    if first.options.reports().is_some() && run.request.options.reports().is_none() {
+    if original.options.report_destination().is_some()
+        && run.request.options.report_destination().is_none()
+    {
         run.notices
             .warn("the run was started with --report-dir; pass it again to write reports there");
     }
-    first.options.set_reports(None);
-    run.continue_with(first, is_whole)
+    original.options.set_report_dir(None);
+    run.adopt_original_options(original, has_stored_options)
 }
 
 /// Saves the options, and the plans that were made of them, for the program that resumes the run.
-fn save(run: &Resolved, spec: &RunSpec, owner: &Owner) -> Result<(), Error> {
+fn save_for_resume(run: &ResolvedRun, spec: &RunSpec, owner: &Owner) -> Result<(), Error> {
     let directory = owner.directory();
     run.request.save(owner)?;
     save_coverage_sources(run, directory.path())?;
     run.shards.save(spec, directory)?;
     run.changing_names.save(directory)?;
     run.contexts.save(directory)?;
-    stage::save(run.plugins.as_ref(), spec, owner, &run.notices)?;
+    stage::save_plugin_plan(run.plugins.as_ref(), spec, owner, &run.notices)?;
     run.snapshot.as_ref().map_or(Ok(()), |snapshot| snapshot.save(directory))
 }
 
-pub(super) fn save_coverage_sources(run: &Resolved, directory: &Path) -> Result<(), Error> {
+pub(super) fn save_coverage_sources(run: &ResolvedRun, directory: &Path) -> Result<(), Error> {
     run.coverage_sources.as_ref().map_or(Ok(()), |sources| sources.save(directory))
 }

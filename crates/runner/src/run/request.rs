@@ -6,9 +6,9 @@ use std::path::PathBuf;
 
 use multibeam_model::known::KnownFailures;
 use multibeam_model::run::RunSpec;
-use multibeam_reader::limits::SUMMARY;
-use multibeam_results::context::Skip;
-use multibeam_results::expected::Expected;
+use multibeam_reader::limits::MAX_SUMMARY_BYTES;
+use multibeam_results::context::SkipWithReason;
+use multibeam_results::expected::ExpectedResults;
 use multibeam_results::layout::{RunDirectory, SPEC_JSON};
 use multibeam_state::Owner;
 use serde::{Deserialize, Serialize};
@@ -16,22 +16,22 @@ use serde_json::value::RawValue;
 
 use super::given_flags::FlagDigests;
 use super::options::Options;
-use crate::addons::triage::examine::Criteria;
+use crate::addons::triage::examine::TriageCriteria;
 use crate::results::runs::{expected, fetch};
-use crate::services::served::Served;
+use crate::services::served::RunClient;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::support::files::{read, unread, write_json};
+use crate::support::files::{read, read_error, write_json};
 
-/// The version of a stored [`Request`].
+/// The version of a stored [`RunRequest`].
 const FORMAT: u32 = 1;
 
 /// The options of a run, and what was read because of them. A later program needs none of the user's files.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Request {
+pub(crate) struct RunRequest {
     format: u32,
     pub(crate) options: Options,
-    pub(crate) criteria: Criteria,
+    pub(crate) criteria: TriageCriteria,
     pub(crate) is_certified: bool,
     /// The SHA-256 of the variables of each target, for `merge`.
     pub(crate) variables: BTreeMap<String, String>,
@@ -40,21 +40,21 @@ pub(crate) struct Request {
     pub(crate) tries_of: Option<String>,
     /// On services, the skips with reasons, by the name of their target.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) skips: BTreeMap<String, Vec<Skip>>,
+    pub(crate) skips: BTreeMap<String, Vec<SkipWithReason>>,
     /// What the run is meant to have, if it belongs into a history.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) expected: Option<Expected>,
+    pub(super) expected: Option<ExpectedResults>,
     /// The flags that have described the run, which a resume may repeat.
     #[serde(default, skip_serializing_if = "FlagDigests::is_empty")]
     pub(super) flags: FlagDigests,
 }
 
-impl Request {
+impl RunRequest {
     pub(crate) fn new(options: Options) -> Self {
         Self {
             format: FORMAT,
             options,
-            criteria: Criteria::default(),
+            criteria: TriageCriteria::default(),
             is_certified: false,
             variables: BTreeMap::new(),
             tries_of: None,
@@ -65,39 +65,39 @@ impl Request {
     }
 
     /// What the run is meant to have, with its current known failures.
-    pub(crate) fn expected(&self) -> Option<Expected> {
-        Some(Expected { notes: self.criteria.notes.clone(), ..self.expected.clone()? })
+    pub(crate) fn expected_results(&self) -> Option<ExpectedResults> {
+        Some(ExpectedResults { notes: self.criteria.notes.clone(), ..self.expected.clone()? })
     }
 
     pub(super) fn save(&self, owner: &Owner) -> Result<(), Error> {
-        write_json(&path(owner.directory()), self)?;
-        expected::write(owner, self.expected())
+        write_json(&options_path(owner.directory()), self)?;
+        expected::write_record(owner, self.expected_results())
     }
 
     /// That of a run in a directory; `None` if an earlier release has begun it.
     pub(crate) fn load(directory: &RunDirectory) -> Result<Option<Self>, Error> {
-        let path = path(directory);
-        match read(&path, SUMMARY as usize) {
+        let path = options_path(directory);
+        match read(&path, MAX_SUMMARY_BYTES as usize) {
             Ok(json) => Self::parse(&json)
                 .map(Some)
                 .map_err(|error| error.within(format!("in {}", path.display()))),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(unread(ErrorKind::Input, &path, error)),
+            Err(error) => Err(read_error(ErrorKind::Input, &path, error)),
         }
     }
 
     /// The JSON of a run for a coordinator service, with this as a further key.
-    pub(super) fn submission(&self, spec: &RunSpec) -> Result<Vec<u8>, Error> {
-        submission(spec, &self.criteria, Some(self))
+    pub(super) fn to_submission_json(&self, spec: &RunSpec) -> Result<Vec<u8>, Error> {
+        submission_json(spec, &self.criteria, Some(self))
     }
 
     /// That of a run on a coordinator service; `None` if an earlier release has submitted it.
-    pub(crate) async fn fetch(served: &Served) -> Result<Option<Self>, Error> {
+    pub(crate) async fn fetch(client: &RunClient) -> Result<Option<Self>, Error> {
         #[derive(Deserialize)]
         struct Submission {
             request: Option<Box<RawValue>>,
         }
-        let json = fetch::read(&served.results, &served.run, SPEC_JSON).await?;
+        let json = fetch::fetch_bytes(&client.results, &client.run, SPEC_JSON).await?;
         let Submission { request } =
             serde_json::from_slice(&json).or_fail(ErrorKind::Environment)?;
         request.map(|request| Self::parse(request.get().as_bytes())).transpose()
@@ -105,12 +105,14 @@ impl Request {
 
     fn parse(json: &[u8]) -> Result<Self, Error> {
         #[derive(Deserialize)]
-        struct Head {
+        struct FormatHeader {
             format: u32,
         }
         match serde_json::from_slice(json).or_fail(ErrorKind::Input)? {
-            Head { format: FORMAT } => serde_json::from_slice(json).or_fail(ErrorKind::Input),
-            Head { format } => {
+            FormatHeader { format: FORMAT } => {
+                serde_json::from_slice(json).or_fail(ErrorKind::Input)
+            }
+            FormatHeader { format } => {
                 Err(Error::input(format!("expected options of format {FORMAT}, found {format}"))
                     .hint("are they from a newer version of multibeam?"))
             }
@@ -119,10 +121,10 @@ impl Request {
 }
 
 /// The JSON of a run with further keys. Coordinators of all releases store it as it is.
-pub(crate) fn submission(
+pub(crate) fn submission_json(
     spec: &RunSpec,
-    criteria: &Criteria,
-    request: Option<&Request>,
+    criteria: &TriageCriteria,
+    request: Option<&RunRequest>,
 ) -> Result<Vec<u8>, Error> {
     #[derive(Serialize)]
     struct Submission<'a> {
@@ -131,12 +133,12 @@ pub(crate) fn submission(
         #[serde(flatten)]
         known: KnownFailures,
         #[serde(skip_serializing_if = "Option::is_none")]
-        request: Option<&'a Request>,
+        request: Option<&'a RunRequest>,
     }
     let known = criteria.known_failures(spec)?;
     serde_json::to_vec(&Submission { spec, known, request }).or_fail(ErrorKind::Input)
 }
 
-fn path(directory: &RunDirectory) -> PathBuf {
+fn options_path(directory: &RunDirectory) -> PathBuf {
     directory.hidden().join("options.json")
 }

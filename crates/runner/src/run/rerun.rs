@@ -7,20 +7,20 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_ginkgo::argv::given::take;
 use multibeam_ginkgo::catalog::Catalog;
-use multibeam_ginkgo::compat::is_own_reason;
+use multibeam_ginkgo::compat::is_multibeam_reason;
 use multibeam_ginkgo::dryrun::Selection;
 use multibeam_model::run::RunSpec;
-use multibeam_model::spec_id::{SpecId, SpecList, Writer};
+use multibeam_model::spec_id::{NameSource, SpecId, SpecList};
 use multibeam_reader::plugins::is_plugin_test;
 use multibeam_reader::{End, Reason, Role, Run, TargetRun, Test};
-use multibeam_results::problem::{Kind, Problem};
+use multibeam_results::problem::{Problem, ProblemKind};
 use multibeam_text::count;
 
-use super::again::focus_on;
-use crate::addons::triage::examine::{Expected, named};
-use crate::results::runs::earlier::focus;
+use super::follow_up::focus_on_specs;
+use crate::addons::triage::examine::{RerunExpectations, describe_failed_specs};
+use crate::results::runs::earlier::focus_regex;
 use crate::setup::run_file::origin::Origin;
-use crate::setup::suites::discovery::catalogs;
+use crate::setup::suites::discovery::discover_catalogs;
 use crate::support::error::Error;
 use crate::support::notice::Notices;
 
@@ -30,32 +30,32 @@ pub(super) struct Rerun {
     /// The id of the run, or the name of its file.
     run: String,
     /// By the name of the new target.
-    targets: BTreeMap<String, Open>,
+    targets: BTreeMap<String, SpecsToRerun>,
     /// What no spec can make up for.
     problems: Vec<Problem>,
     /// The user's `--spec`.
-    only: Option<String>,
+    name_filter: Option<String>,
     /// The user's `--focus`, if a filter on the command line may leave out failed specs.
-    filtered: Option<Vec<String>>,
+    user_focus: Option<Vec<String>>,
 }
 
 /// The specs of a target that are to run again, by their names in the earlier results.
 #[derive(Debug, Default)]
-struct Open {
+struct SpecsToRerun {
     failed: BTreeSet<String>,
     /// Those that have no result, or may have caused a failure outside of specs.
-    others: BTreeSet<String>,
+    inconclusive: BTreeSet<String>,
 }
 
-impl Open {
+impl SpecsToRerun {
     fn add(&mut self, earlier: &TargetRun) {
-        let has_failed_outside = earlier.tests.iter().any(is_failed_suite_node);
+        let has_non_spec_failure = earlier.tests.iter().any(is_failed_suite_node);
         let is_incomplete = matches!(earlier.end, End::Incomplete(_) | End::Running);
         for test in earlier.tests.iter().filter(|test| is_spec(test)) {
             let list = match test.outcome.failed() {
                 Some(true) => &mut self.failed,
-                _ if has_failed_outside || test.lacks_result => &mut self.others,
-                None if is_incomplete => &mut self.others,
+                _ if has_non_spec_failure || test.lacks_result => &mut self.inconclusive,
+                None if is_incomplete => &mut self.inconclusive,
                 _ => continue,
             };
             list.insert(test.name.clone());
@@ -63,13 +63,17 @@ impl Open {
     }
 
     fn is_empty(&self) -> bool {
-        self.failed.is_empty() && self.others.is_empty()
+        self.failed.is_empty() && self.inconclusive.is_empty()
     }
 }
 
 impl Rerun {
     /// Makes the settings of an earlier run those of its rerun.
-    pub(super) fn keep_open_targets(earlier: &Run, only: Option<&str>, spec: &mut RunSpec) {
+    pub(super) fn retain_targets_to_rerun(
+        earlier: &Run,
+        name_filter: Option<&str>,
+        spec: &mut RunSpec,
+    ) {
         let failed = earlier
             .targets
             .iter()
@@ -77,19 +81,21 @@ impl Rerun {
             .filter(|test| test.has_failed());
         let failed: SpecList = failed.map(|test| test.name.as_str()).collect();
         // A name with labels is found only later, in the suite.
-        let named = only.map(|only| failed.named(only)).filter(|named| !named.is_empty());
+        let matching = name_filter
+            .map(|name_filter| failed.find_by_name(name_filter))
+            .filter(|matching| !matching.is_empty());
         spec.name = format!("{} (failures of {})", spec.name, earlier.id);
         spec.targets.retain_mut(|target| {
             // The suite may have been fixed in the meantime.
             target.suite_digest = None;
-            let mut open = Open::default();
+            let mut to_rerun = SpecsToRerun::default();
             earlier
                 .targets
                 .iter()
-                .filter(|own| own.name == target.name)
-                .for_each(|own| open.add(own));
-            named.as_ref().map_or(!open.is_empty(), |named| {
-                named.iter().any(|spec| open.failed.contains(spec.text()))
+                .filter(|previous| previous.name == target.name)
+                .for_each(|previous| to_rerun.add(previous));
+            matching.as_ref().map_or(!to_rerun.is_empty(), |matching| {
+                matching.iter().any(|spec| to_rerun.failed.contains(spec.text()))
             })
         });
     }
@@ -98,64 +104,68 @@ impl Rerun {
     /// earlier targets that the run does not have.
     pub(super) fn new(
         earlier: Run,
-        only: Option<String>,
-        filtered: Option<Vec<String>>,
+        name_filter: Option<String>,
+        user_focus: Option<Vec<String>>,
         spec: &mut RunSpec,
         notices: &Notices,
     ) -> Result<Self, Error> {
-        let is_gone = |name: &String| spec.targets.iter().all(|target| target.name != *name);
-        let mut targets: BTreeMap<String, Open> = BTreeMap::new();
+        let is_unmatched = |name: &String| spec.targets.iter().all(|target| target.name != *name);
+        let mut targets: BTreeMap<String, SpecsToRerun> = BTreeMap::new();
         for target in &spec.targets {
-            let open = targets.entry(target.name.clone()).or_default();
-            let own =
-                earlier.targets.iter().filter(|own| own.name == target.name || is_gone(&own.name));
-            own.for_each(|own| open.add(own));
-            if only.is_some() {
-                open.others.clear();
+            let to_rerun = targets.entry(target.name.clone()).or_default();
+            let previous = earlier
+                .targets
+                .iter()
+                .filter(|previous| previous.name == target.name || is_unmatched(&previous.name));
+            previous.for_each(|previous| to_rerun.add(previous));
+            if name_filter.is_some() {
+                to_rerun.inconclusive.clear();
             }
         }
         let run = earlier.id;
-        if targets.values().all(|open| open.failed.is_empty()) {
+        if targets.values().all(|to_rerun| to_rerun.failed.is_empty()) {
             return Err(Error::input(format!("no spec failed in run {run}"))
                 .hint("`multibeam report` shows what these results have"));
         }
-        let whole = earlier.targets.iter().filter(|_| only.is_none());
-        let problems = whole.flat_map(|target| beyond_specs(target, notices)).collect();
+        let unfiltered = earlier.targets.iter().filter(|_| name_filter.is_none());
+        let problems = unfiltered.flat_map(|target| inherited_problems(target, notices)).collect();
         spec.targets.retain(|target| !targets[&target.name].is_empty());
         spec.certified = false;
         spec.mode = None;
         spec.rerun_of = Some(run.clone());
-        Ok(Self { run, targets, problems, only, filtered })
+        Ok(Self { run, targets, problems, name_filter, user_focus })
     }
 
     /// Makes the run select the specs, and says what it has to show.
     pub(super) async fn select(
         mut self,
         spec: &mut RunSpec,
-        is_here: bool,
+        is_local: bool,
         notices: &Notices,
-    ) -> Result<Expected, Error> {
+    ) -> Result<RerunExpectations, Error> {
         // Without any focus, Kubernetes' suite skips the specs of features.
-        let given = self.filtered.clone().filter(|focus| !focus.is_empty());
+        let user_focus = self.user_focus.clone().filter(|focus| !focus.is_empty());
         for target in &mut spec.targets {
             take(&mut target.suite.args, &["ginkgo.focus"]);
-            target.suite.focus = given.clone().unwrap_or_else(|| vec![".".to_owned()]);
+            target.suite.focus = user_focus.clone().unwrap_or_else(|| vec![".".to_owned()]);
         }
-        let specs = if is_here && spec.pods.is_none() {
+        let specs = if is_local && spec.pods.is_none() {
             self.select_in_suites(spec, notices).await?
         } else {
             self.select_by_names(spec, notices)?
         };
         spec.targets.retain(|target| !target.suite.focus.is_empty());
         if spec.targets.is_empty() {
-            return Err(if self.problems.iter().any(|problem| problem.kind == Kind::Missing) {
-                Error::input("none of the failed specs can run again")
-                    .hint("name the suite of the earlier run with --suite")
-            } else {
-                Error::input("the filters select none of the failed specs")
-            });
+            return Err(
+                if self.problems.iter().any(|problem| problem.kind == ProblemKind::Missing) {
+                    Error::input("none of the failed specs can run again")
+                        .hint("name the suite of the earlier run with --suite")
+                } else {
+                    Error::input("the filters select none of the failed specs")
+                },
+            );
         }
-        Ok(Expected { specs, problems: self.problems })
+        Ok(RerunExpectations { specs, problems: self.problems })
     }
 
     /// For pods and services, whose suites are not known before the run.
@@ -164,20 +174,20 @@ impl Rerun {
         spec: &mut RunSpec,
         notices: &Notices,
     ) -> Result<BTreeMap<String, BTreeSet<String>>, Error> {
-        if self.filtered.is_some() {
+        if self.user_focus.is_some() {
             return Err(Error::input(
                 "in pods and on services, filters cannot narrow --rerun-failed",
             )
             .hint("use --spec"));
         }
         notices.note("in pods and on services, specs of an Ordered container that have passed do not run again");
-        self.narrow(&BTreeMap::new())?;
+        self.apply_name_filter(&BTreeMap::new())?;
         let mut expected = BTreeMap::new();
         for target in &mut spec.targets {
-            let Open { failed, others } = &self.targets[&target.name];
-            let all = failed | others;
-            target.suite.focus = all.iter().map(|name| focus(name)).collect();
-            expected.insert(target.name.clone(), all);
+            let SpecsToRerun { failed, inconclusive } = &self.targets[&target.name];
+            let names = failed | inconclusive;
+            target.suite.focus = names.iter().map(|name| focus_regex(name)).collect();
+            expected.insert(target.name.clone(), names);
         }
         Ok(expected)
     }
@@ -189,31 +199,33 @@ impl Rerun {
         notices: &Notices,
     ) -> Result<BTreeMap<String, BTreeSet<String>>, Error> {
         let seed = *spec.seed.get_or_insert_with(multibeam_coordinator::random_seed);
-        let found = catalogs(spec, seed, Origin::EarlierRun, notices).await?;
-        let each =
-            found.iter().flat_map(|(targets, suite)| targets.iter().map(move |at| (*at, suite)));
-        let suites = each
-            .map(|(at, suite)| (spec.targets[at].name.clone(), (suite, suite.list())))
+        let discovered = discover_catalogs(spec, seed, Origin::EarlierRun, notices).await?;
+        let per_target = discovered
+            .iter()
+            .flat_map(|(targets, suite)| targets.iter().map(move |index| (*index, suite)));
+        let suites = per_target
+            .map(|(index, suite)| (spec.targets[index].name.clone(), (suite, suite.spec_list())))
             .collect();
-        self.narrow(&suites)?;
+        self.apply_name_filter(&suites)?;
         let mut expected = BTreeMap::new();
         for target in &mut spec.targets {
             let (suite, list) = &suites[&target.name];
-            let specs = list.with_companions(self.find(&target.name, suite, list, notices));
-            let specs = specs.into_iter().filter(|at| suite.specs[*at].is_selected());
+            let specs =
+                list.with_inseparable_specs(self.find_specs(&target.name, suite, list, notices));
+            let specs = specs.into_iter().filter(|index| suite.specs[*index].is_selected());
             let texts: BTreeSet<String> =
-                specs.map(|at| list.specs()[at].text().to_owned()).collect();
-            focus_on(
+                specs.map(|index| list.specs()[index].text().to_owned()).collect();
+            focus_on_specs(
                 &mut target.suite,
                 &suite.suite_description,
                 texts.iter().map(String::as_str),
             )?;
-            let more = texts.len().saturating_sub(self.targets[&target.name].failed.len());
-            if more > 0 {
+            let extra_count = texts.len().saturating_sub(self.targets[&target.name].failed.len());
+            if extra_count > 0 {
                 notices.info(format_args!(
                     "{}: with {} that had no result, or that an Ordered container or a failure outside of specs needs",
                     target.name,
-                    count(more, "further spec")
+                    count(extra_count, "further spec")
                 ));
             }
             expected.insert(target.name.clone(), texts);
@@ -222,66 +234,74 @@ impl Rerun {
     }
 
     /// The positions of a target's specs in its suite. One that is missing keeps the run from passing.
-    fn find(
+    fn find_specs(
         &mut self,
         target: &str,
         suite: &Catalog,
         list: &SpecList,
         notices: &Notices,
     ) -> Vec<usize> {
-        let open = &self.targets[target];
-        let mut found = Vec::new();
-        let mut left_out = Vec::new();
+        let to_rerun = &self.targets[target];
+        let mut indexes = Vec::new();
+        let mut filtered_out = Vec::new();
         let mut missing = Vec::new();
-        for name in open.failed.union(&open.others) {
-            let specs = list.resolve(name, Writer::Tool);
-            let has = |wanted| specs.iter().any(|at| suite.specs[*at].selection == wanted);
-            if has(Selection::Selected) {
-                found.extend(specs);
-            } else if self.filtered.is_some() && has(Selection::Skipped) {
-                left_out.push(name.as_str());
+        for name in to_rerun.failed.union(&to_rerun.inconclusive) {
+            let specs = list.resolve(name, NameSource::Tool);
+            let has_selection =
+                |selection| specs.iter().any(|index| suite.specs[*index].selection == selection);
+            if has_selection(Selection::Selected) {
+                indexes.extend(specs);
+            } else if self.user_focus.is_some() && has_selection(Selection::Skipped) {
+                filtered_out.push(name.as_str());
             } else {
                 missing.push(name.as_str());
             }
         }
-        if !left_out.is_empty() {
-            notices.warn(format_args!("the filters leave out {}", named(&left_out)));
+        if !filtered_out.is_empty() {
+            notices.warn(format_args!(
+                "the filters leave out {}",
+                describe_failed_specs(&filtered_out)
+            ));
         }
         if !missing.is_empty() {
             notices.warn(format_args!(
                 "the suite of {target} lacks or leaves out {}",
-                named(&missing)
+                describe_failed_specs(&missing)
             ));
         }
-        let problem = Problem { target: target.to_owned(), ..Problem::new(Kind::Missing) };
-        self.problems.extend(missing.into_iter().map(|name| problem.clone().about(name)));
-        found
+        let problem = Problem { target: target.to_owned(), ..Problem::new(ProblemKind::Missing) };
+        self.problems.extend(missing.into_iter().map(|name| problem.clone().with_subject(name)));
+        indexes
     }
 
     /// Keeps the failed specs that `--spec` names. Their suites know their labels.
-    fn narrow(&mut self, suites: &BTreeMap<String, (&Catalog, SpecList)>) -> Result<(), Error> {
-        let Some(only) = &self.only else { return Ok(()) };
+    fn apply_name_filter(
+        &mut self,
+        suites: &BTreeMap<String, (&Catalog, SpecList)>,
+    ) -> Result<(), Error> {
+        let Some(name_filter) = &self.name_filter else { return Ok(()) };
         let ids = |target: &str, name: &str| {
             let listed = suites.get(target).into_iter().flat_map(|(_, list)| {
-                list.resolve(name, Writer::Tool).into_iter().map(|at| list.specs()[at].clone())
+                list.resolve(name, NameSource::Tool)
+                    .into_iter()
+                    .map(|index| list.specs()[index].clone())
             });
             let listed: Vec<SpecId> = listed.collect();
             if listed.is_empty() { vec![SpecId::new(name, &[])] } else { listed }
         };
-        let failed = self
-            .targets
-            .iter()
-            .flat_map(|(target, open)| open.failed.iter().flat_map(|name| ids(target, name)));
-        let wanted = failed.collect::<SpecList>().named(only);
-        if wanted.is_empty() {
+        let failed = self.targets.iter().flat_map(|(target, to_rerun)| {
+            to_rerun.failed.iter().flat_map(|name| ids(target, name))
+        });
+        let matching = failed.collect::<SpecList>().find_by_name(name_filter);
+        if matching.is_empty() {
             let run = &self.run;
             return Err(Error::input(format!(
-                "no failed spec of run {run} has {only:?} in its name"
+                "no failed spec of run {run} has {name_filter:?} in its name"
             ))
             .hint(format!("`multibeam logs {run} --failed` shows them")));
         }
-        for (target, open) in &mut self.targets {
-            open.failed.retain(|name| ids(target, name).iter().any(|id| wanted.contains(id)));
+        for (target, to_rerun) in &mut self.targets {
+            to_rerun.failed.retain(|name| ids(target, name).iter().any(|id| matching.contains(id)));
         }
         Ok(())
     }
@@ -300,31 +320,34 @@ fn is_failed_suite_node(test: &Test) -> bool {
 }
 
 /// Says what else is wrong with an earlier target, and gives what keeps a rerun from passing.
-fn beyond_specs(target: &TargetRun, notices: &Notices) -> Vec<Problem> {
-    let mut lacks = Vec::new();
+fn inherited_problems(target: &TargetRun, notices: &Notices) -> Vec<Problem> {
+    let mut reasons = Vec::new();
     for test in target.tests.iter().filter(|test| test.has_failed() && !is_spec(test)) {
-        let then =
+        let consequence =
             if is_failed_suite_node(test) { ", so all specs of its target run again" } else { "" };
-        notices.warn(format_args!("{} also failed, but is not a spec{then}", test.name));
-        lacks.extend(is_plugin_test(&test.name).then(|| format!("{} failed", test.name)));
+        notices.warn(format_args!("{} also failed, but is not a spec{consequence}", test.name));
+        reasons.extend(is_plugin_test(&test.name).then(|| format!("{} failed", test.name)));
     }
-    if !names_all_specs(target) {
+    if !identifies_all_specs(target) {
         notices.warn(format_args!(
             "the results of {} do not say which specs have no result",
             target.name
         ));
-        lacks.push(format!(
+        reasons.push(format!(
             "{} has ended early (hint: run all of its specs, or name one with --spec)",
             target.name
         ));
     }
-    lacks.into_iter().map(|why| Problem::new(Kind::Inherited).about(why)).collect()
+    reasons
+        .into_iter()
+        .map(|reason| Problem::new(ProblemKind::Inherited).with_subject(reason))
+        .collect()
 }
 
 /// Ginkgo writes the specs that it has not got to like those that were not selected.
-fn names_all_specs(target: &TargetRun) -> bool {
-    let specs = target.tests.iter().filter(|test| is_spec(test)).count();
-    let selected: i64 = target
+fn identifies_all_specs(target: &TargetRun) -> bool {
+    let spec_count = target.tests.iter().filter(|test| is_spec(test)).count();
+    let selected_count: i64 = target
         .suites
         .iter()
         .map(|suite| suite.pre_run_stats.specs_that_will_run)
@@ -333,11 +356,11 @@ fn names_all_specs(target: &TargetRun) -> bool {
         End::Passed | End::NoFailure | End::Incomplete(Reason::NothingRan) => true,
         End::Failed if target.suites.is_empty() => !target.may_hide_specs,
         End::Failed => {
-            specs as i64 >= selected
+            spec_count as i64 >= selected_count
                 || target.suites.iter().all(|suite| !suite.suite_config.fail_fast)
         }
-        End::Running | End::Incomplete(Reason::NotAllRan(_)) => specs > 0,
-        End::Incomplete(Reason::OutsideOfTests(Some(why))) => is_own_reason(why),
+        End::Running | End::Incomplete(Reason::NotAllRan(_)) => spec_count > 0,
+        End::Incomplete(Reason::OutsideOfTests(Some(reason))) => is_multibeam_reason(reason),
         End::Incomplete(_) => false,
     }
 }

@@ -6,31 +6,31 @@ use multibeam_model::compat::idle_waits;
 use multibeam_model::run::RunSpec;
 use multibeam_text::list;
 
-use super::conflicts::{self, Circumstances};
-use super::context::Contexts;
-use super::describe::{Run, Source};
+use super::conflicts::{self, RunProperties};
+use super::context::TargetContexts;
+use super::describe::{Run, RunSource};
 use super::given_flags::GivenFlags;
-use super::opening::{Opening, record};
 use super::options::Options;
-use super::request::Request;
+use super::request::RunRequest;
 use super::rerun::Rerun;
+use super::startup::{Startup, expected_record};
 use super::{adapt, compat};
-use crate::addons::coverage::sources::Sources;
+use crate::addons::coverage::sources::AuditSources;
 use crate::addons::plugins::Plugins;
-use crate::addons::plugins::plan::Plan;
+use crate::addons::plugins::plan::PluginPlan;
 use crate::addons::report_dir::ReportDir;
 use crate::addons::shards::names::ChangingNames;
-use crate::addons::shards::{Settings, variables};
-use crate::addons::snapshot::Planned;
-use crate::results::runs::find::has_only_files;
+use crate::addons::shards::{Settings, env_digests};
+use crate::addons::snapshot::SnapshotPlan;
+use crate::results::runs::find::has_results_without_ledger;
 use crate::results::runs::{earlier, past, scrub};
-use crate::services::embedded::Start;
-use crate::services::limits::Limit;
-use crate::setup::run_file::cell::Cell;
-use crate::setup::run_file::disk::Extent;
+use crate::services::embedded::StartKind;
+use crate::services::limits::ServiceLimitation;
+use crate::setup::run_file::cell::MatrixCell;
+use crate::setup::run_file::disk::PathChecks;
 use crate::setup::run_file::load::load as load_file;
-use crate::setup::run_file::load::{Loaded, load_cell};
-use crate::setup::suites::selection::{self, Purpose, Selection};
+use crate::setup::run_file::load::{LoadedRunFile, load_single_target};
+use crate::setup::suites::selection::{self, RunFilePurpose, Selection};
 use crate::setup::suites::{releases, repo_list};
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::location::Location;
@@ -39,136 +39,145 @@ use crate::support::notice::Notices;
 /// A run whose description has been read.
 #[derive(Debug)]
 #[must_use = "a run does nothing until it is started"]
-pub struct Resolved {
-    pub(super) start: Start,
+pub struct ResolvedRun {
+    pub(super) start: StartKind,
     /// The run file, for findings about its lines.
-    pub(super) file: Option<Loaded>,
+    pub(super) file: Option<LoadedRunFile>,
     /// The earlier failures that it repeats.
     pub(super) rerun: Option<Rerun>,
-    pub(super) request: Request,
+    pub(super) request: RunRequest,
     /// The run to resume; `None` for the newest.
-    pub(super) resumes: Option<String>,
+    pub(super) resume_id: Option<String>,
     pub(super) flags: GivenFlags,
-    pub(super) coverage_sources: Option<Sources>,
+    pub(super) coverage_sources: Option<AuditSources>,
     pub(super) changing_names: ChangingNames,
-    pub(super) contexts: Contexts,
+    pub(super) contexts: TargetContexts,
     pub(super) shards: Settings,
     /// The plugins of a new run.
-    pub(super) plugins: Option<Plan>,
-    pub(super) snapshot: Option<Planned>,
+    pub(super) plugins: Option<PluginPlan>,
+    pub(super) snapshot: Option<SnapshotPlan>,
     pub(super) location: Location,
     pub(super) is_detached: bool,
     pub(super) is_dry: bool,
     pub(super) notices: Notices,
-    pub(super) opening: Opening,
+    pub(super) startup: Startup,
 }
 
-/// With an `opening`, a described run gets its directory there as soon as its targets are known.
+/// With an `startup`, a described run gets its directory there as soon as its targets are known.
 pub(super) async fn resolve(
     mut run: Run,
-    opening: Option<&mut Opening>,
-) -> Result<Resolved, Error> {
-    let flags = GivenFlags::of(&run);
-    let is_dry = compat::take_dry_run(&mut run);
-    run.settle_options()?;
+    startup: Option<&mut Startup>,
+) -> Result<ResolvedRun, Error> {
+    let flags = GivenFlags::from_run(&run);
+    let is_dry = compat::take_dry_run_flag(&mut run);
+    run.normalize_options()?;
     run.check_target()?;
     let mut location = run.location.clone();
     let mut options = run.options.clone();
     let mut file = None;
     let mut rerun = None;
-    let mut resumes = None;
+    let mut resume_id = None;
     let mut start = match &run.source {
-        Source::Described(path, wanted) => {
-            let opening = opening.filter(|_| !is_dry && location.endpoint.is_none());
-            let loaded = load(&run, path.as_deref(), wanted, Purpose::Run, opening).await?;
-            let loaded = file.insert(loaded);
-            options = options.or(&loaded.options)?;
-            location.results = Some(loaded.results_at(&location).to_owned());
-            if wanted.save.is_some() {
-                name_unsaved(&run);
+        RunSource::FileOrFlags(path, selection) => {
+            let startup = startup.filter(|_| !is_dry && location.endpoint.is_none());
+            let run_file = load_run_file_and_suites(
+                &run,
+                path.as_deref(),
+                selection,
+                RunFilePurpose::Run,
+                startup,
+            )
+            .await?;
+            let run_file = file.insert(run_file);
+            options = options.with_defaults(&run_file.options)?;
+            location.results = Some(run_file.results_at(&location).to_owned());
+            if selection.save.is_some() {
+                note_unsaved_flags(&run);
             }
-            Start::New(Box::new(loaded.run.clone()))
+            StartKind::New(Box::new(run_file.run.clone()))
         }
-        Source::Spec(spec) | Source::Tries(spec) => Start::New(spec.clone()),
-        Source::FailuresOf { run: id, only, file: path, flags } => {
-            let (mut spec, of_file, earlier) =
-                load_rerun(&run, id, only.as_deref(), path.as_deref(), flags).await?;
-            options = options.or(&of_file)?;
+        RunSource::Spec(spec) | RunSource::Retries(spec) => StartKind::New(spec.clone()),
+        RunSource::FailuresOf { run: id, name_filter, file: path, flags } => {
+            let (mut spec, file_options, earlier) =
+                load_rerun(&run, id, name_filter.as_deref(), path.as_deref(), flags).await?;
+            options = options.with_defaults(&file_options)?;
             rerun = Some(Rerun::new(
                 earlier,
-                only.clone(),
-                flags.filtered()?,
+                name_filter.clone(),
+                flags.focus_if_filtered()?,
                 &mut spec,
                 &run.notices,
             )?);
-            Start::New(Box::new(spec))
+            StartKind::New(Box::new(spec))
         }
-        Source::Resume { .. } if run.plugins != Plugins::default() => {
-            return Err(cannot_change("--plugin"));
+        RunSource::Resume { .. } if run.plugins != Plugins::default() => {
+            return Err(cannot_change_error("--plugin"));
         }
-        Source::Resume { run: id, force, .. } => {
-            resumes.clone_from(id);
-            Start::Resume { force: *force }
+        RunSource::Resume { run: id, force, .. } => {
+            resume_id.clone_from(id);
+            StartKind::Resume { force: *force }
         }
     };
     let shards = match run.source {
-        Source::Described(..) | Source::Spec(_) => options.sharding().read(&run.notices)?,
-        Source::FailuresOf { .. } => options.sharding().without_variables(&run.notices)?,
-        Source::Tries(_) | Source::Resume { .. } => {
+        RunSource::FileOrFlags(..) | RunSource::Spec(_) => options.sharding().read(&run.notices)?,
+        RunSource::FailuresOf { .. } => options.sharding().read_ignoring_env(&run.notices)?,
+        RunSource::Retries(_) | RunSource::Resume { .. } => {
             Settings { shard: options.shard, ..Settings::default() }
         }
     };
     options.shard = shards.shard;
     scrub::scrub(location.results(), &run.notices);
-    let mut request = Request::new(options);
+    let mut request = RunRequest::new(options);
     let mut plugins = None;
     let mut snapshot = None;
-    if let Start::New(spec) = &mut start {
+    if let StartKind::New(spec) = &mut start {
         let options = &mut request.options;
-        let is_here = location.endpoint.is_none();
-        let listed = file.as_ref().map(|file| &file.plugins);
+        let is_local = location.endpoint.is_none();
+        let file_plugins = file.as_ref().map(|file| &file.plugins);
         options.skip_idle_waits |= spec.certified
             && spec.targets.iter().any(|target| idle_waits::are_skipped(&target.suite));
-        let circumstances = Circumstances {
+        let properties = RunProperties {
             is_certified: spec.certified,
-            is_on_service: !is_here,
+            is_on_service: !is_local,
             is_detached: run.is_detached,
             is_dry,
             is_rerun: spec.rerun_of.is_some(),
-            has_selection: file.is_none(),
+            has_fixed_specs: file.is_none(),
             has_plugins: !run.plugins.paths.is_empty()
-                || listed.is_some_and(|listed| !listed.entries.is_empty()),
-            has_only_plugins: listed.is_some_and(|listed| listed.is_alone),
-            targets: spec.targets.len(),
+                || file_plugins.is_some_and(|file_plugins| !file_plugins.entries.is_empty()),
+            has_only_plugins: file_plugins.is_some_and(|file_plugins| file_plugins.is_alone),
+            target_count: spec.targets.len(),
         };
-        conflicts::check(options, circumstances)?;
-        if !is_here {
-            warn_of_limits(&run, spec, file.as_ref());
+        conflicts::reject_conflicting_options(options, properties)?;
+        if !is_local {
+            warn_of_service_limitations(&run, spec, file.as_ref());
         }
-        adapt::apply(options, spec);
-        shards.apply(spec);
-        is_here.then(|| repo_list::adopt(spec, &run.notices)).transpose()?;
-        plugins = Plan::read(spec, file.as_ref(), &run.plugins, &run.notices)?;
-        let plan = |journals| Planned::new(spec, plugins.as_ref(), journals, &run.notices);
-        snapshot = options.journals().map(plan).transpose()?;
+        adapt::apply_options(options, spec);
+        shards.label_targets(spec);
+        is_local.then(|| repo_list::apply_environment(spec, &run.notices)).transpose()?;
+        plugins = PluginPlan::read(spec, file.as_ref(), &run.plugins, &run.notices)?;
+        let plan = |journals| SnapshotPlan::new(spec, plugins.as_ref(), journals, &run.notices);
+        snapshot = options.snapshot_journals().map(plan).transpose()?;
         if !is_dry && spec.rerun_of.is_none() {
-            request.expected = record(&run, options, &spec.name, &spec.targets, file.as_ref());
+            request.expected =
+                expected_record(&run, options, &spec.name, &spec.targets, file.as_ref());
         }
         request.is_certified = spec.certified;
-        request.variables = variables(spec);
+        request.variables = env_digests(spec);
         request.flags = flags.digests(spec, &run.notices);
     }
-    request.criteria.notes = request.options.notes.as_deref().map(past::notes_text).transpose()?;
-    Ok(Resolved {
+    request.criteria.notes =
+        request.options.notes.as_deref().map(past::read_notes_text).transpose()?;
+    Ok(ResolvedRun {
         start,
         file,
         rerun,
         request,
-        resumes,
+        resume_id,
         flags,
         coverage_sources: None,
         changing_names: ChangingNames::default(),
-        contexts: Contexts::default(),
+        contexts: TargetContexts::default(),
         shards,
         plugins,
         snapshot,
@@ -176,7 +185,7 @@ pub(super) async fn resolve(
         is_detached: run.is_detached,
         is_dry,
         notices: run.notices,
-        opening: Opening::default(),
+        startup: Startup::default(),
     })
 }
 
@@ -186,64 +195,70 @@ impl Run {
     /// # Errors
     /// When the description has mistakes, or the run has none.
     #[doc(hidden)]
-    pub async fn describe(self, extent: Extent) -> Result<(Loaded, Settings), Error> {
-        self.describe_for(Purpose::Run, extent).await
+    pub async fn preview(
+        self,
+        path_checks: PathChecks,
+    ) -> Result<(LoadedRunFile, Settings), Error> {
+        self.preview_for(RunFilePurpose::Run, path_checks).await
     }
 
-    /// Like [`Self::describe`], for a front end that only lists the specs. A suite that is named then needs no cluster.
+    /// Like [`Self::preview`], for a front end that only lists the specs. A suite that is named then needs no cluster.
     ///
     /// # Errors
     /// The same.
     #[doc(hidden)]
-    pub async fn describe_specs(self, extent: Extent) -> Result<(Loaded, Settings), Error> {
-        self.describe_for(Purpose::List, extent).await
+    pub async fn preview_specs(
+        self,
+        path_checks: PathChecks,
+    ) -> Result<(LoadedRunFile, Settings), Error> {
+        self.preview_for(RunFilePurpose::List, path_checks).await
     }
 
-    async fn describe_for(
+    async fn preview_for(
         mut self,
-        purpose: Purpose,
-        extent: Extent,
-    ) -> Result<(Loaded, Settings), Error> {
-        self.settle_options()?;
-        let Source::Described(path, wanted) = &self.source else {
+        purpose: RunFilePurpose,
+        path_checks: PathChecks,
+    ) -> Result<(LoadedRunFile, Settings), Error> {
+        self.normalize_options()?;
+        let RunSource::FileOrFlags(path, selection) = &self.source else {
             return Err(Error::input("expected a run file or a selection"));
         };
-        let loaded = self.read(path.as_deref(), wanted, purpose, extent).await?;
-        let options = self.options.or(&loaded.options)?;
+        let run_file = self.read_run_file(path.as_deref(), selection, purpose, path_checks).await?;
+        let options = self.options.with_defaults(&run_file.options)?;
         if let Some(rounds) = options.repeat {
             self.notices.note(format_args!("this is one of the {rounds} rounds of `repeat`"));
         }
-        Ok((loaded, options.sharding().read(&self.notices)?))
+        Ok((run_file, options.sharding().read(&self.notices)?))
     }
 
     /// Reads the run file or one of its targets. Without a file, it makes one of the selection.
-    async fn read(
+    async fn read_run_file(
         &self,
         path: Option<&Path>,
-        wanted: &Selection,
-        purpose: Purpose,
-        extent: Extent,
-    ) -> Result<Loaded, Error> {
+        selection_flags: &Selection,
+        purpose: RunFilePurpose,
+        path_checks: PathChecks,
+    ) -> Result<LoadedRunFile, Error> {
         let Some((path, target)) = path.zip(self.target.clone()) else {
-            return selection::read_run(
+            return selection::load_or_generate(
                 path,
-                wanted,
+                selection_flags,
                 &self.options,
                 purpose,
-                extent,
+                path_checks,
                 &self.notices,
             )
             .await;
         };
-        let cell = Cell { target, clusters: self.clusters.clone() };
-        load_cell(path, &cell, self.options.mode, extent, &self.notices)
+        let cell = MatrixCell { target, clusters: self.clusters.clone() };
+        load_single_target(path, &cell, self.options.mode, path_checks, &self.notices)
     }
 
     /// Refuses a target without a run file, and clusters that would not be used.
     fn check_target(&self) -> Result<(), Error> {
         let has_file = matches!(
             self.source,
-            Source::Described(Some(_), _) | Source::FailuresOf { file: Some(_), .. }
+            RunSource::FileOrFlags(Some(_), _) | RunSource::FailuresOf { file: Some(_), .. }
         );
         let has_clusters =
             !self.clusters.kubeconfig.is_empty() || !self.clusters.context.is_empty();
@@ -256,83 +271,88 @@ impl Run {
                     .hint("with --target, they replace the clusters of that target"))
             }
             _ if has_clusters && self.location.endpoint.is_some() => {
-                Err(Limit::OtherClusters.refusal())
+                Err(ServiceLimitation::OtherClusters.into_error())
             }
             _ => Ok(()),
         }
     }
 
     /// Adds the options among the suite's arguments, and makes paths absolute.
-    fn settle_options(&mut self) -> Result<(), Error> {
-        if let Source::Described(_, flags) | Source::FailuresOf { flags, .. } = &self.source {
-            self.options.set_reports(ReportDir::of_both(self.options.reports(), &flags.args)?);
+    fn normalize_options(&mut self) -> Result<(), Error> {
+        if let RunSource::FileOrFlags(_, flags) | RunSource::FailuresOf { flags, .. } = &self.source
+        {
+            self.options.set_report_dir(ReportDir::combine(
+                self.options.report_destination(),
+                &flags.args,
+            )?);
         }
-        let here = std::env::current_dir().or_fail(ErrorKind::Environment)?;
-        self.options = std::mem::take(&mut self.options).anchored(&here);
+        let current_dir = std::env::current_dir().or_fail(ErrorKind::Environment)?;
+        self.options = std::mem::take(&mut self.options).resolve_paths(&current_dir);
         Ok(())
     }
 }
 
-impl Resolved {
-    /// Takes up the options with which the run began. `is_whole`: whether all of them were stored.
-    pub(super) fn continue_with(
+impl ResolvedRun {
+    /// Takes up the options with which the run began. `has_stored_options`: whether all of them were stored.
+    pub(super) fn adopt_original_options(
         &mut self,
-        mut first: Request,
-        is_whole: bool,
+        mut original: RunRequest,
+        has_stored_options: bool,
     ) -> Result<(), Error> {
-        let given = &self.request.options;
-        let too_late = Options { shard: None, ..given.clone() }.too_late(&first.options)?;
-        let mut refused = self.flags.differing_from(&first.flags);
-        refused.extend(too_late.iter().filter(|_| is_whole).cloned());
-        if !refused.is_empty() {
-            return Err(cannot_change(&list(&refused)));
+        let given_options = &self.request.options;
+        let forbidden_flags = Options { shard: None, ..given_options.clone() }
+            .forbidden_changes(&original.options)?;
+        let mut refused_flags = self.flags.differing_from(&original.flags);
+        refused_flags.extend(forbidden_flags.iter().filter(|_| has_stored_options).cloned());
+        if !refused_flags.is_empty() {
+            return Err(cannot_change_error(&list(&refused_flags)));
         }
-        for flag in too_late {
+        for flag in forbidden_flags {
             self.notices.warn(format_args!(
                 "{flag} has no effect: a resumed run keeps its original settings"
             ));
         }
-        first.options = given.or(&first.options)?;
-        first.criteria.notes = self.request.criteria.notes.take().or(first.criteria.notes);
-        let circumstances = Circumstances {
-            is_certified: first.is_certified,
+        original.options = given_options.with_defaults(&original.options)?;
+        original.criteria.notes = self.request.criteria.notes.take().or(original.criteria.notes);
+        let properties = RunProperties {
+            is_certified: original.is_certified,
             is_on_service: self.location.endpoint.is_some(),
             is_detached: self.is_detached,
-            ..Circumstances::default()
+            ..RunProperties::default()
         };
-        conflicts::check(&first.options, circumstances)?;
-        self.request = first;
+        conflicts::reject_conflicting_options(&original.options, properties)?;
+        self.request = original;
         Ok(())
     }
 }
 
-fn cannot_change(flags: &str) -> Error {
+fn cannot_change_error(flags: &str) -> Error {
     Error::input(format!("{flags} cannot change a run that has already started")).hint(
         "a resumed run keeps its original settings; to resume with them, leave out what differs",
     )
 }
 
 /// Names the settings that have no effect on services.
-fn warn_of_limits(run: &Run, spec: &RunSpec, file: Option<&Loaded>) {
+fn warn_of_service_limitations(run: &Run, spec: &RunSpec, file: Option<&LoadedRunFile>) {
     let flags = match &run.source {
-        Source::Described(None, flags) | Source::FailuresOf { flags, .. } => Some(flags),
+        RunSource::FileOrFlags(None, flags) | RunSource::FailuresOf { flags, .. } => Some(flags),
         _ => None,
     };
     // Without --suite, flags mean the release of each cluster, as workers do.
     let chooses_suite = flags.is_none_or(|flags| flags.suite.is_some());
-    let limits = [
-        (spec.pods.is_some(), Limit::Pods),
-        (chooses_suite && file.is_some_and(|file| file.names_release), Limit::Release),
-        (flags.is_some_and(|flags| flags.processes.is_some()), Limit::Processes),
-        (repo_list::is_inherited(), Limit::Registries),
+    let limitations = [
+        (spec.pods.is_some(), ServiceLimitation::Pods),
+        (chooses_suite && file.is_some_and(|file| file.names_release), ServiceLimitation::Release),
+        (flags.is_some_and(|flags| flags.processes.is_some()), ServiceLimitation::Processes),
+        (repo_list::is_set_in_environment(), ServiceLimitation::Registries),
     ];
-    for (_, limit) in limits.into_iter().filter(|(is_met, _)| *is_met) {
-        run.notices.warn(limit.warning());
+    for (_, limitation) in limitations.into_iter().filter(|(is_met, _)| *is_met) {
+        run.notices.warn(limitation.into_warning());
     }
 }
 
 /// Names the flags that say where a run takes place. The saved file describes only the run.
-fn name_unsaved(run: &Run) {
+fn note_unsaved_flags(run: &Run) {
     let flags = [
         (run.location.results.is_some(), "--results"),
         (run.location.endpoint.is_some(), "--endpoint"),
@@ -349,30 +369,31 @@ fn name_unsaved(run: &Run) {
 async fn load_rerun(
     run: &Run,
     id: &str,
-    only: Option<&str>,
+    name_filter: Option<&str>,
     file: Option<&Path>,
     flags: &Selection,
 ) -> Result<(RunSpec, Options, multibeam_reader::Run), Error> {
     let Run { location, notices, .. } = run;
     // A download may have a ledger too, which must not choose what runs against the user's clusters.
-    let results = location.results().canonicalize().ok();
-    let is_elsewhere = Path::new(id)
+    let results_dir = location.results().canonicalize().ok();
+    let is_outside_results = Path::new(id)
         .canonicalize()
-        .is_ok_and(|path| results.is_none_or(|results| !path.starts_with(results)));
-    let has_settings = file.is_some() || flags.names_a_place()?;
-    let earlier = if has_only_files(location, Some(id)) || is_elsewhere && has_settings {
-        earlier::from_files(location, id, notices)?
-    } else {
-        let (mut spec, earlier) = earlier::from_ledger(location, id, notices).await?;
-        Rerun::keep_open_targets(&earlier, only, &mut spec);
-        if file.is_none() && !flags.replaces(&spec)? {
-            flags.apply_to(&mut spec)?;
-            return Ok((spec, Options::default(), earlier));
-        }
-        earlier
-    };
+        .is_ok_and(|path| results_dir.is_none_or(|results_dir| !path.starts_with(results_dir)));
+    let has_settings = file.is_some() || flags.names_cluster_or_suite()?;
+    let earlier =
+        if has_results_without_ledger(location, Some(id)) || is_outside_results && has_settings {
+            earlier::read_run_from_files(location, id, notices)?
+        } else {
+            let (mut spec, earlier) = earlier::read_run_from_ledger(location, id, notices).await?;
+            Rerun::retain_targets_to_rerun(&earlier, name_filter, &mut spec);
+            if file.is_none() && !flags.replaces_settings_of(&spec)? {
+                flags.apply_to(&mut spec)?;
+                return Ok((spec, Options::default(), earlier));
+            }
+            earlier
+        };
     if file.is_none() {
-        if !flags.names_a_place()? {
+        if !flags.names_cluster_or_suite()? {
             return Err(Error::input(format!("expected a cluster, a run file, or a suite for the failed specs of {id}"))
                 .hint("name a cluster with --kubeconfig, a run file with -f, or a test binary with --suite"));
         }
@@ -380,58 +401,60 @@ async fn load_rerun(
             "only the names of specs are taken from {id}, not the suite's arguments or variables"
         ));
     }
-    let loaded = load(run, file, flags, Purpose::Rerun, None).await?;
-    Ok((loaded.run, loaded.options, earlier))
+    let run_file = load_run_file_and_suites(run, file, flags, RunFilePurpose::Rerun, None).await?;
+    Ok((run_file.run, run_file.options, earlier))
 }
 
 /// Reads a run file, or makes one of the selection, and fetches the suites of its releases.
-async fn load(
+async fn load_run_file_and_suites(
     run: &Run,
     path: Option<&Path>,
-    wanted: &Selection,
-    purpose: Purpose,
-    opening: Option<&mut Opening>,
-) -> Result<Loaded, Error> {
+    selection: &Selection,
+    purpose: RunFilePurpose,
+    startup: Option<&mut Startup>,
+) -> Result<LoadedRunFile, Error> {
     let Run { location, options, notices, .. } = run;
     let in_cluster = &options.pods;
-    let is_here = location.endpoint.is_none();
+    let is_local = location.endpoint.is_none();
     // Services have their own kubeconfigs and suites, and pods have the suite in their image.
-    let suites = is_here && in_cluster.is_none();
-    let results = location.results.is_none() && (is_here || !run.is_detached);
-    let extent = Extent { suites, kubeconfigs: is_here, results };
-    let loaded = run.read(path, wanted, purpose, extent).await;
-    if matches!(run.source, Source::Described(..)) && !compat::asks_for_dry_run(wanted) {
+    let checks_suites = is_local && in_cluster.is_none();
+    let checks_results_dir = location.results.is_none() && (is_local || !run.is_detached);
+    let path_checks =
+        PathChecks { suites: checks_suites, kubeconfigs: is_local, results: checks_results_dir };
+    let run_file = run.read_run_file(path, selection, purpose, path_checks).await;
+    if matches!(run.source, RunSource::FileOrFlags(..)) && !compat::asks_for_dry_run(selection) {
         // This comes before all else that can fail or take long. For that, the targets are read without their files.
-        let unchecked = match (&loaded, path) {
+        let unchecked_file = match (&run_file, path) {
             (Err(_), Some(path)) => {
-                load_file(path, options.mode, Extent::NOTHING, &Notices::default()).ok()
+                load_file(path, options.mode, PathChecks::NOTHING, &Notices::default()).ok()
             }
             _ => None,
         };
-        let file = loaded.as_ref().ok().or(unchecked.as_ref());
-        let options = file.map_or(Ok(options.clone()), |file| options.or(&file.options))?;
-        let opened = match (opening, file, &loaded) {
-            (Some(opening), Some(file), _) => opening.open_for(run, &options, file).await,
-            (Some(opening), None, Err(error)) if path.is_none() => {
-                opening.open_blind(run, wanted, error).await
+        let file = run_file.as_ref().ok().or(unchecked_file.as_ref());
+        let options =
+            file.map_or(Ok(options.clone()), |file| options.with_defaults(&file.options))?;
+        let creation_result = match (startup, file, &run_file) {
+            (Some(startup), Some(file), _) => startup.create_for_file(run, &options, file).await,
+            (Some(startup), None, Err(error)) if path.is_none() => {
+                startup.create_like_last_run(run, selection, error).await
             }
             _ => Ok(()),
         };
-        let spec = file.filter(|_| loaded.is_ok() || run.target.is_none()).map(|file| &file.run);
-        options.reports().map_or(Ok(()), |reports| reports.clear(spec))?;
-        if loaded.is_ok() {
-            opened?;
+        let spec = file.filter(|_| run_file.is_ok() || run.target.is_none()).map(|file| &file.run);
+        options.report_destination().map_or(Ok(()), |reports| reports.clear(spec))?;
+        if run_file.is_ok() {
+            creation_result?;
         }
     }
-    let mut loaded = loaded?;
-    if !is_here || loaded.plugins.is_alone {
-        return Ok(loaded);
+    let mut run_file = run_file?;
+    if !is_local || run_file.plugins.is_alone {
+        return Ok(run_file);
     }
-    if in_cluster.is_some() || loaded.run.pods.is_some() {
+    if in_cluster.is_some() || run_file.run.pods.is_some() {
         let has_image = in_cluster.as_ref().is_some_and(|pods| pods.image.is_some());
-        releases::leave_to_pods(&mut loaded, has_image)?;
+        releases::use_pod_images(&mut run_file, has_image)?;
     } else {
-        releases::fetch(&mut loaded, notices).await?;
+        releases::fetch(&mut run_file, notices).await?;
     }
-    Ok(loaded)
+    Ok(run_file)
 }

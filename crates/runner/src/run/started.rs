@@ -7,118 +7,126 @@ use multibeam_results::RunJson;
 use multibeam_results::layout::RunDirectory;
 use multibeam_state::{Activity, Owner, Phase, Step};
 
-use super::handle::FrontEnd;
-use super::resolve::Resolved;
-use crate::addons::coverage::spool::Spool;
+use super::handle::CallerChannel;
+use super::resolve::ResolvedRun;
+use crate::addons::coverage::spool::AuditSpool;
 use crate::addons::snapshot;
 use crate::results::history::LocalHistory;
-use crate::results::runs::fetch::{FetchError, Summaries, write_all};
-use crate::results::runs::summary::compose;
+use crate::results::runs::fetch::{FetchError, RunSummaries, fetch_into_run_dir};
+use crate::results::runs::summary::compose_run_summary;
 use crate::results::runs::{files, timeline};
-use crate::services::directory::enter;
-use crate::services::embedded::Embedded;
-use crate::services::served::Served;
+use crate::services::directory::enter_phase;
+use crate::services::embedded::EmbeddedServices;
+use crate::services::served::RunClient;
 use crate::support::error::{Error, ErrorKind};
 
 /// How long to try to write the results of a run whose parts have failed.
 const SALVAGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A run that its coordinator has.
-pub(super) struct Started {
-    pub(super) served: Served,
+pub(super) struct StartedRun {
+    pub(super) client: RunClient,
     pub(super) directory: RunDirectory,
     /// The coordinator, ledger, and workers in this process; `None` if services run the run.
-    pub(super) embedded: Option<Embedded>,
-    pub(super) spool: Spool,
+    pub(super) embedded: Option<EmbeddedServices>,
+    pub(super) audit_spool: AuditSpool,
 }
 
 /// A run whose suite has ended or was stopped, and whose files are written.
-pub(super) struct Ended {
+pub(super) struct EndedRun {
     pub(super) owner: Owner,
     pub(super) status: RunStatus,
     pub(super) summary: RunJson,
     /// Whether its report directory was filled. If not, the run still gets its plugins and its page.
-    pub(super) report_dir_filled: Result<(), Error>,
+    pub(super) report_copy_result: Result<(), Error>,
 }
 
-pub(super) async fn collect(
-    run: &Resolved,
-    started: &mut Started,
+pub(super) async fn collect_results(
+    run: &ResolvedRun,
+    started: &mut StartedRun,
     owner: Owner,
-    followed: Result<RunStatus, Error>,
-    front: &FrontEnd,
-) -> Result<Ended, Error> {
+    follow_result: Result<RunStatus, Error>,
+    caller: &CallerChannel,
+) -> Result<EndedRun, Error> {
     let notices = &run.notices;
-    let served = started.served.clone();
-    let (id, path) = (&served.run, started.directory.path().to_owned());
+    let client = started.client.clone();
+    let (id, path) = (&client.run, started.directory.path().to_owned());
     let reports = async {
-        let Summaries { suite, whole } =
-            write_all(&served.results, id, &owner.phase(), &owner).await?;
+        let RunSummaries { suite, full } =
+            fetch_into_run_dir(&client.results, id, &owner.phase(), &owner).await?;
         // For the next steps and the caller, a target that was stopped has no verdict.
         Ok::<_, FetchError>(match suite.verdict {
-            Some(_) => whole,
-            None => compose(suite, &Phase::Active(Activity::Running), &path),
+            Some(_) => full,
+            None => compose_run_summary(suite, &Phase::Active(Activity::Running), &path),
         })
     };
-    let mut status = match followed {
+    let mut status = match follow_result {
         Ok(status) => status,
         Err(error) => {
-            let is_left = error.kind() == ErrorKind::Interrupted;
-            let error = if is_left { error } else { notices.announce(error) };
+            let is_interrupted = error.kind() == ErrorKind::Interrupted;
+            let error = if is_interrupted { error } else { notices.announce(error) };
             // Write what there is. If the ledger is what failed, this does not work.
             let _ = tokio::time::timeout(SALVAGE_TIMEOUT, reports).await;
             return Err(error);
         }
     };
-    enter(&owner, Step::Reports.into());
-    timeline::fetch(&served, &path).await;
-    let written = started.unless_a_part_fails(started.unless_given_up(reports));
-    let written = written.await.flatten().map_err(|error| {
+    enter_phase(&owner, Step::Reports.into());
+    timeline::fetch(&client, &path).await;
+    let summary_result = started.unless_service_fails(started.await_disk_work(reports));
+    let summary_result = summary_result.await.flatten().map_err(|error| {
         let hint = "the run has ended: fix this, then write its files with";
         notices.announce(error.hint(format!("{hint} `multibeam results {id}`")))
     })?;
     // The many rounds of one run would push all other runs out of the history.
     if let Some(embedded) = &started.embedded
-        && !written.as_ref().is_ok_and(RunJson::is_repeated)
+        && !summary_result.as_ref().is_ok_and(RunJson::is_repeated)
     {
-        LocalHistory::new(started.directory.results()).keep(&embedded.durations().await, notices);
+        LocalHistory::new(started.directory.results())
+            .add_or_warn(&embedded.durations().await, notices);
     }
     // A stop may have come too late to matter.
-    if let Ok(RunJson { ended: Some(_), verdict, .. }) = &written {
+    if let Ok(RunJson { ended: Some(_), verdict, .. }) = &summary_result {
         status.verdict = status.verdict.or(*verdict);
     }
-    let summary = written.map_err(|error| {
+    let summary = summary_result.map_err(|error| {
         Error::from_source(ErrorKind::Environment, error).hint(format!(
             "nothing is lost: `multibeam results {id} --to DIR` writes the files to another directory"
         ))
     })?;
     if started.embedded.is_none() {
-        files::fetch(&served, &summary, &path, notices).await;
+        files::fetch(&client, &summary, &path, notices).await;
     }
-    let spool = std::mem::take(&mut started.spool);
-    spool.close(status.verdict.is_some(), front.control.next_request(), notices).await;
+    let spool = std::mem::take(&mut started.audit_spool);
+    spool.close(status.verdict.is_some(), caller.control.next_request(), notices).await;
     crate::addons::coverage::collect::collect(&path, notices);
     // A run with plugins has not ended yet, and takes its snapshots after them.
-    snapshot::after_run(&started.directory, &summary, front.control.next_request(), notices).await;
-    let reports = run.request.options.reports();
-    let report_dir_filled = reports.map_or(Ok(()), |to| to.fill(&started.directory, &summary));
-    Ok(Ended { owner, status, summary, report_dir_filled })
+    snapshot::take_planned_snapshots(
+        &started.directory,
+        &summary,
+        caller.control.next_request(),
+        notices,
+    )
+    .await;
+    let reports = run.request.options.report_destination();
+    let report_copy_result =
+        reports.map_or(Ok(()), |report_dir| report_dir.copy_reports(&started.directory, &summary));
+    Ok(EndedRun { owner, status, summary, report_copy_result })
 }
 
-impl Started {
-    async fn unless_given_up<T>(&self, work: impl Future<Output = T>) -> Result<T, Error> {
+impl StartedRun {
+    async fn await_disk_work<T>(&self, work: impl Future<Output = T>) -> Result<T, Error> {
         match &self.embedded {
-            Some(embedded) => embedded.unless_given_up(work).await,
+            Some(embedded) => embedded.await_disk_work(work).await,
             None => Ok(work.await),
         }
     }
 
-    pub(super) async fn unless_a_part_fails<T>(
+    pub(super) async fn unless_service_fails<T>(
         &self,
         work: impl Future<Output = T>,
     ) -> Result<T, Error> {
         match &self.embedded {
-            Some(embedded) => embedded.unless_it_fails(work).await,
+            Some(embedded) => embedded.unless_service_fails(work).await,
             None => Ok(work.await),
         }
     }

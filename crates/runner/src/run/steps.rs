@@ -1,19 +1,19 @@
 //! The steps of a run, from top to bottom:
 //!
 //! 1. [`resolve`] reads what to run, gives the run its directory, and downloads Kubernetes' suite if that is needed.
-//! 2. [`check`] looks at the clusters and into the suites.
-//! 3. [`prepare`] saves the run's options, locks the directory of a resumed run, or connects to a coordinator service.
-//! 4. [`start`] starts a coordinator, a ledger (the store of results), and workers in this process. A run on services
+//! 2. [`check_run`] looks at the clusters and into the suites.
+//! 3. [`prepare_run`] saves the run's options, locks the directory of a resumed run, or connects to a coordinator service.
+//! 4. [`start_in_this_process`] starts a coordinator, a ledger (the store of results), and workers in this process. A run on services
 //!    is submitted instead.
 //! 5. [`follow`] passes the events on until the suite ends or is stopped.
-//! 6. [`collect`] writes the result files, keeps the durations and the API coverage, and takes snapshots.
-//! 7. [`Embedded::end`] removes worker pods and closes the ledger, also after an error.
+//! 6. [`collect_results`] writes the result files, keeps the durations and the API coverage, and takes snapshots.
+//! 7. [`EmbeddedServices::shutdown`] removes worker pods and closes the ledger, also after an error.
 //! 8. [`run_plugins`] runs the plugins, if there are any, and then takes the snapshots in place of step 6.
 //! 9. [`examine_results`] compares the results with known and earlier failures.
-//! 10. [`add_page`] makes the page of the run from its files.
+//! 10. [`add_html_report`] makes the page of the run from its files.
 //! 11. [`confirm_failures`] runs failed specs again, if that is wanted.
 //!
-//! [`execute`] calls steps 2 and 3, and [`in_this_process`] or [`on_service`] the others.
+//! [`execute`] calls steps 2 and 3, and [`run_in_this_process`] or [`run_on_service`] the others.
 //! docs/architecture.md has the phases of these steps, and what happens to a test during step 5.
 
 use std::future::{pending, ready};
@@ -23,53 +23,53 @@ use multibeam_model::outcome::Verdict;
 use multibeam_model::status::RunStatus;
 use multibeam_proto::coordinator::v1::SubmitRequest;
 use multibeam_reader::RunResults;
-use multibeam_reader::checksums::ERROR_MARK;
+use multibeam_reader::checksums::ERROR_MARKER_FILE;
 use multibeam_results::RunJson;
 use multibeam_results::layout::RunDirectory;
-use multibeam_results::problem::Kind;
+use multibeam_results::problem::ProblemKind;
 use multibeam_results::status::status_of;
 use multibeam_state::{Activity, Owner, Phase, Step};
 
-use super::context::Contexts;
+use super::context::TargetContexts;
 use super::control::Control;
 use super::describe::Run;
-use super::handle::{Event, FrontEnd, Handle};
-use super::opening::Opening;
-use super::outcome::{Detached, Outcome};
-use super::prepare::{Prepared, prepare, save_coverage_sources};
-use super::resolve::{Resolved, resolve};
-use super::started::{Ended, Started, collect};
+use super::handle::{CallerChannel, Event, Handle};
+use super::outcome::{DetachedRun, Outcome};
+use super::prepare::{PreparedRun, prepare_run, save_coverage_sources};
+use super::resolve::{ResolvedRun, resolve};
+use super::started::{EndedRun, StartedRun, collect_results};
+use super::startup::Startup;
 use super::submit::submit;
 use super::triage::{confirm_failures, examine_results};
 use super::{checks, dry, follow, masked};
-use crate::addons::coverage::sources::Sources;
-use crate::addons::coverage::spool::Spool;
-use crate::addons::plugins::stage::Stage;
+use crate::addons::coverage::sources::AuditSources;
+use crate::addons::coverage::spool::AuditSpool;
+use crate::addons::plugins::stage::PluginStage;
 use crate::addons::report_dir::ReportDir;
 use crate::addons::snapshot;
 use crate::addons::triage::{repeat, stored};
 use crate::results::history::LocalHistory;
 use crate::results::page;
-use crate::results::runs::checksums::{reopen, write_listed};
-use crate::results::runs::paste::{RunAt, command};
-use crate::results::runs::write::{Writer, own_copy};
+use crate::results::runs::checksums::{clear_checksums_and_error_marker, write_with_checksum};
+use crate::results::runs::paste::{RunAt, format_command};
+use crate::results::runs::write::{ResultsWriter, claim_output_dir};
 use crate::results::runs::{expected, fetch, find, summary};
-use crate::services::claim::Claim;
-use crate::services::directory::enter;
-use crate::services::embedded::{self, Embedded, Start};
-use crate::services::served::Served;
+use crate::services::claim::RunClaim;
+use crate::services::directory::enter_phase;
+use crate::services::embedded::{self, EmbeddedServices, StartKind};
+use crate::services::served::RunClient;
 use crate::services::site;
 use crate::setup::run_file::origin::Origin;
 use crate::support::clock::now;
-use crate::support::error::{Error, ErrorKind, both};
+use crate::support::error::{Error, ErrorKind, combine_results};
 use crate::support::location::Location;
 use crate::support::notice::Notices;
 
 impl Run {
     /// Starts the run.
     pub fn start(self) -> Handle<Outcome> {
-        Handle::new(Control::default(), |front| async move {
-            execute(self.open(&front.control).await?, front).await
+        Handle::new(Control::default(), |caller| async move {
+            execute(self.resolve_for_start(&caller.control).await?, caller).await
         })
     }
 
@@ -78,11 +78,11 @@ impl Run {
     /// # Errors
     /// The same, and when it is stopped.
     #[doc(hidden)]
-    pub async fn open(self, control: &Control) -> Result<Resolved, Error> {
-        let mut opening = Opening { control: control.clone(), claim: None };
-        match control.unless_stopped(resolve(self, Some(&mut opening))).await {
-            Ok(run) => Ok(Resolved { opening, ..run }),
-            Err(error) => Err(opening.fail(error).await),
+    pub async fn resolve_for_start(self, control: &Control) -> Result<ResolvedRun, Error> {
+        let mut startup = Startup { control: control.clone(), claim: None };
+        match control.unless_stopped(resolve(self, Some(&mut startup))).await {
+            Ok(run) => Ok(ResolvedRun { startup, ..run }),
+            Err(error) => Err(startup.fail(error).await),
         }
     }
 
@@ -90,12 +90,12 @@ impl Run {
     ///
     /// # Errors
     /// When the description has mistakes, or a suite cannot be fetched.
-    pub async fn resolve(self) -> Result<Resolved, Error> {
+    pub async fn resolve(self) -> Result<ResolvedRun, Error> {
         resolve(self, None).await
     }
 }
 
-impl Resolved {
+impl ResolvedRun {
     /// Where the run is, with its results directory.
     #[must_use]
     pub fn location(&self) -> &Location {
@@ -104,20 +104,20 @@ impl Resolved {
 
     /// Starts the run.
     pub fn start(self) -> Handle<Outcome> {
-        Handle::new(self.opening.control.clone(), |front| execute(self, front))
+        Handle::new(self.startup.control.clone(), |caller| execute(self, caller))
     }
 
     /// Owns the directory of a run on services, unless the user ends the wait for another command.
-    pub(super) async fn own_copy(
+    pub(super) async fn claim_output_dir(
         &self,
         directory: &RunDirectory,
         control: &Control,
     ) -> Result<Owner, Error> {
         tokio::select! {
             biased;
-            owner = own_copy(directory.path(), &self.notices) => owner,
+            owner = claim_output_dir(directory.path(), &self.notices) => owner,
             () = control.next_request() => {
-                let results = command(&["results", &directory.name()], place(self));
+                let results = format_command(&["results", &directory.name()], run_location(self));
                 Err(Error::new(ErrorKind::Interrupted, "interrupted before the files were written").hint(format!("`{results}` writes them")))
             }
         }
@@ -127,223 +127,256 @@ impl Resolved {
     ///
     /// # Errors
     /// When it cannot start.
-    pub async fn detach(mut self) -> Result<Detached, Error> {
+    pub async fn detach(mut self) -> Result<DetachedRun, Error> {
         match check_and_prepare(&mut self).await? {
-            Prepared::InThisProcess(claim) => {
-                let saved = self.opening.control.unless_stopped(save(&self, &claim.owner)).await;
+            PreparedRun::InThisProcess(claim) => {
+                let saved = self
+                    .startup
+                    .control
+                    .unless_stopped(save_for_background(&self, &claim.owner))
+                    .await;
                 claim.release(saved.as_ref().err()).await;
                 saved
             }
-            Prepared::OnService(served, request) => {
-                let (served, _) = start_on_service(&self, *served, request).await?;
-                Ok(Detached::Submitted(served.run))
+            PreparedRun::OnService(client, request) => {
+                let (client, _) = start_on_service(&self, *client, request).await?;
+                Ok(DetachedRun::Submitted(client.run))
             }
         }
     }
 }
 
 /// Saves a run for a process in the background. A dry run without plugins needs none.
-async fn save(run: &Resolved, owner: &Owner) -> Result<Detached, Error> {
+async fn save_for_background(run: &ResolvedRun, owner: &Owner) -> Result<DetachedRun, Error> {
     let (directory, notices) = (owner.directory(), &run.notices);
-    if let Start::New(spec) = &run.start {
+    if let StartKind::New(spec) = &run.start {
         if !run.is_dry {
-            embedded::save(directory, spec, notices)?;
-        } else if let (summary, None) = (dry::write(spec, owner, notices).await?, &run.plugins) {
-            snapshot::after_run(directory, &summary, pending(), notices).await;
-            enter(owner, Phase::Ended);
-            return Ok(Detached::Submitted(summary.run));
+            embedded::save_spec(directory, spec, notices)?;
+        } else if let (summary, None) =
+            (dry::write_dry_run_results(spec, owner, notices).await?, &run.plugins)
+        {
+            snapshot::take_planned_snapshots(directory, &summary, pending(), notices).await;
+            enter_phase(owner, Phase::Ended);
+            return Ok(DetachedRun::Submitted(summary.run));
         }
-        enter(owner, Phase::Prepared);
+        enter_phase(owner, Phase::Prepared);
     }
-    Ok(Detached::Saved(directory.clone()))
+    Ok(DetachedRun::Saved(directory.clone()))
 }
 
-async fn execute(mut run: Resolved, front: FrontEnd) -> Result<Outcome, Error> {
+async fn execute(mut run: ResolvedRun, caller: CallerChannel) -> Result<Outcome, Error> {
     if run.is_dry {
         return Err(Error::input("a dry run can only be detached"));
     }
     let claim = match check_and_prepare(&mut run).await? {
-        Prepared::InThisProcess(claim) => claim,
-        Prepared::OnService(served, request) => {
-            return Box::pin(on_service(&run, *served, request, &front)).await;
+        PreparedRun::InThisProcess(claim) => claim,
+        PreparedRun::OnService(client, request) => {
+            return Box::pin(run_on_service(&run, *client, request, &caller)).await;
         }
     };
-    let outcome = Box::pin(in_this_process(run, &claim, &front)).await;
-    let has_begun = claim.owner.phase() != Phase::Active(Activity::Resuming);
+    let outcome = Box::pin(run_in_this_process(run, &claim, &caller)).await;
+    let has_started = claim.owner.phase() != Phase::Active(Activity::Resuming);
     // The summary shows at most failed specs, which notes may cover, and the job fails all the same.
-    if outcome.is_err() && has_begun && is_whole(claim.directory()) {
-        let _ = write_listed(&claim.owner, ERROR_MARK, b"");
+    if outcome.is_err() && has_started && has_complete_results(claim.directory()) {
+        let _ = write_with_checksum(&claim.owner, ERROR_MARKER_FILE, b"");
     }
     claim.release(outcome.as_ref().err()).await;
     outcome
 }
 
 /// Steps 2 and 3.
-async fn check_and_prepare(run: &mut Resolved) -> Result<Prepared, Error> {
-    let control = run.opening.control.clone();
+async fn check_and_prepare(run: &mut ResolvedRun) -> Result<PreparedRun, Error> {
+    let control = run.startup.control.clone();
     let checked = control.unless_stopped(async {
         // A run that is given as a `RunSpec` is a part of another command, which has its own record.
-        if let (Start::New(spec), None) = (&run.start, &run.location.endpoint)
+        if let (StartKind::New(spec), None) = (&run.start, &run.location.endpoint)
             && (run.file.is_some() || run.rerun.is_some())
         {
-            run.opening.open(run.location.results(), &spec.name, run.request.expected()).await?;
+            run.startup
+                .create_directory(
+                    run.location.results(),
+                    &spec.name,
+                    run.request.expected_results(),
+                )
+                .await?;
         }
-        check(run).await
+        check_run(run).await
     });
     match checked.await {
-        Ok(()) => prepare(run, &control).await,
-        Err(error) => Err(run.opening.fail(error).await),
+        Ok(()) => prepare_run(run, &control).await,
+        Err(error) => Err(run.startup.fail(error).await),
     }
 }
 
-fn is_whole(directory: &RunDirectory) -> bool {
-    find::summary(directory)
+fn has_complete_results(directory: &RunDirectory) -> bool {
+    find::read_summary(directory)
         .is_some_and(|summary| matches!(summary.verdict, Some(Verdict::Passed | Verdict::Failed)))
 }
 
-async fn on_service(
-    run: &Resolved,
-    served: Served,
+async fn run_on_service(
+    run: &ResolvedRun,
+    client: RunClient,
     request: SubmitRequest,
-    front: &FrontEnd,
+    caller: &CallerChannel,
 ) -> Result<Outcome, Error> {
-    let (served, directory) = start_on_service(run, served, request).await?;
-    let spool = Spool::start(directory.path(), &run.notices).await?;
-    let mut started = Started { served, directory, embedded: None, spool };
-    let status = follow(run, &started, front).await?;
-    let owner = run.own_copy(&started.directory, &front.control).await?;
-    let mut ended = collect(run, &mut started, owner, Ok(status), front).await?;
-    expected::write(&ended.owner, run.request.expected())?;
-    let examined = examine_results(run, &mut ended, &front.control).await;
-    let outcome = both(add_page(run, ended), examined)?;
-    confirm_failures(run, &outcome, None, &front.control).await;
+    let (client, directory) = start_on_service(run, client, request).await?;
+    let spool = AuditSpool::start(directory.path(), &run.notices).await?;
+    let mut started = StartedRun { client, directory, embedded: None, audit_spool: spool };
+    let status = follow(run, &started, caller).await?;
+    let owner = run.claim_output_dir(&started.directory, &caller.control).await?;
+    let mut ended = collect_results(run, &mut started, owner, Ok(status), caller).await?;
+    expected::write_record(&ended.owner, run.request.expected_results())?;
+    let triage_result = examine_results(run, &mut ended, &caller.control).await;
+    let outcome = combine_results(add_html_report(run, ended), triage_result)?;
+    confirm_failures(run, &outcome, None, &caller.control).await;
     Ok(outcome)
 }
 
-async fn in_this_process(
-    mut run: Resolved,
-    claim: &Claim,
-    front: &FrontEnd,
+async fn run_in_this_process(
+    mut run: ResolvedRun,
+    claim: &RunClaim,
+    caller: &CallerChannel,
 ) -> Result<Outcome, Error> {
-    let (owner, control) = (&claim.owner, &front.control);
-    let (plugins, run) = (Stage::new(run.plugins.take(), owner)?, &run);
-    let earlier = plugins.as_ref().map(|plugins| plugins.after_suite(&claim.before)).transpose()?;
-    front.send(Event::Starting { resume: resume_command(run, claim.directory()) }).await;
-    let (collected, embedded) = match earlier.flatten() {
-        Some(summary) => (skip_suite(run, owner, summary, front).await, None),
+    let (owner, control) = (&claim.owner, &caller.control);
+    let (plugins, run) = (PluginStage::new(run.plugins.take(), owner)?, &run);
+    let existing_summary = plugins
+        .as_ref()
+        .map(|plugins| plugins.summary_if_plugins_are_next(&claim.previous_phase))
+        .transpose()?;
+    caller.send(Event::Starting { resume: resume_command(run, claim.directory()) }).await;
+    let (suite_result, embedded) = match existing_summary.flatten() {
+        Some(summary) => (skip_suite(run, owner, summary, caller).await, None),
         None => {
-            let mut started = start(run, claim, front).await?;
-            (run_suite(run, &mut started, claim, front).await, started.embedded)
+            let mut started = start_in_this_process(run, claim, caller).await?;
+            (run_suite(run, &mut started, claim, caller).await, started.embedded)
         }
     };
     let last_steps = async {
-        if collected.is_ok() {
-            enter(owner, Step::CleanUp.into());
+        if suite_result.is_ok() {
+            enter_phase(owner, Step::CleanUp.into());
         }
-        let closed = OptionFuture::from(embedded.map(|parts| parts.end(claim))).await;
+        let shutdown_result =
+            OptionFuture::from(embedded.map(|services| services.shutdown(claim))).await;
         // If both fail, the error has both messages. A wait for the disk that was given up is reported once.
-        let is_repeated = |closed: &Result<(), Error>| {
-            collected.is_err()
-                && closed.as_ref().is_err_and(|error| error.kind() == ErrorKind::Interrupted)
+        let is_duplicate = |shutdown_result: &Result<(), Error>| {
+            suite_result.is_err()
+                && shutdown_result
+                    .as_ref()
+                    .is_err_and(|error| error.kind() == ErrorKind::Interrupted)
         };
-        let closed = closed.filter(|closed| !is_repeated(closed));
-        let ended = both(collected, closed.unwrap_or(Ok(())))?;
-        let mut ended = run_plugins(run, plugins.as_ref(), ended, front).await?;
-        let examined = examine_results(run, &mut ended, control).await;
-        let last = last_phase(&mut ended, control)?;
-        let outcome = both(add_page(run, ended), examined)?;
+        let shutdown_result =
+            shutdown_result.filter(|shutdown_result| !is_duplicate(shutdown_result));
+        let ended = combine_results(suite_result, shutdown_result.unwrap_or(Ok(())))?;
+        let mut ended = run_plugins(run, plugins.as_ref(), ended, caller).await?;
+        let triage_result = examine_results(run, &mut ended, control).await;
+        let phase = final_phase(&mut ended, control)?;
+        let outcome = combine_results(add_html_report(run, ended), triage_result)?;
         confirm_failures(run, &outcome, Some(owner), control).await;
-        enter(owner, last);
+        enter_phase(owner, phase);
         Ok(outcome)
     };
-    claim.socket.writing_during(Box::pin(last_steps), || ready(page::refresh(owner))).await
+    claim
+        .socket
+        .serve_writes_during(Box::pin(last_steps), || ready(page::rewrite_html_report(owner)))
+        .await
 }
 
 /// Steps 5 and 6.
 async fn run_suite(
-    run: &Resolved,
-    started: &mut Started,
-    claim: &Claim,
-    front: &FrontEnd,
-) -> Result<Ended, Error> {
-    let (owner, served) = (&claim.owner, &started.served);
-    let followed = async {
-        let resumed = started
+    run: &ResolvedRun,
+    started: &mut StartedRun,
+    claim: &RunClaim,
+    caller: &CallerChannel,
+) -> Result<EndedRun, Error> {
+    let (owner, client) = (&claim.owner, &started.client);
+    let follow_result = async {
+        let resumed_spec = started
             .embedded
             .as_ref()
-            .filter(|_| claim.before != Phase::Prepared)
-            .and_then(Embedded::spec);
-        let may_mask = OptionFuture::from(resumed.as_ref().map(masked::is_possible)).await;
-        begin(run, owner, Phase::Active(Activity::Running), may_mask == Some(true))?;
+            .filter(|_| claim.previous_phase != Phase::Prepared)
+            .and_then(EmbeddedServices::spec);
+        let may_mask_failure =
+            OptionFuture::from(resumed_spec.as_ref().map(masked::can_test_main_fail)).await;
+        enter_phase_and_reset(
+            run,
+            owner,
+            Phase::Active(Activity::Running),
+            may_mask_failure == Some(true),
+        )?;
         // An earlier summary says that the run was stopped. If this fails, the end of the run replaces it.
         if claim.directory().summary().exists()
-            && let Ok(suite) = fetch::summary(&served.results, &served.run).await
+            && let Ok(suite) = fetch::fetch_summary(&client.results, &client.run).await
         {
-            let _ = summary::update(owner, suite);
+            let _ = summary::update_run_json(owner, suite);
         }
-        let writer = Writer { location: &run.location, notices: &Notices::default() };
-        let write = || async { Box::pin(writer.fetch(served, owner)).await.map(drop) };
-        claim.socket.writing_during(follow(run, started, front), write).await
+        let writer = ResultsWriter { location: &run.location, notices: &Notices::default() };
+        let write = || async { Box::pin(writer.fetch_result_files(client, owner)).await.map(drop) };
+        claim.socket.serve_writes_during(follow(run, started, caller), write).await
     };
-    let followed = followed.await;
-    collect(run, started, owner.clone(), followed, front).await
+    let follow_result = follow_result.await;
+    collect_results(run, started, owner.clone(), follow_result, caller).await
 }
 
 /// Takes the results so far of a run that has no suite, or whose suite had ended before the resume.
 async fn skip_suite(
-    run: &Resolved,
+    run: &ResolvedRun,
     owner: &Owner,
     summary: RunJson,
-    front: &FrontEnd,
-) -> Result<Ended, Error> {
-    let problems = stored::read(owner.path()).unwrap_or_default().problems;
-    let is_unexamined = problems.iter().any(|problem| problem.kind == Kind::Unexamined);
-    begin(run, owner, Step::CleanUp.into(), is_unexamined)?;
-    front.send(Event::Ended).await;
-    Ok(Ended {
+    caller: &CallerChannel,
+) -> Result<EndedRun, Error> {
+    let problems = stored::read_triage(owner.path()).unwrap_or_default().problems;
+    let is_triage_pending = problems.iter().any(|problem| problem.kind == ProblemKind::Unexamined);
+    enter_phase_and_reset(run, owner, Step::CleanUp.into(), is_triage_pending)?;
+    caller.send(Event::Ended).await;
+    Ok(EndedRun {
         owner: owner.clone(),
         status: status_of(&summary),
         summary,
-        report_dir_filled: Ok(()),
+        report_copy_result: Ok(()),
     })
 }
 
-/// Removes what an earlier end of the run has left. `may_mask`: whether a stop may hide a failure of `TestMain`.
-fn begin(run: &Resolved, owner: &Owner, phase: Phase, may_mask: bool) -> Result<(), Error> {
-    enter(owner, phase);
-    reopen(owner);
-    stored::reset(owner, may_mask || !run.request.criteria.is_empty())
+/// Removes what an earlier end of the run has left. `may_mask_failure`: whether a stop may hide a failure of `TestMain`.
+fn enter_phase_and_reset(
+    run: &ResolvedRun,
+    owner: &Owner,
+    phase: Phase,
+    may_mask_failure: bool,
+) -> Result<(), Error> {
+    enter_phase(owner, phase);
+    clear_checksums_and_error_marker(owner);
+    stored::reset_triage(owner, may_mask_failure || !run.request.criteria.is_empty())
 }
 
 /// The phase in which a run is left. A cancel that the ledger has not seen goes into the summary here.
-fn last_phase(ended: &mut Ended, control: &Control) -> Result<Phase, Error> {
+fn final_phase(ended: &mut EndedRun, control: &Control) -> Result<Phase, Error> {
     if ended.status.verdict.is_some() {
         return Ok(Phase::Ended);
     }
     let Some(by) = control.cancelled_by() else { return Ok(Phase::Stopped) };
     let phase = Phase::Cancelled { by, at: now().0 };
-    let mut found = RunResults::in_directory(ended.owner.path().to_owned())?;
-    found.summary = summary::compose(found.summary, &phase, &found.directory);
-    summary::write(&ended.owner, &found.summary)?;
-    ended.summary = found.with_plugins().summary;
+    let mut results = RunResults::in_directory(ended.owner.path().to_owned())?;
+    results.summary = summary::compose_run_summary(results.summary, &phase, &results.directory);
+    summary::write_run_json(&ended.owner, &results.summary)?;
+    ended.summary = results.with_plugins().summary;
     ended.status.verdict = ended.summary.verdict;
     Ok(phase)
 }
 
-async fn check(run: &mut Resolved) -> Result<(), Error> {
+async fn check_run(run: &mut ResolvedRun) -> Result<(), Error> {
     let options = &mut run.request.options;
-    options.reports().map_or(Ok(()), |reports| reports.create())?;
+    options.report_destination().map_or(Ok(()), |reports| reports.create())?;
     // A resumed run was checked when it began, and plugins alone have no suite to check.
     let has_suite = run.plugins.as_ref().is_none_or(|plugins| plugins.has_suite);
-    let (Start::New(spec), true) = (&mut run.start, has_suite) else { return Ok(()) };
-    if let Some(reports) = options.reports() {
+    let (StartKind::New(spec), true) = (&mut run.start, has_suite) else { return Ok(()) };
+    if let Some(reports) = options.report_destination() {
         // A rerun may be made from these very reports, which a mistake in its flags must not remove.
         if run.rerun.is_none() {
             reports.clear(Some(spec))?;
         }
         ReportDir::pass_to_suites(spec).await;
     }
-    let is_here = run.location.endpoint.is_none();
+    let is_local = run.location.endpoint.is_none();
     let notices = &run.notices;
     if let Some(warning) = spec.mode.as_ref().and_then(|mode| mode.warning()) {
         notices.note(warning);
@@ -352,99 +385,130 @@ async fn check(run: &mut Resolved) -> Result<(), Error> {
     if coverage.is_some() && options.repeat.is_some() {
         notices.note("`coverage` is not measured with --repeat");
     } else if let Some(coverage) = coverage {
-        let is_followed = is_here || !run.is_detached;
-        run.coverage_sources = Some(Sources::checked(coverage, spec, is_followed, notices).await?);
+        let is_attached = is_local || !run.is_detached;
+        run.coverage_sources =
+            Some(AuditSources::resolve(coverage, spec, is_attached, notices).await?);
     }
     let origin = run.file.as_ref().map_or(Origin::EarlierRun, Origin::RunFile);
     if let Some(rerun) = run.rerun.take() {
-        run.request.criteria.rerun = Some(rerun.select(spec, is_here, notices).await?);
+        run.request.criteria.rerun = Some(rerun.select(spec, is_local, notices).await?);
     }
-    if run.location.endpoint.as_deref().and_then(site::directory).is_some() {
+    if run.location.endpoint.as_deref().and_then(site::directory_from_endpoint).is_some() {
         // `deploy` has given these kubeconfigs to the workers, so they deserve no warning.
         spec.clusters.iter_mut().for_each(|cluster| cluster.kubeconfig = None);
     }
-    if is_here {
+    if is_local {
         // No history has other runs.
-        let has_history = !run.is_dry && spec.rerun_of.is_none() && options.repeat.is_none();
-        let asked = has_history.then(|| spec.clone());
-        let contexts = asked.as_ref().map(|spec| Contexts::read(spec, run.file.as_ref()));
+        let counts_in_history = !run.is_dry && spec.rerun_of.is_none() && options.repeat.is_none();
+        let context_spec = counts_in_history.then(|| spec.clone());
+        let contexts =
+            context_spec.as_ref().map(|spec| TargetContexts::read(spec, run.file.as_ref()));
         let contexts = async { Ok(OptionFuture::from(contexts).await.unwrap_or_default()) };
-        let checked = checks::for_this_process(spec, origin, options.keep_arguments, notices);
-        (run.changing_names, run.contexts) = tokio::try_join!(checked, contexts)?;
+        let preflight = checks::preflight_local_run(spec, origin, options.keep_arguments, notices);
+        (run.changing_names, run.contexts) = tokio::try_join!(preflight, contexts)?;
     } else {
-        checks::for_services(spec, origin, options.keep_arguments, notices);
+        checks::preflight_service_run(spec, origin, options.keep_arguments, notices);
         run.request.skips = run.file.as_ref().map(|file| file.skips.clone()).unwrap_or_default();
     }
     options.seed = spec.seed;
     if let Some(rounds) = options.repeat {
-        repeat::expand(spec, rounds);
+        repeat::expand_into_rounds(spec, rounds);
     }
-    options.reports().map_or(Ok(()), |reports| reports.clear(Some(spec)))
+    options.report_destination().map_or(Ok(()), |reports| reports.clear(Some(spec)))
 }
 
-async fn start(run: &Resolved, claim: &Claim, front: &FrontEnd) -> Result<Started, Error> {
+async fn start_in_this_process(
+    run: &ResolvedRun,
+    claim: &RunClaim,
+    caller: &CallerChannel,
+) -> Result<StartedRun, Error> {
     let (directory, notices) = (claim.directory().clone(), &run.notices);
-    let spool = Spool::start(directory.path(), notices).await?;
-    let durations = LocalHistory::new(directory.results()).recall(notices);
+    let spool = AuditSpool::start(directory.path(), notices).await?;
+    let durations = LocalHistory::new(directory.results()).load(notices);
     let embedded =
-        Embedded::start(run.start.clone(), claim, durations, &front.control, notices).await?;
-    front.send(Event::Reports(embedded.feeds())).await;
-    Ok(Started { served: embedded.served.clone(), directory, embedded: Some(embedded), spool })
+        EmbeddedServices::start(run.start.clone(), claim, durations, &caller.control, notices)
+            .await?;
+    caller.send(Event::Reports(embedded.feeds())).await;
+    Ok(StartedRun {
+        client: embedded.client.clone(),
+        directory,
+        embedded: Some(embedded),
+        audit_spool: spool,
+    })
 }
 
 async fn start_on_service(
-    run: &Resolved,
-    mut served: Served,
+    run: &ResolvedRun,
+    mut client: RunClient,
     request: SubmitRequest,
-) -> Result<(Served, RunDirectory), Error> {
-    let submitted = run.opening.control.unless_stopped(submit(&mut served, request, &run.notices));
+) -> Result<(RunClient, RunDirectory), Error> {
+    let submitted = run.startup.control.unless_stopped(submit(&mut client, request, &run.notices));
     submitted.await.map_err(|error| match error.kind() {
         ErrorKind::Interrupted => {
             error.hint("`multibeam runs` shows whether the service has taken it")
         }
         _ => error,
     })?;
-    let directory = RunDirectory::new(run.location.results(), &served.run);
+    let directory = RunDirectory::new(run.location.results(), &client.run);
     save_coverage_sources(run, directory.path())?;
-    Ok((served, directory))
+    Ok((client, directory))
 }
 
-async fn follow(run: &Resolved, started: &Started, front: &FrontEnd) -> Result<RunStatus, Error> {
-    let followed = started
-        .unless_a_part_fails(follow::follow(&started.served, started.embedded.as_ref(), front))
+async fn follow(
+    run: &ResolvedRun,
+    started: &StartedRun,
+    caller: &CallerChannel,
+) -> Result<RunStatus, Error> {
+    let follow_result = started
+        .unless_service_fails(follow::follow_run(
+            &started.client,
+            started.embedded.as_ref(),
+            caller,
+        ))
         .await;
-    front.send(Event::Ended).await;
+    caller.send(Event::Ended).await;
     let resume = resume_command(run, &started.directory);
     // The outer error is that of the coordinator, the ledger, or a worker in this process.
-    followed.map_err(|error| error.hint(format!("fix this, then continue with `{resume}`")))?
+    follow_result.map_err(|error| error.hint(format!("fix this, then continue with `{resume}`")))?
 }
 
 async fn run_plugins(
-    run: &Resolved,
-    plugins: Option<&Stage>,
-    ended: Ended,
-    front: &FrontEnd,
-) -> Result<Ended, Error> {
+    run: &ResolvedRun,
+    plugins: Option<&PluginStage>,
+    ended: EndedRun,
+    caller: &CallerChannel,
+) -> Result<EndedRun, Error> {
     let Some(plugins) = plugins else { return Ok(ended) };
-    let (control, notices) = (&front.control, &run.notices);
+    let (control, notices) = (&caller.control, &run.notices);
     let (status, summary) =
         plugins.run((ended.status, ended.summary), control.end_requested(), notices).await?;
-    snapshot::after_run(ended.owner.directory(), &summary, control.next_request(), notices).await;
-    Ok(Ended { status, summary, ..ended })
+    snapshot::take_planned_snapshots(
+        ended.owner.directory(),
+        &summary,
+        control.next_request(),
+        notices,
+    )
+    .await;
+    Ok(EndedRun { status, summary, ..ended })
 }
 
-fn add_page(run: &Resolved, ended: Ended) -> Result<Outcome, Error> {
-    let Ended { owner, status, summary, report_dir_filled } = ended;
+fn add_html_report(run: &ResolvedRun, ended: EndedRun) -> Result<Outcome, Error> {
+    let EndedRun { owner, status, summary, report_copy_result } = ended;
     let directory = owner.directory().clone();
-    let page = page::finish(&owner, directory.results(), place(run), &run.notices);
+    let page = page::write_report_and_checksums(
+        &owner,
+        directory.results(),
+        run_location(run),
+        &run.notices,
+    );
     // This error comes last, so that the page is written in any case.
-    report_dir_filled.map(|()| Outcome { status, summary, directory, page })
+    report_copy_result.map(|()| Outcome { status, summary, directory, page })
 }
 
-fn place(run: &Resolved) -> RunAt<'_> {
+fn run_location(run: &ResolvedRun) -> RunAt<'_> {
     RunAt::of(&run.location)
 }
 
-fn resume_command(run: &Resolved, directory: &RunDirectory) -> String {
-    command(&["run", "--resume", &directory.name()], place(run))
+fn resume_command(run: &ResolvedRun, directory: &RunDirectory) -> String {
+    format_command(&["run", "--resume", &directory.name()], run_location(run))
 }

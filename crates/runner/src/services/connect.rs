@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use multibeam_proto::coordinator::v1::StatusRequest;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
-use multibeam_rt::backoff::{Recover as _, Recovery, innermost, is_of_another_name, is_silent};
+use multibeam_rt::backoff::{
+    Recover as _, Recovery, is_hostname_mismatch, is_timeout_status, root_cause_message,
+};
 use multibeam_rt::endpoints::Endpoints;
 use multibeam_rt::tls::{Credentials, PemFiles, Security};
 use tonic::Status;
@@ -69,24 +71,28 @@ pub async fn coordinators(
     tls: &Tls,
     notices: &Notices,
 ) -> Result<Endpoints, Error> {
-    let site = site::directory(urls);
+    let site = site::directory_from_endpoint(urls);
     let endpoints = match site {
         Some(site) => site::endpoints(site, tls).await?,
         None => endpoints(urls, tls)?,
     };
     match await_active(&endpoints, urls.len(), site.is_some(), notices).await {
-        Err(status) if is_unanswered(&status) => {
-            let what = format!("no coordinator at {}: {}", urls.join(", "), innermost(&status));
-            let hint = site.map_or_else(|| hint(&status, tls.plaintext), |_| site::HINT.to_owned());
-            Err(Error::environment(what).hint(hint))
+        Err(status) if is_connection_error(&status) => {
+            let message =
+                format!("no coordinator at {}: {}", urls.join(", "), root_cause_message(&status));
+            let hint = site.map_or_else(
+                || unreachable_hint(&status, tls.plaintext),
+                |_| site::UNRESPONSIVE_HINT.to_owned(),
+            );
+            Err(Error::environment(message).hint(hint))
         }
         _ => Ok(endpoints),
     }
 }
 
 /// What to do about a coordinator that does not answer.
-fn hint(status: &Status, plaintext: bool) -> String {
-    if is_of_another_name(status) {
+fn unreachable_hint(status: &Status, plaintext: bool) -> String {
+    if is_hostname_mismatch(status) {
         return "issue a certificate for this name with `multibeam pki issue coordinator --host NAME`, or use a name from the current certificate in --endpoint".to_owned();
     }
     let mode = if plaintext { "without TLS" } else { "with TLS" };
@@ -94,63 +100,63 @@ fn hint(status: &Status, plaintext: bool) -> String {
 }
 
 /// Whether there was no connection. Errors that a server has sent have no source.
-fn is_unanswered(status: &Status) -> bool {
+fn is_connection_error(status: &Status) -> bool {
     status.source().is_some()
 }
 
 /// How often the answer of a standby is retried at once, and without a message.
 const QUIET_RETRIES: usize = 8;
 
-/// Looks for the active coordinator. Gives up after `tries` failures, unless one of them is a standby or
+/// Looks for the active coordinator. Gives up after `max_failures` failures, unless one of them is a standby or
 /// hangs.
 ///
 /// # Errors
 /// The last answer, when no coordinator is active.
-pub(crate) async fn find_active(
+pub(crate) async fn find_active_coordinator(
     endpoints: &Endpoints,
-    tries: usize,
+    max_failures: usize,
     notices: &Notices,
 ) -> Result<(), Status> {
-    await_active(endpoints, tries, false, notices).await
+    await_active(endpoints, max_failures, false, notices).await
 }
 
-/// Does the work of [`find_active`]. Coordinators that `are_pods` are also waited for while they
+/// Does the work of [`find_active_coordinator`]. Coordinators that `are_coordinators_in_pods` are also waited for while they
 /// start.
 async fn await_active(
     endpoints: &Endpoints,
-    tries: usize,
-    are_pods: bool,
+    max_failures: usize,
+    are_coordinators_in_pods: bool,
     notices: &Notices,
 ) -> Result<(), Status> {
     let client = CoordinatorClient::new(endpoints.clone());
-    let end = tokio::time::Instant::now() + ACTIVATION_TIMEOUT;
+    let deadline = tokio::time::Instant::now() + ACTIVATION_TIMEOUT;
     let mut failures = 0;
-    let (mut waits, mut has_warned) = (false, false);
+    let (mut should_wait, mut has_warned) = (false, false);
     loop {
         // This run does not exist. Only the active coordinator says so.
-        let asked = client.clone().status(StatusRequest { run: String::new() }).await;
-        let Err(status) = asked else { return Ok(()) };
-        let silent = is_silent(&status);
-        if status.code() != tonic::Code::Unavailable && !silent {
+        let response = client.clone().status(StatusRequest { run: String::new() }).await;
+        let Err(status) = response else { return Ok(()) };
+        let is_unresponsive = is_timeout_status(&status);
+        if status.code() != tonic::Code::Unavailable && !is_unresponsive {
             return Ok(());
         }
-        waits |= silent || status.metadata().contains_key(multibeam_proto::STANDBY);
-        waits |= are_pods && status.recovery() == Recovery::Retry;
+        should_wait |= is_unresponsive || status.metadata().contains_key(multibeam_proto::STANDBY);
+        should_wait |= are_coordinators_in_pods && status.recovery() == Recovery::Retry;
         failures += 1;
-        if failures >= tries {
-            if !waits || tokio::time::Instant::now() >= end {
+        if failures >= max_failures {
+            if !should_wait || tokio::time::Instant::now() >= deadline {
                 return Err(status);
             }
             // A Service picks the standby as often as the active one.
             if status.metadata().contains_key(multibeam_proto::STANDBY)
-                && failures < tries + QUIET_RETRIES
+                && failures < max_failures + QUIET_RETRIES
             {
                 continue;
             }
             if !std::mem::replace(&mut has_warned, true) {
                 notices.info(format_args!(
                     "waiting for a coordinator to become active: {}",
-                    innermost(&status)
+                    root_cause_message(&status)
                 ));
             }
             tokio::time::sleep(RETRY_PAUSE).await;

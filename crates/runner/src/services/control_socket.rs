@@ -14,12 +14,12 @@ use multibeam_proto::control::{CancelRequest, Empty};
 use multibeam_results::layout::RunDirectory;
 use multibeam_rt::tasks::{Spawner, TaskGroup};
 use multibeam_rt::uds;
-use multibeam_state::{Activity, Phase, observe};
+use multibeam_state::{Activity, Phase, observe_phase};
 use tokio::net::UnixStream;
 use tokio::sync::{Mutex, mpsc, oneshot, watch};
 use tonic::{Request, Response, Status};
 
-use super::disk::OTHER_DIRECTORY;
+use super::disk::FILE_SYSTEM_HINT;
 use super::server::spawn_server;
 use crate::run::Control;
 use crate::support::error::{Error, ErrorKind};
@@ -29,24 +29,24 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 type Connection = io::Result<UnixStream>;
 type WriteRequest = oneshot::Sender<Result<(), Error>>;
-type Answer = Result<Response<Empty>, Status>;
+type RpcResult = Result<Response<Empty>, Status>;
 
 /// The open socket.
 #[derive(Debug)]
 pub(crate) struct ControlSocket {
-    service: Service,
+    service: ControlService,
     coordinator: watch::Sender<Option<UnboundedSender<Connection>>>,
-    writes: Mutex<mpsc::Receiver<WriteRequest>>,
+    write_requests: Mutex<mpsc::Receiver<WriteRequest>>,
     tasks: TaskGroup,
     file: uds::SocketFile,
 }
 
 /// Passes the requests of commands on to the run.
 #[derive(Clone, Debug)]
-pub(super) struct Service {
+pub(super) struct ControlService {
     directory: RunDirectory,
     control: Control,
-    writes: mpsc::Sender<WriteRequest>,
+    write_requests: mpsc::Sender<WriteRequest>,
     spawner: Spawner,
 }
 
@@ -55,22 +55,25 @@ impl ControlSocket {
         let listener = uds::listen(&directory.socket()).await.map_err(|error| {
             let is_unsupported = matches!(&error, uds::SocketError::Io { source, .. } if source.kind() != io::ErrorKind::StorageFull);
             let error = Error::from_source(ErrorKind::Environment, error);
-            if is_unsupported { error.hint(OTHER_DIRECTORY) } else { error }
+            if is_unsupported { error.hint(FILE_SYSTEM_HINT) } else { error }
         })?;
         let (connections, file) = listener.into_incoming();
-        let (coordinator, current) = watch::channel(None::<UnboundedSender<Connection>>);
-        let own = connections.filter_map(move |connection| {
-            ready(match &*current.borrow() {
-                Some(other) => other.unbounded_send(connection).err().map(|gone| gone.into_inner()),
+        let (coordinator, current_route) = watch::channel(None::<UnboundedSender<Connection>>);
+        let control_connections = connections.filter_map(move |connection| {
+            ready(match &*current_route.borrow() {
+                Some(server) => server
+                    .unbounded_send(connection)
+                    .err()
+                    .map(|send_error| send_error.into_inner()),
                 None => Some(connection),
             })
         });
         let (tasks, (writes, requests)) = (TaskGroup::new(), mpsc::channel(1));
         let spawner = tasks.spawner();
-        let service = Service {
+        let service = ControlService {
             directory: directory.clone(),
             control: control.clone(),
-            writes,
+            write_requests: writes,
             spawner: spawner.clone(),
         };
         let router = uds::server().add_service(ControlServer::new(service.clone()));
@@ -78,26 +81,28 @@ impl ControlSocket {
             &spawner,
             "control socket",
             (),
-            router.serve_with_incoming_shutdown(own, spawner.drain().requested()),
+            router.serve_with_incoming_shutdown(control_connections, spawner.drain().requested()),
         );
-        Ok(Self { service, coordinator, writes: Mutex::new(requests), tasks, file })
+        Ok(Self { service, coordinator, write_requests: Mutex::new(requests), tasks, file })
     }
 
     /// Gives the coordinator's server all new connections, and the service that it has to include.
-    pub(super) fn lend(&self) -> (UnboundedReceiver<Connection>, ControlServer<Service>) {
+    pub(super) fn route_to_coordinator(
+        &self,
+    ) -> (UnboundedReceiver<Connection>, ControlServer<ControlService>) {
         let (sender, connections) = unbounded();
         self.coordinator.send_replace(Some(sender));
         (connections, ControlServer::new(self.service.clone()))
     }
 
     /// Takes new connections again, because the coordinator is about to end.
-    pub(super) fn take_back(&self) {
+    pub(super) fn stop_routing_to_coordinator(&self) {
         self.coordinator.send_replace(None);
     }
 
     /// Does some work, and meanwhile lets `write` answer commands that ask for the run's files. Both run in one task, and
     /// a write ends with the work. So none can replace what the run writes later.
-    pub(crate) async fn writing_during<T, W>(
+    pub(crate) async fn serve_writes_during<T, W>(
         &self,
         work: impl Future<Output = T>,
         write: impl Fn() -> W,
@@ -105,19 +110,19 @@ impl ControlSocket {
     where
         W: Future<Output = Result<(), Error>>,
     {
-        let answer = async {
-            let mut requests = self.writes.lock().await;
+        let serve = async {
+            let mut requests = self.write_requests.lock().await;
             while let Some(request) = requests.recv().await {
                 // The command may be gone.
                 let _ = request.send(write().await);
             }
             pending().await
         };
-        tokio::select! { done = work => done, never = answer => never }
+        tokio::select! { value = work => value, never = serve => never }
     }
 
     pub(crate) async fn close(self) {
-        drop((self.file, self.writes));
+        drop((self.file, self.write_requests));
         if let Err(error) = self.tasks.shutdown(CLOSE_TIMEOUT).await {
             tracing::error!(%error, "the control socket has failed");
         }
@@ -125,27 +130,27 @@ impl ControlSocket {
 }
 
 #[tonic::async_trait]
-impl control_server::Control for Service {
-    async fn ping(&self, _: Request<Empty>) -> Answer {
-        answer(Ok(()))
+impl control_server::Control for ControlService {
+    async fn ping(&self, _: Request<Empty>) -> RpcResult {
+        to_response(Ok(()))
     }
 
-    async fn stop(&self, _: Request<Empty>) -> Answer {
+    async fn stop(&self, _: Request<Empty>) -> RpcResult {
         self.control.stop();
-        answer(Ok(()))
+        to_response(Ok(()))
     }
 
-    async fn cancel(&self, request: Request<CancelRequest>) -> Answer {
+    async fn cancel(&self, request: Request<CancelRequest>) -> RpcResult {
         let CancelRequest { by, force } = request.into_inner();
-        let in_ledger = self.control.cancel_as(by, force);
-        match observe(&self.directory) {
-            Phase::Active(Activity::Running) => return answer(in_ledger.await),
+        let recorded = self.control.cancel_as(by, force);
+        match observe_phase(&self.directory) {
+            Phase::Active(Activity::Running) => return to_response(recorded.await),
             Phase::Active(start @ (Activity::Starting | Activity::Resuming)) => {
                 if start == Activity::Starting {
                     // A new run need not start at all.
                     self.control.stop();
                 }
-                self.spawner.spawn_until_drain("cancel", async { drop(in_ledger.await) });
+                self.spawner.spawn_until_drain("cancel", async { drop(recorded.await) });
             }
             // The remaining steps have seen the request.
             Phase::Active(Activity::Finishing(_)) => {}
@@ -153,27 +158,27 @@ impl control_server::Control for Service {
             | Phase::Died(_)
             | Phase::Stopped
             | Phase::Cancelled { .. }
-            | Phase::Ended => return Err(over()),
+            | Phase::Ended => return Err(run_ended_error()),
         }
-        answer(Ok(()))
+        to_response(Ok(()))
     }
 
-    async fn write(&self, _: Request<Empty>) -> Answer {
+    async fn write(&self, _: Request<Empty>) -> RpcResult {
         loop {
-            let (request, written) = oneshot::channel();
-            self.writes.send(request).await.map_err(|_| over())?;
+            let (request, write_result) = oneshot::channel();
+            self.write_requests.send(request).await.map_err(|_| run_ended_error())?;
             // Without an answer, the run has gone on to its next step.
-            if let Ok(written) = written.await {
-                return answer(written);
+            if let Ok(write_result) = write_result.await {
+                return to_response(write_result);
             }
         }
     }
 }
 
-fn answer(result: Result<(), Error>) -> Answer {
+fn to_response(result: Result<(), Error>) -> RpcResult {
     result.map(|()| Response::new(Empty {})).map_err(|error| Status::internal(error.to_string()))
 }
 
-fn over() -> Status {
+fn run_ended_error() -> Status {
     Status::unavailable("the run has just ended")
 }

@@ -22,30 +22,30 @@ use multibeam_rt::trace::ExtractLayer;
 use multibeam_rt::{memory, reverse, uds};
 use multibeam_state::Phase;
 
-use super::claim::Claim;
+use super::claim::RunClaim;
 use super::disk::DiskWatch;
-use super::own_workers::{Workers, alive_file, start_workers};
-use super::pods::Pods;
+use super::pods::WorkerPods;
 use super::roles;
-use super::secrets::{decrypted, encrypted};
-use super::served::Served;
+use super::secrets::{decrypt_secrets, encrypt_secrets};
+use super::served::RunClient;
 use super::server::{host_name, spawn_server};
-use crate::addons::shards::{Job, shared_durations};
+use super::workers::{Workers, lock_liveness_file, start_workers};
+use crate::addons::shards::{ShardJob, load_saved_durations};
 use crate::run::Control;
-use crate::run::request::{Request, submission};
+use crate::run::request::{RunRequest, submission_json};
 use crate::setup::run_file::kubeconfigs;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::notice::Notices;
 
 /// How long the parts may take to shut down.
-const GRACE: Duration = Duration::from_secs(20);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A run's own coordinator, aggregator, and workers.
 #[derive(Debug)]
-pub(crate) struct Embedded {
-    parts: Parts,
+pub(crate) struct EmbeddedServices {
+    resources: ServiceResources,
     /// Clients of the run.
-    pub(crate) served: Served,
+    pub(crate) client: RunClient,
     /// The workers of the run.
     pub(crate) workers: Workers,
     coordinator: CoordinatorService,
@@ -53,7 +53,7 @@ pub(crate) struct Embedded {
 
 /// What has to be ended, also if the run does not begin.
 #[derive(Debug)]
-struct Parts {
+struct ServiceResources {
     tasks: TaskGroup,
     ledger: Handle,
     disk: DiskWatch,
@@ -62,7 +62,7 @@ struct Parts {
 
 /// What to run.
 #[derive(Clone, Debug)]
-pub(crate) enum Start {
+pub(crate) enum StartKind {
     /// A new run.
     New(Box<RunSpec>),
     /// An earlier run that did not end.
@@ -72,38 +72,45 @@ pub(crate) enum Start {
     },
 }
 
-// === impl Embedded ===
+// === impl EmbeddedServices ===
 
-impl Embedded {
-    /// Starts all parts and the run. `known` are the durations of earlier runs. Whatever has to be waited for ends
+impl EmbeddedServices {
+    /// Starts all parts and the run. `history` are the durations of earlier runs. Whatever has to be waited for ends
     /// when the run is stopped.
     ///
     /// # Errors
     /// When a part cannot start, or the run is refused.
     pub(crate) async fn start(
-        start: Start,
-        claim: &Claim,
-        known: History,
+        start: StartKind,
+        claim: &RunClaim,
+        history: History,
         control: &Control,
         notices: &Notices,
     ) -> Result<Self, Error> {
         let directory = claim.directory();
         let disk = DiskWatch::start(directory.path(), notices);
-        let ledger =
-            disk.unless_given_up(control.end_requested(), disk.open(&directory.ledger())).await??;
-        let parts = Parts { tasks: TaskGroup::new(), ledger, disk, control: control.clone() };
-        let begun = begin(start, claim, known, &parts, notices);
-        match parts.disk.unless_given_up(control.insists(), Box::pin(begun)).await.flatten() {
-            Ok((served, workers, coordinator)) => {
+        let ledger = disk
+            .await_disk_work(control.end_requested(), disk.open_ledger(&directory.ledger()))
+            .await??;
+        let resources =
+            ServiceResources { tasks: TaskGroup::new(), ledger, disk, control: control.clone() };
+        let startup = start_services(start, claim, history, &resources, notices);
+        match resources
+            .disk
+            .await_disk_work(control.forced_exit_requested(), Box::pin(startup))
+            .await
+            .flatten()
+        {
+            Ok((client, workers, coordinator)) => {
                 // The ledger has the run now.
                 let _ = std::fs::remove_file(directory.prepared());
-                Ok(Self { parts, served, workers, coordinator })
+                Ok(Self { resources, client, workers, coordinator })
             }
             Err(error) => {
                 let error = notices.announce(error);
-                claim.socket.take_back();
+                claim.socket.stop_routing_to_coordinator();
                 // The ledger must be closed, or it panics.
-                let _ = parts.end().await.map_err(|error| notices.announce(error));
+                let _ = resources.shutdown().await.map_err(|error| notices.announce(error));
                 Err(error)
             }
         }
@@ -113,57 +120,60 @@ impl Embedded {
     ///
     /// # Errors
     /// When a part fails before that.
-    pub(crate) async fn unless_it_fails<T>(
+    pub(crate) async fn unless_service_fails<T>(
         &self,
-        what: impl Future<Output = T>,
+        work: impl Future<Output = T>,
     ) -> Result<T, Error> {
         tokio::select! {
-            done = what => Ok(done),
-            error = self.failure() => Err(error),
+            value = work => Ok(value),
+            error = self.wait_for_failure() => Err(error),
         }
     }
 
     /// Waits for something that needs the ledger, unless that waits for its disk and the user insists on an end.
-    pub(crate) async fn unless_given_up<T>(
+    pub(crate) async fn await_disk_work<T>(
         &self,
-        what: impl Future<Output = T>,
+        work: impl Future<Output = T>,
     ) -> Result<T, Error> {
-        self.parts.disk.unless_given_up(self.parts.control.insists(), what).await
+        self.resources
+            .disk
+            .await_disk_work(self.resources.control.forced_exit_requested(), work)
+            .await
     }
 
     /// Waits until a part fails, and gives the error.
-    async fn failure(&self) -> Error {
+    async fn wait_for_failure(&self) -> Error {
         tokio::select! {
-            stopped = self.parts.ledger.stopped() => match stopped {
+            stopped = self.resources.ledger.stopped() => match stopped {
                 Ok(()) => Error::environment("the ledger has stopped"),
                 Err(error) => Error::of(ErrorKind::Environment, &*error),
             },
-            panicked = self.parts.tasks.panicked() => Error::from_source(ErrorKind::Environment, panicked),
+            panicked = self.resources.tasks.panicked() => Error::from_source(ErrorKind::Environment, panicked),
         }
     }
 
     /// Kills the suite processes that are cleaning up after a stop.
-    pub(crate) async fn cut_teardown_short(&self) {
-        self.coordinator.cut_teardown_short(RunId(self.served.run.clone())).await;
+    pub(crate) async fn abort_teardown(&self) {
+        self.coordinator.cut_teardown_short(RunId(self.client.run.clone())).await;
     }
 
     /// The run as it was submitted, without its secrets.
     pub(crate) fn spec(&self) -> Option<RunSpec> {
-        serde_json::from_slice(&self.parts.ledger.record(&RunId(self.served.run.clone()))?.spec)
+        serde_json::from_slice(&self.resources.ledger.record(&RunId(self.client.run.clone()))?.spec)
             .ok()
     }
 
     /// The reports of each target, as they come.
     pub(crate) fn feeds(&self) -> Vec<Feed> {
-        let run = RunId(self.served.run.clone());
+        let run = RunId(self.client.run.clone());
         let spec = self.spec();
         let targets = (0..).map(TargetId).take(spec.map_or(0, |spec| spec.targets.len()));
-        targets.map(|target| Feed::new(&self.parts.ledger, run.clone(), target)).collect()
+        targets.map(|target| Feed::new(&self.resources.ledger, run.clone(), target)).collect()
     }
 
     /// The durations of specs that were measured in this run.
     pub(crate) async fn durations(&self) -> Vec<Measurement> {
-        let ledger = self.parts.ledger.clone();
+        let ledger = self.resources.ledger.clone();
         // This blocks on the ledger's lock.
         let measurements = tokio::task::spawn_blocking(move || {
             ledger.read(|ledger| ledger.history().measurements())
@@ -175,48 +185,50 @@ impl Embedded {
     ///
     /// # Errors
     /// When a part panicked or the ledger could not be closed.
-    pub(crate) async fn end(self, claim: &Claim) -> Result<(), Error> {
+    pub(crate) async fn shutdown(self, claim: &RunClaim) -> Result<(), Error> {
         // First, because their workers say goodbye.
         if let Workers::InPods(pods) = &self.workers {
             pods.remove().await;
         }
-        claim.socket.take_back();
+        claim.socket.stop_routing_to_coordinator();
         drop(self.coordinator);
-        self.parts.end().await
+        self.resources.shutdown().await
     }
 }
 
 /// Starts the servers, submits the run, and starts its workers.
-async fn begin(
-    start: Start,
-    claim: &Claim,
+async fn start_services(
+    start: StartKind,
+    claim: &RunClaim,
     known: History,
-    parts: &Parts,
+    resources: &ServiceResources,
     notices: &Notices,
-) -> Result<(Served, Workers, CoordinatorService), Error> {
-    let (directory, ledger, spawner) = (claim.directory(), &parts.ledger, &parts.tasks.spawner());
-    let mut interrupted = std::pin::pin!(parts.control.left(true));
-    let alive = directory.alive();
-    let alive = tokio::select! {
+) -> Result<(RunClient, Workers, CoordinatorService), Error> {
+    let (directory, ledger, spawner) =
+        (claim.directory(), &resources.ledger, &resources.tasks.spawner());
+    let mut interrupted = std::pin::pin!(resources.control.leave_requested(true));
+    let liveness_file = directory.alive();
+    let liveness_file = tokio::select! {
         biased;
-        alive = alive_file(&alive, notices) => alive?,
+        liveness_file = lock_liveness_file(&liveness_file, notices) => liveness_file?,
         error = &mut interrupted => return Err(error),
     };
     let (spec, resume_run, force) = match start {
-        Start::New(spec) => (*spec, None, false),
-        Start::Resume { force } => {
+        StartKind::New(spec) => (*spec, None, false),
+        StartKind::Resume { force } => {
             let known = ledger.record(&RunId(directory.name())).is_some();
             // A run that was left before it began has only its specification.
-            let prepared = prepared(directory).filter(|_| !known);
-            let is_new = prepared.is_some();
-            let spec = prepared.map_or_else(|| stored_spec(ledger, directory), Ok)?;
-            let spec = decrypted(&spec)?;
+            let saved_spec = read_saved_spec(directory).filter(|_| !known);
+            let is_new = saved_spec.is_some();
+            let spec = saved_spec.map_or_else(|| stored_spec(ledger, directory), Ok)?;
+            let spec = decrypt_secrets(&spec)?;
             kubeconfigs::check(&spec)?;
             (spec, (!is_new).then(|| directory.name()), force && !is_new)
         }
     };
-    let shared = shared_durations(directory, notices)?;
-    let (known, shard) = (shared.add_to(known), Job::load(&spec, directory, shared)?);
+    let shard_settings = load_saved_durations(directory, notices)?;
+    let (known, shard) =
+        (shard_settings.add_to(known), ShardJob::load(&spec, directory, shard_settings)?);
     let (connector, incoming) = memory::duplex();
     let channel = connector.channel();
 
@@ -239,9 +251,9 @@ async fn begin(
     let hub = hub.or_fail(ErrorKind::Environment)?;
     let service = CoordinatorService::new(hub, host.clone()).remembering(known).narrowing(shard);
     let service = service.with_suites(spec.targets.iter().map(|target| target.suite.clone()));
-    let service = service.finishing(claim.before != Phase::Ended);
+    let service = service.resume_complete_runs(claim.previous_phase != Phase::Ended);
     let service = match spec.pods {
-        // The lock on `alive` shows that no suite process of an earlier program is left on this host.
+        // The lock on `liveness_file` shows that no suite process of an earlier program is left on this host.
         None => service.alone(),
         Some(_) => service,
     };
@@ -249,7 +261,10 @@ async fn begin(
     let files = FilesService::into_results(service.clone(), targets.collect());
     let progress = ProgressService::server(service.clone());
     let coordinator = service.clone();
-    spawner.spawn_until_drain("stalls", service.clone().follow_stalls(parts.disk.stalls()));
+    spawner.spawn_until_drain(
+        "stalls",
+        service.clone().pause_timeouts_on_stalls(resources.disk.subscribe_to_stalls()),
+    );
     let service = CoordinatorServer::new(service)
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
@@ -262,7 +277,7 @@ async fn begin(
     let served = router.serve_with_incoming_shutdown(incoming, spawner.drain().requested());
     spawn_server(spawner, "coordinator", (), served);
 
-    let (connections, control) = claim.socket.lend();
+    let (connections, control) = claim.socket.route_to_coordinator();
     let router = uds::server()
         .layer(roles::control_socket())
         .add_service(control)
@@ -271,26 +286,33 @@ async fn begin(
         .add_service(service.clone())
         .add_service(results_server(ledger.clone()));
     let served = router.serve_with_incoming_shutdown(connections, spawner.drain().requested());
-    let stopped = stopped(ledger.clone(), RunId(directory.name()), spawner.drain());
+    let deadline = stopped_run_deadline(ledger.clone(), RunId(directory.name()), spawner.drain());
     spawn_server(spawner, "control socket", (), async {
         tokio::select! {
             ended = served => ended,
-            () = stopped => Ok(()),
+            () = deadline => Ok(()),
         }
     });
 
-    let mut served = Served::over(channel.clone().into(), directory.name());
-    let criteria = Request::load(directory)?.map(|request| request.criteria).unwrap_or_default();
-    let spec_json = submission(&encrypted(&spec, notices), &criteria, None)?;
+    let mut served = RunClient::over(channel.clone().into(), directory.name());
+    let criteria = RunRequest::load(directory)?.map(|request| request.criteria).unwrap_or_default();
+    let spec_json = submission_json(&encrypt_secrets(&spec, notices), &criteria, None)?;
     let (spec_json, run) = (spec_json.into(), directory.name());
     let request = SubmitRequest { spec_json, resume_run, force, run };
     let Some(settings) = &spec.pods else {
         served.run = served.coordinator.submit(request).await?.into_inner().run;
-        let workers =
-            start_workers(&spec, directory, &alive, spawner, &channel, &aggregator, notices)?;
+        let workers = start_workers(
+            &spec,
+            directory,
+            &liveness_file,
+            spawner,
+            &channel,
+            &aggregator,
+            notices,
+        )?;
         return Ok((served, workers, coordinator));
     };
-    let (opener, opened) = reverse::connections();
+    let (opener, pod_connections) = reverse::connections();
     let router = reverse::server()
         .layer(roles::pods())
         .layer(ExtractLayer)
@@ -299,11 +321,12 @@ async fn begin(
         .add_service(progress)
         .add_service(embedded_ledger_server(ledger.clone()))
         .add_service(reports_server(ledger.clone()));
-    let answers = router.serve_with_incoming_shutdown(opened, spawner.drain().requested());
-    spawn_server(spawner, "worker pods", (), answers);
+    let pod_server =
+        router.serve_with_incoming_shutdown(pod_connections, spawner.drain().requested());
+    spawn_server(spawner, "worker pods", (), pod_server);
     // They connect before the run is resumed: it waits until their earlier suite processes have ended.
     let pods =
-        Pods::start(&spec, settings, &served, &opener, spawner, interrupted, notices).await?;
+        WorkerPods::start(&spec, settings, &served, &opener, spawner, interrupted, notices).await?;
     match served.coordinator.submit(request).await {
         Ok(_) => Ok((served, Workers::InPods(pods), coordinator)),
         Err(status) => {
@@ -315,7 +338,7 @@ async fn begin(
 }
 
 /// Waits until a moment after a run was stopped. Its log has no end then, so those who follow it are not waited for.
-async fn stopped(ledger: Handle, run: RunId, drain: multibeam_rt::tasks::Drain) {
+async fn stopped_run_deadline(ledger: Handle, run: RunId, drain: multibeam_rt::tasks::Drain) {
     drain.requested().await;
     if ledger.record(&run).is_some_and(|record| record.ended.is_some()) {
         std::future::pending().await
@@ -324,33 +347,34 @@ async fn stopped(ledger: Handle, run: RunId, drain: multibeam_rt::tasks::Drain) 
     }
 }
 
-impl Parts {
+impl ServiceResources {
     /// Ends all parts, the ledger last.
-    async fn end(self) -> Result<(), Error> {
+    async fn shutdown(self) -> Result<(), Error> {
         let Self { tasks, ledger, disk, control } = self;
         let ended = async {
-            match tasks.shutdown(GRACE).await {
+            match tasks.shutdown(SHUTDOWN_TIMEOUT).await {
                 Ok(late) if late.is_empty() => {}
                 Ok(late) => tracing::warn!(?late, "parts did not end in time"),
                 Err(panicked) => return Err(Error::from_source(ErrorKind::Environment, panicked)),
             }
             ledger.shutdown().await.map_err(|error| Error::of(ErrorKind::Environment, &*error))
         };
-        disk.unless_given_up(control.insists(), ended).await.flatten()
+        disk.await_disk_work(control.forced_exit_requested(), ended).await.flatten()
     }
 }
 
 /// Saves a run that another process is to begin.
-pub(crate) fn save(
+pub(crate) fn save_spec(
     directory: &RunDirectory,
     spec: &RunSpec,
     notices: &Notices,
 ) -> Result<(), Error> {
-    let json = serde_json::to_vec(&encrypted(spec, notices)).or_fail(ErrorKind::Environment)?;
+    let json =
+        serde_json::to_vec(&encrypt_secrets(spec, notices)).or_fail(ErrorKind::Environment)?;
     std::fs::write(directory.prepared(), json).or_fail(ErrorKind::Environment)
 }
 
-fn prepared(directory: &RunDirectory) -> Option<RunSpec> {
+fn read_saved_spec(directory: &RunDirectory) -> Option<RunSpec> {
     serde_json::from_slice(&std::fs::read(directory.prepared()).ok()?).ok()
 }
 

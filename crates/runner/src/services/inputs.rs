@@ -8,23 +8,23 @@ use multibeam_ginkgo::argv::given::{replace_values, value_of};
 use multibeam_kubernetes::pods::INPUTS;
 use multibeam_model::run::{RunSpec, SuiteSpec};
 
-use crate::setup::suites::arguments::{existing, replace_paths};
+use crate::setup::suites::arguments::{replace_path_arguments, resolve_existing};
 use crate::support::error::Error;
 use crate::support::files::read;
 
 /// The largest file that is copied into pods.
-const INPUT_BYTES: usize = 16 << 20;
+const MAX_INPUT_BYTES: usize = 16 << 20;
 
 /// Names a description of a storage driver, which names further files.
 const DRIVER_FLAG: &str = "storage.testdriver";
 
 /// The contents of files, by their absolute paths on this host.
-pub(super) type Inputs = BTreeMap<String, Vec<u8>>;
+pub(super) type InputFiles = BTreeMap<String, Vec<u8>>;
 
 /// Lets the arguments name the copies in pods.
-pub(crate) fn redirect(suite: &mut SuiteSpec) {
+pub(crate) fn redirect_file_arguments(suite: &mut SuiteSpec) {
     let base = Path::new(suite.working_dir.as_deref().unwrap_or("."));
-    replace_paths(&mut suite.args, base, |_, path| {
+    replace_path_arguments(&mut suite.args, base, |_, path| {
         Path::new(&path).is_file().then(|| format!("{INPUTS}{path}"))
     });
 }
@@ -33,27 +33,27 @@ pub(crate) fn redirect(suite: &mut SuiteSpec) {
 ///
 /// # Errors
 /// When one cannot be read, or is too large.
-pub(super) fn read_all(spec: &RunSpec) -> Result<Inputs, Error> {
-    let mut inputs = Inputs::new();
+pub(super) fn read_all(spec: &RunSpec) -> Result<InputFiles, Error> {
+    let mut inputs = InputFiles::new();
     for suite in spec.targets.iter().map(|target| &target.suite) {
-        let mut named = Vec::new();
+        let mut pending = Vec::new();
         replace_values(&mut suite.args.clone(), |name, value| {
             let path = value.strip_prefix(INPUTS)?;
-            named.push((path.to_owned(), name == DRIVER_FLAG));
+            pending.push((path.to_owned(), name == DRIVER_FLAG));
             None
         });
         let root = value_of(&suite.args, "repo-root").unwrap_or_else(|| ".".to_owned());
-        while let Some((path, is_driver)) = named.pop() {
-            let mut bytes = read(Path::new(&path), INPUT_BYTES).map_err(|error| {
+        while let Some((path, is_driver)) = pending.pop() {
+            let mut bytes = read(Path::new(&path), MAX_INPUT_BYTES).map_err(|error| {
                 Error::input(format!("cannot copy {path} into the worker pods")).caused_by(error)
             })?;
             if let (true, Ok(text)) = (is_driver, std::str::from_utf8(&bytes)) {
                 let bases = [Path::new(&root), Path::new(&path).parent().unwrap_or(Path::new("/"))];
-                let redirected = redirect_classes(text, |name| {
+                let redirected = redirect_class_files(text, |name| {
                     let file = bases.iter().map(|base| base.join(name)).find(|path| path.is_file());
-                    let found = existing(&file?)?;
-                    named.push((found.clone(), false));
-                    Some(format!("{INPUTS}{found}"))
+                    let class_path = resolve_existing(&file?)?;
+                    pending.push((class_path.clone(), false));
+                    Some(format!("{INPUTS}{class_path}"))
                 });
                 bytes = redirected.into_bytes();
             }
@@ -64,7 +64,7 @@ pub(super) fn read_all(spec: &RunSpec) -> Result<Inputs, Error> {
 }
 
 /// Replaces the values of `FromFile` in the description of a driver, which is YAML or JSON.
-fn redirect_classes(text: &str, mut replace: impl FnMut(&str) -> Option<String>) -> String {
+fn redirect_class_files(text: &str, mut replace: impl FnMut(&str) -> Option<String>) -> String {
     const KEY: &str = "FromFile";
     let mut parts = text.split(KEY);
     let mut out = parts.next().unwrap_or_default().to_owned();
@@ -86,7 +86,7 @@ mod tests {
     fn classes_are_found_in_yaml_and_json() {
         let text = "StorageClass:\n  FromFile: sc.yaml # ours\nA: {FromFile: gone.yaml}\n\"B\": {\"FromFile\": \"a b.yaml\"}";
         let new =
-            redirect_classes(text, |name| (name != "gone.yaml").then(|| format!("/in/{name}")));
+            redirect_class_files(text, |name| (name != "gone.yaml").then(|| format!("/in/{name}")));
         assert_eq!(new, text.replace("sc.y", "/in/sc.y").replace("a b", "/in/a b"));
     }
 }

@@ -7,9 +7,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use multibeam_kubernetes::PullSecret;
-use multibeam_kubernetes::pods::objects::{CREDENTIALS, DIRECTORY, PORT, RUN};
+use multibeam_kubernetes::pods::objects::{CREDENTIALS, DIRECTORY, PORT, RUN_LABEL};
 use multibeam_kubernetes::pods::state::{Progress, newest};
-use multibeam_kubernetes::pods::{PodError, Program, RunPods, Site, WorkerPod};
+use multibeam_kubernetes::pods::{PodError, Program, RunNamespace, RunPods, WorkerPod};
 use multibeam_model::ClusterId;
 use multibeam_model::event::Phase;
 use multibeam_model::load::AUTO;
@@ -24,11 +24,11 @@ use tokio::io::DuplexStream;
 use tokio::sync::RwLock;
 use tokio::task::JoinSet;
 
-use super::inputs::{self, Inputs};
-use super::served::Served;
+use super::inputs::{self, InputFiles};
+use super::served::RunClient;
 use crate::setup::run_file::clusters::open_cluster;
 use crate::setup::suites::pulls;
-use crate::support::error::{Error, ErrorKind, OrFailWithSource as _, both};
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _, combine_results};
 use crate::support::notice::Notices;
 
 /// How often to check whether serial specs begin while a pod starts.
@@ -36,25 +36,25 @@ const PHASE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The worker pods of a run.
 #[derive(Debug)]
-pub(crate) struct Pods {
-    places: Vec<RunPods>,
+pub(crate) struct WorkerPods {
+    pod_clients: Vec<RunPods>,
     connections: Vec<Task>,
-    common: Arc<Common>,
+    shared: Arc<SharedPodState>,
     /// Whether everything was removed.
     is_removed: AtomicBool,
 }
 
 /// What the pods of all clusters have in common.
 #[derive(Debug)]
-struct Common {
+struct SharedPodState {
     run: String,
     settings: PodSpec,
-    program: Program,
-    inputs: Inputs,
+    binary: Program,
+    inputs: InputFiles,
     secret: Option<PullSecret>,
     grace: Duration,
     /// Where something may have been created.
-    places: Mutex<Vec<RunPods>>,
+    pod_clients: Mutex<Vec<RunPods>>,
     /// Whether the pods are being removed, and must not be replaced. Locked while one is created.
     is_ending: RwLock<bool>,
     notices: Notices,
@@ -62,80 +62,83 @@ struct Common {
 
 /// One worker, whichever pod it is in.
 #[derive(Debug)]
-struct Member {
-    place: RunPods,
+struct PodWorker {
+    pod_client: RunPods,
     worker: WorkerPod,
-    common: Arc<Common>,
+    shared: Arc<SharedPodState>,
     /// The index of its cluster in the run.
     cluster: ClusterId,
     /// The name of its pod, and how many it has had.
     pod: String,
-    starts: u32,
+    pod_count: u32,
     /// Whether the program runs in it.
     is_ready: bool,
-    served: Served,
+    run_client: RunClient,
 }
 
 /// Why there is no connection to a worker.
 #[derive(Debug, thiserror::Error)]
-enum Unconnected {
+enum WorkerConnectError {
     #[error(transparent)]
     Pod(#[from] PodError),
     #[error(
         "its pod no longer exists ({0}), and a new one would disturb the serial specs on its cluster"
     )]
-    NotNow(String),
+    ReplacementDeferred(String),
 }
 
-// === impl Pods ===
+// === impl WorkerPods ===
 
-impl Pods {
+impl WorkerPods {
     /// Starts the workers of a run, or finds those that an earlier program has left, and connects to them.
-    /// `served` is the run. On failure, nothing is left.
+    /// `run_client` is the run. On failure, nothing is left.
     ///
     /// # Errors
     /// When a target has no cluster in which they start.
     pub(super) async fn start(
         spec: &RunSpec,
         settings: &PodSpec,
-        served: &Served,
+        run_client: &RunClient,
         opener: &Opener,
         spawner: &Spawner,
         interrupted: impl Future<Output = Error>,
         notices: &Notices,
     ) -> Result<Self, Error> {
-        let named = settings.program.as_deref().map(Path::new);
-        let program = named.map_or_else(Program::running, Program::at).or_fail(ErrorKind::Input)?;
-        let grace = spec.limits.teardown();
-        let common = Arc::new(Common {
-            run: served.run.clone(),
+        let binary_path = settings.program.as_deref().map(Path::new);
+        let binary =
+            binary_path.map_or_else(Program::running, Program::at).or_fail(ErrorKind::Input)?;
+        let grace = spec.limits.teardown_timeout();
+        let shared = Arc::new(SharedPodState {
+            run: run_client.run.clone(),
             settings: settings.clone(),
-            program,
+            binary,
             inputs: inputs::read_all(spec)?,
             secret: settings.docker_config.as_deref().map(pulls::secret).transpose()?,
             grace,
-            places: Mutex::default(),
+            pod_clients: Mutex::default(),
             is_ending: RwLock::default(),
             notices: notices.clone(),
         });
-        let begun = tokio::select! {
-            begun = begin_all(spec, &common, served) => begun,
+        let started = tokio::select! {
+            started = start_in_all_clusters(spec, &shared, run_client) => started,
             _ = interrupted => {
                 Err(Error::new(ErrorKind::Interrupted, "interrupted while the worker pods started"))
             }
         };
-        let places = common.places.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let pod_clients = shared.pod_clients.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let is_removed = AtomicBool::new(false);
-        let mut this = Self { places, connections: Vec::new(), common, is_removed };
-        match begun {
-            Ok(members) => {
-                let connections = members.into_iter().map(|member| member.keep(opener, spawner));
-                this.connections = connections.collect();
-                Ok(this)
+        let mut pods = Self { pod_clients, connections: Vec::new(), shared, is_removed };
+        match started {
+            Ok(pod_workers) => {
+                let connections = pod_workers
+                    .into_iter()
+                    .map(|pod_worker| pod_worker.keep_connected(opener, spawner));
+                pods.connections = connections.collect();
+                Ok(pods)
             }
             Err(error) => {
                 let error = notices.announce(error);
-                this.remove().await;
+                pods.remove().await;
                 Err(error)
             }
         }
@@ -147,22 +150,22 @@ impl Pods {
         if self.is_removed.load(Ordering::Relaxed) {
             return;
         }
-        *self.common.is_ending.write().await = true;
+        *self.shared.is_ending.write().await = true;
         let mut removals = JoinSet::new();
-        for place in self.places.clone() {
-            let grace = self.common.grace;
-            removals.spawn(async move { (place.remove(grace).await, place) });
+        for pod_client in self.pod_clients.clone() {
+            let grace = self.shared.grace;
+            removals.spawn(async move { (pod_client.remove(grace).await, pod_client) });
         }
         while let Some(removed) = removals.join_next().await {
-            let Ok((Err(error), place)) = removed else { continue };
-            let Site { run, namespace, own } = place.site();
-            let what = if *own {
+            let Ok((Err(error), pod_client)) = removed else { continue };
+            let RunNamespace { run, namespace, own: owns_namespace } = pod_client.run_namespace();
+            let resources = if *owns_namespace {
                 format!("namespace {namespace}")
             } else {
-                format!("pods -n {namespace} -l {RUN}={run}")
+                format!("pods -n {namespace} -l {RUN_LABEL}={run}")
             };
-            self.common.notices.warn(format_args!(
-                "{error}; the worker pods in the namespace {namespace} may still be there (hint: `kubectl delete {what}` removes them)"
+            self.shared.notices.warn(format_args!(
+                "{error}; the worker pods in the namespace {namespace} may still be there (hint: `kubectl delete {resources}` removes them)"
             ));
         }
         // Not before: a worker may need another connection to report what it has interrupted.
@@ -175,48 +178,52 @@ impl Pods {
 }
 
 /// Starts the workers of all clusters. A run continues without those that fail, if each target has another one.
-async fn begin_all(
+async fn start_in_all_clusters(
     spec: &RunSpec,
-    common: &Arc<Common>,
-    served: &Served,
-) -> Result<Vec<Member>, Error> {
+    shared: &Arc<SharedPodState>,
+    run_client: &RunClient,
+) -> Result<Vec<PodWorker>, Error> {
     let mut starts = JoinSet::new();
     for (id, cluster) in (0..).map(ClusterId).zip(&spec.clusters) {
-        let (cluster, common, served) = (cluster.clone(), Arc::clone(common), served.clone());
-        starts.spawn(async move { begin(id, &cluster, common, served).await });
+        let (cluster, shared, run_client) =
+            (cluster.clone(), Arc::clone(shared), run_client.clone());
+        starts.spawn(async move { start_in_cluster(id, &cluster, shared, run_client).await });
     }
-    let (mut members, mut all) = (Vec::new(), Ok(()));
-    while let Some(begun) = starts.join_next().await {
-        let begun = begun.or_fail(ErrorKind::Environment).flatten();
-        all = both(all, begun.map(|more| members.extend(more)));
+    let (mut pod_workers, mut result) = (Vec::new(), Ok(()));
+    while let Some(started) = starts.join_next().await {
+        let started = started.or_fail(ErrorKind::Environment).flatten();
+        result = combine_results(result, started.map(|added| pod_workers.extend(added)));
     }
-    let Err(error) = all else { return Ok(members) };
-    let has_workers =
-        |index: &u32| members.iter().any(|member: &Member| member.cluster.0 == *index);
+    let Err(error) = result else { return Ok(pod_workers) };
+    let has_workers = |index: &u32| {
+        pod_workers.iter().any(|pod_worker: &PodWorker| pod_worker.cluster.0 == *index)
+    };
     if !spec.targets.iter().all(|target| target.clusters.iter().any(has_workers)) {
         return Err(error);
     }
-    let notices = &common.notices;
+    let notices = &shared.notices;
     let _ = notices.announce(error);
-    let places = common.places.lock().unwrap_or_else(PoisonError::into_inner).clone();
+    let pod_clients = shared.pod_clients.lock().unwrap_or_else(PoisonError::into_inner).clone();
     for (_, cluster) in (0..).zip(&spec.clusters).filter(|(index, _)| !has_workers(index)) {
         notices.warn(format_args!("the run continues without {}", cluster.name));
-        if let Some(place) = places.iter().find(|place| place.name() == cluster.name) {
+        if let Some(pod_client) =
+            pod_clients.iter().find(|pod_client| pod_client.name() == cluster.name)
+        {
             // What stays is named when the run ends.
-            let _ = place.remove(Duration::ZERO).await;
+            let _ = pod_client.remove(Duration::ZERO).await;
         }
     }
-    Ok(members)
+    Ok(pod_workers)
 }
 
 /// Starts the workers of a cluster.
-async fn begin(
+async fn start_in_cluster(
     id: ClusterId,
     cluster: &ClusterSpec,
-    common: Arc<Common>,
-    served: Served,
-) -> Result<Vec<Member>, Error> {
-    let (name, notices) = (&cluster.name, &common.notices);
+    shared: Arc<SharedPodState>,
+    run_client: RunClient,
+) -> Result<Vec<PodWorker>, Error> {
+    let (name, notices) = (&cluster.name, &shared.notices);
     if cluster.kubeconfig.is_none() {
         return Err(Error::input(format!("cluster {name} has no kubeconfig"))
             .hint("worker pods are created with it: set `kubeconfig` in the run file"));
@@ -224,65 +231,74 @@ async fn begin(
     let server = open_cluster(cluster).await.or_fail(ErrorKind::Environment)?;
     let version = server.version().await.or_fail(ErrorKind::Environment)?;
     let release = version.suite_release().unwrap_or_else(|| version.to_string());
-    let image = common.settings.image_for(common.settings.releases.get(name).unwrap_or(&release));
-    let site = Site::new(&common.run, common.settings.namespace.as_deref());
-    let place = RunPods::new(server, site);
-    common.places.lock().unwrap_or_else(PoisonError::into_inner).push(place.clone());
-    place.prepare().await.map_err(refused)?;
-    let left = place.pods().await.or_fail(ErrorKind::Environment)?;
+    let image = shared.settings.image_for(shared.settings.releases.get(name).unwrap_or(&release));
+    let namespace = RunNamespace::new(&shared.run, shared.settings.namespace.as_deref());
+    let pod_client = RunPods::new(server, namespace);
+    shared.pod_clients.lock().unwrap_or_else(PoisonError::into_inner).push(pod_client.clone());
+    pod_client.prepare().await.map_err(classify_pod_error)?;
+    let existing_pods = pod_client.pods().await.or_fail(ErrorKind::Environment)?;
     let pods = count(cluster.workers as usize, "worker pod");
-    let architecture = common.program.architecture;
+    let architecture = shared.binary.architecture;
     notices.info(format_args!("{name}: {pods} from {image}, on nodes with {architecture}"));
-    let mut members = Vec::new();
+    let mut pod_workers = Vec::new();
     for number in 1..=cluster.workers {
         let worker = WorkerPod {
             number,
             image: image.clone(),
             architecture,
-            arguments: arguments(cluster, &common.settings),
-            grace: common.grace,
-            settings: common.settings.clone(),
-            secret: common.secret.clone(),
+            arguments: worker_arguments(cluster, &shared.settings),
+            grace: shared.grace,
+            settings: shared.settings.clone(),
+            secret: shared.secret.clone(),
         };
-        let (pod, starts) = match newest(&left, number) {
-            Some(found) if found.is_alive && worker.secret.is_none() => (found.name, found.start),
-            found => {
+        let (pod, pod_count) = match newest(&existing_pods, number) {
+            Some(existing) if existing.is_alive && worker.secret.is_none() => {
+                (existing.name, existing.start)
+            }
+            existing => {
                 // A pod that is there stays, and gets its Secret if that is missing.
-                let starts = found.map_or(1, |found| found.start + u32::from(!found.is_alive));
-                (place.create(&worker, starts).await.or_fail(ErrorKind::Environment)?, starts)
+                let pod_count =
+                    existing.map_or(1, |existing| existing.start + u32::from(!existing.is_alive));
+                (
+                    pod_client.create(&worker, pod_count).await.or_fail(ErrorKind::Environment)?,
+                    pod_count,
+                )
             }
         };
-        members.push(Member {
-            place: place.clone(),
+        pod_workers.push(PodWorker {
+            pod_client: pod_client.clone(),
             worker,
-            common: Arc::clone(&common),
+            shared: Arc::clone(&shared),
             cluster: id,
             pod,
-            starts,
+            pod_count,
             is_ready: false,
-            served: served.clone(),
+            run_client: run_client.clone(),
         });
     }
-    for member in &mut members {
-        let pod = member.pod.clone();
-        let node = member.prepare(|why| notices.info(format_args!("{name}: {pod}: {why}"))).await;
-        notices.info(format_args!("{name}: {pod} runs on node {}", node.map_err(refused)?));
-        member.is_ready = true;
+    for pod_worker in &mut pod_workers {
+        let pod = pod_worker.pod.clone();
+        let node = pod_worker
+            .prepare(|progress| notices.info(format_args!("{name}: {pod}: {progress}")))
+            .await;
+        notices
+            .info(format_args!("{name}: {pod} runs on node {}", node.map_err(classify_pod_error)?));
+        pod_worker.is_ready = true;
     }
-    Ok(members)
+    Ok(pod_workers)
 }
 
-fn refused(error: PodError) -> Error {
+fn classify_pod_error(error: PodError) -> Error {
     Error::from_source(ErrorKind::input_if(matches!(error, PodError::NotPrepared { .. })), error)
 }
 
 /// The arguments of the program in a pod.
-fn arguments(cluster: &ClusterSpec, settings: &PodSpec) -> Vec<String> {
-    let number = (cluster.processes != AUTO).then(|| cluster.processes.to_string());
+fn worker_arguments(cluster: &ClusterSpec, settings: &PodSpec) -> Vec<String> {
+    let process_count = (cluster.processes != AUTO).then(|| cluster.processes.to_string());
     vec![
         "worker".to_owned(),
         format!("--cluster={}", cluster.name),
-        format!("--processes={}", number.as_deref().unwrap_or("auto")),
+        format!("--processes={}", process_count.as_deref().unwrap_or("auto")),
         format!("--suite={}", settings.suite),
         format!("--data={DIRECTORY}/data"),
         format!("--service-account={CREDENTIALS}"),
@@ -291,21 +307,21 @@ fn arguments(cluster: &ClusterSpec, settings: &PodSpec) -> Vec<String> {
     ]
 }
 
-// === impl Member ===
+// === impl PodWorker ===
 
-impl Member {
+impl PodWorker {
     /// Waits until the pod runs, and starts the program in it. Returns the name of its node.
-    async fn prepare(&self, tell: impl FnMut(&str)) -> Result<String, PodError> {
-        let node = self.place.started(&self.pod, tell).await?;
-        let Common { program, inputs, .. } = &*self.common;
-        self.place.install_with(&self.pod, &self.worker.image, program, inputs).await?;
+    async fn prepare(&self, on_progress: impl FnMut(&str)) -> Result<String, PodError> {
+        let node = self.pod_client.wait_until_running(&self.pod, on_progress).await?;
+        let SharedPodState { binary, inputs, .. } = &*self.shared;
+        self.pod_client.install_with(&self.pod, &self.worker.image, binary, inputs).await?;
         Ok(node)
     }
 
     /// Waits until a new pod runs. One that does not start, or not before the serial specs, is deleted: those of
     /// the scheduler wait for every pending pod, and fail.
-    async fn start_or_withdraw(&self) -> Result<(), Unconnected> {
-        let too_late = async {
+    async fn await_start_or_delete(&self) -> Result<(), WorkerConnectError> {
+        let serial_specs_start = async {
             loop {
                 tokio::time::sleep(PHASE_POLL_INTERVAL).await;
                 if matches!(self.may_start().await, Ok(false)) {
@@ -314,27 +330,27 @@ impl Member {
             }
         };
         let error = tokio::select! {
-            started = self.place.started(&self.pod, |_| {}) => match started {
+            started = self.pod_client.wait_until_running(&self.pod, |_| {}) => match started {
                 Err(error @ PodError::NotStarted { .. }) => error.into(),
                 other => return Ok(other.map(drop)?),
             },
-            () = too_late => Unconnected::NotNow("it did not start in time".to_owned()),
+            () = serial_specs_start => WorkerConnectError::ReplacementDeferred("it did not start in time".to_owned()),
         };
-        self.place.withdraw(&self.pod).await.map_err(PodError::from)?;
+        self.pod_client.delete_pod(&self.pod).await.map_err(PodError::from)?;
         Err(error)
     }
 
     /// Whether a pod of this worker may be starting now.
     async fn may_start(&self) -> Result<bool, PodError> {
         let number = self.worker.number;
-        let pods = self.place.pods().await?;
-        let others = pods.iter().any(|pod| pod.is_alive && pod.worker != number);
-        Ok(may_replace(number, others, self.is_serial().await))
+        let pods = self.pod_client.pods().await?;
+        let has_other_workers = pods.iter().any(|pod| pod.is_alive && pod.worker != number);
+        Ok(may_replace(number, has_other_workers, self.is_in_serial_phase().await))
     }
 
     /// Keeps the worker connected, until the task is aborted.
-    fn keep(self, opener: &Opener, spawner: &Spawner) -> Task {
-        let name = self.place.name().to_owned();
+    fn keep_connected(self, opener: &Opener, spawner: &Spawner) -> Task {
+        let name = self.pod_client.name().to_owned();
         let client = Identity { role: Role::Worker, name: name.clone() };
         let number = self.worker.number;
         let connected = opener.clone().keep_open(client, self);
@@ -342,9 +358,11 @@ impl Member {
     }
 
     /// Whether serial specs run on the cluster, or may do so soon.
-    async fn is_serial(&self) -> bool {
-        let request = StatusRequest { run: self.served.run.clone() };
-        let Ok(status) = self.served.coordinator.clone().status(request).await else { return true };
+    async fn is_in_serial_phase(&self) -> bool {
+        let request = StatusRequest { run: self.run_client.run.clone() };
+        let Ok(status) = self.run_client.coordinator.clone().status(request).await else {
+            return true;
+        };
         let status = serde_json::from_slice::<RunStatus>(&status.into_inner().status_json);
         let mut sessions = status.iter().flat_map(|status| status.sessions.values());
         sessions.any(|session| {
@@ -354,41 +372,41 @@ impl Member {
     }
 }
 
-impl Open for Member {
+impl Open for PodWorker {
     type Io = DuplexStream;
-    type Error = Unconnected;
+    type Error = WorkerConnectError;
 
     /// Connects to the worker. If its pod is gone, it gets another one first.
-    async fn open(&mut self) -> Result<DuplexStream, Unconnected> {
-        let progress = self.place.look(&self.pod).await.map_err(PodError::from)?;
-        if let Progress::Over(why) = progress
-            && let is_ending = self.common.is_ending.read().await
+    async fn open(&mut self) -> Result<DuplexStream, WorkerConnectError> {
+        let progress = self.pod_client.pod_state(&self.pod).await.map_err(PodError::from)?;
+        if let Progress::Over(reason) = progress
+            && let is_ending = self.shared.is_ending.read().await
             && !*is_ending
         {
             if !self.may_start().await? {
-                return Err(Unconnected::NotNow(why));
+                return Err(WorkerConnectError::ReplacementDeferred(reason));
             }
-            tracing::warn!(pod = self.pod, why, "replacing a worker pod");
+            tracing::warn!(pod = self.pod, why = reason, "replacing a worker pod");
             // Its namespace may be gone as well, if nobody was connected for long.
-            self.place.prepare().await?;
-            let pod = self.place.create(&self.worker, self.starts + 1).await;
+            self.pod_client.prepare().await?;
+            let pod = self.pod_client.create(&self.worker, self.pod_count + 1).await;
             self.pod = pod.map_err(PodError::from)?;
-            self.starts += 1;
+            self.pod_count += 1;
             self.is_ready = false;
         }
         if !self.is_ready {
-            self.start_or_withdraw().await?;
+            self.await_start_or_delete().await?;
             self.prepare(|_| {}).await?;
             self.is_ready = true;
         }
-        Ok(self.place.connect(&self.pod).await.map_err(PodError::from)?)
+        Ok(self.pod_client.connect(&self.pod).await.map_err(PodError::from)?)
     }
 }
 
 /// Whether a lost worker may get a new pod. A pod that is starting disturbs serial specs that look at the whole
 /// cluster. Without any worker there are none.
-fn may_replace(number: u32, others: bool, serial: bool) -> bool {
-    !serial || (!others && number == 1)
+fn may_replace(number: u32, has_other_workers: bool, is_serial_phase: bool) -> bool {
+    !is_serial_phase || (!has_other_workers && number == 1)
 }
 
 #[cfg(test)]

@@ -82,7 +82,7 @@ pub fn aggregator() -> RequireRole {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn a_caller_that_sends_a_stream_has_a_deadline_of_its_own_or_none() {
+    fn client_streaming_calls_have_their_own_deadline_or_none() {
         let (coordinator, aggregator, raft) = (
             include_str!("../../../../proto/proto/multibeam/coordinator/v1/coordinator.proto"),
             include_str!("../../../../proto/proto/multibeam/aggregator/v1/aggregator.proto"),

@@ -11,7 +11,7 @@ use multibeam_model::run::RunSpec;
 use multibeam_model::secrets::ENCRYPTED;
 use nix::unistd::getuid;
 
-use crate::setup::suites::cache::own;
+use crate::setup::suites::cache::ensure_private_dir;
 use crate::support::error::Error;
 use crate::support::notice::Notices;
 
@@ -19,31 +19,31 @@ use crate::support::notice::Notices;
 const KEY_BYTES: usize = 32;
 
 /// A run as it is stored: with its secrets encrypted. The key is made when it is first needed.
-pub(crate) fn encrypted(spec: &RunSpec, notices: &Notices) -> RunSpec {
-    encrypted_with(spec, || own_key(notices))
+pub(crate) fn encrypt_secrets(spec: &RunSpec, notices: &Notices) -> RunSpec {
+    encrypted_with(spec, || load_or_create_key(notices))
 }
 
 /// A text as it is stored if any part of it may be a secret.
-pub(crate) fn encrypted_text(text: &str, notices: &Notices) -> String {
-    own_key(notices).encrypt(text)
+pub(crate) fn encrypt_text(text: &str, notices: &Notices) -> String {
+    load_or_create_key(notices).encrypt(text)
 }
 
-/// The text that [`encrypted_text`] was given.
+/// The text that [`encrypt_text`] was given.
 ///
 /// # Errors
 /// When this user has another key, or none.
-pub(crate) fn decrypted_text(stored: &str) -> Result<String, Error> {
-    kept_key().and_then(|key| key.decrypt(stored.strip_prefix(ENCRYPTED)?)).ok_or_else(|| {
+pub(crate) fn decrypt_text(stored: &str) -> Result<String, Error> {
+    existing_key().and_then(|key| key.decrypt(stored.strip_prefix(ENCRYPTED)?)).ok_or_else(|| {
         Error::input("cannot decrypt it").hint(format!(
             "copy {} from the machine that started the run",
-            shown_key_file().display()
+            key_file_for_hints().display()
         ))
     })
 }
 
-fn own_key(notices: &Notices) -> Key {
-    let kept = |file: io::Result<PathBuf>| Key::read_or_create(&file?);
-    let key = kept(key_file()).or_else(|error| kept(temporary_key_file()).or(Err(error)));
+fn load_or_create_key(notices: &Notices) -> Key {
+    let load = |file: io::Result<PathBuf>| Key::read_or_create(&file?);
+    let key = load(key_file()).or_else(|error| load(temporary_key_file()).or(Err(error)));
     key.unwrap_or_else(|error| {
         notices.warn(format_args!(
             "cannot keep a key for the run's secrets, so it may not be possible to resume it: {error} (hint: set XDG_STATE_HOME to a directory that you can write to)"
@@ -52,12 +52,12 @@ fn own_key(notices: &Notices) -> Key {
     })
 }
 
-fn kept_key() -> Option<Key> {
+fn existing_key() -> Option<Key> {
     let key = key_file().ok().and_then(|file| Key::read(&file).ok());
     key.or_else(|| Key::read(&temporary_key_file().ok()?).ok())
 }
 
-fn shown_key_file() -> PathBuf {
+fn key_file_for_hints() -> PathBuf {
     key_file().unwrap_or_else(|_| "$XDG_STATE_HOME/multibeam/key".into())
 }
 
@@ -65,22 +65,24 @@ fn shown_key_file() -> PathBuf {
 ///
 /// # Errors
 /// When a secret can be had in neither way.
-pub(crate) fn decrypted(spec: &RunSpec) -> Result<RunSpec, Error> {
-    decrypted_with(spec, kept_key().as_ref(), |name| std::env::var(name).ok()).map_err(|missing| {
-        let file = shown_key_file();
-        Error::input(format!("cannot decrypt the run's secrets: {}", missing.join(", "))).hint(
+pub(crate) fn decrypt_secrets(spec: &RunSpec) -> Result<RunSpec, Error> {
+    decrypted_with(spec, existing_key().as_ref(), |name| std::env::var(name).ok()).map_err(
+        |missing| {
+            let file = key_file_for_hints();
+            Error::input(format!("cannot decrypt the run's secrets: {}", missing.join(", "))).hint(
             format!(
                 "set variables of these names, or copy {} from the machine that started the run",
                 file.display()
             ),
         )
-    })
+        },
+    )
 }
 
 fn encrypted_with(spec: &RunSpec, key: impl Fn() -> Key) -> RunSpec {
-    let (mut spec, mut known) = (spec.clone(), None);
+    let (mut spec, mut cached_key) = (spec.clone(), None);
     for target in &mut spec.targets {
-        target.suite.replace_secrets(|_, value| known.get_or_insert_with(&key).encrypt(value));
+        target.suite.replace_secrets(|_, value| cached_key.get_or_insert_with(&key).encrypt(value));
     }
     spec
 }
@@ -95,8 +97,8 @@ fn decrypted_with(
     for target in &mut spec.targets {
         target.suite.replace_secrets(|name, value| {
             // Earlier versions stored secrets as they are.
-            let Some(sealed) = value.strip_prefix(ENCRYPTED) else { return value.to_owned() };
-            key.and_then(|key| key.decrypt(sealed)).or_else(|| variable(name)).unwrap_or_else(
+            let Some(ciphertext) = value.strip_prefix(ENCRYPTED) else { return value.to_owned() };
+            key.and_then(|key| key.decrypt(ciphertext)).or_else(|| variable(name)).unwrap_or_else(
                 || {
                     missing.push(name.to_owned());
                     String::new()
@@ -119,7 +121,7 @@ fn key_file() -> io::Result<PathBuf> {
 /// Where the key is if the user has no home to write to, as in many containers.
 fn temporary_key_file() -> io::Result<PathBuf> {
     let directory = std::env::temp_dir().join(format!("multibeam-key-{}", getuid()));
-    own(&directory, getuid()).map(|()| directory.join("key"))
+    ensure_private_dir(&directory, getuid()).map(|()| directory.join("key"))
 }
 
 struct Key([u8; KEY_BYTES]);
@@ -142,11 +144,11 @@ impl Key {
             let directory = file.parent().unwrap_or(Path::new("."));
             DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
             // Temporary files have mode 0600.
-            let mut new = tempfile::NamedTempFile::new_in(directory)?;
-            new.write_all(&Self::random().0)?;
-            new.as_file().sync_all()?;
+            let mut temp_file = tempfile::NamedTempFile::new_in(directory)?;
+            temp_file.write_all(&Self::random().0)?;
+            temp_file.as_file().sync_all()?;
             // If another run was faster, its key counts.
-            let _ = new.persist_noclobber(file);
+            let _ = temp_file.persist_noclobber(file);
         }
         Self::read(file)
     }
@@ -162,8 +164,8 @@ impl Key {
         format!("{ENCRYPTED}{}{}", hex::encode(nonce.as_ref()), hex::encode(bytes))
     }
 
-    fn decrypt(&self, sealed: &str) -> Option<String> {
-        let mut bytes = hex::decode(sealed).ok()?;
+    fn decrypt(&self, ciphertext: &str) -> Option<String> {
+        let mut bytes = hex::decode(ciphertext).ok()?;
         let (nonce, bytes) = bytes.split_at_mut_checked(NONCE_LEN)?;
         let nonce = Nonce::try_assume_unique_for_key(nonce).ok()?;
         let secret = self.cipher().open_in_place(nonce, Aad::empty(), bytes).ok()?;

@@ -11,14 +11,15 @@ use multibeam_rt::endpoints::Endpoints;
 use tonic::Status;
 
 use super::connect;
-use crate::run::request::Request;
+pub use crate::compat::services_served_names::*;
+use crate::run::request::RunRequest;
 use crate::support::error::Error;
 use crate::support::location::Tls;
 use crate::support::notice::Notices;
 
 /// The id of a run, with gRPC clients of the coordinator that has it.
 #[derive(Clone, Debug)]
-pub struct Served {
+pub struct RunClient {
     /// The id of the run.
     pub run: String,
     /// The coordinator.
@@ -36,9 +37,9 @@ pub fn user_name() -> String {
     std::env::var("USER").unwrap_or_else(|_| "somebody".to_owned())
 }
 
-// === impl Served ===
+// === impl RunClient ===
 
-impl Served {
+impl RunClient {
     /// Clients over connections to a program that serves both the coordinator and the results.
     pub fn over(channel: Endpoints, run: String) -> Self {
         Self {
@@ -53,66 +54,71 @@ impl Served {
     }
 
     /// Connects to coordinator services. The beginning of an id is enough. Without one, it is the
-    /// newest run; with `open`, the newest one that has not ended.
+    /// newest run; with `unfinished_only`, the newest one that has not ended.
     ///
     /// # Errors
     /// When no coordinator can be reached, or there is no such run.
-    pub async fn at(
+    pub async fn connect(
         urls: &[String],
         tls: &Tls,
         run: Option<&str>,
-        open: bool,
+        unfinished_only: bool,
         notices: &Notices,
     ) -> Result<Self, Error> {
         let channel = connect::coordinators(urls, tls, notices).await?;
-        let mut served = Self::over(channel, run.unwrap_or_default().to_owned());
-        served.run = match run {
-            None => served.newest(open).await?,
+        let mut client = Self::over(channel, run.unwrap_or_default().to_owned());
+        client.run = match run {
+            None => client.newest_run_id(unfinished_only).await?,
             Some("") => String::new(),
-            Some(_) => served.whole_id().await?,
+            Some(_) => client.expand_id().await?,
         };
-        Ok(served)
+        Ok(client)
     }
 
-    async fn newest(&mut self, open: bool) -> Result<String, Error> {
+    async fn newest_run_id(&mut self, unfinished_only: bool) -> Result<String, Error> {
         let runs = self.coordinator.list_runs(ListRunsRequest {}).await?.into_inner().runs;
-        for row in runs.into_iter().rev().filter(|run| !open || run.state() != RunState::Ended) {
-            if self.tried_run(&row.run).await.is_none() {
+        for row in
+            runs.into_iter().rev().filter(|run| !unfinished_only || run.state() != RunState::Ended)
+        {
+            if self.original_run_id(&row.run).await.is_none() {
                 return Ok(row.run);
             }
         }
-        let such = if open { "run that has not ended" } else { "run" };
-        Err(Error::input(format!("this coordinator has no {such}")))
+        let description = if unfinished_only { "run that has not ended" } else { "run" };
+        Err(Error::input(format!("this coordinator has no {description}")))
     }
 
     /// The id that begins with `self.run`. If there is none, the next call says why.
-    async fn whole_id(&mut self) -> Result<String, Error> {
-        let start = self.run.clone();
+    async fn expand_id(&mut self) -> Result<String, Error> {
+        let prefix = self.run.clone();
         // A coordinator knows its recent runs even while no aggregator answers.
-        if self.coordinator.status(StatusRequest { run: start.clone() }).await.is_ok() {
-            return Ok(start);
+        if self.coordinator.status(StatusRequest { run: prefix.clone() }).await.is_ok() {
+            return Ok(prefix);
         }
         let rows = self.coordinator.list_runs(ListRunsRequest {}).await?.into_inner().runs;
         let mut runs = Vec::from_iter(rows.into_iter().map(|row| row.run));
-        runs.retain(|run| run.starts_with(&start));
-        if runs.contains(&start) {
-            return Ok(start);
+        runs.retain(|run| run.starts_with(&prefix));
+        if runs.contains(&prefix) {
+            return Ok(prefix);
         }
         // The id of tries begins with that of their run, which is the oldest one or has expired.
         while let Some(last) = runs.last()
-            && self.tried_run(last).await.is_some_and(|tried| tried.starts_with(&start))
+            && self
+                .original_run_id(last)
+                .await
+                .is_some_and(|original| original.starts_with(&prefix))
         {
             runs.pop();
         }
         if runs.len() > 1 {
-            return Err(ReadError::SeveralRuns { start, runs }.into());
+            return Err(ReadError::SeveralRuns { start: prefix, runs }.into());
         }
-        Ok(runs.pop().unwrap_or(start))
+        Ok(runs.pop().unwrap_or(prefix))
     }
 
     /// The run whose failed specs a run only tries again. Such tries are meant only by their id.
-    async fn tried_run(&self, run: &str) -> Option<String> {
-        Request::fetch(&self.with_run(run.to_owned())).await.ok()??.tries_of
+    async fn original_run_id(&self, run: &str) -> Option<String> {
+        RunRequest::fetch(&self.with_run(run.to_owned())).await.ok()??.tries_of
     }
 
     /// The same clients for another run.
@@ -133,12 +139,16 @@ impl Served {
         self.cancel_as(user_name(), force).await
     }
 
-    /// Cancels the run in the name of `by`, whom the results then name.
+    /// Cancels the run in the name of `requester`, whom the results then name.
     ///
     /// # Errors
     /// When the coordinator refuses, or does not answer.
-    pub async fn cancel_as(&mut self, by: String, force: bool) -> Result<CancelResponse, Status> {
-        let request = CancelRequest { run: self.run.clone(), force, by };
+    pub async fn cancel_as(
+        &mut self,
+        requester: String,
+        force: bool,
+    ) -> Result<CancelResponse, Status> {
+        let request = CancelRequest { run: self.run.clone(), force, by: requester };
         self.coordinator.cancel(request).await.map(tonic::Response::into_inner)
     }
 }

@@ -33,25 +33,25 @@ pub async fn listen(
     security: &Security,
 ) -> Result<(Incoming, SocketAddr), Error> {
     security.check_listen(address).or_fail(ErrorKind::Input)?;
-    let failed = |error: io::Error| {
+    let to_error = |error: io::Error| {
         Error::environment(format!("cannot listen on {address}")).caused_by(error)
     };
-    let listener = TcpListener::bind(address).await.map_err(failed)?;
-    let bound = listener.local_addr().map_err(failed)?;
+    let listener = TcpListener::bind(address).await.map_err(to_error)?;
+    let bound = listener.local_addr().map_err(to_error)?;
     Ok((security.incoming(listener), bound))
 }
 
-/// Runs a server to its end. `held` is dropped then, such as the cutter, which closes the connections that are
+/// Runs a server to its end. `guard` is dropped then, such as the cutter, which closes the connections that are
 /// left.
 pub fn spawn_server(
     spawner: &Spawner,
     name: &'static str,
-    held: impl Send + 'static,
-    served: impl Future<Output = Result<(), tonic::transport::Error>> + Send + 'static,
+    guard: impl Send + 'static,
+    server: impl Future<Output = Result<(), tonic::transport::Error>> + Send + 'static,
 ) {
     spawner.spawn(name, async move {
-        let _held = held;
-        if let Err(error) = served.await {
+        let _guard = guard;
+        if let Err(error) = server.await {
             tracing::error!(%error, "the {name}'s server has ended");
         }
     });

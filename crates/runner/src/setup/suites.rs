@@ -7,7 +7,7 @@ pub mod discovery;
 pub(crate) mod for_cluster;
 pub mod images;
 pub mod pulls;
-pub(crate) mod questions;
+pub(crate) mod query;
 pub mod releases;
 pub mod repo_list;
 pub mod required;

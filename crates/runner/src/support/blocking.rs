@@ -6,7 +6,7 @@ use std::io;
 ///
 /// # Errors
 /// When the runtime cannot be made.
-pub fn block_on<T>(question: impl Future<Output = T>) -> io::Result<T> {
+pub fn block_on<T>(future: impl Future<Output = T>) -> io::Result<T> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    Ok(runtime.block_on(question))
+    Ok(runtime.block_on(future))
 }

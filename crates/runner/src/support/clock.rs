@@ -12,7 +12,7 @@ pub fn now() -> Timestamp {
 }
 
 /// Now, in the form that result files use.
-pub(crate) fn go_now() -> GoTime {
+pub(crate) fn now_as_go_time() -> GoTime {
     GoTime::from_unix_nanos(now().0)
 }
 

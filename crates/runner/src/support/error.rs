@@ -10,10 +10,12 @@ use multibeam_images::ImageError;
 use multibeam_reader::ReadError;
 use multibeam_results::ExportError;
 use multibeam_runfile::{Diagnostics, Severity, Styles};
-use multibeam_text::clean;
+use multibeam_text::sanitize_line;
 pub use multibeam_text::with_causes;
 use multibeam_webhook::WebhookError;
 use tonic::{Code, Status};
+
+pub use crate::compat::support_error_names::*;
 
 /// Something failed. It is shown as one line with its causes; [`Error::hints`] say what to do.
 /// [`source`](StdError::source) gives the underlying error, for callers that need its type.
@@ -46,7 +48,7 @@ struct Inner {
     message: String,
     /// Nothing changes the source, so it does not keep an `Error` from being unwind safe.
     source: Option<AssertUnwindSafe<Box<dyn StdError + Send + Sync>>>,
-    place: Option<String>,
+    context: Option<String>,
     hints: Vec<String>,
     findings: Option<Findings>,
     later: Vec<Error>,
@@ -74,9 +76,18 @@ pub trait OrFailWithSource<T> {
 impl Error {
     /// An error of this kind.
     pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
-        let (source, place, hints, findings, later, is_announced) = Default::default();
+        let (source, context, hints, findings, later, is_announced) = Default::default();
         let message = message.into();
-        Self(Box::new(Inner { kind, message, source, place, hints, findings, later, is_announced }))
+        Self(Box::new(Inner {
+            kind,
+            message,
+            source,
+            context,
+            hints,
+            findings,
+            later,
+            is_announced,
+        }))
     }
 
     /// The input is wrong.
@@ -122,8 +133,8 @@ impl Error {
 
     /// Adds where the error happened, such as `in results/junit_01.xml`.
     #[must_use]
-    pub fn within(mut self, place: impl Into<String>) -> Self {
-        self.0.place = Some(place.into());
+    pub fn within(mut self, context: impl Into<String>) -> Self {
+        self.0.context = Some(context.into());
         self
     }
 
@@ -149,7 +160,7 @@ impl Error {
     /// Where the error happened.
     #[must_use]
     pub fn place(&self) -> Option<&str> {
-        self.0.place.as_deref()
+        self.0.context.as_deref()
     }
 
     /// Advice for the user, the most specific first.
@@ -176,7 +187,7 @@ impl Error {
         self.0.is_announced
     }
 
-    pub(crate) fn announced(mut self) -> Self {
+    pub(crate) fn mark_announced(mut self) -> Self {
         self.0.is_announced = true;
         self
     }
@@ -184,8 +195,8 @@ impl Error {
 
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(place) = self.place() {
-            write!(f, "{place}: ")?;
+        if let Some(context) = self.place() {
+            write!(f, "{context}: ")?;
         }
         f.write_str(self.message())?;
         self.hints().iter().try_for_each(|hint| write!(f, " (hint: {hint})"))?;
@@ -305,16 +316,16 @@ impl Findings {
     pub fn render(&self, styles: &Styles) -> String {
         let unplaced = self.unplaced.iter().map(|(severity, text)| {
             // The text may contain output of a suite.
-            let lines: Vec<String> = text.lines().map(clean).collect();
+            let lines: Vec<String> = text.lines().map(sanitize_line).collect();
             format!("{severity}: {}\n", lines.join("\n"))
         });
-        unplaced.chain(self.in_file.iter().map(|found| found.render(styles))).collect()
+        unplaced.chain(self.in_file.iter().map(|diagnostics| diagnostics.render(styles))).collect()
     }
 }
 
 impl From<Diagnostics> for Findings {
-    fn from(found: Diagnostics) -> Self {
-        Self { unplaced: Vec::new(), in_file: Some(found) }
+    fn from(diagnostics: Diagnostics) -> Self {
+        Self { unplaced: Vec::new(), in_file: Some(diagnostics) }
     }
 }
 
@@ -334,10 +345,10 @@ impl<T, E: StdError + Send + Sync + 'static> OrFailWithSource<T> for Result<T, E
 ///
 /// # Errors
 /// When either has failed. If both have, the second error follows the first.
-pub fn both<T>(work: Result<T, Error>, after: Result<(), Error>) -> Result<T, Error> {
-    match (work, after) {
+pub fn combine_results<T>(work: Result<T, Error>, cleanup: Result<(), Error>) -> Result<T, Error> {
+    match (work, cleanup) {
         (Err(first), Err(later)) => Err(first.and(later)),
-        (work, after) => after.and(work),
+        (work, cleanup) => cleanup.and(work),
     }
 }
 
@@ -346,7 +357,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_source_keeps_its_type_and_is_told_once() {
+    fn a_source_keeps_its_type_and_is_displayed_once() {
         let error = Error::input("cannot read x").caused_by(io::Error::other("gone")).hint("look");
         assert!(error.source().unwrap().is::<io::Error>());
         assert_eq!(with_causes(&error), "cannot read x: gone (hint: look)");

@@ -10,6 +10,7 @@ use multibeam_conformance::text::decode;
 use multibeam_files::{AtomicFile, read_at_most, read_head};
 use multibeam_results::ExportError;
 
+pub use crate::compat::support_files_names::*;
 use crate::support::error::{Error, ErrorKind, with_causes};
 
 /// The most bytes that are read of a hand-written file, such as a list of images.
@@ -39,22 +40,22 @@ impl From<WriteError> for Error {
     }
 }
 
-/// Reads up to one byte more than `most`, for callers that refuse this much in their own words.
+/// Reads up to one byte more than `max_bytes`, for callers that refuse this much in their own words.
 ///
 /// # Errors
 /// When it cannot be read.
-pub fn read_start(input: impl Read, most: usize) -> io::Result<Vec<u8>> {
-    read_head(input, most as u64 + 1)
+pub fn read_start(input: impl Read, max_bytes: usize) -> io::Result<Vec<u8>> {
+    read_head(input, max_bytes as u64 + 1)
 }
 
-/// Reads a file, a pipe, or a device with at most `most` bytes.
+/// Reads a file, a pipe, or a device with at most `max_bytes` bytes.
 ///
 /// # Errors
 /// When it cannot be read, or has more.
-pub fn read(path: &Path, most: usize) -> io::Result<Vec<u8>> {
-    read_at_most(File::open(path)?, most as u64)?.ok_or_else(|| {
-        let why = format!("expected at most {} MiB, found more", most.div_ceil(1 << 20));
-        io::Error::new(io::ErrorKind::FileTooLarge, why)
+pub fn read(path: &Path, max_bytes: usize) -> io::Result<Vec<u8>> {
+    read_at_most(File::open(path)?, max_bytes as u64)?.ok_or_else(|| {
+        let message = format!("expected at most {} MiB, found more", max_bytes.div_ceil(1 << 20));
+        io::Error::new(io::ErrorKind::FileTooLarge, message)
     })
 }
 
@@ -63,31 +64,31 @@ pub fn read(path: &Path, most: usize) -> io::Result<Vec<u8>> {
 /// # Errors
 /// When it cannot be read, is too large, or has another encoding.
 pub fn read_text(path: &Path) -> Result<String, Error> {
-    let bytes = read(path, MAX_TEXT).map_err(|error| unread(ErrorKind::Input, path, error))?;
+    let bytes = read(path, MAX_TEXT).map_err(|error| read_error(ErrorKind::Input, path, error))?;
     let name = path.display();
     decode(&bytes).map(String::from).ok_or_else(|| {
         Error::input(format!("{name} is not text in UTF-8 or UTF-16")).hint("save it as UTF-8")
     })
 }
 
-/// Passes each file of a tar archive to `take`, until that fails. No name leads out of the archive. Returns whether it
-/// is an archive; `shown` is its name in messages.
+/// Passes each file of a tar archive to `visit`, until that fails. No name leads out of the archive. Returns whether it
+/// is an archive; `display_name` is its name in messages.
 ///
 /// # Errors
-/// When it is damaged or too large, or `take` fails.
+/// When it is damaged or too large, or `visit` fails.
 pub fn each_in_archive(
     archive: impl Read,
-    shown: &str,
-    mut take: impl FnMut(&str, &mut dyn Read) -> io::Result<()>,
+    display_name: &str,
+    mut visit: impl FnMut(&str, &mut dyn Read) -> io::Result<()>,
 ) -> io::Result<bool> {
-    let mut taken = Ok(());
-    let read = archive_files(archive, shown, &mut |name, content| {
-        if taken.is_ok() {
-            taken = take(name, content);
+    let mut result = Ok(());
+    let read_result = archive_files(archive, display_name, &mut |name, content| {
+        if result.is_ok() {
+            result = visit(name, content);
         }
     });
-    let is_archive = read.map_err(|error| io::Error::other(with_causes(&error)))?;
-    taken.map(|()| is_archive)
+    let is_archive = read_result.map_err(|error| io::Error::other(with_causes(&error)))?;
+    result.map(|()| is_archive)
 }
 
 /// Creates a file, and the directories above it.
@@ -103,36 +104,36 @@ pub fn create_with_parents(path: &Path) -> io::Result<File> {
 /// # Errors
 /// When it cannot be written.
 pub fn write_file(path: &Path, bytes: &[u8]) -> Result<(), Error> {
-    write_with(path, |out| out.write_all(bytes))
+    write_file_with(path, |out| out.write_all(bytes))
 }
 
 /// Lets `write` fill a file [beside its place](write_beside). An error names the file.
-pub(crate) fn write_with(
+pub(crate) fn write_file_with(
     path: &Path,
     write: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>,
 ) -> Result<(), Error> {
-    write_beside(path, write).map_err(|source| unwritten(path, source))
+    write_atomically(path, write).map_err(|source| write_error(path, source))
 }
 
 /// Writes a value as compact JSON.
 pub(crate) fn write_json(path: &Path, value: &impl serde::Serialize) -> Result<(), Error> {
-    write_with(path, |out| Ok(serde_json::to_writer(out, value)?))
+    write_file_with(path, |out| Ok(serde_json::to_writer(out, value)?))
 }
 
 /// Writes a large file [beside its place](write_beside), and creates the directories above it.
 ///
 /// # Errors
 /// When it cannot be written, or `write` fails.
-pub fn write_whole(
+pub fn write_creating_dirs(
     path: &Path,
     write: impl FnOnce(&mut BufWriter<File>) -> Result<(), ExportError>,
 ) -> Result<(), Error> {
-    let failed = |source| unwritten(path, source);
-    fs::create_dir_all(path.parent().unwrap_or(Path::new("."))).map_err(failed)?;
-    let written = write_beside(path, |out| write(out).map_err(io::Error::other));
-    written.map_err(|error| match error.downcast::<ExportError>() {
+    let to_error = |source| write_error(path, source);
+    fs::create_dir_all(path.parent().unwrap_or(Path::new("."))).map_err(to_error)?;
+    let write_result = write_atomically(path, |out| write(out).map_err(io::Error::other));
+    write_result.map_err(|error| match error.downcast::<ExportError>() {
         Ok(error) => Error::from(error).within(format!("while writing {}", path.display())),
-        Err(source) => failed(source),
+        Err(source) => to_error(source),
     })
 }
 
@@ -149,7 +150,7 @@ pub fn write_new(path: &Path, bytes: &[u8]) -> io::Result<()> {
 ///
 /// # Errors
 /// When it cannot be written, or `write` fails.
-pub(crate) fn write_beside(
+pub(crate) fn write_atomically(
     path: &Path,
     write: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>,
 ) -> io::Result<()> {
@@ -157,41 +158,41 @@ pub(crate) fn write_beside(
         let mut out = BufWriter::new(file);
         write(&mut out).and_then(|()| out.flush())
     };
-    let Some(place) = replaceable(path) else { return fill(File::create(path)?) };
+    let Some(destination) = resolve_regular_file(path) else { return fill(File::create(path)?) };
     // A file that may not be written is not replaced either.
-    let earlier = match File::options().write(true).open(&place) {
+    let existing = match File::options().write(true).open(&destination) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-        earlier => Some(earlier?),
+        existing => Some(existing?),
     };
-    let mut pending = match AtomicFile::unique(&place).begin() {
+    let mut pending = match AtomicFile::unique(&destination).begin() {
         Ok(pending) => pending,
         // The directory belongs to somebody else, and only this file is ours.
-        Err(error) if earlier.is_some() && error.kind() != io::ErrorKind::StorageFull => {
-            return in_place(&place, fill);
+        Err(error) if existing.is_some() && error.kind() != io::ErrorKind::StorageFull => {
+            return overwrite_in_place(&destination, fill);
         }
         Err(error) => return Err(error),
     };
-    if let Some(earlier) = earlier.and_then(|file| file.metadata().ok()) {
+    if let Some(existing) = existing.and_then(|file| file.metadata().ok()) {
         // Not every user and file system can do this.
-        let _ = fchown(&pending.file, Some(earlier.uid()), Some(earlier.gid()));
-        let _ = pending.file.set_permissions(Permissions::from_mode(earlier.mode() & 0o777));
+        let _ = fchown(&pending.file, Some(existing.uid()), Some(existing.gid()));
+        let _ = pending.file.set_permissions(Permissions::from_mode(existing.mode() & 0o777));
     }
     fill(pending.file.try_clone()?)?;
     // A file that is mounted into a container cannot be replaced.
     pending.commit().or_else(|_| {
-        in_place(&place, |mut file| {
+        overwrite_in_place(&destination, |mut file| {
             io::copy(&mut File::open(pending.temporary())?, &mut file).map(drop)
         })
     })
 }
 
 /// Overwrites a file. If that fails, it is empty.
-fn in_place(path: &Path, fill: impl FnOnce(File) -> io::Result<()>) -> io::Result<()> {
+fn overwrite_in_place(path: &Path, fill: impl FnOnce(File) -> io::Result<()>) -> io::Result<()> {
     fill(File::create(path)?).inspect_err(|_| drop(File::create(path)))
 }
 
 /// The file that a path leads to, unless it is no ordinary file.
-pub(crate) fn replaceable(path: &Path) -> Option<PathBuf> {
+pub(crate) fn resolve_regular_file(path: &Path) -> Option<PathBuf> {
     let mut path = std::path::absolute(path).ok()?;
     for _ in 0..MAX_LINKS {
         // /dev/stdout and /dev/fd lead there. Their files are open already, under whatever name.
@@ -206,26 +207,26 @@ pub(crate) fn replaceable(path: &Path) -> Option<PathBuf> {
 }
 
 /// The error for a file or directory that cannot be read.
-pub(crate) fn unread(kind: ErrorKind, path: &Path, source: io::Error) -> Error {
+pub(crate) fn read_error(kind: ErrorKind, path: &Path, source: io::Error) -> Error {
     Error::new(kind, format!("cannot read {}", path.display())).caused_by(source)
 }
 
 /// The error for a file that cannot be written or removed.
-pub fn unwritten(path: &Path, source: io::Error) -> Error {
+pub fn write_error(path: &Path, source: io::Error) -> Error {
     WriteError { path: path.to_owned(), source }.into()
 }
 
 /// Makes a temporary directory that only this user can read.
 #[doc(hidden)]
-pub fn private_scratch(parent: &Path) -> Result<tempfile::TempDir, Error> {
+pub fn private_temp_dir(parent: &Path) -> Result<tempfile::TempDir, Error> {
     let private = std::os::unix::fs::PermissionsExt::from_mode(0o700);
-    let made = tempfile::Builder::new().permissions(private).tempdir_in(parent);
-    made.map_err(|error| unwritten(parent, error))
+    let created = tempfile::Builder::new().permissions(private).tempdir_in(parent);
+    created.map_err(|error| write_error(parent, error))
 }
 
 /// Copies a file [beside its place](write_beside), and creates the directories above it.
 pub(crate) fn copy_file(from: &Path, to: &Path) -> Result<(), Error> {
     fs::create_dir_all(to.parent().unwrap_or(to))
-        .and_then(|()| write_beside(to, |out| io::copy(&mut File::open(from)?, out).map(drop)))
-        .map_err(|error| unwritten(to, error))
+        .and_then(|()| write_atomically(to, |out| io::copy(&mut File::open(from)?, out).map(drop)))
+        .map_err(|error| write_error(to, error))
 }

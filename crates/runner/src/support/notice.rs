@@ -9,7 +9,7 @@ use multibeam_kubernetes::Diagnosis;
 use crate::support::error::{Error, Findings};
 
 /// Work that takes less time than this, for example because of a cache, shows no progress.
-const QUIET_START: Duration = Duration::from_millis(800);
+const PROGRESS_DELAY: Duration = Duration::from_millis(800);
 
 /// How often progress is reported.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
@@ -48,8 +48,8 @@ pub struct Notices(Arc<dyn Fn(Notice<'_>) + Send + Sync>);
 
 impl Notices {
     /// Gives each notice to a function, at once and on whichever thread does the work.
-    pub fn new(take: impl Fn(Notice<'_>) + Send + Sync + 'static) -> Self {
-        Self(Arc::new(take))
+    pub fn new(callback: impl Fn(Notice<'_>) + Send + Sync + 'static) -> Self {
+        Self(Arc::new(callback))
     }
 
     /// Passes a notice to the front end.
@@ -83,18 +83,18 @@ impl Notices {
         if !error.is_announced() {
             self.send(Notice::Failure(&error));
         }
-        error.announced()
+        error.mark_announced()
     }
 
     /// Waits for some work. If it is slow, its progress says what it is and how long it has taken.
-    pub async fn while_waiting<T>(&self, what: &str, work: impl Future<Output = T>) -> T {
-        let (begun, mut ticks) = (Instant::now(), tokio::time::interval(PROGRESS_INTERVAL));
+    pub async fn while_waiting<T>(&self, activity: &str, work: impl Future<Output = T>) -> T {
+        let (started, mut ticks) = (Instant::now(), tokio::time::interval(PROGRESS_INTERVAL));
         tokio::pin!(work);
         let result = loop {
             tokio::select! {
                 result = &mut work => break result,
-                _ = ticks.tick() => if begun.elapsed() >= QUIET_START {
-                    self.send(Notice::Progress(&format!("{what} … {}s", begun.elapsed().as_secs())));
+                _ = ticks.tick() => if started.elapsed() >= PROGRESS_DELAY {
+                    self.send(Notice::Progress(&format!("{activity} … {}s", started.elapsed().as_secs())));
                 },
             }
         };

@@ -5,9 +5,9 @@ use std::path::{Component, Path};
 
 /// A path as it is shown: one with `..` is resolved if the file exists.
 pub fn shown_path(path: &str) -> Cow<'_, str> {
-    let parents = Path::new(path).components().any(|part| part == Component::ParentDir);
+    let has_parent_dir = Path::new(path).components().any(|part| part == Component::ParentDir);
     match std::fs::canonicalize(path) {
-        Ok(found) if parents => Cow::Owned(found.to_string_lossy().into_owned()),
+        Ok(canonical) if has_parent_dir => Cow::Owned(canonical.to_string_lossy().into_owned()),
         _ => Cow::Borrowed(path),
     }
 }
@@ -17,9 +17,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn people_see_paths_without_detours() {
-        let here = tempfile::tempdir().unwrap();
-        let directory = here.path().canonicalize().unwrap();
+    fn parent_components_are_resolved_for_display() {
+        let temp_dir = tempfile::tempdir().unwrap();
+        let directory = temp_dir.path().canonicalize().unwrap();
         std::fs::create_dir(directory.join("runs")).unwrap();
         std::fs::write(directory.join("e2e.test"), "").unwrap();
         let direct = directory.join("e2e.test").to_string_lossy().into_owned();

@@ -16,15 +16,15 @@ use crate::state::session::Session;
 use crate::tuning::SMALL_NODE_PODS;
 
 /// Whether the specs that run at once can fill a node of a cluster with this capacity.
-fn has_small_nodes(room: Capacity) -> bool {
-    room.pods < room.nodes.saturating_mul(SMALL_NODE_PODS)
+fn has_small_nodes(capacity: Capacity) -> bool {
+    capacity.pods < capacity.nodes.saturating_mul(SMALL_NODE_PODS)
 }
 
 impl Cluster {
     /// Whether nothing may run here beside a parallel group.
-    pub(crate) fn is_taken_by(&self, plan: &GroupPlan) -> bool {
-        plan.has(BuiltInLimit::Disruptive)
-            || self.room.is_some_and(has_small_nodes) && plan.has(BuiltInLimit::BindsPods)
+    pub(crate) fn must_run_alone(&self, plan: &GroupPlan) -> bool {
+        plan.has_limit(BuiltInLimit::Disruptive)
+            || self.capacity.is_some_and(has_small_nodes) && plan.has_limit(BuiltInLimit::BindsPods)
     }
 }
 
@@ -33,22 +33,22 @@ impl Run {
     pub(crate) fn may_disrupt(&self, session: &Session) -> bool {
         let mut waiting = self.targets[&session.target].pool_for(session.cluster);
         // Groups that process 1 cannot run may be waiting for its slot.
-        session.only_first()
+        session.has_only_first_process()
             && waiting.all(|(group, _)| group.plan.takes_cluster() || group.plan.avoid_first)
     }
 
     /// Whether a disruptive group, serial or not, is in progress on a cluster.
     pub(crate) fn is_disrupted(&self, cluster: ClusterId) -> bool {
-        self.disruptor(cluster).is_some()
+        self.disruptive_attempt(cluster).is_some()
     }
 
     /// The attempt of that group.
-    pub(crate) fn disruptor(&self, cluster: ClusterId) -> Option<AttemptId> {
-        let first = self.session_on(cluster)?.first()?;
-        let running = first.running().iter().map(|running| running.attempt);
-        running.chain(first.queued()).find(|attempt| {
+    pub(crate) fn disruptive_attempt(&self, cluster: ClusterId) -> Option<AttemptId> {
+        let first_process = self.session_on(cluster)?.first_process()?;
+        let running = first_process.running().iter().map(|running| running.attempt);
+        running.chain(first_process.queued()).find(|attempt| {
             let group = self.group(attempt.target, attempt.group);
-            group.is_some_and(|group| group.plan.has(BuiltInLimit::Disruptive))
+            group.is_some_and(|group| group.plan.has_limit(BuiltInLimit::Disruptive))
         })
     }
 }

@@ -24,7 +24,7 @@ use std::time::Duration;
 
 use multibeam_model::{GroupId, ProcessId, TargetId, WorkerId};
 
-use crate::state::group::Kind;
+use crate::state::group::GroupKind;
 use crate::state::horizon::Horizon;
 use crate::state::pool::Rank;
 use crate::state::process::Process;
@@ -32,7 +32,7 @@ use crate::state::run::Run;
 use crate::state::session::Session;
 
 /// What to do with a group that has to run alone.
-pub(crate) enum Alone {
+pub(crate) enum ExclusivePlacement {
     /// Assign the group to this process, whose worker is idle.
     Assign(ProcessId, WorkerId),
     /// Reserve this worker for the group.
@@ -51,45 +51,56 @@ impl Run {
         if is_busy && (self.fail_fast || target.pool.len() <= horizon.processes || is_overdue()) {
             return None;
         }
-        let place = self.place(session, process);
-        let usage = place.open().ok()?;
+        let candidate = self.candidate(session, process);
+        let usage = candidate.check_ready().ok()?;
         // Everything in the horizon counts from when it was found.
-        let now = horizon.age(self.now).div_f64(target.pace);
-        let load = now + self.load(process);
-        let longest = if horizon.others_finish_earlier(session.id, load, now) {
-            horizon.longest_group(session.id, load)
+        let horizon_age = horizon.age(self.now).div_f64(target.pace);
+        let load = horizon_age + self.remaining_work(process);
+        let duration_limit = if horizon.others_finish_earlier(session.id, load, horizon_age) {
+            horizon.max_group_duration(session.id, load)
         } else {
             Duration::MAX
         };
-        let fitting = target
-            .pool
-            .batches()
-            .filter(|(_, batch)| place.takes_kind(&usage, target.sample(batch), is_busy).is_ok());
-        let fitting = Vec::from_iter(fitting);
-        let is_free = |rank: &Rank| place.takes_single(&target.groups[&rank.id]).is_ok();
-        let first = |most: Duration, is_wanted: fn(&Kind) -> bool| {
-            let wanted = fitting.iter().filter(|(kind, _)| is_wanted(kind));
-            wanted.filter_map(|(_, batch)| batch.up_to(most).find(is_free)).min()
+        let eligible = target.pool.batches().filter(|(_, batch)| {
+            candidate.check_kind(&usage, target.sample(batch), is_busy).is_ok()
+        });
+        let eligible = Vec::from_iter(eligible);
+        let is_unblocked =
+            |rank: &Rank| candidate.check_individual(&target.groups[&rank.id]).is_ok();
+        let best_group = |max_duration: Duration, matches_kind: fn(&GroupKind) -> bool| {
+            let matching = eligible.iter().filter(|(kind, _)| matches_kind(kind));
+            matching
+                .filter_map(|(_, batch)| {
+                    batch.groups_no_longer_than(max_duration).find(is_unblocked)
+                })
+                .min()
         };
-        let mut group = first(longest, |_| true)?;
-        let (expected, left) = (group.expected.0, horizon.longest_group(session.id, load));
-        let can_wait = || expected < left.max(self.busy_time(session.target, session.cluster)) / 4;
-        if usage.is_light() && can_wait() {
-            group = first(expected, |kind| !kind.is_light).unwrap_or(group);
+        let mut group = best_group(duration_limit, |_| true)?;
+        let (expected, time_left) =
+            (group.expected.0, horizon.max_group_duration(session.id, load));
+        let can_wait =
+            || expected < time_left.max(self.host_busy_time(session.target, session.cluster)) / 4;
+        if usage.is_lightly_loaded() && can_wait() {
+            group = best_group(expected, |kind| !kind.is_light).unwrap_or(group);
         }
-        match first(longest, |kind| kind.is_guessed).filter(|_| expected < left / 2) {
+        match best_group(duration_limit, |kind| kind.is_guessed)
+            .filter(|_| expected < time_left / 2)
+        {
             // It would wait behind what runs, and nothing else may overtake it.
             Some(guessed) if is_busy && guessed != group => return None,
-            found => group = found.unwrap_or(group),
+            best_guessed => group = best_guessed.unwrap_or(group),
         }
-        let turn = target.pool.turn_of(group.id);
-        let earlier = fitting.iter().filter_map(|(_, of)| of.before_turn(turn, longest, is_free));
-        let group = earlier.min().map_or(group, |(_, rank)| rank);
+        let priority = target.pool.priority_of(group.id);
+        let higher_priority = eligible.iter().filter_map(|(_, eligible_batch)| {
+            eligible_batch.best_with_higher_priority(priority, duration_limit, is_unblocked)
+        });
+        let group = higher_priority.min().map_or(group, |(_, rank)| rank);
         // If the longest is too long to be queued, no other one is: a shorter one would overtake it, and long
         // groups are to begin early.
         let may_queue = || {
-            let is_in_turn = target.pool.is_last_turn(group.id) || horizon.processes == 1;
-            group.expected.0 <= horizon.longest_prefetch(session.id, load) && is_in_turn
+            let respects_priority =
+                target.pool.has_lowest_priority(group.id) || horizon.processes == 1;
+            group.expected.0 <= horizon.max_prefetch_duration(session.id, load) && respects_priority
         };
         (!is_busy || may_queue()).then_some(group.id)
     }
@@ -104,24 +115,28 @@ impl Run {
     }
 
     /// Where a group can run alone, now or later.
-    pub(crate) fn place_alone(&self, target: TargetId, group: GroupId) -> Option<Alone> {
+    pub(crate) fn exclusive_placement(
+        &self,
+        target: TargetId,
+        group: GroupId,
+    ) -> Option<ExclusivePlacement> {
         let is_free = |process: &Process| {
             let worker = self.workers.get(&process.worker);
             worker.is_some_and(|worker| {
-                worker.reserved == Some((target, group)) || !worker.is_exclusive()
+                worker.reserved_for == Some((target, group)) || !worker.is_exclusive()
             })
         };
         let candidates = || {
-            let could = |(session, process): &(&Session, &Process)| {
-                self.place(session, process).takes_alone(group) && is_free(process)
+            let is_eligible = |(session, process): &(&Session, &Process)| {
+                self.candidate(session, process).can_run_alone(group) && is_free(process)
             };
-            self.processes_of(target).filter(could).map(|(_, process)| process)
+            self.processes_of(target).filter(is_eligible).map(|(_, process)| process)
         };
         let is_ready = |process: &&Process| process.is_idle() && self.is_idle(&process.worker);
         if let Some(process) = candidates().find(is_ready) {
-            return Some(Alone::Assign(process.id, process.worker.clone()));
+            return Some(ExclusivePlacement::Assign(process.id, process.worker.clone()));
         }
-        let reserve = || Some(Alone::Reserve(candidates().next()?.worker.clone()));
+        let reserve = || Some(ExclusivePlacement::Reserve(candidates().next()?.worker.clone()));
         if self.is_reserved(target, group) { None } else { reserve() }
     }
 
@@ -131,12 +146,15 @@ impl Run {
         let state = &self.targets[&target];
         let is_stale = |id: &WorkerId, group: GroupId| {
             let waits = state.is_open() && state.pool.contains(group);
-            let mut here = self.processes_of(target).filter(|(_, process)| process.worker == *id);
+            let mut worker_processes =
+                self.processes_of(target).filter(|(_, process)| process.worker == *id);
             !waits
-                || !here.any(|(session, process)| self.place(session, process).takes_alone(group))
+                || !worker_processes
+                    .any(|(session, process)| self.candidate(session, process).can_run_alone(group))
         };
         let workers = self.workers.iter().filter_map(|(id, worker)| {
-            let (_, group) = worker.reserved.filter(|(of, _)| *of == target)?;
+            let (_, group) =
+                worker.reserved_for.filter(|(reserved_target, _)| *reserved_target == target)?;
             is_stale(id, group).then(|| id.clone())
         });
         workers.collect()
@@ -144,7 +162,8 @@ impl Run {
 
     /// Whether nothing runs on a worker, and nothing is about to.
     fn is_idle(&self, worker: &WorkerId) -> bool {
-        let mut here = self.processes().filter(|(_, process)| process.worker == *worker);
-        here.all(|(_, process)| process.has_nothing_to_do())
+        let mut worker_processes =
+            self.processes().filter(|(_, process)| process.worker == *worker);
+        worker_processes.all(|(_, process)| process.has_nothing_to_do())
     }
 }

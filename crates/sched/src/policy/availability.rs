@@ -1,13 +1,13 @@
 //! Which process may take which group, and why not. Placement asks nothing else.
 //!
 //! What depends on whole clusters is in a [`table`] for each full pass. What each assignment changes is read from the
-//! [`Place`] of a process.
+//! [`CandidateProcess`] of a process.
 
 pub(crate) mod table;
 
 use multibeam_model::{ClusterId, GroupId, TargetId};
 
-use super::concurrency::Usage;
+use super::concurrency::ClusterUsage;
 use crate::state::group::Group;
 use crate::state::process::Process;
 use crate::state::run::Run;
@@ -16,9 +16,9 @@ use crate::state::target::Target;
 
 /// Why a process does not get a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Refusal {
+pub(crate) enum Ineligibility {
     /// The target has stopped, or the cluster is unreachable or does not serve it.
-    ClusterOut,
+    ClusterUnavailable,
     /// Process 1 died in its before-suite.
     SessionLost,
     /// The process is released, stopped, or skips everything.
@@ -32,7 +32,7 @@ pub(crate) enum Refusal {
     /// The cluster is suspect, and waits for a result of another.
     Throttled,
     /// The cluster's concurrency limit, or that of a tag, is reached.
-    Limit,
+    ConcurrencyLimit,
     /// Only process 1 can run the group, or only the others.
     WrongProcess,
     /// The group has skipped itself, and the cluster has had its turn or is not needed.
@@ -49,47 +49,58 @@ pub(crate) enum Refusal {
     RunsAlone,
 }
 
-fn refuse_if(holds: bool, refusal: Refusal) -> Result<(), Refusal> {
-    if holds { Err(refusal) } else { Ok(()) }
+fn refuse_if(condition: bool, reason: Ineligibility) -> Result<(), Ineligibility> {
+    if condition { Err(reason) } else { Ok(()) }
 }
 
 /// A process as a place for groups.
 #[derive(Clone, Copy)]
-pub(crate) struct Place<'a> {
+pub(crate) struct CandidateProcess<'a> {
     run: &'a Run,
     session: &'a Session,
     process: &'a Process,
 }
 
-impl<'a> Place<'a> {
+impl<'a> CandidateProcess<'a> {
     /// Whether the process runs groups, now or later.
-    pub(crate) fn in_service(self) -> Result<(), Refusal> {
+    pub(crate) fn check_in_service(self) -> Result<(), Ineligibility> {
         let Self { run, session, process } = self;
-        refuse_if(!process.serves(), Refusal::ProcessDone)?;
-        refuse_if(session.is_lost(), Refusal::SessionLost)?;
-        refuse_if(!run.serves(session.target, session.cluster), Refusal::ClusterOut)
+        refuse_if(!process.accepts_groups(), Ineligibility::ProcessDone)?;
+        refuse_if(session.is_lost(), Ineligibility::SessionLost)?;
+        refuse_if(
+            !run.can_serve_target(session.target, session.cluster),
+            Ineligibility::ClusterUnavailable,
+        )
     }
 
     /// What runs on the cluster, if the process may be assigned a group now.
-    pub(crate) fn open(self) -> Result<Usage<'a>, Refusal> {
+    pub(crate) fn check_ready(self) -> Result<ClusterUsage<'a>, Ineligibility> {
         let Self { run, session, process } = self;
-        let is_auto = run.clusters[&session.cluster].auto.is_some();
-        refuse_if(!process.wants_group() || is_auto && !process.is_empty(), Refusal::ProcessBusy)?;
-        self.in_service()?;
-        refuse_if(session.left_pool, Refusal::LeftPool)?;
-        let is_reserved = run.workers.get(&process.worker).is_none_or(|of| of.is_exclusive());
-        refuse_if(is_reserved || run.is_too_many(session, process), Refusal::WorkerBusy)?;
-        let usage = run.usage(session);
-        refuse_if(!usage.admits_to(process), Refusal::Limit)?;
+        let is_auto = run.clusters[&session.cluster].auto_bounds.is_some();
+        refuse_if(
+            !process.wants_group() || is_auto && !process.has_no_attempts(),
+            Ineligibility::ProcessBusy,
+        )?;
+        self.check_in_service()?;
+        refuse_if(session.has_left_pool, Ineligibility::LeftPool)?;
+        let is_reserved =
+            run.workers.get(&process.worker).is_none_or(|worker| worker.is_exclusive());
+        refuse_if(
+            is_reserved || run.is_surplus_process(session, process),
+            Ineligibility::WorkerBusy,
+        )?;
+        let usage = run.cluster_usage(session);
+        refuse_if(!usage.admits_process(process), Ineligibility::ConcurrencyLimit)?;
         Ok(usage)
     }
 
     /// Whether the process may get a group once nothing is in the way.
-    pub(crate) fn fits(self, group: &Group) -> Result<(), Refusal> {
+    pub(crate) fn check_compatible(self, group: &Group) -> Result<(), Ineligibility> {
         let is_first = self.process.id.number.is_first();
-        let is_wrong = if is_first { group.plan.avoid_first } else { group.plan.takes_cluster() };
-        refuse_if(is_wrong, Refusal::WrongProcess)?;
-        self.target().admits(group, self.session.cluster)
+        let is_wrong_process =
+            if is_first { group.plan.avoid_first } else { group.plan.takes_cluster() };
+        refuse_if(is_wrong_process, Ineligibility::WrongProcess)?;
+        self.target().check_cluster_allowed(group, self.session.cluster)
     }
 
     fn target(self) -> &'a Target {
@@ -97,55 +108,67 @@ impl<'a> Place<'a> {
     }
 
     /// Whether an [open](Self::open) process that runs nothing may be assigned a group now.
-    pub(crate) fn takes(self, usage: &Usage<'_>, id: GroupId) -> Result<(), Refusal> {
+    pub(crate) fn check_group(
+        self,
+        usage: &ClusterUsage<'_>,
+        id: GroupId,
+    ) -> Result<(), Ineligibility> {
         let group = &self.target().groups[&id];
-        self.takes_kind(usage, group, false).and_then(|()| self.takes_single(group))
+        self.check_kind(usage, group, false).and_then(|()| self.check_individual(group))
     }
 
     /// Whether the process could run a group once nothing else runs on its worker.
-    pub(crate) fn takes_alone(self, id: GroupId) -> bool {
-        let takes = || self.takes(&self.run.usage(self.session), id);
-        let is_there = self.in_service().is_ok() && !self.is_stalled();
-        is_there && matches!(takes(), Ok(()) | Err(Refusal::RunsAlone))
+    pub(crate) fn can_run_alone(self, id: GroupId) -> bool {
+        let check = || self.check_group(&self.run.cluster_usage(self.session), id);
+        let is_available = self.check_in_service().is_ok() && !self.is_stalled();
+        is_available && matches!(check(), Ok(()) | Err(Ineligibility::RunsAlone))
     }
 
     /// Whether the process may never leave its before-suite, so that nothing is to wait for it.
     fn is_stalled(self) -> bool {
-        self.session.has_stalled && !self.process.has_asked()
+        self.session.before_suite_stalled && !self.process.has_requested_group()
     }
 
-    /// The part of [`Self::takes`] that is the same for all groups of a kind.
-    pub(crate) fn takes_kind(self, usage: &Usage, of: &Group, queued: bool) -> Result<(), Refusal> {
+    /// The part of [`Self::check_group`] that is the same for all groups of a kind.
+    pub(crate) fn check_kind(
+        self,
+        usage: &ClusterUsage,
+        group: &Group,
+        queued: bool,
+    ) -> Result<(), Ineligibility> {
         let (Self { run, session, .. }, target) = (self, self.target());
-        self.fits(of)?;
+        self.check_compatible(group)?;
         // What was tried elsewhere may have nowhere else to go.
-        let is_throttled = target.table.throttle(session.cluster).is_some_and(|next_trial| {
-            run.now < next_trial || !session.processes.values().all(Process::is_empty)
-        });
-        refuse_if(is_throttled && !of.was_tried(), Refusal::Throttled)?;
-        let is_unstarted = |of: &Group| of.live.is_empty() && self.fits(of).is_ok();
-        let is_second = of.offer.is_some() && !of.live.is_empty();
-        let has_other = || queued || target.samples().any(is_unstarted);
-        refuse_if(is_second && has_other(), Refusal::RunsElsewhere)?;
-        refuse_if(!usage.admits(&of.plan, queued), Refusal::Limit)?;
-        refuse_if(of.plan.takes_cluster() && !run.may_disrupt(session), Refusal::NotLast)
+        let is_throttled =
+            target.availability.throttled_until(session.cluster).is_some_and(|resume_at| {
+                run.now < resume_at || !session.processes.values().all(Process::has_no_attempts)
+            });
+        refuse_if(is_throttled && !group.was_skipped_or_lost(), Ineligibility::Throttled)?;
+        let is_unstarted =
+            |group: &Group| group.live.is_empty() && self.check_compatible(group).is_ok();
+        let runs_elsewhere = group.offer.is_some() && !group.live.is_empty();
+        let has_other_work = || queued || target.sample_groups().any(is_unstarted);
+        refuse_if(runs_elsewhere && has_other_work(), Ineligibility::RunsElsewhere)?;
+        refuse_if(!usage.admits_group(&group.plan, queued), Ineligibility::ConcurrencyLimit)?;
+        refuse_if(group.plan.takes_cluster() && !run.may_disrupt(session), Ineligibility::NotLast)
     }
 
-    /// The rest of [`Self::takes`].
-    pub(crate) fn takes_single(self, group: &Group) -> Result<(), Refusal> {
+    /// The rest of [`Self::check_group`].
+    pub(crate) fn check_individual(self, group: &Group) -> Result<(), Ineligibility> {
         let Self { run, session, .. } = self;
-        let is_blocked = run.clusters[&session.cluster].blocks(session.target, group.plan.id);
-        refuse_if(is_blocked, Refusal::CleaningUp)?;
-        refuse_if(group.runs_alone(run.limits.attempts), Refusal::RunsAlone)
+        let is_blocked =
+            run.clusters[&session.cluster].has_pending_cleanup_for(session.target, group.plan.id);
+        refuse_if(is_blocked, Ineligibility::CleaningUp)?;
+        refuse_if(group.runs_alone(run.limits.attempts), Ineligibility::RunsAlone)
     }
 
     /// Whether the others can leave any group of the pool to the process.
-    pub(crate) fn takes_any(self) -> bool {
-        self.target().table.takes_any(self.session.cluster) && !self.is_stalled()
+    pub(crate) fn accepts_any_group(self) -> bool {
+        self.target().availability.accepts_any_group(self.session.cluster) && !self.is_stalled()
     }
 
     /// Whether the process asks for a group. One whose before-suite failed may never do so, and counts too.
-    pub(crate) fn asks(self) -> bool {
+    pub(crate) fn is_requesting(self) -> bool {
         let Self { run, session, process } = self;
         let is_excluded = || run.is_excluded(session.target, session.cluster);
         process.wants_group() || process.is_skipping() || is_excluded()
@@ -153,49 +176,58 @@ impl<'a> Place<'a> {
 
     /// Whether the process has nothing to do, and is released as soon as no group can come its way.
     pub(crate) fn is_waiting(self) -> bool {
-        let is_free = !self.process.is_released() && self.process.stopping().is_none();
-        self.asks() && is_free && self.process.is_empty() && !self.process.awaits_inventory()
+        let is_free = !self.process.is_released() && self.process.stop_order().is_none();
+        self.is_requesting()
+            && is_free
+            && self.process.has_no_attempts()
+            && !self.process.awaits_inventory()
     }
 
     /// Whether a waiting process may still get a group.
     pub(crate) fn may_get_group(self) -> bool {
         let Self { run, session, process } = self;
         let target = session.target;
-        let reserved = run.workers.get(&process.worker).and_then(|worker| worker.reserved);
+        let reserved = run.workers.get(&process.worker).and_then(|worker| worker.reserved_for);
         if process.is_skipping()
             || run.is_excluded(target, session.cluster)
-            || reserved.is_none() && run.is_too_many(session, process)
+            || reserved.is_none() && run.is_surplus_process(session, process)
         {
             return false;
         }
-        let may_come = |group| reserved == Some((target, group)) || !run.is_reserved(target, group);
+        let is_available =
+            |group| reserved == Some((target, group)) || !run.is_reserved(target, group);
         let mut batches = self.target().batches(&self.target().pool);
         self.target().is_open()
-            && (batches.any(|(of, batch)| self.fits(of).is_ok() && batch.ids().any(may_come))
-                || run.may_get_back(session, process))
+            && (batches.any(|(sample, batch)| {
+                self.check_compatible(sample).is_ok() && batch.ids().any(is_available)
+            }) || run.may_get_returned_group(session, process))
     }
 }
 
 impl Run {
-    pub(crate) fn place<'a>(&'a self, session: &'a Session, process: &'a Process) -> Place<'a> {
-        Place { run: self, session, process }
+    pub(crate) fn candidate<'a>(
+        &'a self,
+        session: &'a Session,
+        process: &'a Process,
+    ) -> CandidateProcess<'a> {
+        CandidateProcess { run: self, session, process }
     }
 
     /// Whether a cluster may be given work of a target now.
-    pub(crate) fn serves(&self, target: TargetId, cluster: ClusterId) -> bool {
+    pub(crate) fn can_serve_target(&self, target: TargetId, cluster: ClusterId) -> bool {
         self.clusters.get(&cluster).is_some_and(|cluster| cluster.is_usable())
             && self.target(target).is_some_and(|target| target.is_open())
             && !self.is_excluded(target, cluster)
     }
 
     /// Whether the target of a session has not stopped, and still uses its cluster.
-    pub(crate) fn goes_on_in(&self, session: &Session) -> bool {
-        self.targets[&session.target].halt().is_none()
+    pub(crate) fn is_session_active(&self, session: &Session) -> bool {
+        self.targets[&session.target].halt_mode().is_none()
             && !self.is_excluded(session.target, session.cluster)
     }
 
     /// Whether a cluster does not serve a target any more.
     pub(crate) fn is_excluded(&self, target: TargetId, cluster: ClusterId) -> bool {
-        self.target(target).is_some_and(|target| target.excluded.contains_key(&cluster))
+        self.target(target).is_some_and(|target| target.excluded_clusters.contains_key(&cluster))
     }
 }

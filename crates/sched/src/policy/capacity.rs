@@ -13,55 +13,58 @@ use crate::state::cluster::Worker;
 use crate::state::group::Group;
 use crate::state::process::Process;
 use crate::state::run::Run;
-use crate::state::session::{Number, Session};
+use crate::state::session::{ProcessNumberState, Session};
 
 impl Run {
     /// The process to add to an open session, with its worker, if there is work and room for it.
     pub(crate) fn process_to_add(&self, id: SessionId) -> Option<(ProcessNumber, WorkerId)> {
         let session = self.sessions.get(&id)?;
         // A process 1 whose inventory has not come may be at its serial groups.
-        let first_goes_on = |first: &Process| {
-            !first.is_told_alone() && first.stopping().is_none() && !first.awaits_inventory()
+        let first_is_parallel = |first: &Process| {
+            !first.knows_others_ended() && first.stop_order().is_none() && !first.awaits_inventory()
         };
         if session.is_lost()
             || session.closing
-            || session.skipped.is_some()
+            || session.skip_message.is_some()
             || session.phase == Phase::Serial
             || session.processes.is_empty()
-            || !session.first().is_none_or(first_goes_on)
-            || session.first_restarts()
+            || !session.first_process().is_none_or(first_is_parallel)
+            || session.is_first_process_restarting()
             || self.is_disrupted(session.cluster)
-            || !self.serves(session.target, session.cluster)
+            || !self.can_serve_target(session.target, session.cluster)
         {
             return None;
         }
         // A suite that runs in one process may not bear a second one, even if the first is about to end.
-        let is_alone = || self.most_processes(session.target, session.cluster) <= 1;
-        if session.first().is_some_and(Process::is_skipping) && is_alone() {
+        let is_single_process = || self.max_processes(session.target, session.cluster) <= 1;
+        if session.first_process().is_some_and(Process::is_skipping) && is_single_process() {
             return None;
         }
-        let worker = self.worker_with_room(session.target, session.cluster)?;
-        let unclaimed =
-            || self.unclaimed_of(session.target, session.cluster, |plan| !plan.takes_cluster());
-        if self.demand(session) == Some(0) || unclaimed() == 0 {
+        let worker = self.worker_with_free_slot(session.target, session.cluster)?;
+        let unclaimed = || {
+            self.count_unclaimed_where(session.target, session.cluster, |plan| {
+                !plan.takes_cluster()
+            })
+        };
+        if self.processes_to_start(session) == Some(0) || unclaimed() == 0 {
             return None;
         }
-        let is_reusable = |(number, entry): (&ProcessNumber, &Number)| {
+        let is_reusable = |(number, entry): (&ProcessNumber, &ProcessNumberState)| {
             let is_free = !session.processes.contains_key(number);
             (!number.is_first() && !entry.finished && is_free).then_some(*number)
         };
-        let next = session.numbers.keys().next_back().map_or(1, |last| last.0 + 1);
-        let number = session.numbers.iter().find_map(is_reusable);
+        let next = session.process_numbers.keys().next_back().map_or(1, |last| last.0 + 1);
+        let number = session.process_numbers.iter().find_map(is_reusable);
         // A number that the suite was not told of is only for a cluster that has grown, never for a replacement.
-        let has_room = || {
-            next <= session.announced.max(StartProcess::MIN_TOTAL)
-                || next <= self.most_processes(session.target, session.cluster)
+        let is_number_allowed = || {
+            next <= session.announced_total.max(StartProcess::MIN_TOTAL)
+                || next <= self.max_processes(session.target, session.cluster)
         };
-        Some((number.or_else(|| has_room().then_some(ProcessNumber(next)))?, worker))
+        Some((number.or_else(|| is_number_allowed().then_some(ProcessNumber(next)))?, worker))
     }
 
     /// The most processes that a target can use on a cluster, with the workers that are there or expected.
-    pub(crate) fn most_processes(&self, target: TargetId, id: ClusterId) -> u32 {
+    pub(crate) fn max_processes(&self, target: TargetId, id: ClusterId) -> u32 {
         let (target, cluster) = (&self.targets[&target], &self.clusters[&id]);
         let slots = self.workers_on(id).map(|(id, worker)| {
             if self.loads.contains_key(id) { MAX_PROCESSES } else { worker.slots }
@@ -74,28 +77,29 @@ impl Run {
 
     /// The workers of a cluster that can take another process of a target, with how many each.
     pub(crate) fn free_slots(&self, target: TargetId, id: ClusterId) -> Vec<(u32, WorkerId)> {
-        let here = || self.processes_on(id).filter(|process| process.takes_slot());
+        let slot_holders = || self.processes_on(id).filter(|process| process.takes_slot());
         // Most of the time every slot is taken. Then the workers need not be asked one by one.
         let slots: usize = self.workers_on(id).map(|(_, worker)| worker.slots as usize).sum();
-        if here().filter(|process| !process.awaits_inventory()).count() >= slots {
+        if slot_holders().filter(|process| !process.awaits_inventory()).count() >= slots {
             return Vec::new();
         }
         let mut taken: BTreeMap<&WorkerId, u32> = BTreeMap::new();
-        for process in here() {
+        for process in slot_holders() {
             *taken.entry(&process.worker).or_default() += 1;
         }
-        let most = self.processes_allowed(id);
+        let allowed = self.additional_processes_allowed(id);
         let free = |(id, worker): (&WorkerId, &Worker)| {
             let taken = taken.get(id).copied().unwrap_or_default();
-            let free = worker.slots.saturating_sub(taken).min(most);
-            let can = worker.prepared.contains(&target) && !worker.is_exclusive() && free > 0;
-            (can && !worker.is_leaving).then(|| (free, id.clone()))
+            let free = worker.slots.saturating_sub(taken).min(allowed);
+            let is_available =
+                worker.prepared_targets.contains(&target) && !worker.is_exclusive() && free > 0;
+            (is_available && !worker.is_shutting_down).then(|| (free, id.clone()))
         };
         self.workers_on(id).filter_map(free).collect()
     }
 
     /// The worker of a cluster with the most free slots for a target.
-    pub(crate) fn worker_with_room(
+    pub(crate) fn worker_with_free_slot(
         &self,
         target: TargetId,
         cluster: ClusterId,
@@ -105,7 +109,7 @@ impl Run {
     }
 
     /// How many more processes the run file allows on a cluster.
-    pub(crate) fn processes_allowed(&self, id: ClusterId) -> u32 {
+    pub(crate) fn additional_processes_allowed(&self, id: ClusterId) -> u32 {
         let Some(limit) = self.limits.concurrency.per_cluster else { return u32::MAX };
         // Counted by session: after a takeover some of their workers may not be back yet.
         let taken = self.processes_on(id).filter(|process| process.takes_slot()).count();
@@ -114,59 +118,68 @@ impl Run {
 
     /// How many parallel groups of a target could begin on a cluster now, without those that a process takes
     /// before anything else happens.
-    pub(crate) fn unclaimed(&self, target: TargetId, id: ClusterId) -> usize {
-        let ordinary = self.unclaimed_of(target, id, |plan| !plan.takes_cluster());
+    pub(crate) fn count_unclaimed_groups(&self, target: TargetId, id: ClusterId) -> usize {
+        let ordinary = self.count_unclaimed_where(target, id, |plan| !plan.takes_cluster());
         // One process runs all disruptive groups.
         if ordinary > 0 || self.targets[&target].pool.count(|kind| kind.is_disruptive) == 0 {
             return ordinary;
         }
-        self.unclaimed_of(target, id, |_| true).min(1)
+        self.count_unclaimed_where(target, id, |_| true).min(1)
     }
 
-    /// [`Self::unclaimed`], for the groups of one kind.
-    fn unclaimed_of(
+    /// [`Self::count_unclaimed_groups`], for the groups of one kind.
+    fn count_unclaimed_where(
         &self,
         target: TargetId,
         id: ClusterId,
-        counts: fn(&GroupPlan) -> bool,
+        predicate: fn(&GroupPlan) -> bool,
     ) -> usize {
         let (state, cluster) = (&self.targets[&target], &self.clusters[&id]);
-        let has_left = |session: &Session| session.target == target && session.left_pool;
-        if state.pool.is_empty() || self.session_on(id).is_some_and(has_left) {
+        let has_left_pool = |session: &Session| session.target == target && session.has_left_pool;
+        if state.pool.is_empty() || self.session_on(id).is_some_and(has_left_pool) {
             return 0;
         }
         // Otherwise two clusters could each leave such a group to a process 1 of the other, for ever.
-        let avoids_first = state.samples().all(|group| group.plan.avoid_first);
+        let avoids_first = state.sample_groups().all(|group| group.plan.avoid_first);
         let claims = |session: &Session, process: &Process| {
-            let place = self.place(session, process);
-            place.in_service().is_ok()
-                && process.is_empty()
+            let candidate = self.candidate(session, process);
+            candidate.check_in_service().is_ok()
+                && process.has_no_attempts()
                 && (session.cluster == id
-                    || place.takes_any() && !(avoids_first && process.id.number.is_first()))
+                    || candidate.accepts_any_group()
+                        && !(avoids_first && process.id.number.is_first()))
         };
-        let (mut own, mut others) = (0, 0);
-        for (session, _) in self.processes_of(target).filter(|(of, process)| claims(of, process)) {
-            *if session.cluster == id { &mut own } else { &mut others } += 1;
+        let (mut local_claims, mut remote_claims) = (0, 0);
+        for (session, _) in
+            self.processes_of(target).filter(|(entry, process)| claims(entry, process))
+        {
+            *if session.cluster == id { &mut local_claims } else { &mut remote_claims } += 1;
         }
         // Only a group that was lost has a reservation.
-        let reserved = state.retries.iter().copied().filter(|of| self.is_reserved(target, *of));
-        let cleaning = cluster.cleaning.values().flat_map(|job| &job.groups);
-        let blocked = cleaning.filter(|(of, _)| *of == target).map(|(_, group)| *group);
-        let held = BTreeSet::from_iter(reserved.chain(blocked));
+        let reserved =
+            state.retries.iter().copied().filter(|entry| self.is_reserved(target, *entry));
+        let cleaning = cluster.cleanups.values().flat_map(|job| &job.groups);
+        let blocked = cleaning.filter(|(entry, _)| *entry == target).map(|(_, group)| *group);
+        let held_back = BTreeSet::from_iter(reserved.chain(blocked));
         let waiting = |is_offer: bool| {
-            let is_meant = |of: &Group| of.offer.is_some() == is_offer && counts(&of.plan);
-            let batches = state.pool_for(id).filter(|(sample, _)| is_meant(sample));
-            let held =
-                held.iter().filter(|of| state.pool.contains(**of)).map(|of| &state.groups[of]);
-            let held = held.filter(|of| is_meant(of) && state.admits(of, id).is_ok()).count();
-            batches.map(|(_, batch)| batch.len()).sum::<usize>() - held
+            let is_counted =
+                |entry: &Group| entry.offer.is_some() == is_offer && predicate(&entry.plan);
+            let batches = state.pool_for(id).filter(|(sample, _)| is_counted(sample));
+            let held_back = held_back
+                .iter()
+                .filter(|entry| state.pool.contains(**entry))
+                .map(|entry| &state.groups[entry]);
+            let held_back = held_back
+                .filter(|entry| is_counted(entry) && state.check_cluster_allowed(entry, id).is_ok())
+                .count();
+            batches.map(|(_, batch)| batch.len()).sum::<usize>() - held_back
         };
         // An offer still waits for this cluster when another one has taken it.
-        (waiting(false).saturating_sub(others) + waiting(true)).saturating_sub(own)
+        (waiting(false).saturating_sub(remote_claims) + waiting(true)).saturating_sub(local_claims)
     }
 
     /// Whether a worker is reserved for a group.
     pub(crate) fn is_reserved(&self, target: TargetId, group: GroupId) -> bool {
-        self.workers.values().any(|worker| worker.reserved == Some((target, group)))
+        self.workers.values().any(|worker| worker.reserved_for == Some((target, group)))
     }
 }

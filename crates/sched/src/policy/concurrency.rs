@@ -12,27 +12,27 @@
 use multibeam_model::plan::{BuiltInLimit, GroupPlan};
 use multibeam_model::run::TagLimit;
 
-use super::limit::{Bounds, unknown_weight};
+use super::limit::{Bounds, weight_for_unknown_load};
 use crate::hints::Hints;
 use crate::state::cluster::Cluster;
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
-use crate::tuning::HEAVY;
+use crate::tuning::HEAVY_WEIGHT;
 
 /// What runs on a cluster, and what the limits are.
 #[derive(Clone, Debug)]
-pub(crate) struct Usage<'a> {
+pub(crate) struct ClusterUsage<'a> {
     rules: &'a [TagLimit],
     cluster: &'a Cluster,
     /// Whether a group has the cluster to itself.
-    is_taken: bool,
+    is_exclusive: bool,
     /// How many processes get groups.
-    most_busy: u32,
+    max_busy: u32,
     /// How many have one.
     busy: u32,
     /// How many groups there are for each rule.
-    tagged: Vec<u32>,
+    groups_per_rule: Vec<u32>,
     /// The weights of the running groups; only with `processes: auto`.
     weights: Option<Weights<'a>>,
 }
@@ -42,158 +42,177 @@ pub(crate) struct Usage<'a> {
 struct Weights<'a> {
     hints: &'a Hints,
     /// The weight of a group of unknown load.
-    unknown: f64,
+    unknown_load_weight: f64,
     limit: f64,
-    all: f64,
+    total: f64,
     heavy: f64,
     /// The part of `heavy` that is not overdue.
-    on_time: f64,
+    heavy_on_time: f64,
 }
 
-// === impl Usage ===
+// === impl ClusterUsage ===
 
-impl Usage<'_> {
+impl ClusterUsage<'_> {
     /// Whether a process may get another group. An idle one would be one more that is busy.
-    pub(crate) fn admits_to(&self, process: &Process) -> bool {
-        if process.is_empty() {
+    pub(crate) fn admits_process(&self, process: &Process) -> bool {
+        if process.has_no_attempts() {
             !self.is_full()
         } else {
-            self.busy <= self.most_busy && !self.is_taken
+            self.busy <= self.max_busy && !self.is_exclusive
         }
     }
 
     /// Whether no further process may be busy. The last group may go beyond the limit, or a few that only wait
     /// would keep an ordinary one out for minutes.
     pub(crate) fn is_full(&self) -> bool {
-        self.is_taken
-            || self.busy >= self.most_busy
-            || self.weights.as_ref().is_some_and(|sum| sum.all >= sum.limit)
+        self.is_exclusive
+            || self.busy >= self.max_busy
+            || self.weights.as_ref().is_some_and(|weights| weights.total >= weights.limit)
     }
 
     /// Whether a good part of a limit on the weight is unused.
-    pub(crate) fn is_light(&self) -> bool {
-        self.weights.as_ref().is_some_and(|sum| sum.all < sum.limit * 0.75)
+    pub(crate) fn is_lightly_loaded(&self) -> bool {
+        self.weights.as_ref().is_some_and(|weights| weights.total < weights.limit * 0.75)
     }
 
     /// Whether a group may begin. If it is queued behind another one, nobody knows when that will be.
-    pub(crate) fn admits(&self, plan: &GroupPlan, queued: bool) -> bool {
-        let full = |rule: &u32| {
+    pub(crate) fn admits_group(&self, plan: &GroupPlan, queued: bool) -> bool {
+        let is_rule_at_limit = |rule: &u32| {
             let rule = *rule as usize;
             let limit = self.rules.get(rule).map_or(u32::MAX, |rule| rule.at_once);
-            self.tagged.get(rule).is_some_and(|tagged| *tagged >= limit)
+            self.groups_per_rule.get(rule).is_some_and(|tagged| *tagged >= limit)
         };
-        let is_too_heavy = |sum: &Weights<'_>| {
-            let weight = sum.hints.weight(plan.id);
-            sum.heavy > 0.0 && weight >= HEAVY && sum.heavy + weight > sum.limit / 2.0
+        let is_too_heavy = |weights: &Weights<'_>| {
+            let weight = weights.hints.weight(plan.id);
+            weights.heavy > 0.0
+                && weight >= HEAVY_WEIGHT
+                && weights.heavy + weight > weights.limit / 2.0
         };
-        !self.is_taken
-            && (self.busy == 0 || !self.cluster.is_taken_by(plan))
+        !self.is_exclusive
+            && (self.busy == 0 || !self.cluster.must_run_alone(plan))
             && !self.weights.as_ref().is_some_and(is_too_heavy)
-            && if queued { !plan.is_limited() } else { !plan.tag_limits.iter().any(full) }
+            && if queued {
+                !plan.is_limited()
+            } else {
+                !plan.tag_limits.iter().any(is_rule_at_limit)
+            }
     }
 
     /// Counts one more busy process, which has these groups.
-    pub(crate) fn add<'p>(&mut self, plans: impl Iterator<Item = &'p GroupPlan>) {
+    pub(crate) fn add_busy_process<'p>(&mut self, plans: impl Iterator<Item = &'p GroupPlan>) {
         self.busy += 1;
         for plan in plans {
-            self.is_taken |= self.cluster.is_taken_by(plan);
+            self.is_exclusive |= self.cluster.must_run_alone(plan);
             for rule in &plan.tag_limits {
-                if let Some(count) = self.tagged.get_mut(*rule as usize) {
+                if let Some(count) = self.groups_per_rule.get_mut(*rule as usize) {
                     *count += 1;
                 }
             }
             if let Some(weights) = &mut self.weights {
-                let weight = weights.of(plan);
-                weights.all += weight;
-                weights.heavy += if weight >= HEAVY { weight } else { 0.0 };
+                let weight = weights.weight_of(plan);
+                weights.total += weight;
+                weights.heavy += if weight >= HEAVY_WEIGHT { weight } else { 0.0 };
             }
         }
     }
 
-    /// What [`Run::weights_beside`] adds up.
-    pub(crate) fn for_others(&self) -> (f64, f64) {
+    /// What [`Run::neighbor_weights`] adds up.
+    pub(crate) fn host_contribution(&self) -> (f64, f64) {
         let weights = self.weights.as_ref();
-        weights.map_or((0.0, 0.0), |sum| (sum.all.min(sum.limit), sum.on_time))
+        weights.map_or((0.0, 0.0), |sum| (sum.total.min(sum.limit), sum.heavy_on_time))
     }
 
     /// The weight of all groups.
     pub(crate) fn weight(&self) -> f64 {
-        self.weights.as_ref().map_or(0.0, |sum| sum.all)
+        self.weights.as_ref().map_or(0.0, |weights| weights.total)
     }
 }
 
 impl Weights<'_> {
-    fn of(&self, plan: &GroupPlan) -> f64 {
-        if plan.has(BuiltInLimit::UnknownLoad) { self.unknown } else { self.hints.weight(plan.id) }
+    fn weight_of(&self, plan: &GroupPlan) -> f64 {
+        if plan.has_limit(BuiltInLimit::UnknownLoad) {
+            self.unknown_load_weight
+        } else {
+            self.hints.weight(plan.id)
+        }
     }
 }
 
 impl Run {
     /// What runs in a session, and so on its cluster.
-    pub(crate) fn usage(&self, session: &Session) -> Usage<'_> {
-        self.on_host(session, self.own_usage(session))
+    pub(crate) fn cluster_usage(&self, session: &Session) -> ClusterUsage<'_> {
+        self.apply_host_budget(session, self.standalone_usage(session))
     }
 
     /// Limits the usage of a session to what the other clusters on its host leave.
-    fn on_host<'a>(&self, session: &Session, mut usage: Usage<'a>) -> Usage<'a> {
+    fn apply_host_budget<'a>(
+        &self,
+        session: &Session,
+        mut usage: ClusterUsage<'a>,
+    ) -> ClusterUsage<'a> {
         if let Some(weights) = &mut usage.weights {
-            let (all, heavy) = self.weights_beside(session.cluster);
-            weights.limit = weights.limit.min(self.allowance(session.cluster, all));
+            let (total, heavy) = self.neighbor_weights(session.cluster);
+            weights.limit = weights.limit.min(self.allowed_weight(session.cluster, total));
             weights.heavy += heavy;
         }
         usage
     }
 
-    /// [`Self::usage`], as if the cluster had a host of its own.
-    pub(crate) fn own_usage(&self, session: &Session) -> Usage<'_> {
+    /// [`Self::cluster_usage`], as if the cluster had a host of its own.
+    pub(crate) fn standalone_usage(&self, session: &Session) -> ClusterUsage<'_> {
         self.count_usage(session, self.shares_host(session.cluster))
     }
 
     /// If the load `ramps_up`, new groups and processes weigh at least 1.
-    fn count_usage(&self, session: &Session, ramps_up: bool) -> Usage<'_> {
+    fn count_usage(&self, session: &Session, ramps_up: bool) -> ClusterUsage<'_> {
         let concurrency = &self.limits.concurrency;
         let rules = concurrency.by_tag.as_slice();
-        let tagged = vec![0; rules.len()];
+        let groups_per_rule = vec![0; rules.len()];
         let (cluster, target) = (&self.clusters[&session.cluster], &self.targets[&session.target]);
-        let mut usage = Usage {
+        let mut usage = ClusterUsage {
             rules,
             cluster,
-            is_taken: false,
-            most_busy: u32::MAX,
+            is_exclusive: false,
+            max_busy: u32::MAX,
             busy: 0,
-            tagged,
+            groups_per_rule,
             weights: None,
         };
-        if let Some(bounds) = cluster.auto {
+        if let Some(bounds) = cluster.auto_bounds {
             let limit = cluster.limit.current(bounds);
             usage.weights = Some(Weights {
                 hints: &target.hints,
-                unknown: unknown_weight(limit, bounds, cluster.room),
+                unknown_load_weight: weight_for_unknown_load(limit, bounds, cluster.capacity),
                 limit: limit.into(),
-                all: 0.0,
+                total: 0.0,
                 heavy: 0.0,
-                on_time: 0.0,
+                heavy_on_time: 0.0,
             });
-            usage.most_busy = bounds.specs;
+            usage.max_busy = bounds.specs;
         } else if concurrency.adaptive {
-            usage.most_busy = cluster.limit.current(Bounds::all(session.serving()));
-        } else if rules.is_empty() && !session.only_first() {
+            usage.max_busy = cluster.limit.current(Bounds::fixed(session.active_process_count()));
+        } else if rules.is_empty() && !session.has_only_first_process() {
             // A disruptive group runs only in a process that is alone.
             return usage;
         }
         for process in session.processes.values() {
-            let before = usage.weights.as_ref().map(|sum| (sum.all, sum.heavy));
+            let weights_before =
+                usage.weights.as_ref().map(|weights| (weights.total, weights.heavy));
             let running = process.running().iter().map(|running| running.attempt);
             let attempts = running.chain(process.queued()).chain(process.inherited_attempts());
-            if !process.is_empty() {
-                usage.add(attempts.filter_map(|id| Some(&target.groups.get(&id.group)?.plan)));
+            if !process.has_no_attempts() {
+                usage.add_busy_process(
+                    attempts.filter_map(|id| Some(&target.groups.get(&id.group)?.plan)),
+                );
             }
-            let Some((sum, (all, heavy))) = usage.weights.as_mut().zip(before) else { continue };
-            if ramps_up && self.new_until(process).is_some() {
-                sum.all = sum.all.max(all + 1.0);
+            let Some((weights, (total, heavy))) = usage.weights.as_mut().zip(weights_before) else {
+                continue;
+            };
+            if ramps_up && self.ramp_up_end(process).is_some() {
+                weights.total = weights.total.max(total + 1.0);
             }
-            if sum.heavy > heavy && !process.running().iter().any(|run| self.is_overdue(run)) {
-                sum.on_time += sum.heavy - heavy;
+            if weights.heavy > heavy && !process.running().iter().any(|run| self.is_overdue(run)) {
+                weights.heavy_on_time += weights.heavy - heavy;
             }
         }
         usage
@@ -201,12 +220,12 @@ impl Run {
 
     /// How many processes of a session get groups.
     pub(crate) fn process_limit(&self, session: &Session) -> u32 {
-        let usage = self.on_host(session, self.count_usage(session, false));
+        let usage = self.apply_host_budget(session, self.count_usage(session, false));
         let target = &self.targets[&session.target];
         match usage.weights {
-            _ if !target.pool.is_empty() && target.ordinary_waiting() == 0 => 1,
+            _ if !target.pool.is_empty() && target.count_non_disruptive_waiting() == 0 => 1,
             Some(_) if usage.is_full() => usage.busy,
-            _ => usage.most_busy,
+            _ => usage.max_busy,
         }
     }
 }

@@ -13,34 +13,40 @@ use super::horizon::keep_busiest;
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
-use crate::tuning::{GOAL_PART, MIN_PROCESS_GAIN, SMALL_WAVE};
+use crate::tuning::{FINISH_GOAL_FRACTION, MIN_PROCESS_GAIN, OVERLOAD_WAVE_SIZE};
 
 impl Run {
     /// How many more processes a session should start now; `None` if its number of processes is fixed.
-    pub(crate) fn demand(&self, session: &Session) -> Option<usize> {
+    pub(crate) fn processes_to_start(&self, session: &Session) -> Option<usize> {
         let (cluster, target) = (&self.clusters[&session.cluster], &self.targets[&session.target]);
         let limit = cluster.auto_limit()?;
-        let wave = if cluster.limit.has_fallen() { SMALL_WAVE } else { limit } as usize;
-        let wave = wave.div_ceil(self.starting_clusters(session.cluster));
-        let serving = || session.processes.values().filter(|process| process.serves());
-        let starting = serving().filter(|process| !process.has_asked()).count();
-        let free = serving().filter(|process| process.is_empty()).count();
-        let (mut usage, mut admitted) = (self.usage(session), 0);
-        let most =
-            if usage.is_full() { 0 } else { self.lacking(session, wave.saturating_sub(starting)) };
-        if most == 0 {
+        let wave_size =
+            if cluster.limit.has_fallen() { OVERLOAD_WAVE_SIZE } else { limit } as usize;
+        let wave_size = wave_size.div_ceil(self.count_starting_clusters(session.cluster));
+        let serving = || session.processes.values().filter(|process| process.accepts_groups());
+        let starting = serving().filter(|process| !process.has_requested_group()).count();
+        let free = serving().filter(|process| process.has_no_attempts()).count();
+        let (mut usage, mut admitted) = (self.cluster_usage(session), 0);
+        let max_new = if usage.is_full() {
+            0
+        } else {
+            self.process_shortfall(session, wave_size.saturating_sub(starting))
+        };
+        if max_new == 0 {
             return Some(0);
         }
-        let batches =
-            target.pool_for(session.cluster).filter(|(of, _)| !cluster.is_taken_by(&of.plan));
-        let firsts = batches.flat_map(|(_, batch)| batch.up_to(Duration::MAX).take(free + most));
-        for rank in BTreeSet::from_iter(firsts) {
+        let batches = target
+            .pool_for(session.cluster)
+            .filter(|(sample, _)| !cluster.must_run_alone(&sample.plan));
+        let next_groups = batches
+            .flat_map(|(_, batch)| batch.groups_no_longer_than(Duration::MAX).take(free + max_new));
+        for rank in BTreeSet::from_iter(next_groups) {
             let plan = &target.groups[&rank.id].plan;
-            if usage.is_full() || admitted == free + most {
+            if usage.is_full() || admitted == free + max_new {
                 break;
             }
-            if usage.admits(plan, false) {
-                usage.add([plan].into_iter());
+            if usage.admits_group(plan, false) {
+                usage.add_busy_process([plan].into_iter());
                 admitted += 1;
             }
         }
@@ -48,48 +54,64 @@ impl Run {
     }
 
     /// How many more processes a target needs to be done with its other groups before the longest one, or as soon as
-    /// a shared host allows. At most `most`.
-    fn lacking(&self, session: &Session, most: usize) -> usize {
+    /// a shared host allows. At most `max_new`.
+    fn process_shortfall(&self, session: &Session, max_new: usize) -> usize {
         let (id, target) = (session.target, &self.targets[&session.target]);
         let mut loads = Vec::new();
-        for other in self.sessions_of(id).filter(|other| !other.left_pool) {
-            let serving = other.processes.values().filter(|process| process.serves());
-            let mut here = Vec::from_iter(serving.map(|process| self.load(process)));
+        for other in self.sessions_of(id).filter(|other| !other.has_left_pool) {
+            let serving = other.processes.values().filter(|process| process.accepts_groups());
+            let mut session_loads =
+                Vec::from_iter(serving.map(|process| self.remaining_work(process)));
             if other.id != session.id {
                 // Processes that a low limit keeps idle are of no use.
-                let starting = other.starting().count();
+                let starting = other.starting_processes().count();
                 keep_busiest(
-                    &mut here,
+                    &mut session_loads,
                     (self.process_limit(other) as usize).saturating_add(starting),
                 );
             }
-            loads.extend(here);
+            loads.extend(session_loads);
         }
-        let longest = loads.iter().copied().fold(target.pool.longest(), Duration::max);
+        let longest = loads.iter().copied().fold(target.pool.longest_duration(), Duration::max);
         // Only one cluster has to wait for the longest. The others can begin their serial groups.
         let has_serial = target.parallel_groups < target.groups.len();
         let clusters = if has_serial { target.clusters.len().max(1) } else { 1 };
-        let busy = self.busy_time(id, session.cluster);
-        let goal =
-            longest.div_f64(clusters as f64).max(busy).mul_f64(GOAL_PART).max(MIN_PROCESS_GAIN);
+        let host_busy_time = self.host_busy_time(id, session.cluster);
+        let finish_goal = longest
+            .div_f64(clusters as f64)
+            .max(host_busy_time)
+            .mul_f64(FINISH_GOAL_FRACTION)
+            .max(MIN_PROCESS_GAIN);
         // A group needs one process, however long it is. So may each of unknown length.
-        let long = target.pool.batches().flat_map(|(_, batch)| {
-            batch.up_to(Duration::MAX).map(|rank| rank.expected.0).take_while(|time| *time > goal)
+        let long_durations = target.pool.batches().flat_map(|(_, batch)| {
+            batch
+                .groups_no_longer_than(Duration::MAX)
+                .map(|rank| rank.expected.0)
+                .take_while(|time| *time > finish_goal)
         });
-        let long = long.take(loads.len() + most);
-        let waiting = target.pool.time().saturating_sub(long.map(|time| time - goal).sum());
-        let work = waiting + loads.iter().map(|load| goal.min(*load)).sum::<Duration>();
-        let needed = (work.div_duration_f64(goal).ceil() as usize).max(1);
-        (needed + target.pool.count(|kind| kind.is_guessed)).saturating_sub(loads.len()).min(most)
+        let long_durations = long_durations.take(loads.len() + max_new);
+        let waiting_work = target
+            .pool
+            .total_duration()
+            .saturating_sub(long_durations.map(|time| time - finish_goal).sum());
+        let work = waiting_work + loads.iter().map(|load| finish_goal.min(*load)).sum::<Duration>();
+        let needed = (work.div_duration_f64(finish_goal).ceil() as usize).max(1);
+        (needed + target.pool.count(|kind| kind.is_guessed))
+            .saturating_sub(loads.len())
+            .min(max_new)
     }
 
     /// Whether a process should end as soon as it has nothing to do, because its worker is short of memory.
-    pub(crate) fn is_too_many(&self, session: &Session, process: &Process) -> bool {
+    pub(crate) fn is_surplus_process(&self, session: &Session, process: &Process) -> bool {
         let Some(load) = self.loads.get(&process.worker) else { return false };
         // One more is put up with, or each swing of the reading would end a process and start another.
-        let most = load.processes as usize + 1;
-        let here =
-            session.processes.values().filter(|of| of.worker == process.worker && of.serves());
-        !process.id.number.is_first() && session.processes.len() > most && here.count() > most
+        let max_processes = load.processes as usize + 1;
+        let worker_processes = session
+            .processes
+            .values()
+            .filter(|other| other.worker == process.worker && other.accepts_groups());
+        !process.id.number.is_first()
+            && session.processes.len() > max_processes
+            && worker_processes.count() > max_processes
     }
 }

@@ -22,7 +22,9 @@ use multibeam_model::GroupId;
 use multibeam_model::plan::GroupPlan;
 
 use super::horizon::water_level;
-use crate::tuning::{DIVISION_GAIN_DIVISOR, LEADS, MAX_LEADS, MIN_GROUP_TIME};
+use crate::tuning::{
+    DIVISION_GAIN_DIVISOR, LEADS_IN_QUARTER_SHARES, MAX_CLUSTERS_WITH_LEAD, MIN_GROUP_TIME,
+};
 
 /// What a cluster has to do before the division.
 #[derive(Clone, Debug)]
@@ -44,69 +46,69 @@ impl ClusterLoad {
 }
 
 /// Serial groups that stay together.
-struct Unit {
+struct TwinSet {
     time: Duration,
     groups: Vec<GroupId>,
 }
 
 /// The share of the first cluster when `groups` are divided over `clusters`. `pool` has the times of the
 /// parallel groups that wait, longest first.
-pub(crate) fn first_share<'a>(
+pub(crate) fn first_cluster_serial_share<'a>(
     groups: impl Iterator<Item = &'a GroupPlan>,
     clusters: &[ClusterLoad],
     pool: &[Duration],
 ) -> BTreeSet<GroupId> {
-    let units = units(groups);
-    if units.is_empty() {
+    let sets = twin_sets(groups);
+    if sets.is_empty() {
         return BTreeSet::new();
     }
-    let open = clusters.iter().filter(|cluster| !cluster.has_share).count();
-    let total: Duration = units.iter().map(|unit| unit.time).sum();
-    let even = total / u32::try_from(open).unwrap_or(u32::MAX).max(1);
-    let mut best = divide(&units, clusters, 0, Duration::ZERO);
-    let mut end = best.end(&units, clusters, pool);
-    let least = earliest_end(clusters, pool).max(even);
-    for leading in 1..open.min(MAX_LEADS + 1) {
-        for lead in LEADS {
-            if end <= least + least / DIVISION_GAIN_DIVISOR {
-                return best.first(&units);
+    let recipients = clusters.iter().filter(|cluster| !cluster.has_share).count();
+    let total: Duration = sets.iter().map(|set| set.time).sum();
+    let even_share = total / u32::try_from(recipients).unwrap_or(u32::MAX).max(1);
+    let mut best = divide(&sets, clusters, 0, Duration::ZERO);
+    let mut best_end = best.finish_time(&sets, clusters, pool);
+    let lower_bound = earliest_end(clusters, pool).max(even_share);
+    for leading in 1..recipients.min(MAX_CLUSTERS_WITH_LEAD + 1) {
+        for lead in LEADS_IN_QUARTER_SHARES {
+            if best_end <= lower_bound + lower_bound / DIVISION_GAIN_DIVISOR {
+                return best.first_cluster_share(&sets);
             }
-            let other = divide(&units, clusters, leading, even * lead / 4);
-            let over = other.end(&units, clusters, pool);
-            if over + over / DIVISION_GAIN_DIVISOR < end {
-                (best, end) = (other, over);
+            let candidate = divide(&sets, clusters, leading, even_share * lead / 4);
+            let candidate_end = candidate.finish_time(&sets, clusters, pool);
+            if candidate_end + candidate_end / DIVISION_GAIN_DIVISOR < best_end {
+                (best, best_end) = (candidate, candidate_end);
             }
         }
     }
-    best.first(&units)
+    best.first_cluster_share(&sets)
 }
 
 /// How long the longest share takes when `groups` are divided over this many idle clusters.
-pub(crate) fn longest_share<'a>(
+pub(crate) fn longest_serial_share_time<'a>(
     groups: impl Iterator<Item = &'a GroupPlan>,
     clusters: u32,
 ) -> Duration {
-    let units = units(groups);
+    let sets = twin_sets(groups);
     let clusters = vec![ClusterLoad::idle(0); clusters as usize];
-    divide(&units, &clusters, 0, Duration::ZERO).end(&units, &clusters, &[])
+    divide(&sets, &clusters, 0, Duration::ZERO).finish_time(&sets, &clusters, &[])
 }
 
 /// The groups by what has to stay together, longest first.
-fn units<'a>(groups: impl Iterator<Item = &'a GroupPlan>) -> Vec<Unit> {
-    let mut units: BTreeMap<(bool, u32), Unit> = BTreeMap::new();
+fn twin_sets<'a>(groups: impl Iterator<Item = &'a GroupPlan>) -> Vec<TwinSet> {
+    let mut sets: BTreeMap<(bool, u32), TwinSet> = BTreeMap::new();
     for group in groups {
         let key = match group.twin {
             Some(twin) => (true, twin),
             None => (false, group.id.0),
         };
-        let new = || Unit { time: Duration::ZERO, groups: Vec::new() };
-        let unit = units.entry(key).or_insert_with(new);
-        unit.time += group.expected.max(MIN_GROUP_TIME);
-        unit.groups.push(group.id);
+        let new = || TwinSet { time: Duration::ZERO, groups: Vec::new() };
+        let set = sets.entry(key).or_insert_with(new);
+        set.time += group.expected.max(MIN_GROUP_TIME);
+        set.groups.push(group.id);
     }
-    let mut units: Vec<_> = units.into_values().collect();
-    units.sort_by(|a, b| b.time.cmp(&a.time).then_with(|| a.groups.cmp(&b.groups)));
-    units
+    let mut sets: Vec<_> = sets.into_values().collect();
+    sets.sort_by(|a, b| b.time.cmp(&a.time).then_with(|| a.groups.cmp(&b.groups)));
+    sets
 }
 
 /// One way to divide: the index of the cluster for each unit.
@@ -114,19 +116,19 @@ struct Division(Vec<usize>);
 
 /// Divides with `lead` for the first `leading` clusters that get a share. Cluster 0 wins ties, so if it has
 /// nothing to do it never comes away empty-handed.
-fn divide(units: &[Unit], clusters: &[ClusterLoad], leading: usize, lead: Duration) -> Division {
+fn divide(sets: &[TwinSet], clusters: &[ClusterLoad], leading: usize, lead: Duration) -> Division {
     let mut loads = BinaryHeap::new();
-    let open = clusters.iter().enumerate().filter(|(_, cluster)| !cluster.has_share);
-    for (nth, (index, cluster)) in open.enumerate() {
+    let recipients = clusters.iter().enumerate().filter(|(_, cluster)| !cluster.has_share);
+    for (nth, (index, cluster)) in recipients.enumerate() {
         let lead = if nth < leading { lead } else { Duration::ZERO };
         loads.push(Reverse((cluster.serial + lead, index)));
     }
-    let to_least = |unit: &Unit| {
+    let assign_to_least_loaded = |set: &TwinSet| {
         let Reverse((load, index)) = loads.pop().unwrap_or_default();
-        loads.push(Reverse((load + unit.time, index)));
+        loads.push(Reverse((load + set.time, index)));
         index
     };
-    Division(units.iter().map(to_least).collect())
+    Division(sets.iter().map(assign_to_least_loaded).collect())
 }
 
 /// A lower bound for the end of any division, from the fixed shares and the longest group.
@@ -139,17 +141,22 @@ fn earliest_end(clusters: &[ClusterLoad], pool: &[Duration]) -> Duration {
 
 impl Division {
     /// The groups of the first cluster.
-    fn first(&self, units: &[Unit]) -> BTreeSet<GroupId> {
-        let first = self.0.iter().zip(units).filter(|(cluster, _)| **cluster == 0);
-        first.flat_map(|(_, unit)| unit.groups.iter().copied()).collect()
+    fn first_cluster_share(&self, sets: &[TwinSet]) -> BTreeSet<GroupId> {
+        let first = self.0.iter().zip(sets).filter(|(cluster, _)| **cluster == 0);
+        first.flat_map(|(_, set)| set.groups.iter().copied()).collect()
     }
 
     /// When everything is over. The long parallel groups are packed longest first, each on the process that
     /// is free first once the serial part of its cluster is accounted for; the short ones fill the gaps.
-    fn end(&self, units: &[Unit], clusters: &[ClusterLoad], pool: &[Duration]) -> Duration {
+    fn finish_time(
+        &self,
+        sets: &[TwinSet],
+        clusters: &[ClusterLoad],
+        pool: &[Duration],
+    ) -> Duration {
         let mut serial: Vec<Duration> = clusters.iter().map(|cluster| cluster.serial).collect();
-        for (cluster, unit) in self.0.iter().zip(units) {
-            serial[*cluster] += unit.time;
+        for (cluster, set) in self.0.iter().zip(sets) {
+            serial[*cluster] += set.time;
         }
         let mut free: BinaryHeap<Reverse<Duration>> = clusters
             .iter()
@@ -199,32 +206,35 @@ mod tests {
     #[test]
     fn one_cluster_takes_everything() {
         let groups = [group(1, 5, None), group(2, 3, None)];
-        assert_eq!(ids(&first_share(groups.iter(), &[ClusterLoad::idle(4)], &[])), [1, 2]);
+        assert_eq!(
+            ids(&first_cluster_serial_share(groups.iter(), &[ClusterLoad::idle(4)], &[])),
+            [1, 2]
+        );
     }
 
     #[test]
     fn loads_are_balanced() {
         let groups = [group(1, 6, None), group(2, 3, None), group(3, 3, None)];
-        assert_eq!(ids(&first_share(groups.iter(), &two_idle(), &[])), [1]);
+        assert_eq!(ids(&first_cluster_serial_share(groups.iter(), &two_idle(), &[])), [1]);
         let busy = ClusterLoad { serial: Duration::from_secs(100), ..ClusterLoad::idle(4) };
         let clusters = [ClusterLoad::idle(4), busy];
-        assert_eq!(ids(&first_share(groups.iter(), &clusters, &[])), [1, 2, 3]);
+        assert_eq!(ids(&first_cluster_serial_share(groups.iter(), &clusters, &[])), [1, 2, 3]);
     }
 
     #[test]
     fn twins_stay_together() {
         let groups =
             [group(1, 4, Some(9)), group(2, 3, None), group(3, 4, Some(9)), group(4, 3, None)];
-        assert_eq!(ids(&first_share(groups.iter(), &two_idle(), &[])), [1, 3]);
+        assert_eq!(ids(&first_cluster_serial_share(groups.iter(), &two_idle(), &[])), [1, 3]);
     }
 
     #[test]
     fn a_cluster_that_has_time_for_long_groups_gets_a_smaller_share() {
         let groups: Vec<_> = (0..20).map(|id| group(id, 10, None)).collect();
         let short = [Duration::from_secs(10); 4];
-        assert_eq!(first_share(groups.iter(), &two_idle(), &short).len(), 10);
+        assert_eq!(first_cluster_serial_share(groups.iter(), &two_idle(), &short).len(), 10);
         let long = [Duration::from_secs(150); 4];
-        let share = first_share(groups.iter(), &two_idle(), &long).len();
+        let share = first_cluster_serial_share(groups.iter(), &two_idle(), &long).len();
         assert!((3..=6).contains(&share), "{share}");
     }
 
@@ -233,6 +243,6 @@ mod tests {
         let groups = [group(1, 5, None), group(2, 3, None)];
         let has_share = ClusterLoad { has_share: true, ..ClusterLoad::idle(4) };
         let clusters = [ClusterLoad::idle(4), has_share];
-        assert_eq!(ids(&first_share(groups.iter(), &clusters, &[])), [1, 2]);
+        assert_eq!(ids(&first_cluster_serial_share(groups.iter(), &clusters, &[])), [1, 2]);
     }
 }

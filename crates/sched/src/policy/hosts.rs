@@ -19,28 +19,32 @@ use crate::state::cluster::Cluster;
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
-use crate::tuning::{MIN_BUSY, RAMP_UP_TIME};
+use crate::tuning::{MIN_HOST_BUSY_TIME, RAMP_UP_TIME};
 
 impl Run {
     /// The other clusters on the host of a cluster.
-    pub(crate) fn neighbors(&self, id: ClusterId) -> impl Iterator<Item = (ClusterId, &Cluster)> {
+    pub(crate) fn host_neighbors(
+        &self,
+        id: ClusterId,
+    ) -> impl Iterator<Item = (ClusterId, &Cluster)> {
         let host = self.clusters.get(&id).and_then(Cluster::shared_host);
         host.into_iter().flat_map(move |host| {
-            let all = self.clusters.iter().map(|(id, cluster)| (*id, cluster));
-            all.filter(move |(other, cluster)| *other != id && cluster.shared_host() == Some(host))
+            let clusters = self.clusters.iter().map(|(id, cluster)| (*id, cluster));
+            clusters
+                .filter(move |(other, cluster)| *other != id && cluster.shared_host() == Some(host))
         })
     }
 
     /// The sessions on those clusters.
     fn neighbor_sessions(&self, id: ClusterId) -> impl Iterator<Item = &Session> {
-        self.neighbors(id).filter_map(|(other, _)| self.session_on(other))
+        self.host_neighbors(id).filter_map(|(other, _)| self.session_on(other))
     }
 
     /// Whether a session runs parallel groups, or is about to.
     fn is_working(&self, session: &Session) -> bool {
         self.works_on_pool(session)
-            && session.processes.values().any(Process::serves)
-            && !self.targets[&session.target].table.is_set_aside(session.cluster)
+            && session.processes.values().any(Process::accepts_groups)
+            && !self.targets[&session.target].availability.is_quarantine_enforced(session.cluster)
     }
 
     /// The weight that may run on the host of a cluster.
@@ -52,78 +56,86 @@ impl Run {
 
     /// The weight that runs on the other clusters of a host, and that of their heavy groups. Specs that hang on a sick
     /// cluster use no CPU. So each cluster counts only up to its limit, and an overdue group is not heavy.
-    pub(crate) fn weights_beside(&self, id: ClusterId) -> (f64, f64) {
-        let weights =
-            self.neighbor_sessions(id).map(|session| self.own_usage(session).for_others());
-        weights.fold((0.0, 0.0), |sum, own| (sum.0 + own.0, sum.1 + own.1))
+    pub(crate) fn neighbor_weights(&self, id: ClusterId) -> (f64, f64) {
+        let weights = self
+            .neighbor_sessions(id)
+            .map(|session| self.standalone_usage(session).host_contribution());
+        weights.fold((0.0, 0.0), |sum, weight| (sum.0 + weight.0, sum.1 + weight.1))
     }
 
     pub(crate) fn shares_host(&self, id: ClusterId) -> bool {
-        self.neighbors(id).next().is_some()
+        self.host_neighbors(id).next().is_some()
     }
 
     /// When the next group or process on a shared host is no longer new.
-    pub(crate) fn ramp_due(&self) -> Option<Moment> {
+    pub(crate) fn next_ramp_up_end(&self) -> Option<Moment> {
         let sessions = self.sessions.values().filter(|session| self.shares_host(session.cluster));
         let processes = sessions.flat_map(|session| session.processes.values());
-        processes.filter_map(|process| self.new_until(process)).min()
+        processes.filter_map(|process| self.ramp_up_end(process)).min()
     }
 
     /// Until when the load of a process is that of an ordinary group at least.
-    pub(crate) fn new_until(&self, process: &Process) -> Option<Moment> {
+    pub(crate) fn ramp_up_end(&self, process: &Process) -> Option<Moment> {
         let since = match process.running().last() {
             Some(running) => running.since,
             None if process.queued().is_some() => self.now,
-            None => (!process.has_asked()).then_some(process.since)?,
+            None => (!process.has_requested_group()).then_some(process.since)?,
         };
         Some(since + RAMP_UP_TIME).filter(|until| *until > self.now)
     }
 
-    /// The weight that the other clusters of a host leave to this one, if they run `beside`.
-    pub(crate) fn allowance(&self, id: ClusterId, beside: f64) -> f64 {
-        let (budget, clusters) = (self.budget(id), self.neighbors(id).count() + 1);
-        (budget - beside).max(budget / clusters as f64)
+    /// The weight that the other clusters of a host leave to this one, if they run `neighbor_weight`.
+    pub(crate) fn allowed_weight(&self, id: ClusterId, neighbor_weight: f64) -> f64 {
+        let (budget, clusters) = (self.budget(id), self.host_neighbors(id).count() + 1);
+        (budget - neighbor_weight).max(budget / clusters as f64)
     }
 
     /// How many clusters of a host may start processes, including this one.
-    pub(crate) fn starting_clusters(&self, id: ClusterId) -> usize {
+    pub(crate) fn count_starting_clusters(&self, id: ClusterId) -> usize {
         let may_start = |(id, cluster): &(ClusterId, &Cluster)| {
-            self.session_on(*id).map_or(cluster.served.is_empty(), |open| self.is_working(open))
+            self.session_on(*id).map_or(cluster.last_session_by_target.is_empty(), |session| {
+                self.is_working(session)
+            })
         };
-        self.neighbors(id).filter(may_start).count() + 1
+        self.host_neighbors(id).filter(may_start).count() + 1
     }
 
     /// How long the waiting groups of a target keep the host of a cluster busy, with those of the other targets that
     /// run there. Zero if the cluster has a host of its own.
-    pub(crate) fn busy_time(&self, target: TargetId, id: ClusterId) -> Duration {
+    pub(crate) fn host_busy_time(&self, target: TargetId, id: ClusterId) -> Duration {
         if !self.shares_host(id) {
             return Duration::ZERO;
         }
-        let runs_here = |of: TargetId| {
-            of == target || self.neighbor_sessions(id).any(|s| s.target == of && self.is_working(s))
+        let runs_on_host = |key: TargetId| {
+            key == target
+                || self.neighbor_sessions(id).any(|s| s.target == key && self.is_working(s))
         };
-        let is_here = |of: &&ClusterId| **of == id || self.neighbors(id).any(|(n, _)| n == **of);
-        let work = self.targets.iter().filter(|(of, _)| runs_here(**of)).map(|(_, state)| {
-            let here = state.clusters.iter().filter(is_here).count();
-            state.pool.work.mul_f64(here as f64 / state.clusters.len().max(1) as f64)
+        let is_on_host =
+            |key: &&ClusterId| **key == id || self.host_neighbors(id).any(|(n, _)| n == **key);
+        let work = self.targets.iter().filter(|(key, _)| runs_on_host(**key)).map(|(_, state)| {
+            let clusters_on_host = state.clusters.iter().filter(is_on_host).count();
+            state
+                .pool
+                .weighted_time
+                .mul_f64(clusters_on_host as f64 / state.clusters.len().max(1) as f64)
         });
         work.sum::<Duration>().div_f64(self.budget(id))
     }
 
-    /// [`Self::busy_time`], if it decides when the parallel groups end, and the target has several clusters on the host.
-    pub(crate) fn host_bound(&self, target: TargetId, id: ClusterId) -> Option<Duration> {
-        let (state, busy) = (self.target(target)?, self.busy_time(target, id));
-        let is_shared = self.neighbors(id).any(|(other, _)| state.clusters.contains(&other));
-        (is_shared && busy > state.pool.longest().max(MIN_BUSY)).then_some(busy)
+    /// [`Self::host_busy_time`], if it decides when the parallel groups end, and the target has several clusters on the host.
+    pub(crate) fn host_bound_time(&self, target: TargetId, id: ClusterId) -> Option<Duration> {
+        let (state, busy) = (self.target(target)?, self.host_busy_time(target, id));
+        let is_shared = self.host_neighbors(id).any(|(other, _)| state.clusters.contains(&other));
+        (is_shared && busy > state.pool.longest_duration().max(MIN_HOST_BUSY_TIME)).then_some(busy)
     }
 
     /// Whether a new session should begin with its serial groups, because others keep its host busy.
-    pub(crate) fn begins_with_serial(&self, target: TargetId, id: ClusterId) -> bool {
-        let Some(busy) = self.host_bound(target, id) else { return false };
+    pub(crate) fn runs_serial_first(&self, target: TargetId, id: ClusterId) -> bool {
+        let Some(busy) = self.host_bound_time(target, id) else { return false };
         let state = &self.targets[&target];
         let working =
             self.neighbor_sessions(id).filter(|s| s.target == target && self.is_working(s));
         let processes = working.map(|session| self.slots_for(target, session.cluster)).sum();
-        !state.has_offer_for(id) && state.pool.time() <= busy.saturating_mul(processes)
+        !state.has_retry_for(id) && state.pool.total_duration() <= busy.saturating_mul(processes)
     }
 }

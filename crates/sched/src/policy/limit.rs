@@ -12,17 +12,18 @@ use multibeam_model::Moment;
 use multibeam_model::load::{Capacity, Load, MAX_PROCESSES};
 use multibeam_model::outcome::SpecState;
 
-use crate::state::pace::Record;
-use crate::state::process::Running;
+use crate::state::pace::PaceHistogram;
+use crate::state::process::RunningAttempt;
 use crate::tuning::{
-    LATE_RATIO, MAX_API_DELAY, MAX_HOST_SLOWDOWN, MAX_POD_WAIT, MIN_GROUPS, MIN_GROUPS_PER_PROCESS,
-    MIN_LIMIT, ON_TIME_RATIO, SETTLE_TIME, SPEC_MEMORY, SPEC_PODS, TIMED_OUT_PERCENT,
-    UNKNOWN_AT_ONCE, UNKNOWN_PER_CPU, USUAL_LIMIT, WARNING_DELAY,
+    DEFAULT_CONCURRENCY, LATE_RATIO, LIMIT_SETTLE_TIME, MAX_API_DELAY, MAX_HOST_SLOWDOWN,
+    MAX_INITIAL_UNKNOWN_SPECS, MAX_POD_WAIT, MEMORY_PER_SPEC, MIN_CONCURRENCY,
+    MIN_GROUPS_PER_PROCESS, MIN_GROUPS_TO_ADAPT, ON_TIME_RATIO, OVERLOAD_WARNING_DELAY,
+    PODS_PER_SPEC, TIMED_OUT_PERCENT, UNKNOWN_SPECS_PER_CPU,
 };
 
 /// What failures say when something took too long: those of Ginkgo and Gomega, of Go's contexts, and of
 /// the polls in Kubernetes' tests.
-const TIMEOUT_WORDS: [&str; 3] = ["timed out", "deadline exceeded", "i/o timeout"];
+const TIMEOUT_PHRASES: [&str; 3] = ["timed out", "deadline exceeded", "i/o timeout"];
 
 /// Where the limit of a cluster begins, and how far it may rise.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,13 +38,13 @@ pub struct Bounds {
 
 /// How loaded a cluster is.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum State {
+pub(crate) enum LoadLevel {
     Calm,
     /// Neither calm nor overloaded.
     Busy,
     Overloaded {
         /// What shows the overload, as a message for users.
-        why: String,
+        symptom: String,
         /// How far the limit may fall.
         floor: u32,
     },
@@ -51,13 +52,13 @@ pub(crate) enum State {
 
 /// How many specs may run at once on a cluster, and what has happened since that was set.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Limit {
+pub(crate) struct AdaptiveLimit {
     /// The current limit; `None` stands for [`Bounds::first`].
     limit: Option<u32>,
     /// When the limit was last set.
     since: Option<Moment>,
     /// Whether the last change lowered the limit, and the cluster has not been calm since.
-    fell: bool,
+    was_lowered: bool,
     /// When the cluster became overloaded, if it has not been calm since.
     pub(crate) overloaded_since: Option<Moment>,
     /// How many groups have begun and finished since the limit was set.
@@ -65,7 +66,7 @@ pub(crate) struct Limit {
     /// How many of the finished groups timed out.
     timed_out: u32,
     /// The actual and expected run times of the finished groups.
-    record: Record,
+    run_times: PaceHistogram,
 }
 
 // === impl Bounds ===
@@ -73,61 +74,73 @@ pub(crate) struct Limit {
 impl Bounds {
     /// The bounds for a cluster with this free capacity, or cautious ones if it is unknown.
     #[must_use]
-    pub fn of(room: Option<Capacity>) -> Self {
-        let host = Self::of_host(room);
-        let Some(Capacity { pods, .. }) = room else { return host };
-        let most = host.most.min(pods / SPEC_PODS).clamp(MIN_LIMIT, MAX_PROCESSES);
-        Self { first: host.first.min(most), most, specs: (pods / 2).max(MIN_LIMIT) }
+    pub fn of(capacity: Option<Capacity>) -> Self {
+        let host = Self::for_host(capacity);
+        let Some(Capacity { pods, .. }) = capacity else { return host };
+        let max = host.most.min(pods / PODS_PER_SPEC).clamp(MIN_CONCURRENCY, MAX_PROCESSES);
+        Self { first: host.first.min(max), most: max, specs: (pods / 2).max(MIN_CONCURRENCY) }
     }
 
     /// The bounds for all clusters on the host of one with this free capacity. They share the processors and the
     /// memory, but each has its own places for pods, and its own processes.
     #[doc(hidden)]
     #[must_use]
-    pub fn of_host(room: Option<Capacity>) -> Self {
-        let Some(Capacity { millicores, memory, .. }) = room else {
-            return Self { first: USUAL_LIMIT, most: 4 * USUAL_LIMIT, specs: u32::MAX };
+    pub fn for_host(capacity: Option<Capacity>) -> Self {
+        let Some(Capacity { millicores, memory, .. }) = capacity else {
+            return Self {
+                first: DEFAULT_CONCURRENCY,
+                most: 4 * DEFAULT_CONCURRENCY,
+                specs: u32::MAX,
+            };
         };
         // Three specs for two processors at first, and up to four for each.
-        let most = (millicores / 250).max(4 * USUAL_LIMIT).min(in_memory(memory)).max(MIN_LIMIT);
-        let first = (millicores.saturating_mul(3) / 2000).max(USUAL_LIMIT).min(most);
-        Self { first, most, specs: u32::MAX }
+        let max = (millicores / 250)
+            .max(4 * DEFAULT_CONCURRENCY)
+            .min(specs_that_fit_memory(memory))
+            .max(MIN_CONCURRENCY);
+        let initial = (millicores.saturating_mul(3) / 2000).max(DEFAULT_CONCURRENCY).min(max);
+        Self { first: initial, most: max, specs: u32::MAX }
     }
 
     /// The bounds for a fixed number of processes.
-    pub(crate) fn all(processes: u32) -> Self {
+    pub(crate) fn fixed(processes: u32) -> Self {
         Self { first: processes, most: processes, specs: u32::MAX }
     }
 }
 
 /// For how many ordinary specs a cluster has the memory and the places for pods.
-fn fitting(room: Capacity) -> u32 {
-    in_memory(room.memory).min(room.pods / SPEC_PODS)
+fn specs_that_fit(capacity: Capacity) -> u32 {
+    specs_that_fit_memory(capacity.memory).min(capacity.pods / PODS_PER_SPEC)
 }
 
-fn in_memory(bytes: u64) -> u32 {
-    u32::try_from(bytes / SPEC_MEMORY).unwrap_or(u32::MAX)
+fn specs_that_fit_memory(bytes: u64) -> u32 {
+    u32::try_from(bytes / MEMORY_PER_SPEC).unwrap_or(u32::MAX)
 }
 
 /// How many processors specs can count on. That is two or more, because pods seldom use what they request.
-pub(crate) fn processors(room: Capacity) -> f64 {
-    f64::from(room.millicores.max(2000)) / 1000.0
+pub(crate) fn usable_cpus(capacity: Capacity) -> f64 {
+    f64::from(capacity.millicores.max(2000)) / 1000.0
 }
 
 /// The weight of a spec of unknown load under this limit. The number of such specs falls in proportion
 /// to the limit, and rises in its steps. On a cluster of unknown capacity, they are ordinary specs.
-pub(crate) fn unknown_weight(limit: u32, bounds: Bounds, room: Option<Capacity>) -> f64 {
-    let Some(room) = room else { return 1.0 };
-    let fitting = fitting(room);
-    let at_first = ((processors(room) * UNKNOWN_PER_CPU) as u32).min(UNKNOWN_AT_ONCE);
-    let more = at_first.min(fitting).saturating_sub(bounds.first);
-    let more = more * limit.min(bounds.first) / bounds.first;
-    f64::from(limit) / f64::from((limit + more).min(fitting).max(limit))
+pub(crate) fn weight_for_unknown_load(
+    limit: u32,
+    bounds: Bounds,
+    capacity: Option<Capacity>,
+) -> f64 {
+    let Some(capacity) = capacity else { return 1.0 };
+    let max_specs = specs_that_fit(capacity);
+    let initial =
+        ((usable_cpus(capacity) * UNKNOWN_SPECS_PER_CPU) as u32).min(MAX_INITIAL_UNKNOWN_SPECS);
+    let extra = initial.min(max_specs).saturating_sub(bounds.first);
+    let extra = extra * limit.min(bounds.first) / bounds.first;
+    f64::from(limit) / f64::from((limit + extra).min(max_specs).max(limit))
 }
 
-// === impl State ===
+// === impl LoadLevel ===
 
-impl State {
+impl LoadLevel {
     /// Judges a cluster by the worst of its workers' readings. Overload begins at `tolerance` times
     /// the thresholds.
     pub(crate) fn from_loads<'a>(loads: impl Iterator<Item = &'a Load>, tolerance: f64) -> Self {
@@ -144,7 +157,7 @@ impl State {
         if worst <= tolerance {
             return if worst < 0.5 { Self::Calm } else { Self::Busy };
         }
-        let why = if pod_ratio >= worst {
+        let symptom = if pod_ratio >= worst {
             format!("its pods take over {} s to start", pod_wait.as_secs())
         } else if api_ratio >= worst {
             format!("its API server is {:.1} s late", api_delay.as_secs_f64())
@@ -152,20 +165,20 @@ impl State {
             format!("its worker's host is so busy that work takes {slowdown:.0} times as long")
         };
         Self::Overloaded {
-            why,
-            floor: if worst > 2.0 * tolerance { MIN_LIMIT } else { USUAL_LIMIT },
+            symptom,
+            floor: if worst > 2.0 * tolerance { MIN_CONCURRENCY } else { DEFAULT_CONCURRENCY },
         }
     }
 
     /// The state after a spec has timed out. It is never severe, because a bug can cause a timeout, too.
     pub(crate) fn after_timeout() -> Self {
-        Self::Overloaded { why: "a spec has timed out".to_owned(), floor: USUAL_LIMIT }
+        Self::Overloaded { symptom: "a spec has timed out".to_owned(), floor: DEFAULT_CONCURRENCY }
     }
 }
 
-// === impl Limit ===
+// === impl AdaptiveLimit ===
 
-impl Limit {
+impl AdaptiveLimit {
     /// The current limit, within these bounds.
     pub(crate) fn current(&self, bounds: Bounds) -> u32 {
         self.limit.unwrap_or(bounds.first).min(bounds.most)
@@ -173,49 +186,53 @@ impl Limit {
 
     /// Whether the limit was lowered, and the cluster has not been calm since.
     pub(crate) fn has_fallen(&self) -> bool {
-        self.fell
+        self.was_lowered
     }
 
-    pub(crate) fn note_state(&mut self, now: Moment, state: &State) {
-        self.overloaded_since = match state {
-            State::Overloaded { .. } => self.overloaded_since.or(Some(now)),
-            State::Busy => self.overloaded_since,
-            State::Calm => None,
+    pub(crate) fn note_load_level(&mut self, now: Moment, level: &LoadLevel) {
+        self.overloaded_since = match level {
+            LoadLevel::Overloaded { .. } => self.overloaded_since.or(Some(now)),
+            LoadLevel::Busy => self.overloaded_since,
+            LoadLevel::Calm => None,
         };
     }
 
-    /// Adapts the limit to the cluster's state, while specs with a total weight of `used` run. Returns what
+    /// Adapts the limit to the cluster's state, while specs with a total weight of `used_weight` run. Returns what
     /// shows the overload, if that has lasted and has made the limit unusually low.
     pub(crate) fn adapt_to_load<'a>(
         &mut self,
         now: Moment,
-        state: &'a State,
-        used: u32,
+        level: &'a LoadLevel,
+        used_weight: u32,
         bounds: Bounds,
     ) -> Option<&'a str> {
         let limit = self.current(bounds);
-        let has_settled = self.since.is_none_or(|since| now.since(since) >= SETTLE_TIME);
-        let next = match state {
+        let has_settled = self.since.is_none_or(|since| now.since(since) >= LIMIT_SETTLE_TIME);
+        let next_limit = match level {
             // Cut from the weight in use, or the cut might change nothing. Only a second cut in a row has to wait.
-            State::Overloaded { floor, .. } if has_settled || !self.fell => {
-                lowered(limit.min(used), *floor).min(limit)
+            LoadLevel::Overloaded { floor, .. } if has_settled || !self.was_lowered => {
+                lowered(limit.min(used_weight), *floor).min(limit)
             }
             // Raise only a limit that is nearly used up: otherwise the calm says nothing about it.
-            State::Calm if has_settled && used + 1 >= limit => {
+            LoadLevel::Calm if has_settled && used_weight + 1 >= limit => {
                 (limit + (limit / 8).max(1)).min(bounds.most)
             }
             _ => limit,
         };
-        self.fell &= *state != State::Calm;
-        if next != limit {
-            self.set(now, limit, next, bounds);
+        self.was_lowered &= *level != LoadLevel::Calm;
+        if next_limit != limit {
+            self.set(now, limit, next_limit, bounds);
         }
-        self.note_state(now, state);
+        self.note_load_level(now, level);
         let has_lasted =
-            self.overloaded_since.is_some_and(|since| now.since(since) >= WARNING_DELAY);
-        match state {
+            self.overloaded_since.is_some_and(|since| now.since(since) >= OVERLOAD_WARNING_DELAY);
+        match level {
             // Steps down to the usual number are how the limit is found, and nothing to act on.
-            State::Overloaded { why, .. } if has_lasted && next < USUAL_LIMIT => Some(why),
+            LoadLevel::Overloaded { symptom, .. }
+                if has_lasted && next_limit < DEFAULT_CONCURRENCY =>
+            {
+                Some(symptom)
+            }
             _ => None,
         }
     }
@@ -224,7 +241,7 @@ impl Limit {
     pub(crate) fn adapt_to_group(
         &mut self,
         now: Moment,
-        group: &Running,
+        group: &RunningAttempt,
         processes: u32,
     ) -> Option<String> {
         // A group that began before the last change says nothing about the time after it.
@@ -233,31 +250,36 @@ impl Limit {
         }
         self.groups += 1;
         self.timed_out += u32::from(group.timed_out);
-        self.record.add_group(now.since(group.since), group.expected);
-        let limit = self.current(Bounds::all(processes));
-        if self.groups < MIN_GROUPS.max(limit * MIN_GROUPS_PER_PROCESS) {
+        self.run_times.add_group(now.since(group.since), group.expected);
+        let limit = self.current(Bounds::fixed(processes));
+        if self.groups < MIN_GROUPS_TO_ADAPT.max(limit * MIN_GROUPS_PER_PROCESS) {
             return None;
         }
-        let ratio = self.record.ratio(Duration::ZERO, 1.0);
-        let (next, why) = if self.timed_out * 100 >= self.groups * TIMED_OUT_PERCENT {
-            let why = format!("{} of its last {} groups timed out", self.timed_out, self.groups);
-            (lowered(limit, 1), why)
+        let ratio = self.run_times.ratio(Duration::ZERO, 1.0);
+        let (next, reason) = if self.timed_out * 100 >= self.groups * TIMED_OUT_PERCENT {
+            let reason = format!("{} of its last {} groups timed out", self.timed_out, self.groups);
+            (lowered(limit, 1), reason)
         } else if ratio > LATE_RATIO {
             (lowered(limit, 1), format!("its specs take {ratio:.1} times as long as expected"))
         } else {
             let next = (limit + u32::from(ratio < ON_TIME_RATIO)).min(processes);
             (next, "its specs keep to what was expected".to_owned())
         };
-        self.set(now, limit, next, Bounds::all(processes));
-        (next != limit).then(|| format!("{why}: {next} of {processes} processes get specs"))
+        self.set(now, limit, next, Bounds::fixed(processes));
+        (next != limit).then(|| format!("{reason}: {next} of {processes} processes get specs"))
     }
 
     /// Sets the limit to `next`, and begins to count groups anew.
     fn set(&mut self, now: Moment, before: u32, next: u32, bounds: Bounds) {
         let limit = (next != bounds.first).then_some(next);
-        let (since, fell) = (Some(now), next < before);
-        *self =
-            Self { limit, since, fell, overloaded_since: self.overloaded_since, ..Self::default() };
+        let (since, was_lowered) = (Some(now), next < before);
+        *self = Self {
+            limit,
+            since,
+            was_lowered,
+            overloaded_since: self.overloaded_since,
+            ..Self::default()
+        };
     }
 }
 
@@ -269,7 +291,7 @@ fn lowered(limit: u32, floor: u32) -> u32 {
 pub(crate) fn is_timeout(state: SpecState, message: &str) -> bool {
     let mentions_timeout = || {
         let message = message.to_ascii_lowercase();
-        TIMEOUT_WORDS.iter().any(|word| message.contains(word))
+        TIMEOUT_PHRASES.iter().any(|word| message.contains(word))
     };
     state == SpecState::TimedOut || (state.is_failure() && mentions_timeout())
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use multibeam_model::event::Phase;
 use multibeam_model::{ClusterId, ProcessId, TargetId};
 
-use super::division::longest_share;
+use super::division::longest_serial_share_time;
 use crate::state::pool::Rank;
 use crate::state::process::Process;
 use crate::state::run::Run;
@@ -20,62 +20,73 @@ use crate::tuning::{ASSUMED_START_UP, RECALL_DELAY, RECALL_START_UPS};
 
 impl Run {
     /// The process 1 whose serial share should be divided again over the free clusters.
-    pub(crate) fn to_recall(&self, target: TargetId) -> Option<ProcessId> {
-        let free = self.free_clusters(target);
+    pub(crate) fn process_to_recall(&self, target: TargetId) -> Option<ProcessId> {
+        let free = self.count_free_clusters(target);
         if free == 0 {
             return None;
         }
-        let saving = |session| Some((self.saving(session, free)?, session.first()?.id));
+        let saving =
+            |session| Some((self.recall_saving(session, free)?, session.first_process()?.id));
         self.sessions_of(target).filter_map(saving).max().map(|(_, process)| process)
     }
 
     /// How many clusters could open a session for a target at once and have no work for one. None while a
     /// recall is in progress or results are unconfirmed: what comes of those has to be known first.
-    pub(crate) fn free_clusters(&self, target: TargetId) -> u32 {
+    pub(crate) fn count_free_clusters(&self, target: TargetId) -> u32 {
         let recalled =
-            self.sessions_of(target).filter_map(Session::first).any(Process::is_recalled);
-        if recalled || self.unconfirmed.concerns(target) {
+            self.sessions_of(target).filter_map(Session::first_process).any(Process::is_recalled);
+        if recalled || self.unconfirmed_attempts.contains_target(target) {
             return 0;
         }
         let state = &self.targets[&target];
         let is_free = |id: &&ClusterId| {
             self.clusters.get(id).is_some_and(|cluster| cluster.session.is_none())
-                && self.serves(target, **id)
-                && !state.table.is_set_aside(**id)
-                && self.worker_with_room(target, **id).is_some()
+                && self.can_serve_target(target, **id)
+                && !state.availability.is_quarantine_enforced(**id)
+                && self.worker_with_free_slot(target, **id).is_some()
         };
         u32::try_from(state.clusters.iter().filter(is_free).count()).unwrap_or(u32::MAX)
     }
 
     /// How much earlier the serial share of a session would be done if what has not begun were divided over so
     /// many more clusters. `None` if that is not worth it.
-    fn saving(&self, session: &Session, more: u32) -> Option<Duration> {
-        let first = session.first().filter(|first| can_be_recalled(session, first))?;
+    fn recall_saving(&self, session: &Session, extra_clusters: u32) -> Option<Duration> {
+        let first_process = session
+            .first_process()
+            .filter(|first_process| can_be_recalled(session, first_process))?;
         let target = self.target(session.target)?;
-        let untried = || self.share_left(session).filter(|(sample, _)| !sample.was_tried());
+        let untried = || {
+            self.remaining_serial_share(session).filter(|(sample, _)| !sample.was_skipped_or_lost())
+        };
         let start_up = session.start_up.unwrap_or(ASSUMED_START_UP);
-        let worth = |saved: Duration| {
-            let saved = saved.mul_f64(session.pace.of_serial(start_up));
+        let if_worthwhile = |saved: Duration| {
+            let saved = saved.mul_f64(session.pace.serial_pace(start_up));
             (saved > start_up * RECALL_START_UPS + RECALL_DELAY).then_some(saved)
         };
         // No share is shorter than an even one, or than the longest group that waits.
-        let all: Duration = untried().map(|(_, batch)| batch.time).sum();
-        let waits = |rank: &Rank| !first.runs(rank.id);
-        let longest =
-            untried().filter_map(|(_, batch)| batch.up_to(Duration::MAX).find(waits)).min();
-        worth(all - longest?.expected.0.max(all / (more + 1)))?;
-        let waiting = first.waiting_serial().map(|attempt| &target.groups[&attempt.group]);
-        let waiting = Vec::from_iter(waiting.filter(|of| !of.was_tried()).map(|of| &of.plan));
-        let all: Duration = waiting.iter().map(|plan| plan.expected).sum();
-        worth(all.saturating_sub(longest_share(waiting.into_iter(), more + 1)))
+        let total: Duration = untried().map(|(_, batch)| batch.time).sum();
+        let is_unstarted = |rank: &Rank| !first_process.is_running_group(rank.id);
+        let longest = untried()
+            .filter_map(|(_, batch)| batch.groups_no_longer_than(Duration::MAX).find(is_unstarted))
+            .min();
+        if_worthwhile(total - longest?.expected.0.max(total / (extra_clusters + 1)))?;
+        let waiting = first_process.waiting_serial().map(|attempt| &target.groups[&attempt.group]);
+        let waiting = Vec::from_iter(
+            waiting.filter(|group| !group.was_skipped_or_lost()).map(|group| &group.plan),
+        );
+        let total: Duration = waiting.iter().map(|plan| plan.expected).sum();
+        if_worthwhile(
+            total
+                .saturating_sub(longest_serial_share_time(waiting.into_iter(), extra_clusters + 1)),
+        )
     }
 
     /// Whether a cluster is idle while a session has not begun its serial share.
     pub(crate) fn may_lose_share(&self, session: &Session) -> bool {
-        self.targets[&session.target].is_watched()
-            && session.first().is_some_and(|first| !first.is_told_alone())
-            && self.free_clusters(session.target) > 0
-            && self.has_share_left(session)
+        self.targets[&session.target].tracks_cluster_health()
+            && session.first_process().is_some_and(|first| !first.knows_others_ended())
+            && self.count_free_clusters(session.target) > 0
+            && self.has_serial_groups_left(session)
     }
 
     /// Whether a before-suite or an overdue group keeps a session from its serial share for so long that an idle cluster should take it.
@@ -83,10 +94,11 @@ impl Run {
         self.may_lose_share(session) && {
             let running = session.processes.values().flat_map(Process::running);
             let overdue = running.filter(|running| self.is_overdue(running));
-            let wait = overdue.map(|running| self.remaining(running)).max().unwrap_or_default();
-            let saved = wait.min(self.serial_load(session)).mul_f64(self.pace(session.target));
+            let wait =
+                overdue.map(|running| self.attempt_time_left(running)).max().unwrap_or_default();
+            let saved = wait.min(self.serial_time_left(session)).mul_f64(self.pace(session.target));
             saved > session.start_up.unwrap_or(ASSUMED_START_UP) * RECALL_START_UPS + RECALL_DELAY
-                || session.has_stalled && session.starting_since().is_some()
+                || session.before_suite_stalled && session.starting_since().is_some()
         }
     }
 }
@@ -94,7 +106,7 @@ impl Run {
 /// Whether the process 1 of a session runs its serial groups, and nobody stops it.
 pub(crate) fn can_be_recalled(session: &Session, first: &Process) -> bool {
     session.phase == Phase::Serial
-        && first.is_told_alone()
-        && first.stopping().is_none()
+        && first.knows_others_ended()
+        && first.stop_order().is_none()
         && !first.running().is_empty()
 }

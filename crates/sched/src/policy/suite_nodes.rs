@@ -8,78 +8,86 @@ use multibeam_model::{ClusterId, Moment};
 use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
-use crate::tuning::{FIRST_STALL, PROBE_TIME, STALL_FACTOR, STALL_MARGIN};
+use crate::tuning::{DEFAULT_STALL_LIMIT, PROBE_TIME, STALL_FACTOR, STALL_MARGIN};
 
 /// How long the suite nodes of a target have taken.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct NodeTimes {
+pub(crate) struct SuiteNodeTimes {
     /// The longest time that a process took from its start to its first group.
     pub(crate) start_up: Option<Duration>,
     /// The longest time that a process 1 took to end.
-    pub(crate) wind_down: Option<Duration>,
+    pub(crate) teardown: Option<Duration>,
     last_result: Moment,
     /// The clusters with failed specs. Their processes may wait for a probe at their end.
     failed_on: BTreeSet<ClusterId>,
 }
 
-impl NodeTimes {
+impl SuiteNodeTimes {
     pub(crate) fn note_result(&mut self, cluster: ClusterId, has_failed: bool, now: Moment) {
         self.last_result = now;
         self.failed_on.extend(has_failed.then_some(cluster));
     }
 
     /// Since when a process has only the end of its suite left. Process 1 may have waited for the last result.
-    pub(crate) fn ending_since(&self, process: &Process) -> Option<Moment> {
-        let since = process.ending_since()?;
+    pub(crate) fn teardown_started_at(&self, process: &Process) -> Option<Moment> {
+        let since = process.teardown_since()?;
         Some(if process.id.number.is_first() { since.max(self.last_result) } else { since })
     }
 }
 
 impl Run {
     /// When the oldest before-suite that runs in a session counts as stalled.
-    pub(crate) fn stalls_at(&self, session: &Session) -> Option<Moment> {
-        let target = self.target(session.target).filter(|of| of.is_open() && of.is_watched())?;
-        Some(session.starting_since()? + stall_limit(target.node_times.start_up))
+    pub(crate) fn before_suite_stalls_at(&self, session: &Session) -> Option<Moment> {
+        let target = self
+            .target(session.target)
+            .filter(|state| state.is_open() && state.tracks_cluster_health())?;
+        Some(session.starting_since()? + stall_limit(target.suite_node_times.start_up))
     }
 
     /// When a stalled before-suite is interrupted: once only it holds the target up. If skipped groups wait for it,
     /// it gets as long as a target waits for a worker.
-    pub(crate) fn gives_up_at(&self, session: &Session) -> Option<Moment> {
-        let (stalls, target) = (self.stalls_at(session)?, self.target(session.target)?);
-        let offers = target.offers.len();
-        let is_idle = session.processes.values().all(Process::is_empty);
-        let patience = if offers == 0 { Duration::ZERO } else { self.limits.no_worker };
+    pub(crate) fn before_suite_deadline(&self, session: &Session) -> Option<Moment> {
+        let (stalls_at, target) =
+            (self.before_suite_stalls_at(session)?, self.target(session.target)?);
+        let skipped_groups = target.offers.len();
+        let is_idle = session.processes.values().all(Process::has_no_attempts);
+        let min_wait = if skipped_groups == 0 { Duration::ZERO } else { self.limits.no_worker };
         // Another cluster has to run the end of the suite.
-        let has_other = target.clusters.iter().any(|id| {
-            *id != session.cluster && target.unfinished.completed.contains(id)
+        let has_other_cluster = target.clusters.iter().any(|id| {
+            *id != session.cluster && target.unfinished_suites.completed.contains(id)
                 || self.session_on(*id).is_some_and(|other| {
-                    other.id != session.id && other.target == session.target && other.progress > 0
+                    other.id != session.id
+                        && other.target == session.target
+                        && other.finished_attempts > 0
                 })
         });
-        (target.open_groups == offers && is_idle && has_other)
-            .then_some(stalls.max(session.starting_since()? + patience))
+        (target.open_groups == skipped_groups && is_idle && has_other_cluster)
+            .then_some(stalls_at.max(session.starting_since()? + min_wait))
     }
 
     /// Since when the oldest after-suite of a session runs, and when the user is warned of that. Process 1 is not late
     /// while another session works, because its `ReportAfterSuite` nodes wait for those results.
-    pub(crate) fn end_stalls(&self, session: &Session) -> Option<(Moment, Moment)> {
-        let target = self.target(session.target).filter(|of| of.is_watched())?;
-        let times = &target.node_times;
+    pub(crate) fn after_suite_stall_times(&self, session: &Session) -> Option<(Moment, Moment)> {
+        let target = self.target(session.target).filter(|state| state.tracks_cluster_health())?;
+        let times = &target.suite_node_times;
         let others_work = || {
-            self.processes_of(session.target)
-                .any(|(other, process)| other.id != session.id && process.ending_since().is_none())
+            self.processes_of(session.target).any(|(other, process)| {
+                other.id != session.id && process.teardown_since().is_none()
+            })
         };
         let since = session.processes.values().filter_map(|process| {
-            times.ending_since(process).filter(|_| !process.id.number.is_first() || !others_work())
+            times
+                .teardown_started_at(process)
+                .filter(|_| !process.id.number.is_first() || !others_work())
         });
-        let since = since.min().filter(|_| !session.is_late_to_end)?;
+        let since = since.min().filter(|_| !session.after_suite_stalled)?;
         let probe =
             if times.failed_on.contains(&session.cluster) { PROBE_TIME } else { Duration::ZERO };
-        Some((since, since + stall_limit(times.wind_down) + probe))
+        Some((since, since + stall_limit(times.teardown) + probe))
     }
 }
 
 /// How long a suite node may take, if the longest of its kind took so long.
 fn stall_limit(longest: Option<Duration>) -> Duration {
-    longest.map_or(FIRST_STALL, |longest| longest * STALL_FACTOR + STALL_MARGIN)
+    longest.map_or(DEFAULT_STALL_LIMIT, |longest| longest * STALL_FACTOR + STALL_MARGIN)
 }

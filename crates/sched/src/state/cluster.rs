@@ -7,7 +7,7 @@ use multibeam_model::{
     AttemptId, ClusterId, GroupId, Moment, ProcessId, SessionId, TargetId, WorkerId,
 };
 
-use crate::policy::limit::{Bounds, Limit};
+use crate::policy::limit::{AdaptiveLimit, Bounds};
 
 /// One cluster.
 #[derive(Clone, Debug, Default)]
@@ -25,31 +25,31 @@ pub(crate) struct Cluster {
     /// The cluster's open session.
     pub(crate) session: Option<SessionId>,
     /// The last session that each target had here, so that targets take turns.
-    pub(crate) served: BTreeMap<TargetId, SessionId>,
+    pub(crate) last_session_by_target: BTreeMap<TargetId, SessionId>,
     /// Clean-ups to do, by the process that left something behind.
-    pub(crate) cleaning: BTreeMap<ProcessId, Cleaning>,
+    pub(crate) cleanups: BTreeMap<ProcessId, PendingCleanup>,
     /// How many groups the cluster gets at once.
-    pub(crate) limit: Limit,
+    pub(crate) limit: AdaptiveLimit,
     /// The bounds of that, once a worker with `processes: auto` has sent a reading.
-    pub(crate) auto: Option<Bounds>,
+    pub(crate) auto_bounds: Option<Bounds>,
     /// How many groups its whole host gets at once, as far as its own readings show.
-    pub(crate) host_limit: Limit,
+    pub(crate) host_limit: AdaptiveLimit,
     /// What the nodes have free, if that reading shows it.
-    pub(crate) room: Option<Capacity>,
+    pub(crate) capacity: Option<Capacity>,
     /// The machine that has all its nodes, if there is one.
     pub(crate) host: Option<HostId>,
     /// Whether users were warned that it is overloaded.
-    pub(crate) has_warned: bool,
+    pub(crate) has_warned_of_overload: bool,
 }
 
 /// A clean-up to do.
 #[derive(Clone, Debug)]
-pub(crate) struct Cleaning {
+pub(crate) struct PendingCleanup {
     /// Groups that are not tried on this cluster before it is done.
     pub(crate) groups: BTreeSet<(TargetId, GroupId)>,
     /// The worker that does it, and when it is no longer waited for. `None` while no worker can do it, and then
     /// no process can get a group here either.
-    pub(crate) by: Option<(WorkerId, Moment)>,
+    pub(crate) assignee: Option<(WorkerId, Moment)>,
 }
 
 /// One worker.
@@ -58,17 +58,17 @@ pub(crate) struct Worker {
     pub(crate) cluster: ClusterId,
     pub(crate) slots: u32,
     /// When the worker joined.
-    pub(crate) since: Moment,
+    pub(crate) joined_at: Moment,
     /// The targets whose suite the worker can run.
-    pub(crate) prepared: BTreeSet<TargetId>,
+    pub(crate) prepared_targets: BTreeSet<TargetId>,
     /// The targets that it cannot prepare.
-    pub(crate) refused: BTreeSet<TargetId>,
+    pub(crate) refused_targets: BTreeSet<TargetId>,
     /// A group that must run alone on a worker, and for which this one is becoming free.
-    pub(crate) reserved: Option<(TargetId, GroupId)>,
+    pub(crate) reserved_for: Option<(TargetId, GroupId)>,
     /// An attempt that must run alone, and runs here.
-    pub(crate) alone: Option<AttemptId>,
+    pub(crate) exclusive_attempt: Option<AttemptId>,
     /// Whether it is shutting down.
-    pub(crate) is_leaving: bool,
+    pub(crate) is_shutting_down: bool,
 }
 
 impl Cluster {
@@ -88,42 +88,42 @@ impl Cluster {
 
     /// The weight that may run at once, with `processes: auto`.
     pub(crate) fn auto_limit(&self) -> Option<u32> {
-        self.auto.map(|bounds| self.limit.current(bounds))
+        self.auto_bounds.map(|bounds| self.limit.current(bounds))
     }
 
     /// The same for all clusters on its host.
     pub(crate) fn host_budget(&self) -> Option<u32> {
-        self.auto.map(|_| self.host_limit.current(Bounds::of_host(self.room)))
+        self.auto_bounds.map(|_| self.host_limit.current(Bounds::for_host(self.capacity)))
     }
 
     /// The host whose budget it draws on.
     pub(crate) fn shared_host(&self) -> Option<&HostId> {
-        self.host.as_ref().filter(|_| self.auto.is_some() && !self.given_up)
+        self.host.as_ref().filter(|_| self.auto_bounds.is_some() && !self.given_up)
     }
 
     /// Whether a group waits for a clean-up here.
-    pub(crate) fn blocks(&self, target: TargetId, group: GroupId) -> bool {
-        self.cleaning.values().any(|cleaning| cleaning.groups.contains(&(target, group)))
+    pub(crate) fn has_pending_cleanup_for(&self, target: TargetId, group: GroupId) -> bool {
+        self.cleanups.values().any(|cleanup| cleanup.groups.contains(&(target, group)))
     }
 }
 
 impl Worker {
-    pub(crate) fn new(cluster: ClusterId, slots: u32, since: Moment) -> Self {
+    pub(crate) fn new(cluster: ClusterId, slots: u32, joined_at: Moment) -> Self {
         let (prepared, refused) = Default::default();
         Self {
             cluster,
             slots,
-            since,
-            prepared,
-            refused,
-            reserved: None,
-            alone: None,
-            is_leaving: false,
+            joined_at,
+            prepared_targets: prepared,
+            refused_targets: refused,
+            reserved_for: None,
+            exclusive_attempt: None,
+            is_shutting_down: false,
         }
     }
 
     /// Whether an attempt runs alone on it, or is about to.
     pub(crate) fn is_exclusive(&self) -> bool {
-        self.reserved.is_some() || self.alone.is_some()
+        self.reserved_for.is_some() || self.exclusive_attempt.is_some()
     }
 }

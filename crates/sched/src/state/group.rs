@@ -17,7 +17,7 @@ use multibeam_model::{ClusterId, LossCause, ProcessId, SessionId};
 use super::offers::Offer;
 use super::recovered::RecoveredGroup;
 use crate::hints::Hints;
-use crate::tuning::{HEAVY, MAX_IDLE_RETURNS};
+use crate::tuning::{HEAVY_WEIGHT, MAX_IDLE_RETURNS};
 
 /// What ends a process from outside, mostly because memory has run out. That says nothing about its spec, and the
 /// last attempt has its worker to itself.
@@ -25,7 +25,7 @@ pub(crate) const SIGKILL: i32 = 9;
 
 /// An attempt that was assigned to a process.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Live {
+pub(crate) struct LiveAttempt {
     pub(crate) number: u32,
     pub(crate) process: ProcessId,
     /// Not known after a takeover, unless the target has several clusters.
@@ -36,7 +36,7 @@ pub(crate) struct Live {
 
 /// Why a group gets no further attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum End {
+pub(crate) enum GroupEnd {
     Sealed,
     /// A spec has no result. `failed` says whether that counts as a failure.
     GivenUp {
@@ -46,7 +46,7 @@ pub(crate) enum End {
 
 /// All that decides which processes may take a group, except for a clean-up and a last attempt.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Kind {
+pub(crate) struct GroupKind {
     pub(crate) is_guessed: bool,
     pub(crate) is_disruptive: bool,
     /// Whether it weighs less than an ordinary group.
@@ -56,21 +56,21 @@ pub(crate) struct Kind {
     twin: Option<u32>,
     tag_limits: Vec<u32>,
     offer_is_open: Option<bool>,
-    asked: BTreeSet<ClusterId>,
+    tried_on: BTreeSet<ClusterId>,
     has_next_number: bool,
     live_on: BTreeSet<Option<ClusterId>>,
     lost_on: BTreeSet<ClusterId>,
     shares: BTreeSet<SessionId>,
 }
 
-/// One group. Each change has to be followed by [`Target::review`](super::target::Target::review).
+/// One group. Each change has to be followed by [`Target::reindex_group`](super::target::Target::review).
 #[derive(Clone, Debug)]
 pub(crate) struct Group {
     pub(crate) plan: GroupPlan,
     /// Only an offer has more than one.
-    pub(crate) live: Vec<Live>,
+    pub(crate) live: Vec<LiveAttempt>,
     /// Set through [`Target::set_end`](super::target::Target::set_end).
-    pub(crate) end: Option<End>,
+    pub(crate) end: Option<GroupEnd>,
     /// Whether a spec failed in a sealed attempt.
     pub(crate) has_failed: bool,
     pub(crate) offer: Option<Offer>,
@@ -78,7 +78,7 @@ pub(crate) struct Group {
     pub(crate) lost_on: BTreeSet<ClusterId>,
     pub(crate) lost_once: BTreeSet<ClusterId>,
     /// The number of the next attempt.
-    pub(crate) next: u32,
+    pub(crate) next_attempt: u32,
     /// For a serial group: the sessions whose process 1 is to run it. Only an offer has more than one.
     pub(crate) shares: BTreeSet<SessionId>,
     losses: Vec<LossCause>,
@@ -89,13 +89,16 @@ pub(crate) struct Group {
 impl Group {
     pub(crate) fn new(
         plan: GroupPlan,
-        past: Option<&RecoveredGroup>,
+        recovered: Option<&RecoveredGroup>,
         has_other_cluster: bool,
     ) -> Self {
-        let past = past.cloned().unwrap_or_default();
-        let end = past.sealed.map(|_| End::Sealed).or(past.given_up.as_ref().map(End::after));
-        let live = past.live.filter(|_| end.is_none()).map(|process| Live {
-            number: past.attempts,
+        let recovered = recovered.cloned().unwrap_or_default();
+        let end = recovered
+            .sealed
+            .map(|_| GroupEnd::Sealed)
+            .or(recovered.given_up.as_ref().map(GroupEnd::from_loss));
+        let live = recovered.live.filter(|_| end.is_none()).map(|process| LiveAttempt {
+            number: recovered.attempts,
             process,
             cluster: None,
             progress: 0,
@@ -104,31 +107,31 @@ impl Group {
             plan,
             live: Vec::from_iter(live),
             end,
-            has_failed: past.sealed == Some(true),
+            has_failed: recovered.sealed == Some(true),
             offer: None,
             lost_on: BTreeSet::new(),
             lost_once: BTreeSet::new(),
-            next: past.attempts + 1,
+            next_attempt: recovered.attempts + 1,
             shares: BTreeSet::new(),
-            losses: past.losses,
+            losses: recovered.losses,
             idle_returns: 0,
             has_other_cluster,
         }
     }
 
-    pub(super) fn kind(&self, hints: &Hints) -> Kind {
+    pub(super) fn kind(&self, hints: &Hints) -> GroupKind {
         let (plan, weight) = (&self.plan, hints.weight(self.plan.id));
-        Kind {
+        GroupKind {
             is_guessed: hints.guessed.contains(&plan.id),
-            is_disruptive: plan.has(BuiltInLimit::Disruptive),
+            is_disruptive: plan.has_limit(BuiltInLimit::Disruptive),
             is_light: weight < 1.0,
-            heavy_weight: (weight >= HEAVY).then(|| weight.to_bits()),
+            heavy_weight: (weight >= HEAVY_WEIGHT).then(|| weight.to_bits()),
             avoids_first: plan.avoid_first,
             twin: plan.twin,
             tag_limits: plan.tag_limits.clone(),
             offer_is_open: self.offer.as_ref().map(Offer::is_open),
-            asked: self.offer.iter().flat_map(|offer| &offer.asked).copied().collect(),
-            has_next_number: self.has_next_number(),
+            tried_on: self.offer.iter().flat_map(|offer| &offer.tried_on).copied().collect(),
+            has_next_number: self.has_next_attempt_number(),
             live_on: self.live.iter().map(|live| live.cluster).collect(),
             lost_on: self.lost_on.clone(),
             shares: self.shares.clone(),
@@ -146,26 +149,29 @@ impl Group {
     }
 
     /// Whether an attempt on a cluster could add a result.
-    pub(crate) fn waits_for(&self, cluster: ClusterId) -> bool {
+    pub(crate) fn needs_attempt_on(&self, cluster: ClusterId) -> bool {
         self.offer.as_ref().map_or(self.is_waiting(), |offer| {
             let runs_there = self.live.iter().any(|live| live.cluster == Some(cluster));
             let is_open = !self.is_done() && offer.is_open();
-            is_open && !offer.asked.contains(&cluster) && !runs_there && self.has_next_number()
+            is_open
+                && !offer.tried_on.contains(&cluster)
+                && !runs_there
+                && self.has_next_attempt_number()
         })
     }
 
     /// Not while the ledger has refused an attempt, and has still to answer for later ones.
-    pub(crate) fn has_next_number(&self) -> bool {
-        self.live.iter().all(|live| live.number < self.next)
+    pub(crate) fn has_next_attempt_number(&self) -> bool {
+        self.live.iter().all(|live| live.number < self.next_attempt)
     }
 
     /// Whether it was skipped or lost on some cluster of several.
-    pub(crate) fn was_tried(&self) -> bool {
+    pub(crate) fn was_skipped_or_lost(&self) -> bool {
         self.offer.is_some() || !self.lost_on.is_empty()
     }
 
     /// Ends an attempt, and returns it if it was live.
-    pub(crate) fn end_attempt(&mut self, number: u32) -> Option<Live> {
+    pub(crate) fn end_attempt(&mut self, number: u32) -> Option<LiveAttempt> {
         Some(self.live.remove(self.live.iter().position(|live| live.number == number)?))
     }
 
@@ -175,35 +181,38 @@ impl Group {
     }
 
     /// Whether the group's next attempt is the last one, which runs alone on its worker.
-    pub(crate) fn runs_alone(&self, attempts: u32) -> bool {
-        !self.losses.is_empty() && self.losses.len() + 1 >= attempts.max(1) as usize
+    pub(crate) fn runs_alone(&self, max_attempts: u32) -> bool {
+        !self.losses.is_empty() && self.losses.len() + 1 >= max_attempts.max(1) as usize
     }
 
     /// Records the loss of an attempt. Returns whether it was the last one.
-    pub(crate) fn lose(&mut self, number: u32, cause: LossCause, attempts: u32) -> bool {
+    pub(crate) fn record_loss(&mut self, number: u32, cause: LossCause, max_attempts: u32) -> bool {
         self.end_attempt(number);
         self.losses.push(cause);
-        self.is_used_up(attempts)
+        self.is_exhausted(max_attempts)
     }
 
     /// The last loss of a group that waits although it has had all its attempts.
-    pub(crate) fn overdue(&self, attempts: u32) -> Option<&LossCause> {
+    pub(crate) fn final_loss(&self, max_attempts: u32) -> Option<&LossCause> {
         let waits = !self.is_done() && (self.live.is_empty() || self.offer.is_some());
-        self.losses.last().filter(|_| waits && self.is_used_up(attempts))
+        self.losses.last().filter(|_| waits && self.is_exhausted(max_attempts))
     }
 
     /// Whether the group's losses leave it no further attempt.
-    fn is_used_up(&self, attempts: u32) -> bool {
-        let count = |of: &dyn Fn(&LossCause) -> bool| self.losses.iter().filter(|l| of(l)).count();
-        let by_itself = |end| end != ProcessEnd::Signal(SIGKILL);
-        let deaths = count(&|l| matches!(l, LossCause::ProcessDied { end, .. } if by_itself(*end)));
-        let cluster = count(&|l| matches!(l, LossCause::ClusterLost { .. }));
-        let is_hung = |l: &LossCause| matches!(l, LossCause::Hung { .. });
+    fn is_exhausted(&self, max_attempts: u32) -> bool {
+        let count = |predicate: &dyn Fn(&LossCause) -> bool| {
+            self.losses.iter().filter(|loss| predicate(loss)).count()
+        };
+        let is_crash = |end| end != ProcessEnd::Signal(SIGKILL);
+        let deaths =
+            count(&|loss| matches!(loss, LossCause::ProcessDied { end, .. } if is_crash(*end)));
+        let outages = count(&|loss| matches!(loss, LossCause::ClusterLost { .. }));
+        let is_hung = |loss: &LossCause| matches!(loss, LossCause::Hung { .. });
         let hung = self.losses.last().is_some_and(is_hung)
             && count(&is_hung) > usize::from(self.has_other_cluster);
         hung
-            || self.losses.len() >= attempts.max(1) as usize
-            || cluster >= 2
+            || self.losses.len() >= max_attempts.max(1) as usize
+            || outages >= 2
             // Twice in a row from the start: the spec ends its process.
             || (deaths == 2 && self.losses.len() == 2)
     }
@@ -211,7 +220,7 @@ impl Group {
     /// An attempt comes back without having begun. `progress_now` is how much its session has done by now;
     /// `None` if it was asked back, which says nothing about the group. Returns why to give the group up, if it
     /// came back too often.
-    pub(crate) fn take_back(
+    pub(crate) fn record_return(
         &mut self,
         number: u32,
         progress_now: Option<u32>,
@@ -226,10 +235,10 @@ impl Group {
     }
 }
 
-impl End {
+impl GroupEnd {
     /// The end of a group that is given up. A second loss to an unreachable API server counts as a failure; everything
     /// else leaves the target incomplete.
-    pub(crate) fn after(cause: &LossCause) -> Self {
+    pub(crate) fn from_loss(cause: &LossCause) -> Self {
         Self::GivenUp { failed: matches!(cause, LossCause::ClusterLost { .. }) }
     }
 }

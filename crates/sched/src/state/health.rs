@@ -12,7 +12,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use multibeam_model::{ClusterId, GroupId, Moment};
 
 use crate::tuning::{
-    LOST_GROUPS, MAX_CHANCE, MAX_HOLD, MIN_FAILURES, PASS_CREDIT, RECENT_RESULTS, SUSPECT_STREAK,
+    MAX_RECENT_RESULTS, MAX_SUSPECT_WAIT, MIN_LOST_GROUPS, MIN_QUARANTINE_FAILURES, PASS_CREDIT,
+    SIGNIFICANCE_LEVEL, SUSPECT_STREAK,
 };
 
 /// What became of an attempt. Skips and known failures are no outcomes.
@@ -25,7 +26,7 @@ pub(crate) enum Outcome {
 
 /// The state of one cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Standing {
+pub(crate) enum ClusterHealth {
     #[default]
     Healthy,
     /// A sick cluster asks for work fastest. So it gets one group at a time, the next one not before this moment.
@@ -35,7 +36,7 @@ pub(crate) enum Standing {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Health {
+pub(crate) struct HealthTracker {
     clusters: BTreeMap<ClusterId, Evidence>,
     /// The last results of all clusters, newest first, and whether each is a failure.
     recent: VecDeque<(ClusterId, bool)>,
@@ -44,9 +45,9 @@ pub(crate) struct Health {
 #[derive(Clone, Debug, Default)]
 struct Evidence {
     /// Failures and losses since the last pass.
-    streak: u32,
+    failure_streak: u32,
     /// The end of the wait for a result of another cluster.
-    next_trial: Moment,
+    hold_until: Moment,
     /// The groups lost since the last result, and whether one of them has passed elsewhere.
     lost: BTreeSet<GroupId>,
     is_to_blame: bool,
@@ -55,54 +56,68 @@ struct Evidence {
     quarantine: Option<String>,
 }
 
-impl Health {
+impl HealthTracker {
     pub(crate) fn note_probe(&mut self, cluster: ClusterId, result: Result<(), String>) {
         self.clusters.entry(cluster).or_default().probe = Some(result);
     }
 
     /// Returns whether that may change the state of a cluster.
-    pub(crate) fn note(&mut self, id: ClusterId, group: GroupId, is: Outcome, now: Moment) -> bool {
-        let is_alert = |health: &Self| {
-            health
-                .clusters
-                .values()
-                .any(|of| of.streak >= SUSPECT_STREAK && of.quarantine.is_none())
+    pub(crate) fn record_outcome(
+        &mut self,
+        id: ClusterId,
+        group: GroupId,
+        outcome: Outcome,
+        now: Moment,
+    ) -> bool {
+        let has_suspect = |health: &Self| {
+            health.clusters.values().any(|evidence| {
+                evidence.failure_streak >= SUSPECT_STREAK && evidence.quarantine.is_none()
+            })
         };
-        let mut has_changed = is_alert(self);
+        let mut has_changed = has_suspect(self);
         for other in self.clusters.values_mut() {
-            other.next_trial = other.next_trial.min(now);
-            other.is_to_blame |= is == Outcome::Passed && other.lost.contains(&group);
+            other.hold_until = other.hold_until.min(now);
+            other.is_to_blame |= outcome == Outcome::Passed && other.lost.contains(&group);
         }
-        let own = self.clusters.entry(id).or_default();
-        own.streak = if is == Outcome::Passed { 0 } else { own.streak + 1 };
-        own.next_trial = now + MAX_HOLD;
-        if is == Outcome::Lost {
-            own.lost.insert(group);
+        let current = self.clusters.entry(id).or_default();
+        current.failure_streak =
+            if outcome == Outcome::Passed { 0 } else { current.failure_streak + 1 };
+        current.hold_until = now + MAX_SUSPECT_WAIT;
+        if outcome == Outcome::Lost {
+            current.lost.insert(group);
         } else {
-            (own.lost, own.is_to_blame) = (BTreeSet::new(), false);
-            self.recent.push_front((id, is == Outcome::Failed));
-            self.recent.truncate(RECENT_RESULTS);
+            (current.lost, current.is_to_blame) = (BTreeSet::new(), false);
+            self.recent.push_front((id, outcome == Outcome::Failed));
+            self.recent.truncate(MAX_RECENT_RESULTS);
         }
-        for (id, of) in self.clusters.iter_mut().filter(|(_, of)| of.quarantine.is_none()) {
-            let losses = (of.is_to_blame && of.lost.len() >= LOST_GROUPS).then(|| {
-                format!("it lost {} specs in a row, and they can pass elsewhere", of.lost.len())
-            });
-            of.quarantine = losses.or_else(|| unlikely_failures(&self.recent, *id));
-            has_changed |= of.quarantine.is_some();
+        for (id, evidence) in
+            self.clusters.iter_mut().filter(|(_, evidence)| evidence.quarantine.is_none())
+        {
+            let losses =
+                (evidence.is_to_blame && evidence.lost.len() >= MIN_LOST_GROUPS).then(|| {
+                    format!(
+                        "it lost {} specs in a row, and they can pass elsewhere",
+                        evidence.lost.len()
+                    )
+                });
+            evidence.quarantine = losses.or_else(|| describe_excess_failures(&self.recent, *id));
+            has_changed |= evidence.quarantine.is_some();
         }
-        has_changed || is_alert(self)
+        has_changed || has_suspect(self)
     }
 
-    pub(crate) fn standing(&self, id: ClusterId) -> Standing {
-        let Some(own) = self.clusters.get(&id) else { return Standing::Healthy };
+    pub(crate) fn cluster_health(&self, id: ClusterId) -> ClusterHealth {
+        let Some(evidence) = self.clusters.get(&id) else { return ClusterHealth::Healthy };
         let works_elsewhere = || self.clusters.values().any(|other| other.probe == Some(Ok(())));
-        match (&own.probe, &own.quarantine) {
-            (Some(Err(fault)), _) if works_elsewhere() => {
-                Standing::Quarantined(format!("its probe failed: {fault}"))
+        match (&evidence.probe, &evidence.quarantine) {
+            (Some(Err(error)), _) if works_elsewhere() => {
+                ClusterHealth::Quarantined(format!("its probe failed: {error}"))
             }
-            (_, Some(reason)) => Standing::Quarantined(reason.clone()),
-            _ if own.streak >= SUSPECT_STREAK => Standing::Suspect(own.next_trial),
-            _ => Standing::Healthy,
+            (_, Some(reason)) => ClusterHealth::Quarantined(reason.clone()),
+            _ if evidence.failure_streak >= SUSPECT_STREAK => {
+                ClusterHealth::Suspect(evidence.hold_until)
+            }
+            _ => ClusterHealth::Healthy,
         }
     }
 }
@@ -110,30 +125,36 @@ impl Health {
 /// How many results are failures, of how many.
 type Counts = BTreeMap<ClusterId, (u32, u32)>;
 
-fn count(counts: &mut Counts, &(cluster, has_failed): &(ClusterId, bool)) {
-    let (failed, all) = counts.entry(cluster).or_default();
-    (*failed, *all) = (*failed + u32::from(has_failed), *all + 1);
+fn add_to_counts(counts: &mut Counts, &(cluster, has_failed): &(ClusterId, bool)) {
+    let (failed, total) = counts.entry(cluster).or_default();
+    (*failed, *total) = (*failed + u32::from(has_failed), *total + 1);
 }
 
 /// The failures of a cluster in the shortest recent period in which they cannot be chance: neither at the rate of
 /// another cluster in that period, nor at the rate of all other results of the two.
-fn unlikely_failures(recent: &VecDeque<(ClusterId, bool)>, id: ClusterId) -> Option<String> {
-    if recent.iter().filter(|result| **result == (id, true)).count() < MIN_FAILURES as usize {
+fn describe_excess_failures(recent: &VecDeque<(ClusterId, bool)>, id: ClusterId) -> Option<String> {
+    if recent.iter().filter(|result| **result == (id, true)).count()
+        < MIN_QUARANTINE_FAILURES as usize
+    {
         return None;
     }
-    let (mut period, mut general) = (Counts::new(), Counts::new());
-    recent.iter().for_each(|result| count(&mut general, result));
+    let (mut period, mut overall) = (Counts::new(), Counts::new());
+    recent.iter().for_each(|result| add_to_counts(&mut overall, result));
     recent.iter().find_map(|result| {
-        count(&mut period, result);
-        let (failed, all) = period.get(&id).copied().filter(|own| own.0 >= MIN_FAILURES)?;
-        let is_unlikely = |other: &ClusterId| {
-            let (own, there) = (general[&id], general[other]);
-            let rest = (there.0 + own.0 - failed, there.1 + own.1 - all);
-            let chance = chance(failed, all, period[other]).max(chance(failed, all, rest));
-            chance * PASS_CREDIT.powf((all - failed).into()) < MAX_CHANCE
-        };
+        add_to_counts(&mut period, result);
+        let (failed, total) =
+            period.get(&id).copied().filter(|counts| counts.0 >= MIN_QUARANTINE_FAILURES)?;
+        let is_unlikely =
+            |other: &ClusterId| {
+                let (counts, other_counts) = (overall[&id], overall[other]);
+                let remaining_counts =
+                    (other_counts.0 + counts.0 - failed, other_counts.1 + counts.1 - total);
+                let chance = probability_bound(failed, total, period[other])
+                    .max(probability_bound(failed, total, remaining_counts));
+                chance * PASS_CREDIT.powf((total - failed).into()) < SIGNIFICANCE_LEVEL
+            };
         period.keys().filter(|other| **other != id).any(is_unlikely).then(|| {
-            let specs = if failed == all { "in a row".to_owned() } else { format!("of {all}") };
+            let specs = if failed == total { "in a row".to_owned() } else { format!("of {total}") };
             format!("{failed} specs {specs} failed there while other clusters passed theirs")
         })
     })
@@ -141,11 +162,12 @@ fn unlikely_failures(recent: &VecDeque<(ClusterId, bool)>, id: ClusterId) -> Opt
 
 /// An upper bound (Chernoff's) for the chance of so many failures at the rate of another cluster. That gets one more
 /// pass and one more failure, so that few results prove nothing.
-fn chance(failed: u32, all: u32, other: (u32, u32)) -> f64 {
-    let (rate, usual) =
-        (f64::from(failed) / f64::from(all), f64::from(other.0 + 1) / f64::from(other.1 + 2));
-    if rate <= usual {
+fn probability_bound(failed: u32, total: u32, other: (u32, u32)) -> f64 {
+    let (rate, baseline) =
+        (f64::from(failed) / f64::from(total), f64::from(other.0 + 1) / f64::from(other.1 + 2));
+    if rate <= baseline {
         return 1.0;
     }
-    (usual / rate).powf(failed.into()) * ((1.0 - usual) / (1.0 - rate)).powf((all - failed).into())
+    (baseline / rate).powf(failed.into())
+        * ((1.0 - baseline) / (1.0 - rate)).powf((total - failed).into())
 }

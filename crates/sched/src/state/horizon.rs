@@ -9,16 +9,16 @@ use multibeam_model::{Moment, SessionId};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Horizon {
     /// When the horizon was computed.
-    pub(crate) at: Moment,
+    pub(crate) computed_at: Moment,
     /// When everything would be over if the groups of the pool could be cut at will.
-    pub(crate) level: Duration,
+    pub(crate) ideal_end: Duration,
     /// The later of `level` and the earliest end of the longest group of the pool.
     pub(crate) end: Duration,
     /// The serial load of each session that works on the pool.
-    pub(crate) serial: BTreeMap<SessionId, Duration>,
+    pub(crate) serial_time: BTreeMap<SessionId, Duration>,
     /// When each session that works on the pool could be done if its first free process took nothing more. Only
     /// processes that may run any group count.
-    pub(crate) free: BTreeMap<SessionId, Duration>,
+    pub(crate) earliest_finish: BTreeMap<SessionId, Duration>,
     /// How many processes may be assigned groups.
     pub(crate) processes: usize,
 }
@@ -27,18 +27,18 @@ pub(crate) struct Horizon {
 
 impl Horizon {
     /// How long a group may take on a process with this load if its session is to keep within the horizon.
-    pub(crate) fn longest_group(&self, session: SessionId, load: Duration) -> Duration {
-        self.end.saturating_sub(self.finish(session, load))
+    pub(crate) fn max_group_duration(&self, session: SessionId, load: Duration) -> Duration {
+        self.end.saturating_sub(self.finish_time(session, load))
     }
 
     /// The longest group that a session may queue behind a running one.
-    pub(crate) fn longest_prefetch(&self, session: SessionId, load: Duration) -> Duration {
-        self.level.saturating_sub(self.finish(session, load))
+    pub(crate) fn max_prefetch_duration(&self, session: SessionId, load: Duration) -> Duration {
+        self.ideal_end.saturating_sub(self.finish_time(session, load))
     }
 
     /// When a session is done if one of its processes has this load: its serial share comes after that.
-    pub(crate) fn finish(&self, session: SessionId, load: Duration) -> Duration {
-        load + self.serial.get(&session).copied().unwrap_or_default()
+    pub(crate) fn finish_time(&self, session: SessionId, load: Duration) -> Duration {
+        load + self.serial_time.get(&session).copied().unwrap_or_default()
     }
 
     /// Whether another session could finish any group earlier. `now` counts from when the horizon was found;
@@ -49,15 +49,15 @@ impl Horizon {
         load: Duration,
         now: Duration,
     ) -> bool {
-        let finish = self.finish(session, load);
+        let finish = self.finish_time(session, load);
         let is_earlier = |(other, free): (&SessionId, &Duration)| {
-            *other != session && self.finish(*other, now).max(*free) < finish
+            *other != session && self.finish_time(*other, now).max(*free) < finish
         };
-        self.free.iter().any(is_earlier)
+        self.earliest_finish.iter().any(is_earlier)
     }
 
     /// How long ago the horizon was computed.
     pub(crate) fn age(&self, now: Moment) -> Duration {
-        now.since(self.at)
+        now.since(self.computed_at)
     }
 }

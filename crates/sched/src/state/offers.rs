@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use multibeam_model::record::AttemptState;
 use multibeam_model::{AttemptId, ClusterId, GroupId, LossCause, Moment, SpecIndex};
 
-use super::group::{End, Live};
+use super::group::{GroupEnd, LiveAttempt};
 use super::health::Outcome;
 use super::target::Target;
 
@@ -17,14 +17,14 @@ pub(crate) struct Offer {
     /// The specs that skipped themselves in the first result, and have run in none.
     pub(crate) skipped: BTreeSet<SpecIndex>,
     /// The clusters that have a result, or for which the ledger has refused an attempt.
-    pub(crate) asked: BTreeSet<ClusterId>,
+    pub(crate) tried_on: BTreeSet<ClusterId>,
     /// Whether it was lost too often.
-    pub(crate) is_used_up: bool,
+    pub(crate) is_exhausted: bool,
 }
 
 impl Offer {
     pub(super) fn is_open(&self) -> bool {
-        !self.skipped.is_empty() && !self.is_used_up
+        !self.skipped.is_empty() && !self.is_exhausted
     }
 }
 
@@ -40,38 +40,47 @@ impl Target {
         group.lost_on.remove(&tally.cluster);
         if let Some(offer) = &mut group.offer {
             offer.skipped.retain(|spec| !tally.has_run(*spec));
-            offer.asked.insert(tally.cluster);
+            offer.tried_on.insert(tally.cluster);
         } else if !tally.skipped.is_empty() {
-            let (skipped, asked) = (tally.skipped, BTreeSet::from([tally.cluster]));
-            group.offer = Some(Offer { skipped, asked, is_used_up: false });
+            let (skipped, tried_on) = (tally.skipped, BTreeSet::from([tally.cluster]));
+            group.offer = Some(Offer { skipped, tried_on, is_exhausted: false });
         }
-        self.node_times.note_result(tally.cluster, group.has_failed, now);
-        outcome.is_some_and(|outcome| self.health.note(tally.cluster, attempt.group, outcome, now))
+        self.suite_node_times.note_result(tally.cluster, group.has_failed, now);
+        outcome.is_some_and(|outcome| {
+            self.health.record_outcome(tally.cluster, attempt.group, outcome, now)
+        })
     }
 
     /// Notes where a group was lost, so that it goes to another cluster first.
-    pub(crate) fn add_loss(&mut self, id: GroupId, on: ClusterId, cause: &LossCause, now: Moment) {
+    pub(crate) fn add_loss(
+        &mut self,
+        id: GroupId,
+        cluster: ClusterId,
+        cause: &LossCause,
+        now: Moment,
+    ) {
         let Some(group) = self.groups.get_mut(&id).filter(|_| self.tallies.is_some()) else {
             return;
         };
-        if !group.lost_once.insert(on) || cause.is_evidence() {
-            group.lost_on.insert(on);
+        if !group.lost_once.insert(cluster) || cause.is_crash_or_hang() {
+            group.lost_on.insert(cluster);
             self.has_lost_twin |= group.plan.twin.is_some();
         }
-        if cause.is_evidence() {
-            self.health.note(on, id, Outcome::Lost, now);
+        if cause.is_crash_or_hang() {
+            self.health.record_outcome(cluster, id, Outcome::Lost, now);
         }
     }
 
     /// Repeats what an earlier coordinator has seen.
-    pub(super) fn replay(&mut self, now: Moment) {
-        let past = self.tallies.as_mut().map(|tallies| std::mem::take(&mut tallies.past));
+    pub(super) fn replay_recovered_attempts(&mut self, now: Moment) {
+        let past =
+            self.tallies.as_mut().map(|tallies| std::mem::take(&mut tallies.recovered_attempts));
         for (id, cluster, attempt) in past.into_iter().flatten() {
             if let Some(tallies) = &mut self.tallies {
                 tallies.open(id, cluster, attempt.process.session);
                 tallies.note_record(id, &attempt);
             }
-            if attempt.is_result() && attempt.own_skips() > 0 {
+            if attempt.is_result() && attempt.self_skip_count() > 0 {
                 self.set_end(id.group, None);
             }
             let Some(group) = self.groups.get_mut(&id.group) else { continue };
@@ -79,7 +88,7 @@ impl Target {
             match &attempt.state {
                 AttemptState::Live => {
                     let (number, process, cluster) = (id.number, attempt.process, Some(cluster));
-                    group.live.push(Live { number, process, cluster, progress: 0 });
+                    group.live.push(LiveAttempt { number, process, cluster, progress: 0 });
                 }
                 AttemptState::Lost(cause) => self.add_loss(id.group, cluster, cause, now),
                 _ if attempt.is_result() => _ = self.add_result(id, now),
@@ -89,17 +98,20 @@ impl Target {
     }
 
     /// Puts a group where it belongs after it has changed. Ends an offer that nobody is left for.
-    pub(crate) fn review(&mut self, id: GroupId) {
+    pub(crate) fn reindex_group(&mut self, id: GroupId) {
         let Some(group) = self.groups.get(&id) else { return };
         let waits = match group.offer {
-            Some(_) => self.table.reachable().any(|cluster| group.waits_for(cluster)),
+            Some(_) => self
+                .availability
+                .reachable_clusters()
+                .any(|cluster| group.needs_attempt_on(cluster)),
             None => group.is_waiting(),
         };
         let is_over =
             !waits && !group.is_done() && group.live.is_empty() && group.shares.is_empty();
         let end = group.offer.as_ref().filter(|_| is_over).map(|offer| {
             let is_lost = !offer.skipped.is_empty() && !group.lost_on.is_empty();
-            if is_lost { End::GivenUp { failed: false } } else { End::Sealed }
+            if is_lost { GroupEnd::GivenUp { failed: false } } else { GroupEnd::Sealed }
         });
         let is_open = !group.is_done() && end.is_none();
         let is_serial = group.plan.serial;
@@ -110,7 +122,7 @@ impl Target {
         pool.remove(id);
         if is_listed {
             let kind = group.kind(&self.hints).into();
-            pool.insert(id, kind, group.plan.expected, self.hints.work(&group.plan));
+            pool.insert(id, kind, group.plan.expected, self.hints.weighted_time(&group.plan));
         }
         if end.is_some() {
             self.set_end(id, end);

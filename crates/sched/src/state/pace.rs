@@ -3,23 +3,23 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::tuning::{NEAR_CLASSES, PACE_BY_CHANCE, TRIMMED, TRUSTED};
+use crate::tuning::{MAX_SIGNIFICANT_PACE, NEAR_CLASSES, PACE_PRIOR_WEIGHT, TRIM_FRACTION};
 
 /// What finished groups took and what was expected, summed up in classes of groups whose estimates were
 /// wrong by about the same factor, lowest factor first.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Record(BTreeMap<u32, Sums>);
+pub(crate) struct PaceHistogram(BTreeMap<u32, Sums>);
 
 /// The sums of a class, in seconds.
 #[derive(Clone, Copy, Debug, Default)]
 struct Sums {
-    took: f64,
+    actual: f64,
     expected: f64,
 }
 
 /// A record for each class of expected length. Each class covers lengths up to twice its lowest one.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Lengths(BTreeMap<u32, Record>);
+pub(crate) struct HistogramsByDuration(BTreeMap<u32, PaceHistogram>);
 
 /// How long groups take, by their expected length. Long specs mostly wait for a fixed time, so that short ones are
 /// quick or slow says nothing about them.
@@ -28,43 +28,43 @@ pub struct Paces(BTreeMap<u32, f64>);
 
 /// The records of one session.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Pace {
-    parallel: Record,
-    serial: Record,
+pub(crate) struct SessionPace {
+    parallel: PaceHistogram,
+    serial: PaceHistogram,
 }
 
-// === impl Record ===
+// === impl PaceHistogram ===
 
-impl Record {
+impl PaceHistogram {
     /// Counts the actual and expected time of a finished group.
-    pub(crate) fn add_group(&mut self, took: Duration, expected: Duration) {
+    pub(crate) fn add_group(&mut self, actual: Duration, expected: Duration) {
         if !expected.is_zero() {
-            self.add(Sums { took: took.as_secs_f64(), expected: expected.as_secs_f64() });
+            self.add(Sums { actual: actual.as_secs_f64(), expected: expected.as_secs_f64() });
         }
     }
 
     fn add(&mut self, group: Sums) {
         let class = self.0.entry(group.class()).or_default();
-        class.took += group.took;
+        class.actual += group.actual;
         class.expected += group.expected;
     }
 
     /// How many times longer than expected a typical group takes. `prior` is what to assume while nothing
     /// is known; it counts as much as groups with an expected time of `weight`.
     pub(crate) fn ratio(&self, weight: Duration, prior: f64) -> f64 {
-        let mut all = self.clone();
+        let mut histogram = self.clone();
         let weight = weight.as_secs_f64().max(0.001);
-        all.add(Sums { took: weight * prior, expected: weight });
-        let total: f64 = all.0.values().map(|class| class.expected).sum();
-        let (from, to) = (total * TRIMMED, total * (1.0 - TRIMMED));
-        let (mut at, mut took) = (0.0_f64, 0.0);
-        for class in all.0.values() {
-            let end = at + class.expected;
-            let counts = (end.min(to) - at.max(from)).max(0.0);
-            took += class.took * counts / class.expected;
-            at = end;
+        histogram.add(Sums { actual: weight * prior, expected: weight });
+        let total: f64 = histogram.0.values().map(|class| class.expected).sum();
+        let (from, to) = (total * TRIM_FRACTION, total * (1.0 - TRIM_FRACTION));
+        let (mut start, mut actual) = (0.0_f64, 0.0);
+        for class in histogram.0.values() {
+            let end = start + class.expected;
+            let overlap = (end.min(to) - start.max(from)).max(0.0);
+            actual += class.actual * overlap / class.expected;
+            start = end;
         }
-        took / (to - from)
+        actual / (to - from)
     }
 
     fn is_empty(&self) -> bool {
@@ -79,17 +79,17 @@ impl Sums {
     fn class(self) -> u32 {
         // The cast saturates, and nothing counts as faster than a thousandth.
         #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss)]
-        let thousandths = (self.took / self.expected * 1000.0) as u64;
+        let thousandths = (self.actual / self.expected * 1000.0) as u64;
         thousandths.max(1).ilog2()
     }
 }
 
-// === impl Lengths ===
+// === impl HistogramsByDuration ===
 
-impl Lengths {
+impl HistogramsByDuration {
     /// Counts the actual and expected time of a finished group.
-    pub(crate) fn add_group(&mut self, took: Duration, expected: Duration) {
-        self.0.entry(length(expected)).or_default().add_group(took, expected);
+    pub(crate) fn add_group(&mut self, actual: Duration, expected: Duration) {
+        self.0.entry(duration_class(expected)).or_default().add_group(actual, expected);
     }
 
     /// The pace of each class. While little is known of one, it is like the next longer one, which began earlier.
@@ -97,18 +97,21 @@ impl Lengths {
         let longest = self.0.keys().next_back().map_or(0, |class| class + NEAR_CLASSES);
         let mut pace = 1.0;
         let paces = (0..=longest).rev().map(|class| {
-            let mut near = Record::default();
-            let records = self.0.range(class.saturating_sub(NEAR_CLASSES)..=class + NEAR_CLASSES);
-            records.flat_map(|(_, record)| record.0.values()).for_each(|sums| near.add(*sums));
-            let few = Duration::from_millis(2_u64.saturating_pow(class + 2));
-            pace = near.ratio(few.min(TRUSTED), pace).clamp(0.0001, 100.0);
+            let mut nearby = PaceHistogram::default();
+            let histograms =
+                self.0.range(class.saturating_sub(NEAR_CLASSES)..=class + NEAR_CLASSES);
+            histograms
+                .flat_map(|(_, histogram)| histogram.0.values())
+                .for_each(|sums| nearby.add(*sums));
+            let prior_weight = Duration::from_millis(2_u64.saturating_pow(class + 2));
+            pace = nearby.ratio(prior_weight.min(PACE_PRIOR_WEIGHT), pace).clamp(0.0001, 100.0);
             (class, pace)
         });
         Paces(paces.collect())
     }
 }
 
-fn length(expected: Duration) -> u32 {
+fn duration_class(expected: Duration) -> u32 {
     expected.as_millis().max(1).ilog2()
 }
 
@@ -118,28 +121,28 @@ impl Paces {
     /// How long a group takes that was expected to take this long.
     #[must_use]
     pub fn of(&self, expected: Duration) -> Duration {
-        expected.mul_f64(self.0.get(&length(expected)).copied().unwrap_or(1.0))
+        expected.mul_f64(self.0.get(&duration_class(expected)).copied().unwrap_or(1.0))
     }
 
     /// The same for a group that still runs, and so is not among the quicker ones.
-    pub(crate) fn of_running(&self, expected: Duration) -> Duration {
+    pub(crate) fn scale_running(&self, expected: Duration) -> Duration {
         let paced = self.of(expected);
-        if paced < expected.mul_f64(PACE_BY_CHANCE) { paced } else { paced.max(expected) }
+        if paced < expected.mul_f64(MAX_SIGNIFICANT_PACE) { paced } else { paced.max(expected) }
     }
 }
 
-// === impl Pace ===
+// === impl SessionPace ===
 
-impl Pace {
+impl SessionPace {
     /// Counts the actual and expected time of a finished group.
-    pub(crate) fn add_group(&mut self, serial: bool, took: Duration, expected: Duration) {
-        let record = if serial { &mut self.serial } else { &mut self.parallel };
-        record.add_group(took, expected);
+    pub(crate) fn add_group(&mut self, serial: bool, actual: Duration, expected: Duration) {
+        let histogram = if serial { &mut self.serial } else { &mut self.parallel };
+        histogram.add_group(actual, expected);
     }
 
     /// How many times longer than expected serial groups take; 1 while nothing is known. Parallel groups count
     /// as well until serial ones with an expected time of `weight` have finished.
-    pub(crate) fn of_serial(&self, weight: Duration) -> f64 {
+    pub(crate) fn serial_pace(&self, weight: Duration) -> f64 {
         let prior =
             if self.parallel.is_empty() { 1.0 } else { self.parallel.ratio(Duration::ZERO, 1.0) };
         self.serial.ratio(weight, prior)
@@ -156,32 +159,32 @@ mod tests {
 
     #[test]
     fn parallel_groups_stand_in_for_serial_ones_until_those_are_known() {
-        let mut pace = Pace::default();
-        assert!((pace.of_serial(s(10)) - 1.0).abs() < 1e-3);
+        let mut pace = SessionPace::default();
+        assert!((pace.serial_pace(s(10)) - 1.0).abs() < 1e-3);
         pace.add_group(false, s(1), s(10));
-        assert!((pace.of_serial(s(10)) - 0.1).abs() < 1e-3);
+        assert!((pace.serial_pace(s(10)) - 0.1).abs() < 1e-3);
         pace.add_group(true, s(20), s(10));
-        assert!((pace.of_serial(s(10)) - 1.05).abs() < 1e-3);
+        assert!((pace.serial_pace(s(10)) - 1.05).abs() < 1e-3);
     }
 
     #[test]
-    fn a_spec_that_hangs_says_nothing_about_the_others() {
-        let mut record = Record::default();
-        record.add_group(s(600), s(5));
-        assert!((record.ratio(s(60), 1.0) - 1.0).abs() < 1e-3, "the first of all");
+    fn a_hung_spec_does_not_distort_the_pace() {
+        let mut histogram = PaceHistogram::default();
+        histogram.add_group(s(600), s(5));
+        assert!((histogram.ratio(s(60), 1.0) - 1.0).abs() < 1e-3, "the first of all");
         for _ in 0..20 {
-            record.add_group(s(15), s(10));
+            histogram.add_group(s(15), s(10));
         }
-        let ratio = record.ratio(s(60), 1.0);
+        let ratio = histogram.ratio(s(60), 1.0);
         assert!((1.3..1.6).contains(&ratio), "{ratio}");
     }
 
     #[test]
-    fn short_groups_say_nothing_about_long_ones_but_long_ones_about_short_ones() {
-        let after = |took, expected| {
-            let mut lengths = Lengths::default();
-            (0..40).for_each(|_| lengths.add_group(s(took), s(expected)));
-            [10, 300].map(|secs| lengths.paces().of(s(secs)).as_secs_f64().round() as u32)
+    fn the_pace_of_long_groups_applies_to_short_ones_but_not_the_reverse() {
+        let after = |actual, expected| {
+            let mut histograms = HistogramsByDuration::default();
+            (0..40).for_each(|_| histograms.add_group(s(actual), s(expected)));
+            [10, 300].map(|secs| histograms.paces().of(s(secs)).as_secs_f64().round() as u32)
         };
         assert_eq!(after(1, 10), [1, 300]);
         assert_eq!(after(30, 300), [1, 30]);
@@ -189,24 +192,24 @@ mod tests {
 
     #[test]
     fn only_much_quicker_groups_shorten_one_that_still_runs() {
-        let after = |took| {
-            let mut lengths = Lengths::default();
-            (0..40).for_each(|_| lengths.add_group(s(took), s(100)));
-            lengths.paces().of_running(s(100)).as_secs_f64().round() as u32
+        let after = |actual| {
+            let mut histograms = HistogramsByDuration::default();
+            (0..40).for_each(|_| histograms.add_group(s(actual), s(100)));
+            histograms.paces().scale_running(s(100)).as_secs_f64().round() as u32
         };
         assert_eq!([50, 75, 150].map(after), [50, 100, 150]);
     }
 
     #[test]
     fn a_factor_common_to_all_groups_is_learned_however_large_it_is() {
-        for (took, expected) in [(1, 60), (6000, 60)] {
-            let mut record = Record::default();
+        for (actual, expected) in [(1, 60), (6000, 60)] {
+            let mut histogram = PaceHistogram::default();
             for _ in 0..20 {
-                record.add_group(s(took), s(expected));
+                histogram.add_group(s(actual), s(expected));
             }
-            let ratio = record.ratio(s(60), 1.0);
-            let right = took as f64 / expected as f64;
-            assert!((ratio / right - 1.0).abs() < 0.01, "{ratio} instead of {right}");
+            let ratio = histogram.ratio(s(60), 1.0);
+            let true_ratio = actual as f64 / expected as f64;
+            assert!((ratio / true_ratio - 1.0).abs() < 0.01, "{ratio} instead of {true_ratio}");
         }
     }
 }

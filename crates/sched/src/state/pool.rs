@@ -1,4 +1,4 @@
-//! Groups in the order in which they should begin, in batches of one [`Kind`].
+//! Groups in the order in which they should begin, in batches of one [`GroupKind`].
 //!
 //! A rule that holds for one group of a batch holds for all. So a pass looks at one sample of each batch, and its cost
 //! does not grow with the number of groups.
@@ -14,14 +14,14 @@ use std::time::Duration;
 
 use multibeam_model::GroupId;
 
-use super::group::Kind;
+use super::group::GroupKind;
 
 thread_local! {
     /// How many groups of pools this thread has looked at, in builds with assertions. Tests watch its growth.
     pub static VISITS: Cell<u64> = const { Cell::new(0) };
 }
 
-fn visit(rank: &Rank) -> Rank {
+fn count_visit(rank: &Rank) -> Rank {
     if cfg!(debug_assertions) {
         VISITS.set(VISITS.get() + 1);
     }
@@ -41,19 +41,19 @@ pub(crate) struct Rank {
 pub(crate) struct Batch {
     ranks: BTreeSet<Rank>,
     /// The same by turn, if the suite has priorities.
-    by_turn: BTreeSet<(u32, Rank)>,
+    by_priority: BTreeSet<(u32, Rank)>,
     /// How long they should take together.
     pub(crate) time: Duration,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pool {
-    batches: BTreeMap<Arc<Kind>, Batch>,
-    entries: BTreeMap<GroupId, (Arc<Kind>, Rank, Duration)>,
+    batches: BTreeMap<Arc<GroupKind>, Batch>,
+    entries: BTreeMap<GroupId, (Arc<GroupKind>, Rank, Duration)>,
     /// The sum of the expected times, each multiplied by the weight of its group.
-    pub(crate) work: Duration,
+    pub(crate) weighted_time: Duration,
     /// A group does not begin while one with a lower turn could. Groups that are not listed have 0.
-    pub(crate) turns: BTreeMap<GroupId, u32>,
+    pub(crate) priorities: BTreeMap<GroupId, u32>,
     /// The container of each group. A group that is not listed learns nothing from others.
     containers: BTreeMap<GroupId, u32>,
     /// The time of the longest group that has ended in each container, and its groups.
@@ -73,61 +73,76 @@ impl Batch {
         self.ranks.len()
     }
 
-    /// The groups that should take no longer than `most`, in order.
-    pub(crate) fn up_to(&self, most: Duration) -> impl Iterator<Item = Rank> {
-        self.ranks.range(Rank::first(most)..).map(visit)
+    /// The groups that should take no longer than `max_duration`, in order.
+    pub(crate) fn groups_no_longer_than(
+        &self,
+        max_duration: Duration,
+    ) -> impl Iterator<Item = Rank> {
+        self.ranks.range(Rank::first(max_duration)..).map(count_visit)
     }
 
     pub(crate) fn ids(&self) -> impl Iterator<Item = GroupId> {
-        self.ranks.iter().map(|rank| visit(rank).id)
+        self.ranks.iter().map(|rank| count_visit(rank).id)
     }
 
-    /// A free group of the earliest turn before `turn`, with a key that is lowest for the best one: the longest that
-    /// takes no longer than `most`, or else the shortest.
-    pub(crate) fn before_turn(
+    /// A free group of the earliest turn before `priority`, with a key that is lowest for the best one: the longest that
+    /// takes no longer than `max_duration`, or else the shortest.
+    pub(crate) fn best_with_higher_priority(
         &self,
-        turn: u32,
-        most: Duration,
+        priority: u32,
+        max_duration: Duration,
         is_free: impl Fn(&Rank) -> bool,
     ) -> Option<((u32, Duration), Rank)> {
-        let start = |turn| (turn, Rank::first(Duration::MAX));
-        let (turn, _) = *self.by_turn.range(..start(turn)).find(|(_, rank)| is_free(rank))?;
-        let fitting = self.by_turn.range((turn, Rank::first(most))..start(turn + 1));
-        let longer = self.by_turn.range(start(turn)..(turn, Rank::first(most)));
+        let start = |priority| (priority, Rank::first(Duration::MAX));
+        let (priority, _) =
+            *self.by_priority.range(..start(priority)).find(|(_, rank)| is_free(rank))?;
+        let fitting =
+            self.by_priority.range((priority, Rank::first(max_duration))..start(priority + 1));
+        let longer = self.by_priority.range(start(priority)..(priority, Rank::first(max_duration)));
         let (_, rank) = *fitting.chain(longer.rev()).find(|(_, rank)| is_free(rank))?;
-        Some(((turn, rank.expected.0.saturating_sub(most)), rank))
+        Some(((priority, rank.expected.0.saturating_sub(max_duration)), rank))
     }
 }
 
 impl Pool {
     pub(crate) fn set_containers(&mut self, containers: BTreeMap<GroupId, u32>) {
-        containers.iter().for_each(|(id, of)| self.members.entry(*of).or_default().1.push(*id));
+        containers
+            .iter()
+            .for_each(|(id, container)| self.members.entry(*container).or_default().1.push(*id));
         self.containers = containers;
     }
 
     /// Adds a group that is not in the pool.
-    pub(super) fn insert(&mut self, id: GroupId, kind: Arc<Kind>, time: Duration, work: Duration) {
+    pub(super) fn insert(
+        &mut self,
+        id: GroupId,
+        kind: Arc<GroupKind>,
+        time: Duration,
+        work: Duration,
+    ) {
         let container = self.containers.get(&id).filter(|_| kind.is_guessed);
-        let longest = container.and_then(|of| self.members[of].0).unwrap_or(Duration::MAX);
+        let longest = container
+            .and_then(|container_id| self.members[container_id].0)
+            .unwrap_or(Duration::MAX);
         let rank = Rank { expected: Reverse(time), longest_in_container: Reverse(longest), id };
-        let turn = (!self.turns.is_empty()).then(|| self.turn_of(id));
+        let priority = (!self.priorities.is_empty()).then(|| self.priority_of(id));
         let entry = self.batches.entry(kind);
         self.entries.insert(id, (Arc::clone(entry.key()), rank, work));
         let batch = entry.or_default();
         batch.ranks.insert(rank);
-        batch.by_turn.extend(turn.map(|turn| (turn, rank)));
+        batch.by_priority.extend(priority.map(|priority| (priority, rank)));
         batch.time += time;
-        self.work += work;
+        self.weighted_time += work;
     }
 
     /// Returns what [`Self::insert`] was given.
-    pub(super) fn remove(&mut self, id: GroupId) -> Option<(Arc<Kind>, Duration, Duration)> {
-        let ((kind, rank, work), turn) = (self.entries.remove(&id)?, self.turn_of(id));
+    pub(super) fn remove(&mut self, id: GroupId) -> Option<(Arc<GroupKind>, Duration, Duration)> {
+        let ((kind, rank, work), priority) = (self.entries.remove(&id)?, self.priority_of(id));
         let batch = self.batches.get_mut(&kind)?;
         batch.ranks.remove(&rank);
-        batch.by_turn.remove(&(turn, rank));
+        batch.by_priority.remove(&(priority, rank));
         batch.time -= rank.expected.0;
-        self.work -= work;
+        self.weighted_time -= work;
         if batch.ranks.is_empty() {
             self.batches.remove(&kind);
         }
@@ -135,11 +150,13 @@ impl Pool {
     }
 
     /// Learns from a group that has its result. A lost attempt does not show how long it is.
-    pub(crate) fn learn(&mut self, id: GroupId, took: Duration) {
-        let container = self.containers.get(&id).and_then(|of| self.members.get_mut(of));
-        let Some((longest, members)) = container.filter(|of| of.0 < Some(took)) else { return };
-        *longest = Some(took);
-        let is_guess = |id: &GroupId| self.entries.get(id).is_some_and(|of| of.0.is_guessed);
+    pub(crate) fn record_duration(&mut self, id: GroupId, duration: Duration) {
+        let container = self.containers.get(&id).and_then(|entry| self.members.get_mut(entry));
+        let Some((longest, members)) = container.filter(|entry| entry.0 < Some(duration)) else {
+            return;
+        };
+        *longest = Some(duration);
+        let is_guess = |id: &GroupId| self.entries.get(id).is_some_and(|entry| entry.0.is_guessed);
         for id in Vec::from_iter(members.iter().copied().filter(is_guess)) {
             if let Some((kind, time, work)) = self.remove(id) {
                 self.insert(id, kind, time, work);
@@ -147,18 +164,18 @@ impl Pool {
         }
     }
 
-    pub(crate) fn batches(&self) -> impl Iterator<Item = (&Kind, &Batch)> {
+    pub(crate) fn batches(&self) -> impl Iterator<Item = (&GroupKind, &Batch)> {
         self.batches.iter().map(|(kind, batch)| (&**kind, batch))
     }
 
     /// How many groups are of these kinds.
-    pub(crate) fn count(&self, counts: impl Fn(&Kind) -> bool) -> usize {
-        self.batches().filter(|(kind, _)| counts(kind)).map(|(_, batch)| batch.len()).sum()
+    pub(crate) fn count(&self, predicate: impl Fn(&GroupKind) -> bool) -> usize {
+        self.batches().filter(|(kind, _)| predicate(kind)).map(|(_, batch)| batch.len()).sum()
     }
 
     /// All groups, in no order.
     pub(crate) fn ranks(&self) -> impl Iterator<Item = Rank> {
-        self.entries.values().map(|(_, rank, _)| visit(rank))
+        self.entries.values().map(|(_, rank, _)| count_visit(rank))
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -174,23 +191,23 @@ impl Pool {
     }
 
     /// How long all groups should take together.
-    pub(crate) fn time(&self) -> Duration {
+    pub(crate) fn total_duration(&self) -> Duration {
         self.batches.values().map(|batch| batch.time).sum()
     }
 
     /// How long the longest group should take.
-    pub(crate) fn longest(&self) -> Duration {
+    pub(crate) fn longest_duration(&self) -> Duration {
         let firsts = self.batches.values().filter_map(|batch| batch.ranks.first());
         firsts.map(|rank| rank.expected.0).max().unwrap_or_default()
     }
 
-    pub(crate) fn turn_of(&self, id: GroupId) -> u32 {
-        self.turns.get(&id).copied().unwrap_or_default()
+    pub(crate) fn priority_of(&self, id: GroupId) -> u32 {
+        self.priorities.get(&id).copied().unwrap_or_default()
     }
 
     /// Whether no group has a later turn than this one.
-    pub(crate) fn is_last_turn(&self, id: GroupId) -> bool {
-        let mut lasts = self.batches.values().filter_map(|batch| batch.by_turn.last());
-        lasts.all(|(turn, _)| *turn <= self.turn_of(id))
+    pub(crate) fn has_lowest_priority(&self, id: GroupId) -> bool {
+        let mut lasts = self.batches.values().filter_map(|batch| batch.by_priority.last());
+        lasts.all(|(priority, _)| *priority <= self.priority_of(id))
     }
 }

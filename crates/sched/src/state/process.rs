@@ -18,7 +18,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use multibeam_model::inventory::ListedProcess;
-use multibeam_model::link::{ProcessNews, StopHow};
+use multibeam_model::link::{ProcessEvent, StopMode};
 use multibeam_model::{AttemptId, Moment, ProcessId, WorkerId};
 
 /// A suite process that was started and has not ended.
@@ -31,7 +31,7 @@ pub(crate) struct Process {
     /// When the process last had a group, or was told that it gets no more.
     idle_since: Moment,
     /// Whether the last news of its groups is that one has failed.
-    pub(crate) has_failed_last: bool,
+    pub(crate) last_group_failed: bool,
     /// Whether a spec of the process was lost to an outage, and so could not clean up.
     pub(crate) has_leftovers: bool,
     /// Whether an earlier coordinator has started it.
@@ -40,7 +40,7 @@ pub(crate) struct Process {
     mode: Mode,
     progress: Progress,
     /// The attempt that the process was last asked to give back, and when. It may have begun all the same.
-    asked_back: Option<(AttemptId, Moment)>,
+    return_request: Option<(AttemptId, Moment)>,
 }
 
 /// The part of the suite that a process is in.
@@ -52,24 +52,24 @@ enum Stage {
         assigned: Vec<AttemptId>,
     },
     /// The process runs its before-suite, then one parallel group after the other.
-    Parallel { next: Next, running: Vec<Running> },
+    Parallel { next: NextGroup, running: Vec<RunningAttempt> },
     /// The process was told that there are no more groups. Process 1 waits for the others; they end.
     Released,
     /// Process 1 alone in its session, with its serial share.
     Serial {
         /// What has not begun, in suite order.
         waiting: VecDeque<AttemptId>,
-        running: Vec<Running>,
+        running: Vec<RunningAttempt>,
     },
 }
 
 /// What a process in its parallel part runs next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Next {
+enum NextGroup {
     /// The process has not asked for anything.
-    NotAsked,
+    NotRequested,
     /// The process has asked for a group, and may still run another one.
-    Wanted,
+    Requested,
     /// The process was assigned this one and has not begun it.
     Queued(AttemptId),
 }
@@ -81,7 +81,7 @@ enum Mode {
     /// The process skips every spec: its before-suite failed or called `Skip()`, or it reported a spec as not run.
     Skipping,
     /// The process was ordered to stop.
-    Stopping(Stop),
+    Stopping(StopOrder),
 }
 
 /// How far a process has come.
@@ -90,14 +90,14 @@ enum Progress {
     /// The process's before-suite is not over, as far as is known.
     BeforeSuite,
     /// The process has asked for a group.
-    Asked,
+    RequestedGroup,
     /// An attempt was sealed or lost on the process.
     Productive,
 }
 
 /// An attempt that runs.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Running {
+pub(crate) struct RunningAttempt {
     pub(crate) attempt: AttemptId,
     pub(crate) since: Moment,
     /// When the attempt began or last reported a spec.
@@ -111,9 +111,9 @@ pub(crate) struct Running {
 
 /// An order to stop.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Stop {
-    pub(crate) how: StopHow,
-    pub(crate) why: StopReason,
+pub(crate) struct StopOrder {
+    pub(crate) mode: StopMode,
+    pub(crate) reason: StopReason,
     /// When the grace period began.
     pub(crate) at: Moment,
     /// For a process 1 that was stopped in its parallel part: whether it was told that the others have
@@ -131,7 +131,7 @@ pub(crate) enum StopReason {
     /// The process's cluster was given up.
     ClusterGivenUp,
     /// The process's session or its cluster is of no use for the target.
-    Useless,
+    SessionUnusable,
     /// The process's serial share is to be divided again.
     Recalled,
 }
@@ -141,20 +141,20 @@ pub(crate) enum StopReason {
 impl Process {
     /// A process that is ordered to start.
     pub(crate) fn new(id: ProcessId, worker: WorkerId, since: Moment) -> Self {
-        let stage = Stage::Parallel { next: Next::NotAsked, running: Vec::new() };
+        let stage = Stage::Parallel { next: NextGroup::NotRequested, running: Vec::new() };
         let (mode, progress) = (Mode::Normal, Progress::BeforeSuite);
         Self {
             id,
             worker,
             since,
             idle_since: since,
-            has_failed_last: false,
+            last_group_failed: false,
             has_leftovers: false,
             is_inherited: false,
             stage,
             mode,
             progress,
-            asked_back: None,
+            return_request: None,
         }
     }
 
@@ -166,7 +166,7 @@ impl Process {
 
     /// The ledger says that it was assigned this attempt. `false` if it cannot have it, because its
     /// worker has sent its inventory.
-    pub(crate) fn inherit(&mut self, attempt: AttemptId) -> bool {
+    pub(crate) fn inherit_attempt(&mut self, attempt: AttemptId) -> bool {
         let Stage::AwaitingInventory { assigned } = &mut self.stage else {
             return false;
         };
@@ -179,7 +179,7 @@ impl Process {
     pub(crate) fn adopt(
         &mut self,
         listed: &ListedProcess,
-        mut running: Vec<Running>,
+        mut running: Vec<RunningAttempt>,
         now: Moment,
     ) -> Vec<AttemptId> {
         let assigned = self.attempts();
@@ -187,26 +187,31 @@ impl Process {
         let is_live = |attempt: &AttemptId| assigned.contains(attempt);
         let queued = listed.queued.filter(is_live);
         self.mode = match listed.stop {
-            Some(how) => {
-                let hung = running.first().filter(|_| how == StopHow::Hung);
-                let why = match how {
-                    StopHow::Recall => StopReason::Recalled,
+            Some(mode) => {
+                let hung = running.first().filter(|_| mode == StopMode::Hung);
+                let reason = match mode {
+                    StopMode::Recall => StopReason::Recalled,
                     _ => {
                         hung.map_or(StopReason::TargetStops, |hung| StopReason::Hung(hung.attempt))
                     }
                 };
-                Mode::Stopping(Stop { how, why, at: now, others_ended: listed.others_ended })
+                Mode::Stopping(StopOrder {
+                    mode,
+                    reason,
+                    at: now,
+                    others_ended: listed.others_ended,
+                })
             }
             None if listed.skips => Mode::Skipping,
             None => Mode::Normal,
         };
-        let ends = |news: &ProcessNews| {
-            matches!(news, ProcessNews::Sealed { .. } | ProcessNews::Lost { .. })
+        let ends_attempt = |event: &ProcessEvent| {
+            matches!(event, ProcessEvent::Sealed { .. } | ProcessEvent::Lost { .. })
         };
-        self.progress = if listed.news.iter().any(ends) {
+        self.progress = if listed.news.iter().any(ends_attempt) {
             Progress::Productive
         } else if listed.asked {
-            Progress::Asked
+            Progress::RequestedGroup
         } else {
             Progress::BeforeSuite
         };
@@ -217,9 +222,9 @@ impl Process {
             Stage::Released
         } else {
             let next = match queued {
-                Some(attempt) => Next::Queued(attempt),
-                None if listed.wants => Next::Wanted,
-                None => Next::NotAsked,
+                Some(attempt) => NextGroup::Queued(attempt),
+                None if listed.wants => NextGroup::Requested,
+                None => NextGroup::NotRequested,
             };
             Stage::Parallel { next, running }
         };
@@ -227,35 +232,35 @@ impl Process {
     }
 
     /// Records that the process asks for a group, so its before-suite is over.
-    pub(crate) fn ask(&mut self) {
-        self.progress = self.progress.max(Progress::Asked);
-        self.reopen();
+    pub(crate) fn request_group(&mut self) {
+        self.progress = self.progress.max(Progress::RequestedGroup);
+        self.renew_request();
     }
 
     /// Records that the process has room for a group again: it was promised one that it will not get.
-    pub(crate) fn reopen(&mut self) {
-        if let Stage::Parallel { next: next @ Next::NotAsked, .. } = &mut self.stage {
-            *next = Next::Wanted;
+    pub(crate) fn renew_request(&mut self) {
+        if let Stage::Parallel { next: next @ NextGroup::NotRequested, .. } = &mut self.stage {
+            *next = NextGroup::Requested;
         }
     }
 
     /// Records that the process is assigned a parallel group.
     pub(crate) fn queue(&mut self, attempt: AttemptId) {
         if let Stage::Parallel { next, .. } = &mut self.stage {
-            *next = Next::Queued(attempt);
+            *next = NextGroup::Queued(attempt);
         }
     }
 
     /// Records that the process is asked to give a queued group back.
-    pub(crate) fn ask_back(&mut self, attempt: AttemptId, now: Moment) {
-        self.asked_back = Some((attempt, now));
+    pub(crate) fn request_return(&mut self, attempt: AttemptId, now: Moment) {
+        self.return_request = Some((attempt, now));
     }
 
     /// Records that the process begins an attempt that was queued or waiting. Does nothing if it runs already.
-    pub(crate) fn begin(&mut self, attempt: Running) {
+    pub(crate) fn start_attempt(&mut self, attempt: RunningAttempt) {
         let runs = self.running().iter().any(|run| run.attempt == attempt.attempt);
         if !runs
-            && self.forget(attempt.attempt)
+            && self.remove_attempt(attempt.attempt)
             && let Stage::Parallel { running, .. } | Stage::Serial { running, .. } = &mut self.stage
         {
             running.push(attempt);
@@ -264,7 +269,7 @@ impl Process {
 
     /// Records that the process no longer has an attempt, which came to its end there if it is `done`.
     pub(crate) fn drop_attempt(&mut self, attempt: AttemptId, done: bool, now: Moment) {
-        self.forget(attempt);
+        self.remove_attempt(attempt);
         self.idle_since = now;
         // The inventory says how far it has come.
         if done && !self.awaits_inventory() {
@@ -272,7 +277,7 @@ impl Process {
         }
         if self.running().is_empty()
             && let Mode::Stopping(stop) = &mut self.mode
-            && matches!(stop.how, StopHow::Recall | StopHow::Hung)
+            && matches!(stop.mode, StopMode::Recall | StopMode::Hung)
         {
             // Only now has it nothing left to do but to end.
             stop.at = now;
@@ -286,7 +291,7 @@ impl Process {
     }
 
     /// Process 1 is told that the others have ended, and runs these attempts.
-    pub(crate) fn go_serial(&mut self, attempts: Vec<AttemptId>, now: Moment) {
+    pub(crate) fn enter_serial_phase(&mut self, attempts: Vec<AttemptId>, now: Moment) {
         self.idle_since = now;
         match (&self.stage, &mut self.mode) {
             (Stage::Parallel { .. }, Mode::Stopping(stop)) => stop.others_ended = true,
@@ -297,7 +302,7 @@ impl Process {
     }
 
     /// Makes the process skip whatever it is assigned from now on.
-    pub(crate) fn skip(&mut self) {
+    pub(crate) fn start_skipping(&mut self) {
         if let Mode::Normal = self.mode {
             self.mode = Mode::Skipping;
         }
@@ -305,40 +310,40 @@ impl Process {
 
     /// Records an order to stop the process. Returns `false`, and changes nothing, if it is being stopped at least as
     /// hard, or is not known well enough.
-    pub(crate) fn stop(&mut self, how: StopHow, why: StopReason, now: Moment) -> bool {
-        let before = self.stopping();
-        if self.awaits_inventory() || before.is_some_and(|stop| stop.how >= how) {
+    pub(crate) fn stop(&mut self, mode: StopMode, reason: StopReason, now: Moment) -> bool {
+        let previous = self.stop_order();
+        if self.awaits_inventory() || previous.is_some_and(|stop| stop.mode >= mode) {
             return false;
         }
-        let why = match before {
+        let reason = match previous {
             // What hung stays the reason when it has to be killed.
-            Some(Stop { why: hung @ StopReason::Hung(_), .. }) => hung,
-            _ => why,
+            Some(StopOrder { reason: hung @ StopReason::Hung(_), .. }) => hung,
+            _ => reason,
         };
-        let others_ended = before.is_some_and(|stop| stop.others_ended);
-        self.mode = Mode::Stopping(Stop { how, why, at: now, others_ended });
+        let others_ended = previous.is_some_and(|stop| stop.others_ended);
+        self.mode = Mode::Stopping(StopOrder { mode, reason, at: now, others_ended });
         true
     }
 
     /// Forgets an attempt. Returns whether it had it.
-    fn forget(&mut self, attempt: AttemptId) -> bool {
-        let stop = |running: &mut Vec<Running>| {
+    fn remove_attempt(&mut self, attempt: AttemptId) -> bool {
+        let remove_from = |running: &mut Vec<RunningAttempt>| {
             running.extract_if(.., |run| run.attempt == attempt).count() > 0
         };
         match &mut self.stage {
             Stage::AwaitingInventory { assigned } => {
                 assigned.extract_if(.., |id| *id == attempt).count() > 0
             }
-            Stage::Parallel { next, .. } if *next == Next::Queued(attempt) => {
-                *next = Next::NotAsked;
+            Stage::Parallel { next, .. } if *next == NextGroup::Queued(attempt) => {
+                *next = NextGroup::NotRequested;
                 true
             }
-            Stage::Parallel { running, .. } => stop(running),
+            Stage::Parallel { running, .. } => remove_from(running),
             Stage::Released => false,
             Stage::Serial { waiting, running } => {
-                stop(running) || {
-                    let at = waiting.iter().position(|id| *id == attempt);
-                    at.and_then(|at| waiting.remove(at)).is_some()
+                remove_from(running) || {
+                    let index = waiting.iter().position(|id| *id == attempt);
+                    index.and_then(|index| waiting.remove(index)).is_some()
                 }
             }
         }

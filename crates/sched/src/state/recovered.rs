@@ -12,7 +12,7 @@ use multibeam_model::{AttemptId, ClusterId, GroupId, LossCause, ProcessId, Sessi
 
 /// The state of a run that a new coordinator takes over or resumes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Recovered {
+pub struct RecoveredRun {
     /// The number of the next session.
     pub next_session: u32,
     /// The targets that the ledger knows.
@@ -58,7 +58,7 @@ pub struct RecoveredSession {
     pub processes: BTreeMap<ProcessId, ProcessRecord>,
 }
 
-/// One target of a [`Recovered`].
+/// One target of a [`RecoveredRun`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RecoveredTarget {
     /// Set if the target has ended for good.
@@ -67,7 +67,7 @@ pub struct RecoveredTarget {
     pub groups: BTreeMap<GroupId, RecoveredGroup>,
 }
 
-/// One group of a [`Recovered`].
+/// One group of a [`RecoveredRun`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RecoveredGroup {
     /// How many attempts the group has had, returned ones included.
@@ -82,7 +82,7 @@ pub struct RecoveredGroup {
     pub given_up: Option<LossCause>,
 }
 
-impl Recovered {
+impl RecoveredRun {
     /// Reads the record of a run that is resumed: nothing of it runs.
     #[must_use]
     pub fn from_record(record: &RunRecord) -> Self {
@@ -101,7 +101,7 @@ impl Recovered {
                     (id, target)
                 })
                 .collect(),
-            uncleaned: uncleaned(record),
+            uncleaned: cleanups_to_repeat(record),
             takeover: None,
         }
     }
@@ -112,7 +112,7 @@ impl Recovered {
     #[must_use]
     pub fn take_over(record: &RunRecord, patience: Duration) -> Self {
         let sessions = record.sessions.iter();
-        let begun: BTreeSet<SessionId> = record
+        let past_before_suite: BTreeSet<SessionId> = record
             .attempts()
             .filter(|(_, attempt)| attempt.process.number.is_first())
             .map(|(_, attempt)| attempt.process.session)
@@ -122,7 +122,9 @@ impl Recovered {
             sessions: sessions
                 .clone()
                 .filter(|(_, session)| session.closed.is_none())
-                .map(|(&id, session)| (id, RecoveredSession::new(session, begun.contains(&id))))
+                .map(|(&id, session)| {
+                    (id, RecoveredSession::new(session, past_before_suite.contains(&id)))
+                })
                 .collect(),
             served: sessions
                 .map(|(&id, session)| ((session.target, session.cluster), id))
@@ -137,8 +139,8 @@ impl Recovered {
 
 /// The ledger does not say which clean-ups are done. So those are repeated whose groups have no result yet, and
 /// those after lost workers: their clusters may have had no worker since, while the groups ran elsewhere.
-fn uncleaned(record: &RunRecord) -> BTreeMap<(ClusterId, ProcessId), Vec<AttemptId>> {
-    let place = |id: AttemptId, attempt: &AttemptRecord| {
+fn cleanups_to_repeat(record: &RunRecord) -> BTreeMap<(ClusterId, ProcessId), Vec<AttemptId>> {
+    let cleanup_key = |id: AttemptId, attempt: &AttemptRecord| {
         let session = record.sessions.get(&attempt.process.session)?;
         if matches!(attempt.state, AttemptState::Lost(LossCause::WorkerLost { .. })) {
             return Some((session.cluster, attempt.process));
@@ -152,13 +154,13 @@ fn uncleaned(record: &RunRecord) -> BTreeMap<(ClusterId, ProcessId), Vec<Attempt
         let is_over = attempt.state != AttemptState::Live;
         (is_dead && is_open && is_over).then_some((session.cluster, attempt.process))
     };
-    let mut found: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    let mut cleanups: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for (id, attempt) in record.attempts() {
-        if let Some(place) = place(id, attempt) {
-            found.entry(place).or_default().push(id);
+        if let Some(cleanup_key) = cleanup_key(id, attempt) {
+            cleanups.entry(cleanup_key).or_default().push(id);
         }
     }
-    found
+    cleanups
 }
 
 impl RecoveredSession {

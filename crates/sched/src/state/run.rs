@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use multibeam_model::command::Decision;
-use multibeam_model::event::What;
+use multibeam_model::event::EventKind;
 use multibeam_model::link::ProcessOrder;
 use multibeam_model::load::Load;
 use multibeam_model::run::Limits;
@@ -14,14 +14,14 @@ use multibeam_model::{
 use super::cluster::{Cluster, Worker};
 use super::group::Group;
 use super::process::Process;
-use super::recovered::{Recovered, Takeover};
+use super::recovered::{RecoveredRun, Takeover};
 use super::session::Session;
 use super::tallies::Tallies;
-use super::target::{Halt, Sampled, Target};
-use super::unconfirmed::Unconfirmed;
+use super::target::{Halt, SampledBatch, Target};
+use super::unconfirmed::UnconfirmedAttempts;
 use crate::RunShape;
-use crate::messages::{Input, Notice, Order, Output};
-use crate::state::passes::Passes;
+use crate::messages::{Input, Order, Output, SchedulerNotice};
+use crate::state::passes::PassSchedule;
 
 /// The state of a run.
 #[derive(Clone, Debug, Default)]
@@ -40,40 +40,40 @@ pub(crate) struct Run {
     /// How the run was cancelled, if it was.
     pub(crate) cancelled: Option<Halt>,
     /// A newer coordinator is active: nothing that this one decides counts.
-    pub(crate) fenced: bool,
+    pub(crate) is_fenced: bool,
     /// All targets have ended.
-    pub(crate) over: bool,
+    pub(crate) is_over: bool,
     pub(crate) now: Moment,
     /// What an earlier coordinator has left running, until the first input.
     pub(crate) takeover: Option<Takeover>,
     /// What an earlier coordinator may have left in the clusters, until the first input.
-    pub(crate) uncleaned: BTreeMap<(ClusterId, ProcessId), Vec<AttemptId>>,
+    pub(crate) inherited_cleanups: BTreeMap<(ClusterId, ProcessId), Vec<AttemptId>>,
     /// Set if the run was taken over.
     pub(crate) adoption: Option<Adoption>,
     /// Inputs that wait for the plans of targets with an open session.
-    pub(crate) deferred: VecDeque<Input>,
-    pub(crate) unconfirmed: Unconfirmed,
+    pub(crate) deferred_inputs: VecDeque<Input>,
+    pub(crate) unconfirmed_attempts: UnconfirmedAttempts,
     /// The adaptive limits of clusters stay as they are.
     pub(crate) fixed_concurrency: bool,
-    pub(crate) passes: Passes,
+    pub(crate) passes: PassSchedule,
     /// The outputs of the current input.
     pub(crate) out: Vec<Output>,
-    pub(crate) notices: Vec<Notice>,
+    pub(crate) notices: Vec<SchedulerNotice>,
 }
 
 /// What matters of a takeover until its run is over.
 #[derive(Clone, Debug)]
 pub(crate) struct Adoption {
     /// Until when workers that have not come back are waited for.
-    pub(crate) until: Moment,
+    pub(crate) deadline: Moment,
     /// What cannot have begun on them.
-    pub(crate) not_begun: BTreeSet<AttemptId>,
+    pub(crate) unstarted: BTreeSet<AttemptId>,
     /// Whether somebody has resumed the run.
     pub(crate) resumed: bool,
 }
 
 impl Run {
-    pub(crate) fn new(shape: RunShape, mut past: Recovered) -> Self {
+    pub(crate) fn new(shape: RunShape, mut recovered: RecoveredRun) -> Self {
         let targets = (0..).map(TargetId).zip(shape.targets);
         let clusters = (0..).map(ClusterId).zip(shape.clusters);
         Self {
@@ -82,14 +82,14 @@ impl Run {
             certified: shape.certified,
             targets: targets
                 .map(|(id, shape)| {
-                    let past = past.targets.remove(&id).unwrap_or_default();
-                    (id, Target::new(shape, past))
+                    let recovered = recovered.targets.remove(&id).unwrap_or_default();
+                    (id, Target::new(shape, recovered))
                 })
                 .collect(),
             clusters: clusters.map(|(id, name)| (id, Cluster::new(name))).collect(),
-            next_session: past.next_session.max(1),
-            takeover: past.takeover,
-            uncleaned: past.uncleaned,
+            next_session: recovered.next_session.max(1),
+            takeover: recovered.takeover,
+            inherited_cleanups: recovered.uncleaned,
             ..Self::default()
         }
     }
@@ -105,7 +105,7 @@ impl Run {
         self.targets.get_mut(&id).expect("the run has this target")
     }
 
-    pub(crate) fn unprepared(&mut self, id: TargetId) -> Option<&mut Target> {
+    pub(crate) fn unprepared_target_mut(&mut self, id: TargetId) -> Option<&mut Target> {
         self.targets.get_mut(&id).filter(|target| !target.prepared)
     }
 
@@ -120,7 +120,7 @@ impl Run {
         self.targets.get(&target)?.groups.get(&group)
     }
 
-    pub(crate) fn tallies(&mut self, target: TargetId) -> Option<&mut Tallies> {
+    pub(crate) fn tallies_mut(&mut self, target: TargetId) -> Option<&mut Tallies> {
         self.targets.get_mut(&target)?.tallies.as_mut()
     }
 
@@ -168,43 +168,49 @@ impl Run {
     }
 
     /// The process of an attempt, if it is live.
-    pub(crate) fn live_on(&self, attempt: AttemptId) -> Option<ProcessId> {
+    pub(crate) fn live_process(&self, attempt: AttemptId) -> Option<ProcessId> {
         let mut live = self.group(attempt.target, attempt.group)?.live.iter();
         live.find(|live| live.number == attempt.number).map(|live| live.process)
     }
 
     /// The process that still has an attempt, whatever has become of its group.
-    pub(crate) fn holder(&self, attempt: AttemptId) -> Option<ProcessId> {
+    pub(crate) fn process_holding(&self, attempt: AttemptId) -> Option<ProcessId> {
         let mut processes = self.processes();
         processes.find(|(_, p)| p.attempts().contains(&attempt)).map(|(_, process)| process.id)
     }
 
     /// The serial groups of a session that are not done, and were not taken from it.
-    pub(crate) fn share_left(&self, session: &Session) -> impl Iterator<Item = Sampled<'_>> {
+    pub(crate) fn remaining_serial_share(
+        &self,
+        session: &Session,
+    ) -> impl Iterator<Item = SampledBatch<'_>> {
         let (target, id) = (&self.targets[&session.target], session.id);
         target.batches(&target.serial).filter(move |(sample, _)| sample.shares.contains(&id))
     }
 
-    pub(crate) fn has_share_left(&self, session: &Session) -> bool {
-        self.share_left(session).next().is_some()
+    pub(crate) fn has_serial_groups_left(&self, session: &Session) -> bool {
+        self.remaining_serial_share(session).next().is_some()
     }
 
     pub(crate) fn serial_groups_left(&self, session: &Session) -> BTreeSet<GroupId> {
-        self.share_left(session).flat_map(|(_, batch)| batch.ids()).collect()
+        self.remaining_serial_share(session).flat_map(|(_, batch)| batch.ids()).collect()
     }
 
     /// Whether the plan of a target with an open session has not come yet.
     pub(crate) fn lacks_plans(&self) -> bool {
-        let lacks = |target: &Target| !target.prepared && target.goes_on();
+        let lacks_plan = |target: &Target| !target.prepared && target.is_active();
         // Only a run that was taken over has sessions before it has plans.
         self.adoption.is_some()
-            && self.sessions.values().any(|session| self.target(session.target).is_some_and(lacks))
+            && self
+                .sessions
+                .values()
+                .any(|session| self.target(session.target).is_some_and(lacks_plan))
     }
 
     // === outputs ===
 
-    pub(crate) fn emit(&mut self, what: What) {
-        self.out.push(Output::Event(what));
+    pub(crate) fn emit(&mut self, event: EventKind) {
+        self.out.push(Output::Event(event));
     }
 
     pub(crate) fn commit(&mut self, decisions: Vec<Decision>) {
@@ -212,13 +218,13 @@ impl Run {
     }
 
     /// Sends an order to the worker of a process.
-    pub(crate) fn tell(&mut self, id: ProcessId, order: ProcessOrder) {
+    pub(crate) fn send_to_process(&mut self, id: ProcessId, order: ProcessOrder) {
         if let Some(process) = self.process(id) {
-            self.order(process.worker.clone(), id, order);
+            self.send_order(process.worker.clone(), id, order);
         }
     }
 
-    pub(crate) fn order(&mut self, worker: WorkerId, process: ProcessId, order: ProcessOrder) {
+    pub(crate) fn send_order(&mut self, worker: WorkerId, process: ProcessId, order: ProcessOrder) {
         self.out.push(Output::Send(Order { worker, process, order }));
     }
 }

@@ -15,7 +15,7 @@ use multibeam_model::event::Phase;
 use multibeam_model::link::SessionFact;
 use multibeam_model::{ClusterId, GroupId, Moment, ProcessNumber, SessionId, TargetId};
 
-use super::pace::Pace;
+use super::pace::SessionPace;
 use super::process::Process;
 
 /// One open session.
@@ -25,26 +25,26 @@ pub(crate) struct Session {
     pub(crate) target: TargetId,
     pub(crate) cluster: ClusterId,
     /// How many processes the session's process 1 was told of.
-    pub(crate) announced: u32,
+    pub(crate) announced_total: u32,
     /// Every process number that was used so far.
-    pub(crate) numbers: BTreeMap<ProcessNumber, Number>,
+    pub(crate) process_numbers: BTreeMap<ProcessNumber, ProcessNumberState>,
     /// The processes that have not ended.
     pub(crate) processes: BTreeMap<ProcessNumber, Process>,
     /// The serial groups of its process 1.
-    pub(crate) share: BTreeSet<GroupId>,
+    pub(crate) serial_share: BTreeSet<GroupId>,
     pub(crate) facts: Vec<SessionFact>,
     pub(crate) before_suite: BeforeSuite,
     pub(crate) phase: Phase,
     /// How many attempts were sealed or lost in it.
-    pub(crate) progress: u32,
+    pub(crate) finished_attempts: u32,
     /// Processes in a row that ended by themselves without having done anything.
-    pub(crate) useless_ends: u32,
+    pub(crate) unproductive_exits: u32,
     /// What the last of them wrote.
     pub(crate) last_output: String,
     /// Too many did, or its workers are leaving: no further process is started in it.
     pub(crate) closing: bool,
     /// How the before-suite of one of its processes failed, if it did.
-    pub(crate) failure: Option<String>,
+    pub(crate) before_suite_failure: Option<String>,
     /// Whether the suite had come to its end on this cluster before.
     pub(crate) is_repeat: bool,
     /// Whether anything but skips may have happened in it.
@@ -54,21 +54,21 @@ pub(crate) struct Session {
     /// Whether a later suite node has failed, and has no excuse.
     pub(crate) has_failed_node: bool,
     /// The message of `Skip()`, if a before-suite called it.
-    pub(crate) skipped: Option<String>,
+    pub(crate) skip_message: Option<String>,
     /// The session has left the rest of the pool to other clusters.
-    pub(crate) left_pool: bool,
+    pub(crate) has_left_pool: bool,
     /// A group is queued behind another one, or was at some time since the last full pass.
     pub(crate) has_prefetched: bool,
     /// How long the session's process 1 took from the order to start to its first group.
     pub(crate) start_up: Option<Duration>,
     /// How long the session's groups took compared with what was expected.
-    pub(crate) pace: Pace,
+    pub(crate) pace: SessionPace,
     /// Since when process 1 has been the only one, if it is.
     pub(crate) alone_since: Option<Moment>,
     /// Whether the user was warned that its before-suite takes too long.
-    pub(crate) has_stalled: bool,
+    pub(crate) before_suite_stalled: bool,
     /// The same for its after-suite.
-    pub(crate) is_late_to_end: bool,
+    pub(crate) after_suite_stalled: bool,
     /// What process 1 was told since all workers of the session began to shut down.
     pub(crate) teardown: Option<Teardown>,
 }
@@ -77,7 +77,7 @@ pub(crate) struct Session {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Teardown {
     /// Not before the other workers have left.
-    Awaited,
+    Deferred,
     /// No other worker has a process.
     Allowed,
 }
@@ -95,7 +95,7 @@ pub(crate) enum BeforeSuite {
 
 /// A process number.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Number {
+pub(crate) struct ProcessNumberState {
     pub(crate) incarnations: u32,
     /// Whether a process with this number has come to the end of its suite.
     pub(crate) finished: bool,
@@ -112,36 +112,36 @@ impl Session {
             id,
             target,
             cluster,
-            announced: 0,
-            numbers: BTreeMap::new(),
+            announced_total: 0,
+            process_numbers: BTreeMap::new(),
             processes: BTreeMap::new(),
-            share,
+            serial_share: share,
             facts: Vec::new(),
             before_suite: BeforeSuite::Pending,
             phase: Phase::Starting,
-            progress: 0,
-            useless_ends: 0,
+            finished_attempts: 0,
+            unproductive_exits: 0,
             last_output: String::new(),
             closing: false,
-            failure: None,
+            before_suite_failure: None,
             is_repeat: false,
             has_run_spec: false,
             is_abandoned: false,
             has_failed_node: false,
-            skipped: None,
-            left_pool: false,
+            skip_message: None,
+            has_left_pool: false,
             teardown: None,
             has_prefetched: false,
             start_up: None,
-            pace: Pace::default(),
+            pace: SessionPace::default(),
             alone_since: None,
-            has_stalled: false,
-            is_late_to_end: false,
+            before_suite_stalled: false,
+            after_suite_stalled: false,
         }
     }
 
     /// Process 1 is gone. Unless its before-suite is over, or its result is known, the session is lost.
-    pub(crate) fn lose_first(&mut self) {
+    pub(crate) fn lose_first_process(&mut self) {
         let is_result = |fact: &SessionFact| match fact {
             SessionFact::ReportBeforeSuite { state } => state.is_failure(),
             SessionFact::BeforeSuite { .. } => true,
@@ -152,8 +152,8 @@ impl Session {
     }
 
     /// Notes since when process 1 has been alone.
-    pub(crate) fn note_alone(&mut self, now: Moment) {
-        self.alone_since = self.only_first().then(|| self.alone_since.unwrap_or(now));
+    pub(crate) fn update_alone_since(&mut self, now: Moment) {
+        self.alone_since = self.has_only_first_process().then(|| self.alone_since.unwrap_or(now));
     }
 
     pub(crate) fn is_lost(&self) -> bool {
@@ -161,50 +161,54 @@ impl Session {
     }
 
     /// Whether its suite nodes do not count. The plain suite would not have been interrupted or started again.
-    pub(crate) fn is_void(&self) -> bool {
-        let is_our_doing = if self.failure.is_some() { self.is_repeat } else { self.is_abandoned };
+    pub(crate) fn discards_suite_nodes(&self) -> bool {
+        let caused_by_scheduler =
+            if self.before_suite_failure.is_some() { self.is_repeat } else { self.is_abandoned };
         if self.has_failed_node {
-            return self.is_repeat && self.progress > 0 && !self.has_run_spec;
+            return self.is_repeat && self.finished_attempts > 0 && !self.has_run_spec;
         }
-        self.is_lost() || is_our_doing
+        self.is_lost() || caused_by_scheduler
     }
 
     /// Whether a failed suite node of a process only follows from what made the session void.
-    pub(crate) fn excuses(&self, process: &Process) -> bool {
-        let is_cause = !self.is_repeat && process.stopping().is_none();
-        self.is_void() && !process.is_productive() && !is_cause
+    pub(crate) fn ignores_node_failures(&self, process: &Process) -> bool {
+        let is_cause = !self.is_repeat && process.stop_order().is_none();
+        self.discards_suite_nodes() && !process.is_productive() && !is_cause
     }
 
-    pub(crate) fn first(&self) -> Option<&Process> {
+    pub(crate) fn first_process(&self) -> Option<&Process> {
         self.processes.get(&ProcessNumber::FIRST)
     }
 
     /// Whether process 1 is the only one left.
-    pub(crate) fn only_first(&self) -> bool {
-        self.processes.len() == 1 && self.first().is_some()
+    pub(crate) fn has_only_first_process(&self) -> bool {
+        self.processes.len() == 1 && self.first_process().is_some()
     }
 
     /// How many of the session's processes may be assigned parallel groups.
-    pub(crate) fn serving(&self) -> u32 {
-        let serving = self.processes.values().filter(|process| process.serves()).count();
+    pub(crate) fn active_process_count(&self) -> u32 {
+        let serving = self.processes.values().filter(|process| process.accepts_groups()).count();
         u32::try_from(serving).unwrap_or(u32::MAX)
     }
 
     /// The processes that are in their before-suite, or on the way there.
-    pub(crate) fn starting(&self) -> impl Iterator<Item = &Process> {
+    pub(crate) fn starting_processes(&self) -> impl Iterator<Item = &Process> {
         let processes = self.processes.values();
         processes.filter(|process| {
-            process.serves() && !process.has_asked() && !process.awaits_inventory()
+            process.accepts_groups()
+                && !process.has_requested_group()
+                && !process.awaits_inventory()
         })
     }
 
     pub(crate) fn starting_since(&self) -> Option<Moment> {
-        self.starting().map(|process| process.since).min()
+        self.starting_processes().map(|process| process.since).min()
     }
 
     /// Whether process 1 is starting again. Its before-suite may tidy up what others use, so nothing
     /// else is started meanwhile.
-    pub(crate) fn first_restarts(&self) -> bool {
-        self.first().is_some_and(|first| first.id.incarnation > 1 && !first.has_asked())
+    pub(crate) fn is_first_process_restarting(&self) -> bool {
+        self.first_process()
+            .is_some_and(|first| first.id.incarnation > 1 && !first.has_requested_group())
     }
 }

@@ -12,7 +12,7 @@ pub(crate) struct Tallies {
     known_failures: BTreeSet<SpecIndex>,
     open: BTreeMap<AttemptId, Tally>,
     /// The attempts before a takeover or a resume, in the order of their last reports, until the target has its plan.
-    pub(crate) past: Vec<(AttemptId, ClusterId, AttemptRecord)>,
+    pub(crate) recovered_attempts: Vec<(AttemptId, ClusterId, AttemptRecord)>,
     /// Whether specs without a report count as passed, as they do in a forecast.
     pub(crate) assumes_passes: bool,
 }
@@ -38,15 +38,17 @@ impl Tallies {
         known_failures: BTreeSet<SpecIndex>,
         record: Option<&RunRecord>,
     ) -> Self {
-        let mut past = Vec::from_iter(record.into_iter().flat_map(|record| {
-            let own = record.attempts().filter(|(id, _)| id.target == target);
-            own.filter_map(|(id, attempt)| Some((id, record.cluster_of(attempt)?, attempt.clone())))
+        let mut recovered_attempts = Vec::from_iter(record.into_iter().flat_map(|record| {
+            let attempts = record.attempts().filter(|(id, _)| id.target == target);
+            attempts.filter_map(|(id, attempt)| {
+                Some((id, record.cluster_of(attempt)?, attempt.clone()))
+            })
         }));
-        past.sort_by_key(|(.., attempt)| {
+        recovered_attempts.sort_by_key(|(.., attempt)| {
             let reports = attempt.received.values().map(|report| report.payload.index);
             reports.fold(attempt.handed_out, u64::max)
         });
-        Self { known_failures, past, ..Self::default() }
+        Self { known_failures, recovered_attempts, ..Self::default() }
     }
 
     pub(crate) fn open(&mut self, attempt: AttemptId, cluster: ClusterId, session: SessionId) {
@@ -54,7 +56,7 @@ impl Tallies {
         self.open.insert(attempt, Tally { cluster, session, states, skipped });
     }
 
-    pub(crate) fn note(&mut self, attempt: AttemptId, spec: SpecIndex, state: SpecState) {
+    pub(crate) fn note_state(&mut self, attempt: AttemptId, spec: SpecIndex, state: SpecState) {
         self.open.entry(attempt).and_modify(|tally| _ = tally.states.insert(spec, state));
     }
 
@@ -65,8 +67,8 @@ impl Tallies {
     /// Takes what the ledger has of an attempt.
     pub(crate) fn note_record(&mut self, attempt: AttemptId, record: &AttemptRecord) {
         for report in record.received.values() {
-            self.note(attempt, report.spec, report.state);
-            if report.is_own_skip() {
+            self.note_state(attempt, report.spec, report.state);
+            if report.is_self_skip() {
                 self.note_skip(attempt, report.spec);
             }
         }
@@ -79,20 +81,23 @@ impl Tallies {
     }
 
     pub(crate) fn has_only_skips(&self, attempt: AttemptId) -> bool {
-        self.open.get(&attempt).is_some_and(|of| !of.states.keys().any(|spec| of.has_run(*spec)))
+        self.open
+            .get(&attempt)
+            .is_some_and(|tally| !tally.states.keys().any(|spec| tally.has_run(*spec)))
     }
 
     /// Ends the tally of an attempt, and says what it shows of its cluster's health.
     pub(crate) fn close(&mut self, attempt: AttemptId) -> Option<(Tally, Option<Outcome>)> {
         let tally = self.open.remove(&attempt)?;
         let mut states = tally.states.iter();
-        let outcome =
-            if states.any(|(spec, of)| of.is_failure() && !self.known_failures.contains(spec)) {
-                Some(Outcome::Failed)
-            } else {
-                let has_passed = tally.states.values().any(|state| *state == SpecState::Passed);
-                (has_passed || self.assumes_passes).then_some(Outcome::Passed)
-            };
+        let outcome = if states.any(|(spec, spec_state)| {
+            spec_state.is_failure() && !self.known_failures.contains(spec)
+        }) {
+            Some(Outcome::Failed)
+        } else {
+            let has_passed = tally.states.values().any(|state| *state == SpecState::Passed);
+            (has_passed || self.assumes_passes).then_some(Outcome::Passed)
+        };
         Some((tally, outcome))
     }
 }

@@ -9,19 +9,19 @@ use multibeam_model::outcome::Verdict;
 use multibeam_model::plan::{BuiltInLimit, TargetPlan};
 use multibeam_model::{Cause, ClusterId, GroupId, LossCause, Moment, SessionId, TargetId};
 
-use super::group::{End, Group};
-use super::health::Health;
-use super::pace::{Lengths, Record};
+use super::group::{Group, GroupEnd};
+use super::health::HealthTracker;
+use super::pace::{HistogramsByDuration, PaceHistogram};
 use super::pool::{Batch, Pool};
 use super::recovered::RecoveredTarget;
 use super::tallies::Tallies;
-use super::unfinished::Unfinished;
+use super::unfinished::UnfinishedSuites;
 use crate::TargetShape;
 use crate::hints::Hints;
-use crate::policy::availability::table::Table;
-use crate::policy::suite_nodes::NodeTimes;
+use crate::policy::availability::table::AvailabilityTable;
+use crate::policy::suite_nodes::SuiteNodeTimes;
 use crate::state::horizon::Horizon;
-use crate::tuning::TRUSTED;
+use crate::tuning::PACE_PRIOR_WEIGHT;
 
 /// How a target is stopped; a later one replaces an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,7 +46,7 @@ pub(crate) enum Exclusion {
 }
 
 /// A batch with one of its groups.
-pub(crate) type Sampled<'a> = (&'a Group, &'a Batch);
+pub(crate) type SampledBatch<'a> = (&'a Group, &'a Batch);
 
 /// One target.
 #[derive(Clone, Debug, Default)]
@@ -69,9 +69,9 @@ pub(crate) struct Target {
     /// Whether a group was asked back and may come at any moment, as of the last full pass.
     pub(crate) awaits_return: bool,
     /// How long the target's groups took compared with what was expected.
-    record: Record,
+    pace_histogram: PaceHistogram,
     /// How long groups took compared with what was expected, by their length.
-    pub(crate) lengths: Lengths,
+    pub(crate) histograms_by_duration: HistogramsByDuration,
     /// How many times longer the target's groups take than expected: 1 as long as little is known, and within bounds.
     pub(crate) pace: f64,
     /// How many groups are neither sealed nor given up.
@@ -79,34 +79,37 @@ pub(crate) struct Target {
     /// How and why the target stops, if it does.
     halt: Option<(Halt, Cause)>,
     /// The target's verdict is at least this bad, whatever its groups say.
-    least_verdict: Option<Verdict>,
+    min_verdict: Option<Verdict>,
     /// The clusters that do not serve it any more.
-    pub(crate) excluded: BTreeMap<ClusterId, Exclusion>,
+    pub(crate) excluded_clusters: BTreeMap<ClusterId, Exclusion>,
     /// How many sessions in a row got nothing done.
-    pub(crate) fruitless: BTreeMap<ClusterId, u32>,
+    pub(crate) unproductive_sessions: BTreeMap<ClusterId, u32>,
     /// Whether the target has groups that no process 1 may run.
-    pub(crate) avoids_first: bool,
+    pub(crate) has_groups_avoiding_first: bool,
     /// Whether a serial group that has a twin was lost.
     pub(crate) has_lost_twin: bool,
     /// Since when no worker could run it, if none can.
     pub(crate) no_worker_since: Option<Moment>,
-    pub(crate) unfinished: Unfinished,
+    pub(crate) unfinished_suites: UnfinishedSuites,
     /// Set if the target has several clusters, and its coordinator watches them.
     pub(crate) tallies: Option<Tallies>,
-    pub(crate) health: Health,
-    pub(crate) table: Table,
-    pub(crate) node_times: NodeTimes,
+    pub(crate) health: HealthTracker,
+    pub(crate) availability: AvailabilityTable,
+    pub(crate) suite_node_times: SuiteNodeTimes,
     /// The open groups that were skipped on one of these clusters.
     pub(crate) offers: BTreeSet<GroupId>,
     /// The offers that have ended since the coordinator last took its notices.
     pub(crate) ended_offers: Vec<GroupId>,
     pub(crate) ended: Option<Verdict>,
-    past: RecoveredTarget,
+    recovered: RecoveredTarget,
 }
 
 impl Target {
-    pub(crate) fn new(TargetShape { name, clusters }: TargetShape, past: RecoveredTarget) -> Self {
-        Self { name, clusters, pace: 1.0, ended: past.ended, past, ..Self::default() }
+    pub(crate) fn new(
+        TargetShape { name, clusters }: TargetShape,
+        recovered: RecoveredTarget,
+    ) -> Self {
+        Self { name, clusters, pace: 1.0, ended: recovered.ended, recovered, ..Self::default() }
     }
 
     /// Takes the target's plan.
@@ -117,23 +120,25 @@ impl Target {
         for mut plan in plan.groups {
             plan.twin = plan.twin.filter(|_| twins[&plan.twin] > 1);
             let id = plan.id;
-            let past = self.past.groups.get(&id);
-            self.avoids_first |= plan.avoid_first;
+            let recovered = self.recovered.groups.get(&id);
+            self.has_groups_avoiding_first |= plan.avoid_first;
             self.parallel_groups += usize::from(!plan.serial);
-            let group = Group::new(plan, past, self.is_watched());
+            let group = Group::new(plan, recovered, self.tracks_cluster_health());
             self.open_groups += usize::from(!group.is_done());
             self.groups.insert(id, group);
         }
-        self.replay(now);
-        Vec::from_iter(self.groups.keys().copied()).into_iter().for_each(|id| self.review(id));
+        self.replay_recovered_attempts(now);
+        Vec::from_iter(self.groups.keys().copied())
+            .into_iter()
+            .for_each(|id| self.reindex_group(id));
     }
 
-    pub(crate) fn is_watched(&self) -> bool {
+    pub(crate) fn tracks_cluster_health(&self) -> bool {
         self.tallies.is_some()
     }
 
     /// Ends a group, or opens it again.
-    pub(crate) fn set_end(&mut self, id: GroupId, end: Option<End>) {
+    pub(crate) fn set_end(&mut self, id: GroupId, end: Option<GroupEnd>) {
         if let Some(group) = self.groups.get_mut(&id) {
             self.open_groups += usize::from(end.is_none());
             self.open_groups -= usize::from(std::mem::replace(&mut group.end, end).is_none());
@@ -148,23 +153,23 @@ impl Target {
         cause: LossCause,
     ) -> Option<Decision> {
         if let Some(offer) = &mut self.groups.get_mut(&id)?.offer {
-            offer.is_used_up = true;
+            offer.is_exhausted = true;
             return None;
         }
-        self.set_end(id, Some(End::after(&cause)));
+        self.set_end(id, Some(GroupEnd::from_loss(&cause)));
         Some(Decision::GiveUp { target, group: id, cause })
     }
 
     /// Gives a serial group to a session.
-    pub(crate) fn share(&mut self, id: GroupId, session: SessionId) {
+    pub(crate) fn add_to_share(&mut self, id: GroupId, session: SessionId) {
         self.groups.entry(id).and_modify(|group| _ = group.shares.insert(session));
-        self.review(id);
+        self.reindex_group(id);
     }
 
     /// Takes a serial group from a session.
-    pub(crate) fn unshare(&mut self, id: GroupId, session: SessionId) {
+    pub(crate) fn remove_from_share(&mut self, id: GroupId, session: SessionId) {
         self.groups.entry(id).and_modify(|group| _ = group.shares.remove(&session));
-        self.review(id);
+        self.reindex_group(id);
     }
 
     pub(crate) fn sample(&self, batch: &Batch) -> &Group {
@@ -172,8 +177,8 @@ impl Target {
     }
 
     /// The batches of the pool or of the serial groups, each with a sample.
-    pub(crate) fn batches<'a>(&'a self, of: &'a Pool) -> impl Iterator<Item = Sampled<'a>> {
-        of.batches().map(|(_, batch)| (self.sample(batch), batch))
+    pub(crate) fn batches<'a>(&'a self, pool: &'a Pool) -> impl Iterator<Item = SampledBatch<'a>> {
+        pool.batches().map(|(_, batch)| (self.sample(batch), batch))
     }
 
     /// The serial groups that are not done, of the kinds whose sample is chosen.
@@ -186,54 +191,54 @@ impl Target {
     }
 
     /// One group of each kind in the pool.
-    pub(crate) fn samples(&self) -> impl Iterator<Item = &Group> {
+    pub(crate) fn sample_groups(&self) -> impl Iterator<Item = &Group> {
         self.batches(&self.pool).map(|(sample, _)| sample)
     }
 
     /// Whether a group waits of which neither the length nor the load is known.
-    pub(crate) fn has_unknown_waiting(&self) -> bool {
+    pub(crate) fn has_waiting_group_of_unknown_cost(&self) -> bool {
         let mut guessed = self.pool.batches().filter(|(kind, _)| kind.is_guessed);
-        guessed.any(|(_, batch)| self.sample(batch).plan.has(BuiltInLimit::UnknownLoad))
+        guessed.any(|(_, batch)| self.sample(batch).plan.has_limit(BuiltInLimit::UnknownLoad))
     }
 
     /// How many groups of the pool are not disruptive.
-    pub(crate) fn ordinary_waiting(&self) -> usize {
+    pub(crate) fn count_non_disruptive_waiting(&self) -> usize {
         self.pool.count(|kind| !kind.is_disruptive)
     }
 
     /// Counts the actual and expected time of a finished group.
-    pub(crate) fn add_group(&mut self, took: Duration, expected: Duration) {
-        self.record.add_group(took, expected);
-        self.lengths.add_group(took, expected);
-        self.pace = self.record.ratio(TRUSTED, 1.0).clamp(0.01, 100.0);
+    pub(crate) fn record_duration(&mut self, actual: Duration, expected: Duration) {
+        self.pace_histogram.add_group(actual, expected);
+        self.histograms_by_duration.add_group(actual, expected);
+        self.pace = self.pace_histogram.ratio(PACE_PRIOR_WEIGHT, 1.0).clamp(0.01, 100.0);
     }
 
     /// Stops the target. The harder way and the weightier cause win.
-    pub(crate) fn stop(&mut self, how: Halt, cause: Cause) {
+    pub(crate) fn stop(&mut self, mode: Halt, cause: Cause) {
         self.halt = Some(match self.halt.take() {
-            Some((before, known)) => (before.max(how), known.max(cause)),
-            None => (how, cause),
+            Some((old_halt, old_cause)) => (old_halt.max(mode), old_cause.max(cause)),
+            None => (mode, cause),
         });
     }
 
     /// Makes the verdict at least this bad.
-    pub(crate) fn worsen(&mut self, verdict: Verdict) {
-        self.least_verdict = self.least_verdict.max(Some(verdict));
+    pub(crate) fn worsen_verdict(&mut self, verdict: Verdict) {
+        self.min_verdict = self.min_verdict.max(Some(verdict));
     }
 
     /// How the target stops, if it does.
-    pub(crate) fn halt(&self) -> Option<Halt> {
-        self.halt.as_ref().map(|(how, _)| *how)
+    pub(crate) fn halt_mode(&self) -> Option<Halt> {
+        self.halt.as_ref().map(|(mode, _)| *mode)
     }
 
     /// Whether the target neither stops nor has ended.
-    pub(crate) fn goes_on(&self) -> bool {
+    pub(crate) fn is_active(&self) -> bool {
         self.halt.is_none() && self.ended.is_none()
     }
 
     /// Whether the target's groups may begin.
     pub(crate) fn is_open(&self) -> bool {
-        self.prepared && self.goes_on()
+        self.prepared && self.is_active()
     }
 
     /// Whether all the target's groups are sealed or given up.
@@ -243,43 +248,44 @@ impl Target {
 
     /// Whether the target is done, and its suite has come to its end. That says nothing new if a group was given up.
     pub(crate) fn is_finished(&self) -> bool {
-        self.is_done() && (!self.unfinished.is_needed || self.has_given_up())
+        self.is_done() && (!self.unfinished_suites.needs_completion || self.has_given_up())
     }
 
     /// Whether only the end of the suite is left, on some cluster.
-    pub(crate) fn may_get_last_session(&self) -> bool {
-        self.is_done() && !self.unfinished.clusters.is_empty() && !self.has_given_up()
+    pub(crate) fn may_need_teardown_session(&self) -> bool {
+        self.is_done() && !self.unfinished_suites.clusters.is_empty() && !self.has_given_up()
     }
 
     fn has_given_up(&self) -> bool {
-        self.groups.values().any(|group| matches!(group.end, Some(End::GivenUp { .. })))
+        self.groups.values().any(|group| matches!(group.end, Some(GroupEnd::GivenUp { .. })))
     }
 
     /// How the target ended, and why it was cut short, if it was. In a certified run every group has to run.
-    pub(crate) fn conclude(&self, certified: bool) -> (Verdict, Option<Cause>) {
-        let undone = !self.is_finished();
-        let cut_short = undone || self.least_verdict == Some(Verdict::Incomplete);
+    pub(crate) fn final_verdict(&self, certified: bool) -> (Verdict, Option<Cause>) {
+        let is_unfinished = !self.is_finished();
+        let cut_short = is_unfinished || self.min_verdict == Some(Verdict::Incomplete);
         let cause = self.halt.as_ref().filter(|_| cut_short).map(|(_, cause)| cause.clone());
         let verdict = match cause {
             Some(Cause::NoCluster(_)) => Verdict::Environment,
             _ if self.has_skipped_itself() && !certified => Verdict::Passed,
-            _ if undone => Verdict::Incomplete,
+            _ if is_unfinished => Verdict::Incomplete,
             _ => Verdict::Passed,
         };
         let groups = self.groups.values().map(|group| match group.end {
-            Some(End::GivenUp { failed: false }) => Verdict::Incomplete,
-            Some(End::GivenUp { failed: true }) => Verdict::Failed,
+            Some(GroupEnd::GivenUp { failed: false }) => Verdict::Incomplete,
+            Some(GroupEnd::GivenUp { failed: true }) => Verdict::Failed,
             _ if group.has_failed => Verdict::Failed,
             _ => Verdict::Passed,
         });
         let verdict = verdict.max(groups.max().unwrap_or(Verdict::Passed));
-        (verdict.max(self.least_verdict.unwrap_or(Verdict::Passed)), cause)
+        (verdict.max(self.min_verdict.unwrap_or(Verdict::Passed)), cause)
     }
 
     /// Whether nothing ran because the suite skipped itself on every cluster.
     fn has_skipped_itself(&self) -> bool {
-        let skipped = |id: &ClusterId| matches!(self.excluded.get(id), Some(Exclusion::Skipped(_)));
-        self.halt() == Some(Halt::Drain)
+        let skipped =
+            |id: &ClusterId| matches!(self.excluded_clusters.get(id), Some(Exclusion::Skipped(_)));
+        self.halt_mode() == Some(Halt::Drain)
             && self.clusters.iter().all(skipped)
             && self.groups.values().all(Group::is_waiting)
     }

@@ -13,11 +13,11 @@ use multibeam_model::{AttemptId, TargetId};
 
 /// Attempts that were lost or returned without an answer of the ledger.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Unconfirmed(BTreeSet<AttemptId>);
+pub(crate) struct UnconfirmedAttempts(BTreeSet<AttemptId>);
 
-// === impl Unconfirmed ===
+// === impl UnconfirmedAttempts ===
 
-impl Unconfirmed {
+impl UnconfirmedAttempts {
     pub(crate) fn insert(&mut self, attempt: AttemptId) {
         self.0.insert(attempt);
     }
@@ -32,7 +32,7 @@ impl Unconfirmed {
     }
 
     /// Whether a target has any.
-    pub(crate) fn concerns(&self, target: TargetId) -> bool {
+    pub(crate) fn contains_target(&self, target: TargetId) -> bool {
         self.0.iter().any(|attempt| attempt.target == target)
     }
 }

@@ -9,41 +9,41 @@ use multibeam_model::record::RunRecord;
 use multibeam_model::{ClusterId, TargetId};
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Unfinished {
+pub(crate) struct UnfinishedSuites {
     pub(crate) clusters: BTreeSet<ClusterId>,
     /// Whether the suite has not come to its end anywhere since the last loss. Otherwise, a cluster that is gone is
     /// not waited for.
-    pub(crate) is_needed: bool,
+    pub(crate) needs_completion: bool,
     /// The clusters on which a closed session has come to its end.
     pub(crate) completed: BTreeSet<ClusterId>,
 }
 
-impl Unfinished {
+impl UnfinishedSuites {
     pub(crate) fn from_record(record: &RunRecord, target: TargetId) -> Self {
-        let begun: BTreeSet<_> =
+        let sessions_with_attempts: BTreeSet<_> =
             record.attempts().map(|(_, attempt)| attempt.process.session).collect();
         let (mut clusters, mut completed) = (BTreeSet::new(), BTreeSet::new());
         for (id, session) in record.sessions.iter().filter(|(_, session)| session.target == target)
         {
-            if session.has_come_to_end() {
+            if session.has_completed_suite() {
                 completed.extend(session.closed.map(|_| session.cluster));
                 clusters.remove(&session.cluster);
-            } else if begun.contains(id) {
+            } else if sessions_with_attempts.contains(id) {
                 clusters.insert(session.cluster);
             }
         }
-        Self { is_needed: !clusters.is_empty(), clusters, completed }
+        Self { needs_completion: !clusters.is_empty(), clusters, completed }
     }
 
     /// A process 1 is gone, and nobody knows how it would have ended.
-    pub(crate) fn lose(&mut self, cluster: ClusterId) {
+    pub(crate) fn mark_unfinished(&mut self, cluster: ClusterId) {
         self.clusters.insert(cluster);
-        self.is_needed = true;
+        self.needs_completion = true;
     }
 
     /// A process 1 has come to its end, or its failure is reported.
-    pub(crate) fn finish(&mut self, cluster: ClusterId) {
+    pub(crate) fn mark_finished(&mut self, cluster: ClusterId) {
         self.clusters.remove(&cluster);
-        self.is_needed = false;
+        self.needs_completion = false;
     }
 }

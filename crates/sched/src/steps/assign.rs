@@ -7,32 +7,34 @@ use multibeam_model::link::ProcessOrder;
 use multibeam_model::{AttemptId, GroupId, ProcessId, TargetId};
 
 use crate::messages::{Order, Output};
-use crate::policy::assignment::Alone;
+use crate::policy::assignment::ExclusivePlacement;
 use crate::state::horizon::Horizon;
 use crate::state::run::Run;
 
 impl Run {
     pub(super) fn assign_groups(&mut self) {
-        self.passes.somebody_waits = false;
+        self.passes.has_waiting_process = false;
         for target in self.targets.keys().copied().collect::<Vec<_>>() {
             self.assign_alone(target);
             // What is assigned from here on only moves from the pool to a process, so the horizon stays.
             let horizon = Arc::new(self.horizon(target));
             self.target_mut(target).horizon = Arc::clone(&horizon);
-            let asking = self.processes_of(target).filter(|(on, of)| self.place(on, of).asks());
-            let processes = Vec::from_iter(asking.map(|(_, process)| process.id));
+            let requesting = self.processes_of(target).filter(|(session, suite_process)| {
+                self.candidate(session, suite_process).is_requesting()
+            });
+            let processes = Vec::from_iter(requesting.map(|(_, process)| process.id));
             // The idle ones first: what they do not take can be queued on busy ones.
             for idle in [true, false] {
-                let mut full = None;
+                let mut full_session = None;
                 for id in &processes {
                     let process = self.process(*id).filter(|process| process.is_idle() == idle);
-                    if process.is_none() || full == Some(id.session) {
+                    if process.is_none() || full_session == Some(id.session) {
                         continue;
                     }
                     if let Some(group) = self.next_group(*id, &horizon) {
                         self.assign(*id, target, group);
-                    } else if idle && self.usage(&self.sessions[&id.session]).is_full() {
-                        full = Some(id.session);
+                    } else if idle && self.cluster_usage(&self.sessions[&id.session]).is_full() {
+                        full_session = Some(id.session);
                     }
                 }
             }
@@ -45,7 +47,7 @@ impl Run {
 
     /// Assigns a parallel group to a process.
     pub(super) fn assign(&mut self, id: ProcessId, target: TargetId, group: GroupId) {
-        let Some((attempt, decision)) = self.hand_out(id, target, group) else {
+        let Some((attempt, decision)) = self.create_attempt(id, target, group) else {
             return;
         };
         let Some(process) = self.process_mut(id) else {
@@ -62,24 +64,24 @@ impl Run {
         for worker in self.stale_reservations(target) {
             self.passes.changed = true;
             if let Some(worker) = self.workers.get_mut(&worker) {
-                worker.reserved = None;
+                worker.reserved_for = None;
             }
         }
         for group in self.groups_to_run_alone(target) {
-            match self.place_alone(target, group) {
-                Some(Alone::Assign(process, worker)) => {
+            match self.exclusive_placement(target, group) {
+                Some(ExclusivePlacement::Assign(process, worker)) => {
                     for worker in self.workers.values_mut() {
-                        worker.reserved.take_if(|reserved| *reserved == (target, group));
+                        worker.reserved_for.take_if(|reserved| *reserved == (target, group));
                     }
                     self.assign(process, target, group);
                     let attempt = self.process(process).and_then(|process| process.queued());
                     if let Some(worker) = self.workers.get_mut(&worker) {
-                        worker.alone = attempt;
+                        worker.exclusive_attempt = attempt;
                     }
                 }
-                Some(Alone::Reserve(worker)) => {
+                Some(ExclusivePlacement::Reserve(worker)) => {
                     if let Some(worker) = self.workers.get_mut(&worker) {
-                        worker.reserved = Some((target, group));
+                        worker.reserved_for = Some((target, group));
                         self.passes.changed = true;
                     }
                 }
@@ -90,14 +92,15 @@ impl Run {
 
     /// Asks for queued groups that should rather run elsewhere.
     fn take_back(&mut self, target: TargetId, horizon: &Horizon) {
-        for (holder, attempt) in self.behind_overdue(target, horizon) {
-            self.ask_back(holder, attempt);
+        for (holder, attempt) in self.groups_behind_overdue(target, horizon) {
+            self.request_return(holder, attempt);
         }
-        for (holder, attempt) in self.for_idle_processes(target, horizon) {
-            self.ask_back(holder, attempt);
+        for (holder, attempt) in self.groups_for_idle_processes(target, horizon) {
+            self.request_return(holder, attempt);
         }
         // Noted once, so that not every process has to look for what may come back.
-        let awaits_return = self.processes_of(target).any(|(_, holder)| self.is_coming(holder));
+        let awaits_return =
+            self.processes_of(target).any(|(_, holder)| self.has_pending_return(holder));
         self.target_mut(target).awaits_return = awaits_return;
         for session in self.sessions.values_mut().filter(|session| session.target == target) {
             let mut holders = session.processes.values();
@@ -105,11 +108,11 @@ impl Run {
         }
     }
 
-    fn ask_back(&mut self, holder: ProcessId, attempt: AttemptId) {
+    fn request_return(&mut self, holder: ProcessId, attempt: AttemptId) {
         let now = self.now;
         if let Some(process) = self.process_mut(holder) {
-            process.ask_back(attempt, now);
-            self.tell(holder, ProcessOrder::TakeBack { attempt });
+            process.request_return(attempt, now);
+            self.send_to_process(holder, ProcessOrder::TakeBack { attempt });
         }
     }
 
@@ -118,23 +121,23 @@ impl Run {
         let Some((session, process)) = self.sessions.get(&id.session).zip(self.process(id)) else {
             return;
         };
-        let place = self.place(session, process);
-        if !place.is_waiting() {
+        let candidate = self.candidate(session, process);
+        if !candidate.is_waiting() {
             return;
         }
-        let leaves_pool = self.leaves_pool(session, horizon);
-        if !leaves_pool && place.may_get_group() {
-            self.passes.somebody_waits = true;
+        let leaves_pool = self.should_leave_pool(session, horizon);
+        if !leaves_pool && candidate.may_get_group() {
+            self.passes.has_waiting_process = true;
             return;
         }
         if let Some(session) = self.sessions.get_mut(&id.session) {
-            session.left_pool |= leaves_pool;
+            session.has_left_pool |= leaves_pool;
         }
         let now = self.now;
         if let Some(process) = self.process_mut(id) {
             process.release(now);
         }
-        self.tell(id, ProcessOrder::NoMoreGroups);
+        self.send_to_process(id, ProcessOrder::NoMoreGroups);
         if id.number.is_first() {
             self.set_phase(id.session, Phase::Draining);
         }

@@ -4,124 +4,132 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use multibeam_model::command::{Decision, Refusal};
-use multibeam_model::event::What;
-use multibeam_model::link::StopHow;
+use multibeam_model::event::EventKind;
+use multibeam_model::link::StopMode;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::plan::BuiltInLimit;
 use multibeam_model::{AttemptId, Cause, GroupId, LossCause, ProcessId, SessionId, TargetId};
 
-use crate::messages::{Notice, Output};
-use crate::policy::limit::State;
-use crate::state::group::{End, Group, Live};
-use crate::state::process::{Process, Running, StopReason};
+use crate::messages::{Output, SchedulerNotice};
+use crate::policy::limit::LoadLevel;
+use crate::state::group::{Group, GroupEnd, LiveAttempt};
+use crate::state::process::{Process, RunningAttempt, StopReason};
 use crate::state::run::Run;
 use crate::state::session::Session;
 use crate::state::target::Halt;
 
 impl Run {
     /// Takes a waiting group for a process. The caller commits the decision and tells the process.
-    pub(super) fn hand_out(
+    pub(super) fn create_attempt(
         &mut self,
         id: ProcessId,
         target: TargetId,
         group: GroupId,
     ) -> Option<(AttemptId, Decision)> {
         let worker = self.process(id)?.worker.clone();
-        let Session { progress, cluster, .. } = *self.sessions.get(&id.session)?;
+        let Session { finished_attempts: progress, cluster, .. } =
+            *self.sessions.get(&id.session)?;
         let state = self.targets.get_mut(&target)?;
         let group = state.groups.get_mut(&group)?;
-        let (number, reports) = (group.next, group.plan.reports);
+        let (number, reports) = (group.next_attempt, group.plan.reports);
         let attempt = AttemptId { target, group: group.plan.id, number };
-        group.next += 1;
-        group.live.push(Live { number, process: id, cluster: Some(cluster), progress });
+        group.next_attempt += 1;
+        group.live.push(LiveAttempt { number, process: id, cluster: Some(cluster), progress });
         state.tallies.iter_mut().for_each(|tallies| tallies.open(attempt, cluster, id.session));
-        state.review(attempt.group);
+        state.reindex_group(attempt.group);
         Some((attempt, Decision::HandOut { attempt, process: id, worker, reports }))
     }
 
     /// An attempt begins on the process that has it.
-    pub(super) fn begin(&mut self, id: ProcessId, attempt: AttemptId) {
+    pub(super) fn start_attempt(&mut self, id: ProcessId, attempt: AttemptId) {
         let now = self.now;
         let Some(plan) = self.group(attempt.target, attempt.group).map(|group| &group.plan) else {
             return;
         };
         let (expected, limit) = (plan.expected, plan.limit);
-        let running =
-            Running { attempt, since: now, last_report: now, expected, limit, timed_out: false };
+        let running = RunningAttempt {
+            attempt,
+            since: now,
+            last_report: now,
+            expected,
+            limit,
+            timed_out: false,
+        };
         if let Some(process) = self.process_mut(id) {
-            process.begin(running);
+            process.start_attempt(running);
         }
     }
 
     /// Takes a worker's word that an attempt is sealed. If its reports were not all seen, the ledger is asked.
-    pub(super) fn hear_of_seal(&mut self, attempt: AttemptId, failed: bool) {
+    pub(super) fn handle_sealed(&mut self, attempt: AttemptId, failed: bool) {
         if !self.lacks_reports(attempt) {
-            self.seal(attempt, failed);
-        } else if self.live_on(attempt).is_some() {
+            self.seal_attempt(attempt, failed);
+        } else if self.live_process(attempt).is_some() {
             self.return_attempt(attempt);
-            self.unconfirmed.insert(attempt);
+            self.unconfirmed_attempts.insert(attempt);
         }
     }
 
     pub(crate) fn lacks_reports(&self, attempt: AttemptId) -> bool {
         let tallies = self.target(attempt.target).and_then(|target| target.tallies.as_ref());
-        let known = tallies.zip(self.group(attempt.target, attempt.group));
-        known.is_some_and(|(tallies, group)| tallies.lacks_reports(attempt, group.plan.reports))
+        let tallies_and_group = tallies.zip(self.group(attempt.target, attempt.group));
+        tallies_and_group
+            .is_some_and(|(tallies, group)| tallies.lacks_reports(attempt, group.plan.reports))
     }
 
     /// Records that the ledger has sealed an attempt. That counts, whatever was believed of the group.
-    pub(super) fn seal(&mut self, attempt: AttemptId, failed: bool) {
-        self.passes.needs_full |= self.unconfirmed.confirm(attempt);
-        let process = self.live_on(attempt);
-        let took = process.and_then(|process| self.detach(attempt, process, true));
+    pub(super) fn seal_attempt(&mut self, attempt: AttemptId, failed: bool) {
+        self.passes.needs_full_pass |= self.unconfirmed_attempts.confirm(attempt);
+        let process = self.live_process(attempt);
+        let duration = process.and_then(|process| self.detach(attempt, process, true));
         let Some(target) = self.targets.get_mut(&attempt.target) else { return };
         let Some(group) = target.groups.get_mut(&attempt.group) else { return };
         group.end_attempt(attempt.number);
         group.has_failed |= failed;
-        self.passes.needs_full |= target.add_result(attempt, self.now);
+        self.passes.needs_full_pass |= target.add_result(attempt, self.now);
         let Some(group) = target.groups.get_mut(&attempt.group) else { return };
         let is_offer = group.offer.is_some();
         // The ledger refuses any other attempt of a group without skips.
         group.live.retain(|_| is_offer);
-        if let Some(took) = took {
-            target.pool.learn(attempt.group, took);
+        if let Some(duration) = duration {
+            target.pool.record_duration(attempt.group, duration);
         }
-        target.set_end(attempt.group, (!is_offer).then_some(End::Sealed));
-        target.review(attempt.group);
-        self.passes.needs_full |= is_offer || target.open_groups == 0;
-        if failed && target.halt() >= Some(Halt::Interrupt) {
+        target.set_end(attempt.group, (!is_offer).then_some(GroupEnd::Sealed));
+        target.reindex_group(attempt.group);
+        self.passes.needs_full_pass |= is_offer || target.open_groups == 0;
+        if failed && target.halt_mode() >= Some(Halt::Interrupt) {
             // It was probably interrupted, so its result says nothing about the spec.
-            target.worsen(Verdict::Incomplete);
+            target.worsen_verdict(Verdict::Incomplete);
         }
         if failed && self.fail_fast {
             target.stop(Halt::Drain, Cause::FailFast);
-            self.passes.needs_full = true;
+            self.passes.needs_full_pass = true;
         }
     }
 
     /// Marks an attempt as lost, if it is live.
-    pub(super) fn lose(&mut self, attempt: AttemptId, cause: LossCause) {
-        let Some(process) = self.live_on(attempt) else {
+    pub(super) fn lose_attempt(&mut self, attempt: AttemptId, cause: LossCause) {
+        let Some(process) = self.live_process(attempt) else {
             return;
         };
         self.detach(attempt, process, true);
-        self.passes.needs_full = true;
+        self.passes.needs_full_pass = true;
         let (attempts, now) = (self.limits.attempts, self.now);
         let cluster = self.sessions.get(&process.session).map(|session| session.cluster);
         let target = self.target_mut(attempt.target);
-        let stops = target.halt().is_some();
+        let is_stopping = target.halt_mode().is_some();
         let Some(group) = target.groups.get_mut(&attempt.group) else { return };
         let mut decisions = vec![Decision::Lose { attempt, cause: cause.clone() }];
         // A target that stops leaves the group as it is, so that a resumed run can try it again.
-        let given_up = group.lose(attempt.number, cause.clone(), attempts) && !stops;
+        let given_up = group.record_loss(attempt.number, cause.clone(), attempts) && !is_stopping;
         if let Some(cluster) = cluster {
             target.add_loss(attempt.group, cluster, &cause, now);
         }
         if given_up {
             decisions.extend(target.give_up(attempt.target, attempt.group, cause.clone()));
-            target.unshare(attempt.group, process.session);
+            target.remove_from_share(attempt.group, process.session);
         }
-        target.review(attempt.group);
+        target.reindex_group(attempt.group);
         self.await_confirmation(attempt);
         self.commit(decisions);
         self.out.push(Output::AttemptLost { attempt, cause, given_up });
@@ -129,7 +137,7 @@ impl Run {
 
     /// Returns an attempt that has not begun, if it is live.
     pub(super) fn return_attempt(&mut self, attempt: AttemptId) {
-        let Some(process) = self.live_on(attempt) else {
+        let Some(process) = self.live_process(attempt) else {
             return;
         };
         self.commit(vec![Decision::Return { attempt }]);
@@ -137,75 +145,76 @@ impl Run {
         self.await_confirmation(attempt);
     }
 
-    pub(super) fn return_all(&mut self, attempts: impl IntoIterator<Item = AttemptId>) {
+    pub(super) fn return_attempts(&mut self, attempts: impl IntoIterator<Item = AttemptId>) {
         attempts.into_iter().for_each(|attempt| self.return_attempt(attempt));
     }
 
     /// The part of [`Run::return_attempt`] that the ledger need not know.
     fn requeue(&mut self, attempt: AttemptId, process: ProcessId) {
-        let asked_back =
-            self.process(process).is_some_and(|process| process.asked_back(attempt).is_some());
+        let was_requested = self
+            .process(process)
+            .is_some_and(|process| process.return_requested_at(attempt).is_some());
         self.detach(attempt, process, false);
-        if asked_back {
+        if was_requested {
             // Whoever waits for it gets it in the next full pass.
-            self.passes.hurry(self.now)
+            self.passes.schedule_soon(self.now)
         } else {
-            self.passes.needs_full = true
+            self.passes.needs_full_pass = true
         }
-        let session = self.sessions.get(&process.session).filter(|_| !asked_back);
-        let progress = session.map(|session| session.progress);
+        let session = self.sessions.get(&process.session).filter(|_| !was_requested);
+        let progress = session.map(|session| session.finished_attempts);
         let target = self.target_mut(attempt.target);
-        let stops = target.halt().is_some();
+        let is_stopping = target.halt_mode().is_some();
         // An earlier attempt may have sealed it after all.
         let group = target.groups.get_mut(&attempt.group).filter(|group| !group.is_done());
         let Some(group) = group else {
             return;
         };
-        let hopeless = group.take_back(attempt.number, progress).filter(|_| !stops);
-        let decision = hopeless.and_then(|cause| {
+        let give_up_cause = group.record_return(attempt.number, progress).filter(|_| !is_stopping);
+        let decision = give_up_cause.and_then(|cause| {
             let decision = target.give_up(attempt.target, attempt.group, cause);
-            target.unshare(attempt.group, process.session);
+            target.remove_from_share(attempt.group, process.session);
             decision
         });
-        target.review(attempt.group);
+        target.reindex_group(attempt.group);
         if let Some(decision) = decision {
             self.commit(vec![decision]);
         }
     }
 
     /// A process reported a spec as not run, and does so with every further one.
-    pub(super) fn not_run(&mut self, id: ProcessId, attempt: AttemptId) {
+    pub(super) fn handle_not_run(&mut self, id: ProcessId, attempt: AttemptId) {
         let Some(process) = self.process_mut(id) else {
             return;
         };
-        process.skip();
+        process.start_skipping();
         // If it was interrupted because it hung it has begun, whatever is reported.
         let hung = process.running().iter().find(|run| run.attempt == attempt);
-        match hung.filter(|_| process.is_hung(attempt)).map(hung_for) {
-            Some(cause) => self.lose(attempt, cause),
+        match hung.filter(|_| process.is_hung(attempt)).map(hung_cause) {
+            Some(cause) => self.lose_attempt(attempt, cause),
             None => self.return_attempt(attempt),
         }
     }
 
     /// Records that a worker has taken an attempt out of a process's queue, as it was asked to.
-    pub(super) fn given_back(&mut self, id: ProcessId, attempt: AttemptId) {
+    pub(super) fn handle_given_back(&mut self, id: ProcessId, attempt: AttemptId) {
         if self.process(id).is_some_and(|process| process.queued() == Some(attempt)) {
             self.return_attempt(attempt);
             if let Some(process) = self.process_mut(id) {
-                process.reopen();
+                process.renew_request();
             }
         }
     }
 
     /// The ledger refused hand-outs, so their processes were told nothing.
-    pub(super) fn refused(&mut self, refused: Vec<(AttemptId, Refusal)>) {
+    pub(super) fn handle_refusals(&mut self, refused: Vec<(AttemptId, Refusal)>) {
         // A process 1 runs what is in its share, with or without an attempt. Only another process 1 with another
         // share can go on.
-        let mut useless = BTreeSet::new();
+        let mut to_stop = BTreeSet::new();
         for (attempt, refusal) in refused {
             match refusal {
                 Refusal::OldEpoch { .. } => {
-                    self.fenced = true;
+                    self.is_fenced = true;
                     return;
                 }
                 // The ledger knows of a cancellation that has not come here yet.
@@ -213,46 +222,48 @@ impl Run {
                 _ => {}
             }
             // A voided loss may have sealed the group meanwhile, and the process still has this attempt.
-            let live = self.live_on(attempt);
-            let holder = live.or_else(|| self.holder(attempt));
+            let live = self.live_process(attempt);
+            let holder = live.or_else(|| self.process_holding(attempt));
             let Some(target) = self.targets.get_mut(&attempt.target) else { continue };
             let tally = target.tallies.as_mut().and_then(|tallies| tallies.close(attempt));
             let Some(group) = target.groups.get_mut(&attempt.group) else { continue };
             // The number was not used after all, or another one is next.
             if live.is_some() || group.live.is_empty() {
-                group.next = match refusal {
+                group.next_attempt = match refusal {
                     Refusal::WrongNumber { expected } => expected,
-                    _ => attempt.number.min(group.next),
+                    _ => attempt.number.min(group.next_attempt),
                 };
             }
             if refusal == Refusal::GroupDone {
                 // For an offer, the cluster has a result already, or the ledger is too old for offers.
                 if let Some((offer, (tally, _))) = group.offer.as_mut().zip(tally) {
                     group.shares.remove(&tally.session);
-                    let is_new = offer.asked.insert(tally.cluster);
-                    self.notices.extend(is_new.then_some(Notice::OfferRefused));
+                    let is_new = offer.tried_on.insert(tally.cluster);
+                    self.notices.extend(is_new.then_some(SchedulerNotice::SkipRetryRefused));
                 }
-                self.seal(attempt, false);
+                self.seal_attempt(attempt, false);
                 holder.and_then(|process| self.detach(attempt, process, false));
             } else if let Some(process) = holder {
                 self.requeue(attempt, process);
             }
-            self.targets.entry(attempt.target).and_modify(|target| target.review(attempt.group));
+            self.targets
+                .entry(attempt.target)
+                .and_modify(|target| target.reindex_group(attempt.group));
             let Some(holder) = holder else { continue };
             let group = self.group(attempt.target, attempt.group);
             if group.is_some_and(|group| group.plan.serial) {
-                useless.insert(holder);
+                to_stop.insert(holder);
             } else if let Some(process) = self.process_mut(holder) {
-                process.reopen();
+                process.renew_request();
             }
         }
-        for process in useless {
+        for process in to_stop {
             // Nothing was sent, so none of its other attempts has begun either.
-            self.return_all(self.process(process).map(Process::attempts).unwrap_or_default());
+            self.return_attempts(self.process(process).map(Process::attempts).unwrap_or_default());
             // It still waits to be told that it is alone.
             let now = self.now;
             self.process_mut(process).into_iter().for_each(|process| process.release(now));
-            self.stop(process, StopHow::Interrupt, StopReason::Useless);
+            self.stop_process(process, StopMode::Interrupt, StopReason::SessionUnusable);
         }
     }
 
@@ -260,11 +271,12 @@ impl Run {
     /// ran until that end.
     fn detach(&mut self, attempt: AttemptId, id: ProcessId, done: bool) -> Option<Duration> {
         let now = self.now;
-        let took = if done { self.record_time(attempt, id) } else { None };
+        let duration = if done { self.record_time(attempt, id) } else { None };
         let is_complete = done && !self.lacks_reports(attempt);
-        let is_skip = self.tallies(attempt.target).is_some_and(|of| of.has_only_skips(attempt));
+        let is_skip =
+            self.tallies_mut(attempt.target).is_some_and(|tallies| tallies.has_only_skips(attempt));
         if let Some(session) = self.sessions.get_mut(&id.session) {
-            session.progress += u32::from(done);
+            session.finished_attempts += u32::from(done);
             session.has_run_spec |= !is_complete || !is_skip;
         }
         if let Some(process) = self.process_mut(id) {
@@ -273,41 +285,41 @@ impl Run {
         // Only what was lost before may run alone.
         if self.group(attempt.target, attempt.group).is_some_and(Group::was_lost) {
             for worker in self.workers.values_mut() {
-                worker.alone.take_if(|alone| *alone == attempt);
+                worker.exclusive_attempt.take_if(|alone| *alone == attempt);
             }
         }
-        took
+        duration
     }
 
     /// Learns from the time that an attempt took, and returns it.
     fn record_time(&mut self, attempt: AttemptId, id: ProcessId) -> Option<Duration> {
         let process = self.process(id)?;
-        let serial = process.is_told_alone();
+        let serial = process.knows_others_ended();
         let mut running = *process.running().iter().find(|run| run.attempt == attempt)?;
         running.timed_out |= process.is_hung(attempt);
-        let took = self.now.since(running.since);
-        self.target_mut(attempt.target).add_group(took, running.expected);
+        let duration = self.now.since(running.since);
+        self.target_mut(attempt.target).record_duration(duration, running.expected);
         let session = self.sessions.get_mut(&id.session)?;
-        session.pace.add_group(serial, took, running.expected);
+        session.pace.add_group(serial, duration, running.expected);
         if !serial {
             self.adapt_concurrency(id.session, &running);
         }
-        Some(took)
+        Some(duration)
     }
 
     /// Changes how many processes of a cluster get groups, if a parallel group that has finished shows that to
     /// be right.
-    fn adapt_concurrency(&mut self, session: SessionId, finished: &Running) {
+    fn adapt_concurrency(&mut self, session: SessionId, finished: &RunningAttempt) {
         let Some(session) = self.sessions.get(&session) else { return };
-        let (now, processes) = (self.now, session.serving());
+        let (now, processes) = (self.now, session.active_process_count());
         let group = self.group(finished.attempt.target, finished.attempt.group);
-        if group.is_some_and(|group| group.plan.has(BuiltInLimit::Disruptive)) {
+        if group.is_some_and(|group| group.plan.has_limit(BuiltInLimit::Disruptive)) {
             return;
         }
-        if self.clusters[&session.cluster].auto.is_some() {
+        if self.clusters[&session.cluster].auto_bounds.is_some() {
             // Late specs say less than the readings: a cluster that is far away is always late.
             if finished.timed_out {
-                self.follow_state(session.cluster, &State::after_timeout());
+                self.adapt_auto_limit(session.cluster, &LoadLevel::after_timeout());
             }
             return;
         }
@@ -317,22 +329,23 @@ impl Run {
         let Some(cluster) = self.clusters.get_mut(&session.cluster) else { return };
         if let Some(change) = cluster.limit.adapt_to_group(now, finished, processes) {
             let message = format!("cluster {}: {change}", cluster.name);
-            self.emit(What::Warning { message });
+            self.emit(EventKind::Warning { message });
         }
     }
 
     /// The ledger is about to hear that an attempt has ended without a seal. Its answer matters if the group
     /// is serial, is an offer, or gets no further attempt.
     fn await_confirmation(&mut self, attempt: AttemptId) {
-        let matters = |group: &Group| group.plan.serial || group.offer.is_some() || group.is_done();
-        if self.group(attempt.target, attempt.group).is_some_and(matters) {
-            self.unconfirmed.insert(attempt);
+        let needs_confirmation =
+            |group: &Group| group.plan.serial || group.offer.is_some() || group.is_done();
+        if self.group(attempt.target, attempt.group).is_some_and(needs_confirmation) {
+            self.unconfirmed_attempts.insert(attempt);
         }
     }
 }
 
 /// The loss of an attempt that ran longer than its limit.
-pub(super) fn hung_for(running: &Running) -> LossCause {
+pub(super) fn hung_cause(running: &RunningAttempt) -> LossCause {
     let limit = running.limit.unwrap_or_default().as_millis();
     LossCause::Hung { limit_ms: u64::try_from(limit).unwrap_or(u64::MAX) }
 }

@@ -1,24 +1,27 @@
 //! Brings the table of each target with several clusters up to date, and takes serial groups from the wrong ones.
 
-use multibeam_model::link::StopHow;
-use multibeam_model::remark::Finding;
+use multibeam_model::link::StopMode;
+use multibeam_model::remark::ClusterFinding;
 use multibeam_model::{ClusterId, Moment, SessionId, TargetId};
 
-use crate::messages::Notice;
+use crate::messages::SchedulerNotice;
 use crate::policy::recall::can_be_recalled;
 use crate::state::group::Group;
-use crate::state::health::Standing;
+use crate::state::health::ClusterHealth;
 use crate::state::process::{Process, StopReason};
 use crate::state::run::Run;
-use crate::tuning::RECONSIDER;
+use crate::tuning::RECHECK_INTERVAL;
 
 impl Run {
-    pub(super) fn judge_health(&mut self) {
-        let watched = self.targets.iter().filter(|(_, of)| of.is_watched() && of.is_open());
-        for id in Vec::from_iter(watched.map(|(id, _)| *id)) {
+    pub(super) fn update_health(&mut self) {
+        let tracked = self
+            .targets
+            .iter()
+            .filter(|(_, target)| target.tracks_cluster_health() && target.is_open());
+        for id in Vec::from_iter(tracked.map(|(id, _)| *id)) {
             let sessions = Vec::from_iter(self.sessions_of(id).map(|session| session.id));
             sessions.iter().for_each(|session| self.watch_before_suite(*session));
-            self.update_table(id);
+            self.update_availability(id);
             for session in sessions {
                 self.watch_after_suite(session);
                 self.withdraw_share(session);
@@ -26,85 +29,108 @@ impl Run {
         }
     }
 
-    /// When [`Self::judge_health`] has to look again.
-    pub(super) fn health_due(&self) -> Option<Moment> {
-        let tables = self.targets.values().filter(|of| of.is_open()).flat_map(|of| of.table.due());
+    /// When [`Self::update_health`] has to look again.
+    pub(super) fn next_health_check(&self) -> Option<Moment> {
+        let tables = self
+            .targets
+            .values()
+            .filter(|target| target.is_open())
+            .flat_map(|target| target.availability.deadlines());
         let sessions = self.sessions.values().flat_map(|session| {
-            let late = self.may_lose_share(session).then(|| self.now + RECONSIDER);
-            let end = self.end_stalls(session).map(|(_, at)| at);
-            [self.stalls_at(session), self.gives_up_at(session), late, end]
+            let share_recheck_at =
+                self.may_lose_share(session).then(|| self.now + RECHECK_INTERVAL);
+            let after_suite_stalls_at = self.after_suite_stall_times(session).map(|(_, at)| at);
+            [
+                self.before_suite_stalls_at(session),
+                self.before_suite_deadline(session),
+                share_recheck_at,
+                after_suite_stalls_at,
+            ]
         });
         tables.chain(sessions.flatten()).filter(|at| *at > self.now).min()
     }
 
-    pub(crate) fn note_finding(&mut self, target: TargetId, id: ClusterId, finding: Finding) {
+    pub(crate) fn note_finding(
+        &mut self,
+        target: TargetId,
+        id: ClusterId,
+        finding: ClusterFinding,
+    ) {
         let probe = match finding {
-            Finding::Host(host) => {
+            ClusterFinding::Host(host) => {
                 self.clusters.entry(id).and_modify(|cluster| cluster.host = Some(host));
                 return;
             }
-            Finding::Leaving(worker) => return self.note_leaving(id, &worker),
-            Finding::Works => Ok(()),
-            Finding::Broken(fault) => Err(fault),
+            ClusterFinding::Leaving(worker) => return self.note_worker_shutdown(id, &worker),
+            ClusterFinding::Works => Ok(()),
+            ClusterFinding::Broken(error) => Err(error),
         };
-        if let Some(target) = self.targets.get_mut(&target).filter(|of| of.clusters.contains(&id)) {
+        if let Some(target) =
+            self.targets.get_mut(&target).filter(|state| state.clusters.contains(&id))
+        {
             target.health.note_probe(id, probe);
         }
     }
 
-    fn update_table(&mut self, id: TargetId) {
-        let table = self.table(id);
+    fn update_availability(&mut self, id: TargetId) {
+        let table = self.availability_table(id);
         let Some(target) = self.targets.get_mut(&id) else { return };
-        let before = std::mem::replace(&mut target.table, table);
+        let before = std::mem::replace(&mut target.availability, table);
         for &cluster in &target.clusters {
-            match (before.standing(cluster), target.table.standing(cluster)) {
-                (Standing::Quarantined(_), Standing::Quarantined(_)) => {}
-                (Standing::Quarantined(_), _) => {
-                    self.notices.push(Notice::Restored { target: id, cluster });
+            match (before.health(cluster), target.availability.health(cluster)) {
+                (ClusterHealth::Quarantined(_), ClusterHealth::Quarantined(_)) => {}
+                (ClusterHealth::Quarantined(_), _) => {
+                    self.notices.push(SchedulerNotice::QuarantineLifted { target: id, cluster });
                 }
-                (_, Standing::Quarantined(reason)) => {
+                (_, ClusterHealth::Quarantined(reason)) => {
                     let reason = reason.clone();
-                    self.notices.push(Notice::SetAside { target: id, cluster, reason });
+                    self.notices.push(SchedulerNotice::SetAside { target: id, cluster, reason });
                 }
                 _ => {}
             }
         }
-        if !before.reachable().eq(target.table.reachable()) {
-            target.offers.clone().into_iter().for_each(|group| target.review(group));
+        if !before.reachable_clusters().eq(target.availability.reachable_clusters()) {
+            target.offers.clone().into_iter().for_each(|group| target.reindex_group(group));
         }
-        target.mark_restricted();
-        self.passes.changed |= before != target.table;
+        target.mark_restricted_clusters();
+        self.passes.changed |= before != target.availability;
     }
 
     /// Takes the serial groups from a session that it should not run, or not as late as it would.
     fn withdraw_share(&mut self, id: SessionId) {
         let session = &self.sessions[&id];
         let target = &self.targets[&session.target];
-        let is_outranked = |of: &Group| !target.prefers(of, session.cluster);
-        if let Some(first) = session.first().filter(|first| first.is_told_alone()) {
-            let waits = |id| !first.runs(id);
+        let is_outranked = |sample: &Group| !target.is_preferred_cluster(sample, session.cluster);
+        if let Some(first_process) =
+            session.first_process().filter(|first_process| first_process.knows_others_ended())
+        {
+            let is_unstarted = |id| !first_process.is_running_group(id);
             // It was started with its groups, so it has to end for them to go elsewhere.
-            if target.table.is_set_aside(session.cluster)
-                && can_be_recalled(session, first)
+            if target.availability.is_quarantine_enforced(session.cluster)
+                && can_be_recalled(session, first_process)
                 && self
-                    .share_left(session)
-                    .any(|(of, all)| is_outranked(of) && all.ids().any(waits))
+                    .remaining_serial_share(session)
+                    .any(|(sample, groups)| is_outranked(sample) && groups.ids().any(is_unstarted))
             {
-                self.stop(first.id, StopHow::Recall, StopReason::Recalled);
+                self.stop_process(first_process.id, StopMode::Recall, StopReason::Recalled);
             }
             return;
         }
-        if session.first().is_some_and(Process::awaits_inventory) {
+        if session.first_process().is_some_and(Process::awaits_inventory) {
             return;
         }
         let is_late = self.is_late_for_share(session);
         // No other cluster can answer an offer for this one.
-        let is_owed = |of: &Group| of.offer.is_some() && of.waits_for(session.cluster);
-        let withdrawn =
-            self.share_left(session).filter(|(of, _)| is_outranked(of) || is_late && !is_owed(of));
+        let must_run_here =
+            |sample: &Group| sample.offer.is_some() && sample.needs_attempt_on(session.cluster);
+        let withdrawn = self
+            .remaining_serial_share(session)
+            .filter(|(sample, _)| is_outranked(sample) || is_late && !must_run_here(sample));
         let withdrawn = withdrawn.flat_map(|(_, batch)| batch.ids());
         let (withdrawn, target) = (Vec::from_iter(withdrawn), session.target);
         self.passes.changed |= !withdrawn.is_empty();
-        withdrawn.into_iter().for_each(|group| self.target_mut(target).unshare(group, id));
+        withdrawn
+            .into_iter()
+            .for_each(|group| self.target_mut(target).remove_from_share(group, id));
     }
 }

@@ -1,10 +1,10 @@
 //! What each input changes. Nothing is decided here that a pass can decide.
 
-use multibeam_model::event::What;
+use multibeam_model::event::EventKind;
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::{Cause, Moment};
 
-use super::passes::routine;
+use super::passes::routine_event_source;
 use crate::messages::{Input, Output};
 use crate::state::cluster::Worker;
 use crate::state::run::Run;
@@ -13,29 +13,30 @@ use crate::state::target::{Exclusion, Halt};
 impl Run {
     pub(crate) fn handle(&mut self, now: Moment, input: Input, out: &mut Vec<Output>) {
         self.now = self.now.max(now);
-        if self.over || self.fenced {
+        if self.is_over || self.is_fenced {
             return;
         }
         if let Some(takeover) = self.takeover.take() {
             self.take_over(takeover);
         }
-        while let Some(((cluster, process), attempts)) = self.uncleaned.pop_first() {
-            self.clean_up(process, cluster, &attempts, None);
+        while let Some(((cluster, process), attempts)) = self.inherited_cleanups.pop_first() {
+            self.schedule_cleanup(process, cluster, &attempts, None);
         }
         if let Input::EndsTaken { attempts } = &input {
-            let confirmed = attempts.iter().filter(|id| self.unconfirmed.confirm(**id)).count();
+            let confirmed =
+                attempts.iter().filter(|id| self.unconfirmed_attempts.confirm(**id)).count();
             if confirmed == 0 {
                 // Nobody has waited for it.
                 return;
             }
         }
-        self.excuse_outages();
-        let routine = routine(&input);
+        self.reset_expected_outages();
+        let event_source = routine_event_source(&input);
         self.apply_in_order(input);
-        if self.fenced || self.lacks_plans() {
+        if self.is_fenced || self.lacks_plans() {
             self.passes.due = None;
         } else {
-            self.pass(routine);
+            self.run_pass(event_source);
         }
         out.append(&mut self.out);
     }
@@ -46,22 +47,22 @@ impl Run {
                 if self.clusters.contains_key(&cluster) {
                     let now = self.now;
                     let entry = self.workers.entry(worker.clone());
-                    let known = entry.or_insert_with(|| Worker::new(cluster, slots, now));
-                    known.slots = slots;
-                    if let Some(cluster) = self.clusters.get_mut(&known.cluster) {
+                    let state = entry.or_insert_with(|| Worker::new(cluster, slots, now));
+                    state.slots = slots;
+                    if let Some(cluster) = self.clusters.get_mut(&state.cluster) {
                         cluster.workers.insert(worker.clone());
                     }
-                    self.follow_reading(&worker);
+                    self.apply_load_sample(&worker);
                 }
             }
             Input::WorkerPrepared { worker, target } => {
                 if let Some(worker) = self.workers.get_mut(&worker) {
-                    worker.prepared.insert(target);
+                    worker.prepared_targets.insert(target);
                 }
             }
-            Input::WorkerLost { worker } => self.worker_gone(&worker, ProcessEnd::LeaseExpired),
-            Input::WorkerStopped { worker } => self.worker_gone(&worker, ProcessEnd::INTERRUPTED),
-            Input::Adopt { worker, processes } => self.adopt(&worker, processes),
+            Input::WorkerLost { worker } => self.remove_worker(&worker, ProcessEnd::LeaseExpired),
+            Input::WorkerStopped { worker } => self.remove_worker(&worker, ProcessEnd::INTERRUPTED),
+            Input::Adopt { worker, processes } => self.adopt_processes(&worker, processes),
             Input::TargetPrepared(plan) => {
                 let id = plan.target;
                 if let Some(target) = self.targets.get_mut(&id)
@@ -69,18 +70,18 @@ impl Run {
                     && target.ended.is_none()
                 {
                     target.prepare(plan, self.now);
-                    self.find_live(id);
-                    self.give_up_used_up(id);
+                    self.restore_live_attempts(id);
+                    self.give_up_exhausted_groups(id);
                 }
             }
             Input::TargetRefused { target, cause, verdict } => {
                 if let Some(target) = self.targets.get_mut(&target) {
                     target.stop(Halt::Interrupt, cause);
-                    target.worsen(verdict);
+                    target.worsen_verdict(verdict);
                 }
             }
             Input::ClusterReady { cluster, ready } => {
-                let (now, disruptor) = (self.now, self.disruptor(cluster));
+                let (now, disruptor) = (self.now, self.disruptive_attempt(cluster));
                 if let Some(cluster) = self.clusters.get_mut(&cluster) {
                     if ready || cluster.is_ready() {
                         cluster.disrupted_by = disruptor.filter(|_| !ready);
@@ -91,15 +92,15 @@ impl Run {
             }
             Input::ClusterRefused { target, cluster, reason } => {
                 if let Some(target) = self.targets.get_mut(&target) {
-                    target.excluded.entry(cluster).or_insert(Exclusion::Refused(reason));
+                    target.excluded_clusters.entry(cluster).or_insert(Exclusion::Refused(reason));
                 }
             }
-            Input::Process { process, news } => self.news(process, news),
-            Input::CommitRefused { refused } => self.refused(refused),
-            Input::LossVoided { attempt, failed } => self.seal(attempt, failed),
+            Input::Process { process, news: event } => self.handle_process_event(process, event),
+            Input::CommitRefused { refused } => self.handle_refusals(refused),
+            Input::LossVoided { attempt, failed } => self.seal_attempt(attempt, failed),
             Input::CleanedUp { process } => {
                 for cluster in self.clusters.values_mut() {
-                    cluster.cleaning.remove(&process);
+                    cluster.cleanups.remove(&process);
                 }
             }
             Input::Cancel { force } => self.cancel(force),
@@ -110,14 +111,14 @@ impl Run {
 
     /// Cancels the run, unless it is cancelled at least as hard.
     pub(super) fn cancel(&mut self, force: bool) {
-        let how = if force { Halt::Kill } else { Halt::Interrupt };
-        if self.cancelled >= Some(how) {
+        let halt = if force { Halt::Kill } else { Halt::Interrupt };
+        if self.cancelled >= Some(halt) {
             return;
         }
-        self.cancelled = Some(how);
-        self.emit(What::Cancelling { force });
+        self.cancelled = Some(halt);
+        self.emit(EventKind::Cancelling { force });
         for target in self.targets.values_mut() {
-            target.stop(how, Cause::Cancelled);
+            target.stop(halt, Cause::Cancelled);
         }
     }
 }

@@ -1,17 +1,17 @@
 //! What the readings of workers with `processes: auto` change.
 
-use multibeam_model::event::What;
+use multibeam_model::event::EventKind;
 use multibeam_model::load::Load;
 use multibeam_model::{ClusterId, Moment, WorkerId};
 
 use crate::messages::{Input, Output};
-use crate::policy::limit::{Bounds, State};
+use crate::policy::limit::{Bounds, LoadLevel};
 use crate::state::run::Run;
 use crate::state::target::Target;
-use crate::tuning::UNKNOWN_TOLERANCE;
+use crate::tuning::UNKNOWN_SPEC_TOLERANCE;
 
 impl Run {
-    pub(crate) fn observe(
+    pub(crate) fn handle_load_sample(
         &mut self,
         now: Moment,
         worker: WorkerId,
@@ -21,62 +21,77 @@ impl Run {
         self.now = self.now.max(now);
         self.loads.insert(worker.clone(), load);
         // Most readings change nothing, and need no pass.
-        if !self.over && !self.fenced && self.follow_reading(&worker) {
+        if !self.is_over && !self.is_fenced && self.apply_load_sample(&worker) {
             self.handle(now, Input::Tick, out);
         }
     }
 
     /// Follows the last reading of a worker that has joined. Returns whether that changes anything.
-    pub(super) fn follow_reading(&mut self, id: &WorkerId) -> bool {
+    pub(super) fn apply_load_sample(&mut self, id: &WorkerId) -> bool {
         let cluster = self.workers.get(id).map(|worker| worker.cluster);
         let session = cluster.and_then(|cluster| self.session_on(cluster));
         let target = session.and_then(|session| self.target(session.target));
-        let tolerance =
-            if target.is_some_and(Target::has_unknown_waiting) { UNKNOWN_TOLERANCE } else { 1.0 };
+        let tolerance = if target.is_some_and(Target::has_waiting_group_of_unknown_cost) {
+            UNKNOWN_SPEC_TOLERANCE
+        } else {
+            1.0
+        };
         let Some((worker, load)) = self.workers.get_mut(id).zip(self.loads.get(id)) else {
             return false;
         };
-        let slots = std::mem::replace(&mut worker.slots, load.processes);
+        let old_slots = std::mem::replace(&mut worker.slots, load.processes);
         let Some(cluster) = self.clusters.get_mut(&worker.cluster) else { return false };
         let loads = || cluster.workers.iter().filter_map(|id| self.loads.get(id));
-        let room = loads().find_map(|load| load.room);
-        let (state, bounds) = (State::from_loads(loads(), tolerance), Bounds::of(room));
-        cluster.room = room;
-        let has_changed = cluster.auto.replace(bounds) != Some(bounds) || slots != load.processes;
+        let capacity = loads().find_map(|load| load.room);
+        let (load_level, bounds) =
+            (LoadLevel::from_loads(loads(), tolerance), Bounds::of(capacity));
+        cluster.capacity = capacity;
+        let has_changed =
+            cluster.auto_bounds.replace(bounds) != Some(bounds) || old_slots != load.processes;
         let cluster = worker.cluster;
-        self.follow_state(cluster, &state) || has_changed
+        self.adapt_auto_limit(cluster, &load_level) || has_changed
     }
 
     /// Moves the limit of a cluster with `processes: auto`. Returns whether it has moved.
-    pub(super) fn follow_state(&mut self, id: ClusterId, state: &State) -> bool {
+    pub(super) fn adapt_auto_limit(&mut self, id: ClusterId, load_level: &LoadLevel) -> bool {
         let session = self.session_on(id);
         // Serial groups run alone, whatever the limit is. So do disruptive ones, and the last parallel ones.
-        let has_pool =
-            |target| self.target(target).is_some_and(|target| target.ordinary_waiting() > 0);
-        let goes_on = !self.is_disrupted(id)
-            && session.is_none_or(|session| has_pool(session.target) && session.serving() > 0);
-        let used = session.map_or(0.0, |session| self.own_usage(session).weight());
-        let used = (used + self.weights_beside(id).0).ceil() as u32;
-        let is_known = self.neighbors(id).any(|(_, other)| other.has_warned);
+        let has_waiting_groups = |target| {
+            self.target(target).is_some_and(|target| target.count_non_disruptive_waiting() > 0)
+        };
+        let limit_applies = !self.is_disrupted(id)
+            && session.is_none_or(|session| {
+                has_waiting_groups(session.target) && session.active_process_count() > 0
+            });
+        let used_weight = session.map_or(0.0, |session| self.standalone_usage(session).weight());
+        let used_weight = (used_weight + self.neighbor_weights(id).0).ceil() as u32;
+        let neighbor_has_warned =
+            self.host_neighbors(id).any(|(_, other)| other.has_warned_of_overload);
         let Some(cluster) = self.clusters.get_mut(&id) else { return false };
-        let Some(bounds) = cluster.auto.filter(|_| goes_on && !self.fixed_concurrency) else {
-            cluster.limit.note_state(self.now, state);
+        let Some(bounds) = cluster.auto_bounds.filter(|_| limit_applies && !self.fixed_concurrency)
+        else {
+            cluster.limit.note_load_level(self.now, load_level);
             return false;
         };
         let before = (cluster.auto_limit(), cluster.host_budget());
-        cluster.host_limit.adapt_to_load(self.now, state, used, Bounds::of_host(cluster.room));
-        let overload = cluster.limit.adapt_to_load(self.now, state, used, bounds);
-        let has_moved = (cluster.auto_limit(), cluster.host_budget()) != before;
-        if let Some(why) = overload
-            && !is_known
-            && !std::mem::replace(&mut cluster.has_warned, true)
+        cluster.host_limit.adapt_to_load(
+            self.now,
+            load_level,
+            used_weight,
+            Bounds::for_host(cluster.capacity),
+        );
+        let overload = cluster.limit.adapt_to_load(self.now, load_level, used_weight, bounds);
+        let has_changed = (cluster.auto_limit(), cluster.host_budget()) != before;
+        if let Some(symptom) = overload
+            && !neighbor_has_warned
+            && !std::mem::replace(&mut cluster.has_warned_of_overload, true)
         {
             let name = &cluster.name;
             let message = format!(
-                "cluster {name} is overloaded, so fewer specs run at once while that lasts: {why}"
+                "cluster {name} is overloaded, so fewer specs run at once while that lasts: {symptom}"
             );
-            self.emit(What::Warning { message });
+            self.emit(EventKind::Warning { message });
         }
-        has_moved
+        has_changed
     }
 }

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use multibeam_model::command::Decision;
-use multibeam_model::event::What;
+use multibeam_model::event::EventKind;
 use multibeam_model::link::{ProcessOrder, StartProcess};
 use multibeam_model::{ClusterId, ProcessId, ProcessNumber, SessionId, TargetId, WorkerId};
 
@@ -21,14 +21,14 @@ impl Run {
             if state.session.is_some() || !state.is_usable() {
                 continue;
             }
-            let mut turn: Vec<(Option<SessionId>, TargetId)> = self
+            let mut candidates: Vec<(Option<SessionId>, TargetId)> = self
                 .targets
                 .iter()
                 .filter(|(_, target)| target.clusters.contains(&cluster))
-                .map(|(&id, _)| (state.served.get(&id).copied(), id))
+                .map(|(&id, _)| (state.last_session_by_target.get(&id).copied(), id))
                 .collect();
-            turn.sort();
-            for (_, target) in turn {
+            candidates.sort();
+            for (_, target) in candidates {
                 if self.open_session(target, cluster) {
                     break;
                 }
@@ -39,41 +39,49 @@ impl Run {
     /// Opens a session if there is work for it. Returns whether it is the target's turn, which it also is while
     /// results are unconfirmed.
     fn open_session(&mut self, target: TargetId, cluster: ClusterId) -> bool {
-        if !self.serves(target, cluster) {
+        if !self.can_serve_target(target, cluster) {
             return false;
         }
         let free = self.free_slots(target, cluster);
         if free.is_empty() {
             return false;
         }
-        let share = self.share_for(target, cluster);
-        let groups = self.unclaimed(target, cluster);
-        if share.is_empty() && groups == 0 && !self.gets_last_session(target, cluster) {
+        let share = self.choose_serial_share(target, cluster);
+        let groups = self.count_unclaimed_groups(target, cluster);
+        if share.is_empty() && groups == 0 && !self.needs_teardown_session(target, cluster) {
             return false;
         }
-        if self.unconfirmed.concerns(target) {
+        if self.unconfirmed_attempts.contains_target(target) {
             return true;
         }
-        let left_pool = !share.is_empty()
-            && (self.begins_with_serial(target, cluster)
-                || self.is_filled_by(target, cluster, &share));
-        let groups = if left_pool { 0 } else { groups };
+        let is_serial_only = !share.is_empty()
+            && (self.runs_serial_first(target, cluster)
+                || self.should_run_only_share(target, cluster, &share));
+        let groups = if is_serial_only { 0 } else { groups };
         let id = SessionId(self.next_session);
         self.next_session += 1;
-        share.iter().for_each(|group| self.target_mut(target).share(*group, id));
+        share.iter().for_each(|group| self.target_mut(target).add_to_share(*group, id));
         if let Some(state) = self.clusters.get_mut(&cluster) {
             state.session = Some(id);
-            state.served.insert(target, id);
+            state.last_session_by_target.insert(target, id);
         }
         let session = Session::new(id, target, cluster, share);
-        let wanted = groups.min(self.demand(&session).unwrap_or(usize::MAX));
-        let most = wanted.min(self.processes_allowed(cluster) as usize).max(1);
-        let workers = spread(free, most);
+        let needed = groups.min(self.processes_to_start(&session).unwrap_or(usize::MAX));
+        let max_processes = needed.min(self.additional_processes_allowed(cluster) as usize).max(1);
+        let workers = spread_over_workers(free, max_processes);
         let processes = u32::try_from(workers.len()).unwrap_or(u32::MAX);
         // A before-suite may prepare something for each process number. So those that come later are included.
-        let announced = self.most_processes(target, cluster).max(processes);
-        let is_repeat = self.targets[&target].unfinished.completed.contains(&cluster);
-        self.sessions.insert(id, Session { announced, is_repeat, left_pool, ..session });
+        let announced = self.max_processes(target, cluster).max(processes);
+        let is_repeat = self.targets[&target].unfinished_suites.completed.contains(&cluster);
+        self.sessions.insert(
+            id,
+            Session {
+                announced_total: announced,
+                is_repeat,
+                has_left_pool: is_serial_only,
+                ..session
+            },
+        );
         let mut decisions = vec![Decision::OpenSession { session: id, target, cluster }];
         let mut then = Vec::new();
         for (number, worker) in (1..).map(ProcessNumber).zip(&workers) {
@@ -82,7 +90,7 @@ impl Run {
             then.push(order);
         }
         self.out.push(Output::Commit { decisions, then });
-        self.emit(What::SessionOpened { session: id, target, cluster, processes });
+        self.emit(EventKind::SessionOpened { session: id, target, cluster, processes });
         true
     }
 
@@ -91,13 +99,18 @@ impl Run {
     pub(super) fn add_processes(&mut self) {
         for id in self.session_ids() {
             while let Some((number, worker)) = self.process_to_add(id) {
-                self.start(id, number, &worker);
+                self.start_process(id, number, &worker);
             }
         }
     }
 
     /// Starts a process in an open session.
-    pub(super) fn start(&mut self, session: SessionId, number: ProcessNumber, worker: &WorkerId) {
+    pub(super) fn start_process(
+        &mut self,
+        session: SessionId,
+        number: ProcessNumber,
+        worker: &WorkerId,
+    ) {
         let (decision, order) = self.new_process(session, number, worker);
         self.out.push(Output::Commit { decisions: vec![decision], then: vec![order] });
     }
@@ -111,15 +124,15 @@ impl Run {
     ) -> (Decision, Order) {
         let share = number.is_first().then(|| self.serial_groups_left(&self.sessions[&session]));
         let session = self.sessions.get_mut(&session).expect("the session is open");
-        let entry = session.numbers.entry(number).or_default();
+        let entry = session.process_numbers.entry(number).or_default();
         entry.incarnations += 1;
         entry.finished = false;
         let id = ProcessId { session: session.id, number, incarnation: entry.incarnations };
         session.processes.insert(number, Process::new(id, worker.clone(), self.now));
         let share = Vec::from_iter(
-            share.inspect(|left| session.share.clone_from(left)).unwrap_or_default(),
+            share.inspect(|groups| session.serial_share.clone_from(groups)).unwrap_or_default(),
         );
-        let total = StartProcess::total_for(session.announced, number);
+        let total = StartProcess::total_for(session.announced_total, number);
         let start = StartProcess {
             target: session.target,
             total,
@@ -132,11 +145,11 @@ impl Run {
     }
 }
 
-/// Spreads up to `most` processes over free slots: the workers, each as often as it gets one.
-fn spread(free: Vec<(u32, WorkerId)>, most: usize) -> Vec<WorkerId> {
+/// Spreads up to `max_processes` processes over free slots: the workers, each as often as it gets one.
+fn spread_over_workers(free: Vec<(u32, WorkerId)>, max_processes: usize) -> Vec<WorkerId> {
     let mut free: BinaryHeap<_> = free.into_iter().map(|(n, id)| (n, Reverse(id))).collect();
     let mut workers = Vec::new();
-    while workers.len() < most
+    while workers.len() < max_processes
         && let Some((slots, Reverse(id))) = free.pop()
     {
         workers.push(id.clone());

@@ -3,7 +3,7 @@
 //! A full pass evaluates everything, which takes longer the more processes there are. Where there are many,
 //! routine news is followed by a *quick pass* over the process that it came from: it gets a group or is
 //! released, and its session goes on. A full pass follows
-//! - at once if the news turns out to concern others (`Passes::needs_full`): a group was lost, a session
+//! - at once if the news turns out to concern others (`PassSchedule::needs_full_pass`): a group was lost, a session
 //!   closed, a target stops or has nothing left;
 //! - after half as many pieces of routine news as there are processes, so that the cost of each does not grow
 //!   with their number;
@@ -16,73 +16,76 @@
 
 use std::sync::Arc;
 
-use multibeam_model::link::ProcessNews;
+use multibeam_model::link::ProcessEvent;
 use multibeam_model::{ProcessId, SpecState};
 
-use super::timers::hung_at;
+use super::timers::hang_deadline;
 use crate::messages::Input;
 use crate::state::run::Run;
 use crate::state::session::Session;
 
 /// The process that an input is routine news from.
-pub(crate) fn routine(input: &Input) -> Option<ProcessId> {
-    let Input::Process { process, news } = input else {
+pub(crate) fn routine_event_source(input: &Input) -> Option<ProcessId> {
+    let Input::Process { process, news: event } = input else {
         return None;
     };
-    let is_routine = match news {
-        ProcessNews::Up
-        | ProcessNews::OutputCut(_)
-        | ProcessNews::WantsGroup
-        | ProcessNews::Started { .. }
-        | ProcessNews::GivenBack { .. }
-        | ProcessNews::SpecDone { .. }
-        | ProcessNews::Sealed { .. } => true,
-        ProcessNews::SuiteNodeDone { state, .. } => *state == SpecState::Passed,
-        ProcessNews::Ended { complete, .. } => *complete,
-        ProcessNews::Fact(_)
-        | ProcessNews::Lost { .. }
-        | ProcessNews::NotRun { .. }
-        | ProcessNews::Mismatch { .. }
-        | ProcessNews::Aborted => false,
+    let is_routine = match event {
+        ProcessEvent::Up
+        | ProcessEvent::OutputCut(_)
+        | ProcessEvent::WantsGroup
+        | ProcessEvent::Started { .. }
+        | ProcessEvent::GivenBack { .. }
+        | ProcessEvent::SpecDone { .. }
+        | ProcessEvent::Sealed { .. } => true,
+        ProcessEvent::SuiteNodeDone { state, .. } => *state == SpecState::Passed,
+        ProcessEvent::Ended { complete, .. } => *complete,
+        ProcessEvent::Fact(_)
+        | ProcessEvent::Lost { .. }
+        | ProcessEvent::NotRun { .. }
+        | ProcessEvent::Mismatch { .. }
+        | ProcessEvent::Aborted => false,
     };
     is_routine.then_some(*process)
 }
 
 impl Run {
     /// Does what is due after an input: everywhere, or only for the process that routine news is from.
-    pub(super) fn pass(&mut self, routine: Option<ProcessId>) {
-        match routine.filter(|_| self.passes.may_defer(self.now) && !self.passes.needs_full) {
+    pub(super) fn run_pass(&mut self, event_source: Option<ProcessId>) {
+        match event_source
+            .filter(|_| self.passes.may_defer(self.now) && !self.passes.needs_full_pass)
+        {
             Some(process) => self.quick_pass(process),
-            None => self.passes.needs_full = true,
+            None => self.passes.needs_full_pass = true,
         }
-        if self.passes.needs_full {
-            self.settle();
+        if self.passes.needs_full_pass {
+            self.full_pass();
             let processes = self.sessions.values().map(|session| session.processes.len()).sum();
-            let due = if self.over { None } else { self.next_due() };
+            let due = if self.is_over { None } else { self.next_timer_deadline() };
             self.passes.restart(self.now, processes, due);
         }
     }
 
     /// The steps of a full pass, for one process.
     fn quick_pass(&mut self, id: ProcessId) {
-        self.passes.news += 1;
+        self.passes.events += 1;
         loop {
-            let before = self.out.len();
+            let output_count = self.out.len();
             self.passes.changed = false;
             // When the others end, process 1 goes on, or is not to.
-            let first = self.sessions.get(&id.session).and_then(Session::first);
+            let first = self.sessions.get(&id.session).and_then(Session::first_process);
             for process in [Some(id), first.map(|first| first.id)].into_iter().flatten() {
-                self.begin_next_serial(process);
-                self.stop_if_over(process);
+                self.start_next_serial(process);
+                self.stop_if_obsolete(process);
             }
-            self.advance(id.session);
-            self.serve(id);
-            if self.passes.needs_full || self.out.len() == before && !self.passes.changed {
+            self.advance_session(id.session);
+            self.assign_or_release(id);
+            if self.passes.needs_full_pass || self.out.len() == output_count && !self.passes.changed
+            {
                 break;
             }
         }
-        let hung = self.process(id).and_then(hung_at).map(|(at, _)| at);
-        let latest = self.passes.last + self.passes.max_delay;
+        let hung = self.process(id).and_then(hang_deadline).map(|(at, _)| at);
+        let latest = self.passes.last_full_pass + self.passes.max_delay;
         self.passes.due = hung.into_iter().chain(self.passes.due).chain([latest]).min();
         let Some(process) = self.process(id) else { return };
         let (is_idle, has_prefetched) = (process.is_idle(), process.prefetched().is_some());
@@ -90,12 +93,12 @@ impl Run {
             session.has_prefetched |= has_prefetched;
         }
         if is_idle {
-            self.passes.hurry(self.now);
+            self.passes.schedule_soon(self.now);
         }
     }
 
     /// Assigns a group to a process, or releases it if there is none for anybody.
-    fn serve(&mut self, id: ProcessId) {
+    fn assign_or_release(&mut self, id: ProcessId) {
         let Some(target) = self.sessions.get(&id.session).map(|session| session.target) else {
             return;
         };

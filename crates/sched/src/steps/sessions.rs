@@ -4,8 +4,8 @@
 //! then, and starts again if it has died. The session closes when nothing is left.
 
 use multibeam_model::command::Decision;
-use multibeam_model::event::{Phase, What};
-use multibeam_model::link::{ProcessOrder, StopHow};
+use multibeam_model::event::{EventKind, Phase};
+use multibeam_model::link::{ProcessOrder, StopMode};
 use multibeam_model::{ProcessId, ProcessNumber, SessionId};
 
 use crate::messages::{Order, Output};
@@ -13,20 +13,20 @@ use crate::state::process::{Process, StopReason};
 use crate::state::run::Run;
 use crate::state::session::{BeforeSuite, Session};
 use crate::state::target::Exclusion;
-use crate::tuning::MAX_USELESS;
+use crate::tuning::MAX_UNPRODUCTIVE_STARTS;
 
 impl Run {
     /// Has a session do what is next.
-    pub(super) fn advance(&mut self, id: SessionId) {
+    pub(super) fn advance_session(&mut self, id: SessionId) {
         let now = self.now;
         let Some(session) = self.sessions.get_mut(&id) else {
             return;
         };
-        session.note_alone(now);
+        session.update_alone_since(now);
         if session.processes.is_empty() {
             self.restart_or_close(id);
-        } else if session.only_first() {
-            self.go_serial(id);
+        } else if session.has_only_first_process() {
+            self.enter_serial_phase(id);
         }
     }
 
@@ -35,7 +35,7 @@ impl Run {
             && session.phase != phase
         {
             session.phase = phase;
-            self.emit(What::PhaseBegan { session: id, phase });
+            self.emit(EventKind::PhaseBegan { session: id, phase });
         }
     }
 
@@ -43,17 +43,20 @@ impl Run {
 
     /// Process 1 is the only one left. As soon as it has no parallel group to wait for it is told so, with its
     /// serial attempts.
-    fn go_serial(&mut self, id: SessionId) {
+    fn enter_serial_phase(&mut self, id: SessionId) {
         let session = &self.sessions[&id];
-        let is_killed =
-            |process: &Process| process.stopping().is_some_and(|stop| stop.how == StopHow::Kill);
-        let first = session.first().filter(|first| !first.is_told_alone() && !is_killed(first));
+        let is_killed = |process: &Process| {
+            process.stop_order().is_some_and(|stop| stop.mode == StopMode::Kill)
+        };
+        let first = session
+            .first_process()
+            .filter(|first| !first.knows_others_ended() && !is_killed(first));
         let Some(first) = first else {
             return;
         };
         let (process, worker) = (first.id, first.worker.clone());
         let (target, cluster) = (session.target, session.cluster);
-        let is_stopped = first.stopping().is_some();
+        let is_stopped = first.stop_order().is_some();
         // Process 1 may still get parallel groups.
         if !is_stopped && !first.is_released() {
             return;
@@ -62,24 +65,26 @@ impl Run {
         if !is_stopped && self.process_to_add(id).is_some() {
             return;
         }
-        let runs = !is_stopped && !first.is_skipping() && self.goes_on_in(session);
-        if runs && self.would_repeat(session) {
+        let runs_share = !is_stopped && !first.is_skipping() && self.is_session_active(session);
+        if runs_share && self.has_stale_share(session) {
             // Another process 1 goes on with what is left.
-            return self.stop(process, StopHow::Interrupt, StopReason::Useless);
+            return self.stop_process(process, StopMode::Interrupt, StopReason::SessionUnusable);
         }
         let mut attempts = Vec::new();
         let mut decisions = Vec::new();
-        if runs {
+        if runs_share {
             let share = self.serial_groups_left(session);
             let state = &self.clusters[&cluster];
-            let is_blocked = share.iter().any(|group| state.blocks(target, *group));
-            let has_numbers =
-                share.iter().all(|group| self.targets[&target].groups[group].has_next_number());
-            if !share.is_empty() && (!state.is_usable() || is_blocked || !has_numbers) {
+            let is_blocked =
+                share.iter().any(|group| state.has_pending_cleanup_for(target, *group));
+            let has_attempt_numbers = share
+                .iter()
+                .all(|group| self.targets[&target].groups[group].has_next_attempt_number());
+            if !share.is_empty() && (!state.is_usable() || is_blocked || !has_attempt_numbers) {
                 return;
             }
             for group in share {
-                if let Some((attempt, decision)) = self.hand_out(process, target, group) {
+                if let Some((attempt, decision)) = self.create_attempt(process, target, group) {
                     attempts.push(attempt);
                     decisions.push(decision);
                 }
@@ -88,10 +93,10 @@ impl Run {
         let order = ProcessOrder::SerialPhase { attempts: attempts.clone() };
         let now = self.now;
         if let Some(first) = self.process_mut(process) {
-            first.go_serial(attempts, now);
+            first.enter_serial_phase(attempts, now);
         }
         if decisions.is_empty() {
-            self.order(worker, process, order);
+            self.send_order(worker, process, order);
         } else {
             let then = vec![Order { worker, process, order }];
             self.out.push(Output::Commit { decisions, then });
@@ -100,19 +105,19 @@ impl Run {
     }
 
     /// In the serial part the next attempt begins when the one before it has ended.
-    pub(super) fn begin_serial_attempts(&mut self) {
-        let first = self.sessions.values().filter_map(Session::first);
+    pub(super) fn start_serial_attempts(&mut self) {
+        let first = self.sessions.values().filter_map(Session::first_process);
         for process in first.map(|first| first.id).collect::<Vec<_>>() {
-            self.begin_next_serial(process);
+            self.start_next_serial(process);
         }
     }
 
-    pub(super) fn begin_next_serial(&mut self, id: ProcessId) {
+    pub(super) fn start_next_serial(&mut self, id: ProcessId) {
         let process = self
             .process(id)
             .filter(|process| process.running().is_empty() && !process.is_recalled());
         if let Some(attempt) = process.and_then(|process| process.waiting_serial().next()) {
-            self.begin(id, attempt);
+            self.start_attempt(id, attempt);
         }
     }
 
@@ -123,84 +128,87 @@ impl Run {
         let session = &self.sessions[&id];
         let (target, cluster) = (session.target, session.cluster);
         let share = self.serial_groups_left(session);
-        let first = session.numbers.get(&ProcessNumber::FIRST).copied().unwrap_or_default();
-        let has_work = !share.is_empty() || self.unclaimed(target, cluster) > 0;
+        let first = session.process_numbers.get(&ProcessNumber::FIRST).copied().unwrap_or_default();
+        let has_work = !share.is_empty() || self.count_unclaimed_groups(target, cluster) > 0;
         let state = &self.clusters[&cluster];
         if !state.given_up
             && session.before_suite == BeforeSuite::Done
             && !first.finished
             && !session.closing
             && has_work
-            && self.goes_on_in(session)
-            && let Some(worker) = self.worker_with_room(target, cluster)
+            && self.is_session_active(session)
+            && let Some(worker) = self.worker_with_free_slot(target, cluster)
         {
-            let is_blocked = share.iter().any(|group| state.blocks(target, *group));
-            if self.unconfirmed.concerns(target) || !state.is_ready() || is_blocked {
+            let is_blocked =
+                share.iter().any(|group| state.has_pending_cleanup_for(target, *group));
+            if self.unconfirmed_attempts.contains_target(target) || !state.is_ready() || is_blocked
+            {
                 // It waits, and so does the session.
                 return;
             }
-            self.start(id, ProcessNumber::FIRST, &worker);
+            self.start_process(id, ProcessNumber::FIRST, &worker);
             return self.set_phase(id, Phase::Parallel);
         }
-        self.close(id);
+        self.close_session(id);
     }
 
-    fn close(&mut self, id: SessionId) {
+    fn close_session(&mut self, id: SessionId) {
         let Some(session) = self.sessions.remove(&id) else {
             return;
         };
-        let lost = session.is_void();
-        self.passes.needs_full = true;
+        let lost = session.discards_suite_nodes();
+        self.passes.needs_full_pass = true;
         if let Some(cluster) = self.clusters.get_mut(&session.cluster) {
             cluster.session.take_if(|open| *open == id);
         }
         let target = self.target_mut(session.target);
-        session.share.iter().for_each(|group| target.unshare(*group, id));
-        if session.numbers.get(&ProcessNumber::FIRST).is_some_and(|first| first.finished) {
-            target.unfinished.completed.insert(session.cluster);
+        session.serial_share.iter().for_each(|group| target.remove_from_share(*group, id));
+        if session.process_numbers.get(&ProcessNumber::FIRST).is_some_and(|first| first.finished) {
+            target.unfinished_suites.completed.insert(session.cluster);
         }
         // Count the sessions in a row whose processes ended without getting anything done.
-        let fruitless = target.fruitless.entry(session.cluster).or_default();
-        if session.progress > 0 {
-            *fruitless = 0;
-        } else if session.useless_ends > 0 {
-            *fruitless += 1;
+        let unproductive_sessions =
+            target.unproductive_sessions.entry(session.cluster).or_default();
+        if session.finished_attempts > 0 {
+            *unproductive_sessions = 0;
+        } else if session.unproductive_exits > 0 {
+            *unproductive_sessions += 1;
         }
-        if let Some(exclusion) = exclusion(&session, *fruitless) {
-            target.excluded.entry(session.cluster).or_insert(exclusion);
+        if let Some(exclusion) = exclusion(&session, *unproductive_sessions) {
+            target.excluded_clusters.entry(session.cluster).or_insert(exclusion);
         }
         if lost && session.has_failed_node {
             let name = &self.clusters[&session.cluster].name;
             let message = format!(
                 "the failed suite node on cluster {name} does not count, because Multibeam started the suite there again only for specs that skipped themselves"
             );
-            self.emit(What::Warning { message });
+            self.emit(EventKind::Warning { message });
         }
         self.commit(vec![Decision::CloseSession { session: id, lost }]);
-        self.emit(What::SessionClosed { session: id, lost });
+        self.emit(EventKind::SessionClosed { session: id, lost });
     }
 }
 
-/// Why the target of a session that has closed cannot use the cluster any more, if it cannot. `fruitless`
+/// Why the target of a session that has closed cannot use the cluster any more, if it cannot. `unproductive_sessions`
 /// counts the sessions in a row in which nothing was done.
-fn exclusion(session: &Session, fruitless: u32) -> Option<Exclusion> {
-    if session.progress == 0 {
-        if let Some(reason) = &session.failure {
+fn exclusion(session: &Session, unproductive_sessions: u32) -> Option<Exclusion> {
+    if session.finished_attempts == 0 {
+        if let Some(reason) = &session.before_suite_failure {
             return Some(Exclusion::BeforeSuite(reason.clone()));
         }
-        if let Some(message) = &session.skipped {
+        if let Some(message) = &session.skip_message {
             let is_silent = message.is_empty();
             let message = if is_silent { "its BeforeSuite calls Skip()" } else { message };
             return Some(Exclusion::Skipped(message.to_owned()));
         }
     }
-    (fruitless >= MAX_USELESS).then(|| {
+    (unproductive_sessions >= MAX_UNPRODUCTIVE_STARTS).then(|| {
         let last = match session.last_output.trim() {
             "" => String::new(),
             text => format!("; last output: {text}"),
         };
         Exclusion::Refused(format!(
-            "its suite processes ended {MAX_USELESS} times before they ran anything{last}"
+            "its suite processes ended {MAX_UNPRODUCTIVE_STARTS} times before they ran anything{last}"
         ))
     })
 }

@@ -10,20 +10,20 @@
 //! - a worker that does not come back in time is lost with all that it had.
 
 use multibeam_model::command::Decision;
-use multibeam_model::event::{Phase, What};
+use multibeam_model::event::{EventKind, Phase};
 use multibeam_model::inventory::{ListedAttempt, ListedProcess};
-use multibeam_model::link::{ProcessNews, ProcessOrder, StopHow};
+use multibeam_model::link::{ProcessEvent, ProcessOrder, StopMode};
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::{
     AttemptId, Cause, LossCause, Moment, ProcessId, SessionId, TargetId, WorkerId,
 };
 
 use crate::messages::{Input, Output};
-use crate::state::group::End;
-use crate::state::process::{Process, Running};
+use crate::state::group::GroupEnd;
+use crate::state::process::{Process, RunningAttempt};
 use crate::state::recovered::{RecoveredSession, Takeover};
 use crate::state::run::{Adoption, Run};
-use crate::state::session::{BeforeSuite, Number, Session};
+use crate::state::session::{BeforeSuite, ProcessNumberState, Session};
 use crate::state::target::{Halt, Target};
 
 // === what the ledger says ===
@@ -31,40 +31,43 @@ use crate::state::target::{Halt, Target};
 impl Run {
     /// Opens the sessions that were open.
     pub(super) fn take_over(&mut self, takeover: Takeover) {
-        let until = self.now + takeover.patience;
-        let (not_begun, resumed) = (takeover.queued, takeover.resumed);
-        self.adoption = Some(Adoption { until, not_begun, resumed });
+        let deadline = self.now + takeover.patience;
+        let (unstarted, resumed) = (takeover.queued, takeover.resumed);
+        self.adoption = Some(Adoption { deadline, unstarted, resumed });
         for ((target, cluster), session) in takeover.served {
             if let Some(cluster) = self.clusters.get_mut(&cluster) {
-                cluster.served.insert(target, session);
+                cluster.last_session_by_target.insert(target, session);
             }
         }
         for (id, session) in takeover.sessions {
-            self.reopen(id, session);
+            self.restore_session(id, session);
         }
         if let Some(force) = takeover.cancelled {
-            self.deferred.push_back(Input::Cancel { force });
+            self.deferred_inputs.push_back(Input::Cancel { force });
         }
     }
 
-    fn reopen(&mut self, id: SessionId, past: RecoveredSession) {
-        let (target, cluster) = (past.target, past.cluster);
+    fn restore_session(&mut self, id: SessionId, recovered: RecoveredSession) {
+        let (target, cluster) = (recovered.target, recovered.cluster);
         let state = self.clusters.get_mut(&cluster).filter(|_| self.targets.contains_key(&target));
         let Some(state) = state else { return };
         state.session = Some(id);
-        let first = past.processes.iter().rfind(|(id, _)| id.number.is_first());
+        let first = recovered.processes.iter().rfind(|(id, _)| id.number.is_first());
         let share = first.into_iter().flat_map(|(_, process)| &process.share).copied().collect();
         let mut session = Session::new(id, target, cluster, share);
-        session.announced = past.processes.values().map(|p| p.total).min().unwrap_or_default();
-        session.is_repeat = self.targets[&target].unfinished.completed.contains(&cluster);
+        session.announced_total =
+            recovered.processes.values().map(|p| p.total).min().unwrap_or_default();
+        session.is_repeat = self.targets[&target].unfinished_suites.completed.contains(&cluster);
         session.has_run_spec = true;
-        if past.before_suite_done {
+        if recovered.before_suite_done {
             session.before_suite = BeforeSuite::Done;
         }
         // In the order of their incarnations: only the last one of each number can be alive.
-        for (id, process) in past.processes {
+        for (id, process) in recovered.processes {
             let finished = process.ended.unwrap_or_default();
-            session.numbers.insert(id.number, Number { incarnations: id.incarnation, finished });
+            session
+                .process_numbers
+                .insert(id.number, ProcessNumberState { incarnations: id.incarnation, finished });
             session.processes.remove(&id.number);
             if process.ended.is_none() {
                 let alive = Process::inherited(id, process.worker, self.now);
@@ -73,20 +76,20 @@ impl Run {
         }
         let processes = u32::try_from(session.processes.len()).unwrap_or(u32::MAX);
         self.sessions.insert(id, session);
-        self.emit(What::SessionOpened { session: id, target, cluster, processes });
-        for fact in past.facts {
-            self.consider(id, &fact);
+        self.emit(EventKind::SessionOpened { session: id, target, cluster, processes });
+        for fact in recovered.facts {
+            self.apply_fact(id, &fact);
             if let Some(session) = self.sessions.get_mut(&id) {
                 session.facts.push(fact);
             }
         }
-        if past.before_suite_done {
-            self.before_suite_done(id);
+        if recovered.before_suite_done {
+            self.mark_before_suite_done(id);
         }
         if let Some(session) = self.sessions.get_mut(&id)
-            && session.first().is_none()
+            && session.first_process().is_none()
         {
-            session.lose_first();
+            session.lose_first_process();
         }
     }
 
@@ -95,29 +98,29 @@ impl Run {
         match input {
             Input::Tick => {}
             Input::TargetPrepared(_) | Input::TargetRefused { .. } => self.apply(input),
-            other => self.deferred.push_back(other),
+            other => self.deferred_inputs.push_back(other),
         }
         while !self.lacks_plans()
-            && !self.fenced
-            && let Some(input) = self.deferred.pop_front()
+            && !self.is_fenced
+            && let Some(input) = self.deferred_inputs.pop_front()
         {
             self.apply(input);
         }
     }
 
     /// Gives the live attempts of a target to the processes that should have them, once its plan has come.
-    pub(super) fn find_live(&mut self, id: TargetId) {
+    pub(super) fn restore_live_attempts(&mut self, id: TargetId) {
         let Some(target) = self.targets.get_mut(&id) else {
             return;
         };
         for session in self.sessions.values().filter(|session| session.target == id) {
-            for id in &session.share {
+            for id in &session.serial_share {
                 let Some(group) = target.groups.get_mut(id) else { continue };
                 // The share still has what the session has skipped, and what a later one has taken from it.
                 let runs_here = group.live.iter().any(|live| live.process.session == session.id);
-                if runs_here || group.waits_for(session.cluster) {
+                if runs_here || group.needs_attempt_on(session.cluster) {
                     group.shares.retain(|_| group.offer.is_some());
-                    target.share(*id, session.id);
+                    target.add_to_share(*id, session.id);
                 }
             }
         }
@@ -132,30 +135,31 @@ impl Run {
             target.stop(Halt::Drain, Cause::FailFast);
         }
         for (attempt, process) in live {
-            let inherited = self.process_mut(process).is_some_and(|state| state.inherit(attempt));
+            let inherited =
+                self.process_mut(process).is_some_and(|state| state.inherit_attempt(attempt));
             if !inherited {
                 let worker = format!("of {process}");
-                self.lose(attempt, LossCause::WorkerLost { worker });
+                self.lose_attempt(attempt, LossCause::WorkerLost { worker });
             }
         }
     }
 
     /// Gives up the groups of a target that have had all their attempts: the coordinator before was lost between
     /// the last loss and that decision. If somebody has resumed the run they have another attempt.
-    pub(super) fn give_up_used_up(&mut self, id: TargetId) {
+    pub(super) fn give_up_exhausted_groups(&mut self, id: TargetId) {
         let attempts = self.limits.attempts;
-        let is_bound = self.adoption.as_ref().is_some_and(|adoption| !adoption.resumed);
-        let Some(target) = self.targets.get_mut(&id).filter(|_| is_bound) else {
+        let limit_applies = self.adoption.as_ref().is_some_and(|adoption| !adoption.resumed);
+        let Some(target) = self.targets.get_mut(&id).filter(|_| limit_applies) else {
             return;
         };
-        let used_up = target.groups.values().filter_map(|group| {
-            let cause = group.overdue(attempts)?.clone();
+        let exhausted = target.groups.values().filter_map(|group| {
+            let cause = group.final_loss(attempts)?.clone();
             Some((group.plan.id, cause))
         });
         let mut decisions = Vec::new();
-        for (group, cause) in used_up.collect::<Vec<_>>() {
+        for (group, cause) in exhausted.collect::<Vec<_>>() {
             decisions.extend(target.give_up(id, group, cause));
-            target.review(group);
+            target.reindex_group(group);
         }
         if !decisions.is_empty() {
             self.commit(decisions);
@@ -167,24 +171,24 @@ impl Run {
 
 impl Run {
     /// Takes over the processes in a worker's inventory.
-    pub(super) fn adopt(&mut self, worker: &WorkerId, inventory: Vec<ListedProcess>) {
+    pub(super) fn adopt_processes(&mut self, worker: &WorkerId, inventory: Vec<ListedProcess>) {
         for listed in inventory {
             let id = listed.process;
             match self.process(id) {
-                Some(known) if known.worker == *worker => {
+                Some(existing) if existing.worker == *worker => {
                     // Otherwise the same inventory has come twice.
-                    if known.awaits_inventory() {
+                    if existing.awaits_inventory() {
                         self.adopt_process(listed);
                     }
                 }
                 _ if listed.has_ended() => {}
-                _ => self.order(worker.clone(), id, ProcessOrder::Stop(StopHow::Kill)),
+                _ => self.send_order(worker.clone(), id, ProcessOrder::Stop(StopMode::Kill)),
             }
         }
-        let here = self.processes().filter(|(_, process)| process.worker == *worker);
-        let missing = here.filter(|(_, process)| process.awaits_inventory());
+        let worker_processes = self.processes().filter(|(_, process)| process.worker == *worker);
+        let missing = worker_processes.filter(|(_, process)| process.awaits_inventory());
         for id in missing.map(|(_, process)| process.id).collect::<Vec<_>>() {
-            self.never_started(id);
+            self.remove_unstarted_process(id);
         }
         for session in self.sessions.values() {
             if session.processes.values().any(|process| process.worker == *worker) {
@@ -198,17 +202,20 @@ impl Run {
 
     fn adopt_process(&mut self, listed: ListedProcess) {
         let (id, now) = (listed.process, self.now);
-        let is_ours = listed.stop == Some(StopHow::Interrupt) && self.cancelled.is_none();
+        let interrupted_by_scheduler =
+            listed.stop == Some(StopMode::Interrupt) && self.cancelled.is_none();
         let Some((session, target)) = self.session_mut(id.session) else { return };
-        session.is_abandoned |= is_ours && !listed.asked && target.clusters.len() > 1;
-        let running = listed.running.iter().map(|attempt| running(target, attempt, now)).collect();
+        session.is_abandoned |=
+            interrupted_by_scheduler && !listed.asked && target.clusters.len() > 1;
+        let running =
+            listed.running.iter().map(|attempt| running_attempt(target, attempt, now)).collect();
         let Some(process) = self.process_mut(id) else { return };
         let assigned = process.adopt(&listed, running, now);
-        let is_serial = process.is_told_alone() && !process.is_empty();
+        let is_serial = process.knows_others_ended() && !process.has_no_attempts();
         let is_released = process.is_released();
         if id.number.is_first() {
             if listed.asked {
-                self.before_suite_done(id.session);
+                self.mark_before_suite_done(id.session);
             }
             if is_serial {
                 self.set_phase(id.session, Phase::Serial);
@@ -216,34 +223,36 @@ impl Run {
                 self.set_phase(id.session, Phase::Draining);
             }
         }
-        self.keep_alone(id);
-        let (ends, news): (Vec<_>, Vec<_>) =
-            listed.news.into_iter().partition(|news| matches!(news, ProcessNews::Ended { .. }));
-        for news in news {
-            self.replay(id, news);
+        self.restore_exclusive_attempt(id);
+        let (ends, update): (Vec<_>, Vec<_>) = listed
+            .news
+            .into_iter()
+            .partition(|update| matches!(update, ProcessEvent::Ended { .. }));
+        for update in update {
+            self.replay(id, update);
         }
-        let known = self.process(id).map(Process::attempts).unwrap_or_default();
-        self.return_all(assigned.into_iter().filter(|attempt| !known.contains(attempt)));
+        let adopted = self.process(id).map(Process::attempts).unwrap_or_default();
+        self.return_attempts(assigned.into_iter().filter(|attempt| !adopted.contains(attempt)));
         for end in ends {
             // As if a pass had come between its last news and its end.
-            self.begin_next_serial(id);
+            self.start_next_serial(id);
             self.replay(id, end);
         }
     }
 
     /// Applies news that the earlier coordinator may have heard and used.
-    fn replay(&mut self, id: ProcessId, news: ProcessNews) {
-        if let ProcessNews::Sealed { attempt, .. } = news {
+    fn replay(&mut self, id: ProcessId, event: ProcessEvent) {
+        if let ProcessEvent::Sealed { attempt, .. } = event {
             let group = self.group(attempt.target, attempt.group);
-            if group.is_some_and(|group| group.end == Some(End::Sealed)) {
+            if group.is_some_and(|group| group.end == Some(GroupEnd::Sealed)) {
                 return;
             }
         }
-        self.apply(Input::Process { process: id, news });
+        self.apply(Input::Process { process: id, news: event });
     }
 
     /// Keeps the worker of a process free of others if an attempt there has to run alone.
-    fn keep_alone(&mut self, id: ProcessId) {
+    fn restore_exclusive_attempt(&mut self, id: ProcessId) {
         let attempts = self.limits.attempts;
         let Some(process) = self.process(id) else {
             return;
@@ -255,14 +264,14 @@ impl Run {
         let alone = process.attempts().into_iter().find(runs_alone);
         let worker = process.worker.clone();
         if let Some(worker) = self.workers.get_mut(&worker) {
-            worker.alone = worker.alone.or(alone);
+            worker.exclusive_attempt = worker.exclusive_attempt.or(alone);
         }
     }
 
     /// The order to start a process has not arrived.
-    fn never_started(&mut self, id: ProcessId) {
-        if let Some(process) = self.remove(id, ProcessEnd::NotStarted, false) {
-            self.return_all(process.attempts());
+    fn remove_unstarted_process(&mut self, id: ProcessId) {
+        if let Some(process) = self.remove_process(id, ProcessEnd::NotStarted, false) {
+            self.return_attempts(process.attempts());
             self.commit(vec![Decision::EndProcess { process: id, complete: false }]);
         }
     }
@@ -277,21 +286,21 @@ impl Run {
 
     /// Gives up the workers that have not come back in time.
     pub(super) fn lose_missing_workers(&mut self) {
-        if self.adoption.as_ref().is_some_and(|adoption| adoption.until <= self.now) {
+        if self.adoption.as_ref().is_some_and(|adoption| adoption.deadline <= self.now) {
             for worker in self.missing_workers().cloned().collect::<Vec<_>>() {
-                self.worker_gone(&worker, ProcessEnd::LeaseExpired);
+                self.remove_worker(&worker, ProcessEnd::LeaseExpired);
             }
         }
     }
 }
 
 /// An attempt of an inventory, with what its plan says.
-fn running(target: &Target, listed: &ListedAttempt, now: Moment) -> Running {
+fn running_attempt(target: &Target, listed: &ListedAttempt, now: Moment) -> RunningAttempt {
     let plan = target.groups.get(&listed.attempt.group).map(|group| &group.plan);
-    Running {
+    RunningAttempt {
         attempt: listed.attempt,
-        since: before(now, listed.elapsed),
-        last_report: before(now, listed.quiet),
+        since: moment_before(now, listed.elapsed),
+        last_report: moment_before(now, listed.quiet),
         expected: plan.map_or(Default::default(), |plan| plan.expected),
         limit: plan.and_then(|plan| plan.limit),
         timed_out: false,
@@ -299,6 +308,6 @@ fn running(target: &Target, listed: &ListedAttempt, now: Moment) -> Running {
 }
 
 /// The moment that lies so long before another one.
-fn before(moment: Moment, time: std::time::Duration) -> Moment {
+fn moment_before(moment: Moment, time: std::time::Duration) -> Moment {
     Moment(moment.0.saturating_sub(u64::try_from(time.as_micros()).unwrap_or(u64::MAX)))
 }

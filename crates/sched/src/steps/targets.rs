@@ -6,22 +6,22 @@ use crate::messages::Output;
 use crate::state::cluster::{Cluster, Worker};
 use crate::state::run::Run;
 use crate::state::target::{Exclusion, Halt, Target};
-use crate::tuning::PREPARE_LIMIT;
+use crate::tuning::PREPARE_TIMEOUT;
 
 impl Run {
     /// Ends the targets that are done or stopped and have no session any more.
     pub(super) fn end_targets(&mut self) {
-        let awaited = self.targets.keys().copied().filter(|id| self.awaits_last_session(*id));
+        let awaited = self.targets.keys().copied().filter(|id| self.awaits_teardown_session(*id));
         let busy: Vec<_> =
             self.sessions.values().map(|session| session.target).chain(awaited).collect();
         for (&id, target) in &mut self.targets {
-            let is_over = target.halt().is_some() || target.is_finished();
+            let is_over = target.halt_mode().is_some() || target.is_finished();
             if target.ended.is_none()
                 && is_over
                 && !busy.contains(&id)
-                && !self.unconfirmed.concerns(id)
+                && !self.unconfirmed_attempts.contains_target(id)
             {
-                let (verdict, cause) = target.conclude(self.certified);
+                let (verdict, cause) = target.final_verdict(self.certified);
                 target.ended = Some(verdict);
                 self.out.push(Output::TargetEnded { target: id, verdict, cause });
             }
@@ -29,22 +29,23 @@ impl Run {
     }
 
     /// Whether a cluster is to run only the end of a target's suite: for itself, or in place of one that is gone.
-    pub(super) fn gets_last_session(&self, id: TargetId, cluster: ClusterId) -> bool {
-        self.target(id).filter(|target| target.may_get_last_session()).is_some_and(|target| {
-            target.unfinished.clusters.contains(&cluster)
-                || target.unfinished.is_needed
-                    && !self.awaits_last_session(id)
+    pub(super) fn needs_teardown_session(&self, id: TargetId, cluster: ClusterId) -> bool {
+        self.target(id).filter(|target| target.may_need_teardown_session()).is_some_and(|target| {
+            target.unfinished_suites.clusters.contains(&cluster)
+                || target.unfinished_suites.needs_completion
+                    && !self.awaits_teardown_session(id)
                     && self.sessions_of(id).next().is_none()
         })
     }
 
     /// Whether a cluster on which the suite has not come to its end has a worker for that, or will soon.
-    fn awaits_last_session(&self, id: TargetId) -> bool {
-        self.target(id).filter(|target| target.may_get_last_session()).is_some_and(|target| {
+    fn awaits_teardown_session(&self, id: TargetId) -> bool {
+        self.target(id).filter(|target| target.may_need_teardown_session()).is_some_and(|target| {
             self.workers.values().any(|worker| {
-                target.unfinished.clusters.contains(&worker.cluster)
-                    && self.serves(id, worker.cluster)
-                    && (worker.prepared.contains(&id) || self.now < worker.since + PREPARE_LIMIT)
+                target.unfinished_suites.clusters.contains(&worker.cluster)
+                    && self.can_serve_target(id, worker.cluster)
+                    && (worker.prepared_targets.contains(&id)
+                        || self.now < worker.joined_at + PREPARE_TIMEOUT)
             })
         })
     }
@@ -54,10 +55,10 @@ impl Run {
     pub(super) fn give_up_targets(&mut self) {
         for id in self.targets.keys().copied().collect::<Vec<_>>() {
             let target = &self.targets[&id];
-            if !target.goes_on() || target.is_finished() {
+            if !target.is_active() || target.is_finished() {
                 continue;
             }
-            let cause = self.no_cluster_left(target);
+            let cause = self.no_cluster_cause(target);
             let is_disrupted = || target.clusters.iter().any(|cluster| self.is_disrupted(*cluster));
             let has_worker = cause.is_none() && (self.has_worker(id, target) || is_disrupted());
             let (now, limit) = (self.now, self.limits.no_worker);
@@ -76,16 +77,16 @@ impl Run {
     }
 
     /// Why none of a target's clusters can run it any more, if that is so.
-    fn no_cluster_left(&self, target: &Target) -> Option<Cause> {
+    fn no_cluster_cause(&self, target: &Target) -> Option<Cause> {
         let (mut skipped, mut before_suite, mut others) = (Vec::new(), Vec::new(), Vec::new());
         for id in &target.clusters {
             let cluster = self.clusters.get(id)?;
-            let because = |reason: &str| format!("{}: {reason}", cluster.name);
-            match target.excluded.get(id) {
-                Some(Exclusion::BeforeSuite(reason)) => before_suite.push(because(reason)),
-                Some(Exclusion::Skipped(reason)) => skipped.push(because(reason)),
-                Some(Exclusion::Refused(reason)) => others.push(because(reason)),
-                None if cluster.given_up => others.push(because("its API server was unavailable")),
+            let describe = |reason: &str| format!("{}: {reason}", cluster.name);
+            match target.excluded_clusters.get(id) {
+                Some(Exclusion::BeforeSuite(reason)) => before_suite.push(describe(reason)),
+                Some(Exclusion::Skipped(reason)) => skipped.push(describe(reason)),
+                Some(Exclusion::Refused(reason)) => others.push(describe(reason)),
+                None if cluster.given_up => others.push(describe("its API server was unavailable")),
                 None => return None,
             }
         }
@@ -107,9 +108,9 @@ impl Run {
     fn has_worker(&self, id: TargetId, target: &Target) -> bool {
         let can_run = |worker: &Worker| {
             if target.prepared {
-                worker.prepared.contains(&id)
+                worker.prepared_targets.contains(&id)
             } else {
-                self.now < worker.since + PREPARE_LIMIT
+                self.now < worker.joined_at + PREPARE_TIMEOUT
             }
         };
         self.workers.values().any(|worker| {

@@ -1,7 +1,7 @@
 //! Before-suites that fail or skip the suite.
 
 use multibeam_model::SpecState;
-use multibeam_model::link::{ProcessNews, SessionFact};
+use multibeam_model::link::{ProcessEvent, SessionFact};
 
 use crate::rig::{Rig, parallel, serial};
 
@@ -12,7 +12,7 @@ fn a_failed_before_suite_ends_the_target_on_that_cluster() {
     rig.plan(0, vec![parallel(0, 9), parallel(1, 5)]);
     rig.skip();
     let fact = SessionFact::BeforeSuite { state: SpecState::Failed, data: None };
-    rig.news("s1p1", ProcessNews::Fact(fact));
+    rig.news("s1p1", ProcessEvent::Fact(fact));
     // No spec runs, but the clean-up of the suite does, so nothing is interrupted.
     rig.wants(["no more s1p1", "no more s1p2"]);
     rig.ended("s1p2");
@@ -22,7 +22,7 @@ fn a_failed_before_suite_ends_the_target_on_that_cluster() {
 }
 
 fn fails_before(rig: &mut Rig, process: &str) {
-    let news = ProcessNews::SuiteNodeDone {
+    let news = ProcessEvent::SuiteNodeDone {
         node: "SynchronizedBeforeSuite".to_owned(),
         state: SpecState::Failed,
         message: "no".to_owned(),
@@ -50,7 +50,7 @@ fn a_before_suite_that_fails_in_every_process_is_not_tried_for_ever() {
 
 fn skips(rig: &mut Rig, process: &str, node: &str, message: &str) {
     let (node, message) = (node.to_owned(), message.to_owned());
-    rig.news(process, ProcessNews::SuiteNodeDone { node, state: SpecState::Skipped, message });
+    rig.news(process, ProcessEvent::SuiteNodeDone { node, state: SpecState::Skipped, message });
     rig.ask(process);
 }
 
@@ -67,7 +67,7 @@ fn a_suite_that_skips_itself_on_every_cluster_has_passed_unless_it_is_certified(
         rig.skip();
         // On one cluster it is a SynchronizedBeforeSuite that skips, on the other a BeforeSuite.
         let fact = SessionFact::BeforeSuite { state: SpecState::Skipped, data: None };
-        rig.news("s1p1", ProcessNews::Fact(fact));
+        rig.news("s1p1", ProcessEvent::Fact(fact));
         skips(&mut rig, "s1p2", "SynchronizedBeforeSuite", "");
         skips(&mut rig, "s1p1", "SynchronizedBeforeSuite", "no such cloud");
         skips(&mut rig, "s2p1", "BeforeSuite", "no cloud at all");

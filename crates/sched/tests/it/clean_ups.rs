@@ -6,7 +6,7 @@ use multibeam_model::record::{
     AttemptRecord, AttemptState, GroupRecord, ProcessRecord, RunRecord, SessionRecord, TargetRecord,
 };
 use multibeam_model::{ClusterId, Epoch, GroupId, LossCause, SessionId, TargetId, Timestamp};
-use multibeam_sched::{Input, Recovered};
+use multibeam_sched::{Input, RecoveredRun};
 
 use crate::rig::{Rig, parallel, process};
 
@@ -49,17 +49,17 @@ fn record(ended: Option<bool>) -> RunRecord {
 }
 
 fn take_over(ended: Option<bool>) -> Rig {
-    go_on(Recovered::take_over(&record(ended), Duration::from_secs(71)))
+    go_on(RecoveredRun::take_over(&record(ended), Duration::from_secs(71)))
 }
 
-fn go_on(past: Recovered) -> Rig {
+fn go_on(past: RecoveredRun) -> Rig {
     let mut rig = Rig::with(Rig::new(&[&[0]], 1).shape, Some(past));
     rig.plan(0, vec![parallel(0, 5)]);
     rig
 }
 
 #[test]
-fn the_next_coordinator_has_it_repeated_before_the_next_attempt() {
+fn the_next_coordinator_repeats_the_clean_up_before_the_next_attempt() {
     let mut rig = take_over(Some(false));
     rig.worker("w", 0, 1);
     rig.wants(["clean up s1p1"]);
@@ -75,8 +75,8 @@ fn the_loss_alone_shows_that_the_process_is_dead() {
 }
 
 #[test]
-fn a_resume_has_a_new_worker_do_it() {
-    let mut rig = go_on(Recovered::from_record(&record(Some(false))));
+fn after_a_resume_a_new_worker_runs_the_clean_up() {
+    let mut rig = go_on(RecoveredRun::from_record(&record(Some(false))));
     rig.worker("new", 0, 1);
     rig.wants(["clean up s1p1"]);
     rig.tell(Input::CleanedUp { process: process("s1p1") });
@@ -90,6 +90,6 @@ fn a_result_from_elsewhere_does_not_show_that_the_cluster_of_a_lost_worker_is_cl
     let attempts = &mut target.groups.get_mut(&GroupId(0)).unwrap().attempts;
     let (process, state) = (process("s2p1"), AttemptState::Sealed);
     attempts.push(AttemptRecord { number: 2, process, state, ..attempts[0].clone() });
-    let dead = Recovered::from_record(&record).uncleaned.into_keys();
+    let dead = RecoveredRun::from_record(&record).uncleaned.into_keys();
     assert_eq!(dead.map(|(_, process)| process.to_string()).collect::<Vec<_>>(), ["s1p1"]);
 }

@@ -4,7 +4,7 @@ use crate::rig::{Rig, parallel, serial};
 use multibeam_model::ClusterId;
 use multibeam_model::load::{Capacity, HostId};
 use multibeam_model::plan::{BuiltInLimit, GroupPlan};
-use multibeam_model::remark::Finding;
+use multibeam_model::remark::ClusterFinding;
 use multibeam_model::run::{Concurrency, Limits, TagLimit};
 use multibeam_sched::Input;
 
@@ -187,7 +187,7 @@ fn an_overloaded_host_gives_one_warning() {
         let mut rig = Rig::new(&[&[0, 1]], 2);
         for (cluster, worker, host) in [(0, "a", hosts[0]), (1, "b", hosts[1])] {
             rig.worker(worker, cluster, 2);
-            rig.found(cluster, Finding::Host(HostId(host.to_owned())));
+            rig.found(cluster, ClusterFinding::Host(HostId(host.to_owned())));
         }
         rig.plan(0, (0..9).map(|id| parallel(id, 9)).collect());
         for secs in [30, 0, 30] {
@@ -199,14 +199,14 @@ fn an_overloaded_host_gives_one_warning() {
 }
 
 #[test]
-fn clusters_on_one_host_share_its_memory_but_not_their_places_for_pods() {
+fn clusters_on_one_host_share_its_memory_but_not_their_pod_capacity() {
     // Each cluster has the pods for two specs.
     for (memory, is_enough) in [(512 << 20, false), (64 << 30, true)] {
         let mut rig = Rig::new(&[&[0], &[1], &[2]], 3);
         for (cluster, worker) in (0..).zip(["a", "b", "c"]) {
             rig.worker(worker, cluster, 2);
             rig.observe(worker, Capacity { nodes: 2, millicores: 96_000, memory, pods: 8 });
-            rig.found(cluster, Finding::Host(HostId("one".to_owned())));
+            rig.found(cluster, ClusterFinding::Host(HostId("one".to_owned())));
         }
         (0..3).for_each(|target| rig.plan(target, (0..9).map(|id| parallel(id, 90)).collect()));
         let mut handed_out = 0;

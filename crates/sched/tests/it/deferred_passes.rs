@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::rig::{Rig, attempt, parallel};
-use multibeam_model::link::ProcessNews;
+use multibeam_model::link::ProcessEvent;
 use multibeam_sched::Input;
 
 /// How long a process with nothing to do waits for a full pass at most.
@@ -24,7 +24,7 @@ fn two_clusters(groups: u32) -> Rig {
 }
 
 #[test]
-fn an_old_horizon_keeps_nothing_from_a_process_that_is_free() {
+fn a_stale_horizon_withholds_no_group_from_an_idle_process() {
     let mut rig = two_clusters(4);
     rig.wait(24);
     rig.tell(Input::Tick);
@@ -36,7 +36,7 @@ fn an_old_horizon_keeps_nothing_from_a_process_that_is_free() {
 }
 
 #[test]
-fn what_comes_back_is_handed_out_soon() {
+fn a_returned_group_is_reassigned_soon() {
     let mut rig = Rig::new(&[&[0]], 1);
     rig.defer_full_passes();
     rig.worker("w", 0, 2);
@@ -56,7 +56,7 @@ fn what_comes_back_is_handed_out_soon() {
     // Nothing is left for it, and g2 is queued behind a late group.
     assert!(rig.wait_until_due() <= SOON);
     rig.wants(["g2#1 back from s1p1"]);
-    rig.news("s1p1", ProcessNews::GivenBack { attempt: attempt("g2#1") });
+    rig.news("s1p1", ProcessEvent::GivenBack { attempt: attempt("g2#1") });
     rig.wants(["return g2#1"]);
     assert!(rig.wait_until_due() <= SOON);
     rig.wants(["g2#2 to s1p2"]);

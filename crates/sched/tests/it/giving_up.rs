@@ -56,7 +56,7 @@ fn a_worker_that_never_prepares_is_not_waited_for_for_ever() {
 }
 
 #[test]
-fn leases_that_end_before_anything_has_run_speak_against_no_cluster() {
+fn leases_that_expire_before_anything_has_run_do_not_exclude_the_cluster() {
     let mut rig = Rig::new(&[&[0]], 1);
     rig.worker("w", 0, 1);
     rig.plan(0, vec![parallel(0, 5)]);

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use multibeam_forecast::{Next, Orders};
 use multibeam_model::command::Decision;
-use multibeam_model::link::{ProcessNews, ProcessOrder};
+use multibeam_model::link::{ProcessEvent, ProcessOrder};
 use multibeam_model::load::Load;
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::plan::{BuiltInLimit, GroupPlan, TargetPlan};
@@ -43,7 +43,7 @@ impl World {
         let groups = Vec::from_iter((0..groups).map(case.group));
         let guessed = groups.iter().map(|group| group.id).collect();
         sched.set_hints(TARGET, Hints { guessed, ..Hints::default() });
-        sched.watch(TARGET, BTreeSet::new(), None);
+        sched.track_clusters(TARGET, BTreeSet::new(), None);
         let (now, clusters, processes, results) = Default::default();
         let mut world = Self { sched, now, clusters, processes, results };
         for cluster in CLUSTERS.map(ClusterId) {
@@ -96,12 +96,12 @@ impl World {
         let next = orders.next(process.number.is_first());
         let news = match next {
             Next::Wait => Vec::new(),
-            Next::Ask => vec![ProcessNews::WantsGroup],
-            Next::Skip { attempt, .. } => vec![ProcessNews::NotRun { attempt }],
+            Next::Ask => vec![ProcessEvent::WantsGroup],
+            Next::Skip { attempt, .. } => vec![ProcessEvent::NotRun { attempt }],
             Next::Finish => {
                 self.processes.remove(&process);
                 let (end, last_output) = (ProcessEnd::Exit(0), String::new());
-                vec![ProcessNews::Ended { end, complete: true, last_output }]
+                vec![ProcessEvent::Ended { end, complete: true, last_output }]
             }
             Next::Begin { attempt, asks } => {
                 let (spec, state) = (SpecIndex(attempt.group.0), (case.state)(cluster));
@@ -111,10 +111,10 @@ impl World {
                 self.results.insert((AttemptId { number: 0, ..attempt }, cluster));
                 let message = String::new();
                 let news = [
-                    Some(ProcessNews::Started { attempt }),
-                    asks.then_some(ProcessNews::WantsGroup),
-                    Some(ProcessNews::SpecDone { attempt, spec, state, run_time_us: 1, message }),
-                    Some(ProcessNews::Sealed { attempt, failed: state.is_failure() }),
+                    Some(ProcessEvent::Started { attempt }),
+                    asks.then_some(ProcessEvent::WantsGroup),
+                    Some(ProcessEvent::SpecDone { attempt, spec, state, run_time_us: 1, message }),
+                    Some(ProcessEvent::Sealed { attempt, failed: state.is_failure() }),
                 ];
                 news.into_iter().flatten().collect()
             }

@@ -7,12 +7,12 @@ use multibeam_fixtures::Rng;
 use multibeam_model::load::HostId;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::plan::GroupPlan;
-use multibeam_model::remark::Finding;
+use multibeam_model::remark::ClusterFinding;
 use multibeam_model::{AttemptId, ClusterId, GroupId, Moment};
 
 use crate::rig::parallel;
 use crate::sim::ledger::State;
-use crate::sim::plan::{Nature, Setting, SimGroup};
+use crate::sim::plan::{GroupBehavior, Setting, SimGroup};
 use crate::sim::sickness::{STALL, Sickness, Symptom};
 use crate::sim::world::World;
 use crate::simulation::{finish, seeds};
@@ -21,18 +21,22 @@ use crate::simulation::{finish, seeds};
 fn infect(mut world: World, seed: u64) -> World {
     let mut rng = Rng::new(!seed);
     for group in world.setting.groups.values_mut().flat_map(|groups| groups.values_mut()) {
-        if group.nature == Nature::Pass && rng.chance(10) {
-            group.nature = Nature::Skip;
+        if group.nature == GroupBehavior::Pass && rng.chance(10) {
+            group.nature = GroupBehavior::Skip;
         }
     }
     let sickness = Sickness::random(&mut rng, world.setting.shape.clusters.len());
     if sickness.symptom == Symptom::Skips && rng.chance(50) {
         // The probes point at the wrong clusters.
         let probe = |id| {
-            if id == sickness.cluster { Finding::Works } else { Finding::Broken(String::new()) }
+            if id == sickness.cluster {
+                ClusterFinding::Works
+            } else {
+                ClusterFinding::Broken(String::new())
+            }
         };
-        let found = Vec::from_iter(clusters(&world.setting).map(|id| (id, probe(id))));
-        world.findings.extend(found);
+        let findings = Vec::from_iter(clusters(&world.setting).map(|id| (id, probe(id))));
+        world.findings.extend(findings);
     }
     world.sickness = Some(sickness);
     world.begin_scheduler(None);
@@ -51,10 +55,10 @@ fn crowded(world: World, seed: u64) -> World {
         let first = groups.keys().next_back().map_or(0, |last| last.0 + 1);
         for id in (first..first + 30).map(GroupId) {
             let plan = parallel(id.0, takes.as_secs());
-            groups.insert(id, SimGroup { plan, nature: Nature::Pass, takes });
+            groups.insert(id, SimGroup { plan, nature: GroupBehavior::Pass, takes });
         }
     }
-    let host = |id| (id, Finding::Host(HostId("one".to_owned())));
+    let host = |id| (id, ClusterFinding::Host(HostId("one".to_owned())));
     let findings = clusters(&setting).map(host).collect();
     let mut world = World::with(setting, Rng::new(seed));
     world.findings = findings;
@@ -106,13 +110,13 @@ fn a_sick_cluster_hides_no_failure_and_withholds_no_result() {
                     sealed.partition(|(id, _)| world.ledger.skipped.contains(id));
                 let has_all_skips = skips.len() == world.setting.shape.clusters.len();
                 let result = match world.ledger.is_sealed(target, group) {
-                    Some(true) => Some(Nature::Fail),
-                    Some(false) if !ran.is_empty() => Some(Nature::Pass),
-                    _ => has_all_skips.then_some(Nature::Skip),
+                    Some(true) => Some(GroupBehavior::Fail),
+                    Some(false) if !ran.is_empty() => Some(GroupBehavior::Pass),
+                    _ => has_all_skips.then_some(GroupBehavior::Skip),
                 };
-                let is_unanswered = sim.nature == Nature::Skip && result.is_none();
+                let is_unanswered = sim.nature == GroupBehavior::Skip && result.is_none();
                 let is_excused = match symptom {
-                    Symptom::Fails => result == Some(Nature::Fail),
+                    Symptom::Fails => result == Some(GroupBehavior::Fail),
                     // Nobody can tell whether the clusters that skipped it are the sick ones.
                     Symptom::Loses | Symptom::Hangs => {
                         is_unanswered && world.ended[&target].0 == Verdict::Incomplete
@@ -127,7 +131,9 @@ fn a_sick_cluster_hides_no_failure_and_withholds_no_result() {
                     world.sickness,
                     world.trace.join("\n")
                 );
-                assert!(sim.nature != Nature::Fail || world.ended[&target].0 >= Verdict::Failed);
+                assert!(
+                    sim.nature != GroupBehavior::Fail || world.ended[&target].0 >= Verdict::Failed
+                );
             }
         }
         assert!(
@@ -156,7 +162,7 @@ fn rules_hold_with_a_sick_cluster_among_other_faults() {
 }
 
 /// A calm world whose targets have so many parallel groups.
-fn large(seed: u64, count: u32, mut nature: impl FnMut() -> Nature) -> World {
+fn large(seed: u64, count: u32, mut nature: impl FnMut() -> GroupBehavior) -> World {
     let mut setting = calm(seed).setting;
     setting.takeovers.clear();
     for groups in setting.groups.values_mut() {
@@ -180,17 +186,19 @@ fn sets_aside(mut world: World, symptom: Symptom, seed: u64) -> Option<String> {
 fn a_cluster_that_fails_every_second_group_is_set_aside() {
     for seed in 0..20 {
         assert!(
-            sets_aside(large(seed, 400, || Nature::Pass), Symptom::Fails, seed).is_some(),
+            sets_aside(large(seed, 400, || GroupBehavior::Pass), Symptom::Fails, seed).is_some(),
             "seed {seed}"
         );
     }
 }
 
 #[test]
-fn failures_that_are_common_everywhere_set_nobody_aside() {
+fn failures_that_are_common_everywhere_quarantine_no_cluster() {
     for seed in 0..200 {
         let mut rng = Rng::new(seed);
-        let world = large(seed, 120, || if rng.chance(35) { Nature::Fail } else { Nature::Pass });
+        let world = large(seed, 120, || {
+            if rng.chance(35) { GroupBehavior::Fail } else { GroupBehavior::Pass }
+        });
         assert_eq!(sets_aside(world, Symptom::None, seed), None, "seed {seed}");
     }
 }

@@ -2,7 +2,7 @@
 
 use multibeam_model::command::Refusal;
 use multibeam_model::event::Phase;
-use multibeam_model::link::ProcessNews;
+use multibeam_model::link::ProcessEvent;
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::{AttemptId, GroupId, LossCause, TargetId, WorkerId};
 use multibeam_sched::{Input, RecoveredGroup, RecoveredTarget};
@@ -32,7 +32,7 @@ fn a_refused_attempt_does_not_reopen_a_group_that_an_earlier_one_has_sealed() {
 }
 
 #[test]
-fn what_a_spec_has_left_in_an_outage_is_removed_when_its_process_is_restarted() {
+fn leftovers_of_an_outage_are_removed_when_the_process_is_restarted() {
     let mut rig = Rig::new(&[&[0]], 1);
     rig.worker("w", 0, 2);
     rig.plan(0, vec![parallel(0, 9), parallel(1, 5)]);
@@ -40,7 +40,7 @@ fn what_a_spec_has_left_in_an_outage_is_removed_when_its_process_is_restarted() 
     rig.ask("s1p2");
     rig.started("s1p2", "g0#1");
     let cause = LossCause::ClusterLost { cluster: "c0".to_owned() };
-    rig.news("s1p2", ProcessNews::Lost { attempt: attempt("g0#1"), cause });
+    rig.news("s1p2", ProcessEvent::Lost { attempt: attempt("g0#1"), cause });
     rig.skip();
     rig.ends("s1p2", ProcessEnd::Signal(9));
     assert!(rig.take().contains(&"clean up s1p2".to_owned()));
@@ -164,7 +164,7 @@ fn process_1_dies_after_its_before_suite() {
 
 /// While serial specs are near, lost worker pods are not replaced.
 #[test]
-fn without_process_1_no_serial_specs_are_near() {
+fn a_draining_session_returns_to_the_parallel_phase_when_process_1_dies() {
     let mut rig = Rig::new(&[&[0]], 1);
     rig.no_cleanup();
     rig.worker("w", 0, 2);
@@ -225,7 +225,7 @@ fn leftover_serial_groups_move_to_another_cluster() {
 }
 
 #[test]
-fn what_a_lost_process_had_not_begun_is_returned() {
+fn unstarted_attempts_of_a_lost_process_are_returned() {
     let mut rig = Rig::new(&[&[0]], 1);
     rig.no_cleanup();
     rig.worker("w", 0, 1);
@@ -237,7 +237,7 @@ fn what_a_lost_process_had_not_begun_is_returned() {
     rig.wants(["g1#1 to s1p1"]); // One is queued.
     rig.news(
         "s1p1",
-        ProcessNews::Ended {
+        ProcessEvent::Ended {
             end: ProcessEnd::Exit(2),
             complete: false,
             last_output: String::new(),
@@ -282,7 +282,7 @@ fn a_seal_that_came_first_voids_the_loss() {
 
 /// A loss turns out to be void while the next attempt is on its way to the ledger.
 #[test]
-fn a_process_that_was_promised_a_sealed_group_goes_on() {
+fn a_process_that_was_assigned_a_sealed_group_continues() {
     let mut rig = Rig::new(&[&[0]], 1);
     rig.no_cleanup();
     rig.worker("a", 0, 1);

@@ -2,9 +2,9 @@
 
 use multibeam_model::SpecIndex;
 use multibeam_model::SpecState::{Failed, Interrupted, Passed, Skipped};
-use multibeam_model::link::ProcessNews::SpecDone;
+use multibeam_model::link::ProcessEvent::SpecDone;
 use multibeam_model::plan::GroupPlan;
-use multibeam_model::remark::Finding;
+use multibeam_model::remark::ClusterFinding;
 
 use crate::rig::{Rig, attempt, parallel, serial};
 
@@ -77,8 +77,8 @@ fn an_offer_that_runs_elsewhere_comes_after_all_other_work() {
 #[test]
 fn a_cluster_that_is_set_aside_is_asked_last() {
     let mut rig = clusters(3, &[], vec![parallel(0, 5)]);
-    rig.found(0, Finding::Works);
-    rig.found(2, Finding::Broken("no DNS".to_owned()));
+    rig.found(0, ClusterFinding::Works);
+    rig.found(2, ClusterFinding::Broken("no DNS".to_owned()));
     rig.goes_serial("s1p1");
     rig.runs("s1p1", "g0#1", Skipped);
     rig.goes_serial("s2p1");
@@ -168,7 +168,7 @@ fn a_stalled_before_suite_is_interrupted_and_has_the_time_of_a_stop() {
     rig.runs("s1p1", "g1#1", Passed);
     assert!(rig.has("stop s2p1 Interrupt"));
     rig.ended("s1p1");
-    assert_eq!(rig.wait_until_due(), rig.shape.limits.teardown());
+    assert_eq!(rig.wait_until_due(), rig.shape.limits.teardown_timeout());
     rig.node("s2p1", "BeforeSuite", Interrupted);
     rig.skip();
     rig.ended("s2p1");

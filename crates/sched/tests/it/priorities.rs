@@ -3,7 +3,7 @@
 use crate::rig::{Rig, parallel};
 
 #[test]
-fn groups_begin_by_turn_and_then_longest_first() {
+fn groups_start_by_priority_and_then_longest_first() {
     let mut rig = Rig::new(&[&[0]], 1);
     rig.worker("w", 0, 1);
     rig.turns(&[(1, 1), (2, 1), (3, 2)]);

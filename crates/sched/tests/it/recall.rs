@@ -1,7 +1,7 @@
 //! Serial shares that are divided again.
 
 use crate::rig::{Rig, attempt, serial};
-use multibeam_model::link::ProcessNews;
+use multibeam_model::link::ProcessEvent;
 
 /// Six serial groups of 100 s on two clusters. The second cluster has finished its three at once; the first
 /// one runs its first and has two left.
@@ -32,13 +32,13 @@ fn one_is_slow(start_up: u64) -> Rig {
 }
 
 #[test]
-fn what_has_not_begun_is_divided_again() {
+fn unstarted_serial_groups_are_redistributed() {
     let mut rig = one_is_slow(5);
     rig.wants(["close s2", "stop s1p1 Recall"]);
     rig.sealed("s1p1", "g0#1");
     rig.wants([]); // Its process is held, and then skips the rest.
-    rig.news("s1p1", ProcessNews::NotRun { attempt: attempt("g2#1") });
-    rig.news("s1p1", ProcessNews::NotRun { attempt: attempt("g4#1") });
+    rig.news("s1p1", ProcessEvent::NotRun { attempt: attempt("g2#1") });
+    rig.news("s1p1", ProcessEvent::NotRun { attempt: attempt("g4#1") });
     rig.skip();
     rig.ended("s1p1");
     rig.wants([

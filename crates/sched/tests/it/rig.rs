@@ -8,21 +8,21 @@ use std::time::Duration;
 
 use ledger::Ledger;
 use multibeam_model::command::Decision;
-use multibeam_model::event::{Phase, What};
+use multibeam_model::event::{EventKind, Phase};
 use multibeam_model::inventory::ProcessInventory;
-use multibeam_model::link::{ProcessNews, ProcessOrder, SessionFact};
+use multibeam_model::link::{ProcessEvent, ProcessOrder, SessionFact};
 use multibeam_model::load::{Capacity, Load};
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::plan::{GroupPlan, TargetPlan};
-use multibeam_model::remark::Finding;
+use multibeam_model::remark::ClusterFinding;
 use multibeam_model::run::{Concurrency, Limits};
 use multibeam_model::{
     AttemptId, ClusterId, GroupId, Moment, ProcessId, ProcessNumber, RunId, SessionId, SpecIndex,
     SpecState, TargetId, WorkerId,
 };
 use multibeam_sched::{
-    Hints, Input, Notice, Order, Output, Recovered, RecoveredTarget, RunShape, Scheduler,
-    TargetShape,
+    Hints, Input, Order, Output, RecoveredRun, RecoveredTarget, RunShape, Scheduler,
+    SchedulerNotice, TargetShape,
 };
 
 pub(crate) struct Rig {
@@ -98,7 +98,7 @@ impl Rig {
         Self::with(shape, None)
     }
 
-    pub(crate) fn with(shape: RunShape, past: Option<Recovered>) -> Self {
+    pub(crate) fn with(shape: RunShape, past: Option<RecoveredRun>) -> Self {
         Self {
             sched: Scheduler::new(shape.clone(), past),
             shape,
@@ -148,7 +148,7 @@ impl Rig {
 
     pub(crate) fn recover(&mut self, next_session: u32, target: RecoveredTarget) {
         let targets = BTreeMap::from([(TargetId(0), target)]);
-        let past = Recovered { next_session, targets, ..Recovered::default() };
+        let past = RecoveredRun { next_session, targets, ..RecoveredRun::default() };
         let known = past.targets.clone();
         *self = Self::with(self.shape.clone(), Some(past));
         self.ledger.targets = known;
@@ -175,7 +175,7 @@ impl Rig {
 
     /// The record shows the result of an attempt that its coordinator never heard of.
     pub(crate) fn sealed_before(&mut self, of: &str) {
-        let sealed = ProcessNews::Sealed { attempt: attempt(of), failed: false };
+        let sealed = ProcessEvent::Sealed { attempt: attempt(of), failed: false };
         self.ledger.news(SessionId(0), &sealed);
     }
 
@@ -246,7 +246,7 @@ impl Rig {
 
     /// The same with known failures. Each group has the spec with its own number.
     pub(crate) fn watched_with(mut self, known_failures: &[u32]) -> Self {
-        self.sched.watch(
+        self.sched.track_clusters(
             TargetId(0),
             known_failures.iter().copied().map(SpecIndex).collect(),
             None,
@@ -267,17 +267,17 @@ impl Rig {
         if state == SpecState::Skipped {
             self.sched.note_skip(attempt, spec);
         }
-        self.news(id, ProcessNews::SpecDone { attempt, spec, state, run_time_us: 1, message });
-        self.news(id, ProcessNews::Sealed { attempt, failed: state.is_failure() });
+        self.news(id, ProcessEvent::SpecDone { attempt, spec, state, run_time_us: 1, message });
+        self.news(id, ProcessEvent::Sealed { attempt, failed: state.is_failure() });
     }
 
     pub(crate) fn node(&mut self, id: &str, node: &str, state: SpecState) {
         let (node, message) = (node.to_owned(), String::new());
-        self.news(id, ProcessNews::SuiteNodeDone { node, state, message });
+        self.news(id, ProcessEvent::SuiteNodeDone { node, state, message });
     }
 
     /// What a worker has found out about a cluster of target 0.
-    pub(crate) fn found(&mut self, cluster: u32, finding: Finding) {
+    pub(crate) fn found(&mut self, cluster: u32, finding: ClusterFinding) {
         self.sched.note_finding(TargetId(0), ClusterId(cluster), finding);
         self.tell(Input::Tick);
     }
@@ -286,7 +286,7 @@ impl Rig {
     pub(crate) fn set_aside(&mut self) -> Vec<(u32, String)> {
         let notices = self.sched.take_notices().into_iter();
         let set_aside = notices.filter_map(|notice| match notice {
-            Notice::SetAside { cluster, reason, .. } => Some((cluster.0, reason)),
+            SchedulerNotice::SetAside { cluster, reason, .. } => Some((cluster.0, reason)),
             _ => None,
         });
         set_aside.collect()
@@ -294,7 +294,10 @@ impl Rig {
 
     /// Whether a cluster was restored since the last call.
     pub(crate) fn has_restored(&mut self) -> bool {
-        self.sched.take_notices().iter().any(|notice| matches!(notice, Notice::Restored { .. }))
+        self.sched
+            .take_notices()
+            .iter()
+            .any(|notice| matches!(notice, SchedulerNotice::QuarantineLifted { .. }))
     }
 
     /// The groups of target 0 whose durations are guesses.
@@ -312,7 +315,7 @@ impl Rig {
     /// The turns of the groups of target 0.
     pub(crate) fn turns(&mut self, turns: &[(u32, u32)]) {
         let turns = turns.iter().map(|(group, turn)| (GroupId(*group), *turn));
-        self.sched.set_turns(TargetId(0), turns.collect());
+        self.sched.set_priorities(TargetId(0), turns.collect());
     }
 
     pub(crate) fn expect_slots(&mut self, slots: u32) {
@@ -324,7 +327,7 @@ impl Rig {
         self.tell(Input::TargetPrepared(TargetPlan { target, groups }));
     }
 
-    pub(crate) fn news(&mut self, id: &str, news: ProcessNews) {
+    pub(crate) fn news(&mut self, id: &str, news: ProcessEvent) {
         self.ledger.news(process(id).session, &news);
         self.inventory.note_news(&RunId::from("r"), process(id), &news, self.now);
         self.tell(Input::Process { process: process(id), news });
@@ -332,11 +335,11 @@ impl Rig {
 
     pub(crate) fn passed(&mut self, id: &str) {
         let state = SpecState::Passed;
-        self.news(id, ProcessNews::Fact(SessionFact::BeforeSuite { state, data: None }));
+        self.news(id, ProcessEvent::Fact(SessionFact::BeforeSuite { state, data: None }));
     }
 
     pub(crate) fn ask(&mut self, id: &str) {
-        self.news(id, ProcessNews::WantsGroup);
+        self.news(id, ProcessEvent::WantsGroup);
     }
 
     /// Process 1 has finished its before-suite and asks for a group, but only its serial share is left.
@@ -346,13 +349,13 @@ impl Rig {
     }
 
     pub(crate) fn started(&mut self, id: &str, of: &str) {
-        self.news(id, ProcessNews::Started { attempt: self.attempt(id, of) });
+        self.news(id, ProcessEvent::Started { attempt: self.attempt(id, of) });
         self.ask(id);
     }
 
     pub(crate) fn sealed(&mut self, id: &str, of: &str) {
         let attempt = self.attempt(id, of);
-        self.news(id, ProcessNews::Sealed { attempt, failed: false });
+        self.news(id, ProcessEvent::Sealed { attempt, failed: false });
     }
 
     fn attempt(&self, id: &str, of: &str) -> AttemptId {
@@ -362,7 +365,7 @@ impl Rig {
 
     pub(crate) fn ended(&mut self, id: &str) {
         let end = ProcessEnd::Exit(0);
-        self.news(id, ProcessNews::Ended { end, complete: true, last_output: String::new() });
+        self.news(id, ProcessEvent::Ended { end, complete: true, last_output: String::new() });
     }
 
     pub(crate) fn died(&mut self, id: &str) {
@@ -370,7 +373,7 @@ impl Rig {
     }
 
     pub(crate) fn ends(&mut self, id: &str, end: ProcessEnd) {
-        self.news(id, ProcessNews::Ended { end, complete: false, last_output: String::new() });
+        self.news(id, ProcessEvent::Ended { end, complete: false, last_output: String::new() });
     }
 
     /// Lets seconds pass. A tick comes only if the scheduler asked for one.
@@ -401,8 +404,8 @@ impl Rig {
     /// How long the attempt that a process runs should still take, as forecasts are told.
     pub(crate) fn time_left(&self, id: &str) -> Duration {
         let all = self.sched.processes(self.now).expect("the processes are known");
-        let found = all.into_iter().find(|view| view.process == process(id));
-        found.and_then(|view| view.running).expect("view runs an attempt").1
+        let matching = all.into_iter().find(|view| view.process == process(id));
+        matching.and_then(|view| view.running).expect("view runs an attempt").1
     }
 
     /// Ignores the outputs so far.
@@ -422,7 +425,7 @@ impl Rig {
     }
 
     fn note(&mut self, output: Output) {
-        if let Output::Event(What::Warning { message }) = &output {
+        if let Output::Event(EventKind::Warning { message }) = &output {
             self.warnings.push(message.clone());
         }
         match output {
@@ -438,11 +441,11 @@ impl Rig {
                 self.out.push(format!("clean up {process}"));
             }
             Output::CleanUp { process, .. } => self.tell(Input::CleanedUp { process }),
-            Output::Event(What::ClusterGivenUp { cluster, .. }) => {
+            Output::Event(EventKind::ClusterGivenUp { cluster, .. }) => {
                 self.out.push(format!("given up c{cluster}"))
             }
-            Output::Event(What::PhaseBegan { phase, .. }) => self.phase = Some(phase),
-            Output::Event(What::ProcessEnded { end, .. }) => self.end = Some(end),
+            Output::Event(EventKind::PhaseBegan { phase, .. }) => self.phase = Some(phase),
+            Output::Event(EventKind::ProcessEnded { end, .. }) => self.end = Some(end),
             Output::Event(_) | Output::AttemptLost { .. } => {}
             Output::TargetEnded { target, verdict, .. } => {
                 self.out.push(format!("end t{target} {verdict}"))

@@ -112,6 +112,6 @@ fn the_same_seed_gives_the_same_outputs() {
 /// The target drains while a full pass is deferred, and its process 1 is alone by then. It must be stopped
 /// before it is sent on to a serial share without attempts.
 #[test]
-fn a_process_1_that_is_to_stop_does_not_go_on_first() {
+fn a_process_1_that_must_stop_does_not_continue_first() {
     run(1241);
 }

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use multibeam_model::link::ProcessNews;
-use multibeam_model::remark::Finding;
+use multibeam_model::link::ProcessEvent;
+use multibeam_model::remark::ClusterFinding;
 use multibeam_sched::Input;
 
 use crate::rig::{Rig, parallel, serial};
@@ -41,14 +41,14 @@ fn a_spec_that_a_cancel_interrupts_has_not_failed() {
     rig.skip();
     // No group is left, but the run was cut short.
     let attempt = crate::rig::attempt("g0#1");
-    rig.news("s1p1", ProcessNews::Sealed { attempt, failed: true });
+    rig.news("s1p1", ProcessEvent::Sealed { attempt, failed: true });
     rig.skip();
     rig.ended("s1p1");
     rig.wants(["close s1", "end t0 incomplete", "end of run incomplete"]);
 }
 
 #[test]
-fn what_ignores_an_interrupt_is_killed_in_time() {
+fn a_process_that_ignores_an_interrupt_is_killed_in_time() {
     let mut rig = Rig::new(&[&[0]], 1);
     rig.worker("w", 0, 1);
     rig.plan(0, vec![parallel(0, 5)]);
@@ -63,7 +63,7 @@ fn what_ignores_an_interrupt_is_killed_in_time() {
 }
 
 #[test]
-fn process_1_has_time_for_its_after_suite_once_the_others_are_gone() {
+fn process_1_has_time_for_its_after_suite_once_the_others_have_exited() {
     let mut rig = Rig::new(&[&[0]], 1);
     rig.no_cleanup();
     rig.worker("w", 0, 2);
@@ -92,7 +92,7 @@ fn after_a_failure_fail_fast_assigns_nothing_more() {
     rig.started("s1p1", "g0#1");
     rig.skip();
     let attempt = crate::rig::attempt("g0#1");
-    rig.news("s1p1", ProcessNews::Sealed { attempt, failed: true });
+    rig.news("s1p1", ProcessEvent::Sealed { attempt, failed: true });
     // Only an interrupt keeps process 1 from running its serial share.
     rig.wants(["stop s1p1 Interrupt", "serial s1p1 []"]);
     rig.ended("s1p1");
@@ -147,18 +147,18 @@ fn a_hung_spec_is_stopped_and_not_tried_again() {
 fn a_spec_that_hangs_after_its_failure_is_cleaned_up_after() {
     let mut rig = with_a_time_limit();
     rig.wait(60);
-    rig.news("s1p1", ProcessNews::Sealed { attempt: crate::rig::attempt("g0#1"), failed: true });
+    rig.news("s1p1", ProcessEvent::Sealed { attempt: crate::rig::attempt("g0#1"), failed: true });
     rig.skip();
     rig.died("s1p1");
     assert!(rig.take().iter().any(|order| order == "clean up s1p1"));
 }
 
 #[test]
-fn a_hung_spec_has_begun_whatever_its_process_reports() {
+fn a_hung_spec_counts_as_started_whatever_its_process_reports() {
     let mut rig = with_a_time_limit();
     rig.wait(60);
     rig.skip();
-    rig.news("s1p1", ProcessNews::NotRun { attempt: crate::rig::attempt("g0#1") });
+    rig.news("s1p1", ProcessEvent::NotRun { attempt: crate::rig::attempt("g0#1") });
     rig.wants(["lose g0#1", "give up 0"]);
 }
 
@@ -181,9 +181,9 @@ fn process_1_may_tear_down_only_after_the_other_workers_have_left() {
             }))
         };
     rig.skip();
-    rig.found(0, Finding::Leaving("v".into()));
+    rig.found(0, ClusterFinding::Leaving("v".into()));
     assert_eq!(to_first(&mut rig), [""; 0], "the session goes on at w");
-    rig.found(0, Finding::Leaving("w".into()));
+    rig.found(0, ClusterFinding::Leaving("w".into()));
     assert_eq!(to_first(&mut rig), ["stop s1p1 Interrupt"]);
     rig.tell(Input::WorkerStopped { worker: "w".into() });
     assert_eq!(to_first(&mut rig)[0], "serial s1p1 []");

@@ -1,7 +1,7 @@
 //! What probes and suite nodes say about the health of clusters.
 
 use multibeam_model::SpecState;
-use multibeam_model::remark::Finding;
+use multibeam_model::remark::ClusterFinding;
 
 use crate::rig::{Rig, parallel};
 
@@ -18,13 +18,13 @@ fn two_clusters(groups: u32) -> Rig {
     rig
 }
 
-fn broken() -> Finding {
-    Finding::Broken("no DNS".to_owned())
+fn broken() -> ClusterFinding {
+    ClusterFinding::Broken("no DNS".to_owned())
 }
 
 #[test]
 fn a_probe_sets_a_cluster_aside_only_if_another_one_works() {
-    for (other, is_set_aside) in [(Finding::Works, true), (broken(), false)] {
+    for (other, is_set_aside) in [(ClusterFinding::Works, true), (broken(), false)] {
         let mut rig = two_clusters(20);
         rig.found(1, broken());
         assert_eq!(rig.set_aside(), [], "the other may have the same fault");
@@ -36,9 +36,9 @@ fn a_probe_sets_a_cluster_aside_only_if_another_one_works() {
 
 #[test]
 fn a_cluster_comes_back_when_the_probes_agree() {
-    for (cluster, finding) in [(1, Finding::Works), (0, broken())] {
+    for (cluster, finding) in [(1, ClusterFinding::Works), (0, broken())] {
         let mut rig = two_clusters(20);
-        rig.found(0, Finding::Works);
+        rig.found(0, ClusterFinding::Works);
         rig.found(1, broken());
         assert!(!rig.has_restored());
         rig.found(cluster, finding);

@@ -1,7 +1,7 @@
 //! Groups that are queued behind a late one and taken back.
 
 use crate::rig::{Rig, attempt, parallel, serial};
-use multibeam_model::link::ProcessNews;
+use multibeam_model::link::ProcessEvent;
 use multibeam_model::plan::GroupPlan;
 use multibeam_sched::Input;
 
@@ -58,7 +58,7 @@ fn groups(secs: &[u64]) -> Vec<GroupPlan> {
 fn a_group_behind_a_late_one_goes_to_an_idle_process() {
     let mut rig = one_is_late();
     rig.wants([]); // It is asked for only once.
-    rig.news("s1p1", ProcessNews::GivenBack { attempt: attempt("g2#1") });
+    rig.news("s1p1", ProcessEvent::GivenBack { attempt: attempt("g2#1") });
     rig.wants(["return g2#1"]);
     rig.wait(5);
     rig.sealed("s1p2", "g4#1");
@@ -71,7 +71,7 @@ fn a_group_behind_a_late_one_goes_to_an_idle_process() {
 }
 
 #[test]
-fn a_group_that_has_begun_meanwhile_stays() {
+fn a_group_that_has_started_meanwhile_is_not_moved() {
     let mut rig = one_is_late();
     rig.sealed("s1p1", "g0#1");
     rig.started("s1p1", "g2#1");
@@ -93,7 +93,7 @@ fn nothing_is_queued_behind_a_late_group() {
     rig.wait(22);
     rig.tell(Input::Tick);
     rig.wants(["g2#1 back from s1p1"]); // It is longer than all that waits; g3 is not.
-    rig.news("s1p1", ProcessNews::GivenBack { attempt: attempt("g2#1") });
+    rig.news("s1p1", ProcessEvent::GivenBack { attempt: attempt("g2#1") });
     rig.wants(["return g2#1"]);
     rig.sealed("s1p1", "g0#1");
     rig.wants(["g2#2 to s1p1"]);
@@ -119,16 +119,16 @@ fn a_process_that_dies_before_it_answers_gives_all_back() {
     rig.no_cleanup();
     rig.died("s1p1");
     rig.wants(["lose g0#1", "return g2#1", "g2#2 to s1p2"]);
-    rig.news("s1p1", ProcessNews::GivenBack { attempt: attempt("g2#1") });
+    rig.news("s1p1", ProcessEvent::GivenBack { attempt: attempt("g2#1") });
     rig.wants([]); // Too late: it is returned already.
 }
 
 #[test]
-fn a_cancel_comes_first() {
+fn a_group_returned_after_a_cancel_is_not_reassigned() {
     let mut rig = one_is_late();
     rig.tell(Input::Cancel { force: false });
     rig.wants(["stop s1p1 Interrupt", "stop s1p2 Interrupt"]);
-    rig.news("s1p1", ProcessNews::GivenBack { attempt: attempt("g2#1") });
+    rig.news("s1p1", ProcessEvent::GivenBack { attempt: attempt("g2#1") });
     rig.wants(["return g2#1"]);
     rig.sealed("s1p2", "g4#1");
     rig.wants([]); // No process gets it.
@@ -166,7 +166,7 @@ fn another_cluster_takes_the_group_before_its_serial_part() {
     rig.wait(4);
     rig.sealed("s2p1", "g4#1");
     rig.wants([]); // It may come at any moment.
-    rig.news("s1p1", ProcessNews::GivenBack { attempt: attempt("g2#1") });
+    rig.news("s1p1", ProcessEvent::GivenBack { attempt: attempt("g2#1") });
     rig.wants(["return g2#1", "g2#2 to s2p1"]);
 }
 
@@ -187,7 +187,7 @@ fn another_cluster_does_not_wait_long_for_an_answer() {
 fn a_new_coordinator_finds_the_group_returned() {
     let mut rig = one_is_late();
     rig.cut();
-    rig.news("s1p1", ProcessNews::GivenBack { attempt: attempt("g2#1") });
+    rig.news("s1p1", ProcessEvent::GivenBack { attempt: attempt("g2#1") });
     rig.take_over(None);
     rig.plan(0, groups(&TWO_LONG_THREE_SHORT));
     rig.skip();

@@ -1,7 +1,7 @@
 //! A coordinator dies, and the next one takes over what its workers still run.
 
 use crate::rig::{Rig, parallel, serial};
-use multibeam_model::link::{ProcessNews, StopHow};
+use multibeam_model::link::{ProcessEvent, StopMode};
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::plan::GroupPlan;
 use multibeam_model::{GroupId, LossCause};
@@ -28,7 +28,7 @@ fn two_workers() -> Rig {
 }
 
 #[test]
-fn what_runs_goes_on_and_the_session_ends_as_without_a_takeover() {
+fn running_processes_continue_and_the_session_ends_as_without_a_takeover() {
     let mut rig = two_workers();
     rig.take_over(None);
     rig.plan(0, groups());
@@ -51,7 +51,7 @@ fn what_runs_goes_on_and_the_session_ends_as_without_a_takeover() {
 }
 
 #[test]
-fn a_worker_that_does_not_come_back_is_lost_when_the_patience_is_over() {
+fn a_worker_that_does_not_reconnect_in_time_is_lost() {
     let mut rig = two_workers();
     rig.no_cleanup();
     rig.take_over(None);
@@ -76,7 +76,7 @@ fn a_worker_that_does_not_come_back_is_lost_when_the_patience_is_over() {
 }
 
 #[test]
-fn what_a_lost_worker_cannot_have_begun_is_returned() {
+fn attempts_that_a_lost_worker_cannot_have_started_are_returned() {
     let mut rig = two_workers();
     rig.no_cleanup();
     rig.sealed("s1p1", "g0#1");
@@ -135,7 +135,7 @@ fn the_attempt_that_a_resume_has_given_outlives_the_coordinator() {
 }
 
 #[test]
-fn what_was_decided_and_not_sent_is_returned() {
+fn an_assignment_that_was_committed_but_not_sent_is_returned() {
     let mut rig = two_workers();
     rig.cut();
     rig.sealed("s1p2", "g1#1");
@@ -182,7 +182,7 @@ fn a_session_whose_process_1_never_started_is_lost() {
 }
 
 #[test]
-fn a_process_1_that_may_be_at_its_serial_groups_gets_no_company() {
+fn no_process_is_added_while_process_1_may_be_in_its_serial_phase() {
     let mut rig = Rig::new(&[&[0]], 1);
     rig.worker("a", 0, 1);
     rig.plan(0, vec![serial(0, 9)]);
@@ -273,7 +273,7 @@ fn a_failure_before_the_takeover_still_ends_a_fail_fast_run() {
     rig.started("s1p1", "g0#1");
     let attempt = crate::rig::attempt("g0#1");
     rig.cut();
-    rig.news("s1p1", ProcessNews::Sealed { attempt, failed: true });
+    rig.news("s1p1", ProcessEvent::Sealed { attempt, failed: true });
     rig.take_over(None);
     rig.plan(0, vec![parallel(0, 5), parallel(1, 5)]);
     rig.back("w", 0, 1);
@@ -296,8 +296,8 @@ fn an_unknown_process_is_killed() {
     };
     rig.tell(tell(&stranger));
     rig.wants(["stop s7p1 Kill", "fact of s1 to a"]);
-    stranger.stop = Some(StopHow::Kill);
-    stranger.news.push(ProcessNews::Ended {
+    stranger.stop = Some(StopMode::Kill);
+    stranger.news.push(ProcessEvent::Ended {
         end: multibeam_model::outcome::ProcessEnd::Signal(9),
         complete: false,
         last_output: String::new(),

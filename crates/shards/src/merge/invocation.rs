@@ -8,7 +8,7 @@ use multibeam_model::outcome::Verdict;
 use super::job::Part;
 
 /// Flags of the command and of the suite that may differ between two tries of a job: they do not choose what is tested.
-pub const PER_TRY_FLAGS: [&str; 11] = [
+pub const PER_ATTEMPT_FLAGS: [&str; 11] = [
     "compilers",
     "output-dir",
     "json-report",
@@ -23,7 +23,8 @@ pub const PER_TRY_FLAGS: [&str; 11] = [
 ];
 
 /// Flags of Kubernetes' suite that depend on the state of a job's cluster. Releases up to 0.4.0 stored theirs.
-const ADDED_FLAGS: [&str; 3] = ["allowed-not-ready-nodes", "non-blocking-taints", "minStartupPods"];
+const CLUSTER_DEPENDENT_FLAGS: [&str; 3] =
+    ["allowed-not-ready-nodes", "non-blocking-taints", "minStartupPods"];
 
 /// What is known of how a job was started, beside its `run.json`.
 #[derive(Clone, Debug, Default)]
@@ -35,30 +36,32 @@ pub struct Invocation {
 }
 
 /// How the later part was started in another way, if the earlier one has not passed.
-pub(super) fn hides_failure(
+pub(super) fn invocation_mismatch(
     earlier: &Part<'_>,
     later: &Part<'_>,
     invocations: &[Invocation],
 ) -> Option<String> {
     earlier.target().filter(|target| target.verdict != Some(Verdict::Passed))?;
     let parts = [earlier, later];
-    let commands = differ(parts.map(|part| invocations[part.job].command.as_ref()));
+    let commands_differ = differ(parts.map(|part| invocations[part.job].command.as_ref()));
     // The key of a command does not depend on the directory of the source, as arguments may.
-    if commands.or_else(|| differ(parts.map(arguments))) == Some(true) {
+    if commands_differ.or_else(|| differ(parts.map(comparable_arguments))) == Some(true) {
         return Some("it had another command line".to_owned());
     }
-    let values = differ(parts.map(|part| invocations[part.job].variables.get(part.name)));
-    let names = || differ(parts.map(|part| Some(&part.target()?.suite.as_ref()?.environment)));
-    values.or_else(names)?.then(|| "its suite had other variables".to_owned())
+    let values_differ =
+        differ(parts.map(|part| invocations[part.job].variables.get(part.target_name)));
+    let names_differ =
+        || differ(parts.map(|part| Some(&part.target()?.suite.as_ref()?.environment)));
+    values_differ.or_else(names_differ)?.then(|| "its suite had other variables".to_owned())
 }
 
 /// `None` unless both are known.
-fn differ<T: PartialEq>([one, other]: [Option<T>; 2]) -> Option<bool> {
-    Some(one? != other?)
+fn differ<T: PartialEq>([first, second]: [Option<T>; 2]) -> Option<bool> {
+    Some(first? != second?)
 }
 
-fn arguments(part: &Part<'_>) -> Option<Vec<String>> {
+fn comparable_arguments(part: &Part<'_>) -> Option<Vec<String>> {
     let mut arguments = part.target()?.suite.as_ref()?.arguments.clone();
-    take(&mut arguments, &[&PER_TRY_FLAGS[..], &ADDED_FLAGS].concat());
+    take(&mut arguments, &[&PER_ATTEMPT_FLAGS[..], &CLUSTER_DEPENDENT_FLAGS].concat());
     Some(arguments)
 }

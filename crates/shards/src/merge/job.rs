@@ -9,14 +9,14 @@ use multibeam_results::{RunJson, TargetJson};
 use multibeam_text::cut;
 use multibeam_text::version::ClusterVersion;
 
-use crate::record::{Divided, Record, SHARD_JSON};
+use crate::record::{DivisionRecord, Record, SHARD_JSON};
 use crate::shard::{LABEL, Shard};
 
 /// How many digits of a digest are shown.
-const DIGEST: usize = 12;
+const SHOWN_DIGEST_LENGTH: usize = 12;
 
 /// The arguments of a suite that select specs begin with these.
-const FILTERS: [&str; 4] =
+const FILTER_PREFIXES: [&str; 4] =
     ["--ginkgo.focus", "--ginkgo.skip", "--ginkgo.label-filter", "--ginkgo.sem-ver-filter"];
 
 /// The small files of a run that is to be merged. It has at least a record or a summary.
@@ -41,31 +41,31 @@ pub struct Part<'a> {
     pub shard: Option<Shard>,
     /// The id of its run.
     pub run: &'a str,
-    pub(super) files: &'a Job,
+    pub(super) job_files: &'a Job,
     pub(super) run_name: &'a str,
-    pub(super) name: &'a str,
+    pub(super) target_name: &'a str,
     pub(super) labels: BTreeMap<String, String>,
     pub(super) started: GoTime,
-    pub(super) divided: Option<&'a Divided>,
+    pub(super) division_record: Option<&'a DivisionRecord>,
     /// The summaries of its run and its target, or why they are missing.
-    pub(super) summary: Result<(&'a RunJson, &'a TargetJson), Unusable>,
+    pub(super) summary: Result<(&'a RunJson, &'a TargetJson), PartError>,
 }
 
 /// Why the results of a part cannot be merged. `Stated` is a reason that the job or its reader gave.
 #[derive(Clone, Debug, thiserror::Error)]
-pub(super) enum Unusable {
+pub(super) enum PartError {
     #[error("{0}")]
     Stated(String),
     #[error("its {SHARD_JSON} is missing")]
     NoRecord,
     #[error("its run.json does not belong to its {SHARD_JSON}")]
-    OtherSummary,
+    SummaryMismatch,
     #[error("its run.json has no specs")]
     NoSpecs,
     #[error("its report.json has {found} specs, not {expected}")]
     SpecCount { found: usize, expected: usize },
     #[error("its report.json does not belong to its run.json")]
-    OtherReport,
+    ReportMismatch,
     #[error("it has not divided its specs")]
     Undivided,
     #[error("it ran a spec that is not its own: {0}")]
@@ -84,19 +84,19 @@ impl Job {
             (None, Ok(run)) => Vec::from_iter(run.targets.iter().map(|target| {
                 let (shard, mut labels) = (Shard::of(&target.labels), target.labels.clone());
                 let summary = match labels.remove(LABEL) {
-                    Some(_) if target.suite.is_some() => Err(Unusable::NoRecord),
+                    Some(_) if target.suite.is_some() => Err(PartError::NoRecord),
                     _ => Ok((run, target)),
                 };
                 Part {
                     job,
                     shard,
                     run: &run.run,
-                    files: self,
+                    job_files: self,
                     run_name: &run.name,
-                    name: &target.name,
+                    target_name: &target.name,
                     labels,
                     started: run.started,
-                    divided: None,
+                    division_record: None,
                     summary,
                 }
             })),
@@ -106,24 +106,24 @@ impl Job {
 
     fn parts_of_shard<'a>(&'a self, job: usize, record: &'a Record) -> Vec<Part<'a>> {
         let parts = record.targets.iter().map(|target| {
-            let run = self.summary.as_ref().map_err(|why| Unusable::Stated(why.clone()));
+            let run = self.summary.as_ref().map_err(|reason| PartError::Stated(reason.clone()));
             let summary = run.and_then(|run| {
-                let own = run.targets.iter().find(|own| own.name == target.name);
-                let own = own.filter(|own| {
-                    run.run == record.run && Shard::of(&own.labels) == Some(record.shard)
+                let entry = run.targets.iter().find(|entry| entry.name == target.name);
+                let entry = entry.filter(|entry| {
+                    run.run == record.run && Shard::of(&entry.labels) == Some(record.shard)
                 });
-                Ok((run, own.ok_or(Unusable::OtherSummary)?))
+                Ok((run, entry.ok_or(PartError::SummaryMismatch)?))
             });
             Part {
                 job,
                 shard: Some(record.shard),
                 run: &record.run,
-                files: self,
+                job_files: self,
                 run_name: &record.name,
-                name: &target.name,
+                target_name: &target.name,
                 labels: target.labels.clone(),
                 started: record.started,
-                divided: target.divided.as_ref(),
+                division_record: target.divided.as_ref(),
                 summary,
             }
         });
@@ -145,73 +145,83 @@ impl<'a> Part<'a> {
     }
 
     /// The digest of the part's suite, if it got so far.
-    pub(super) fn suite(&self) -> Option<&'a str> {
-        let ran = self.target().and_then(|target| target.suite.as_ref()).map(|suite| &suite.digest);
-        ran.or(self.divided.map(|divided| &divided.suite)).map(String::as_str)
+    pub(super) fn suite_digest(&self) -> Option<&'a str> {
+        let from_summary =
+            self.target().and_then(|target| target.suite.as_ref()).map(|suite| &suite.digest);
+        from_summary.or(self.division_record.map(|divided| &divided.suite)).map(String::as_str)
     }
 
     /// How this part differs from `other` in what it tested: the plugins, the suite, the specs, or the version of the
     /// cluster.
-    pub(super) fn other_subject(&self, other: &Self) -> Option<String> {
+    pub(super) fn test_mismatch(&self, other: &Self) -> Option<String> {
         // A job without results has not shown what it was going to test.
-        let is_known = |part: &Self| part.target().is_none_or(|target| !target.dir.is_empty());
-        if is_known(self) && is_known(other) && self.has_only_plugins() != other.has_only_plugins()
+        let has_results = |part: &Self| part.target().is_none_or(|target| !target.dir.is_empty());
+        if has_results(self)
+            && has_results(other)
+            && self.has_only_plugins() != other.has_only_plugins()
         {
             return Some("one of them has only plugins".to_owned());
         }
-        let [own, theirs] = [self, other].map(|part| part.files.plugins.get(part.name));
-        if own.zip(theirs).is_some_and(|(own, theirs)| own != theirs) {
+        let [ours, theirs] = [self, other].map(|part| part.job_files.plugins.get(part.target_name));
+        if ours.zip(theirs).is_some_and(|(ours, theirs)| ours != theirs) {
             return Some("it ran other plugins".to_owned());
         }
-        if let Some((own, theirs)) = self.suite().zip(other.suite()).filter(|(a, b)| a != b) {
-            let (own, theirs) = (cut(own, DIGEST), cut(theirs, DIGEST));
-            return Some(format!("its suite has the SHA-256 {own}, not {theirs}"));
+        if let Some((ours, theirs)) =
+            self.suite_digest().zip(other.suite_digest()).filter(|(a, b)| a != b)
+        {
+            let (ours, theirs) = (cut(ours, SHOWN_DIGEST_LENGTH), cut(theirs, SHOWN_DIGEST_LENGTH));
+            return Some(format!("its suite has the SHA-256 {ours}, not {theirs}"));
         }
-        let Some((own, theirs)) = self.divided.zip(other.divided) else {
+        let Some((ours, theirs)) = self.division_record.zip(other.division_record) else {
             let differ = self.filters().zip(other.filters()).is_some_and(|(a, b)| a != b);
             return differ.then(|| "it selects other specs".to_owned());
         };
-        let [version, its] =
-            [own, theirs].map(|divided| divided.cluster_version.as_deref().unwrap_or("none"));
+        let [version, other_version] =
+            [ours, theirs].map(|record| record.cluster_version.as_deref().unwrap_or("none"));
         // A target of several builds records that of the first cluster that answers.
-        let may_mix = |part: &Self| {
+        let may_mix_builds = |part: &Self| {
             part.summary
                 .as_ref()
                 .is_ok_and(|(run, target)| !run.asks_for_certificate() && target.clusters.len() > 1)
         };
-        let is_build =
-            || ClusterVersion::parse(version).is_other_build_of(&ClusterVersion::parse(its));
-        if version != its && !(may_mix(self) && may_mix(other) && is_build()) {
-            return Some(format!("its cluster has the version {version}, not {its}"));
+        let differs_only_in_build = || {
+            ClusterVersion::parse(version).is_other_build_of(&ClusterVersion::parse(other_version))
+        };
+        if version != other_version
+            && !(may_mix_builds(self) && may_mix_builds(other) && differs_only_in_build())
+        {
+            return Some(format!("its cluster has the version {version}, not {other_version}"));
         }
-        let (own, theirs) = (own.division.selected(), theirs.division.selected());
-        (own != theirs)
-            .then(|| format!("it selects other specs ({}, not {})", own.len(), theirs.len()))
+        let (ours, theirs) = (ours.division.selected_texts(), theirs.division.selected_texts());
+        (ours != theirs)
+            .then(|| format!("it selects other specs ({}, not {})", ours.len(), theirs.len()))
     }
 
     /// Why this part is not a shard of the same run as `other`.
-    pub(super) fn other_run(&self, other: &Self) -> Option<String> {
-        let [own, theirs] = [self, other].map(|part| part.shard.map(Shard::count));
-        if own != theirs {
+    pub(super) fn run_mismatch(&self, other: &Self) -> Option<String> {
+        let [ours, theirs] = [self, other].map(|part| part.shard.map(Shard::count));
+        if ours != theirs {
             return Some(match theirs {
                 Some(count) => format!("expected one of {count} shards"),
                 None => "expected a run without shards".to_owned(),
             });
         }
-        self.other_subject(other).or_else(|| {
-            let (own, theirs) = self.files.record.as_ref().zip(other.files.record.as_ref())?;
-            let pipelines = own.pipeline.as_ref().zip(theirs.pipeline.as_ref());
-            if let Some((own, theirs)) = pipelines.filter(|(a, b)| a != b) {
-                return Some(format!("it ran in pipeline {own}, not in {theirs}"));
+        self.test_mismatch(other).or_else(|| {
+            let (ours, theirs) =
+                self.job_files.record.as_ref().zip(other.job_files.record.as_ref())?;
+            let pipelines = ours.pipeline.as_ref().zip(theirs.pipeline.as_ref());
+            if let Some((ours, theirs)) = pipelines.filter(|(a, b)| a != b) {
+                return Some(format!("it ran in pipeline {ours}, not in {theirs}"));
             }
-            if own.durations != theirs.durations {
-                let [own, theirs] = [own, theirs]
-                    .map(|record| cut(record.durations.as_deref().unwrap_or("built-in"), DIGEST));
-                return Some(format!("it was divided by other durations ({own}, not {theirs})"));
+            if ours.durations != theirs.durations {
+                let [ours, theirs] = [ours, theirs].map(|record| {
+                    cut(record.durations.as_deref().unwrap_or("built-in"), SHOWN_DIGEST_LENGTH)
+                });
+                return Some(format!("it was divided by other durations ({ours}, not {theirs})"));
             }
-            let (own, theirs) = self.divided.zip(other.divided)?;
+            let (ours, theirs) = self.division_record.zip(other.division_record)?;
             let hint = "give all shards the same version of multibeam, and the same seed";
-            (own.division != theirs.division)
+            (ours.division != theirs.division)
                 .then(|| format!("it divides the specs in another way (hint: {hint})"))
         })
     }
@@ -219,7 +229,8 @@ impl<'a> Part<'a> {
     /// What selects the part's specs, if it is a whole run.
     fn filters(&self) -> Option<(Vec<&'a String>, u32)> {
         let target = self.target().filter(|_| self.shard.is_none())?;
-        let is_filter = |argument: &&String| FILTERS.iter().any(|flag| argument.starts_with(flag));
+        let is_filter =
+            |argument: &&String| FILTER_PREFIXES.iter().any(|flag| argument.starts_with(flag));
         let filters = target.suite.as_ref()?.arguments.iter().filter(is_filter).collect();
         Some((filters, target.specs.as_ref()?.selected))
     }

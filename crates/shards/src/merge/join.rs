@@ -9,15 +9,15 @@ use multibeam_model::outcome::Verdict;
 use multibeam_results::TargetJson;
 use multibeam_text::list;
 
-use super::job::{Part, Unusable};
-use super::proof::{Report, check, text};
+use super::job::{Part, PartError};
 use super::sort::Target;
-use crate::division::skipped;
+use super::validate::{Report, name_in_division, validate_report};
+use crate::division::skipped_substitute;
 use crate::shard::Shard;
 
 /// The merged report of a target.
 #[derive(Clone, Debug)]
-pub struct Joined {
+pub struct JoinedReport {
     /// The positions in [`Target::parts`] of those whose results are in it.
     pub used: Vec<usize>,
     /// What it says about the suite; `None` if no part has a report.
@@ -42,8 +42,8 @@ pub struct Entry {
 }
 
 /// A part whose report has passed the checks.
-struct Used<'a> {
-    at: usize,
+struct ValidPart<'a> {
+    index: usize,
     part: &'a Part<'a>,
     target: &'a TargetJson,
     report: &'a Report,
@@ -51,42 +51,48 @@ struct Used<'a> {
 
 /// Joins the reports of a target. `reports` has that of each of its parts, or why it cannot be read.
 #[must_use]
-pub fn join(target: &Target<'_>, reports: &[Result<Report, String>]) -> Joined {
+pub fn join(target: &Target<'_>, reports: &[Result<Report, String>]) -> JoinedReport {
     let (mut problems, mut causes) = (target.problems.clone(), Vec::new());
-    let (mut used, mut of_plugins, mut verdict) = (Vec::new(), None, Verdict::Passed);
-    for (at, (part, report)) in target.parts.iter().zip(reports).enumerate() {
-        let own = part.target();
-        verdict = verdict.max(own.and_then(|own| own.verdict).unwrap_or(Verdict::Incomplete));
-        let cause = own.and_then(|own| {
-            own.cause.as_deref().or(own.verdict.is_none().then_some("it has not ended"))
+    let (mut used, mut plugin_part, mut verdict) = (Vec::new(), None, Verdict::Passed);
+    for (index, (part, report)) in target.parts.iter().zip(reports).enumerate() {
+        let summary = part.target();
+        verdict =
+            verdict.max(summary.and_then(|summary| summary.verdict).unwrap_or(Verdict::Incomplete));
+        let cause = summary.and_then(|summary| {
+            summary.cause.as_deref().or(summary.verdict.is_none().then_some("it has not ended"))
         });
-        if let Some(worse) = beside_the_suite(part) {
+        if let Some(worse) = worse_job_verdict(part) {
             verdict = verdict.max(worse);
             causes.push(format!("{part} ended as {worse} for another reason than its suite"));
         }
         if part.has_only_plugins() {
-            of_plugins = Some(at);
+            plugin_part = Some(index);
             continue;
         }
         let checked = part.summary.clone().and_then(|(_, target)| {
             if target.suite.is_none() {
-                return Err(Unusable::Stated(
+                return Err(PartError::Stated(
                     cause.unwrap_or("its suite did not start").to_owned(),
                 ));
             }
-            let report = report.as_ref().map_err(|why| Unusable::Stated(why.clone()))?;
-            check(part, target, report).map(|()| Used { at, part, target, report })
+            let report = report.as_ref().map_err(|reason| PartError::Stated(reason.clone()))?;
+            validate_report(part, target, report).map(|()| ValidPart {
+                index,
+                part,
+                target,
+                report,
+            })
         });
         match checked {
-            Ok(one) => {
+            Ok(valid) => {
                 causes.extend(cause.map(|cause| format!("{part}: {cause}")));
-                used.push(one);
+                used.push(valid);
             }
-            Err(why) => problems.push(format!("{part} has no usable results: {why}")),
+            Err(reason) => problems.push(format!("{part} has no usable results: {reason}")),
         }
     }
-    problems.extend(partly_skipped(&used));
-    let has_failed = |shard: &Used<'_>| {
+    problems.extend(partial_skip_problem(&used));
+    let has_failed = |shard: &ValidPart<'_>| {
         !shard.report.suite.suite_succeeded
             || shard.report.specs.iter().any(|spec| spec.state.is_failure())
     };
@@ -96,11 +102,11 @@ pub fn join(target: &Target<'_>, reports: &[Result<Report, String>]) -> Joined {
     if !problems.is_empty() {
         verdict = verdict.max(Verdict::Incomplete);
     }
-    let suite = header(&used, &problems, verdict);
+    let suite = merge_headers(&used, &problems, verdict);
     problems.append(&mut causes);
-    Joined {
-        entries: entries(&used),
-        used: used.iter().map(|shard| shard.at).chain(of_plugins).collect(),
+    JoinedReport {
+        entries: ordered_entries(&used),
+        used: used.iter().map(|shard| shard.index).chain(plugin_part).collect(),
         suite,
         verdict,
         causes: problems,
@@ -108,22 +114,22 @@ pub fn join(target: &Target<'_>, reports: &[Result<Report, String>]) -> Joined {
 }
 
 /// The verdict of a job, if it is worse than those of all its targets. A job may run more than suites.
-fn beside_the_suite(part: &Part<'_>) -> Option<Verdict> {
+fn worse_job_verdict(part: &Part<'_>) -> Option<Verdict> {
     let (run, _) = part.summary.as_ref().ok()?;
-    let whole = run.verdict.unwrap_or(Verdict::Incomplete);
+    let job_verdict = run.verdict.unwrap_or(Verdict::Incomplete);
     run.targets
         .iter()
-        .all(|target| target.verdict.is_some_and(|verdict| verdict < whole))
-        .then_some(whole)
+        .all(|target| target.verdict.is_some_and(|verdict| verdict < job_verdict))
+        .then_some(job_verdict)
 }
 
 /// A before-suite that skips everything passes. If it does so on some clusters only, a part of the run is missing.
-fn partly_skipped(used: &[Used<'_>]) -> Option<String> {
-    let with_specs = used
+fn partial_skip_problem(valid_parts: &[ValidPart<'_>]) -> Option<String> {
+    let with_specs = valid_parts
         .iter()
         .filter(|shard| shard.target.specs.as_ref().is_some_and(|specs| specs.selected > 0));
-    let (skipped, ran): (Vec<&Used<'_>>, Vec<&Used<'_>>) =
-        with_specs.partition(|shard| shard.report.has_skipped_itself());
+    let (skipped, ran): (Vec<&ValidPart<'_>>, Vec<&ValidPart<'_>>) =
+        with_specs.partition(|shard| shard.report.was_skipped_in_before_suite());
     let skipped = Vec::from_iter(skipped.iter().map(|shard| shard.part));
     (!skipped.is_empty() && !ran.is_empty()).then(|| {
         format!("the suite has skipped itself in {}, but not in the others", list(&skipped))
@@ -131,12 +137,16 @@ fn partly_skipped(used: &[Used<'_>]) -> Option<String> {
 }
 
 /// Adds the headers up, as Ginkgo does for the processes of a run.
-fn header(used: &[Used<'_>], problems: &[String], verdict: Verdict) -> Option<SuiteHeader> {
-    let first = used.first()?;
-    let suites = || used.iter().map(|shard| &shard.report.suite);
+fn merge_headers(
+    valid_parts: &[ValidPart<'_>],
+    problems: &[String],
+    verdict: Verdict,
+) -> Option<SuiteHeader> {
+    let first = valid_parts.first()?;
+    let suites = || valid_parts.iter().map(|shard| &shard.report.suite);
     let mut suite = first.report.suite.clone();
     // A label may rule out a certificate, even if only one shard has it.
-    for label in used.iter().flat_map(|part| &part.report.suite.suite_labels) {
+    for label in valid_parts.iter().flat_map(|part| &part.report.suite.suite_labels) {
         if !suite.suite_labels.contains(label) {
             suite.suite_labels.push(label.clone());
         }
@@ -154,9 +164,9 @@ fn header(used: &[Used<'_>], problems: &[String], verdict: Verdict) -> Option<Su
     // Reviewers look at this number, so one shard must not hide that of another.
     suite.suite_config.flake_attempts =
         suites().map(|suite| suite.suite_config.flake_attempts).max()?;
-    if let Some(divided) = first.part.divided {
+    if let Some(record) = first.part.division_record {
         suite.pre_run_stats.specs_that_will_run =
-            i64::try_from(divided.division.selected().len()).ok()?;
+            i64::try_from(record.division.selected_texts().len()).ok()?;
     }
     let mut seen = BTreeSet::new();
     let reasons =
@@ -168,30 +178,33 @@ fn header(used: &[Used<'_>], problems: &[String], verdict: Verdict) -> Option<Su
 
 /// The order is that of one run: what each session has reported, then the selected specs without a report, and then
 /// the others.
-fn entries(used: &[Used<'_>]) -> Vec<Entry> {
+fn ordered_entries(used: &[ValidPart<'_>]) -> Vec<Entry> {
     let Some(first) = used.first() else { return Vec::new() };
-    let mut owners =
-        first.part.divided.map(|divided| divided.division.owners()).unwrap_or_default();
-    let present: BTreeSet<u32> =
+    let mut owners = first
+        .part
+        .division_record
+        .map(|record| record.division.shard_by_text())
+        .unwrap_or_default();
+    let present_shards: BTreeSet<u32> =
         used.iter().filter_map(|used| used.part.shard).map(Shard::number).collect();
     let mut entries = Vec::new();
-    for one in used {
-        let reports = one.target.sessions.iter().filter_map(|session| session.reports);
-        let reported = reports.fold(0, usize::saturating_add);
-        for (position, spec) in one.report.specs.iter().enumerate() {
-            let text = text(one.part, spec);
+    for valid in used {
+        let reports = valid.target.sessions.iter().filter_map(|session| session.reports);
+        let report_count = reports.fold(0, usize::saturating_add);
+        for (position, spec) in valid.report.specs.iter().enumerate() {
+            let text = name_in_division(valid.part, spec);
             let owner =
                 spec.is_spec().then(|| owners.get(text.as_str()).map(|(number, _)| *number));
-            let own = one.part.shard.map(Shard::number);
+            let this_shard = valid.part.shard.map(Shard::number);
             let (rank, substitute) = match owner {
                 None => (0, None),
-                Some(owner) if owner == own => (usize::from(position >= reported), None),
-                Some(_) if one.at != first.at => continue,
+                Some(owner) if owner == this_shard => (usize::from(position >= report_count), None),
+                Some(_) if valid.index != first.index => continue,
                 Some(None) => (2, None),
-                Some(Some(owner)) if present.contains(&owner) => continue,
-                Some(Some(_)) => (1, not_run(spec, owners.get_mut(text.as_str()))),
+                Some(Some(owner)) if present_shards.contains(&owner) => continue,
+                Some(Some(_)) => (1, not_run_substitute(spec, owners.get_mut(text.as_str()))),
             };
-            entries.push((rank, Entry { part: one.at, position, substitute }));
+            entries.push((rank, Entry { part: valid.index, position, substitute }));
         }
     }
     entries.sort_by_key(|(rank, _)| *rank);
@@ -199,8 +212,10 @@ fn entries(used: &[Used<'_>]) -> Vec<Entry> {
 }
 
 /// Says of a spec that its shard has no results, unless it only has the text of a selected spec.
-fn not_run(spec: &SpecSummary, owner: Option<&mut (u32, usize)>) -> Option<Substitute> {
-    let (shard, left) = owner.filter(|_| spec.state != SpecState::Pending)?;
-    *left = left.checked_sub(1)?;
-    Some(skipped(compat::not_run(&format!("there are no results of shard {shard}"))))
+fn not_run_substitute(spec: &SpecSummary, owner: Option<&mut (u32, usize)>) -> Option<Substitute> {
+    let (shard, remaining) = owner.filter(|_| spec.state != SpecState::Pending)?;
+    *remaining = remaining.checked_sub(1)?;
+    Some(skipped_substitute(compat::not_run_message(&format!(
+        "there are no results of shard {shard}"
+    ))))
 }

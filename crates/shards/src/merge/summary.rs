@@ -3,14 +3,14 @@
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::timeline::Timeline;
-use multibeam_results::expected::{Expected, ExpectedTarget};
+use multibeam_results::expected::{ExpectedResults, ExpectedTarget};
 use multibeam_results::run_json::SpecsJson;
 use multibeam_results::{RunJson, TargetJson};
 use multibeam_text::{count, list};
 
-use super::compat::merged_remark;
+use super::compat::rewrite_note;
 use super::job::Part;
-use super::join::Joined;
+use super::join::JoinedReport;
 use super::sort::Target;
 
 /// A merged run, to which the targets are added one by one.
@@ -24,16 +24,16 @@ pub struct Summary {
     pub clusters: Vec<(usize, String, String)>,
     has_several_targets: bool,
     /// How many numbers of sessions are taken.
-    sessions: u32,
+    next_session: u32,
 }
 
 /// Gives the things of one part their names in the merged run. Most jobs have the same name for their cluster.
-struct Names {
+struct PartRenamer {
     /// The directory of the target, if there are several.
-    before: Option<String>,
-    after: String,
-    sessions: u32,
-    target: usize,
+    prefix: Option<String>,
+    suffix: String,
+    session_offset: u32,
+    target_index: usize,
 }
 
 impl Summary {
@@ -70,16 +70,16 @@ impl Summary {
             timeline,
             clusters: Vec::new(),
             has_several_targets: targets.len() > 1,
-            sessions: 0,
+            next_session: 0,
         })
     }
 
     /// Adds a target.
-    pub fn add(&mut self, target: &Target<'_>, joined: &Joined) {
-        let used = Vec::from_iter(joined.used.iter().map(|at| &target.parts[*at]));
+    pub fn add(&mut self, target: &Target<'_>, joined: &JoinedReport) {
+        let used = Vec::from_iter(joined.used.iter().map(|index| &target.parts[*index]));
         let suite = joined.suite.as_ref();
         let first = used.first().and_then(|part| part.target());
-        let mut sum = TargetJson {
+        let mut merged = TargetJson {
             name: target.name.clone(),
             dir: target.dir.clone(),
             labels: target.labels.clone(),
@@ -103,36 +103,36 @@ impl Summary {
             }),
             ..TargetJson::default()
         };
-        let notes = how_sharded(&used).into_iter().chain(target.repeats.iter().cloned());
+        let notes = sharding_notes(&used).into_iter().chain(target.repeats.iter().cloned());
         self.run.notes.extend(notes.map(|note| format!("{}: {note}", target.name)));
         for part in used {
-            let Ok((run, own)) = &part.summary else { continue };
-            let names = Names {
-                before: self.has_several_targets.then(|| target.dir.clone()),
-                after: part
+            let Ok((run, source)) = &part.summary else { continue };
+            let renamer = PartRenamer {
+                prefix: self.has_several_targets.then(|| target.dir.clone()),
+                suffix: part
                     .shard
                     .map(|shard| format!("-shard-{}", shard.number()))
                     .unwrap_or_default(),
-                sessions: self.sessions,
-                target: self.run.targets.len(),
+                session_offset: self.next_session,
+                target_index: self.run.targets.len(),
             };
             self.clusters.extend(
-                own.clusters.iter().map(|name| (part.job, name.clone(), names.cluster(name))),
+                source.clusters.iter().map(|name| (part.job, name.clone(), renamer.cluster(name))),
             );
-            add_up(&mut sum, (*own).clone(), &names);
-            self.add_timeline(&sum, part, own, &names);
-            self.add_remarks(&sum, run, own, &names);
-            self.sessions = sum
+            add_part(&mut merged, (*source).clone(), &renamer);
+            self.add_timeline(&merged, part, source, &renamer);
+            self.add_notes(&merged, run, source, &renamer);
+            self.next_session = merged
                 .sessions
                 .iter()
                 .map(|session| session.session.saturating_add(1))
-                .fold(self.sessions, u32::max);
+                .fold(self.next_session, u32::max);
         }
         if joined.verdict != Verdict::Passed {
             self.run.not_certifiable.push(format!("{}: {}", target.name, joined.verdict));
         }
-        self.run.verdict = self.run.verdict.max(sum.verdict);
-        self.run.targets.push(sum);
+        self.run.verdict = self.run.verdict.max(merged.verdict);
+        self.run.targets.push(merged);
     }
 
     /// Makes the run incomplete if it has another number of targets. Nothing else shows that all jobs of a target
@@ -146,15 +146,19 @@ impl Summary {
             names.len(),
             list(&names)
         );
-        Some(self.lacks(problem))
+        Some(self.mark_incomplete(problem))
     }
 
     /// Adds the jobs to the record, and makes the run incomplete if some of its targets have none.
     #[doc(hidden)]
-    pub fn expect(&mut self, record: &mut Expected, targets: &[Target<'_>]) -> Option<String> {
+    pub fn check_expected_targets(
+        &mut self,
+        record: &mut ExpectedResults,
+        targets: &[Target<'_>],
+    ) -> Option<String> {
         // The names in the merged run may have labels added.
         let parts = || targets.iter().flat_map(|target| &target.parts);
-        record.targets.retain(|name, _| parts().all(|part| part.name != name));
+        record.targets.retain(|name, _| parts().all(|part| part.target_name != name));
         let missing = Vec::from_iter(record.targets.keys().cloned());
         for target in targets {
             let jobs = target.parts.iter().map(|part| part.run.to_owned()).collect();
@@ -165,45 +169,59 @@ impl Summary {
         }
         match missing.as_slice() {
             [] => None,
-            [one] => Some(self.lacks(format!("target {one} is missing"))),
-            several => Some(self.lacks(format!("targets {} are missing", list(several)))),
+            [single] => Some(self.mark_incomplete(format!("target {single} is missing"))),
+            several => Some(self.mark_incomplete(format!("targets {} are missing", list(several)))),
         }
     }
 
-    fn lacks(&mut self, problem: String) -> String {
+    fn mark_incomplete(&mut self, problem: String) -> String {
         self.run.not_certifiable.push(problem.clone());
         self.run.notes.push(problem.clone());
         self.run.verdict = self.run.verdict.max(Some(Verdict::Incomplete));
         problem
     }
 
-    fn add_timeline(&mut self, sum: &TargetJson, part: &Part<'_>, own: &TargetJson, names: &Names) {
-        let Timeline { planned, lost_attempts, troubles, .. } = part.files.timeline.clone();
-        let later = own.started.zip(sum.started).map_or(0, |(own, first)| own.since(&first));
-        let later = u32::try_from(later / 1_000_000).unwrap_or(u32::MAX);
-        for mut span in planned.into_iter().filter(|span| span.target == own.name) {
-            (span.target, span.cluster) = (sum.name.clone(), names.cluster(&span.cluster));
+    fn add_timeline(
+        &mut self,
+        merged: &TargetJson,
+        part: &Part<'_>,
+        source: &TargetJson,
+        renamer: &PartRenamer,
+    ) {
+        let Timeline { planned, lost_attempts, troubles: incidents, .. } =
+            part.job_files.timeline.clone();
+        let offset =
+            source.started.zip(merged.started).map_or(0, |(source, first)| source.since(&first));
+        let offset = u32::try_from(offset / 1_000_000).unwrap_or(u32::MAX);
+        for mut span in planned.into_iter().filter(|span| span.target == source.name) {
+            (span.target, span.cluster) = (merged.name.clone(), renamer.cluster(&span.cluster));
             (span.from_ms, span.to_ms) =
-                (span.from_ms.saturating_add(later), span.to_ms.saturating_add(later));
+                (span.from_ms.saturating_add(offset), span.to_ms.saturating_add(offset));
             self.timeline.planned.push(span);
         }
-        for lost in &own.lost_attempts {
+        for lost in &source.lost_attempts {
             let loss = lost_attempts.get(&lost.attempt);
             self.timeline
                 .lost_attempts
-                .extend(loss.map(|loss| (names.attempt(&lost.attempt), *loss)));
+                .extend(loss.map(|loss| (renamer.attempt(&lost.attempt), *loss)));
         }
-        for mut trouble in
-            troubles.into_iter().filter(|trouble| own.clusters.contains(&trouble.cluster))
+        for mut incident in
+            incidents.into_iter().filter(|incident| source.clusters.contains(&incident.cluster))
         {
-            trouble.cluster = names.cluster(&trouble.cluster);
-            self.timeline.troubles.push(trouble);
+            incident.cluster = renamer.cluster(&incident.cluster);
+            self.timeline.troubles.push(incident);
         }
     }
 
     /// Takes over what a run says about itself and about one of its targets, except how that ended.
-    fn add_remarks(&mut self, sum: &TargetJson, run: &RunJson, own: &TargetJson, names: &Names) {
-        let renamed = |line: &String| merged_remark(line, run, own, &sum.name);
+    fn add_notes(
+        &mut self,
+        merged: &TargetJson,
+        run: &RunJson,
+        source: &TargetJson,
+        renamer: &PartRenamer,
+    ) {
+        let renamed = |line: &String| rewrite_note(line, run, source, &merged.name);
         for (from, to) in [
             (&run.notes, &mut self.run.notes),
             (&run.not_certifiable, &mut self.run.not_certifiable),
@@ -215,92 +233,100 @@ impl Summary {
             }
         }
         for mut cleaned in
-            run.cleaned.iter().filter(|cleaned| own.clusters.contains(&cleaned.cluster)).cloned()
+            run.cleaned.iter().filter(|cleaned| source.clusters.contains(&cleaned.cluster)).cloned()
         {
-            cleaned.cluster = names.cluster(&cleaned.cluster);
+            cleaned.cluster = renamer.cluster(&cleaned.cluster);
             self.run.cleaned.push(cleaned);
         }
     }
 }
 
 /// Says that a target was sharded, and in what its shards differ.
-fn how_sharded(used: &[&Part<'_>]) -> Vec<String> {
+fn sharding_notes(used: &[&Part<'_>]) -> Vec<String> {
     let Some(shard) = used.first().and_then(|part| part.shard) else { return Vec::new() };
     let jobs = count(shard.count() as usize, "job");
     let mut notes = vec![format!("it was sharded over {jobs}, and merged from {}", list(used))];
     let arguments = Vec::from_iter(
         used.iter().filter_map(|part| Some(&part.target()?.suite.as_ref()?.arguments)),
     );
-    for (part, own) in used.iter().zip(&arguments).skip(1).filter(|(_, own)| **own != arguments[0])
+    for (part, part_args) in
+        used.iter().zip(&arguments).skip(1).filter(|(_, part_args)| **part_args != arguments[0])
     {
-        let only = |of: &[String], not: &[String]| match Vec::from_iter(
-            of.iter().filter(|name| !not.contains(name)),
+        let difference = |args: &[String], excluded: &[String]| match Vec::from_iter(
+            args.iter().filter(|name| !excluded.contains(name)),
         ) {
             none if none.is_empty() => "none".to_owned(),
             some => list(&some),
         };
-        let (own, first) = (only(own, arguments[0]), only(arguments[0], own));
-        notes.push(format!("{part} had other arguments: {own} instead of {first}"));
+        let (part_args, first) =
+            (difference(part_args, arguments[0]), difference(arguments[0], part_args));
+        notes.push(format!("{part} had other arguments: {part_args} instead of {first}"));
     }
     notes
 }
 
 /// Adds the summary of one part to that of its target.
-fn add_up(sum: &mut TargetJson, mut own: TargetJson, names: &Names) {
-    if let Some((sum, own)) = sum.specs.as_mut().zip(own.specs) {
-        for (state, number) in own.states {
-            let sum = sum.states.entry(state).or_default();
-            *sum = sum.saturating_add(number);
+fn add_part(merged: &mut TargetJson, mut source: TargetJson, renamer: &PartRenamer) {
+    if let Some((merged, source)) = merged.specs.as_mut().zip(source.specs) {
+        for (state, number) in source.states {
+            let merged = merged.states.entry(state).or_default();
+            *merged = merged.saturating_add(number);
         }
-        sum.lost = sum.lost.saturating_add(own.lost);
-        sum.not_run = sum.not_run.saturating_add(own.not_run);
-        sum.failed_suite_nodes = sum.failed_suite_nodes.saturating_add(own.failed_suite_nodes);
+        merged.lost = merged.lost.saturating_add(source.lost);
+        merged.not_run = merged.not_run.saturating_add(source.not_run);
+        merged.failed_suite_nodes =
+            merged.failed_suite_nodes.saturating_add(source.failed_suite_nodes);
     }
-    let clusters = (own.clusters.iter_mut())
-        .chain(own.sessions.iter_mut().map(|session| &mut session.cluster))
-        .chain(own.lost_attempts.iter_mut().filter_map(|lost| lost.cluster.as_mut()))
-        .chain(own.failed_processes.iter_mut().map(|failed| &mut failed.cluster))
-        .chain(own.refused_workers.iter_mut().map(|refused| &mut refused.cluster))
-        .chain(own.cut_output.iter_mut().map(|cut| &mut cut.cluster));
-    clusters.for_each(|name| *name = names.cluster(name));
-    let processes = (own.lost_attempts.iter_mut().map(|lost| &mut lost.process))
-        .chain(own.failed_processes.iter_mut().map(|failed| &mut failed.process))
-        .chain(own.cut_output.iter_mut().map(|cut| &mut cut.process));
-    processes.for_each(|name| *name = names.process(name).unwrap_or_else(|| name.clone()));
-    own.sessions
-        .iter_mut()
-        .for_each(|session| session.session = session.session.saturating_add(names.sessions));
-    own.lost_attempts.iter_mut().for_each(|lost| lost.attempt = names.attempt(&lost.attempt));
-    sum.clusters.extend(own.clusters);
-    sum.failures.extend(own.failures);
-    sum.sessions.extend(own.sessions);
-    sum.lost_attempts.extend(own.lost_attempts);
-    sum.failed_processes.extend(own.failed_processes);
-    sum.refused_workers.extend(own.refused_workers);
-    sum.cut_output.extend(own.cut_output);
+    let clusters = (source.clusters.iter_mut())
+        .chain(source.sessions.iter_mut().map(|session| &mut session.cluster))
+        .chain(source.lost_attempts.iter_mut().filter_map(|lost| lost.cluster.as_mut()))
+        .chain(source.failed_processes.iter_mut().map(|failed| &mut failed.cluster))
+        .chain(source.refused_workers.iter_mut().map(|refused| &mut refused.cluster))
+        .chain(source.cut_output.iter_mut().map(|cut| &mut cut.cluster));
+    clusters.for_each(|name| *name = renamer.cluster(name));
+    let processes = (source.lost_attempts.iter_mut().map(|lost| &mut lost.process))
+        .chain(source.failed_processes.iter_mut().map(|failed| &mut failed.process))
+        .chain(source.cut_output.iter_mut().map(|cut| &mut cut.process));
+    processes.for_each(|name| *name = renamer.process(name).unwrap_or_else(|| name.clone()));
+    source.sessions.iter_mut().for_each(|session| {
+        session.session = session.session.saturating_add(renamer.session_offset)
+    });
+    source.lost_attempts.iter_mut().for_each(|lost| lost.attempt = renamer.attempt(&lost.attempt));
+    merged.clusters.extend(source.clusters);
+    merged.failures.extend(source.failures);
+    merged.sessions.extend(source.sessions);
+    merged.lost_attempts.extend(source.lost_attempts);
+    merged.failed_processes.extend(source.failed_processes);
+    merged.refused_workers.extend(source.refused_workers);
+    merged.cut_output.extend(source.cut_output);
 }
 
-impl Names {
+impl PartRenamer {
     fn cluster(&self, name: &str) -> String {
         // The cluster of a cell is often named after it.
-        match self.before.as_deref().filter(|target| *target != name) {
+        match self.prefix.as_deref().filter(|target| *target != name) {
             Some(target) if target.ends_with(&format!("-{name}")) => {
-                format!("{target}{}", self.after)
+                format!("{target}{}", self.suffix)
             }
-            Some(target) => format!("{target}-{name}{}", self.after),
-            None => format!("{name}{}", self.after),
+            Some(target) => format!("{target}-{name}{}", self.suffix),
+            None => format!("{name}{}", self.suffix),
         }
     }
 
     /// A name such as `s0p3`.
     fn process(&self, name: &str) -> Option<String> {
-        let (session, rest) = name.strip_prefix('s')?.split_once('p')?;
-        Some(format!("s{}p{rest}", session.parse::<u32>().ok()?.saturating_add(self.sessions)))
+        let (session, process_number) = name.strip_prefix('s')?.split_once('p')?;
+        Some(format!(
+            "s{}p{process_number}",
+            session.parse::<u32>().ok()?.saturating_add(self.session_offset)
+        ))
     }
 
     /// A name such as `t0g12#1`.
     fn attempt(&self, name: &str) -> String {
-        name.split_once('g')
-            .map_or_else(|| name.to_owned(), |(_, rest)| format!("t{}g{rest}", self.target))
+        name.split_once('g').map_or_else(
+            || name.to_owned(),
+            |(_, group_and_attempt)| format!("t{}g{group_and_attempt}", self.target_index),
+        )
     }
 }

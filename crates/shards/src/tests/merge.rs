@@ -13,13 +13,13 @@ use serde_json::{Value, from_value, json};
 
 use crate::division::Division;
 use crate::merge::{Job, Report, Summary, join, sort};
-use crate::record::{Divided, Record};
+use crate::record::{DivisionRecord, Record};
 use crate::shard::{LABEL, Shard};
 use crate::tests::suite::{catalog, duration, groups};
 
 /// What a job leaves.
 #[derive(Clone, Debug)]
-struct Left {
+struct JobOutput {
     job: Job,
     report: Result<Report, String>,
 }
@@ -32,7 +32,7 @@ fn at(second: i64) -> GoTime {
 }
 
 /// The results of a run of ten seconds in which the specs in these lines fail.
-fn run(whole: &Catalog, shard: Option<Shard>, failing: &[u32], second: i64) -> Left {
+fn run(whole: &Catalog, shard: Option<Shard>, failing: &[u32], second: i64) -> JobOutput {
     let division = Division::of(whole, shard.map_or(1, Shard::count), duration);
     let own = shard.map_or_else(|| whole.clone(), |shard| division.catalog(whole, shard));
     let mut specs = own.specs.clone();
@@ -82,18 +82,18 @@ fn run(whole: &Catalog, shard: Option<Shard>, failing: &[u32], second: i64) -> L
     });
     let (record, summary) = (from_value(record).unwrap(), Ok(from_value(summary).unwrap()));
     let report = Ok(Report { suite: from_value(suite).unwrap(), specs: reports });
-    Left {
+    JobOutput {
         job: Job { record, summary, timeline: Default::default(), plugins: Default::default() },
         report,
     }
 }
 
-fn shards(whole: &Catalog, count: u32, failing: &[u32]) -> Vec<Left> {
+fn shards(whole: &Catalog, count: u32, failing: &[u32]) -> Vec<JobOutput> {
     Shard::all(count).map(|shard| run(whole, Some(shard), failing, shard.number().into())).collect()
 }
 
 /// The merged run, and the specs in the report of its last target.
-fn merge(all: &[Left]) -> (RunJson, States) {
+fn merge(all: &[JobOutput]) -> (RunJson, States) {
     let jobs = Vec::from_iter(all.iter().map(|left| left.job.clone()));
     let targets = sort(&jobs);
     let (mut summary, mut states) = (Summary::new("merged", &targets).unwrap(), Vec::new());
@@ -150,12 +150,12 @@ proptest! {
     }
 }
 
-impl Left {
+impl JobOutput {
     fn record(&mut self) -> &mut Record {
         self.job.record.as_mut().unwrap()
     }
 
-    fn divided(&mut self) -> &mut Divided {
+    fn divided(&mut self) -> &mut DivisionRecord {
         self.record().targets[0].divided.as_mut().unwrap()
     }
 
@@ -187,14 +187,14 @@ fn suite(specs: u32) -> Catalog {
     catalog(&Vec::from_iter((0..specs).map(|number| (false, vec![(number, Selection::Selected)]))))
 }
 
-fn third(whole: &Catalog, failing: &[u32], second: i64) -> Left {
+fn third(whole: &Catalog, failing: &[u32], second: i64) -> JobOutput {
     run(whole, Some("3/3".parse().unwrap()), failing, second)
 }
 
 #[test]
-fn a_shard_that_is_cut_or_foreign_is_named() {
-    type Spoil = fn(&mut Left);
-    let cases: &[(&str, Spoil)] = &[
+fn a_truncated_or_unrelated_shard_is_reported() {
+    type Corruption = fn(&mut JobOutput);
+    let cases: &[(&str, Corruption)] = &[
         ("SHA-256 other, not abc", |shard| {
             *shard = third(&Catalog { suite_digest: "other".into(), ..suite(12) }, &[], 3)
         }),
@@ -227,7 +227,7 @@ fn a_shard_that_is_cut_or_foreign_is_named() {
         }),
         ("has 11 specs, not 12", |shard| drop(shard.report().specs.remove(0))),
         ("has not divided", |shard| shard.record().targets[0].divided = None),
-        ("has no result for a spec", Left::forget_a_result),
+        ("has no result for a spec", JobOutput::forget_a_result),
         ("too many results", |shard| {
             shard.report().specs[11] = SpecSummary {
                 state: SpecState::Skipped,
@@ -263,9 +263,9 @@ fn a_shard_that_is_cut_or_foreign_is_named() {
 }
 
 #[test]
-fn of_a_repeated_job_the_newer_result_counts() {
+fn the_newer_result_of_a_retried_job_counts() {
     let (whole, every) = (suite(12), Vec::from_iter(0..12));
-    let with = |first: &[u32], again: Left| {
+    let with = |first: &[u32], again: JobOutput| {
         let mut all = shards(&whole, 3, &[]);
         all[2] = third(&whole, first, 3);
         all.insert(0, again);
@@ -312,11 +312,11 @@ fn a_matrix_is_sorted_into_targets() {
         all.extend(cell);
     }
     let (merged, _) = merge(&all);
-    let found = Vec::from_iter(
+    let actual = Vec::from_iter(
         merged.targets.iter().map(|target| (&*target.name, &*target.dir, target.verdict.unwrap())),
     );
     assert_eq!(
-        found,
+        actual,
         [
             ("t-calico", "t-calico", Verdict::Passed),
             ("t-cilium/1.20", "t-cilium-1.20", Verdict::Failed)

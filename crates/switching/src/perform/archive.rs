@@ -8,44 +8,44 @@ use std::path::{Component, Path, PathBuf};
 use multibeam_reader::sonobuoy_results;
 use multibeam_results::export::sonobuoy::{HEALTH, INFO, Item, RESULTS};
 use multibeam_runner::Error;
-use multibeam_runner::files::{each_in_archive, write_whole};
+use multibeam_runner::files::{each_in_archive, write_creating_dirs};
 use serde_json::Value;
 
 /// The limit for all files together that sum up the results of an archive.
 const MAX_BYTES: usize = 256 << 20;
 
 /// What an archive says about its plugins and its cluster.
-pub(super) struct Summaries(BTreeMap<String, Vec<u8>>);
+pub(super) struct ArchiveSummaries(BTreeMap<String, Vec<u8>>);
 
-fn results_of(plugin: &str) -> String {
+fn results_path(plugin: &str) -> String {
     format!("plugins/{plugin}/{RESULTS}")
 }
 
-impl Summaries {
+impl ArchiveSummaries {
     /// Reads an archive, or a directory with its files.
     pub(super) fn read(archive: &Path) -> Result<Self, Error> {
         let (mut files, mut bytes_left) = (BTreeMap::new(), MAX_BYTES);
         let mut keep = |name: &str, content: &mut dyn Read| {
-            let too_much =
+            let too_large =
                 || io::Error::other(format!("expected at most {} MiB of results", MAX_BYTES >> 20));
             let bytes =
-                multibeam_files::read_at_most(content, bytes_left as u64)?.ok_or_else(too_much)?;
+                multibeam_files::read_at_most(content, bytes_left as u64)?.ok_or_else(too_large)?;
             bytes_left -= bytes.len();
             files.insert(name.to_owned(), bytes);
             Ok(())
         };
         if archive.is_dir() {
             let plugins = fs::read_dir(archive.join("plugins")).into_iter().flatten().flatten();
-            let names = plugins.map(|plugin| results_of(&plugin.file_name().to_string_lossy()));
+            let names = plugins.map(|plugin| results_path(&plugin.file_name().to_string_lossy()));
             for name in names.chain([INFO, HEALTH].map(str::to_owned)) {
-                with_file(archive, &name, &mut |content| keep(&name, content))?;
+                visit_archive_file(archive, &name, &mut |content| keep(&name, content))?;
             }
         } else {
             each_file(archive, &mut |name, content| {
                 let is_results =
-                    name.split('/').nth(1).is_some_and(|plugin| name == results_of(plugin));
-                let is_wanted = is_results || [INFO, HEALTH].contains(&name);
-                if is_wanted { keep(name, content) } else { Ok(()) }
+                    name.split('/').nth(1).is_some_and(|plugin| name == results_path(plugin));
+                let is_summary = is_results || [INFO, HEALTH].contains(&name);
+                if is_summary { keep(name, content) } else { Ok(()) }
             })?;
         }
         Ok(Self(files))
@@ -69,12 +69,12 @@ impl Summaries {
     }
 
     pub(super) fn results_file(&self, plugin: &str) -> Result<&[u8], Error> {
-        self.file(&results_of(plugin))
+        self.file(&results_path(plugin))
     }
 
     pub(super) fn results(&self, plugin: &str) -> Result<Item, Error> {
         sonobuoy_results(self.results_file(plugin)?)
-            .map_err(|error| Error::input(results_of(plugin)).caused_by(error))
+            .map_err(|error| Error::input(results_path(plugin)).caused_by(error))
     }
 }
 
@@ -83,60 +83,62 @@ impl Summaries {
 /// # Errors
 /// When it cannot be read, or has no results of the plugin e2e.
 pub fn failed_specs(archive: &Path) -> Result<Vec<String>, Error> {
-    let results = Summaries::read(archive)?.results("e2e")?;
+    let results = ArchiveSummaries::read(archive)?.results("e2e")?;
     let failed = results.leaves().into_iter().filter(|test| test.has_failed());
     Ok(failed.filter_map(|test| test.name.strip_prefix("[It] ")).map(str::to_owned).collect())
 }
 
-/// Passes one file of an archive or directory to `take`, and returns whether the file exists.
-pub(super) fn with_file(
+/// Passes one file of an archive or directory to `visit`, and returns whether the file exists.
+pub(super) fn visit_archive_file(
     archive: &Path,
     name: &str,
-    take: &mut dyn FnMut(&mut dyn Read) -> io::Result<()>,
+    visit: &mut dyn FnMut(&mut dyn Read) -> io::Result<()>,
 ) -> Result<bool, Error> {
-    let mut is_there = false;
+    let mut exists = false;
     if archive.is_dir() {
         // The name may be from the results, and links may lead anywhere.
-        let real = |path: &Path| fs::canonicalize(path).ok();
-        let is_inside = |path: &PathBuf| real(archive).is_some_and(|root| path.starts_with(root));
-        let Some(path) = real(&archive.join(name)).filter(|path| is_inside(path) && path.is_file())
+        let canonical = |path: &Path| fs::canonicalize(path).ok();
+        let is_inside =
+            |path: &PathBuf| canonical(archive).is_some_and(|root| path.starts_with(root));
+        let Some(path) =
+            canonical(&archive.join(name)).filter(|path| is_inside(path) && path.is_file())
         else {
             return Ok(false);
         };
-        let read = File::open(&path).and_then(|mut file| take(&mut file));
+        let read = File::open(&path).and_then(|mut file| visit(&mut file));
         return read
             .map(|()| true)
             .map_err(|error| Error::input(path.display().to_string()).caused_by(error));
     }
-    let wanted = Path::new(name).components().filter(|part| *part != Component::CurDir);
-    let wanted = PathBuf::from_iter(wanted);
-    each_file(archive, &mut |found, content| {
-        if is_there || Path::new(found) != wanted {
+    let normalized = Path::new(name).components().filter(|part| *part != Component::CurDir);
+    let normalized = PathBuf::from_iter(normalized);
+    each_file(archive, &mut |entry_name, content| {
+        if exists || Path::new(entry_name) != normalized {
             return Ok(());
         }
-        is_there = true;
-        take(content)
+        exists = true;
+        visit(content)
     })?;
-    Ok(is_there)
+    Ok(exists)
 }
 
 pub(super) fn unpack(archive: &Path, directory: &Path) -> Result<(), Error> {
     each_file(archive, &mut |name, content| {
         let copied =
-            write_whole(&directory.join(name), |out| Ok(io::copy(content, out).map(drop)?));
+            write_creating_dirs(&directory.join(name), |out| Ok(io::copy(content, out).map(drop)?));
         copied.map_err(|error| io::Error::other(error.to_string()))
     })
 }
 
-/// Passes each file of an archive to `take`. No name leads out of the archive.
+/// Passes each file of an archive to `visit`. No name leads out of the archive.
 fn each_file(
     archive: &Path,
-    take: &mut dyn FnMut(&str, &mut dyn Read) -> io::Result<()>,
+    visit: &mut dyn FnMut(&str, &mut dyn Read) -> io::Result<()>,
 ) -> Result<(), Error> {
-    let shown = archive.display();
-    match File::open(archive).and_then(|file| each_in_archive(file, "it", take)) {
+    let path = archive.display();
+    match File::open(archive).and_then(|file| each_in_archive(file, "it", visit)) {
         Ok(true) => Ok(()),
-        Ok(false) => Err(Error::input(format!("{shown} is not an archive"))),
-        Err(error) => Err(Error::input(shown.to_string()).caused_by(error)),
+        Ok(false) => Err(Error::input(format!("{path} is not an archive"))),
+        Err(error) => Err(Error::input(path.to_string()).caused_by(error)),
     }
 }

@@ -4,63 +4,66 @@ use std::io::{self, Write};
 use std::os::fd::AsFd as _;
 use std::process::Stdio;
 
-use multibeam_files::READER_GONE;
+use multibeam_files::BROKEN_PIPE_EXIT_STATUS;
 use multibeam_kubernetes::host::Executable;
 use multibeam_runner::{Error, Notices};
-use multibeam_text::ci::as_text;
+use multibeam_text::ci::escape_ci_commands;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tokio::io::AsyncReadExt as _;
 use tokio::process::{Child, Command};
 
-use crate::native::Native;
+use crate::native::NativeCommand;
 
 /// A command that is asked to end if nobody waits for it any more.
-struct Called(Child);
+struct TerminateOnDrop(Child);
 
-impl Drop for Called {
+impl Drop for TerminateOnDrop {
     fn drop(&mut self) {
-        if let Some(process) = self.0.id().and_then(|id| i32::try_from(id).ok()) {
-            let _ = kill(Pid::from_raw(process), Signal::SIGTERM);
+        if let Some(pid) = self.0.id().and_then(|id| i32::try_from(id).ok()) {
+            let _ = kill(Pid::from_raw(pid), Signal::SIGTERM);
         }
     }
 }
 
 /// Shows a command and calls it. Returns whether it has succeeded.
-pub(super) async fn call(native: &Native, notices: &Notices) -> Result<bool, Error> {
-    show(native, notices);
-    Ok(start(native, Stdio::inherit()).await?.is_some())
+pub(super) async fn echo_and_run(native: &NativeCommand, notices: &Notices) -> Result<bool, Error> {
+    echo_command(native, notices);
+    Ok(run_command(native, Stdio::inherit()).await?.is_some())
 }
 
-pub(super) fn show(native: &Native, notices: &Notices) {
+pub(super) fn echo_command(native: &NativeCommand, notices: &Notices) {
     notices.info(format_args!("+ {native}"));
 }
 
 /// Calls a command. Gives `None` if it has failed, and else its output if that is piped.
-pub(super) async fn start(native: &Native, output: Stdio) -> Result<Option<String>, Error> {
+pub(super) async fn run_command(
+    native: &NativeCommand,
+    output: Stdio,
+) -> Result<Option<String>, Error> {
     let mut command = Command::from(Executable::running().command());
     command.arg0("multibeam").args(native.args()).envs(native.env.clone());
     // These runs are always on this machine.
     command.env_remove("MULTIBEAM_ENDPOINT").stdout(output);
-    let ended = async {
-        let (mut called, mut text) = (Called(command.spawn()?), String::new());
-        if let Some(mut output) = called.0.stdout.take() {
+    let completion = async {
+        let (mut child, mut text) = (TerminateOnDrop(command.spawn()?), String::new());
+        if let Some(mut output) = child.0.stdout.take() {
             output.read_to_string(&mut text).await?;
         }
-        io::Result::Ok((called.0.wait().await?, text))
+        io::Result::Ok((child.0.wait().await?, text))
     };
-    let (status, text) = ended
+    let (status, text) = completion
         .await
         .map_err(|error| Error::environment("cannot call multibeam").caused_by(error))?;
-    if status.code() == Some(READER_GONE.into()) {
+    if status.code() == Some(BROKEN_PIPE_EXIT_STATUS.into()) {
         return Err(Error::environment("nobody reads the output any more, and the run continues"));
     }
     Ok(status.success().then_some(text))
 }
 
 /// Whether nobody reads the output any more, as after `| head`.
-pub(super) fn is_reader_gone() -> bool {
+pub(super) fn is_stdout_closed() -> bool {
     let stdout = io::stdout();
     // Without a request, only errors and hang-ups are reported.
     let mut output = [PollFd::new(stdout.as_fd(), PollFlags::empty())];
@@ -68,13 +71,13 @@ pub(super) fn is_reader_gone() -> bool {
 }
 
 /// Prints a text, in which a CI runner finds no command. Returns `true`, for a command that has succeeded.
-pub(super) fn say(out: &mut dyn Write, text: &str) -> Result<bool, Error> {
-    say_exactly(out, &as_text(text))
+pub(super) fn print_escaped(out: &mut dyn Write, text: &str) -> Result<bool, Error> {
+    print_verbatim(out, &escape_ci_commands(text))
 }
 
 /// Prints a text that has nothing from a cluster or a suite. Returns `true`, for a command that has succeeded. It is no
 /// error if the reader is gone, as with `| head`.
-pub(super) fn say_exactly(out: &mut dyn Write, text: &str) -> Result<bool, Error> {
+pub(super) fn print_verbatim(out: &mut dyn Write, text: &str) -> Result<bool, Error> {
     match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
             Err(Error::environment("cannot write the output").caused_by(error))

@@ -15,40 +15,40 @@ use multibeam_reader::plugins::records;
 use multibeam_results::export::Subject;
 use multibeam_results::layout::RunDirectory;
 use multibeam_results::plugins::{PLUGINS, PluginJson};
-use multibeam_runner::files::{read, read_text, unwritten, write_file};
-use multibeam_runner::run_file::clusters::without_cluster;
+use multibeam_runner::files::{read, read_text, write_error, write_file};
+use multibeam_runner::run_file::clusters::strip_cluster_prefix;
 use multibeam_runner::runs::access::RunAccess;
-use multibeam_runner::runs::conclusion::{is_under_way, written};
-use multibeam_runner::runs::export::sonobuoy_archive_with;
-use multibeam_runner::runs::paste::{RunAt, command};
+use multibeam_runner::runs::conclusion::{is_under_way, wait_until_written};
+use multibeam_runner::runs::export::write_sonobuoy_archive;
+use multibeam_runner::runs::paste::{RunAt, format_command};
 use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::runs::status;
-use multibeam_runner::snapshot::SNAPSHOTS;
+use multibeam_runner::snapshot::SNAPSHOTS_DIR;
 use multibeam_runner::suites::cache;
 use multibeam_runner::{Error, Notices};
 use multibeam_text::version::ClusterVersion;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use crate::native::Native;
-use crate::request::{Place, Tool};
+use crate::native::NativeCommand;
+use crate::request::{CurrentRunScope, Tool};
 
 /// How long a cluster may take to say which one it is.
 const IDENTITY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The file in the hidden directory of a run with the UID of its cluster.
-const CLUSTER_UID: &str = "cluster-uid";
+const CLUSTER_UID_FILE: &str = "cluster-uid";
 
 /// The file in the hidden directory of a run that says that it was started without the plugin `systemd-logs`. A script may
 /// take any plugin that has passed for its own.
-pub(super) const NO_JOURNALS: &str = "no-systemd-logs";
+pub(super) const NO_JOURNALS_MARKER: &str = "no-systemd-logs";
 
 /// The namespaces in a snapshot, and the largest such file that is read.
-const NAMESPACES: &str = "resources/cluster/core_v1_namespaces.json";
+const NAMESPACES_FILE: &str = "resources/cluster/core_v1_namespaces.json";
 const MAX_NAMESPACES_BYTES: usize = 64 << 20;
 
 /// The link to the current run of a place.
-pub(super) struct Current {
+pub(super) struct CurrentRunLink {
     link: PathBuf,
     /// The directory for new runs. It is not `./results`, which scripts make for themselves.
     pub(super) results: PathBuf,
@@ -56,34 +56,34 @@ pub(super) struct Current {
     notices: Notices,
 }
 
-/// The run that the link of a [`Current`] leads to.
-pub(super) struct Run {
+/// The run that the link of a [`CurrentRunLink`] leads to.
+pub(super) struct CurrentRun {
     pub(super) directory: RunDirectory,
     notices: Notices,
 }
 
-pub(super) fn access(place: &Place) -> Access {
-    let kubeconfig = place.kubeconfig.as_ref().map(PathBuf::from);
-    Access { cluster: String::new(), kubeconfig, context: place.context.clone() }
+pub(super) fn cluster_access(scope: &CurrentRunScope) -> Access {
+    let kubeconfig = scope.kubeconfig.as_ref().map(PathBuf::from);
+    Access { cluster: String::new(), kubeconfig, context: scope.context.clone() }
 }
 
 pub(super) async fn connect(
-    place: &Place,
+    scope: &CurrentRunScope,
 ) -> Result<(Cluster, Identity, ClusterVersion), ClusterError> {
     let timeouts = Timeouts { request: IDENTITY_TIMEOUT, ..Timeouts::default() };
-    let cluster = Cluster::open(&access(place), timeouts).await?;
+    let cluster = Cluster::open(&cluster_access(scope), timeouts).await?;
     let (identity, version) = cluster.identify_with_version().await?;
     Ok((cluster, identity, version))
 }
 
-pub(super) fn unanswered(error: &ClusterError) -> Error {
-    Error::environment(without_cluster(error, ""))
+pub(super) fn cluster_error(error: &ClusterError) -> Error {
+    Error::environment(strip_cluster_prefix(error, ""))
 }
 
 /// Forgets the current run of a place, unless it is in progress.
-pub(crate) fn forget_ended_run(place: &Place, notices: &Notices) {
-    let Ok(current) = Current::at_address(place, notices) else { return };
-    let Some(run) = current.get().filter(|run| !run.is_under_way()) else { return };
+pub(crate) fn forget_ended_run(scope: &CurrentRunScope, notices: &Notices) {
+    let Ok(current) = CurrentRunLink::at_address(scope, notices) else { return };
+    let Some(run) = current.get().filter(|run| !run.is_in_progress()) else { return };
     match current.forget() {
         Ok(()) => notices.note(format_args!(
             "the last run is no longer the current one; its results stay in {}",
@@ -93,22 +93,25 @@ pub(crate) fn forget_ended_run(place: &Place, notices: &Notices) {
     }
 }
 
-impl Current {
+impl CurrentRunLink {
     /// Finds the link, and forgets a run of an earlier cluster at this address. The run of a cluster that is down stays.
-    pub(super) async fn for_cluster(place: &Place, notices: &Notices) -> Result<Self, Error> {
-        let current = Self::at_address(place, notices)?;
+    pub(super) async fn for_cluster(
+        scope: &CurrentRunScope,
+        notices: &Notices,
+    ) -> Result<Self, Error> {
+        let current = Self::at_address(scope, notices)?;
         let Some(run) = current.get() else { return Ok(current) };
-        match connect(place).await {
-            Ok((_, cluster, _)) => current.keep_only_run_of(&cluster)?,
-            Err(error) if error.is_transient() || run.is_under_way() => {
-                let error = unanswered(&error);
+        match connect(scope).await {
+            Ok((_, cluster, _)) => current.forget_if_other_cluster(&cluster)?,
+            Err(error) if error.is_transient() || run.is_in_progress() => {
+                let error = cluster_error(&error);
                 notices
                     .warn(format_args!("this is the last run at the cluster's address: {error}"));
             }
             // A new cluster refuses the kubeconfig of the old one.
             Err(error) => {
                 let path = run.directory.path().display();
-                return Err(unanswered(&error)
+                return Err(cluster_error(&error)
                     .hint(format!("the results of the last run at this address are in {path}")));
             }
         }
@@ -116,7 +119,7 @@ impl Current {
     }
 
     /// Forgets the run if it has tested another cluster.
-    pub(super) fn keep_only_run_of(&self, cluster: &Identity) -> Result<(), Error> {
+    pub(super) fn forget_if_other_cluster(&self, cluster: &Identity) -> Result<(), Error> {
         let Some(run) = self.get() else { return Ok(()) };
         let path = run.directory.path().display();
         match run.cluster_uid() {
@@ -135,10 +138,10 @@ impl Current {
     }
 
     /// Finds the link by the cluster's address alone, without contacting the cluster.
-    pub(super) fn at_address(place: &Place, notices: &Notices) -> Result<Self, Error> {
-        let entry =
-            look_up(&access(place)).map_err(|error| Error::input(without_cluster(&error, "")))?;
-        let key = Sha256::digest(format!("{:?} {} {}", place.tool, entry.server, place.namespace));
+    pub(super) fn at_address(scope: &CurrentRunScope, notices: &Notices) -> Result<Self, Error> {
+        let entry = look_up(&cluster_access(scope))
+            .map_err(|error| Error::input(strip_cluster_prefix(&error, "")))?;
+        let key = Sha256::digest(format!("{:?} {} {}", scope.tool, entry.server, scope.namespace));
         let path =
             |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
         let state = path("XDG_STATE_HOME").or_else(|| Some(path("HOME")?.join(".local/state")));
@@ -150,17 +153,17 @@ impl Current {
         Ok(Self {
             link: state.join("current").join(hex::encode(&key[..16])),
             results: results.unwrap_or_else(|| state.join("results")),
-            tool: place.tool,
+            tool: scope.tool,
             notices: notices.clone(),
         })
     }
 
-    pub(super) fn get(&self) -> Option<Run> {
+    pub(super) fn get(&self) -> Option<CurrentRun> {
         let path = fs::read_link(&self.link).ok().filter(|path| path.is_dir())?;
-        Some(Run { directory: RunDirectory::at(&path), notices: self.notices.clone() })
+        Some(CurrentRun { directory: RunDirectory::at(&path), notices: self.notices.clone() })
     }
 
-    pub(super) fn require(&self) -> Result<Run, Error> {
+    pub(super) fn require(&self) -> Result<CurrentRun, Error> {
         self.get().ok_or_else(|| {
             Error::input("there is no run for this cluster and namespace")
                 .hint("only the machine and the user that have started a run know it")
@@ -168,62 +171,62 @@ impl Current {
     }
 
     pub(super) fn set(&self, run: &RunDirectory, cluster: &Identity) -> Result<(), Error> {
-        write_file(&run.hidden().join(CLUSTER_UID), cluster.uid.as_bytes())?;
-        let made = self.link.parent().map_or(Ok(()), fs::create_dir_all);
-        let linked = made.and_then(|()| symlink(run.path(), &self.link));
-        linked.map_err(|error| unwritten(&self.link, error))
+        write_file(&run.hidden().join(CLUSTER_UID_FILE), cluster.uid.as_bytes())?;
+        let created = self.link.parent().map_or(Ok(()), fs::create_dir_all);
+        let linked = created.and_then(|()| symlink(run.path(), &self.link));
+        linked.map_err(|error| write_error(&self.link, error))
     }
 
     /// Removes the link. The results of the run stay.
     pub(super) fn forget(&self) -> Result<(), Error> {
         match fs::remove_file(&self.link) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                Err(unwritten(&self.link, error))
+                Err(write_error(&self.link, error))
             }
             _ => Ok(()),
         }
     }
 }
 
-impl Run {
+impl CurrentRun {
     /// The UID of kube-system in its cluster. Runs of earlier releases have it only in their snapshot.
     fn cluster_uid(&self) -> Option<String> {
-        read_text(&self.directory.hidden().join(CLUSTER_UID)).ok().or_else(|| {
-            let mut snapshots = fs::read_dir(self.directory.path().join(SNAPSHOTS)).ok()?;
-            let file = snapshots.next()?.ok()?.path().join(NAMESPACES);
+        read_text(&self.directory.hidden().join(CLUSTER_UID_FILE)).ok().or_else(|| {
+            let mut snapshots = fs::read_dir(self.directory.path().join(SNAPSHOTS_DIR)).ok()?;
+            let file = snapshots.next()?.ok()?.path().join(NAMESPACES_FILE);
             let list: Value =
                 serde_json::from_slice(&read(&file, MAX_NAMESPACES_BYTES).ok()?).ok()?;
-            let mut all = list["items"].as_array()?.iter().map(|item| &item["metadata"]);
-            all.find(|namespace| namespace["name"] == "kube-system")?["uid"]
+            let mut namespaces = list["items"].as_array()?.iter().map(|item| &item["metadata"]);
+            namespaces.find(|namespace| namespace["name"] == "kube-system")?["uid"]
                 .as_str()
                 .map(str::to_owned)
         })
     }
 
     /// A `multibeam` command line about this run.
-    pub(super) fn native(&self, command: &str) -> Native {
+    pub(super) fn native_command(&self, command: &str) -> NativeCommand {
         let results = self.directory.results().to_string_lossy();
-        Native::new(&[command, &self.directory.name(), "--results", &results])
+        NativeCommand::new(&[command, &self.directory.name(), "--results", &results])
     }
 
     /// Whether a program works on the run.
-    pub(super) fn is_under_way(&self) -> bool {
+    pub(super) fn is_in_progress(&self) -> bool {
         is_under_way(&self.directory)
     }
 
-    pub(super) async fn until_over(&self) {
-        written(&self.directory).await;
+    pub(super) async fn wait_until_finished(&self) {
+        wait_until_written(&self.directory).await;
     }
 
     /// The status of the run's suite, as long as its program serves that.
     pub(super) async fn status(&self) -> Option<RunStatus> {
-        match RunAccess::at(self.directory.clone(), &self.notices)
+        match RunAccess::in_directory(self.directory.clone(), &self.notices)
             .await
             .map_err(|error| self.notices.warn(error))
             .ok()?
         {
-            RunAccess::Service(served) | RunAccess::Running(_, served) => {
-                status::current(&served).await.ok()
+            RunAccess::Service(client) | RunAccess::Running(_, client) => {
+                status::fetch_current_status(&client).await.ok()
             }
             RunAccess::Starting(_) | RunAccess::Finishing(..) | RunAccess::Idle(_) => None,
         }
@@ -232,19 +235,19 @@ impl Run {
     /// The run's plugins as they are now, each with its directory.
     pub(super) fn plugins(&self) -> Vec<(PathBuf, PluginJson)> {
         let targets = fs::read_dir(self.directory.path()).into_iter().flatten().flatten();
-        let of_target = |target: PathBuf| {
-            let all = records(&target).unwrap_or_default().into_iter();
-            all.map(move |plugin| (target.join(PLUGINS).join(&plugin.name), plugin))
+        let target_plugins = |target: PathBuf| {
+            let plugins = records(&target).unwrap_or_default().into_iter();
+            plugins.map(move |plugin| (target.join(PLUGINS).join(&plugin.name), plugin))
         };
-        targets.map(|entry| entry.path()).flat_map(of_target).collect()
+        targets.map(|entry| entry.path()).flat_map(target_plugins).collect()
     }
 
     /// The results of the run. It is an error if the run has not reached its end.
     pub(super) fn results(&self) -> Result<RunResults, Error> {
-        let found = RunResults::of(self.directory.path());
-        found.filter(|found| found.summary.ended.is_some()).ok_or_else(|| {
-            let place = RunAt::Here(self.directory.results());
-            let resume = command(&["run", "--resume", &self.directory.name()], place);
+        let results = RunResults::of(self.directory.path());
+        results.filter(|results| results.summary.ended.is_some()).ok_or_else(|| {
+            let location = RunAt::Here(self.directory.results());
+            let resume = format_command(&["run", "--resume", &self.directory.name()], location);
             Error::environment("the run has stopped before its end")
                 .hint(format!("`{resume}` continues it"))
         })
@@ -252,19 +255,20 @@ impl Run {
 }
 
 /// The archive of a run that has ended, and the name that Sonobuoy would give it. It is made when it is first needed.
-pub(super) fn archive(found: &RunResults) -> Result<(PathBuf, String), Error> {
+pub(super) fn ensure_archive(results: &RunResults) -> Result<(PathBuf, String), Error> {
     let no_target = || Error::input("the run has no target");
-    let target = found.summary.targets.first().ok_or_else(no_target)?;
-    let subject = Subject::of_any(&found.summary, target);
-    let directory = found.directory.join("sonobuoy");
+    let target = results.summary.targets.first().ok_or_else(no_target)?;
+    let exported_target = Subject::of_any(&results.summary, target);
+    let directory = results.directory.join("sonobuoy");
     let path = directory.join(format!("{}.tar.gz", target.dir));
-    let written = |path: &Path| fs::metadata(path).and_then(|file| file.modified()).ok();
+    let modified_at = |path: &Path| fs::metadata(path).and_then(|file| file.modified()).ok();
     // A resumed run has a newer summary.
-    if written(&path) <= written(&RunDirectory::at(&found.directory).summary()) {
-        let has_journals = !RunDirectory::at(&found.directory).hidden().join(NO_JOURNALS).exists();
-        sonobuoy_archive_with(found, target, &subject, has_journals, &directory)?;
+    if modified_at(&path) <= modified_at(&RunDirectory::at(&results.directory).summary()) {
+        let has_journals =
+            !RunDirectory::at(&results.directory).hidden().join(NO_JOURNALS_MARKER).exists();
+        write_sonobuoy_archive(results, target, &exported_target, has_journals, &directory)?;
     }
-    let started = jiff::Timestamp::from_second(subject.started).unwrap_or_default();
-    let uuid = multibeam_results::export::sonobuoy::uuid(&subject);
+    let started = jiff::Timestamp::from_second(exported_target.started).unwrap_or_default();
+    let uuid = multibeam_results::export::sonobuoy::uuid(&exported_target);
     Ok((path, format!("{}_sonobuoy_{uuid}.tar.gz", started.strftime("%Y%m%d%H%M"))))
 }

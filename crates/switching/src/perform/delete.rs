@@ -3,34 +3,34 @@
 use std::io::Write;
 use std::time::Duration;
 
-use multibeam_kubernetes::pods::OwnNamespace;
+use multibeam_kubernetes::pods::ManagedNamespace;
 use multibeam_kubernetes::{Cluster, ClusterError};
 use multibeam_results::layout::is_plain_name;
-use multibeam_runner::{Error, Notices, dry_runs};
+use multibeam_runner::{Error, Notices, dry_runs_dir};
 use multibeam_text::list;
 use tokio::time::{Instant, sleep};
 
-use super::call::{call, say};
-use super::current::{Current, Run, connect, unanswered};
-use crate::native::Native;
-use crate::request::{Place, Tool, Wait};
+use super::call::{echo_and_run, print_escaped};
+use super::current::{CurrentRun, CurrentRunLink, cluster_error, connect};
+use crate::native::NativeCommand;
+use crate::request::{CurrentRunScope, Tool, Wait};
 
 /// How often to look whether namespaces are gone.
-const POLL: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Ends the current run, deletes its namespaces, and forgets it. With `all`, also cleans the cluster.
 pub(super) async fn delete(
-    place: &Place,
+    scope: &CurrentRunScope,
     all: bool,
     wait: Option<Wait>,
     out: &mut dyn Write,
     notices: &Notices,
 ) -> Result<bool, Error> {
-    let current = Current::at_address(place, notices)?;
-    let run = current.get();
+    let run_link = CurrentRunLink::at_address(scope, notices)?;
+    let run = run_link.get();
     if let Some(run) = &run {
-        if run.is_under_way() {
-            if !end(run, notices).await? {
+        if run.is_in_progress() {
+            if !cancel_and_wait(run, notices).await? {
                 return Ok(false);
             }
         } else if !all && run.results().is_err() {
@@ -38,12 +38,12 @@ pub(super) async fn delete(
                 "the run did not reach its end (hint: `multibeam clean` removes what its specs have left)",
             );
         }
-        current.forget()?;
+        run_link.forget()?;
         let path = run.directory.path().display();
         notices.info(format_args!("the results of the run stay in {path}"));
     }
     let cluster = async {
-        let (cluster, ..) = connect(place).await?;
+        let (cluster, ..) = connect(scope).await?;
         if let Some(run) = &run {
             delete_namespaces(&cluster, &run.directory.name()).await?;
         }
@@ -51,29 +51,29 @@ pub(super) async fn delete(
     };
     let cluster = match cluster.await {
         Ok(cluster) => Some(cluster),
-        Err(error) if wait.is_some() && place.tool == Tool::Sonobuoy => {
-            return Err(unanswered(&error));
+        Err(error) if wait.is_some() && scope.tool == Tool::Sonobuoy => {
+            return Err(cluster_error(&error));
         }
         Err(error) => {
-            let error = unanswered(&error);
+            let error = cluster_error(&error);
             notices.warn(format_args!("namespaces of the run may still be there: {error}"));
             None
         }
     };
     // Cleaning removes what may keep a namespace from going, such as an API without a server.
-    let mut is_clean = !all || clean(place, false, notices).await?;
+    let mut is_clean = !all || run_multibeam_clean(scope, false, notices).await?;
     if let Some((cluster, wait)) = cluster.as_ref().zip(wait.as_ref()) {
-        until_gone(cluster, &current, wait.limit, notices).await?;
+        wait_for_deletion(cluster, &run_link, wait.limit, notices).await?;
         // What was left may have gone with the namespaces.
-        is_clean = is_clean || clean(place, false, notices).await?;
+        is_clean = is_clean || run_multibeam_clean(scope, false, notices).await?;
     }
     if !is_clean {
         return Ok(false);
     }
     // Scripts look for the word "deleted". Sonobuoy has it in its output if it waits, and else in its log.
-    let has_output = place.tool == Tool::Sonobuoy && wait.is_some_and(|wait| !wait.is_silent);
+    let has_output = scope.tool == Tool::Sonobuoy && wait.is_some_and(|wait| !wait.is_silent);
     if has_output && (all || run.is_some()) {
-        return say(out, "The run and its namespaces have been deleted\n");
+        return print_escaped(out, "The run and its namespaces have been deleted\n");
     }
     notices.info(match run {
         Some(_) => "the run has been deleted",
@@ -83,25 +83,29 @@ pub(super) async fn delete(
 }
 
 /// Shows what [`delete`] would do.
-pub(super) async fn preview(place: &Place, all: bool, notices: &Notices) -> Result<bool, Error> {
-    if let Some(run) = Current::at_address(place, notices)?.get() {
+pub(super) async fn preview(
+    scope: &CurrentRunScope,
+    all: bool,
+    notices: &Notices,
+) -> Result<bool, Error> {
+    if let Some(run) = CurrentRunLink::at_address(scope, notices)?.get() {
         let path = run.directory.path().display();
         notices.info(format_args!("the run in {path} would be ended and forgotten"));
     }
-    Ok(!all || clean(place, true, notices).await?)
+    Ok(!all || run_multibeam_clean(scope, true, notices).await?)
 }
 
 /// Cancels a run, and returns whether it is over.
-async fn end(run: &Run, notices: &Notices) -> Result<bool, Error> {
-    if call(&run.native("cancel"), notices).await? {
-        run.until_over().await;
+async fn cancel_and_wait(run: &CurrentRun, notices: &Notices) -> Result<bool, Error> {
+    if echo_and_run(&run.native_command("cancel"), notices).await? {
+        run.wait_until_finished().await;
     }
-    Ok(!run.is_under_way())
+    Ok(!run.is_in_progress())
 }
 
 /// Deletes the namespaces that a run has left. It deletes them itself unless it is killed.
 async fn delete_namespaces(cluster: &Cluster, run: &str) -> Result<(), ClusterError> {
-    for namespace in OwnNamespace::list(cluster).await? {
+    for namespace in ManagedNamespace::list(cluster).await? {
         if namespace.run.as_deref() == Some(run) && !namespace.is_terminating {
             namespace.delete(cluster).await?;
         }
@@ -109,47 +113,52 @@ async fn delete_namespaces(cluster: &Cluster, run: &str) -> Result<(), ClusterEr
     Ok(())
 }
 
-async fn clean(place: &Place, dry_run: bool, notices: &Notices) -> Result<bool, Error> {
-    let is_shared = !["sonobuoy", "conformance"].contains(&place.namespace.as_str());
+async fn run_multibeam_clean(
+    scope: &CurrentRunScope,
+    dry_run: bool,
+    notices: &Notices,
+) -> Result<bool, Error> {
+    let is_shared = !["sonobuoy", "conformance"].contains(&scope.namespace.as_str());
     if is_shared {
         notices.note("other namespaces may hold the runs of others, so nothing more is removed (hint: `multibeam clean`)");
     }
     let mut clean =
-        Native::new(&["clean", if dry_run || is_shared { "--dry-run" } else { "--yes" }]);
-    place.name_in(&mut clean);
-    call(&clean, notices).await
+        NativeCommand::new(&["clean", if dry_run || is_shared { "--dry-run" } else { "--yes" }]);
+    scope.add_cluster_flags(&mut clean);
+    echo_and_run(&clean, notices).await
 }
 
 /// Waits for the terminating namespaces of this user's runs, also of those that an earlier `delete` has forgotten.
-async fn until_gone(
+async fn wait_for_deletion(
     cluster: &Cluster,
-    current: &Current,
+    run_link: &CurrentRunLink,
     limit: Duration,
     notices: &Notices,
 ) -> Result<(), Error> {
-    let places = [current.results.clone(), dry_runs(notices)];
-    let is_own =
-        |run: &str| is_plain_name(run) && places.iter().any(|runs| runs.join(run).is_dir());
-    let (begun, mut shown) = (Instant::now(), String::new());
+    let results_dirs = [run_link.results.clone(), dry_runs_dir(notices)];
+    let is_local_run =
+        |run: &str| is_plain_name(run) && results_dirs.iter().any(|runs| runs.join(run).is_dir());
+    let (started_at, mut last_reported) = (Instant::now(), String::new());
     loop {
-        let mut left = OwnNamespace::list(cluster).await.map_err(|error| unanswered(&error))?;
-        left.retain(|namespace| {
-            namespace.is_terminating && namespace.run.as_deref().is_none_or(is_own)
+        let mut terminating =
+            ManagedNamespace::list(cluster).await.map_err(|error| cluster_error(&error))?;
+        terminating.retain(|namespace| {
+            namespace.is_terminating && namespace.run.as_deref().is_none_or(is_local_run)
         });
-        if left.is_empty() {
+        if terminating.is_empty() {
             return Ok(());
         }
-        let names = list(&Vec::from_iter(left.into_iter().map(|namespace| namespace.name)));
-        if begun.elapsed() >= limit {
+        let names = list(&Vec::from_iter(terminating.into_iter().map(|namespace| namespace.name)));
+        if started_at.elapsed() >= limit {
             return Err(Error::environment(format!(
                 "timed out waiting, and these namespaces are still terminating: {names}"
             ))
             .hint("`kubectl describe namespace` shows what holds them"));
         }
-        if names != shown {
+        if names != last_reported {
             notices.info(format_args!("waiting for terminating namespaces: {names}"));
-            shown = names;
+            last_reported = names;
         }
-        sleep(POLL).await;
+        sleep(POLL_INTERVAL).await;
     }
 }

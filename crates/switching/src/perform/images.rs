@@ -5,28 +5,29 @@ use std::io::{self, Write};
 
 use multibeam_images::{release_of, usual_repo_list};
 use multibeam_kubernetes::{Cluster, Timeouts};
-use multibeam_runner::files::{unwritten, write_file};
+use multibeam_runner::files::{write_error, write_file};
 use multibeam_runner::suites::cache;
 use multibeam_runner::suites::repo_list::{LIST, REPO};
 use multibeam_runner::{Error, Notices};
 
-use super::call::{self, call, say, show};
-use super::current::{access, unanswered};
-use crate::native::Native;
-use crate::request::{Images, Place};
+use super::call::{self, echo_and_run, echo_command, print_escaped};
+use super::current::{cluster_access, cluster_error};
+use crate::native::NativeCommand;
+use crate::request::{CurrentRunScope, Images};
 
 /// The version of a cluster.
-pub(super) async fn version_of(place: &Place) -> Result<String, Error> {
-    let asked =
-        async { Cluster::open(&access(place), Timeouts::default()).await?.identify().await };
-    asked.await.map(|identity| identity.git_version).map_err(|error| unanswered(&error))
+pub(super) async fn cluster_version(scope: &CurrentRunScope) -> Result<String, Error> {
+    let identify = async {
+        Cluster::open(&cluster_access(scope), Timeouts::default()).await?.identify().await
+    };
+    identify.await.map(|identity| identity.git_version).map_err(|error| cluster_error(&error))
 }
 
-pub(super) async fn work(
+pub(super) async fn run_task(
     task: Images,
     release: Option<String>,
     dry_run: bool,
-    place: &Place,
+    scope: &CurrentRunScope,
     out: &mut dyn Write,
     notices: &Notices,
 ) -> Result<bool, Error> {
@@ -34,15 +35,15 @@ pub(super) async fn work(
         Some(release) => release,
         None => {
             let hint = "--kubernetes-version names the release without a cluster";
-            let version = version_of(place).await.map_err(|error| error.hint(hint))?;
+            let version = cluster_version(scope).await.map_err(|error| error.hint(hint))?;
             let unknown =
                 || Error::input(format!("cannot tell the release of {version}")).hint(hint);
             release_of(&version).ok_or_else(unknown)?
         }
     };
     let cache = cache::directory(notices);
-    let pulled = cache.join("pulled").join(&release);
-    let mut native = Native::new(&["images", "mirror", "--release", &release]);
+    let pull_dir = cache.join("pulled").join(&release);
+    let mut native = NativeCommand::new(&["images", "mirror", "--release", &release]);
     native.words.extend(dry_run.then(|| "--dry-run".to_owned()));
     let architecture = match std::env::consts::ARCH {
         "x86_64" => "amd64",
@@ -51,27 +52,29 @@ pub(super) async fn work(
         same => same,
     };
     // As with docker.
-    native.flag("platform", [format!("linux/{architecture}")]);
-    if pulled.is_dir() && task != Images::Pull {
-        native.flag("from", [pulled.to_string_lossy()]);
+    native.add_flag("platform", [format!("linux/{architecture}")]);
+    if pull_dir.is_dir() && task != Images::Pull {
+        native.add_flag("from", [pull_dir.to_string_lossy()]);
     }
     match task {
         Images::List(registry) => {
-            native = Native::new(&["images", "list", "--release", &release]);
-            native.flag("registry", registry);
+            native = NativeCommand::new(&["images", "list", "--release", &release]);
+            native.add_flag("registry", registry);
         }
-        Images::Pull => native.words.push(pulled.to_string_lossy().into_owned()),
+        Images::Pull => native.words.push(pull_dir.to_string_lossy().into_owned()),
         Images::Push(variable, value) => {
-            let other = [LIST, REPO]
+            let conflicting_variables = [LIST, REPO]
                 .into_iter()
                 .filter(|name| *name != variable && std::env::var_os(name).is_some());
-            native.env =
-                other.map(|name| (name, String::new())).chain([(variable, value)]).collect();
+            native.env = conflicting_variables
+                .map(|name| (name, String::new()))
+                .chain([(variable, value)])
+                .collect();
         }
         Images::PushFlat(registry) => {
-            let (usual, file) =
+            let (default_list, file) =
                 (usual_repo_list(), cache.join(format!("{}.yaml", registry.replace('/', "_"))));
-            let keys = usual.lines().filter_map(|line| line.split(':').next());
+            let keys = default_list.lines().filter_map(|line| line.split(':').next());
             let list = String::from_iter(keys.map(|key| format!("{key}: {registry}\n")));
             write_file(&file, list.as_bytes())?;
             native.env.push((LIST, file.to_string_lossy().into_owned()));
@@ -79,23 +82,26 @@ pub(super) async fn work(
         Images::Download => {
             let name = format!("kubernetes_e2e_images_{release}.tar");
             native.words.push(name.clone());
-            show(&native, notices);
+            echo_command(&native, notices);
             // Scripts take the output for the name of the file.
-            let Some(said) = call::start(&native, std::process::Stdio::piped()).await? else {
+            let Some(output) = call::run_command(&native, std::process::Stdio::piped()).await?
+            else {
                 return Ok(false);
             };
-            notices.info(said.trim_end());
-            return say(out, &format!("{name}\n"));
+            notices.info(output.trim_end());
+            return print_escaped(out, &format!("{name}\n"));
         }
-        Images::Delete if dry_run => return say(out, &format!("{}\n", pulled.display())),
+        Images::Delete if dry_run => {
+            return print_escaped(out, &format!("{}\n", pull_dir.display()));
+        }
         Images::Delete => {
-            return match fs::remove_dir_all(&pulled) {
+            return match fs::remove_dir_all(&pull_dir) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                    Err(unwritten(&pulled, error))
+                    Err(write_error(&pull_dir, error))
                 }
                 _ => Ok(true),
             };
         }
     }
-    call(&native, notices).await
+    echo_and_run(&native, notices).await
 }

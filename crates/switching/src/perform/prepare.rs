@@ -2,35 +2,35 @@
 
 use std::io::Write as _;
 
-use multibeam_images::internal::download;
+use multibeam_images::internal::download_small_file;
 use multibeam_images::{ImageError, SuiteSource, release_of};
 use multibeam_runner::error::OrFail as _;
-use multibeam_runner::files::{MAX_TEXT, unwritten};
-use multibeam_runner::suites::images::{get, source};
+use multibeam_runner::files::{MAX_TEXT, write_error};
+use multibeam_runner::suites::images::{fetch_suite, suite_source};
 use multibeam_runner::{Error, ErrorKind, Notices};
 use tempfile::NamedTempFile;
 
-use crate::native::{Native, REGISTRY, without_login};
+use crate::native::{NativeCommand, REGISTRY_ENV, without_credentials};
 
 /// Replaces each URL of a plugin by a file. A run that has started no longer needs the files.
 pub(super) async fn download_plugins(
-    native: &mut Native,
+    native: &mut NativeCommand,
     notices: &Notices,
 ) -> Result<Vec<NamedTempFile>, Error> {
     let mut files = Vec::new();
-    for at in 1..native.words.len() {
-        let url = &native.words[at];
-        if native.words[at - 1] != "--plugin" || !url.contains("://") {
+    for index in 1..native.words.len() {
+        let url = &native.words[index];
+        if native.words[index - 1] != "--plugin" || !url.contains("://") {
             continue;
         }
-        let shown = without_login(url);
-        let definition = download(url, MAX_TEXT as u64).await.map_err(|error| {
-            Error::environment(format!("cannot download the plugin {shown}")).caused_by(error)
+        let safe_url = without_credentials(url);
+        let definition = download_small_file(url, MAX_TEXT as u64).await.map_err(|error| {
+            Error::environment(format!("cannot download the plugin {safe_url}")).caused_by(error)
         })?;
         let mut file = NamedTempFile::with_suffix(".yaml").or_fail(ErrorKind::Environment)?;
-        file.write_all(&definition).map_err(|error| unwritten(file.path(), error))?;
-        notices.info(format_args!("downloaded the plugin {shown} to {}", file.path().display()));
-        native.words[at] = file.path().to_string_lossy().into_owned();
+        file.write_all(&definition).map_err(|error| write_error(file.path(), error))?;
+        notices.info(format_args!("downloaded the plugin {safe_url} to {}", file.path().display()));
+        native.words[index] = file.path().to_string_lossy().into_owned();
         files.push(file);
     }
     Ok(files)
@@ -38,13 +38,17 @@ pub(super) async fn download_plugins(
 
 /// Fetches the suite, and moves the run into pods if the registry does not give it to this machine. The nodes may have
 /// its image, or a mirror or a login of their own. `version` is that of the cluster.
-pub(super) async fn place_suite(native: &mut Native, version: &str, notices: &Notices) {
+pub(super) async fn fetch_suite_or_use_pods(
+    native: &mut NativeCommand,
+    version: &str,
+    notices: &Notices,
+) {
     let has_suite = native.value_of("mode").or(native.value_of("focus")).is_some();
     if !has_suite || native.is_dry_run() || native.value_of("pod-image").is_some() {
         return;
     }
-    let named = native.env.iter().find(|(name, _)| *name == REGISTRY);
-    let source = source(named.map(|(_, registry)| registry.as_str()));
+    let registry_var = native.env.iter().find(|(name, _)| *name == REGISTRY_ENV);
+    let source = suite_source(registry_var.map(|(_, registry)| registry.as_str()));
     let release = release_of(native.value_of("suite").unwrap_or(version));
     // The run itself reports all other problems.
     let (Ok(source @ SuiteSource::Registry(_)), Some(release)) = (source, release) else { return };
@@ -53,7 +57,7 @@ pub(super) async fn place_suite(native: &mut Native, version: &str, notices: &No
         | ImageError::Blocked { .. }
         | ImageError::Refused { .. }
         | ImageError::Registry { .. }),
-    ) = get(&source, &release, notices).await
+    ) = fetch_suite(&source, &release, notices).await
     {
         notices.note(format_args!(
             "the suite runs in pods, because this machine cannot get it: {error}"

@@ -5,41 +5,44 @@ use std::io::{self, Write};
 
 use multibeam_results::export::sonobuoy::{HEALTH, Item};
 use multibeam_runner::Error;
-use multibeam_text::{clean, clean_lines};
+use multibeam_text::{sanitize_line, sanitize_lines};
 use serde_json::Value;
 
-use super::archive::{Summaries, with_file};
-use super::call::say;
+use super::archive::{ArchiveSummaries, visit_archive_file};
+use super::call::print_escaped;
 use crate::request::{ResultsMode, ResultsQuery};
 
 /// The health of the cluster is shown like a plugin with this name.
-const CLUSTER: &str = "sonobuoy";
+const HEALTH_PLUGIN: &str = "sonobuoy";
 
 pub(super) fn show(query: &ResultsQuery, out: &mut dyn Write) -> Result<bool, Error> {
-    let summaries = Summaries::read(&query.archive)?;
+    let summaries = ArchiveSummaries::read(&query.archive)?;
     let plugins = match &query.plugin {
         Some(plugin) => vec![plugin.clone()],
-        None => [summaries.plugins()?, vec![CLUSTER.to_owned()]].concat(),
+        None => [summaries.plugins()?, vec![HEALTH_PLUGIN.to_owned()]].concat(),
     };
     // What is wrong with one plugin does not hide the others.
-    let mut shown = Ok(true);
+    let mut result = Ok(true);
     for (index, plugin) in plugins.iter().enumerate() {
         if index > 0 {
-            say(out, "\n")?;
+            print_escaped(out, "\n")?;
         }
-        shown = show_plugin(&summaries, plugin, query, out).and(shown);
+        result = show_plugin(&summaries, plugin, query, out).and(result);
     }
-    shown
+    result
 }
 
 fn show_plugin(
-    summaries: &Summaries,
+    summaries: &ArchiveSummaries,
     plugin: &str,
     query: &ResultsQuery,
     out: &mut dyn Write,
 ) -> Result<bool, Error> {
-    let file =
-        if plugin == CLUSTER { summaries.file(HEALTH)? } else { summaries.results_file(plugin)? };
+    let file = if plugin == HEALTH_PLUGIN {
+        summaries.file(HEALTH)?
+    } else {
+        summaries.results_file(plugin)?
+    };
     let file = String::from_utf8_lossy(file);
     let tree = || {
         let (root, name) = (summaries.results(plugin)?, query.node.as_deref());
@@ -49,11 +52,17 @@ fn show_plugin(
             .ok_or_else(|| Error::input(format!("{plugin} has no item {name:?}")))
     };
     match (query.mode, plugin) {
-        (ResultsMode::Readable, _) => say(out, &file.replace("\\n", "\n").replace("\\t", "\t")),
-        (ResultsMode::Dump, _) | (ResultsMode::Detailed, CLUSTER) => say(out, &file),
-        (ResultsMode::Report, CLUSTER) => say(out, &clean_lines(&health(&summaries.json(HEALTH)?))),
-        (ResultsMode::Report, _) => say(out, &report(&tree()?)),
-        (ResultsMode::Detailed, _) => details(&tree()?, &[], plugin, query, out),
+        (ResultsMode::Readable, _) => {
+            print_escaped(out, &file.replace("\\n", "\n").replace("\\t", "\t"))
+        }
+        (ResultsMode::Dump, _) | (ResultsMode::Detailed, HEALTH_PLUGIN) => {
+            print_escaped(out, &file)
+        }
+        (ResultsMode::Report, HEALTH_PLUGIN) => {
+            print_escaped(out, &sanitize_lines(&health_report(&summaries.json(HEALTH)?)))
+        }
+        (ResultsMode::Report, _) => print_escaped(out, &report(&tree()?)),
+        (ResultsMode::Detailed, _) => print_details(&tree()?, &[], plugin, query, out),
     }
 }
 
@@ -66,75 +75,86 @@ fn find<'a>(item: &'a Item, name: &str) -> Option<&'a Item> {
 fn report(item: &Item) -> String {
     let mut counts = item.counts();
     let total: usize = counts.values().sum();
-    let mut take = |status| counts.remove(status).unwrap_or(0);
+    let mut take_count = |status| counts.remove(status).unwrap_or(0);
     let (passed, failed, skipped) =
-        (take("passed"), take("failed") + take("timeout"), take("skipped"));
-    let (name, status) = (clean(&item.name), clean(&item.status));
+        (take_count("passed"), take_count("failed") + take_count("timeout"), take_count("skipped"));
+    let (name, status) = (sanitize_line(&item.name), sanitize_line(&item.status));
     let mut text = format!(
         "Plugin: {name}\nStatus: {status}\nTotal: {total}\nPassed: {passed}\nFailed: {failed}\nSkipped: {skipped}\n"
     );
-    text.extend(counts.iter().map(|(status, count)| format!("{}: {count}\n", clean(status))));
+    text.extend(
+        counts.iter().map(|(status, count)| format!("{}: {count}\n", sanitize_line(status))),
+    );
     if failed > 0 {
         text += "\nFailed tests:\n";
     }
     for test in item.leaves().into_iter().filter(|test| test.has_failed()) {
-        let _ = writeln!(text, "{}", clean(test.name.strip_prefix("[It]").unwrap_or(&test.name)));
+        let _ = writeln!(
+            text,
+            "{}",
+            sanitize_line(test.name.strip_prefix("[It]").unwrap_or(&test.name))
+        );
     }
     text
 }
 
-/// Prints each test as JSON, and the content of each item that stands for a file. `above` are the names of its parents.
-fn details(
+/// Prints each test as JSON, and the content of each item that stands for a file. `parents` are the names of its parents.
+fn print_details(
     item: &Item,
-    above: &[&str],
+    parents: &[&str],
     plugin: &str,
     query: &ResultsQuery,
     out: &mut dyn Write,
 ) -> Result<bool, Error> {
-    let path = [above, &[&item.name]].concat();
+    let path = [parents, &[&item.name]].concat();
     if !item.items.is_empty() {
         item.items
             .iter()
-            .try_for_each(|child| details(child, &path, plugin, query, out).map(drop))?;
+            .try_for_each(|child| print_details(child, &path, plugin, query, out).map(drop))?;
         return Ok(true);
     }
     let Some(file) = item.meta.get("file").filter(|file| !file.is_empty()) else {
         let mut test = item.clone();
-        test.meta.insert("path".to_owned(), above.join("|"));
+        test.meta.insert("path".to_owned(), parents.join("|"));
         let line = serde_json::to_string(&test).map_err(|error| Error::input(error.to_string()))?;
-        return say(out, &(line + "\n"));
+        return print_escaped(out, &(line + "\n"));
     };
     if !query.skip_prefix {
-        say(out, &format!("{} ", clean(&path.join("|"))))?;
+        print_escaped(out, &format!("{} ", sanitize_line(&path.join("|"))))?;
     }
     let name = format!("plugins/{plugin}/{}", file.replace('\\', "/"));
     let mut copy = |content: &mut dyn io::Read| match io::copy(content, out) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error),
         _ => Ok(()),
     };
-    if !with_file(&query.archive, &name, &mut copy)? {
+    if !visit_archive_file(&query.archive, &name, &mut copy)? {
         return Err(Error::input(format!("the archive has no {name}")));
     }
-    say(out, "")
+    print_escaped(out, "")
 }
 
-fn health(cluster: &Value) -> String {
-    let word = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let mut text = format!("Run Details:\nAPI Server version: {}\n", word(&cluster["api_version"]));
+fn health_report(cluster: &Value) -> String {
+    let as_string = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+    let mut text =
+        format!("Run Details:\nAPI Server version: {}\n", as_string(&cluster["api_version"]));
     for (key, title, kind) in [("node_health", "Node", "nodes"), ("pod_health", "Pods", "pods")] {
         let number = |name: &str| cluster[key][name].as_u64().unwrap_or(0);
         let (healthy, total) = (number("healthy_nodes"), number("total_nodes"));
-        let share =
+        let percent_text =
             healthy.saturating_mul(100).checked_div(total).map(|percent| format!(" ({percent}%)"));
         if kind == "nodes" || total > 0 {
-            let _ =
-                writeln!(text, "{title} health: {healthy}/{total}{}", share.unwrap_or_default());
+            let _ = writeln!(
+                text,
+                "{title} health: {healthy}/{total}{}",
+                percent_text.unwrap_or_default()
+            );
         }
         let details = cluster[key]["details"].as_array().into_iter().flatten();
         let mut lines =
             Vec::from_iter(details.filter(|item| item["healthy"] != true).map(|item| {
                 let [namespace, name, ready, reason, message] =
-                    ["namespace", "name", "ready", "reason", "message"].map(|key| word(&item[key]));
+                    ["namespace", "name", "ready", "reason", "message"]
+                        .map(|key| as_string(&item[key]));
                 let name = if kind == "pods" { format!("{namespace}/{name}") } else { name };
                 format!("{name} Ready:{ready}: {reason}: {message}\n")
             }));

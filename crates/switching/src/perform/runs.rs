@@ -10,63 +10,65 @@ use multibeam_reader::{Outcome, Role, RunResults};
 use multibeam_results::layout::{JUNIT, LOG, RunDirectory};
 use multibeam_results::plugins::LOGS;
 use multibeam_runner::error::OrFail as _;
-use multibeam_runner::files::{read_text, unwritten, write_file, write_whole};
+use multibeam_runner::files::{read_text, write_creating_dirs, write_error, write_file};
 use multibeam_runner::runs::conclusion::conclude;
-use multibeam_runner::{Error, ErrorKind, Notices, dry_runs};
-use multibeam_text::{clean, clean_lines};
+use multibeam_runner::{Error, ErrorKind, Notices, dry_runs_dir};
+use multibeam_text::{sanitize_line, sanitize_lines};
 
 use super::archive::unpack;
-use super::call::{self, say, show};
-use super::current::{Current, NO_JOURNALS, Run, archive, connect, unanswered};
-use super::prepare::{download_plugins, place_suite};
-use crate::native::Native;
-use crate::request::{Place, Tool, Wait};
+use super::call::{self, echo_command, print_escaped};
+use super::current::{
+    CurrentRun, CurrentRunLink, NO_JOURNALS_MARKER, cluster_error, connect, ensure_archive,
+};
+use super::prepare::{download_plugins, fetch_suite_or_use_pods};
+use crate::native::NativeCommand;
+use crate::request::{CurrentRunScope, Tool, Wait};
 
 pub(super) async fn start(
-    place: &Place,
-    mut native: Native,
-    then: Option<Wait>,
+    scope: &CurrentRunScope,
+    mut native: NativeCommand,
+    wait_options: Option<Wait>,
     out: &mut dyn Write,
     notices: &Notices,
 ) -> Result<bool, Error> {
-    let current = &Current::at_address(place, notices)?;
+    let run_link = &CurrentRunLink::at_address(scope, notices)?;
     // If this run does not start, nobody may take the results of the last one for its own.
-    if current.get().is_none_or(|run| !run.is_under_way()) {
-        current.forget()?;
+    if run_link.get().is_none_or(|run| !run.is_in_progress()) {
+        run_link.forget()?;
     }
-    let (_, cluster, version) = connect(place).await.map_err(|error| unanswered(&error))?;
-    current.keep_only_run_of(&cluster)?;
-    if current.get().is_some() {
-        return Err(
-            Error::input("a run for this cluster and namespace is in progress").hint(hint(current))
-        );
+    let (_, cluster, version) = connect(scope).await.map_err(|error| cluster_error(&error))?;
+    run_link.forget_if_other_cluster(&cluster)?;
+    if run_link.get().is_some() {
+        return Err(Error::input("a run for this cluster and namespace is in progress")
+            .hint(in_progress_hint(run_link)));
     }
-    if let Some(directory) = then.as_ref().and_then(|wait| wait.output_dir.as_ref()) {
-        fs::create_dir_all(directory).map_err(|error| unwritten(directory, error))?;
+    if let Some(directory) = wait_options.as_ref().and_then(|wait| wait.output_dir.as_ref()) {
+        fs::create_dir_all(directory).map_err(|error| write_error(directory, error))?;
     }
     let downloads = download_plugins(&mut native, notices).await?;
-    place_suite(&mut native, &version.suite_release().unwrap_or_default(), notices).await;
+    fetch_suite_or_use_pods(&mut native, &version.suite_release().unwrap_or_default(), notices)
+        .await;
     // A dry run is always detached, and has a place of its own.
-    let is_dry = native.is_dry_run();
-    let results = if is_dry { dry_runs(notices) } else { current.results.clone() };
-    native.words.extend(is_dry.then(|| "--detach".to_owned()));
-    show(&native, notices);
-    if !is_dry {
+    let is_dry_run = native.is_dry_run();
+    let results = if is_dry_run { dry_runs_dir(notices) } else { run_link.results.clone() };
+    native.words.extend(is_dry_run.then(|| "--detach".to_owned()));
+    echo_command(&native, notices);
+    if !is_dry_run {
         native.words.push("--detach".to_owned());
-        native.flag("results", [results.to_string_lossy()]);
+        native.add_flag("results", [results.to_string_lossy()]);
     }
-    let Some(run) = call::start(&native, Stdio::piped()).await? else { return Ok(false) };
+    let Some(run) = call::run_command(&native, Stdio::piped()).await? else { return Ok(false) };
     drop(downloads);
     let directory = RunDirectory::new(&results, run.trim());
     if !native.words.iter().any(|word| word.starts_with("--journal-pod")) {
-        write_file(&directory.hidden().join(NO_JOURNALS), b"")?;
+        write_file(&directory.hidden().join(NO_JOURNALS_MARKER), b"")?;
     }
-    current.set(&directory, &cluster)?;
-    if is_dry {
+    run_link.set(&directory, &cluster)?;
+    if is_dry_run {
         list_specs(&directory, out)?;
     }
-    match then {
-        Some(how) => wait(current, &how, notices).await,
+    match wait_options {
+        Some(options) => wait(run_link, &options, notices).await,
         None => Ok(true),
     }
 }
@@ -76,11 +78,11 @@ fn list_specs(run: &RunDirectory, out: &mut dyn Write) -> Result<bool, Error> {
     let targets = RunResults::in_directory(run.path().to_owned())?.read().targets;
     let specs = targets.iter().flat_map(|target| &target.tests);
     let specs = specs.filter(|test| test.role == Role::Test && test.outcome == Outcome::Passed);
-    say(out, &String::from_iter(specs.map(|spec| clean(&spec.name) + "\n")))
+    print_escaped(out, &String::from_iter(specs.map(|spec| sanitize_line(&spec.name) + "\n")))
 }
 
-fn hint(current: &Current) -> &'static str {
-    match current.tool {
+fn in_progress_hint(run_link: &CurrentRunLink) -> &'static str {
+    match run_link.tool {
         Tool::Sonobuoy => "`sonobuoy wait` waits for it, and `sonobuoy delete` ends it",
         Tool::Hydrophone => {
             "`hydrophone --continue` waits for it, and `hydrophone --cleanup` ends it"
@@ -88,72 +90,79 @@ fn hint(current: &Current) -> &'static str {
     }
 }
 
-pub(super) async fn wait(current: &Current, how: &Wait, notices: &Notices) -> Result<bool, Error> {
-    let run = current.require()?;
+pub(super) async fn wait(
+    run_link: &CurrentRunLink,
+    options: &Wait,
+    notices: &Notices,
+) -> Result<bool, Error> {
+    let run = run_link.require()?;
     let ended = async {
-        if !how.is_silent && run.is_under_way() {
-            call::start(&run.native("attach"), Stdio::inherit()).await?;
+        if !options.is_silent && run.is_in_progress() {
+            call::run_command(&run.native_command("attach"), Stdio::inherit()).await?;
         }
-        run.until_over().await;
+        run.wait_until_finished().await;
         run.results()
     };
-    let late =
-        |_| Error::environment("timed out waiting, and the run continues").hint(hint(current));
-    let found = tokio::time::timeout(how.limit, ended).await.map_err(late)??;
-    let conclusion = conclude(&found)?;
+    let timeout_error = |_| {
+        Error::environment("timed out waiting, and the run continues")
+            .hint(in_progress_hint(run_link))
+    };
+    let run_results = tokio::time::timeout(options.limit, ended).await.map_err(timeout_error)??;
+    let conclusion = conclude(&run_results)?;
     if !conclusion.is_complete() {
         notices.warn("the run is incomplete");
     }
-    let Some(directory) = &how.output_dir else {
+    let Some(directory) = &options.output_dir else {
         // Sonobuoy's scripts go on to fetch the results of failed tests.
         return Ok(conclusion.is_complete());
     };
-    fs::create_dir_all(directory).map_err(|error| unwritten(directory, error))?;
-    for target in found.summary.targets.iter().filter(|target| target.suite.is_some()) {
+    fs::create_dir_all(directory).map_err(|error| write_error(directory, error))?;
+    for target in run_results.summary.targets.iter().filter(|target| target.suite.is_some()) {
         for name in [LOG, JUNIT] {
-            let (from, to) = (found.directory.join(&target.dir).join(name), directory.join(name));
-            fs::copy(from, &to).map_err(|error| unwritten(&to, error))?;
+            let (from, to) =
+                (run_results.directory.join(&target.dir).join(name), directory.join(name));
+            fs::copy(from, &to).map_err(|error| write_error(&to, error))?;
         }
     }
-    current.forget()?;
+    run_link.forget()?;
     Ok(conclusion.has_passed())
 }
 
 pub(super) async fn logs(
-    current: &Current,
+    run_link: &CurrentRunLink,
     follow: bool,
     out: &mut dyn Write,
 ) -> Result<bool, Error> {
-    let run = current.require()?;
+    let run = run_link.require()?;
     if !run.directory.ledger().is_dir() {
         if follow {
-            run.until_over().await;
+            run.wait_until_finished().await;
         }
-        return log_of_dry_run(&run, out).and_then(|()| logs_of_plugins(&run, out));
+        return print_dry_run_log(&run, out).and_then(|()| print_plugin_logs(&run, out));
     }
-    let mut native = run.native("logs");
+    let mut native = run.native_command("logs");
     native.words.extend(follow.then(|| "--follow".to_owned()));
-    let has_succeeded = call::start(&native, Stdio::inherit()).await?.is_some();
-    if follow && has_succeeded && !call::is_reader_gone() {
+    let has_succeeded = call::run_command(&native, Stdio::inherit()).await?.is_some();
+    if follow && has_succeeded && !call::is_stdout_closed() {
         // The log has ended, and the next command of a script fetches the results.
-        run.until_over().await;
+        run.wait_until_finished().await;
     }
     Ok(has_succeeded)
 }
 
 /// Prints the suite's log of a run without a ledger. Among such runs, only a dry one has a suite.
-fn log_of_dry_run(run: &Run, out: &mut dyn Write) -> Result<(), Error> {
-    let Some(found) = RunResults::of(run.directory.path()) else { return Ok(()) };
-    for target in found.summary.targets.iter().filter(|target| target.suite.is_some()) {
-        for line in BufReader::new(found.file(target, LOG)?.0).lines() {
-            say(out, &(clean(&line.or_fail(ErrorKind::Environment)?) + "\n"))?;
+fn print_dry_run_log(run: &CurrentRun, out: &mut dyn Write) -> Result<(), Error> {
+    let Some(run_results) = RunResults::of(run.directory.path()) else { return Ok(()) };
+    for target in run_results.summary.targets.iter().filter(|target| target.suite.is_some()) {
+        for line in BufReader::new(run_results.file(target, LOG)?.0).lines() {
+            print_escaped(out, &(sanitize_line(&line.or_fail(ErrorKind::Environment)?) + "\n"))?;
         }
     }
     Ok(())
 }
 
 /// Prints what the pods of plugins that have ended have printed.
-fn logs_of_plugins(run: &Run, out: &mut dyn Write) -> Result<bool, Error> {
+fn print_plugin_logs(run: &CurrentRun, out: &mut dyn Write) -> Result<bool, Error> {
     for (directory, plugin) in run.plugins() {
         for node in plugin.pods.iter().map(|pod| &pod.node) {
             let logs =
@@ -165,7 +174,7 @@ fn logs_of_plugins(run: &Run, out: &mut dyn Write) -> Result<bool, Error> {
                     plugin.name,
                     read_text(&log)?
                 );
-                say(out, &format!("{}\n", clean_lines(text.trim_end())))?;
+                print_escaped(out, &format!("{}\n", sanitize_lines(text.trim_end())))?;
             }
         }
     }
@@ -173,22 +182,22 @@ fn logs_of_plugins(run: &Run, out: &mut dyn Write) -> Result<bool, Error> {
 }
 
 pub(super) async fn retrieve(
-    current: &Current,
+    run_link: &CurrentRunLink,
     directory: &Path,
     filename: Option<String>,
     extract: bool,
     out: &mut dyn Write,
 ) -> Result<bool, Error> {
-    let run = current.require()?;
-    if run.is_under_way() {
-        return Err(Error::input("the results are not ready yet").hint(hint(current)));
+    let run = run_link.require()?;
+    if run.is_in_progress() {
+        return Err(Error::input("the results are not ready yet").hint(in_progress_hint(run_link)));
     }
-    let (archive, name) = archive(&run.results()?)?;
-    fs::create_dir_all(directory).map_err(|error| unwritten(directory, error))?;
+    let (archive, name) = ensure_archive(&run.results()?)?;
+    fs::create_dir_all(directory).map_err(|error| write_error(directory, error))?;
     if extract {
         return unpack(&archive, directory).map(|()| true);
     }
     let copy = directory.join(filename.unwrap_or(name));
-    write_whole(&copy, |out| Ok(io::copy(&mut fs::File::open(&archive)?, out).map(drop)?))?;
-    say(out, &format!("{}\n", copy.display()))
+    write_creating_dirs(&copy, |out| Ok(io::copy(&mut fs::File::open(&archive)?, out).map(drop)?))?;
+    print_escaped(out, &format!("{}\n", copy.display()))
 }

@@ -14,13 +14,13 @@ use multibeam_results::status::status_of;
 use multibeam_results::summary::Summary;
 use multibeam_runner::runs::read::RunResults;
 use multibeam_runner::{Error, ErrorKind};
-use multibeam_text::clean;
+use multibeam_text::sanitize_line;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::archive::Summaries;
-use super::call::say;
-use super::current::{Current, Run, archive};
+use super::archive::ArchiveSummaries;
+use super::call::print_escaped;
+use super::current::{CurrentRun, CurrentRunLink, ensure_archive};
 
 const RUNNING: &str = "running";
 const COMPLETE: &str = "complete";
@@ -60,38 +60,39 @@ struct Progress {
 }
 
 pub(super) async fn show(
-    current: &Current,
+    run_link: &CurrentRunLink,
     json: bool,
     show_all: bool,
     out: &mut dyn Write,
 ) -> Result<bool, Error> {
-    let run = current.require()?;
+    let run = run_link.require()?;
     let tar_info = json!({"name": "", "created": "0001-01-01T00:00:00Z", "sha256": "", "size": 0});
-    let (status, error) = if run.is_under_way() {
-        (Status { plugins: under_way(&run).await, status: RUNNING, tar_info }, None)
+    let (status, error) = if run.is_in_progress() {
+        (Status { plugins: plugins_in_progress(&run).await, status: RUNNING, tar_info }, None)
     } else {
         match run.results() {
-            Ok(found) => (ended(&found)?, None),
+            Ok(run_results) => (final_status(&run_results)?, None),
             Err(error) => (Status { plugins: Vec::new(), status: FAILED, tar_info }, Some(error)),
         }
     };
     if json && !show_all {
-        say(out, &format!("{}\n", serde_json::to_string(&status).unwrap_or_default()))?;
+        print_escaped(out, &format!("{}\n", serde_json::to_string(&status).unwrap_or_default()))?;
     } else {
-        say(out, &table(&status, show_all))?;
+        print_escaped(out, &table(&status, show_all))?;
     }
     error.map_or(Ok(status.status != FAILED), Err)
 }
 
-async fn under_way(run: &Run) -> Vec<Plugin> {
+async fn plugins_in_progress(run: &CurrentRun) -> Vec<Plugin> {
     // While plugins run, nobody serves the suite that has ended.
-    let written = || {
+    let stored_status = || {
         let summary = RunResults::of(run.directory.path())?.summary;
         summary.targets.iter().any(|target| target.suite.is_some()).then(|| status_of(&summary))
     };
-    let status = run.status().await.or_else(written);
-    let mut rows =
-        Vec::from_iter(status.and_then(|status| e2e(&Summary::live(Cow::Owned(status)))));
+    let status = run.status().await.or_else(stored_status);
+    let mut rows = Vec::from_iter(
+        status.and_then(|status| e2e_plugin_row(&Summary::live(Cow::Owned(status)))),
+    );
     for (_, plugin) in run.plugins() {
         let status = if plugin.state == State::Ended { COMPLETE } else { RUNNING };
         let nodes = plugin.pods.iter().map(|pod| pod.node.as_str());
@@ -106,7 +107,7 @@ async fn under_way(run: &Run) -> Vec<Plugin> {
 }
 
 /// The row of the plugin e2e, with the progress of the suite.
-fn e2e(summary: &Summary<'_>) -> Option<Plugin> {
+fn e2e_plugin_row(summary: &Summary<'_>) -> Option<Plugin> {
     let target = summary.status.targets.first()?;
     Some(Plugin {
         plugin: "e2e".to_owned(),
@@ -134,10 +135,11 @@ impl Progress {
     }
 }
 
-fn ended(found: &RunResults) -> Result<Status, Error> {
-    let (path, name) = archive(found)?;
-    let summaries = Summaries::read(&path)?;
-    let summary = Summary::stored(&found.summary, found.state(), &RunStatus::default());
+fn final_status(run_results: &RunResults) -> Result<Status, Error> {
+    let (path, name) = ensure_archive(run_results)?;
+    let summaries = ArchiveSummaries::read(&path)?;
+    let summary =
+        Summary::from_run_json(&run_results.summary, run_results.state(), &RunStatus::default());
     let mut plugins = Vec::new();
     for plugin in summaries.plugins()? {
         let results = summaries.results(&plugin)?;
@@ -148,7 +150,7 @@ fn ended(found: &RunResults) -> Result<Status, Error> {
         if nodes.is_empty() {
             nodes.push((GLOBAL, &results));
         }
-        let target = found.summary.targets.first().filter(|_| plugin == "e2e");
+        let target = run_results.summary.targets.first().filter(|_| plugin == "e2e");
         plugins.extend(nodes.into_iter().map(|(node, item)| Plugin {
             plugin: plugin.clone(),
             node: node.to_owned(),
@@ -162,10 +164,11 @@ fn ended(found: &RunResults) -> Result<Status, Error> {
     let (sha256, size) =
         digest(&path).map_err(|error| Error::of(ErrorKind::Environment, &error))?;
     let tar_info =
-        json!({"name": name, "created": found.summary.ended, "sha256": sha256, "size": size});
+        json!({"name": name, "created": run_results.summary.ended, "sha256": sha256, "size": size});
     // As in Sonobuoy, failed tests are a result, and not a failure of the run.
-    let is_whole = matches!(found.summary.verdict, Some(Verdict::Passed | Verdict::Failed));
-    Ok(Status { plugins, status: if is_whole { COMPLETE } else { FAILED }, tar_info })
+    let is_complete =
+        matches!(run_results.summary.verdict, Some(Verdict::Passed | Verdict::Failed));
+    Ok(Status { plugins, status: if is_complete { COMPLETE } else { FAILED }, tar_info })
 }
 
 fn digest(path: &Path) -> std::io::Result<(String, u64)> {
@@ -174,24 +177,24 @@ fn digest(path: &Path) -> std::io::Result<(String, u64)> {
 }
 
 fn table(status: &Status, show_all: bool) -> String {
-    let head = if show_all {
+    let header = if show_all {
         ["PLUGIN", "NODE", "STATUS", "RESULT", "PROGRESS"]
     } else {
         ["PLUGIN", "STATUS", "RESULT", "COUNT", "PROGRESS"]
     };
-    let mut rows = vec![head.map(str::to_owned)];
+    let mut rows = vec![header.map(str::to_owned)];
     for entry in &status.plugins {
         let progress = entry.progress.as_ref().map(Progress::text).unwrap_or_default();
-        let is_alike = |other: &&Plugin| {
+        let has_same_result = |other: &&Plugin| {
             (&other.plugin, &other.result_status) == (&entry.plugin, &entry.result_status)
         };
-        let count = status.plugins.iter().filter(is_alike).count().to_string();
+        let count = status.plugins.iter().filter(has_same_result).count().to_string();
         let row: [&str; 5] = if show_all {
             [&entry.plugin, &entry.node, entry.status, &entry.result_status, &progress]
         } else {
             [&entry.plugin, entry.status, &entry.result_status, &count, &progress]
         };
-        let row = row.map(clean);
+        let row = row.map(sanitize_line);
         if !rows.contains(&row) {
             rows.push(row);
         }
@@ -203,12 +206,12 @@ fn table(status: &Status, show_all: bool) -> String {
             + "\n"
     };
     // Scripts look for the first words.
-    let words = match status.status {
+    let footer = match status.status {
         RUNNING => "Sonobuoy is still running (Multibeam does the work).",
         COMPLETE => {
             "Sonobuoy has completed (Multibeam did the work). `sonobuoy retrieve` fetches the results."
         }
         _ => "Sonobuoy has failed (Multibeam did the work). The run is incomplete.",
     };
-    format!("{}\n{words}\n", String::from_iter(rows.iter().map(line)))
+    format!("{}\n{footer}\n", String::from_iter(rows.iter().map(line)))
 }

@@ -8,7 +8,7 @@ use multibeam_images::release_of;
 use multibeam_runner::{DRY_RUN_FLAGS, Error, Mode};
 
 use super::flags::Flags;
-use crate::native::{Native, REGISTRY};
+use crate::native::{NativeCommand, REGISTRY_ENV};
 
 pub(super) const FOCUS: &str = "E2E_FOCUS";
 pub(super) const SKIP: &str = "E2E_SKIP";
@@ -17,7 +17,7 @@ pub(super) const PROVIDER: &str = "E2E_PROVIDER";
 pub(super) const DRY_RUN: &str = "E2E_DRYRUN";
 
 /// Variables that the entry point reads for itself.
-const WITHOUT_EFFECT: [&str; 4] =
+const NO_EFFECT_VARIABLES: [&str; 4] =
     ["E2E_USE_GO_RUNNER", "E2E_VERBOSITY", "RESULTS_DIR", "KUBECONFIG"];
 
 /// Flags of the suite that name something in the tool's pod.
@@ -28,7 +28,7 @@ const FILTERS: [&str; 5] = ["focus", "skip", "label-filter", "focus-file", "skip
 
 /// How the conformance image would be run.
 #[derive(Debug)]
-pub(super) struct E2e {
+pub(super) struct E2eSettings {
     /// What selects the specs, as far as the variables do not.
     pub(super) mode: Mode,
     pub(super) env: BTreeMap<String, String>,
@@ -41,44 +41,47 @@ pub(super) struct E2e {
 }
 
 /// The registry and the release of a copy of the official image.
-pub(super) fn official(image: &str) -> Option<(&str, String)> {
+pub(super) fn parse_conformance_image(image: &str) -> Option<(&str, String)> {
     let (registry, tag) = image.rsplit_once("/conformance:")?;
     let host = registry.split('/').next()?;
     let release = release_of(tag).filter(|release| release == tag)?;
     (host == "localhost" || host.contains(['.', ':'])).then_some((registry, release))
 }
 
-impl E2e {
+impl E2eSettings {
     pub(super) fn new(mode: Mode) -> Self {
         let (env, release, image, ginkgo_args, suite_args) = Default::default();
         Self { mode, env, release, image, ginkgo_args, suite_args }
     }
 
-    pub(super) fn set(&mut self, name: &str, value: impl Into<String>) {
+    pub(super) fn set_env(&mut self, name: &str, value: impl Into<String>) {
         self.env.insert(name.to_owned(), value.into());
     }
 
-    fn take(&mut self, name: &str) -> Option<String> {
+    fn take_env(&mut self, name: &str) -> Option<String> {
         self.env.remove(name).filter(|value| !value.is_empty())
     }
 
     /// The `multibeam run` that does what the image would do.
-    pub(super) fn native(mut self, flags: &mut Flags) -> Result<Native, Error> {
-        let separator = self.take("E2E_EXTRA_ARGS_SEP").unwrap_or_else(|| " ".to_owned());
+    pub(super) fn into_command(mut self, flags: &mut Flags) -> Result<NativeCommand, Error> {
+        let separator = self.take_env("E2E_EXTRA_ARGS_SEP").unwrap_or_else(|| " ".to_owned());
         let mut split = |name| {
-            let text = self.take(name).unwrap_or_default();
+            let text = self.take_env(name).unwrap_or_default();
             Vec::from_iter(text.split(&separator).filter(|arg| !arg.is_empty()).map(str::to_owned))
         };
         let (ginkgo_args, suite_args) = (split("E2E_EXTRA_GINKGO_ARGS"), split("E2E_EXTRA_ARGS"));
-        let ginkgo_args = joined([std::mem::take(&mut self.ginkgo_args), ginkgo_args].concat());
-        let suite_args = joined([std::mem::take(&mut self.suite_args), suite_args].concat());
+        let ginkgo_args =
+            join_flag_values([std::mem::take(&mut self.ginkgo_args), ginkgo_args].concat());
+        let suite_args =
+            join_flag_values([std::mem::take(&mut self.suite_args), suite_args].concat());
 
-        let parallel = self.take(PARALLEL);
+        let parallel = self.take_env(PARALLEL);
         let is_parallel = matches!(parallel.as_deref(), Some("y" | "Y" | "true"));
         let mut processes = parallel.filter(|_| !is_parallel).map(|other| {
             if other.parse::<u32>().is_ok_and(|number| number > 0) { other } else { "1".to_owned() }
         });
-        let mut args = Vec::from_iter(self.take(PROVIDER).map(|name| format!("--provider={name}")));
+        let mut args =
+            Vec::from_iter(self.take_env(PROVIDER).map(|name| format!("--provider={name}")));
         for arg in &ginkgo_args {
             let arg = arg.trim_start_matches('-');
             match arg.split_once('=').unwrap_or((arg, "true")) {
@@ -89,62 +92,63 @@ impl E2e {
             }
         }
         for arg in suite_args {
-            match name_of(&arg) {
-                name if POD_FLAGS.contains(&name) => flags.has_no_effect(format!("--{name}")),
+            match flag_name(&arg) {
+                name if POD_FLAGS.contains(&name) => flags.note_no_effect(format!("--{name}")),
                 _ => args.push(arg),
             }
         }
 
         // For the image, every value of the variable is true.
         let has_switch = take_switch(&mut args, &DRY_RUN_FLAGS) == Some(true);
-        let is_dry = self.take(DRY_RUN).is_some() || has_switch;
-        args.extend(is_dry.then(|| format!("--{}", DRY_RUN_FLAGS[0])));
+        let is_dry_run = self.take_env(DRY_RUN).is_some() || has_switch;
+        args.extend(is_dry_run.then(|| format!("--{}", DRY_RUN_FLAGS[0])));
 
-        let mut native = Native::new(&["run"]);
-        let filter = |arg: &String| {
-            name_of(arg).strip_prefix("ginkgo.").is_some_and(|name| FILTERS.contains(&name))
+        let mut native = NativeCommand::new(&["run"]);
+        let is_filter = |arg: &String| {
+            flag_name(arg).strip_prefix("ginkgo.").is_some_and(|name| FILTERS.contains(&name))
         };
-        self.select(&mut native, is_parallel, args.iter().any(filter), flags);
-        match self.image.as_deref().map(|image| (image, official(image))) {
-            None => native.flag("suite", &self.release),
+        self.add_selection_flags(&mut native, is_parallel, args.iter().any(is_filter), flags);
+        match self.image.as_deref().map(|image| (image, parse_conformance_image(image))) {
+            None => native.add_flag("suite", &self.release),
             Some((_, Some((registry, release)))) => {
                 // --registry would also move the images of the specs.
-                native.env.push((REGISTRY, registry.to_owned()));
-                native.flag("suite", [release]);
+                native.env.push((REGISTRY_ENV, registry.to_owned()));
+                native.add_flag("suite", [release]);
             }
-            Some((image, None)) if is_dry => {
+            Some((image, None)) if is_dry_run => {
                 return Err(Error::input(format!("a dry run cannot look into {image}")));
             }
             Some((image, None)) => {
                 native.words.push("--in-cluster".to_owned());
-                native.flag("pod-image", [image]);
+                native.add_flag("pod-image", [image]);
             }
         }
-        native.flag("processes", processes);
-        for name in WITHOUT_EFFECT.into_iter().filter(|name| self.env.remove(*name).is_some()) {
-            flags.has_no_effect(name.to_owned());
+        native.add_flag("processes", processes);
+        for name in NO_EFFECT_VARIABLES.into_iter().filter(|name| self.env.remove(*name).is_some())
+        {
+            flags.note_no_effect(name.to_owned());
         }
-        let set = self.env.iter().filter(|(_, value)| !value.is_empty());
-        native.flag("env", set.map(|(name, value)| format!("{name}={value}")));
-        Ok(Native { suite_args: args, ..native })
+        let non_empty_env = self.env.iter().filter(|(_, value)| !value.is_empty());
+        native.add_flag("env", non_empty_env.map(|(name, value)| format!("{name}={value}")));
+        Ok(NativeCommand { suite_args: args, ..native })
     }
 
     /// Selects the specs that the image would. `has_filters` says that the suite's arguments select as well.
-    fn select(
+    fn add_selection_flags(
         &mut self,
-        native: &mut Native,
+        native: &mut NativeCommand,
         is_parallel: bool,
         has_filters: bool,
         flags: &mut Flags,
     ) {
         let conformance = Mode::CertifiedConformance.focus();
-        let given = |value: String| Vec::from_iter((!value.is_empty()).then_some(value));
-        let focus = self.env.remove(FOCUS).map_or_else(|| self.mode.focus(), given);
-        let mut skip = self.env.remove(SKIP).map_or_else(|| self.mode.skip(), given);
+        let non_empty = |value: String| Vec::from_iter((!value.is_empty()).then_some(value));
+        let focus = self.env.remove(FOCUS).map_or_else(|| self.mode.focus(), non_empty);
+        let mut skip = self.env.remove(SKIP).map_or_else(|| self.mode.skip(), non_empty);
         // The image has this focus if nobody sets one.
         let focus = if focus.is_empty() { conformance } else { focus };
         if !has_filters && focus == self.mode.focus() && skip == self.mode.skip() {
-            return native.flag("mode", [self.mode.name()]);
+            return native.add_flag("mode", [self.mode.name()]);
         }
         if is_parallel && skip.is_empty() {
             skip.push(r"\[Serial\]".to_owned());
@@ -152,18 +156,18 @@ impl E2e {
                 "as in Sonobuoy, {PARALLEL} without a skip leaves out the serial specs (hint: Multibeam needs no such flag)"
             ));
         }
-        native.flag("focus", focus);
-        native.flag("skip", skip);
+        native.add_flag("focus", focus);
+        native.add_flag("skip", skip);
     }
 }
 
 /// The name of a flag, without dashes and value.
-pub(super) fn name_of(arg: &str) -> &str {
+pub(super) fn flag_name(arg: &str) -> &str {
     arg.trim_start_matches('-').split('=').next().unwrap_or_default()
 }
 
 /// Arguments in which `--flag value` has become `--flag=value`. Neither Ginkgo nor the suite gets anything but flags.
-fn joined(args: Vec<String>) -> Vec<String> {
+fn join_flag_values(args: Vec<String>) -> Vec<String> {
     let mut flags: Vec<String> = Vec::new();
     for arg in args {
         match flags.last_mut() {

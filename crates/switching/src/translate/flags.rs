@@ -17,9 +17,9 @@ pub(super) struct Syntax {
 #[derive(Debug, Default)]
 pub(super) struct Flags {
     /// What is not a flag.
-    pub(super) words: Vec<String>,
+    pub(super) positional: Vec<String>,
     /// The flags that nobody has taken yet, in their order. The value of the last one may be missing.
-    left: Vec<(String, Option<String>)>,
+    remaining: Vec<(String, Option<String>)>,
     without_effect: Vec<String>,
     pub(super) notes: Vec<String>,
 }
@@ -27,26 +27,27 @@ pub(super) struct Flags {
 impl Flags {
     pub(super) fn parse(args: &[String], syntax: &Syntax) -> Result<Self, Error> {
         let (mut flags, mut args) = (Self::default(), args.iter());
-        let alone = |name: &str| {
+        let implied_value = |name: &str| {
             syntax.switches.iter().find(|(switch, _)| *switch == name).map(|(_, value)| *value)
         };
         while let Some(arg) = args.next() {
             let mut add = |flags: &mut Self, name: &str, value: Option<&str>| {
-                let value = value.or(alone(name)).or_else(|| args.next().map(String::as_str));
-                flags.left.push((name.to_owned(), value.map(str::to_owned)));
+                let value =
+                    value.or(implied_value(name)).or_else(|| args.next().map(String::as_str));
+                flags.remaining.push((name.to_owned(), value.map(str::to_owned)));
             };
             if arg == "--" {
-                flags.words.extend(args.by_ref().cloned());
+                flags.positional.extend(args.by_ref().cloned());
             } else if let Some(long) = arg.strip_prefix("--") {
                 let (name, value) =
                     long.split_once('=').map_or((long, None), |(a, b)| (a, Some(b)));
                 add(&mut flags, name, value);
             } else if let Some(letters) = arg.strip_prefix('-').filter(|rest| !rest.is_empty()) {
-                for (at, letter) in letters.char_indices() {
-                    let name = (syntax.short)(&flags.words, letter)
+                for (index, letter) in letters.char_indices() {
+                    let name = (syntax.short)(&flags.positional, letter)
                         .ok_or_else(|| Error::input(format!("unknown flag -{letter}")))?;
-                    let rest = &letters[at + letter.len_utf8()..];
-                    let is_value = !rest.is_empty() && alone(name).is_none();
+                    let rest = &letters[index + letter.len_utf8()..];
+                    let is_value = !rest.is_empty() && implied_value(name).is_none();
                     let value = rest.strip_prefix('=').or(is_value.then_some(rest));
                     add(&mut flags, name, value);
                     if value.is_some() {
@@ -54,7 +55,7 @@ impl Flags {
                     }
                 }
             } else {
-                flags.words.push(arg.clone());
+                flags.positional.push(arg.clone());
             }
         }
         Ok(flags)
@@ -63,65 +64,68 @@ impl Flags {
     /// Adds a value that those of the command line replace.
     pub(super) fn default_to(&mut self, name: &str, values: Vec<String>) {
         if !self.has(name) {
-            self.left.splice(..0, values.into_iter().map(|value| (name.to_owned(), Some(value))));
+            self.remaining
+                .splice(..0, values.into_iter().map(|value| (name.to_owned(), Some(value))));
         }
     }
 
     pub(super) fn has(&self, name: &str) -> bool {
-        self.left.iter().any(|(given, _)| given == name)
+        self.remaining.iter().any(|(given, _)| given == name)
     }
 
     /// Takes these flags with their values, in their order.
     pub(super) fn take_all(&mut self, names: &[&str]) -> Vec<(String, String)> {
-        let taken =
-            self.left.extract_if(.., |(name, value)| names.contains(&&**name) && value.is_some());
+        let taken = self
+            .remaining
+            .extract_if(.., |(name, value)| names.contains(&&**name) && value.is_some());
         taken.filter_map(|(name, value)| Some((name, value?))).collect()
     }
 
     /// Takes all values of a flag.
-    pub(super) fn values(&mut self, name: &str) -> Vec<String> {
+    pub(super) fn take_values(&mut self, name: &str) -> Vec<String> {
         self.take_all(&[name]).into_iter().map(|(_, value)| value).collect()
     }
 
     /// Takes the last value of a flag. An empty one is none.
-    pub(super) fn value(&mut self, name: &str) -> Option<String> {
-        self.values(name).pop().filter(|value| !value.is_empty())
+    pub(super) fn take_value(&mut self, name: &str) -> Option<String> {
+        self.take_values(name).pop().filter(|value| !value.is_empty())
     }
 
-    pub(super) fn is_on(&mut self, name: &str) -> Result<bool, Error> {
-        match self.value(name).as_deref() {
+    pub(super) fn take_bool(&mut self, name: &str) -> Result<bool, Error> {
+        match self.take_value(name).as_deref() {
             None | Some("0" | "f" | "F" | "false" | "False" | "FALSE") => Ok(false),
             Some("1" | "t" | "T" | "true" | "True" | "TRUE") => Ok(true),
-            Some(other) => Err(expected("true or false", name, other)),
+            Some(other) => Err(invalid_value("true or false", name, other)),
         }
     }
 
-    pub(super) fn number(&mut self, name: &str) -> Result<Option<u32>, Error> {
-        let read = |value: String| value.parse().map_err(|_| expected("a number", name, &value));
-        self.value(name).map(read).transpose()
+    pub(super) fn take_number(&mut self, name: &str) -> Result<Option<u32>, Error> {
+        let read =
+            |value: String| value.parse().map_err(|_| invalid_value("a number", name, &value));
+        self.take_value(name).map(read).transpose()
     }
 
     /// Takes flags that mean nothing here.
-    pub(super) fn have_no_effect(&mut self, names: &[&str]) {
+    pub(super) fn take_without_effect(&mut self, names: &[&str]) {
         for (name, _) in self.take_all(names) {
-            self.has_no_effect(format!("--{name}"));
+            self.note_no_effect(format!("--{name}"));
         }
     }
 
-    pub(super) fn has_no_effect(&mut self, what: String) {
-        if !self.without_effect.contains(&what) {
-            self.without_effect.push(what);
+    pub(super) fn note_no_effect(&mut self, setting: String) {
+        if !self.without_effect.contains(&setting) {
+            self.without_effect.push(setting);
         }
     }
 
     /// Refuses a flag that would change what happens.
-    pub(super) fn refuse(&self, name: &str, hint: &str) -> Result<(), Error> {
-        if self.has(name) { Err(refused(&format!("--{name}"), hint)) } else { Ok(()) }
+    pub(super) fn reject_if_present(&self, name: &str, hint: &str) -> Result<(), Error> {
+        if self.has(name) { Err(unsupported(&format!("--{name}"), hint)) } else { Ok(()) }
     }
 
     /// Ends a translation, and returns the notes for the user. A flag that nobody has taken is an error.
-    pub(super) fn end(mut self) -> Result<Vec<String>, Error> {
-        match self.left.first() {
+    pub(super) fn finish(mut self) -> Result<Vec<String>, Error> {
+        match self.remaining.first() {
             Some((name, Some(_))) => return Err(Error::input(format!("unknown flag --{name}"))),
             Some((name, None)) => {
                 return Err(Error::input(format!("--{name} is unknown, or needs a value")));
@@ -137,10 +141,10 @@ impl Flags {
     }
 }
 
-pub(super) fn expected(what: &str, flag: &str, value: &str) -> Error {
-    Error::input(format!("expected {what} for --{flag}, got {value:?}"))
+pub(super) fn invalid_value(expectation: &str, flag: &str, value: &str) -> Error {
+    Error::input(format!("expected {expectation} for --{flag}, got {value:?}"))
 }
 
-pub(super) fn refused(what: &str, hint: &str) -> Error {
-    Error::input(format!("Multibeam does not support {what}")).hint(hint)
+pub(super) fn unsupported(feature: &str, hint: &str) -> Error {
+    Error::input(format!("Multibeam does not support {feature}")).hint(hint)
 }

@@ -8,13 +8,13 @@ use multibeam_runner::error::OrFail as _;
 use multibeam_runner::{Error, ErrorKind};
 use serde_json::{Value, json};
 
-use super::flags::{Flags, expected};
+use super::flags::{Flags, invalid_value};
 
 /// The long name of a one-letter flag of `gen plugin`.
 pub(super) fn long_name(letter: char) -> Option<&'static str> {
     let names = ["arg", "cmd", "env", "format", "image", "name", "type", "url"];
-    let found = names.into_iter().find(|name| name.starts_with(letter));
-    found.or((letter == 'D').then_some("description"))
+    let matching = names.into_iter().find(|name| name.starts_with(letter));
+    matching.or((letter == 'D').then_some("description"))
 }
 
 /// The definition of a plugin in YAML. `read` gives the text of a file for its ConfigMap.
@@ -22,17 +22,17 @@ pub(super) fn definition(
     flags: &mut Flags,
     read: impl Fn(&Path) -> Result<String, Error>,
 ) -> Result<String, Error> {
-    let (Some(name), Some(image)) = (flags.value("name"), flags.value("image")) else {
+    let (Some(name), Some(image)) = (flags.take_value("name"), flags.take_value("image")) else {
         return Err(Error::input("expected --name and --image for `sonobuoy gen plugin`"));
     };
-    let driver = match flags.value("type") {
+    let driver = match flags.take_value("type") {
         None => "Job",
         Some(given) => ["Job", "DaemonSet"]
             .into_iter()
             .find(|driver| driver.eq_ignore_ascii_case(&given))
-            .ok_or_else(|| expected("job or daemonset", "type", &given))?,
+            .ok_or_else(|| invalid_value("job or daemonset", "type", &given))?,
     };
-    let mut command = flags.values("cmd");
+    let mut command = flags.take_values("cmd");
     if command.is_empty() {
         command.push("./run.sh".to_owned());
     }
@@ -40,14 +40,14 @@ pub(super) fn definition(
         "config-map": config_map(flags, read)?,
         "podSpec": pod_spec(flags, driver == "DaemonSet")?,
         "sonobuoy-config": {
-            "description": flags.value("description"),
+            "description": flags.take_value("description"),
             "driver": driver,
             "plugin-name": name,
-            "result-format": flags.value("format").as_deref().unwrap_or("raw"),
-            "source-url": flags.value("url"),
+            "result-format": flags.take_value("format").as_deref().unwrap_or("raw"),
+            "source-url": flags.take_value("url"),
         },
         "spec": {
-            "args": flags.values("arg"),
+            "args": flags.take_values("arg"),
             "command": command,
             "env": variables(flags),
             "image": image,
@@ -64,14 +64,14 @@ pub(super) fn definition(
 
 /// The container's variables from `--env`. A name without a value removes the variable.
 fn variables(flags: &mut Flags) -> Vec<Value> {
-    let mut all = BTreeMap::new();
-    for setting in flags.values("env") {
+    let mut env = BTreeMap::new();
+    for setting in flags.take_values("env") {
         match setting.split_once('=') {
-            Some((name, value)) => all.insert(name.to_owned(), value.to_owned()),
-            None => all.remove(&setting),
+            Some((name, value)) => env.insert(name.to_owned(), value.to_owned()),
+            None => env.remove(&setting),
         };
     }
-    all.iter().map(|(name, value)| json!({"name": name, "value": value})).collect()
+    env.iter().map(|(name, value)| json!({"name": name, "value": value})).collect()
 }
 
 fn config_map(
@@ -82,18 +82,18 @@ fn config_map(
         let path = Path::new(&file);
         Ok((path.file_name().unwrap_or_default().to_string_lossy().into_owned(), read(path)?))
     };
-    flags.values("configmap").into_iter().map(entry).collect()
+    flags.take_values("configmap").into_iter().map(entry).collect()
 }
 
 /// The plugin's `podSpec`, or null. As in Sonobuoy, a node selector alone replaces the whole default.
 fn pod_spec(flags: &mut Flags, is_daemon_set: bool) -> Result<Value, Error> {
     let mut spec = Value::Null;
-    if flags.is_on("show-default-podspec")? {
+    if flags.take_bool("show-default-podspec")? {
         spec = default_pod_spec(is_daemon_set);
     }
-    let selectors = flags.values("node-selector");
+    let selectors = flags.take_values("node-selector");
     let pairs = selectors.iter().flat_map(|selector| selector.split(',')).map(|pair| {
-        pair.split_once('=').ok_or_else(|| expected("KEY=VALUE", "node-selector", pair))
+        pair.split_once('=').ok_or_else(|| invalid_value("KEY=VALUE", "node-selector", pair))
     });
     let labels = pairs.collect::<Result<BTreeMap<_, _>, _>>()?;
     if !labels.is_empty() {

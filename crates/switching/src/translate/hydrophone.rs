@@ -8,9 +8,9 @@ use multibeam_runner::suites::repo_list::{LIST, REPO};
 use multibeam_runner::{Error, Mode};
 use serde_json::Value;
 
-use super::e2e::{DRY_RUN, E2e, FOCUS, PARALLEL, SKIP, official};
-use super::flags::{Flags, Syntax, expected, refused};
-use crate::request::{Action, Images, Place, Request, Tool, Translated, Wait};
+use super::e2e::{DRY_RUN, E2eSettings, FOCUS, PARALLEL, SKIP, parse_conformance_image};
+use super::flags::{Flags, Syntax, invalid_value, unsupported};
+use crate::request::{Action, CurrentRunScope, Images, Request, Tool, Translation, Wait};
 
 const HELP: &str = "\
 Hydrophone's commands, run by Multibeam. See docs/switching.md.
@@ -40,7 +40,7 @@ const SYNTAX: Syntax = Syntax {
 };
 
 /// The flags that its configuration file can set as well, with keys such as `outputDir`.
-const IN_CONFIG: [&str; 11] = [
+const CONFIG_FILE_FLAGS: [&str; 11] = [
     "conformance-image",
     "dry-run",
     "extra-args",
@@ -54,7 +54,7 @@ const IN_CONFIG: [&str; 11] = [
     "test-repo-list",
 ];
 
-const WITHOUT_EFFECT: [&str; 5] = [
+const NO_EFFECT_FLAGS: [&str; 5] = [
     "busybox-image",
     "disable-progress-status",
     "progress-status-interval",
@@ -63,7 +63,7 @@ const WITHOUT_EFFECT: [&str; 5] = [
 ];
 
 /// From this verbosity on, Ginkgo is verbose.
-const VERBOSE: u32 = 6;
+const MIN_VERBOSE_LEVEL: u32 = 6;
 
 /// How long `--cleanup` waits until namespaces are gone.
 const DELETION_TIMEOUT: Duration = Duration::from_secs(60 * 60);
@@ -84,80 +84,92 @@ pub(crate) fn translate_hydrophone(
     args: &[String],
     home: &str,
     read: impl Fn(&Path) -> Result<String, Error>,
-) -> Result<Translated, Error> {
+) -> Result<Translation, Error> {
     let mut flags = Flags::parse(args, &SYNTAX)?;
-    if let Some(word) = flags.words.first() {
+    if let Some(word) = flags.positional.first() {
         return Err(Error::input(format!("expected only flags, got {word:?}")));
     }
-    if let Some(file) = flags.value("config") {
-        configure(&mut flags, &read(Path::new(&file))?).map_err(|error| error.within(file))?;
+    if let Some(file) = flags.take_value("config") {
+        apply_config_file(&mut flags, &read(Path::new(&file))?)
+            .map_err(|error| error.within(file))?;
     }
-    let kubeconfig = flags.value("kubeconfig");
-    let place = Place {
+    let kubeconfig = flags.take_value("kubeconfig");
+    let scope = CurrentRunScope {
         tool: Tool::Hydrophone,
         kubeconfig: kubeconfig
             .map(|path| path.strip_prefix('~').map_or(path.clone(), |rest| home.to_owned() + rest)),
         context: None,
-        namespace: flags.value("namespace").unwrap_or_else(|| "conformance".to_owned()),
+        namespace: flags.take_value("namespace").unwrap_or_else(|| "conformance".to_owned()),
     };
-    let action = action(&mut flags, &place)?;
-    flags.have_no_effect(&WITHOUT_EFFECT);
+    let action = parse_action(&mut flags, &scope)?;
+    flags.take_without_effect(&NO_EFFECT_FLAGS);
     let deletion_wait = Some(Wait { limit: DELETION_TIMEOUT, is_silent: false, output_dir: None });
-    Ok(Translated { request: Request { action, place, notes: flags.end()? }, deletion_wait })
+    Ok(Translation {
+        request: Request { action, place: scope, notes: flags.finish()? },
+        deletion_wait,
+    })
 }
 
-fn action(flags: &mut Flags, place: &Place) -> Result<Action, Error> {
-    let tasks = ["conformance", "focus", "cleanup", "list-images"];
-    if let [first, second, ..] = Vec::from_iter(tasks.iter().filter(|task| flags.has(task)))[..] {
+fn parse_action(flags: &mut Flags, scope: &CurrentRunScope) -> Result<Action, Error> {
+    let exclusive_flags = ["conformance", "focus", "cleanup", "list-images"];
+    if let [first, second, ..] =
+        Vec::from_iter(exclusive_flags.iter().filter(|task| flags.has(task)))[..]
+    {
         return Err(Error::input(format!("expected either --{first} or --{second}")));
     }
-    let (is_help, is_version) = (flags.is_on("help")?, flags.is_on("version")?);
-    let (cleanup, list, resume) =
-        (flags.is_on("cleanup")?, flags.is_on("list-images")?, flags.is_on("continue")?);
-    let output_dir = Some(flags.value("output-dir").unwrap_or_else(|| ".".to_owned()).into());
+    let (is_help, is_version) = (flags.take_bool("help")?, flags.take_bool("version")?);
+    let (cleanup, list_images, resume) = (
+        flags.take_bool("cleanup")?,
+        flags.take_bool("list-images")?,
+        flags.take_bool("continue")?,
+    );
+    let output_dir = Some(flags.take_value("output-dir").unwrap_or_else(|| ".".to_owned()).into());
     let wait = Wait { limit: Duration::MAX, is_silent: false, output_dir };
-    let e2e = e2e(flags)?;
+    let e2e = parse_e2e_settings(flags)?;
     Ok(if is_help {
         Action::Print(HELP.to_owned())
     } else if is_version {
         Action::Version { short: false }
     } else if cleanup {
         Action::Delete { all: false, dry_run: false }
-    } else if list {
-        let other =
-            || refused("--list-images of such an image", "use `multibeam images list --suite`");
-        let image =
-            e2e.image.as_deref().map(|image| official(image).ok_or_else(other)).transpose()?;
-        let (registry, release) = image.map(|(at, release)| (at.to_owned(), release)).unzip();
+    } else if list_images {
+        let unsupported_image =
+            || unsupported("--list-images of such an image", "use `multibeam images list --suite`");
+        let image = e2e
+            .image
+            .as_deref()
+            .map(|image| parse_conformance_image(image).ok_or_else(unsupported_image))
+            .transpose()?;
+        let (registry, release) = image.map(|(host, release)| (host.to_owned(), release)).unzip();
         Action::Images { task: Images::List(registry), release, dry_run: false }
     } else if resume {
         Action::Wait(wait)
     } else {
-        let mut native = e2e.native(flags)?;
-        place.name_in(&mut native);
+        let mut native = e2e.into_command(flags)?;
+        scope.add_cluster_flags(&mut native);
         Action::Run { native, wait: Some(wait) }
     })
 }
 
-fn e2e(flags: &mut Flags) -> Result<E2e, Error> {
-    let mut e2e = E2e::new(Mode::CertifiedConformance);
+fn parse_e2e_settings(flags: &mut Flags) -> Result<E2eSettings, Error> {
+    let mut e2e = E2eSettings::new(Mode::CertifiedConformance);
     // Conformance is the default, so the flag only has to be taken.
-    flags.is_on("conformance")?;
+    flags.take_bool("conformance")?;
     let variables =
         [("focus", FOCUS), ("skip", SKIP), ("test-repo-list", LIST), ("test-repo", REPO)];
     for (flag, variable) in variables {
-        e2e.env.extend(flags.value(flag).map(|value| (variable.to_owned(), value)));
+        e2e.env.extend(flags.take_value(flag).map(|value| (variable.to_owned(), value)));
     }
-    match flags.number("parallel")? {
-        Some(0) => return Err(expected("at least 1", "parallel", "0")),
-        Some(processes) => e2e.set(PARALLEL, processes.to_string()),
+    match flags.take_number("parallel")? {
+        Some(0) => return Err(invalid_value("at least 1", "parallel", "0")),
+        Some(processes) => e2e.set_env(PARALLEL, processes.to_string()),
         None => {}
     }
-    if flags.is_on("dry-run")? {
-        e2e.set(DRY_RUN, "true");
+    if flags.take_bool("dry-run")? {
+        e2e.set_env(DRY_RUN, "true");
     }
-    let mut list = |name| {
-        let values = flags.values(name);
+    let mut take_comma_list = |name| {
+        let values = flags.take_values(name);
         let items =
             values.iter().flat_map(|value| value.split(',')).filter(|item| !item.is_empty());
         // What follows a comma and is no flag is more of the value before it.
@@ -169,30 +181,31 @@ fn e2e(flags: &mut Flags) -> Result<E2e, Error> {
             args
         })
     };
-    (e2e.suite_args, e2e.ginkgo_args) = (list("extra-args"), list("extra-ginkgo-args"));
-    match flags.number("verbosity")? {
-        Some(VERBOSE..) => e2e.ginkgo_args.push("-v".to_owned()),
-        Some(_) => flags.has_no_effect("--verbosity".to_owned()),
+    (e2e.suite_args, e2e.ginkgo_args) =
+        (take_comma_list("extra-args"), take_comma_list("extra-ginkgo-args"));
+    match flags.take_number("verbosity")? {
+        Some(MIN_VERBOSE_LEVEL..) => e2e.ginkgo_args.push("-v".to_owned()),
+        Some(_) => flags.note_no_effect("--verbosity".to_owned()),
         None => {}
     }
-    e2e.image = flags.value("conformance-image");
+    e2e.image = flags.take_value("conformance-image");
     Ok(e2e)
 }
 
 /// Makes the settings of a configuration file the defaults of their flags.
-fn configure(flags: &mut Flags, text: &str) -> Result<(), Error> {
+fn apply_config_file(flags: &mut Flags, text: &str) -> Result<(), Error> {
     let settings: BTreeMap<String, Value> = serde_saphyr::from_str(text)
         .map_err(|_| Error::input("expected a map of settings in YAML"))?;
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     for (key, value) in settings.iter().filter(|(_, value)| !value.is_null()) {
-        let mut known = IN_CONFIG.iter().chain(&WITHOUT_EFFECT).chain(&["verbosity"]);
+        let mut supported = CONFIG_FILE_FLAGS.iter().chain(&NO_EFFECT_FLAGS).chain(&["verbosity"]);
         let values = value
             .as_array()
-            .map_or_else(|| vec![text(value)], |all| all.iter().map(text).collect());
-        match known.find(|flag| flag.replace('-', "").eq_ignore_ascii_case(key)) {
+            .map_or_else(|| vec![text(value)], |items| items.iter().map(text).collect());
+        match supported.find(|flag| flag.replace('-', "").eq_ignore_ascii_case(key)) {
             Some(flag) => flags.default_to(flag, values),
             // Hydrophone does not read it either.
-            None => flags.has_no_effect(format!("the key {key}")),
+            None => flags.note_no_effect(format!("the key {key}")),
         }
     }
     Ok(())

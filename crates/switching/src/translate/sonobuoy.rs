@@ -6,10 +6,14 @@ use multibeam_images::usual_repo_list;
 use multibeam_runner::Error;
 use multibeam_runner::suites::repo_list::{LIST, REPO};
 
-use super::flags::{Flags, Syntax, expected, refused};
+use super::flags::{Flags, Syntax, invalid_value, unsupported};
 use super::gen_plugin;
-use super::sonobuoy_run::{DAY, USUAL, release, run, wait};
-use crate::request::{Action, Images, Place, Request, ResultsMode, ResultsQuery, Tool, Translated};
+use super::sonobuoy_run::{
+    BARE_WAIT, RUN_WAIT_MINUTES, take_release, take_wait_options, translate_run,
+};
+use crate::request::{
+    Action, CurrentRunScope, Images, Request, ResultsMode, ResultsQuery, Tool, Translation,
+};
 
 const HELP: &str = "\
 Sonobuoy's commands, run by Multibeam. See docs/switching.md.
@@ -49,14 +53,15 @@ const SYNTAX: Syntax = Syntax {
         ("skip-preflight", "true"),
         ("skip_headers", "true"),
         ("skip_log_headers", "true"),
-        ("wait", USUAL),
+        ("wait", BARE_WAIT),
     ],
-    short: |words, letter| {
-        let of_gen_plugin = gen_plugin::long_name(letter).filter(|_| words == ["gen", "plugin"]);
+    short: |positional, letter| {
+        let of_gen_plugin =
+            gen_plugin::long_name(letter).filter(|_| positional == ["gen", "plugin"]);
         if of_gen_plugin.is_some() {
             return of_gen_plugin;
         }
-        Some(match (letter, words.first().map(String::as_str)) {
+        Some(match (letter, positional.first().map(String::as_str)) {
             ('f', Some("logs")) => "follow",
             ('f', Some("retrieve")) => "filename",
             ('f', _) => "file",
@@ -93,14 +98,14 @@ const LOG_FLAGS: [&str; 14] = [
 ];
 
 /// How many minutes `delete --wait` waits.
-const HOUR: u32 = 60;
+const DELETE_WAIT_MINUTES: u32 = 60;
 
 /// The commands that are translated.
 const COMMANDS: [&str; 10] =
     ["delete", "gen", "help", "images", "logs", "results", "retrieve", "run", "status", "wait"];
 
 /// Commands that are not translated, and what to use.
-const INSTEAD: [(&str, &str); 7] = [
+const UNSUPPORTED_COMMANDS: [(&str, &str); 7] = [
     ("e2e", "`multibeam list` lists the specs of a release"),
     (
         "gen",
@@ -113,170 +118,184 @@ const INSTEAD: [(&str, &str); 7] = [
     ("query", "`multibeam doctor --snapshot DIR` takes a snapshot"),
 ];
 
-/// Translates the arguments of `sonobuoy`. `here` is the working directory, and `failed` gives the names of the specs
+/// Translates the arguments of `sonobuoy`. `working_dir` is the working directory, and `failed_specs` gives the names of the specs
 /// that failed in an archive.
 ///
 /// # Errors
 /// When they are wrong, or ask for something that Multibeam cannot do.
 pub fn sonobuoy(
     args: &[String],
-    here: &Path,
-    failed: impl Fn(&Path) -> Result<Vec<String>, Error>,
+    working_dir: &Path,
+    failed_specs: impl Fn(&Path) -> Result<Vec<String>, Error>,
 ) -> Result<Request, Error> {
-    let unread = |_: &Path| Err(refused("--configmap here", "the `multibeam` program does"));
-    translate_sonobuoy(args, here, failed, unread).map(|translated| translated.request)
+    let reject_read =
+        |_: &Path| Err(unsupported("--configmap here", "the `multibeam` program does"));
+    translate_sonobuoy(args, working_dir, failed_specs, reject_read)
+        .map(|translated| translated.request)
 }
 
 /// Like [`sonobuoy`], but also keeps how `delete` waits. `read` gives the text of a file for `--configmap`.
 pub(crate) fn translate_sonobuoy(
     args: &[String],
-    here: &Path,
-    failed: impl Fn(&Path) -> Result<Vec<String>, Error>,
+    working_dir: &Path,
+    failed_specs: impl Fn(&Path) -> Result<Vec<String>, Error>,
     read: impl Fn(&Path) -> Result<String, Error>,
-) -> Result<Translated, Error> {
+) -> Result<Translation, Error> {
     let mut flags = Flags::parse(args, &SYNTAX)?;
-    let place = place(&mut flags);
-    let words = std::mem::take(&mut flags.words);
-    let words = Vec::from_iter(words.iter().map(String::as_str));
-    let wants_help = flags.is_on("help")? || words.first() == Some(&"help") || args.is_empty();
-    let words = words.strip_prefix(&["help"]).unwrap_or(&words);
-    flags.have_no_effect(&LOG_FLAGS);
+    let scope = take_scope(&mut flags);
+    let positional = std::mem::take(&mut flags.positional);
+    let positional = Vec::from_iter(positional.iter().map(String::as_str));
+    let wants_help =
+        flags.take_bool("help")? || positional.first() == Some(&"help") || args.is_empty();
+    let positional = positional.strip_prefix(&["help"]).unwrap_or(&positional);
+    flags.take_without_effect(&LOG_FLAGS);
     let mut deletion_wait = None;
-    let action = match words {
+    let action = match positional {
         // A flag may have taken the command for its value.
         [] if !wants_help => {
-            flags.end()?;
+            flags.finish()?;
             return Err(Error::input("expected a command, got only flags and their values")
                 .hint("`sonobuoy --help` lists the commands"));
         }
         [] => Ok(Action::Print(HELP.to_owned())),
-        ["run"] => run(&mut flags, &place, here, failed),
+        ["run"] => translate_run(&mut flags, &scope, working_dir, failed_specs),
         ["gen", "plugin"] => gen_plugin::definition(&mut flags, read).map(Action::Print),
         ["delete"] => {
-            deletion_wait = wait(&mut flags, HOUR)?;
-            flags.have_no_effect(&["rbac"]);
-            Ok(Action::Delete { all: flags.is_on("all")?, dry_run: flags.is_on("dry-run")? })
+            deletion_wait = take_wait_options(&mut flags, DELETE_WAIT_MINUTES)?;
+            flags.take_without_effect(&["rbac"]);
+            Ok(Action::Delete {
+                all: flags.take_bool("all")?,
+                dry_run: flags.take_bool("dry-run")?,
+            })
         }
-        _ => other_command(&mut flags, words),
+        _ => translate_other_command(&mut flags, positional),
     };
     let (action, notes) = match action {
-        Ok(_) if wants_help => (Action::Print(HELP.to_owned()), flags.end().map(|_| Vec::new())?),
+        Ok(_) if wants_help => {
+            (Action::Print(HELP.to_owned()), flags.finish().map(|_| Vec::new())?)
+        }
         // Who asks for help need not know yet what the command expects.
         Err(_) if wants_help => (Action::Print(HELP.to_owned()), Vec::new()),
-        action => (action?, flags.end()?),
+        action => (action?, flags.finish()?),
     };
-    Ok(Translated { request: Request { action, place, notes }, deletion_wait })
+    Ok(Translation { request: Request { action, place: scope, notes }, deletion_wait })
 }
 
-fn place(flags: &mut Flags) -> Place {
-    Place {
+fn take_scope(flags: &mut Flags) -> CurrentRunScope {
+    CurrentRunScope {
         tool: Tool::Sonobuoy,
-        kubeconfig: flags.value("kubeconfig"),
-        context: flags.value("context"),
-        namespace: flags.value("namespace").unwrap_or_else(|| "sonobuoy".to_owned()),
+        kubeconfig: flags.take_value("kubeconfig"),
+        context: flags.take_value("context"),
+        namespace: flags.take_value("namespace").unwrap_or_else(|| "sonobuoy".to_owned()),
     }
 }
 
 /// Where a command line that cannot be translated was meant to start a run. No other flag is looked at, because an
 /// unknown one may or may not have a value.
-pub(crate) fn place_of_run(args: &[String]) -> Option<Place> {
-    const PLACE_FLAGS: [&str; 4] = ["--kubeconfig", "--context", "--namespace", "-n"];
-    let (mut kept, mut command, mut args) = (Vec::new(), None, args.iter());
+pub(crate) fn scope_of_run(args: &[String]) -> Option<CurrentRunScope> {
+    const SCOPE_FLAGS: [&str; 4] = ["--kubeconfig", "--context", "--namespace", "-n"];
+    let (mut scope_args, mut command, mut args) = (Vec::new(), None, args.iter());
     while let Some(arg) = args.next() {
-        if PLACE_FLAGS.contains(&arg.as_str()) {
-            kept.extend([arg.clone(), args.next()?.clone()]);
-        } else if PLACE_FLAGS.iter().any(|flag| arg.starts_with(flag)) {
-            kept.push(arg.clone());
+        if SCOPE_FLAGS.contains(&arg.as_str()) {
+            scope_args.extend([arg.clone(), args.next()?.clone()]);
+        } else if SCOPE_FLAGS.iter().any(|flag| arg.starts_with(flag)) {
+            scope_args.push(arg.clone());
         } else if ["--help", "-h"].contains(&arg.as_str()) {
             return None;
         } else if COMMANDS.contains(&arg.as_str()) {
             command = command.or(Some(arg.as_str()));
         }
     }
-    let mut flags = Flags::parse(&kept, &SYNTAX).ok().filter(|_| command == Some("run"))?;
-    Some(place(&mut flags))
+    let mut flags = Flags::parse(&scope_args, &SYNTAX).ok().filter(|_| command == Some("run"))?;
+    Some(take_scope(&mut flags))
 }
 
-fn other_command(flags: &mut Flags, words: &[&str]) -> Result<Action, Error> {
-    Ok(match words {
+fn translate_other_command(flags: &mut Flags, positional: &[&str]) -> Result<Action, Error> {
+    Ok(match positional {
         ["wait"] => {
-            flags.default_to("wait", vec![USUAL.to_owned()]);
-            Action::Wait(wait(flags, DAY)?.ok_or_else(|| expected("at least 1", "wait", "0"))?)
+            flags.default_to("wait", vec![BARE_WAIT.to_owned()]);
+            Action::Wait(
+                take_wait_options(flags, RUN_WAIT_MINUTES)?
+                    .ok_or_else(|| invalid_value("at least 1", "wait", "0"))?,
+            )
         }
-        ["status"] => {
-            Action::Status { json: flags.is_on("json")?, show_all: flags.is_on("show-all")? }
-        }
-        ["logs"] => logs(flags)?,
+        ["status"] => Action::Status {
+            json: flags.take_bool("json")?,
+            show_all: flags.take_bool("show-all")?,
+        },
+        ["logs"] => translate_logs(flags)?,
         ["retrieve"] | ["retrieve", _] => {
-            flags.have_no_effect(&["retrieve-path"]);
-            let directory = words.get(1).copied().unwrap_or_default().into();
-            let (filename, extract) = (flags.value("filename"), flags.is_on("extract")?);
+            flags.take_without_effect(&["retrieve-path"]);
+            let directory = positional.get(1).copied().unwrap_or_default().into();
+            let (filename, extract) = (flags.take_value("filename"), flags.take_bool("extract")?);
             Action::Retrieve { directory, filename, extract }
         }
-        ["results", archive] => results(flags, archive)?,
+        ["results", archive] => translate_results(flags, archive)?,
         ["results", ..] => {
             return Err(Error::input("expected one archive after `sonobuoy results`")
                 .hint("`sonobuoy retrieve` fetches it, and prints its name"));
         }
-        ["images"] => images(flags, "list")?,
+        ["images"] => translate_images(flags, "list")?,
         ["images", task @ ("list" | "pull" | "push" | "download" | "delete")] => {
-            images(flags, task)?
+            translate_images(flags, task)?
         }
         ["gen", "default-image-config"] => Action::Print(usual_repo_list()),
         ["gen", "plugin", name @ ("e2e" | "systemd-logs")] => {
             let hint = format!("give these flags to `sonobuoy run --plugin {name}`");
-            return Err(refused(&format!("`sonobuoy gen plugin {name}`"), &hint));
+            return Err(unsupported(&format!("`sonobuoy gen plugin {name}`"), &hint));
         }
-        ["version"] => Action::Version { short: flags.is_on("short")? },
+        ["version"] => Action::Version { short: flags.take_bool("short")? },
         _ => {
-            let instead = INSTEAD.iter().find(|(command, _)| words.first() == Some(command));
-            let hint = instead.map_or("`sonobuoy --help` lists the commands", |(_, hint)| hint);
-            return Err(refused(&format!("`sonobuoy {}`", words.join(" ")), hint));
+            let alternative = UNSUPPORTED_COMMANDS
+                .iter()
+                .find(|(command, _)| positional.first() == Some(command));
+            let hint = alternative.map_or("`sonobuoy --help` lists the commands", |(_, hint)| hint);
+            return Err(unsupported(&format!("`sonobuoy {}`", positional.join(" ")), hint));
         }
     })
 }
 
-fn logs(flags: &mut Flags) -> Result<Action, Error> {
-    match flags.value("plugin").as_deref() {
-        None | Some("e2e" | "sonobuoy") => Ok(Action::Logs { follow: flags.is_on("follow")? }),
-        Some(other) => Err(refused(
+fn translate_logs(flags: &mut Flags) -> Result<Action, Error> {
+    match flags.take_value("plugin").as_deref() {
+        None | Some("e2e" | "sonobuoy") => Ok(Action::Logs { follow: flags.take_bool("follow")? }),
+        Some(other) => Err(unsupported(
             &format!("`logs --plugin {other}`"),
             "the logs of plugins are in the archive",
         )),
     }
 }
 
-fn results(flags: &mut Flags, archive: &str) -> Result<Action, Error> {
-    let mode = match flags.value("mode").as_deref() {
+fn translate_results(flags: &mut Flags, archive: &str) -> Result<Action, Error> {
+    let mode = match flags.take_value("mode").as_deref() {
         Some("detailed") => ResultsMode::Detailed,
         Some("dump") => ResultsMode::Dump,
         Some("readable") => ResultsMode::Readable,
         // As in Sonobuoy, also for a mode that does not exist.
         _ => ResultsMode::Report,
     };
-    let (plugin, node) = (flags.value("plugin"), flags.value("node"));
-    let skip_prefix = flags.is_on("skip-prefix")?;
+    let (plugin, node) = (flags.take_value("plugin"), flags.take_value("node"));
+    let skip_prefix = flags.take_bool("skip-prefix")?;
     Ok(Action::Results(ResultsQuery { archive: archive.into(), plugin, mode, node, skip_prefix }))
 }
 
-fn images(flags: &mut Flags, task: &str) -> Result<Action, Error> {
-    let (release, dry_run) = (release(flags)?, flags.is_on("dry-run")?);
-    let plugins = flags.values("plugin");
+fn translate_images(flags: &mut Flags, task: &str) -> Result<Action, Error> {
+    let (release, dry_run) = (take_release(flags)?, flags.take_bool("dry-run")?);
+    let plugins = flags.take_values("plugin");
     let plugins = Vec::from_iter(plugins.iter().flat_map(|list| list.split(',')));
     if let Some(other) = plugins.iter().find(|name| !["e2e", "systemd-logs"].contains(name)) {
         let hint = "`multibeam images mirror` copies any image";
-        return Err(refused(&format!("the images of {other}"), hint));
+        return Err(unsupported(&format!("the images of {other}"), hint));
     }
     if !plugins.is_empty() && !plugins.contains(&"e2e") {
         flags.take_all(&["custom-registry", "e2e-repo-config", "e2e-repo"]);
         flags.notes.push("Multibeam needs no images but those of the plugin e2e".to_owned());
         return Ok(Action::Print(String::new()));
     }
-    flags.refuse("plugin-env", "these are the images with their usual names")?;
+    flags.reject_if_present("plugin-env", "these are the images with their usual names")?;
     let task = match task {
         "push" => {
-            let (list, repo) = (flags.value("e2e-repo-config"), flags.value("e2e-repo"));
-            match (flags.value("custom-registry"), list, repo) {
+            let (list, repo) = (flags.take_value("e2e-repo-config"), flags.take_value("e2e-repo"));
+            match (flags.take_value("custom-registry"), list, repo) {
                 (_, Some(_), Some(_)) => {
                     return Err(Error::input("expected either --e2e-repo-config or --e2e-repo"));
                 }
@@ -287,13 +306,13 @@ fn images(flags: &mut Flags, task: &str) -> Result<Action, Error> {
             }
         }
         "delete" => {
-            flags.have_no_effect(&["e2e-repo-config", "e2e-repo"]);
+            flags.take_without_effect(&["e2e-repo-config", "e2e-repo"]);
             Images::Delete
         }
         _ => {
             let hint = "only `images push` takes it: images come from their usual registries";
-            flags.refuse("e2e-repo-config", hint)?;
-            flags.refuse("e2e-repo", hint)?;
+            flags.reject_if_present("e2e-repo-config", hint)?;
+            flags.reject_if_present("e2e-repo", hint)?;
             match task {
                 "pull" => Images::Pull,
                 "download" => Images::Download,

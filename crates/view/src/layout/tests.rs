@@ -1,4 +1,4 @@
-use multibeam_model::event::{Phase, What};
+use multibeam_model::event::{EventKind, Phase};
 use multibeam_model::ids::{ClusterId, TargetId};
 use multibeam_model::outcome::{Cause, SpecState, Verdict};
 use multibeam_text::width as width_of;
@@ -103,7 +103,11 @@ fn many_targets_take_one_line_each_and_ended_ones_give_way() {
     }
     for target in [0, 3] {
         let target = TargetId(target);
-        story.at(90.0).tell(What::TargetEnded { target, verdict: Verdict::Passed, cause: None });
+        story.at(90.0).tell(EventKind::TargetEnded {
+            target,
+            verdict: Verdict::Passed,
+            cause: None,
+        });
     }
     let all = plain(&story, 100.0, 80, 24);
     for name in &names {
@@ -160,12 +164,12 @@ fn what_is_wrong_is_named() {
     let text = |story: &Story| plain(story, 250.0, 100, 40);
     assert!(!text(&story).contains("unavailable"));
     let cluster = ClusterId(4);
-    story.tell(What::ClusterReady { cluster, ready: false, detail: "refused".into() });
+    story.tell(EventKind::ClusterReady { cluster, ready: false, detail: "refused".into() });
     assert!(text(&story).contains("! c1 is unavailable: refused"), "{}", text(&story));
     let reason = "no answer for 5m".to_owned();
-    story.tell(What::ClusterGivenUp { cluster, reason });
+    story.tell(EventKind::ClusterGivenUp { cluster, reason });
     assert!(text(&story).contains("! c1 given up: no answer for 5m"), "{}", text(&story));
-    story.tell(What::Cancelling { force: false });
+    story.tell(EventKind::Cancelling { force: false });
     assert!(text(&story).lines().next().unwrap().contains("cancelling"));
 }
 
@@ -173,7 +177,7 @@ fn what_is_wrong_is_named() {
 fn a_queued_run_says_what_it_waits_for() {
     let mut story = Story::new(&[("t", &["east", "west"])]);
     let behind = multibeam_model::ids::RunId::from("20260101-000000-0001");
-    story.tell(What::Queued { behind, cluster: ClusterId(0) });
+    story.tell(EventKind::Queued { behind, cluster: ClusterId(0) });
     expect(
         &plain(&story, 12.0, 90, 24),
         "
@@ -182,7 +186,7 @@ nightly  20260101-000000-ab12                                               queu
 ! queued: waits for run 20260101-000000-0001, which also needs cluster east
 ",
     );
-    story.at(13.0).tell(What::Dequeued);
+    story.at(13.0).tell(EventKind::Dequeued);
     let text = plain(&story, 14.0, 90, 24);
     assert!(text.contains("14s elapsed") && text.contains("preparing"), "{text}");
     assert!(!text.contains("queued"), "{text}");
@@ -192,7 +196,7 @@ nightly  20260101-000000-ab12                                               queu
 fn fall_silent(story: &mut Story, worker: &str, cluster: u32) {
     let (worker, cluster) = (worker.to_owned(), ClusterId(cluster));
     let (since, until) = (at(100.0), at(171.0));
-    story.tell(What::WorkerSilent { worker, cluster, since, until });
+    story.tell(EventKind::WorkerSilent { worker, cluster, since, until });
 }
 
 #[test]
@@ -207,11 +211,11 @@ fn a_silent_worker_is_no_healthy_one() {
     assert!(text.contains("\n! east unresponsive for 25s, times out in 46s"), "{text}");
     // Another one of the cluster is there.
     let (worker, cluster) = ("new".to_owned(), ClusterId(0));
-    story.tell(What::WorkerJoined { worker, cluster, slots: 4 });
+    story.tell(EventKind::WorkerJoined { worker, cluster, slots: 4 });
     let text = plain(&story, 125.0, 90, 40);
     let line = "parallel, 0 of 4 running, 1 of 2 workers unresponsive for 25s, times out in 46s";
     assert!(text.contains(&format!("    east  {line}\n")), "{text}");
-    story.tell(What::WorkerHeard { worker: "w0".to_owned(), cluster });
+    story.tell(EventKind::WorkerHeard { worker: "w0".to_owned(), cluster });
     assert!(!plain(&story, 126.0, 90, 40).contains("unresponsive"));
 }
 
@@ -223,7 +227,7 @@ fn a_worker_that_never_came_back_may_not_be_known() {
     let text = plain(&story, 125.0, 90, 40);
     assert!(text.contains("\n! east unresponsive for 25s, times out in 46s"), "{text}");
     let (worker, cluster) = ("of another time".to_owned(), ClusterId(0));
-    story.tell(What::WorkerLeft { worker, cluster, reason: String::new() });
+    story.tell(EventKind::WorkerLeft { worker, cluster, reason: String::new() });
     assert!(!plain(&story, 172.0, 90, 40).contains("unresponsive"));
 }
 
@@ -241,7 +245,10 @@ fn targets_that_share_a_cluster_say_whose_turn_it_is() {
     let west = format!("west  {running}");
     let theirs = format!("east  {running}");
     assert_eq!(clusters(&story), ["east  busy with v1.36-b".to_owned(), west.clone(), theirs]);
-    story.tell(What::SessionClosed { session: multibeam_model::ids::SessionId(1), lost: false });
+    story.tell(EventKind::SessionClosed {
+        session: multibeam_model::ids::SessionId(1),
+        lost: false,
+    });
     assert_eq!(clusters(&story), ["east  idle".to_owned(), west.clone(), "east  idle".to_owned()]);
     story.session(3, 0, 0, 4);
     let mine = format!("east  {running}");
@@ -251,7 +258,7 @@ fn targets_that_share_a_cluster_say_whose_turn_it_is() {
 #[test]
 fn time_goes_on_after_a_takeover_and_anew_after_a_resume() {
     let mut story = Story::new(&[("t", &["a"])]);
-    let again = |resumed| What::RunStarted {
+    let again = |resumed| EventKind::RunStarted {
         run: multibeam_model::ids::RunId::from("20260101-000000-ab12"),
         name: "nightly".to_owned(),
         certified: false,
@@ -278,13 +285,22 @@ fn a_run_that_has_ended_says_how() {
     let mut story = Story::new(&[("a", &["x"]), ("b", &["y"])]);
     story.at(1.0).prepared(0, 4, 0, 0).session(1, 0, 0, 2).pass(1, 3);
     story.done(1, "s", SpecState::Panicked, "boom");
-    story
-        .at(65.0)
-        .tell(What::SessionClosed { session: multibeam_model::ids::SessionId(1), lost: false });
-    story.tell(What::TargetEnded { target: TargetId(0), verdict: Verdict::Failed, cause: None });
+    story.at(65.0).tell(EventKind::SessionClosed {
+        session: multibeam_model::ids::SessionId(1),
+        lost: false,
+    });
+    story.tell(EventKind::TargetEnded {
+        target: TargetId(0),
+        verdict: Verdict::Failed,
+        cause: None,
+    });
     let cause = Some(Cause::NoCluster("y".into()));
-    story.tell(What::TargetEnded { target: TargetId(1), verdict: Verdict::Environment, cause });
-    story.at(66.0).tell(What::RunEnded { verdict: Verdict::Environment });
+    story.tell(EventKind::TargetEnded {
+        target: TargetId(1),
+        verdict: Verdict::Environment,
+        cause,
+    });
+    story.at(66.0).tell(EventKind::RunEnded { verdict: Verdict::Environment });
     expect(
         &plain(&story, 999.0, 79, 24),
         "

@@ -7,7 +7,7 @@ use crate::fixture::Story;
 fn a_clean_up_that_fails_is_kept_in_sight() {
     let told = |lines: &[&str]| {
         let lines: Vec<String> = lines.iter().map(|line| (*line).to_owned()).collect();
-        let note = cleaned_up("a", &lines);
+        let note = cleanup_note("a", &lines);
         (note.lasting, note.text, note.more)
     };
     let (removed, stuck) = ("removed namespace x: old", "could not remove namespace y: stuck");
@@ -26,22 +26,22 @@ fn a_worker_joins_once_however_many_coordinators_it_joins() {
     let mut story = Story::new(&[("t", &["a"])]);
     story.joined(0, 2).joined(0, 2);
     let (worker, cluster) = ("w0".to_owned(), ClusterId(0));
-    story.tell(What::WorkerLeft { worker, cluster, reason: "not heard from".to_owned() });
+    story.tell(EventKind::WorkerLeft { worker, cluster, reason: "not heard from".to_owned() });
     story.joined(0, 2);
     let (status, mut narrator) = (story.status(), Narrator::default());
-    let notes = story.events.iter().flat_map(|event| narrator.tell(&status, event));
+    let notes = story.events.iter().flat_map(|event| narrator.notes_for(&status, event));
     let texts: Vec<String> = notes.map(|note| note.text).collect();
     let joined = texts.iter().filter(|text| text.contains("joined")).count();
     assert_eq!(joined, 2, "{texts:?}");
 }
 
 #[test]
-fn interrupted_processes_are_no_news_to_who_stops_the_run() {
+fn interrupted_processes_get_no_note_during_a_stop() {
     let process = ProcessId { session: SessionId(1), number: ProcessNumber(2), incarnation: 1 };
-    let what = What::ProcessEnded { process, end: ProcessEnd::INTERRUPTED, complete: false };
+    let what = EventKind::ProcessEnded { process, end: ProcessEnd::INTERRUPTED, complete: false };
     let (status, event) = (RunStatus::default(), Event { at: Timestamp(0), what });
     let mut narrator = Narrator::default();
-    assert_eq!(narrator.tell(&status, &event)[0].text, "process 2 on ? was interrupted");
+    assert_eq!(narrator.notes_for(&status, &event)[0].text, "process 2 on ? was interrupted");
     narrator.stopping = true;
-    assert_eq!(narrator.tell(&status, &event), []);
+    assert_eq!(narrator.notes_for(&status, &event), []);
 }

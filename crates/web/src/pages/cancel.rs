@@ -3,11 +3,11 @@
 use multibeam_pages::html;
 
 use super::addresses::Addresses;
-use super::document::{frame, with_menu};
+use super::document::{empty_page, with_menu};
 
 /// Renders the question. If the run is being cancelled already, the page offers to kill what is left.
 pub fn page(run: &str, is_cancelling: bool, addresses: &Addresses) -> String {
-    let (what, query) =
+    let (verb, query) =
         if is_cancelling { ("Kill the specs of", "?force") } else { ("Cancel", "") };
     let effect = if is_cancelling {
         "The run is being cancelled, and its specs are cleaning up. If they are killed, they may leave objects \
@@ -18,10 +18,11 @@ pub fn page(run: &str, is_cancelling: bool, addresses: &Addresses) -> String {
     let question = html! {
         p { (effect) }
         form.actions method="post" action={ (addresses.cancel(run)) (query) } {
-            button.danger { (what) " this run" }
+            button.danger { (verb) " this run" }
             a href=(addresses.run(run)) { "No, go back" }
         }
     };
-    let page = frame(&format!("{what} run {run}?")).section("effect", "What happens", question);
+    let page =
+        empty_page(&format!("{verb} run {run}?")).section("effect", "What happens", question);
     with_menu(&page.render(), addresses, Some(run))
 }

@@ -45,8 +45,10 @@ impl Document {
             noscript { p.muted { "Reload the page to see what is new." } }
             (part(INTRODUCTION, &self.introduction))
         };
-        let mut page =
-            frame(&self.title()).heading(&self.heading).script(SCRIPT).introduction(introduction);
+        let mut page = empty_page(&self.title())
+            .heading(&self.heading)
+            .script(SCRIPT)
+            .introduction(introduction);
         for (id, heading, content) in &self.sections {
             page = page.section(id, heading, part(id, content));
         }
@@ -63,13 +65,13 @@ impl Document {
     fn title(&self) -> String {
         match self.news.as_str() {
             "" => self.heading.clone(),
-            news => format!("{news} · {}", self.heading),
+            status => format!("{status} · {}", self.heading),
         }
     }
 }
 
 /// An empty page.
-pub(crate) fn frame(title: &str) -> Page {
+pub(crate) fn empty_page(title: &str) -> Page {
     Page::new(title).served().style(STYLE)
 }
 
@@ -81,7 +83,7 @@ pub(crate) fn with_menu(page: &str, addresses: &Addresses, run: Option<&str>) ->
 }
 
 /// The page instead of one that cannot be shown.
-pub(crate) fn problem(what: &str, why: &str) -> String {
-    let text = html! { (verdict(State::Lost, what)) (code("Why", why.trim_end())) };
-    frame("Multibeam").introduction(text).render()
+pub(crate) fn error_html(headline: &str, reason: &str) -> String {
+    let text = html! { (verdict(State::Lost, headline)) (code("Why", reason.trim_end())) };
+    empty_page("Multibeam").introduction(text).render()
 }

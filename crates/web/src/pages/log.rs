@@ -9,6 +9,7 @@ use multibeam_text::{count, fit, without_colours};
 use super::addresses::Addresses;
 use super::document::{Document, NAME_WIDTH};
 use super::states;
+pub use crate::compat::pages_log_names::*;
 
 /// How many specs are shown.
 pub const MAX_SPECS: usize = 20;
@@ -17,12 +18,12 @@ pub const MAX_SPECS: usize = 20;
 pub const MOST_SPECS: usize = MAX_SPECS;
 
 /// How much of a spec's output is shown among all others, and if the user has asked for the spec.
-const SHORT_BYTES: usize = 8 << 10;
-const LONG_BYTES: usize = 128 << 10;
+const DEFAULT_OUTPUT_BYTES: usize = 8 << 10;
+const FILTERED_OUTPUT_BYTES: usize = 128 << 10;
 
 /// Which part of a log is wanted.
 #[derive(Clone, Debug, Default)]
-pub struct Wanted {
+pub struct LogPageFilter {
     /// Only this target, by its index.
     pub target: Option<u32>,
     /// Only specs with this in their names.
@@ -34,9 +35,9 @@ pub struct Wanted {
 pub struct Tail {
     run: String,
     targets: Vec<String>,
-    wanted: Wanted,
+    filter: LogPageFilter,
     /// How many specs there were.
-    specs: usize,
+    spec_count: usize,
     /// The first line and the output of the newest spec. More lines may follow.
     newest: Option<(String, String)>,
     /// The specs before `newest`, the later ones first.
@@ -45,12 +46,12 @@ pub struct Tail {
 
 impl Tail {
     /// The empty log of a run with these targets.
-    pub fn new(run: &str, targets: Vec<String>, wanted: Wanted) -> Self {
+    pub fn new(run: &str, targets: Vec<String>, filter: LogPageFilter) -> Self {
         Self {
             run: run.to_owned(),
             targets,
-            wanted,
-            specs: 0,
+            filter,
+            spec_count: 0,
             newest: None,
             earlier: VecDeque::new(),
         }
@@ -59,57 +60,55 @@ impl Tail {
     /// Adds lines, as the ledger sends them.
     pub fn add(&mut self, lines: Vec<String>) {
         for line in lines {
-            if let (Some(printed), Some((_, output))) =
-                (line.strip_prefix(INDENT), &mut self.newest)
-            {
-                output.extend([&without_colours(printed), "\n"]);
+            if let (Some(text), Some((_, output))) = (line.strip_prefix(INDENT), &mut self.newest) {
+                output.extend([&without_colours(text), "\n"]);
                 continue;
             }
-            if let Some(card) = self.newest() {
+            if let Some(card) = self.newest_card() {
                 self.earlier.push_front(card);
                 self.earlier.truncate(MAX_SPECS - 1);
             }
-            self.specs += 1;
+            self.spec_count += 1;
             self.newest = Some((line, String::new()));
         }
     }
 
     /// How many specs the log has.
     pub fn specs(&self) -> usize {
-        self.specs
+        self.spec_count
     }
 
     /// The page that shows this end of the log.
     pub fn document(&self, addresses: &Addresses) -> Document {
         let specs = html! {
             p.muted {
-                @match self.specs {
+                @match self.spec_count {
                     0 => "Nothing yet. Specs appear here when they finish.",
-                    all @ 1..=MAX_SPECS => { (count(all, "spec")) ", the newest first." },
-                    all => { "The newest " (MAX_SPECS) " of " (all) " specs. Search for the others by name." },
+                    total @ 1..=MAX_SPECS => { (count(total, "spec")) ", the newest first." },
+                    total => { "The newest " (MAX_SPECS) " of " (total) " specs. Search for the others by name." },
                 }
             }
-            @for card in self.newest().iter().chain(&self.earlier) { (card) }
+            @for card in self.newest_card().iter().chain(&self.earlier) { (card) }
         };
         Document {
             heading: format!("Log of run {}", self.run),
             news: String::new(),
-            introduction: self.search(addresses),
+            introduction: self.search_form(addresses),
             sections: vec![("specs", "Specs", specs)],
             is_settled: false,
         }
     }
 
-    fn search(&self, addresses: &Addresses) -> Markup {
+    fn search_form(&self, addresses: &Addresses) -> Markup {
         html! {
             form.actions role="search" action=(addresses.log(&self.run)) {
-                label { "Spec" input name="spec" type="search" size="40" value=[&self.wanted.spec]; }
+                label { "Spec" input name="spec" type="search" size="40" value=[&self.filter.spec]; }
                 label {
                     "Target"
                     select name="target" {
                         option value="" { "all" }
                         @for (index, name) in (0_u32..).zip(&self.targets) {
-                            option value=(index) selected[self.wanted.target == Some(index)] { (visible(name)) }
+                            option value=(index) selected[self.filter.target == Some(index)] { (visible(name)) }
                         }
                     }
                 }
@@ -119,13 +118,14 @@ impl Tail {
         }
     }
 
-    fn newest(&self) -> Option<Markup> {
-        let (first, output) = self.newest.as_ref()?;
-        let state = self.targets.iter().find_map(|target| state_of(first, target));
-        let max_bytes = if self.wanted.spec.is_some() { LONG_BYTES } else { SHORT_BYTES };
-        let rest = "`multibeam logs --spec NAME` prints all of it";
-        let content = html! { @if !output.is_empty() { (multibeam_pages::log("Output", output, max_bytes, rest)) } };
+    fn newest_card(&self) -> Option<Markup> {
+        let (header, output) = self.newest.as_ref()?;
+        let state = self.targets.iter().find_map(|target| state_of(header, target));
+        let max_bytes =
+            if self.filter.spec.is_some() { FILTERED_OUTPUT_BYTES } else { DEFAULT_OUTPUT_BYTES };
+        let truncation_hint = "`multibeam logs --spec NAME` prints all of it";
+        let content = html! { @if !output.is_empty() { (multibeam_pages::log("Output", output, max_bytes, truncation_hint)) } };
         let state = state.map_or(State::Missing, states::of_spec);
-        Some(card(&format!("spec-{}", self.specs), state, &fit(first, NAME_WIDTH), &content))
+        Some(card(&format!("spec-{}", self.spec_count), state, &fit(header, NAME_WIDTH), &content))
     }
 }

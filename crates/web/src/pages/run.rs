@@ -3,12 +3,12 @@
 use multibeam_model::status::{Failure, RunStatus};
 use multibeam_model::time::Timestamp;
 use multibeam_pages::{
-    Column, Markup, State, card, html, log, shares, short, table, verdict, visible,
+    Column, Markup, State, card, html, log, shares, short_duration, table, verdict, visible,
 };
 use multibeam_results::Conclusion;
 use multibeam_results::layout::{JUNIT, LOG};
 use multibeam_results::summary::{RunState, Summary};
-use multibeam_text::internal::{capital, sentence};
+use multibeam_text::internal::{capitalize_first, to_sentence};
 use multibeam_text::{count, fit};
 use multibeam_view::layout::{self, running, target};
 use multibeam_view::narrator::{cluster_name, since_resumed};
@@ -27,37 +27,37 @@ const MESSAGE_BYTES: usize = 4 << 10;
 /// The page of a run.
 pub(crate) fn document(summary: &Summary<'_>, now: Timestamp, addresses: &Addresses) -> Document {
     let (status, counts) = (&*summary.status, summary.counts());
-    let is_under_way = summary.state.is_under_way() && status.verdict.is_none();
-    let shown = Shown { summary, status, is_under_way, now, addresses };
+    let is_in_progress = summary.state.is_under_way() && status.verdict.is_none();
+    let page = RunPage { summary, status, is_in_progress, now, addresses };
     let targets =
-        html! { div.targets { @for index in 0..status.targets.len() { (shown.target(index)) } } };
+        html! { div.targets { @for index in 0..status.targets.len() { (page.target(index)) } } };
     Document {
         heading: format!("{} {}", status.name, status.run).trim().to_owned(),
-        news: if is_under_way {
+        news: if is_in_progress {
             format!("{}/{}", counts.finished(), counts.selected())
         } else {
-            summary.outcome()
+            summary.outcome_text()
         },
-        introduction: shown.introduction(),
+        introduction: page.introduction(),
         sections: vec![
             ("targets", "Targets", targets),
-            ("failures", "Failures", shown.failures()),
-            ("running", "Running now", shown.running()),
+            ("failures", "Failures", page.failures()),
+            ("running", "Running now", page.running()),
         ],
         is_settled: summary.verdict.is_some(),
     }
 }
 
-struct Shown<'a> {
+struct RunPage<'a> {
     summary: &'a Summary<'a>,
     status: &'a RunStatus,
     /// Whether specs or plugins may still run.
-    is_under_way: bool,
+    is_in_progress: bool,
     now: Timestamp,
     addresses: &'a Addresses,
 }
 
-impl Shown<'_> {
+impl RunPage<'_> {
     fn introduction(&self) -> Markup {
         let (status, run) = (self.status, &self.status.run);
         let notes = [
@@ -65,17 +65,17 @@ impl Shown<'_> {
             cause_lines(self.summary),
             warning_lines(self.summary),
         ];
-        let sections = self.summary.conclusion.iter().flat_map(Conclusion::sections);
-        let notes = (self.summary.remark().as_deref().map(sentence).into_iter())
+        let sections = self.summary.conclusion.iter().flat_map(Conclusion::display_sections);
+        let notes = (self.summary.state_explanation().as_deref().map(to_sentence).into_iter())
             .chain(notes.iter().flatten().map(|line| line.paint(Style::PLAIN)))
             .chain(sections.flat_map(|section| section.remarks));
         html! {
             (self.state())
             div { @for note in notes.filter(|note| !note.is_empty()) { p.cut { (visible(&note)) } } }
-            p.actions.buttons data-under-way[self.is_under_way] {
+            p.actions.buttons data-under-way[self.is_in_progress] {
                 a href=(self.addresses.report(run)) { "Causes and timeline" }
                 a href=(self.addresses.log(run)) { "Log" }
-                @if self.is_under_way {
+                @if self.is_in_progress {
                     a.danger href=(self.addresses.cancel(run)) {
                         @if status.cancelling { "Kill its specs…" } @else { "Cancel the run…" }
                     }
@@ -86,23 +86,27 @@ impl Shown<'_> {
 
     fn state(&self) -> Markup {
         let (summary, status) = (self.summary, self.status);
-        let after = |time| format!("{}{}", short(time), since_resumed(status));
-        let elapsed = after(between(status.started, self.now));
-        let more = match summary.state {
+        let format_time = |time| format!("{}{}", short_duration(time), since_resumed(status));
+        let elapsed = format_time(between(status.started, self.now));
+        let time_text = match summary.state {
             RunState::Queued => format!(" for {elapsed}"),
             RunState::Running => {
-                let left = eta::text(status, 0..status.targets.len(), self.now);
+                let left = eta::time_left_text(status, 0..status.targets.len(), self.now);
                 format!(
                     " for {elapsed}{}",
                     left.map(|left| format!(", {left} left")).unwrap_or_default()
                 )
             }
             _ => {
-                let took = summary.verdict.and(summary.took());
-                took.map(|took| format!(" after {}", after(took))).unwrap_or_default()
+                let took = summary.verdict.and(summary.elapsed());
+                took.map(|took| format!(" after {}", format_time(took))).unwrap_or_default()
             }
         };
-        let text = format!("{}{more}{}", capital(&summary.outcome()), summary.caveat());
+        let text = format!(
+            "{}{time_text}{}",
+            capitalize_first(&summary.outcome_text()),
+            summary.verdict_caveat()
+        );
         verdict(states::of_outcome(summary.verdict, summary.state), &text)
     }
 
@@ -117,12 +121,12 @@ impl Shown<'_> {
             (State::Interrupted, counts.interrupted),
             (State::Missing, counts.not_run),
         ];
-        let is_open = self.is_under_way && target.verdict.is_none();
-        let mut facts = vec![target::state_of(self.summary, index).1];
+        let is_active = self.is_in_progress && target.verdict.is_none();
+        let mut facts = vec![target::state_label(self.summary, index).1];
         // The introduction has the time left of a single target.
         facts.extend(
-            (!is_open || status.targets.len() > 1)
-                .then(|| target::time_of(self.summary, index, self.now, true)),
+            (!is_active || status.targets.len() > 1)
+                .then(|| target::time_text(self.summary, index, self.now, true)),
         );
         facts.extend(
             target
@@ -138,7 +142,7 @@ impl Shown<'_> {
             p { (facts.join(" · ")) }
             (shares(&parts.map(|(state, number)| (state, number as usize))))
             ul {
-                @for cluster in target.clusters.iter().filter(|_| is_open) {
+                @for cluster in target.clusters.iter().filter(|_| is_active) {
                     @let line = target::cluster_line(status, index, *cluster, self.now).paint(Style::PLAIN);
                     li { (visible(&line.trim().replacen("  ", ": ", 1))) }
                 }
@@ -161,7 +165,7 @@ impl Shown<'_> {
         }
         // Before a stop, only a time limit interrupts a spec.
         let is_running = self.summary.state == RunState::Running;
-        let all = html! {
+        let cards = html! {
             @for (index, target) in status.targets.iter().enumerate() {
                 @let failures = Vec::from_iter(target.failures.iter().filter(|failure| is_running || !self.summary.is_interrupted(index, failure)));
                 @for (number, failure) in failures.iter().enumerate().rev().take(MAX_ROWS) {
@@ -176,10 +180,10 @@ impl Shown<'_> {
                 }
             }
         };
-        if all.0.is_empty() {
+        if cards.0.is_empty() {
             html! { p #no-failures.muted { "Nothing has failed." } }
         } else {
-            all
+            cards
         }
     }
 
@@ -191,7 +195,7 @@ impl Shown<'_> {
             (states::of_spec(failure.state), failure.state.as_str())
         };
         // Suite nodes are not in the log. The status of a run that has ended does not tell them from specs.
-        let is_spec = failure.attempt.is_some() || !self.is_under_way;
+        let is_spec = failure.attempt.is_some() || !self.is_in_progress;
         let content = html! {
             p.actions {
                 span { (word) " in " (visible(&status.targets[target].name)) }
@@ -207,7 +211,7 @@ impl Shown<'_> {
 
     fn running(&self) -> Markup {
         let specs = running::all(self.status);
-        if specs.is_empty() || !self.is_under_way {
+        if specs.is_empty() || !self.is_in_progress {
             return html! { p.muted { "No spec is running." } };
         }
         let rows = html! {
@@ -218,14 +222,14 @@ impl Shown<'_> {
                         @let note = self.status.note_of(spec.process);
                         @if !note.is_empty() { div.muted { "Waiting: " (visible(note)) } }
                     }
-                    td.number { (short(between(spec.since, self.now))) }
+                    td.number { (short_duration(between(spec.since, self.now))) }
                     td.whole { (visible(&cluster_name(self.status, *cluster))) }
                 }
             }
         };
         let mut caption = match specs.len() {
-            all @ ..=MAX_ROWS => format!("{}, the oldest first", count(all, "spec")),
-            all => format!("The oldest {MAX_ROWS} of {all} specs"),
+            total @ ..=MAX_ROWS => format!("{}, the oldest first", count(total, "spec")),
+            total => format!("The oldest {MAX_ROWS} of {total} specs"),
         };
         caption.extend(running::held_up(self.status).map(|waiting| format!("; {waiting}")));
         let columns = [Column::Text("Spec"), Column::Number("Age"), Column::Text("Cluster")];

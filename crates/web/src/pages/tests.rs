@@ -4,7 +4,7 @@ use multibeam_model::outcome::SpecState;
 use multibeam_results::summary::{RunState, Summary};
 use multibeam_view::fixture::{Story, at, busy};
 
-use super::log::{MAX_SPECS, Tail, Wanted};
+use super::log::{LogPageFilter, MAX_SPECS, Tail};
 use super::{Addresses, run, runs};
 
 fn live(story: &Story) -> Summary<'static> {
@@ -23,9 +23,9 @@ fn a_run_shows_its_progress_and_the_oldest_spec_first() {
 }
 
 #[test]
-fn a_run_whose_program_is_gone_can_be_resumed_but_not_cancelled() {
+fn a_run_whose_process_died_can_be_resumed_but_not_cancelled() {
     let resume = Some("multibeam run --resume".to_owned());
-    let died = Summary { state: RunState::Died, resume, ..live(&busy()) };
+    let died = Summary { state: RunState::Died, resume_command: resume, ..live(&busy()) };
     let parts = run::document(&died, at(240.0), &Addresses::default()).parts();
     assert!(
         parts["introduction"].contains("--resume") && !parts["introduction"].contains("/cancel")
@@ -34,7 +34,7 @@ fn a_run_whose_program_is_gone_can_be_resumed_but_not_cancelled() {
 }
 
 #[test]
-fn without_results_nobody_knows_whether_something_failed() {
+fn without_results_failures_are_unknown() {
     let died = Summary::without_results(RunState::Died, Default::default());
     let parts = run::document(&died, at(0.0), &Addresses::default()).parts();
     assert!(parts["failures"].contains("multibeam results"), "{}", parts["failures"]);
@@ -58,7 +58,7 @@ fn a_log_keeps_its_end_however_its_lines_are_divided() {
     };
     let lines: Vec<String> = (0..MAX_SPECS + 5).flat_map(spec).collect();
     let shown = |size| {
-        let mut tail = Tail::new("r", vec!["t".to_owned()], Wanted::default());
+        let mut tail = Tail::new("r", vec!["t".to_owned()], LogPageFilter::default());
         lines.chunks(size).for_each(|part| tail.add(part.to_vec()));
         tail.document(&Addresses::default()).parts().remove("specs").unwrap()
     };

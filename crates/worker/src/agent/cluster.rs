@@ -23,7 +23,7 @@ use super::login::LoginHistory;
 
 /// How a cluster's readiness is checked.
 #[derive(Clone, Copy, Debug)]
-pub struct Probing {
+pub struct ReadinessCheckConfig {
     /// The time between two checks while the cluster is in use.
     pub interval: Duration,
     /// How long one answer may take.
@@ -34,7 +34,7 @@ pub struct Probing {
     pub spacing: Duration,
 }
 
-impl Default for Probing {
+impl Default for ReadinessCheckConfig {
     fn default() -> Self {
         Self {
             interval: Duration::from_secs(1),
@@ -46,10 +46,10 @@ impl Default for Probing {
     }
 }
 
-/// Sets [`Probing::spacing`] in milliseconds, for tests that cannot wait for that long.
+/// Sets [`ReadinessCheckConfig::spacing`] in milliseconds, for tests that cannot wait for that long.
 const SPACING_VARIABLE: &str = "MULTIBEAM_PROBE_SPACING_MS";
 
-impl Probing {
+impl ReadinessCheckConfig {
     /// The default, unless a test has set something else.
     #[must_use]
     pub fn from_environment() -> Self {
@@ -90,41 +90,41 @@ pub fn check_kubeconfig(
 
 /// Why something cannot be done with the cluster.
 #[derive(Clone, Debug)]
-pub(super) struct Trouble {
+pub(super) struct ClusterOperationError {
     /// What is wrong, for the user.
     pub(super) message: String,
     /// Whether the trouble may pass by itself.
     pub(super) is_transient: bool,
 }
 
-impl From<ClusterError> for Trouble {
+impl From<ClusterError> for ClusterOperationError {
     fn from(error: ClusterError) -> Self {
         Self { message: error.to_string(), is_transient: error.is_transient() }
     }
 }
 
-impl From<LockError> for Trouble {
+impl From<LockError> for ClusterOperationError {
     fn from(error: LockError) -> Self {
         let is_transient = matches!(&error, LockError::Cluster(error) if error.is_transient());
         Self { message: error.to_string(), is_transient }
     }
 }
 
-impl From<Trouble> for PrepareError {
-    fn from(trouble: Trouble) -> Self {
-        Self { input: false, message: trouble.message }
+impl From<ClusterOperationError> for PrepareError {
+    fn from(error: ClusterOperationError) -> Self {
+        Self { input: false, message: error.message }
     }
 }
 
 /// What a clean-up did.
 #[derive(Debug, Default)]
-pub(super) struct Cleaned {
+pub(super) struct CleanupOutcome {
     /// A line for each thing that the clean-up removed.
     pub(super) removed: Vec<String>,
     /// A line for each thing that it could not remove.
     pub(super) failed: Vec<String>,
     /// Whether that may be because the API server was away.
-    pub(super) is_cut_short: bool,
+    pub(super) hit_outage: bool,
 }
 
 /// Why a cluster cannot have run a spec properly.
@@ -133,7 +133,7 @@ pub(super) enum Outage {
     /// Its API server does not answer.
     Unreachable,
     /// It has refused the credentials.
-    Login,
+    CredentialsRejected,
 }
 
 /// A connection to the worker's cluster.
@@ -141,37 +141,41 @@ pub(super) enum Outage {
 pub(super) struct ClusterLink {
     cluster: Cluster,
     kubeconfig: PathBuf,
-    probing: Probing,
+    readiness_config: ReadinessCheckConfig,
     login: Mutex<LoginHistory>,
     requests: Mutex<JoinSet<()>>,
     /// Changes whenever the credentials that suite processes have got are out of date.
-    replacements: watch::Sender<()>,
+    credential_changes: watch::Sender<()>,
     _credentials: CredentialsDirectory,
 }
 
 impl ClusterLink {
     /// Reads the kubeconfig, and writes the one for the suite processes. Does not connect to the cluster yet.
-    pub(super) async fn open(access: &Access, probing: Probing) -> Result<Self, PrepareError> {
-        let environment = |message: String| PrepareError { input: false, message: message.clone() };
+    pub(super) async fn open(
+        access: &Access,
+        readiness_config: ReadinessCheckConfig,
+    ) -> Result<Self, PrepareError> {
+        let environment_error =
+            |message: String| PrepareError { input: false, message: message.clone() };
         let cluster = Cluster::open(access, Timeouts::default())
             .await
-            .map_err(|error| environment(error.to_string()))?;
+            .map_err(|error| environment_error(error.to_string()))?;
         let credentials = CredentialsDirectory::create().map_err(|error| {
-            environment(format!(
+            environment_error(format!(
                 "cannot create a temporary directory for the suite's kubeconfig: {error} (hint: set TMPDIR \
                  to a directory that you can write to)"
             ))
         })?;
-        let kubeconfig = cluster.share(credentials.path()).await;
-        let kubeconfig = kubeconfig.map_err(|error| environment(error.to_string()))?;
-        let (login, requests, replacements) = Default::default();
+        let kubeconfig = cluster.write_suite_kubeconfig(credentials.path()).await;
+        let kubeconfig = kubeconfig.map_err(|error| environment_error(error.to_string()))?;
+        let (login, requests, credential_changes) = Default::default();
         Ok(Self {
             cluster,
             kubeconfig,
-            probing,
+            readiness_config,
             login,
             requests,
-            replacements,
+            credential_changes,
             _credentials: credentials,
         })
     }
@@ -192,71 +196,74 @@ impl ClusterLink {
         &self.kubeconfig
     }
 
-    pub(super) fn probing(&self) -> Probing {
-        self.probing
+    pub(super) fn readiness_config(&self) -> ReadinessCheckConfig {
+        self.readiness_config
     }
 
-    pub(super) async fn identify(&self) -> Result<ClusterIdentity, Trouble> {
+    pub(super) async fn identify(&self) -> Result<ClusterIdentity, ClusterOperationError> {
         let (identity, version) = self.cluster.identify_with_version().await?;
         Ok(ClusterIdentity { uid: identity.uid, git_version: version.to_string() })
     }
 
     /// Changes when a suite process that starts now has to be restarted with new credentials.
-    pub(super) fn replacements(&self) -> watch::Receiver<()> {
-        self.replacements.subscribe()
+    pub(super) fn credential_changes(&self) -> watch::Receiver<()> {
+        self.credential_changes.subscribe()
     }
 
     /// Checks the readiness of the cluster once.
-    async fn check(&self) -> Readiness {
+    async fn check_readiness(&self) -> Readiness {
         let readiness = tokio::select! {
             biased;
-            () = self.cluster.awaits_login() => {
+            () = self.cluster.wait_until_blocked_on_login() => {
                 Readiness::Denied { reason: "The exec plugin waits for a login".to_owned() }
             }
-            readiness = self.ask_in_background() => readiness,
+            readiness = self.check_in_background() => readiness,
         };
-        let short = self.probing.spacing * self.probing.looks.saturating_sub(1);
-        if self.login().note(Instant::now(), &readiness, self.cluster.login(), short) {
-            self.replacements.send_replace(());
+        let tolerated_outage =
+            self.readiness_config.spacing * self.readiness_config.looks.saturating_sub(1);
+        if self.login_history().record_check(
+            Instant::now(),
+            &readiness,
+            self.cluster.credential_replacements(),
+            tolerated_outage,
+        ) {
+            self.credential_changes.send_replace(());
         }
         readiness
     }
 
     /// Asks for the readiness in a task of its own, so that an exec plugin goes on if the caller stops waiting.
-    async fn ask_in_background(&self) -> Readiness {
-        let (cluster, deadline) = (self.cluster.clone(), self.probing.deadline);
+    async fn check_in_background(&self) -> Readiness {
+        let (cluster, deadline) = (self.cluster.clone(), self.readiness_config.deadline);
         let (sender, answer) = oneshot::channel();
         {
             let mut requests = self.requests.lock().unwrap_or_else(PoisonError::into_inner);
             while requests.try_join_next().is_some() {}
-            requests
-                .spawn(async move { drop(sender.send(cluster.ready_for_user(deadline).await)) });
+            requests.spawn(async move {
+                drop(sender.send(cluster.authenticated_readiness(deadline).await))
+            });
         }
         answer.await.expect("the task answers, unless it has panicked")
     }
 
-    fn login(&self) -> MutexGuard<'_, LoginHistory> {
+    fn login_history(&self) -> MutexGuard<'_, LoginHistory> {
         self.login.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Tries something again whenever the API server is back, for as long as a run waits for its cluster.
-    pub(super) async fn persist<T, F>(
+    pub(super) async fn retry_through_outage<T, F>(
         &self,
-        at_most: Duration,
-        act: impl Fn() -> F,
-    ) -> Result<T, Trouble>
+        max_wait: Duration,
+        operation: impl Fn() -> F,
+    ) -> Result<T, ClusterOperationError>
     where
-        F: Future<Output = Result<T, Trouble>>,
+        F: Future<Output = Result<T, ClusterOperationError>>,
     {
-        let until = Instant::now() + at_most;
+        let deadline = Instant::now() + max_wait;
         loop {
-            match act().await {
-                Err(trouble) if trouble.is_transient && self.comes_back(until).await => {
-                    tracing::info!(
-                        cluster = self.name(),
-                        "trying again after: {}",
-                        trouble.message
-                    );
+            match operation().await {
+                Err(error) if error.is_transient && self.wait_for_recovery(deadline).await => {
+                    tracing::info!(cluster = self.name(), "trying again after: {}", error.message);
                 }
                 result => return result,
             }
@@ -264,32 +271,32 @@ impl ClusterLink {
     }
 
     /// Waits until the API server can be used again. Returns false if it cannot at that time.
-    pub(super) async fn comes_back(&self, until: Instant) -> bool {
-        let back = async {
+    pub(super) async fn wait_for_recovery(&self, deadline: Instant) -> bool {
+        let recovered = async {
             // Not at once: it may have only begun to fail, or answer checks before everything else.
-            tokio::time::sleep(self.probing.interval).await;
-            while self.trouble().await.is_some() {
-                tokio::time::sleep(self.probing.interval).await;
+            tokio::time::sleep(self.readiness_config.interval).await;
+            while self.why_unavailable().await.is_some() {
+                tokio::time::sleep(self.readiness_config.interval).await;
             }
         };
-        tokio::time::timeout_at(until, back).await.is_ok()
+        tokio::time::timeout_at(deadline, recovered).await.is_ok()
     }
 
     /// Why the API server cannot be used at the moment. `None` if it can, or if the credentials are wrong: a run
     /// does not begin by waiting for a login.
-    pub(super) async fn trouble(&self) -> Option<String> {
-        match self.check().await {
+    pub(super) async fn why_unavailable(&self) -> Option<String> {
+        match self.check_readiness().await {
             Readiness::Denied { .. } => None,
-            readiness => self.describe(readiness),
+            readiness => self.describe_unreadiness(readiness),
         }
     }
 
     /// Why the API server cannot be used now, wrong credentials included. `None` if it can.
     pub(super) async fn why_unready(&self) -> Option<String> {
-        self.describe(self.check().await)
+        self.describe_unreadiness(self.check_readiness().await)
     }
 
-    fn describe(&self, readiness: Readiness) -> Option<String> {
+    fn describe_unreadiness(&self, readiness: Readiness) -> Option<String> {
         match readiness {
             Readiness::Ready => None,
             Readiness::NotReady { status, failing } => {
@@ -304,22 +311,22 @@ impl ClusterLink {
     }
 
     /// Waits until the API server can be used.
-    pub(super) async fn answers(&self) {
+    pub(super) async fn wait_until_ready(&self) {
         while self.why_unready().await.is_some() {
-            tokio::time::sleep(self.probing.interval).await;
+            tokio::time::sleep(self.readiness_config.interval).await;
         }
     }
 
     /// The outage that may explain the failure of a spec. Either the credentials were refused `since` its process last
     /// used them, or several checks in a row find no API server at all.
-    pub(super) async fn outage(&self, since: Instant) -> Option<Outage> {
-        for look in 0..self.probing.looks {
-            if look > 0 {
-                tokio::time::sleep(self.probing.spacing).await;
+    pub(super) async fn outage_since(&self, since: Instant) -> Option<Outage> {
+        for check_index in 0..self.readiness_config.looks {
+            if check_index > 0 {
+                tokio::time::sleep(self.readiness_config.spacing).await;
             }
-            let readiness = self.check().await;
-            if self.login().was_refused_since(since) {
-                return Some(Outage::Login);
+            let readiness = self.check_readiness().await;
+            if self.login_history().was_refused_since(since) {
+                return Some(Outage::CredentialsRejected);
             } else if !matches!(readiness, Readiness::Unreachable { .. }) {
                 return None;
             }
@@ -328,52 +335,53 @@ impl ClusterLink {
     }
 
     /// Takes the run lock. The error names the holder.
-    pub(super) async fn lock(
+    pub(super) async fn acquire_run_lock(
         &self,
         run: &RunId,
         host: &str,
         worker: &str,
     ) -> Result<RunLock, LockError> {
-        let me = Member { run: run.0.clone(), host: host.to_owned(), worker: worker.to_owned() };
-        RunLock::acquire(&self.cluster, LockSettings::default(), me, Policy::Fail, |_| {}).await
+        let member =
+            Member { run: run.0.clone(), host: host.to_owned(), worker: worker.to_owned() };
+        RunLock::acquire(&self.cluster, LockSettings::default(), member, Policy::Fail, |_| {}).await
     }
 
-    /// Removes what dead processes have left, except for what others may still need. `alone` says that no
-    /// suite process is running in the cluster, and `still_alone` that no spec has begun since.
-    pub(super) async fn clean(
+    /// Removes what dead processes have left, except for what others may still need. `is_cluster_idle` says that no
+    /// suite process is running in the cluster, and `is_still_idle` that no spec has begun since.
+    pub(super) async fn delete_leftovers(
         &self,
         baseline: &Baseline,
         dead: BTreeSet<SuiteMark>,
         shared: BTreeSet<SuiteMark>,
-        alone: bool,
-        still_alone: impl Future<Output = bool>,
-    ) -> Cleaned {
-        let scope = Scope { dead, shared, alone, ..Scope::default() };
+        is_cluster_idle: bool,
+        is_still_idle: impl Future<Output = bool>,
+    ) -> CleanupOutcome {
+        let scope = Scope { dead, shared, alone: is_cluster_idle, ..Scope::default() };
         let cleaned =
-            clean_up_checked(&self.cluster, baseline, &scope, CLEAN_UP_TIMEOUT, still_alone);
+            clean_up_checked(&self.cluster, baseline, &scope, CLEAN_UP_TIMEOUT, is_still_idle);
         let report = match cleaned.await {
             Ok(report) => report,
             Err(error) => {
                 let failed = vec![cleanup::not_begun(&error)];
-                let is_cut_short = error.is_transient();
-                return Cleaned { failed, is_cut_short, ..Cleaned::default() };
+                let hit_outage = error.is_transient();
+                return CleanupOutcome { failed, hit_outage, ..CleanupOutcome::default() };
             }
         };
-        let removed = report.removed.iter().map(|entry| cleanup::removed(&line(entry)));
-        let failed = report.failed.iter().map(|entry| cleanup::not_removed(&line(entry)));
+        let removed = report.removed.iter().map(|entry| cleanup::removed(&describe_entry(entry)));
+        let failed = report.failed.iter().map(|entry| cleanup::not_removed(&describe_entry(entry)));
         for entry in &report.kept {
-            tracing::warn!(cluster = self.name(), "left in the cluster: {}", line(entry));
+            tracing::warn!(cluster = self.name(), "left in the cluster: {}", describe_entry(entry));
         }
-        Cleaned {
+        CleanupOutcome {
             removed: removed.collect(),
             failed: failed.collect(),
-            is_cut_short: report.is_cut_short,
+            hit_outage: report.is_cut_short,
         }
     }
 }
 
 /// Describes one object.
-fn line(entry: &Entry) -> String {
+fn describe_entry(entry: &Entry) -> String {
     match entry.kind {
         // Its name includes the kind.
         Kind::Other => format!("{}: {}", entry.name, entry.why),
@@ -386,4 +394,4 @@ const CLEAN_UP_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How long a clean-up may wait for the API server before it begins again. The scheduler waits for 300 s
 /// altogether.
-pub(super) const CLEAN_UP_AGAIN: Duration = Duration::from_secs(180);
+pub(super) const CLEAN_UP_RETRY_WINDOW: Duration = Duration::from_secs(180);

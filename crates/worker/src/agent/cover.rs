@@ -15,63 +15,71 @@ use multibeam_model::{ProcessId, RunId};
 use super::target::Target;
 
 /// The largest coverage profile that is read, in bytes.
-const PROFILE_BYTES: u64 = 256 << 20;
+const MAX_PROFILE_BYTES: u64 = 256 << 20;
 
 /// What the names of a process's own profiles end with.
-pub(super) fn suffix(run: &RunId, process: ProcessId) -> String {
+pub(super) fn profile_suffix(run: &RunId, process: ProcessId) -> String {
     format!(".{run}.{process}")
 }
 
 /// Adds the profile of a process that has ended, if it wrote one. If that fails, its own file stays.
-pub(super) async fn collect(target: &Target, run: &RunId, process: ProcessId) {
+pub(super) async fn merge_process_profile(target: &Target, run: &RunId, process: ProcessId) {
     let Some(profile) = target.options.cover_profile() else { return };
     let profile = target.directory.join(profile);
-    let mut own = profile.clone().into_os_string();
-    own.push(suffix(run, process));
-    let (own, run) = (PathBuf::from(own), run.clone());
+    let mut process_profile = profile.clone().into_os_string();
+    process_profile.push(profile_suffix(run, process));
+    let (process_profile, run) = (PathBuf::from(process_profile), run.clone());
     let work = move || {
-        if own.exists()
-            && let Err(error) = add(&own, &profile, &run)
+        if process_profile.exists()
+            && let Err(error) = merge_into(&process_profile, &profile, &run)
         {
-            tracing::error!(%error, "cannot add {} to {}", own.display(), profile.display());
+            tracing::error!(%error, "cannot add {} to {}", process_profile.display(), profile.display());
         }
     };
     // This only fails if the worker is ending.
     let _ = tokio::task::spawn_blocking(work).await;
 }
 
-fn add(own: &Path, profile: &Path, run: &RunId) -> io::Result<()> {
+fn merge_into(process_profile: &Path, profile: &Path, run: &RunId) -> io::Result<()> {
     // A link stays a link, and a device or a pipe is not replaced.
     if profile.exists() && !profile.is_file() {
-        io::copy(&mut File::open(own)?, &mut File::options().write(true).open(profile)?)?;
-        return fs::remove_file(own);
+        io::copy(
+            &mut File::open(process_profile)?,
+            &mut File::options().write(true).open(profile)?,
+        )?;
+        return fs::remove_file(process_profile);
     }
     File::options().append(true).create(true).open(profile)?;
     let profile = &fs::canonicalize(profile)?;
-    let beside = |end: &str| {
+    let hidden_sibling = |extension: &str| {
         let mut name = OsString::from(".");
         name.push(profile.file_name().unwrap_or_default());
-        name.push(end);
+        name.push(extension);
         profile.with_file_name(name)
     };
     let mut options = File::options();
-    let lock = options.read(true).write(true).create(true).open(beside(".run"))?;
+    let lock = options.read(true).write(true).create(true).open(hidden_sibling(".run"))?;
     lock.lock()?;
-    let earlier = if read(&lock)? == run.0 { read(&File::open(profile)?)? } else { String::new() };
-    let sum = merge(&[&earlier, &read(&File::open(own)?)?]).map_err(io::Error::other)?;
-    multibeam_files::AtomicFile::new(profile, beside(".new")).write(sum)?;
+    let earlier = if read_bounded(&lock)? == run.0 {
+        read_bounded(&File::open(profile)?)?
+    } else {
+        String::new()
+    };
+    let merged = merge(&[&earlier, &read_bounded(&File::open(process_profile)?)?])
+        .map_err(io::Error::other)?;
+    multibeam_files::AtomicFile::new(profile, hidden_sibling(".new")).write(merged)?;
     lock.set_len(0)?;
     lock.write_all_at(run.0.as_bytes(), 0)?;
-    fs::remove_file(own)
+    fs::remove_file(process_profile)
 }
 
-fn read(file: &File) -> io::Result<String> {
-    if file.metadata()?.len() > PROFILE_BYTES {
-        let message = format!("expected a profile of at most {PROFILE_BYTES} bytes");
+fn read_bounded(file: &File) -> io::Result<String> {
+    if file.metadata()?.len() > MAX_PROFILE_BYTES {
+        let message = format!("expected a profile of at most {MAX_PROFILE_BYTES} bytes");
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
     }
     let mut text = String::new();
-    file.take(PROFILE_BYTES).read_to_string(&mut text)?;
+    file.take(MAX_PROFILE_BYTES).read_to_string(&mut text)?;
     Ok(text)
 }
 
@@ -80,13 +88,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_link_to_the_profile_stays() {
+    fn a_symlink_to_the_profile_is_preserved() {
         let directory = tempfile::tempdir().unwrap();
-        let [own, link, real] = ["own", "link", "real"].map(|name| directory.path().join(name));
+        let [process_profile, link, real] =
+            ["own", "link", "real"].map(|name| directory.path().join(name));
         std::os::unix::fs::symlink(&real, &link).unwrap();
         for _ in 0..2 {
-            fs::write(&own, "mode: count\na.go:1.1,2.2 1 1\n").unwrap();
-            add(&own, &link, &RunId("r".to_owned())).unwrap();
+            fs::write(&process_profile, "mode: count\na.go:1.1,2.2 1 1\n").unwrap();
+            merge_into(&process_profile, &link, &RunId("r".to_owned())).unwrap();
         }
         assert!(link.is_symlink());
         assert_eq!(fs::read_to_string(real).unwrap(), "mode: count\na.go:1.1,2.2 1 2\n");

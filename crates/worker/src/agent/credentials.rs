@@ -15,7 +15,7 @@ use tempfile::TempDir;
 const PREFIX: &str = "multibeam-credentials-";
 
 /// A place that containers can write to, even if their root is read-only.
-const IN_MEMORY: &str = "/dev/shm";
+const SHARED_MEMORY_DIR: &str = "/dev/shm";
 
 /// A directory that only this user can enter.
 #[derive(Debug)]
@@ -32,7 +32,7 @@ impl CredentialsDirectory {
     pub(super) fn create() -> io::Result<Self> {
         let temporary = std::path::absolute(std::env::temp_dir())?;
         Self::create_in(&temporary)
-            .or_else(|error| Self::create_in(Path::new(IN_MEMORY)).map_err(|_| error))
+            .or_else(|error| Self::create_in(Path::new(SHARED_MEMORY_DIR)).map_err(|_| error))
     }
 
     fn create_in(parent: &Path) -> io::Result<Self> {
@@ -73,15 +73,19 @@ impl Drop for CredentialsDirectory {
 /// Removes this user's directories that no worker has locked.
 fn remove_abandoned(parent: &Path) {
     let entries = fs::read_dir(parent).into_iter().flatten().flatten();
-    let ours = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(PREFIX));
-    let paths: Vec<PathBuf> = ours.map(|entry| entry.path()).collect();
+    let candidates =
+        entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(PREFIX));
+    let paths: Vec<PathBuf> = candidates.map(|entry| entry.path()).collect();
     for path in paths {
         let user = nix::unistd::geteuid().as_raw();
-        let is_own =
+        let is_owned_by_user =
             fs::symlink_metadata(&path).is_ok_and(|meta| meta.is_dir() && meta.uid() == user);
         // An empty one may be about to be locked.
-        let is_filled = || fs::read_dir(&path).is_ok_and(|mut files| files.next().is_some());
-        if is_own && is_filled() && File::open(&path).is_ok_and(|dir| dir.try_lock().is_ok()) {
+        let has_files = || fs::read_dir(&path).is_ok_and(|mut files| files.next().is_some());
+        if is_owned_by_user
+            && has_files()
+            && File::open(&path).is_ok_and(|dir| dir.try_lock().is_ok())
+        {
             let _ = fs::remove_dir_all(&path);
         }
     }

@@ -18,32 +18,32 @@ use multibeam_rt::backoff::{Backoff, random, retry};
 use multibeam_rt::endpoints::Endpoints;
 use tonic::{Code, Status};
 
-use super::process::extra::is_marker;
+use super::process::extra_groups::is_marker;
 
 /// The most bytes that are kept whole for one session: enough for thousands of specs with their output. Further
 /// reports are cut, and get as much room again.
-const LARGEST: usize = 64 << 20;
+const MAX_UNTRUNCATED_BYTES: usize = 64 << 20;
 
 /// The reports of the sessions in progress. There is one per run, because a cluster has one session at a time.
 #[derive(Debug, Default)]
 pub(super) struct EndReports {
     ledger: Option<ReportsClient<Endpoints>>,
-    runs: Mutex<BTreeMap<RunId, Kept>>,
+    runs: Mutex<BTreeMap<RunId, SessionReports>>,
 }
 
 /// A process 1 that asks for reports.
 #[derive(Debug)]
-pub(super) struct Question {
+pub(super) struct EndReportRequest {
     pub(super) run: RunId,
     pub(super) process: ProcessId,
     /// Whether to wait for the specs that still run on other clusters.
-    pub(super) waits: bool,
+    pub(super) waits_for_other_clusters: bool,
     /// Whether the process has run the [`MARKER`] itself.
     pub(super) has_marker: bool,
 }
 
 #[derive(Debug)]
-struct Kept {
+struct SessionReports {
     session: SessionId,
     /// The reports, in the order in which the processes ended.
     reports: Vec<(ProcessId, Bytes)>,
@@ -57,33 +57,43 @@ impl EndReports {
     }
 
     /// Keeps the report of a process that has ended its suite.
-    pub(super) fn keep(&self, run: &RunId, process: ProcessId, mut report: Bytes) {
+    pub(super) fn store_report(&self, run: &RunId, process: ProcessId, mut report: Bytes) {
         let mut runs = self.runs();
-        let new = || Kept { session: process.session, reports: Vec::new(), bytes: 0 };
-        let kept = runs.entry(run.clone()).or_insert_with(new);
-        if kept.session != process.session {
-            *kept = new();
+        let empty = || SessionReports { session: process.session, reports: Vec::new(), bytes: 0 };
+        let session_reports = runs.entry(run.clone()).or_insert_with(empty);
+        if session_reports.session != process.session {
+            *session_reports = empty();
         }
-        let mut cutter = Cutter::of_suite(LARGEST);
-        if kept.bytes + report.len() > LARGEST && cutter.push(&report).is_ok() {
+        let mut cutter = Cutter::of_suite(MAX_UNTRUNCATED_BYTES);
+        if session_reports.bytes + report.len() > MAX_UNTRUNCATED_BYTES
+            && cutter.push(&report).is_ok()
+        {
             report = cutter.finish().into();
         }
-        if kept.bytes + report.len() > 2 * LARGEST {
+        if session_reports.bytes + report.len() > 2 * MAX_UNTRUNCATED_BYTES {
             tracing::warn!(%run, %process, "process 1 will not see the report of this process: the reports are too large together");
             return;
         }
-        kept.bytes += report.len();
-        kept.reports.push((process, report));
+        session_reports.bytes += report.len();
+        session_reports.reports.push((process, report));
     }
 
     /// The sum of all reports that the process does not have. If there is none, its node fails.
-    pub(super) async fn answer(&self, question: Question) -> Answer {
-        let Question { run, process, waits, has_marker } = question;
-        let (known, own): (Vec<_>, Vec<_>) = self.kept(&run, process.session).into_iter().unzip();
-        let known = known.iter().chain([&process]).map(ToString::to_string).collect();
-        let request = ReadRequest { run: run.0, session: process.session.0, known, waits };
-        let others = match retry(Backoff::SERVICE, random, || self.read(request.clone())).await {
-            Ok(others) => others,
+    pub(super) async fn merged_report_for(&self, report_request: EndReportRequest) -> Answer {
+        let EndReportRequest { run, process, waits_for_other_clusters: waits, has_marker } =
+            report_request;
+        let (local_processes, local_reports): (Vec<_>, Vec<_>) =
+            self.local_reports(&run, process.session).into_iter().unzip();
+        let local_processes =
+            local_processes.iter().chain([&process]).map(ToString::to_string).collect();
+        let request =
+            ReadRequest { run: run.0, session: process.session.0, known: local_processes, waits };
+        let ledger_reports = match retry(Backoff::SERVICE, random, || {
+            self.read_from_ledger(request.clone())
+        })
+        .await
+        {
+            Ok(ledger_reports) => ledger_reports,
             // Aggregators of earlier releases refuse the call.
             Err(status)
                 if matches!(status.code(), Code::Unimplemented | Code::PermissionDenied) =>
@@ -97,11 +107,14 @@ impl EndReports {
             }
         };
         // The reports may be large.
-        let sum = tokio::task::spawn_blocking(move || sum(&own, &others, has_marker)).await;
-        sum.ok().flatten().map_or(Answer::Gone, |sum| Answer::Json(sum.into()))
+        let merged = tokio::task::spawn_blocking(move || {
+            merge_reports(&local_reports, &ledger_reports, has_marker)
+        })
+        .await;
+        merged.ok().flatten().map_or(Answer::Gone, |merged| Answer::Json(merged.into()))
     }
 
-    fn kept(&self, run: &RunId, session: SessionId) -> Vec<(ProcessId, Bytes)> {
+    fn local_reports(&self, run: &RunId, session: SessionId) -> Vec<(ProcessId, Bytes)> {
         let runs = self.runs();
         runs.get(run)
             .filter(|kept| kept.session == session)
@@ -109,18 +122,18 @@ impl EndReports {
             .unwrap_or_default()
     }
 
-    async fn read(&self, request: ReadRequest) -> Result<Vec<Bytes>, Status> {
+    async fn read_from_ledger(&self, request: ReadRequest) -> Result<Vec<Bytes>, Status> {
         let Some(mut ledger) = self.ledger.clone() else { return Ok(Vec::new()) };
         let mut stream = ledger.read(request).await?.into_inner();
         let mut reports = Vec::new();
         let mut bytes = 0;
         while let Some(ReadResponse { mut report }) = stream.message().await? {
-            let mut cutter = Cutter::of_spec(LARGEST / 64);
-            if bytes + report.len() > LARGEST && cutter.push(&report).is_ok() {
+            let mut cutter = Cutter::of_spec(MAX_UNTRUNCATED_BYTES / 64);
+            if bytes + report.len() > MAX_UNTRUNCATED_BYTES && cutter.push(&report).is_ok() {
                 report = cutter.finish().into();
             }
             bytes += report.len();
-            if bytes > 2 * LARGEST {
+            if bytes > 2 * MAX_UNTRUNCATED_BYTES {
                 tracing::warn!(
                     "ReportAfterSuite will not see all specs: their reports are too large"
                 );
@@ -136,29 +149,29 @@ impl EndReports {
         self.runs().remove(run);
     }
 
-    fn runs(&self) -> MutexGuard<'_, BTreeMap<RunId, Kept>> {
+    fn runs(&self) -> MutexGuard<'_, BTreeMap<RunId, SessionReports>> {
         self.runs.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Adds up the reports of whole processes, and those of single specs and suite nodes.
-fn sum(processes: &[Bytes], specs: &[Bytes], has_marker: bool) -> Option<Vec<u8>> {
+fn merge_reports(processes: &[Bytes], specs: &[Bytes], has_marker: bool) -> Option<Vec<u8>> {
     let Answer::Json(empty) = Answer::no_report() else { return None };
-    let mut sum = Report::parse(processes.first().unwrap_or(&empty)).ok()?;
+    let mut merged = Report::parse(processes.first().unwrap_or(&empty)).ok()?;
     for report in processes.iter().skip(1) {
-        sum.add(Report::parse(report).ok()?);
+        merged.add(Report::parse(report).ok()?);
     }
     for spec in specs {
-        sum.suite.suite_succeeded &= !SpecSummary::parse(spec).ok()?.state.is_failure();
-        sum.specs.push(serde_json::from_slice(spec).ok()?);
+        merged.suite.suite_succeeded &= !SpecSummary::parse(spec).ok()?.state.is_failure();
+        merged.specs.push(serde_json::from_slice(spec).ok()?);
     }
     if has_marker {
-        sum.specs.retain(|spec| {
+        merged.specs.retain(|spec| {
             !SpecSummary::parse(spec.get().as_bytes())
                 .is_ok_and(|spec| is_marker(&spec.leaf_text, &spec.file))
         });
     }
-    sum.to_json().ok()
+    merged.to_json().ok()
 }
 
 #[cfg(test)]
@@ -173,10 +186,10 @@ mod tests {
     }
 
     /// The texts of the specs that process 1 sees, and whether the others have succeeded.
-    fn seen(reports: &EndReports, session: u32) -> (Vec<String>, bool) {
-        let kept = reports.kept(&"r".into(), SessionId(session));
-        let own: Vec<Bytes> = kept.into_iter().map(|(_, report)| report).collect();
-        let body = sum(&own, &[], false).unwrap();
+    fn visible_to_process_1(reports: &EndReports, session: u32) -> (Vec<String>, bool) {
+        let kept = reports.local_reports(&"r".into(), SessionId(session));
+        let local_reports: Vec<Bytes> = kept.into_iter().map(|(_, report)| report).collect();
+        let body = merge_reports(&local_reports, &[], false).unwrap();
         let report = Report::parse(&body).unwrap();
         (
             report.specs.iter().map(|spec| spec.get().to_owned()).collect(),
@@ -187,27 +200,32 @@ mod tests {
     #[test]
     fn process_1_sees_the_reports_of_its_own_session() {
         let (reports, run) = (EndReports::default(), RunId::from("r"));
-        assert_eq!(seen(&reports, 1), (vec![], true));
+        assert_eq!(visible_to_process_1(&reports, 1), (vec![], true));
         let body = |spec: u32| format!(r#"{{"SuiteSucceeded":true,"SpecReports":[{spec}]}}"#);
-        reports.keep(&run, process(1, 3), body(3).into());
-        reports.keep(&run, process(1, 2), body(2).into());
-        assert_eq!(seen(&reports, 1), (vec!["3".to_owned(), "2".to_owned()], true));
-        assert_eq!(seen(&reports, 2).0, [""; 0], "another session");
-        reports.keep(&run, process(2, 2), r#"{"SpecReports":[7]}"#.into());
-        assert_eq!(seen(&reports, 2), (vec!["7".to_owned()], false));
+        reports.store_report(&run, process(1, 3), body(3).into());
+        reports.store_report(&run, process(1, 2), body(2).into());
+        assert_eq!(visible_to_process_1(&reports, 1), (vec!["3".to_owned(), "2".to_owned()], true));
+        assert_eq!(visible_to_process_1(&reports, 2).0, [""; 0], "another session");
+        reports.store_report(&run, process(2, 2), r#"{"SpecReports":[7]}"#.into());
+        assert_eq!(visible_to_process_1(&reports, 2), (vec!["7".to_owned()], false));
         reports.forget(&run);
-        assert_eq!(seen(&reports, 2).0, [""; 0]);
+        assert_eq!(visible_to_process_1(&reports, 2).0, [""; 0]);
     }
 
     #[test]
-    fn what_is_too_large_is_cut() {
+    fn oversized_reports_are_truncated() {
         let (reports, run) = (EndReports::default(), RunId::from("r"));
-        let large =
-            format!(r#"{{"SpecReports":[{{"CapturedStdOutErr":"{}"}}]}}"#, "x".repeat(LARGEST / 2));
+        let large = format!(
+            r#"{{"SpecReports":[{{"CapturedStdOutErr":"{}"}}]}}"#,
+            "x".repeat(MAX_UNTRUNCATED_BYTES / 2)
+        );
         for number in 2..5 {
-            reports.keep(&run, process(1, number), large.clone().into());
+            reports.store_report(&run, process(1, number), large.clone().into());
         }
         let is_cut = |spec: &String| spec.contains("bytes are cut here");
-        assert_eq!(seen(&reports, 1).0.iter().map(is_cut).collect::<Vec<_>>(), [false, true, true]);
+        assert_eq!(
+            visible_to_process_1(&reports, 1).0.iter().map(is_cut).collect::<Vec<_>>(),
+            [false, true, true]
+        );
     }
 }

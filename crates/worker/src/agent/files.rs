@@ -30,11 +30,14 @@ pub(super) struct Uploader {
 }
 
 /// Files that were not sent: their size, and why the first one was not.
-pub(super) type LeftOut = OutputCut;
+pub(super) type OmittedFiles = OutputCut;
 
 /// Two such losses as one, because a run keeps only one for each process.
-pub(super) fn both(one: LeftOut, other: LeftOut) -> LeftOut {
-    LeftOut { bytes: one.bytes + other.bytes, error: format!("{}; {}", one.error, other.error) }
+pub(super) fn merge_omitted(first: OmittedFiles, second: OmittedFiles) -> OmittedFiles {
+    OmittedFiles {
+        bytes: first.bytes + second.bytes,
+        error: format!("{}; {}", first.error, second.error),
+    }
 }
 
 impl Uploader {
@@ -49,64 +52,67 @@ impl Uploader {
         target: TargetId,
         path: &str,
         data: Bytes,
-        limit: Duration,
+        retry_for: Duration,
     ) -> Result<(), Status> {
         let file = Some(TargetFile { path: path.to_owned(), data });
         let request = PutFileRequest { run: run.0.clone(), target: target.0, file };
-        let (begun, mut failures, mut client) = (Instant::now(), 0, self.client.clone());
+        let (started_at, mut failures, mut client) = (Instant::now(), 0, self.client.clone());
         loop {
-            let sent = timeout(UPLOAD_DEADLINE, client.put(request.clone())).await;
-            match sent.unwrap_or_else(|_| Err(Status::deadline_exceeded("it took too long"))) {
-                Err(status) if status.recovery() == Recovery::Retry && begun.elapsed() < limit => {}
-                sent => return sent.map(drop),
+            let result = timeout(UPLOAD_DEADLINE, client.put(request.clone())).await;
+            match result.unwrap_or_else(|_| Err(Status::deadline_exceeded("it took too long"))) {
+                Err(status)
+                    if status.recovery() == Recovery::Retry && started_at.elapsed() < retry_for => {
+                }
+                result => return result.map(drop),
             }
             sleep(Backoff::SERVICE.delay(failures, random())).await;
             failures += 1;
         }
     }
 
-    /// Sends the regular files below `from` to a folder of the target.
-    pub(super) async fn send_folder(
+    /// Sends the regular files below `source` to a folder of the target.
+    pub(super) async fn send_directory(
         &self,
         run: &RunId,
         target: TargetId,
-        from: &Path,
-        folder: &str,
-    ) -> Result<(), LeftOut> {
-        let (mut left, mut is_given_up) = (None::<LeftOut>, false);
-        for name in files_below(from) {
-            let (file, path) = (from.join(&name), format!("{folder}/{}", name.display()));
-            let sent = async {
-                if is_given_up {
+        source: &Path,
+        subdirectory: &str,
+    ) -> Result<(), OmittedFiles> {
+        let (mut omitted, mut has_given_up) = (None::<OmittedFiles>, false);
+        for name in files_below(source) {
+            let (file, path) = (source.join(&name), format!("{subdirectory}/{}", name.display()));
+            let upload = async {
+                if has_given_up {
                     return Err(Status::unavailable(""));
                 }
-                self.send(run, target, &path, read(&file).await?, UPLOAD_TIMEOUT).await
+                self.send(run, target, &path, read_bounded(&file).await?, UPLOAD_TIMEOUT).await
             };
-            let Err(status) = sent.await else { continue };
+            let Err(status) = upload.await else { continue };
             // Other failures would be the same for each file.
-            is_given_up =
+            has_given_up =
                 !matches!(status.code(), Code::InvalidArgument | Code::FailedPrecondition);
-            let why = match status.code() {
+            let reason = match status.code() {
                 Code::Unimplemented => "the coordinator is too old to take files",
                 _ => status.message(),
             };
-            let error = format!("files stay on the worker, first of all {}: {why}", file.display());
-            left.get_or_insert(LeftOut { bytes: 0, error }).bytes +=
+            let error =
+                format!("files stay on the worker, first of all {}: {reason}", file.display());
+            omitted.get_or_insert(OmittedFiles { bytes: 0, error }).bytes +=
                 std::fs::metadata(&file).map_or(0, |meta| meta.len());
         }
-        left.map_or(Ok(()), Err)
+        omitted.map_or(Ok(()), Err)
     }
 }
 
-async fn read(file: &Path) -> Result<Bytes, Status> {
+async fn read_bounded(file: &Path) -> Result<Bytes, Status> {
     let mut bytes = Vec::new();
     let read = async {
         let file = tokio::fs::File::open(file).await?;
         file.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut bytes).await
     };
     if read.await.map_err(|error| Status::invalid_argument(error.to_string()))? > MAX_FILE_BYTES {
-        let why = format!("it is larger than {} MiB", MAX_FILE_BYTES >> 20);
-        return Err(Status::invalid_argument(why));
+        let message = format!("it is larger than {} MiB", MAX_FILE_BYTES >> 20);
+        return Err(Status::invalid_argument(message));
     }
     Ok(bytes.into())
 }

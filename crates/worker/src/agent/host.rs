@@ -4,28 +4,28 @@ use std::path::{Path, PathBuf};
 
 use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
 use multibeam_kubernetes::Finding;
-use multibeam_kubernetes::host::Needs;
+use multibeam_kubernetes::host::SuiteHostCheck;
 use multibeam_model::run::SuiteSpec;
 
 use super::target::Target;
 
 /// Whether the text of a selected spec contains some words.
-fn selects(catalog: &Catalog, words: &str) -> bool {
+fn any_selected_contains(catalog: &Catalog, text: &str) -> bool {
     let mut selected = (0..).zip(&catalog.specs).filter(|(_, spec)| spec.is_selected());
-    selected.any(|(index, _)| catalog.full_text(SpecIndex(index)).contains(words))
+    selected.any(|(index, _)| catalog.full_text(SpecIndex(index)).contains(text))
 }
 
 /// Whether only `KUBERC=off` keeps the user's kuberc from Kubernetes' suite, and no spec needs the flag `--kuberc`,
 /// which kubectl then refuses.
 pub(super) async fn needs_kuberc_off(target: &Target) -> bool {
     let Target { binary, directory, suite, catalog, .. } = target;
-    let needs = Needs { binary, directory, args: &suite.args, env: &suite.env };
-    needs.reads_personal_kuberc().await && !selects(catalog, "kuberc")
+    let requirements = SuiteHostCheck { binary, directory, args: &suite.args, env: &suite.env };
+    requirements.reads_personal_kuberc().await && !any_selected_contains(catalog, "kuberc")
 }
 
 /// The working directory of the suite's processes. Suites expect to run in the directory of their binary.
 #[doc(hidden)]
-pub fn directory_of(suite: &SuiteSpec, binary: &Path) -> PathBuf {
+pub fn suite_working_dir(suite: &SuiteSpec, binary: &Path) -> PathBuf {
     if let Some(directory) = &suite.working_dir {
         return directory.into();
     }
@@ -34,30 +34,40 @@ pub fn directory_of(suite: &SuiteSpec, binary: &Path) -> PathBuf {
 }
 
 /// Asks something about a suite as it is started from this binary.
-fn with_needs<T>(suite: &SuiteSpec, binary: &Path, ask: impl FnOnce(Needs<'_>) -> T) -> T {
-    let directory = &directory_of(suite, binary);
-    ask(Needs { binary, directory, args: &suite.args, env: &suite.env })
+fn with_host_check<T>(
+    suite: &SuiteSpec,
+    binary: &Path,
+    query: impl FnOnce(SuiteHostCheck<'_>) -> T,
+) -> T {
+    let directory = &suite_working_dir(suite, binary);
+    query(SuiteHostCheck { binary, directory, args: &suite.args, env: &suite.env })
 }
 
 /// What this host lacks for a suite that was not discovered. `is_kubernetes`: whether it is Kubernetes' own.
 #[must_use]
 pub fn diagnose(suite: &SuiteSpec, is_kubernetes: bool) -> Vec<Finding> {
-    with_needs(suite, Path::new(&suite.binary), |needs| {
-        needs.unloadable().into_iter().chain(needs.missing_programs(|_| is_kubernetes)).collect()
+    with_host_check(suite, Path::new(&suite.binary), |requirements| {
+        requirements
+            .unloadable()
+            .into_iter()
+            .chain(requirements.missing_programs(|_| is_kubernetes))
+            .collect()
     })
 }
 
 /// A message for each program that this host lacks for the selected specs of Kubernetes' suite.
 #[must_use]
 pub fn missing_programs(suite: &SuiteSpec, binary: &Path, catalog: &Catalog) -> Vec<String> {
-    let is_selected = |words: &str| catalog.is_kubernetes() && selects(catalog, words);
-    let missing = with_needs(suite, binary, |needs| needs.missing_programs(is_selected));
+    let is_selected = |text: &str| catalog.is_kubernetes() && any_selected_contains(catalog, text);
+    let missing =
+        with_host_check(suite, binary, |requirements| requirements.missing_programs(is_selected));
     let message = |Finding { what, why, todo, .. }| format!("{what}, so {why} (hint: {todo})");
     missing.into_iter().map(message).collect()
 }
 
 /// Why this host cannot start a suite, with the way out, if its loader or libraries are the reason.
-pub(super) fn unloadable(suite: &SuiteSpec, binary: &Path) -> Option<String> {
-    let Finding { what, todo, .. } = with_needs(suite, binary, |needs| needs.unloadable())?;
+pub(super) fn loader_error(suite: &SuiteSpec, binary: &Path) -> Option<String> {
+    let Finding { what, todo, .. } =
+        with_host_check(suite, binary, |requirements| requirements.unloadable())?;
     Some(format!("{what} (hint: {todo})"))
 }

@@ -10,7 +10,7 @@ use multibeam_model::load::Load;
 use multibeam_model::relay::{Inbox, Outbox};
 use multibeam_proto::coordinator::v1 as wire;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
-use multibeam_rt::backoff::innermost;
+use multibeam_rt::backoff::root_cause_message;
 use multibeam_rt::endpoints::Endpoints;
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
@@ -20,21 +20,21 @@ use tonic::{Code, Status, Streaming};
 use crate::metrics::WorkerMetrics;
 
 /// How many messages may wait to be written to the stream.
-const STREAM_QUEUE: usize = 64;
+const STREAM_QUEUE_CAPACITY: usize = 64;
 
 /// The first and the longest pause between two attempts to connect. The pause doubles each time.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
+const RECONNECT_PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
 
 /// The longest pause after reaching a standby. A Kubernetes Service picks one of the coordinators at random.
 const STANDBY_PAUSE: Duration = Duration::from_secs(1);
 
 /// How long after its start a worker does not warn of a missing coordinator: longer than a new one takes to become
 /// active.
-const START: Duration = Duration::from_secs(30);
+const STARTUP_GRACE: Duration = Duration::from_secs(30);
 
 /// What the link passes to its agent.
 #[derive(Debug)]
-pub(super) enum Received {
+pub(super) enum LinkEvent {
     /// A message from the coordinator, without repetitions.
     Message {
         /// The message.
@@ -48,14 +48,14 @@ pub(super) enum Received {
 
 /// Both ends of the stream, across reconnects.
 #[derive(Debug)]
-pub(super) struct Link {
+pub(super) struct CoordinatorLink {
     coordinators: Endpoints,
     client: CoordinatorClient<Endpoints>,
     hello: watch::Receiver<Hello>,
     /// How long the coordinator may be silent.
-    silence: watch::Receiver<Duration>,
+    idle_timeout: watch::Receiver<Duration>,
     outgoing: mpsc::Receiver<WorkerMessage>,
-    received: mpsc::Sender<Received>,
+    received: mpsc::Sender<LinkEvent>,
     outbox: Outbox<WorkerMessage>,
     inbox: Inbox,
     epoch: Option<u64>,
@@ -65,22 +65,22 @@ pub(super) struct Link {
 }
 
 /// Why one stream ended.
-enum Broken {
+enum StreamEnd {
     /// The agent is gone.
-    Agent,
+    AgentExited,
     /// The coordinator refuses this worker.
     Refused(AgentError),
     /// Another error. The link tries again.
-    Stream(Status),
+    Transient(Status),
 }
 
-impl Link {
+impl CoordinatorLink {
     pub(super) fn new(
         coordinators: Endpoints,
         hello: watch::Receiver<Hello>,
-        silence: watch::Receiver<Duration>,
+        idle_timeout: watch::Receiver<Duration>,
         outgoing: mpsc::Receiver<WorkerMessage>,
-        received: mpsc::Sender<Received>,
+        received: mpsc::Sender<LinkEvent>,
         metrics: WorkerMetrics,
     ) -> Self {
         let limit = multibeam_proto::MAX_MESSAGE_BYTES;
@@ -93,7 +93,7 @@ impl Link {
             coordinators,
             client,
             hello,
-            silence,
+            idle_timeout,
             outgoing,
             received,
             outbox,
@@ -104,71 +104,71 @@ impl Link {
         }
     }
 
-    pub(super) fn with_readings(self, readings: Option<watch::Receiver<Load>>) -> Self {
+    pub(super) fn with_load_readings(self, readings: Option<watch::Receiver<Load>>) -> Self {
         Self { readings, ..self }
     }
 
-    fn reading(&self) -> Option<wire::Load> {
+    fn latest_load(&self) -> Option<wire::Load> {
         self.readings.as_ref().map(|readings| (*readings.borrow()).into())
     }
 
     /// Runs until the agent is gone or the coordinator refuses the worker.
     pub(super) async fn run(mut self) {
-        let mut pause = PAUSES.0;
-        let begun = Instant::now();
+        let mut pause = RECONNECT_PAUSES.0;
+        let started_at = Instant::now();
         loop {
-            let broken = match self.connect().await {
+            let stream_end = match self.connect().await {
                 Ok((stream, sender)) => {
-                    pause = PAUSES.0;
-                    let broken = self.relay(stream, sender).await;
+                    pause = RECONNECT_PAUSES.0;
+                    let stream_end = self.relay(stream, sender).await;
                     // The stream does not say which coordinator to try next.
                     self.coordinators.next();
-                    broken
+                    stream_end
                 }
-                Err(broken) => broken,
+                Err(stream_end) => stream_end,
             };
-            match broken {
-                Broken::Agent => return,
-                Broken::Refused(reason) => {
-                    let _ = self.received.send(Received::Refused(reason)).await;
+            match stream_end {
+                StreamEnd::AgentExited => return,
+                StreamEnd::Refused(reason) => {
+                    let _ = self.received.send(LinkEvent::Refused(reason)).await;
                     return;
                 }
-                Broken::Stream(status) => {
-                    self.metrics.without_coordinator(innermost(&status));
+                StreamEnd::Transient(status) => {
+                    self.metrics.set_disconnected(root_cause_message(&status));
                     if status.metadata().contains_key(multibeam_proto::STANDBY) {
                         pause = pause.min(STANDBY_PAUSE);
                     }
                     let (code, message) = (status.code(), status.message());
                     // This is normal at first, because services may start in any order.
-                    if self.epoch.is_none() && begun.elapsed() < START {
+                    if self.epoch.is_none() && started_at.elapsed() < STARTUP_GRACE {
                         tracing::info!(?code, message, "no coordinator yet, trying again");
                     } else {
                         tracing::warn!(?code, message, "no coordinator, trying again");
                     }
                 }
             }
-            if self.collect_for(pause).await.is_err() {
+            if self.buffer_for(pause).await.is_err() {
                 return;
             }
-            pause = (pause * 2).min(PAUSES.1);
+            pause = (pause * 2).min(RECONNECT_PAUSES.1);
         }
     }
 
     async fn connect(
         &mut self,
-    ) -> Result<(Streaming<wire::CoordinatorMessage>, mpsc::Sender<wire::WorkerMessage>), Broken>
+    ) -> Result<(Streaming<wire::CoordinatorMessage>, mpsc::Sender<wire::WorkerMessage>), StreamEnd>
     {
-        let (sender, stream) = mpsc::channel(STREAM_QUEUE);
+        let (sender, stream) = mpsc::channel(STREAM_QUEUE_CAPACITY);
         let hello = WorkerMessage::Hello(self.hello.borrow().clone());
-        let hello = wire::WorkerMessage { load: self.reading(), ..hello.into() };
+        let hello = wire::WorkerMessage { load: self.latest_load(), ..hello.into() };
         sender.send(hello).await.expect("the receiver is in this function");
-        let patience = *self.silence.borrow();
+        let idle_timeout = *self.idle_timeout.borrow();
         let stream = self.client.work(ReceiverStream::new(stream));
-        match tokio::time::timeout(patience, stream).await {
-            Ok(stream) => Ok((stream.map_err(broken)?.into_inner(), sender)),
+        match tokio::time::timeout(idle_timeout, stream).await {
+            Ok(stream) => Ok((stream.map_err(classify_status)?.into_inner(), sender)),
             Err(_) => {
                 self.coordinators.next();
-                Err(Broken::Stream(Status::deadline_exceeded("no answer")))
+                Err(StreamEnd::Transient(Status::deadline_exceeded("no answer")))
             }
         }
     }
@@ -178,61 +178,63 @@ impl Link {
         &mut self,
         mut stream: Streaming<wire::CoordinatorMessage>,
         sender: mpsc::Sender<wire::WorkerMessage>,
-    ) -> Broken {
+    ) -> StreamEnd {
         let mut welcomed = false;
-        let mut heard = Instant::now();
+        let mut last_received = Instant::now();
         loop {
-            let silent = heard + *self.silence.borrow();
+            let idle_deadline = last_received + *self.idle_timeout.borrow();
             tokio::select! {
                 // Messages that have arrived are read first. Otherwise a worker that was suspended would
                 // think that it had waited for all that time.
                 biased;
                 message = stream.message() => match message {
-                    Ok(Some(message)) => match self.take(message, &sender).await {
+                    Ok(Some(message)) => match self.handle_frame(message, &sender).await {
                         Ok(welcome) => {
                             if welcome {
-                                self.metrics.has_coordinator();
+                                self.metrics.set_connected();
                             }
                             welcomed |= welcome;
-                            heard = Instant::now();
+                            last_received = Instant::now();
                         }
-                        Err(broken) => return broken,
+                        Err(stream_end) => return stream_end,
                     },
-                    Ok(None) => return Broken::Stream(Status::unavailable("the stream ended")),
-                    Err(status) => return broken(status),
+                    Ok(None) => return StreamEnd::Transient(Status::unavailable("the stream ended")),
+                    Err(status) => return classify_status(status),
                 },
                 // Nothing is sent before the welcome, which says which messages the other side already has.
                 message = self.outgoing.recv(), if welcomed => match message {
                     Some(message) => {
                         let frame = self.frame(message);
                         if sender.send(frame).await.is_err() {
-                            return Broken::Stream(Status::unavailable("the stream ended"));
+                            return StreamEnd::Transient(Status::unavailable("the stream ended"));
                         }
                     }
-                    None => return Broken::Agent,
+                    None => return StreamEnd::AgentExited,
                 },
-                () = tokio::time::sleep_until(silent) => {
-                    return Broken::Stream(Status::deadline_exceeded("the coordinator is silent"));
+                () = tokio::time::sleep_until(idle_deadline) => {
+                    return StreamEnd::Transient(Status::deadline_exceeded("the coordinator is silent"));
                 }
             }
         }
     }
 
     /// Handles one message. Returns true for the welcome.
-    async fn take(
+    async fn handle_frame(
         &mut self,
         mut frame: wire::CoordinatorMessage,
         sender: &mpsc::Sender<wire::WorkerMessage>,
-    ) -> Result<bool, Broken> {
+    ) -> Result<bool, StreamEnd> {
         self.outbox.acknowledge(frame.acknowledged);
         let number = frame.number;
         let contexts = std::mem::take(&mut frame.traceparents);
         let message = CoordinatorMessage::try_from(frame)
-            .map_err(|error| Broken::Stream(Status::invalid_argument(error.to_string())))?;
+            .map_err(|error| StreamEnd::Transient(Status::invalid_argument(error.to_string())))?;
         let welcome = match &message {
             CoordinatorMessage::Welcome { epoch } => {
                 if self.epoch.is_some_and(|highest| epoch.0 < highest) {
-                    return Err(Broken::Stream(Status::aborted("an older coordinator answered")));
+                    return Err(StreamEnd::Transient(Status::aborted(
+                        "an older coordinator answered",
+                    )));
                 }
                 if self.epoch.replace(epoch.0) != Some(epoch.0) {
                     tracing::info!(%epoch, "worker ready: connected to the active coordinator");
@@ -240,9 +242,9 @@ impl Link {
                     self.inbox = Inbox::default();
                 }
                 for (number, message) in self.outbox.unacknowledged() {
-                    let frame = numbered(message.clone(), number, self.inbox.last());
+                    let frame = numbered_frame(message.clone(), number, self.inbox.last());
                     if sender.send(frame).await.is_err() {
-                        return Err(Broken::Stream(Status::unavailable("the stream ended")));
+                        return Err(StreamEnd::Transient(Status::unavailable("the stream ended")));
                     }
                 }
                 true
@@ -250,8 +252,8 @@ impl Link {
             _ => false,
         };
         if number == 0 || self.inbox.accept(number) {
-            let received = self.received.send(Received::Message { message, contexts }).await;
-            received.map_err(|_| Broken::Agent)?;
+            let received = self.received.send(LinkEvent::Message { message, contexts }).await;
+            received.map_err(|_| StreamEnd::AgentExited)?;
         }
         Ok(welcome)
     }
@@ -264,12 +266,12 @@ impl Link {
         };
         let has_reading =
             matches!(message, WorkerMessage::Heartbeat { .. } | WorkerMessage::Prepared { .. });
-        let load = self.reading().filter(|_| has_reading);
-        wire::WorkerMessage { load, ..numbered(message, number, self.inbox.last()) }
+        let load = self.latest_load().filter(|_| has_reading);
+        wire::WorkerMessage { load, ..numbered_frame(message, number, self.inbox.last()) }
     }
 
     /// Waits, and meanwhile stores what the agent wants to send.
-    async fn collect_for(&mut self, pause: Duration) -> Result<(), ()> {
+    async fn buffer_for(&mut self, pause: Duration) -> Result<(), ()> {
         let end = tokio::time::sleep(pause);
         tokio::pin!(end);
         loop {
@@ -287,18 +289,18 @@ impl Link {
     }
 }
 
-fn numbered(message: WorkerMessage, number: u64, acknowledged: u64) -> wire::WorkerMessage {
+fn numbered_frame(message: WorkerMessage, number: u64, acknowledged: u64) -> wire::WorkerMessage {
     wire::WorkerMessage { number, acknowledged, ..message.into() }
 }
 
-fn broken(status: Status) -> Broken {
+fn classify_status(status: Status) -> StreamEnd {
     match status.code() {
         Code::FailedPrecondition => {
-            Broken::Refused(AgentError::GivenUp(status.message().to_owned()))
+            StreamEnd::Refused(AgentError::GivenUp(status.message().to_owned()))
         }
         Code::PermissionDenied | Code::Unauthenticated => {
-            Broken::Refused(AgentError::Refused(status.message().to_owned()))
+            StreamEnd::Refused(AgentError::Refused(status.message().to_owned()))
         }
-        _ => Broken::Stream(status),
+        _ => StreamEnd::Transient(status),
     }
 }

@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
-use multibeam_kubernetes::{Login, Readiness};
+use multibeam_kubernetes::{CredentialReplacements, Readiness};
 use tokio::time::Instant;
 
 /// What the readiness checks of one connection have shown of its login.
 #[derive(Debug, Default)]
 pub(super) struct LoginHistory {
-    /// [`Login::replacements`] when the credentials were accepted last.
+    /// [`CredentialReplacements::replacements`] when the credentials were accepted last.
     replacements: u32,
     /// Since when every answer was a refusal.
     refused_since: Option<Instant>,
@@ -20,14 +20,14 @@ pub(super) struct LoginHistory {
 impl LoginHistory {
     /// Notes a check. Returns whether suite processes have to be restarted, because they may hold old credentials.
     ///
-    /// Those that renew their credentials themselves are spared after refusals for less than `short`: cloud providers
+    /// Those that renew their credentials themselves are spared after refusals for less than `tolerated_outage`: cloud providers
     /// refuse a request now and then, and a restart costs every running spec.
-    pub(super) fn note(
+    pub(super) fn record_check(
         &mut self,
         now: Instant,
         readiness: &Readiness,
-        login: Login,
-        short: Duration,
+        credentials: CredentialReplacements,
+        tolerated_outage: Duration,
     ) -> bool {
         match readiness {
             Readiness::Unreachable { .. } => false,
@@ -38,12 +38,14 @@ impl LoginHistory {
             }
             Readiness::Ready | Readiness::NotReady { .. } => {
                 let outage = self.refused_since.take().map(|since| now - since);
-                let is_replaced = login.replacements > self.replacements;
-                self.replacements = login.replacements;
+                let is_replaced = credentials.replacements > self.replacements;
+                self.replacements = credentials.replacements;
                 if is_replaced || outage.is_some() {
                     self.last_refusal = Some(now);
                 }
-                is_replaced && (!login.is_routine || outage.is_some_and(|time| time >= short))
+                is_replaced
+                    && (!credentials.is_automatic
+                        || outage.is_some_and(|time| time >= tolerated_outage))
             }
         }
     }
@@ -60,18 +62,18 @@ mod tests {
 
     /// Plays checks, one per second: `.` is accepted, `x` is refused, `?` has no answer, and `n` is accepted with new
     /// credentials. Returns the seconds of the restarts, and that of the last refusal.
-    fn play(checks: &str, is_routine: bool) -> (Vec<usize>, Option<usize>) {
+    fn replay_checks(checks: &str, is_automatic: bool) -> (Vec<usize>, Option<usize>) {
         let (start, mut history) = (Instant::now(), LoginHistory::default());
         let at = |second: usize| start + Duration::from_secs(second as u64);
-        let mut login = Login { replacements: 0, is_routine };
+        let mut credentials = CredentialReplacements { replacements: 0, is_automatic };
         let restarts = checks.chars().enumerate().filter(|(second, check)| {
-            login.replacements += u32::from(*check == 'n');
+            credentials.replacements += u32::from(*check == 'n');
             let readiness = match check {
                 'x' => Readiness::Denied { reason: String::new() },
                 '?' => Readiness::Unreachable { reason: String::new() },
                 _ => Readiness::Ready,
             };
-            history.note(at(*second), &readiness, login, Duration::from_secs(3))
+            history.record_check(at(*second), &readiness, credentials, Duration::from_secs(3))
         });
         let restarts = restarts.map(|(second, _)| second).collect();
         (restarts, (0..checks.len()).rfind(|second| history.was_refused_since(at(*second))))
@@ -79,7 +81,7 @@ mod tests {
 
     #[test]
     fn processes_are_restarted_only_if_their_credentials_are_old() {
-        for (checks, is_routine, restarts, last_refusal) in [
+        for (checks, is_automatic, restarts, last_refusal) in [
             ("..??..", false, &[][..], None),
             (".xxxx..", false, &[], Some(5)),
             (".n..", false, &[1], Some(1)),
@@ -88,7 +90,11 @@ mod tests {
             (".xn.", true, &[], Some(2)),
             (".x?xn.", true, &[4], Some(4)),
         ] {
-            assert_eq!(play(checks, is_routine), (restarts.to_vec(), last_refusal), "{checks}");
+            assert_eq!(
+                replay_checks(checks, is_automatic),
+                (restarts.to_vec(), last_refusal),
+                "{checks}"
+            );
         }
     }
 }

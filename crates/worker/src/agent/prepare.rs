@@ -7,20 +7,20 @@ use std::sync::atomic::AtomicBool;
 
 use multibeam_ginkgo::admission::Admission;
 use multibeam_ginkgo::catalog::Catalog;
-use multibeam_model::compat::is_for_worker;
-use multibeam_model::link::{Prepare, PrepareError, Prepared};
+use multibeam_model::compat::is_worker_variable;
+use multibeam_model::link::{DiscoverySummary, Prepare, PrepareError};
 use multibeam_model::run::SuiteSpec;
 use multibeam_model::secrets::Redactor;
 use multibeam_text::with_causes;
 use sha2::{Digest, Sha256};
 
-use super::Setup;
+use super::TargetSetup;
 use super::cluster::ClusterLink;
-use super::host::{directory_of, unloadable};
-use super::target::{Target, options, suite_map};
+use super::host::{loader_error, suite_working_dir};
+use super::target::{Target, build_suite_map, ginkgo_options};
 use crate::discover::{
-    DEFAULT_TIMEOUT, DiscoverError, DiscoverOptions, Discovery, Traits, discover, find, look_at,
-    share_with_workers,
+    BinaryTraits, DEFAULT_TIMEOUT, DiscoverError, DiscoverOptions, Discovery, check_executable,
+    discover, discover_or_reuse, share_with_workers,
 };
 use crate::suite::process::GuardProgram;
 use crate::suite::secrets::Secrets;
@@ -33,19 +33,19 @@ pub(super) struct DiscoveryTools {
     /// The suite binary on this host, if it replaces the path in the run file.
     pub(super) suite: Option<PathBuf>,
     /// Only a worker that is a service has one.
-    pub(super) setup: Option<Arc<dyn Setup>>,
+    pub(super) setup: Option<Arc<dyn TargetSetup>>,
 }
 
 /// Discovers a target, and asks the cluster for its identity.
-pub(super) async fn prepare(
+pub(super) async fn prepare_target(
     tools: &DiscoveryTools,
     order: &Prepare,
     cluster: Option<&ClusterLink>,
-) -> Result<(Target, Prepared), PrepareError> {
+) -> Result<(Target, DiscoverySummary), PrepareError> {
     let identity = match cluster {
         Some(cluster) => {
-            let patience = order.limits.cluster_unready;
-            Some(cluster.persist(patience, || cluster.identify()).await?)
+            let max_wait = order.limits.cluster_unready;
+            Some(cluster.retry_through_outage(max_wait, || cluster.identify()).await?)
         }
         None => None,
     };
@@ -54,8 +54,8 @@ pub(super) async fn prepare(
         let provided = setup.provide(&mut suite, &identity.git_version).await;
         provided.map_err(|message| PrepareError { input: false, message })?;
     }
-    let target = target(tools, order, &suite, cluster).await?;
-    let prepared = Prepared {
+    let target = build_target(tools, order, &suite, cluster).await?;
+    let prepared = DiscoverySummary {
         suite_digest: target.catalog.suite_digest.clone(),
         catalog_digest: target.digest.clone(),
         cluster: identity,
@@ -76,8 +76,8 @@ pub async fn discover_suite(
     seed: i64,
     certified: bool,
 ) -> Result<Discovery, String> {
-    let found = try_discover_suite(guard, suite, binary, cache, seed, certified).await;
-    found.map_err(|error| error.message)
+    let discovery = try_discover_suite(guard, suite, binary, cache, seed, certified).await;
+    discovery.map_err(|error| error.message)
 }
 
 /// Why a suite cannot be run.
@@ -103,24 +103,28 @@ pub async fn try_discover_suite(
     seed: i64,
     certified: bool,
 ) -> Result<Discovery, UnusableSuite> {
-    let options = discovery_of(suite, binary, cache, seed, certified);
-    let found = discover(guard, &options).await.map_err(|error| UnusableSuite {
-        message: explain(suite, &options, &error),
+    let options = discovery_options(suite, binary, cache, seed, certified);
+    let discovery = discover(guard, &options).await.map_err(|error| UnusableSuite {
+        message: explain_discovery_error(suite, &options, &error),
         selects_nothing: matches!(error, DiscoverError::NothingSelected { .. }),
     })?;
-    share_with_workers(&found);
-    Ok(found)
+    share_with_workers(&discovery);
+    Ok(discovery)
 }
 
 /// An error of a discovery as a message for the user.
-fn explain(suite: &SuiteSpec, options: &DiscoverOptions, error: &DiscoverError) -> String {
-    let message = unloadable(suite, &options.suite).unwrap_or_else(|| with_causes(error));
+fn explain_discovery_error(
+    suite: &SuiteSpec,
+    options: &DiscoverOptions,
+    error: &DiscoverError,
+) -> String {
+    let message = loader_error(suite, &options.suite).unwrap_or_else(|| with_causes(error));
     Redactor::of(suite).redact(&message).into_owned()
 }
 
 /// Whether a suite's filters select no spec, or it ends well without ever calling Ginkgo.
 pub async fn has_no_specs(guard: &GuardProgram, suite: &SuiteSpec, cache: &Path) -> bool {
-    match discover(guard, &discovery_of(suite, None, cache, 1, false)).await {
+    match discover(guard, &discovery_options(suite, None, cache, 1, false)).await {
         Err(DiscoverError::NothingSelected { .. }) => true,
         Err(DiscoverError::NotGinkgo { exit, .. }) => exit.is_success(),
         _ => false,
@@ -128,7 +132,7 @@ pub async fn has_no_specs(guard: &GuardProgram, suite: &SuiteSpec, cache: &Path)
 }
 
 /// How a suite is discovered.
-pub(super) fn discovery_of(
+pub(super) fn discovery_options(
     suite: &SuiteSpec,
     binary: Option<&Path>,
     cache: &Path,
@@ -138,15 +142,15 @@ pub(super) fn discovery_of(
     let binary = binary.unwrap_or(Path::new(&suite.binary));
     DiscoverOptions {
         suite: binary.to_owned(),
-        options: options(suite),
+        options: ginkgo_options(suite),
         seed,
         env: suite
             .env
             .iter()
-            .filter(|(name, _)| !is_for_worker(name))
+            .filter(|(name, _)| !is_worker_variable(name))
             .map(|(k, v)| (k.into(), OsString::from(v)))
             .collect(),
-        directory: directory_of(suite, binary),
+        directory: suite_working_dir(suite, binary),
         cache: cache.to_owned(),
         timeout: DEFAULT_TIMEOUT,
         allow_programmatic_focus: !certified,
@@ -158,11 +162,11 @@ pub(super) fn discovery_of(
 /// # Errors
 /// What is wrong with it, for the user.
 pub fn check_binary(path: &Path) -> Result<(), String> {
-    look_at(path).map_err(|error| with_causes(&error))
+    check_executable(path).map_err(|error| with_causes(&error))
 }
 
 /// `suite` is that of the order, with the paths of this host.
-async fn target(
+async fn build_target(
     tools: &DiscoveryTools,
     order: &Prepare,
     suite: &SuiteSpec,
@@ -170,59 +174,62 @@ async fn target(
 ) -> Result<Target, PrepareError> {
     let Prepare { seed, certified, .. } = order;
     let binary = tools.suite.as_deref();
-    let wanted = discovery_of(suite, binary, &tools.cache, *seed, *certified);
-    let found = find(&tools.guard, &wanted, true).await;
-    let found = found
-        .map_err(|error| PrepareError { input: true, message: explain(suite, &wanted, &error) })?;
-    let failed = |what: &str, error: std::io::Error| PrepareError {
+    let request = discovery_options(suite, binary, &tools.cache, *seed, *certified);
+    let discovery = discover_or_reuse(&tools.guard, &request, true).await;
+    let discovery = discovery.map_err(|error| PrepareError {
+        input: true,
+        message: explain_discovery_error(suite, &request, &error),
+    })?;
+    let io_error = |action: &str, error: std::io::Error| PrepareError {
         input: false,
-        message: format!("cannot {what}: {error}"),
+        message: format!("cannot {action}: {error}"),
     };
-    let report = std::fs::read(&found.dry_run)
-        .map_err(|error| failed(&format!("read {}", found.dry_run.display()), error))?;
-    let admission = Admission::encode(&found.catalog, &report);
-    let admission = tokio::task::spawn_blocking(move || zstd::bulk::compress(&admission, 3))
-        .await
-        .map_err(std::io::Error::other)
-        .and_then(|compressed| compressed)
-        .map_err(|error| failed("compress the catalog", error))?;
-    let traits = Traits::read(&found.suite).await;
+    let report = std::fs::read(&discovery.dry_run)
+        .map_err(|error| io_error(&format!("read {}", discovery.dry_run.display()), error))?;
+    let catalog_upload = Admission::encode(&discovery.catalog, &report);
+    let catalog_upload =
+        tokio::task::spawn_blocking(move || zstd::bulk::compress(&catalog_upload, 3))
+            .await
+            .map_err(std::io::Error::other)
+            .and_then(|compressed| compressed)
+            .map_err(|error| io_error("compress the catalog", error))?;
+    let traits = BinaryTraits::read(&discovery.suite).await;
     Ok(Target {
         name: order.target_name.clone(),
         protocol: traits.protocol,
         detects_races: traits.detects_races,
-        binary: found.suite,
-        directory: wanted.directory,
+        binary: discovery.suite,
+        directory: request.directory,
         suite: suite.clone(),
-        options: options(suite),
-        digest: digest(&found.catalog, options(&order.suite).effective(*seed)),
+        options: ginkgo_options(suite),
+        digest: catalog_digest(&discovery.catalog, ginkgo_options(&order.suite).effective(*seed)),
         redactor: Secrets::new(Redactor::of(suite), cluster.map(|link| link.cluster().clone())),
-        map: Arc::new(suite_map(&found.catalog)),
-        catalog: found.catalog,
+        suite_map: Arc::new(build_suite_map(&discovery.catalog)),
+        catalog: discovery.catalog,
         limits: order.limits.clone(),
-        admission: admission.into(),
-        dry_run: found.dry_run,
-        is_looked_ahead: AtomicBool::new(false),
+        catalog_upload: catalog_upload.into(),
+        dry_run: discovery.dry_run,
+        cache_warming_scheduled: AtomicBool::new(false),
         is_aborted: AtomicBool::new(false),
         has_failures: AtomicBool::new(false),
-        begun_probes: Default::default(),
-        own_pods: Default::default(),
+        probe_history: Default::default(),
+        probe_pods: Default::default(),
         node_flags: Default::default(),
-        probed: Default::default(),
-        lacks_placeholders: AtomicBool::new(false),
+        probe_results: Default::default(),
+        placeholders_failed: AtomicBool::new(false),
         images: Default::default(),
-        agnhost: Default::default(),
-        checkups: Default::default(),
-        suspicions: Default::default(),
+        agnhost_image: Default::default(),
+        requirement_results: Default::default(),
+        suspected_faults: Default::default(),
         progress_requests: Default::default(),
-        warned: Default::default(),
+        warned_requirements: Default::default(),
     })
 }
 
 /// The digest that must be equal on all workers of a target. It leaves out paths, which may differ between
 /// hosts, and required tests and the suite's own settings, which workers of earlier versions do not report. It
 /// is made of the `arguments` with their secrets, as theirs is.
-fn digest(catalog: &Catalog, arguments: Vec<String>) -> String {
+fn catalog_digest(catalog: &Catalog, arguments: Vec<String>) -> String {
     let comparable = Catalog {
         arguments,
         suite_path: String::new(),

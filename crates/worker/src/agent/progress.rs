@@ -15,29 +15,29 @@ use tokio::sync::broadcast;
 use tokio::task::JoinSet;
 use tonic::{Code, Status};
 
-use super::shared::Shared;
+use super::shared::WorkerState;
 
 /// How many bytes of a spec's output are sent, from its end.
-const OUTPUT_BYTES: usize = 64 << 10;
+const MAX_OUTPUT_BYTES: usize = 64 << 10;
 
 /// How many bytes of each other text are sent.
-const TEXT_BYTES: usize = 16 << 10;
+const MAX_TEXT_BYTES: usize = 16 << 10;
 
 /// How many descriptions of what the spec waits for are sent.
 const MAX_DETAILS: usize = 8;
 
 /// How many requests may wait for a process.
-const MAX_WAITING: usize = 64;
+const MAX_QUEUED_REQUESTS: usize = 64;
 
 /// How long to wait after the stream of requests has ended.
 const RECONNECT_DELAY: Duration = Duration::from_secs(2);
 
 /// The one stream of requests for all processes of a target. A connection has too few streams for one each.
 #[derive(Debug, Default)]
-pub(super) struct SharedRequests(Mutex<Weak<Requests>>);
+pub(super) struct SharedProgressRequests(Mutex<Weak<RequestStream>>);
 
 #[derive(Debug)]
-struct Requests {
+struct RequestStream {
     /// The processes that are asked for.
     processes: broadcast::Sender<String>,
     _task: JoinSet<()>,
@@ -48,46 +48,48 @@ struct Requests {
 pub(super) struct ProgressLink {
     client: ProgressClient<Endpoints>,
     /// An answer without its report.
-    blank: AnswerRequest,
+    answer_template: AnswerRequest,
     requests: broadcast::Receiver<String>,
-    is_awaited: bool,
-    _stream: Arc<Requests>,
+    is_requested: bool,
+    _stream: Arc<RequestStream>,
 }
 
 impl ProgressLink {
     pub(super) fn new(
-        shared: &Shared,
+        shared: &WorkerState,
         run: &RunId,
         process: ProcessId,
-        (target, requests): (TargetId, &SharedRequests),
+        (target, requests): (TargetId, &SharedProgressRequests),
     ) -> Self {
         let client = shared.progress.clone();
         let (run, target) = (run.0.clone(), target.0);
-        let mut known = requests.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let stream = known.upgrade().unwrap_or_else(|| {
-            let (processes, mut task) = (broadcast::Sender::new(MAX_WAITING), JoinSet::new());
+        let mut slot = requests.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let stream = slot.upgrade().unwrap_or_else(|| {
+            let (processes, mut task) =
+                (broadcast::Sender::new(MAX_QUEUED_REQUESTS), JoinSet::new());
             let request = ListenRequest { run: run.clone(), target };
             task.spawn(listen(client.clone(), request, processes.clone()));
-            Arc::new(Requests { processes, _task: task })
+            Arc::new(RequestStream { processes, _task: task })
         });
-        *known = Arc::downgrade(&stream);
-        let blank = AnswerRequest { run, target, process: process.to_string(), report: None };
+        *slot = Arc::downgrade(&stream);
+        let answer_template =
+            AnswerRequest { run, target, process: process.to_string(), report: None };
         let requests = stream.processes.subscribe();
-        Self { client, blank, requests, is_awaited: false, _stream: stream }
+        Self { client, answer_template, requests, is_requested: false, _stream: stream }
     }
 
     /// Waits until a user asks for this process. This can be dropped and called again.
     pub(super) async fn requested(&mut self) {
         // The sender is here, so the only error is that requests were dropped.
-        while self.requests.recv().await.ok().as_ref() != Some(&self.blank.process) {}
-        self.is_awaited = true;
+        while self.requests.recv().await.ok().as_ref() != Some(&self.answer_template.process) {}
+        self.is_requested = true;
     }
 
     /// Sends a progress report of the process, if a user waits for one.
     pub(super) fn answer(&mut self, json: &[u8]) -> Option<impl Future<Output = ()> + use<>> {
-        std::mem::take(&mut self.is_awaited).then_some(())?;
-        let report = summary(&serde_json::from_slice(json).ok()?);
-        let request = AnswerRequest { report: Some(report), ..self.blank.clone() };
+        std::mem::take(&mut self.is_requested).then_some(())?;
+        let report = summarize(&serde_json::from_slice(json).ok()?);
+        let request = AnswerRequest { report: Some(report), ..self.answer_template.clone() };
         let mut client = self.client.clone();
         // The user is told if no answer arrives.
         Some(async move { drop(client.answer(request).await) })
@@ -101,31 +103,31 @@ async fn listen(
     processes: broadcast::Sender<String>,
 ) {
     loop {
-        let followed = async {
+        let forward = async {
             let mut stream = client.listen(request.clone()).await?.into_inner();
-            while let Some(asked) = stream.message().await? {
-                let _ = processes.send(asked.process);
+            while let Some(message) = stream.message().await? {
+                let _ = processes.send(message.process);
             }
             Ok::<_, Status>(())
         };
         let is_refusal =
             |status: Status| matches!(status.code(), Code::Unimplemented | Code::PermissionDenied);
-        if followed.await.is_err_and(is_refusal) {
+        if forward.await.is_err_and(is_refusal) {
             return;
         }
         tokio::time::sleep(RECONNECT_DELAY).await;
     }
 }
 
-fn summary(report: &ProgressReport) -> Report {
-    let text = |text: &str| cut(text, TEXT_BYTES).to_owned();
+fn summarize(report: &ProgressReport) -> Report {
+    let text = |text: &str| cut(text, MAX_TEXT_BYTES).to_owned();
     let millis_since = |start: &GoTime| {
         u64::try_from(report.timeline_location.time.since(start) / 1_000_000).unwrap_or_default()
     };
-    let own = report.goroutines.iter().filter(|goroutine| goroutine.is_spec_goroutine);
-    let call = own.flat_map(|goroutine| &goroutine.stack).find(|call| call.highlight);
+    let spec_goroutines = report.goroutines.iter().filter(|goroutine| goroutine.is_spec_goroutine);
+    let call = spec_goroutines.flat_map(|goroutine| &goroutine.stack).find(|call| call.highlight);
     let output = &report.captured_ginkgo_writer_output;
-    let kept = output.ceil_char_boundary(output.len().saturating_sub(OUTPUT_BYTES));
+    let tail_start = output.ceil_char_boundary(output.len().saturating_sub(MAX_OUTPUT_BYTES));
     Report {
         node: report.current_node_type.to_string(),
         step: text(&report.current_step_text),
@@ -139,7 +141,7 @@ fn summary(report: &ProgressReport) -> Report {
             .take(MAX_DETAILS)
             .map(|detail| text(detail))
             .collect(),
-        output: output[kept..].to_owned(),
-        is_output_cut: kept > 0,
+        output: output[tail_start..].to_owned(),
+        is_output_cut: tail_start > 0,
     }
 }

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use multibeam_rt::endpoints::Endpoints;
 
-use super::{Agent, AgentConfig, AgentError, Setup};
+use super::{Agent, AgentConfig, AgentError, TargetSetup};
 
 /// The pause before the worker joins again, so that it does not spin if it is given up at once.
-const PAUSE: Duration = Duration::from_secs(1);
+const REJOIN_DELAY: Duration = Duration::from_secs(1);
 
 /// Works like [`Agent::serve`], and starts anew each time the worker is given up. `config` gets the number of the
 /// start, from 1, and has to give each start another id.
@@ -20,9 +20,9 @@ pub async fn serve_and_rejoin<S: Future<Output = ()>, H: Future<Output = ()>>(
     coordinator: Endpoints,
     aggregator: Endpoints,
     shutdown: impl Fn() -> S,
-    hurry: impl Fn() -> H,
+    force: impl Fn() -> H,
 ) -> Result<(), AgentError> {
-    serve_with_setup(config, None, coordinator, aggregator, shutdown, hurry).await
+    serve_with_setup(config, None, coordinator, aggregator, shutdown, force).await
 }
 
 /// Like [`serve_and_rejoin`], for a worker that may have to set its targets up by itself.
@@ -31,22 +31,22 @@ pub async fn serve_and_rejoin<S: Future<Output = ()>, H: Future<Output = ()>>(
 /// As for [`serve_and_rejoin`].
 pub async fn serve_with_setup<S: Future<Output = ()>, H: Future<Output = ()>>(
     config: impl Fn(u32) -> AgentConfig,
-    setup: Option<Arc<dyn Setup>>,
+    setup: Option<Arc<dyn TargetSetup>>,
     coordinator: Endpoints,
     aggregator: Endpoints,
     shutdown: impl Fn() -> S,
-    hurry: impl Fn() -> H,
+    force: impl Fn() -> H,
 ) -> Result<(), AgentError> {
     for start in 1u32.. {
         let config = config(start);
         tracing::info!(worker = %config.worker, cluster = config.cluster, "worker starting");
         let agent =
             Agent::with_setup(config, setup.clone(), coordinator.clone(), aggregator.clone());
-        match agent.serve(shutdown(), hurry()).await {
+        match agent.serve(shutdown(), force()).await {
             Err(error @ AgentError::GivenUp(_)) => tracing::warn!(%error, "starting again"),
-            ended => return ended,
+            result => return result,
         }
-        if tokio::time::timeout(PAUSE, shutdown()).await.is_ok() {
+        if tokio::time::timeout(REJOIN_DELAY, shutdown()).await.is_ok() {
             break;
         }
     }

@@ -1,7 +1,7 @@
 //! What a worker has for its runs: prepared targets, suite processes, and locks on the cluster.
 
 mod launch;
-mod pace;
+mod timing;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,11 +10,11 @@ use std::time::Duration;
 
 use multibeam_model::inventory::ProcessInventory;
 use multibeam_model::link::{
-    CoordinatorMessage, Prepare, PrepareError, ProcessNews, ProcessOrder, SessionFact,
+    CoordinatorMessage, Prepare, PrepareError, ProcessEvent, ProcessOrder, SessionFact,
     WorkerMessage,
 };
 use multibeam_model::load::{AUTO, Load};
-use multibeam_model::remark::Finding;
+use multibeam_model::remark::ClusterFinding;
 use multibeam_model::run::Limits;
 use multibeam_model::{Epoch, Moment, ProcessId, RunId, SessionId, TargetId};
 use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
@@ -27,99 +27,100 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tracing::{Instrument as _, debug_span};
 
-use self::pace::Pace;
-use super::ahead::Ahead;
+use self::timing::RunTiming;
+use super::cache_warmer::CacheWarmer;
+use super::catalog_uploads::CatalogUploads;
+use super::cluster_holds::{ClusterHolds, directories_of_processes};
 use super::end_reports::EndReports;
 use super::files::Uploader;
-use super::gauge::Gauge;
-use super::holds::{Holds, directories_of_processes};
+use super::gauge::LoadGauge;
+use super::notify::RemarkSender;
 use super::prepare::DiscoveryTools;
-use super::shared::Shared;
-use super::start_queue::ToProcess;
-use super::tell::RemarkSender;
-use super::uploads::Uploads;
-use super::{AgentConfig, Setup, lease};
+use super::shared::WorkerState;
+use super::start_queue::ProcessMessage;
+use super::{AgentConfig, TargetSetup, lease};
 use crate::guard::clock::BootMillis;
-use crate::retention::{self, Keep};
+use crate::retention::{self, OutputRetention};
 
 /// Everything that a worker takes care of.
 #[derive(Debug)]
-pub(super) struct Runs {
-    shared: Arc<Shared>,
+pub(super) struct ActiveRuns {
+    worker_state: Arc<WorkerState>,
     epoch: watch::Sender<Option<Epoch>>,
     lease: watch::Sender<BootMillis>,
     /// When the last acknowledged heartbeat was sent.
-    heard: Moment,
+    last_acked_heartbeat: Moment,
     /// The lease and heartbeat interval of each run. The shortest ones apply.
-    paces: BTreeMap<RunId, Pace>,
-    processes: BTreeMap<(RunId, ProcessId), mpsc::Sender<ToProcess>>,
+    timings: BTreeMap<RunId, RunTiming>,
+    processes: BTreeMap<(RunId, ProcessId), mpsc::Sender<ProcessMessage>>,
     /// All processes that were started, including those that have ended.
-    started: BTreeSet<(RunId, ProcessId)>,
+    started_processes: BTreeSet<(RunId, ProcessId)>,
     /// The facts of each session. The order to start a process may be older than a fact, and still come after it.
-    facts: BTreeMap<(RunId, SessionId), Vec<SessionFact>>,
+    before_suite_results: BTreeMap<(RunId, SessionId), Vec<SessionFact>>,
     inventory: ProcessInventory,
     /// The processes' tasks.
-    running: JoinSet<()>,
-    uploads: Uploads,
-    ahead: Ahead,
+    process_tasks: JoinSet<()>,
+    uploads: CatalogUploads,
+    cache_warmer: CacheWarmer,
     /// Everything else.
     tasks: JoinSet<()>,
     /// Run locks that are being released. These tasks are never aborted.
-    releases: JoinSet<()>,
-    monitored: bool,
+    lock_releases: JoinSet<()>,
+    monitors_started: bool,
 }
 
-impl Runs {
+impl ActiveRuns {
     pub(super) fn new(
         config: AgentConfig,
-        setup: Option<Arc<dyn Setup>>,
+        setup: Option<Arc<dyn TargetSetup>>,
         coordinator: CoordinatorClient<Endpoints>,
         ledger: LedgerClient<Inject<Endpoints>>,
         reports: EndReports,
         coordinators: Endpoints,
-        news: mpsc::Sender<WorkerMessage>,
+        events: mpsc::Sender<WorkerMessage>,
     ) -> Self {
-        let heard = lease::now();
-        let lease = lease::deadline(heard, Limits::default().lease);
+        let last_acked_heartbeat = lease::now();
+        let lease = lease::deadline(last_acked_heartbeat, Limits::default().lease);
         let tools = DiscoveryTools {
             guard: config.guard.clone(),
             cache: config.cache.clone(),
             suite: config.suite.clone(),
             setup,
         };
-        let shared = Shared {
-            gauge: (config.slots == AUTO).then(|| Gauge::new(Arc::clone(&config.limits.host))),
+        let worker_state = WorkerState {
+            load_gauge: (config.slots == AUTO)
+                .then(|| LoadGauge::new(Arc::clone(&config.limits.host_load))),
             config,
             tools,
             coordinator,
             ledger,
             files: Uploader::new(coordinators.clone()),
             progress: ProgressClient::new(coordinators),
-            news,
+            events,
             targets: Mutex::default(),
             cluster: Mutex::default(),
-            away: AtomicBool::new(false),
-            begun: 0.into(),
+            reported_unavailable: AtomicBool::new(false),
+            started_attempts: 0.into(),
             orphans: Mutex::default(),
-            holds: Holds::default(),
+            cluster_holds: ClusterHolds::default(),
             reports: Arc::new(reports),
         };
         Self {
-            shared: Arc::new(shared),
+            worker_state: Arc::new(worker_state),
             epoch: watch::Sender::new(None),
             lease: watch::Sender::new(lease),
-            heard,
-            paces: BTreeMap::new(),
+            last_acked_heartbeat,
+            timings: BTreeMap::new(),
             processes: BTreeMap::new(),
-            started: BTreeSet::new(),
-            facts: BTreeMap::new(),
+            started_processes: BTreeSet::new(),
+            before_suite_results: BTreeMap::new(),
             inventory: ProcessInventory::default(),
-            running: JoinSet::new(),
-            uploads: Uploads::default(),
-            ahead: Ahead::default(),
+            process_tasks: JoinSet::new(),
+            uploads: CatalogUploads::default(),
+            cache_warmer: CacheWarmer::default(),
             tasks: JoinSet::new(),
-            releases: JoinSet::new(),
-            monitored: false,
+            lock_releases: JoinSet::new(),
+            monitors_started: false,
         }
     }
 
@@ -132,17 +133,17 @@ impl Runs {
     }
 
     /// With `processes: auto`, what the worker has measured last.
-    pub(super) fn readings(&self) -> Option<watch::Receiver<Load>> {
-        self.shared.gauge.as_ref().map(|gauge| gauge.last.subscribe())
+    pub(super) fn load_readings(&self) -> Option<watch::Receiver<Load>> {
+        self.worker_state.load_gauge.as_ref().map(|gauge| gauge.last_reading.subscribe())
     }
 
     /// Whether this worker is a service, and no part of one `multibeam run`.
     pub(super) fn is_service(&self) -> bool {
-        self.shared.tools.setup.is_some()
+        self.worker_state.tools.setup.is_some()
     }
 
     /// How many processes there are.
-    pub(super) fn live(&self) -> usize {
+    pub(super) fn process_count(&self) -> usize {
         self.processes.len()
     }
 
@@ -157,7 +158,7 @@ impl Runs {
                     self.epoch.send_replace(Some(epoch));
                 }
             }
-            CoordinatorMessage::HeartbeatAck { sent_at } => self.renew(sent_at),
+            CoordinatorMessage::HeartbeatAck { sent_at } => self.renew_lease(sent_at),
             CoordinatorMessage::Prepare(order) => self.prepare(*order, context),
             CoordinatorMessage::SendCatalog { run, target } => self.send_catalog(run, target),
             CoordinatorMessage::Process { run, process, order } => {
@@ -170,46 +171,48 @@ impl Runs {
                     | ProcessOrder::NoMoreGroups
                     | ProcessOrder::Stop(_) => 0,
                 };
-                self.shared.config.metrics.handed_out(groups);
+                self.worker_state.config.metrics.count_assigned_groups(groups);
                 if matches!(order, ProcessOrder::NoMoreGroups) {
-                    self.ahead.note_lull();
+                    self.cache_warmer.notify_process_idle();
                 }
                 if let ProcessOrder::Start(start) = order {
-                    self.start(run, process, start, context);
+                    self.start_order(run, process, start, context);
                 } else {
-                    self.give(&(run, process), ToProcess::Order(order, contexts));
+                    self.send_to_process(&(run, process), ProcessMessage::Order(order, contexts));
                 }
             }
-            CoordinatorMessage::Fact { run, session, fact } => self.share(&run, session, &fact),
+            CoordinatorMessage::Fact { run, session, fact } => {
+                self.broadcast_fact(&run, session, &fact)
+            }
             CoordinatorMessage::CleanUp { run, process } => self.clean_up(run, process, context),
-            CoordinatorMessage::Forget { run } => self.forget(&run),
+            CoordinatorMessage::Forget { run } => self.drop_run(&run),
         }
-        while let Some(done) = self.uploads.try_next() {
-            propagate(done);
+        while let Some(result) = self.uploads.try_next() {
+            propagate_panic(result);
         }
-        for tasks in [&mut self.running, &mut self.tasks, &mut self.releases] {
-            while let Some(done) = tasks.try_join_next() {
-                propagate(done);
+        for tasks in [&mut self.process_tasks, &mut self.tasks, &mut self.lock_releases] {
+            while let Some(result) = tasks.try_join_next() {
+                propagate_panic(result);
             }
         }
     }
 
     /// Keeps track of processes that end, and passes facts on to the other processes of this worker. The
     /// coordinator passes them on to other workers.
-    pub(super) fn note(&mut self, news: &WorkerMessage) {
-        let WorkerMessage::Process { run, process, news } = news else { return };
-        self.inventory.note_news(run, *process, news, lease::now());
-        match news {
-            ProcessNews::Ended { complete, .. } => {
+    pub(super) fn on_event(&mut self, event: &WorkerMessage) {
+        let WorkerMessage::Process { run, process, news: event } = event else { return };
+        self.inventory.note_news(run, *process, event, lease::now());
+        match event {
+            ProcessEvent::Ended { complete, .. } => {
                 if !complete {
-                    self.shared.config.metrics.process_lost();
+                    self.worker_state.config.metrics.count_lost_process();
                 }
                 self.processes.remove(&(run.clone(), *process));
             }
-            ProcessNews::Started { .. } => {
-                self.shared.begun.fetch_add(1, Ordering::Relaxed);
+            ProcessEvent::Started { .. } => {
+                self.worker_state.started_attempts.fetch_add(1, Ordering::Relaxed);
             }
-            ProcessNews::Fact(fact) => self.share(run, process.session, fact),
+            ProcessEvent::Fact(fact) => self.broadcast_fact(run, process.session, fact),
             _ => {}
         }
     }
@@ -224,179 +227,189 @@ impl Runs {
     pub(super) fn interrupt_all(&mut self) -> Duration {
         for inbox in self.processes.values() {
             // A process that takes no more orders is killed in the end.
-            let _ = inbox.try_send(ToProcess::Leave);
+            let _ = inbox.try_send(ProcessMessage::WorkerShutdown);
         }
-        for run in self.paces.keys() {
-            let Some(remarks) = self.remarks(run) else { continue };
-            let AgentConfig { worker, cluster, .. } = self.shared.config.clone();
-            self.tasks
-                .spawn(async move { remarks.found(&cluster, Finding::Leaving(worker)).await });
+        for run in self.timings.keys() {
+            let Some(remarks) = self.remark_sender(run) else { continue };
+            let AgentConfig { worker, cluster, .. } = self.worker_state.config.clone();
+            self.tasks.spawn(async move {
+                remarks.send_finding(&cluster, ClusterFinding::Leaving(worker)).await
+            });
         }
-        Limits { grace: self.pace().grace, ..Limits::default() }.teardown()
+        Limits { grace: self.effective_timing().grace, ..Limits::default() }.teardown_timeout()
     }
 
     /// A sender for what concerns a whole run, if one of its targets is prepared.
-    pub(super) fn remarks(&self, run: &RunId) -> Option<RemarkSender> {
-        let target = self.shared.targets().keys().find(|(of, _)| of == run)?.1;
-        Some(RemarkSender::new(self.shared.coordinator.clone(), run.clone(), target))
+    pub(super) fn remark_sender(&self, run: &RunId) -> Option<RemarkSender> {
+        let target = self.worker_state.targets().keys().find(|(run_id, _)| run_id == run)?.1;
+        Some(RemarkSender::new(self.worker_state.coordinator.clone(), run.clone(), target))
     }
 
     /// Waits until all processes are gone.
-    pub(super) async fn all_ended(&mut self) {
-        while let Some(done) = self.running.join_next().await {
-            propagate(done);
+    pub(super) async fn wait_for_all_processes(&mut self) {
+        while let Some(result) = self.process_tasks.join_next().await {
+            propagate_panic(result);
         }
     }
 
     /// Ends every process and waits until all are gone.
-    pub(super) async fn end_all(&mut self) {
+    pub(super) async fn shut_down(&mut self) {
         // A process whose inbox closes is killed.
         self.processes.clear();
-        self.all_ended().await;
-        self.shared.holds.release_all().await;
-        while let Some(done) = self.releases.join_next().await {
-            propagate(done);
+        self.wait_for_all_processes().await;
+        self.worker_state.cluster_holds.release_all().await;
+        while let Some(result) = self.lock_releases.join_next().await {
+            propagate_panic(result);
         }
-        self.uploads.end().await;
-        self.ahead.end().await;
+        self.uploads.shut_down().await;
+        self.cache_warmer.shut_down().await;
         self.tasks.abort_all();
-        while let Some(done) = self.tasks.join_next().await {
-            propagate(done);
+        while let Some(result) = self.tasks.join_next().await {
+            propagate_panic(result);
         }
     }
 
-    pub(super) fn give(&mut self, to: &(RunId, ProcessId), message: ToProcess) {
-        let Some(inbox) = self.processes.get(to) else { return };
+    pub(super) fn send_to_process(&mut self, key: &(RunId, ProcessId), message: ProcessMessage) {
+        let Some(inbox) = self.processes.get(key) else { return };
         if inbox.try_send(message).is_err() {
             // An order may cross the news that its process has ended.
             if !inbox.is_closed() {
-                tracing::error!(process = %to.1, "killing a suite process that no longer responds");
+                tracing::error!(process = %key.1, "killing a suite process that no longer responds");
             }
-            self.processes.remove(to);
+            self.processes.remove(key);
         }
     }
 
     /// Passes a fact to every process of a session.
-    fn share(&mut self, run: &RunId, session: SessionId, fact: &SessionFact) {
-        self.facts.entry((run.clone(), session)).or_default().push(fact.clone());
+    fn broadcast_fact(&mut self, run: &RunId, session: SessionId, fact: &SessionFact) {
+        self.before_suite_results.entry((run.clone(), session)).or_default().push(fact.clone());
         let members = self.processes.keys();
-        let members = members.filter(|(of, process)| of == run && process.session == session);
+        let members =
+            members.filter(|(run_id, process)| run_id == run && process.session == session);
         for member in members.cloned().collect::<Vec<_>>() {
-            self.give(&member, ToProcess::Fact(fact.clone()));
+            self.send_to_process(&member, ProcessMessage::Fact(fact.clone()));
         }
     }
 
-    fn prepare(&mut self, order: Prepare, context: Option<&str>) {
-        let span = child_of(context, || {
+    fn prepare(&mut self, order: Prepare, trace_context: Option<&str>) {
+        let span = child_of(trace_context, || {
             debug_span!(
                 target: TARGET,
                 parent: None,
                 "prepare",
                 run = %order.run,
                 target = order.target_name,
-                worker = %self.shared.config.worker,
+                worker = %self.worker_state.config.worker,
             )
         });
         let Limits { lease, heartbeat, grace, .. } = order.limits;
-        let known = self.paces.insert(order.run.clone(), Pace { lease, heartbeat, grace });
+        let previous =
+            self.timings.insert(order.run.clone(), RunTiming { lease, heartbeat, grace });
         // The end of the last run may have been lost together with its coordinator.
-        if known.is_none() && self.processes.is_empty() {
-            self.shared.disconnect();
+        if previous.is_none() && self.processes.is_empty() {
+            self.worker_state.disconnect();
         }
-        self.set_lease();
-        self.shared.holds.want(&order.run);
-        let shared = Arc::clone(&self.shared);
+        self.publish_lease_deadline();
+        self.worker_state.cluster_holds.register_run(&order.run);
+        let worker_state = Arc::clone(&self.worker_state);
         let task = async move {
             let (run, target) = (order.run.clone(), order.target);
-            let result = shared.prepare(&order).await.map(|(found, prepared)| {
-                shared.targets().insert((run.clone(), target), Arc::new(found));
-                prepared
+            let result = worker_state.prepare(&order).await.map(|(prepared_target, summary)| {
+                worker_state.targets().insert((run.clone(), target), Arc::new(prepared_target));
+                summary
             });
-            let news = WorkerMessage::Prepared { run, target, result };
-            let _ = shared.news.send(news).await;
+            let event = WorkerMessage::Prepared { run, target, result };
+            let _ = worker_state.events.send(event).await;
         };
         self.tasks.spawn(task.instrument(span));
-        if std::mem::replace(&mut self.monitored, true) {
+        if std::mem::replace(&mut self.monitors_started, true) {
             return;
         }
-        let shared = Arc::clone(&self.shared);
-        self.tasks.spawn(async move { shared.measure().await });
-        if self.shared.config.kubeconfig.is_some() {
-            let shared = Arc::clone(&self.shared);
+        let worker_state = Arc::clone(&self.worker_state);
+        self.tasks.spawn(async move { worker_state.measure_load().await });
+        if self.worker_state.config.kubeconfig.is_some() {
+            let worker_state = Arc::clone(&self.worker_state);
             let epoch = self.epoch.subscribe();
-            self.tasks.spawn(async move { shared.monitor(epoch).await });
+            self.tasks.spawn(async move { worker_state.monitor_cluster(epoch).await });
         }
     }
 
     fn send_catalog(&mut self, run: RunId, target: TargetId) {
-        let Some(found) = self.shared.target(&run, target) else { return };
-        let shared = Arc::clone(&self.shared);
+        let Some(prepared_target) = self.worker_state.target(&run, target) else { return };
+        let worker_state = Arc::clone(&self.worker_state);
         self.uploads.start(run.clone(), async move {
-            let sent =
-                retry(Backoff::SERVICE, random, || shared.upload(&run, target, &found)).await;
+            let sent = retry(Backoff::SERVICE, random, || {
+                worker_state.upload_catalog(&run, target, &prepared_target)
+            })
+            .await;
             // Another worker may be able to send it.
             if let Err(status) = sent {
                 let message = format!("the coordinator refuses the catalog: {}", status.message());
                 tracing::warn!(%run, %target, message);
                 let result = Err(PrepareError { input: false, message });
-                let _ = shared.news.send(WorkerMessage::Prepared { run, target, result }).await;
+                let _ =
+                    worker_state.events.send(WorkerMessage::Prepared { run, target, result }).await;
             }
         });
     }
 
-    fn clean_up(&mut self, run: RunId, process: ProcessId, context: Option<&str>) {
+    fn clean_up(&mut self, run: RunId, process: ProcessId, trace_context: Option<&str>) {
         let span = child_of(
-            context,
+            trace_context,
             || debug_span!(target: TARGET, parent: None, "clean_up", %run, %process),
         );
-        let alone = self.processes.is_empty();
-        let is_own = self.started.contains(&(run.clone(), process));
-        let shared = Arc::clone(&self.shared);
+        let is_worker_idle = self.processes.is_empty();
+        let started_here = self.started_processes.contains(&(run.clone(), process));
+        let worker_state = Arc::clone(&self.worker_state);
         let task = async move {
-            if !is_own {
-                return shared.clean_up_orphan(run, process).await;
+            if !started_here {
+                return worker_state.clean_up_orphan(run, process).await;
             }
-            let removed = shared.remove(&run, BTreeSet::from([process]), alone).await;
-            let _ = shared.news.send(WorkerMessage::CleanedUp { run, process, removed }).await;
+            let removed = worker_state
+                .delete_leftovers(&run, BTreeSet::from([process]), is_worker_idle)
+                .await;
+            let _ =
+                worker_state.events.send(WorkerMessage::CleanedUp { run, process, removed }).await;
         };
         self.tasks.spawn(task.instrument(span));
     }
 
-    fn forget(&mut self, run: &RunId) {
+    fn drop_run(&mut self, run: &RunId) {
         self.inventory.forget(run);
-        self.processes.retain(|(of, _), _| of != run);
-        self.started.retain(|(of, _)| of != run);
-        self.facts.retain(|(of, _), _| of != run);
-        self.uploads.forget(run);
-        self.paces.remove(run);
-        if self.paces.is_empty() {
-            self.shared.disconnect();
+        self.processes.retain(|(run_id, _), _| run_id != run);
+        self.started_processes.retain(|(run_id, _)| run_id != run);
+        self.before_suite_results.retain(|(run_id, _), _| run_id != run);
+        self.uploads.abort_run(run);
+        self.timings.remove(run);
+        if self.timings.is_empty() {
+            self.worker_state.disconnect();
         }
-        self.set_lease();
-        self.shared.targets().retain(|(of, _), _| of != run);
-        self.shared.reports.forget(run);
-        self.shared.holds.unwant(run);
-        let (shared, run) = (Arc::clone(&self.shared), run.clone());
+        self.publish_lease_deadline();
+        self.worker_state.targets().retain(|(run_id, _), _| run_id != run);
+        self.worker_state.reports.forget(run);
+        self.worker_state.cluster_holds.unregister_run(run);
+        let (worker_state, run) = (Arc::clone(&self.worker_state), run.clone());
         // An API server that does not answer must not delay the worker's heartbeats.
-        self.releases.spawn(async move { shared.holds.release(&run).await });
-        self.tidy();
+        self.lock_releases.spawn(async move { worker_state.cluster_holds.release(&run).await });
+        self.prune_output();
     }
 
     /// Removes output of earlier runs, as far as it is not to be kept.
-    pub(super) fn tidy(&mut self) {
-        let keep = self.shared.config.keep;
-        if keep != Keep::default() {
-            let data = self.shared.config.data.clone();
-            let under_way = self.paces.keys().cloned().collect();
-            let tidy = move || retention::tidy(&data, keep, &under_way, directories_of_processes);
-            self.tasks.spawn_blocking(tidy);
+    pub(super) fn prune_output(&mut self) {
+        let keep = self.worker_state.config.keep;
+        if keep != OutputRetention::default() {
+            let data = self.worker_state.config.data.clone();
+            let active_runs = self.timings.keys().cloned().collect();
+            let prune =
+                move || retention::prune(&data, keep, &active_runs, directories_of_processes);
+            self.tasks.spawn_blocking(prune);
         }
     }
 }
 
 /// Turns a panic in a task into a panic of the worker.
-fn propagate(done: Result<(), tokio::task::JoinError>) {
-    if let Err(error) = done
+fn propagate_panic(result: Result<(), tokio::task::JoinError>) {
+    if let Err(error) = result
         && error.is_panic()
     {
         std::panic::resume_unwind(error.into_panic());

@@ -9,7 +9,7 @@ use multibeam_model::run::SuiteSpec;
 
 /// Gets suites, and checks the cluster, for each target anew.
 #[tonic::async_trait]
-pub trait Setup: Debug + Send + Sync {
+pub trait TargetSetup: Debug + Send + Sync {
     /// Completes the settings of a suite for a cluster whose API server has this version.
     ///
     /// # Errors

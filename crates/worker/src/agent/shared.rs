@@ -6,10 +6,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use futures::future::OptionFuture;
-use multibeam_kubernetes::{Access, makeup};
+use multibeam_kubernetes::{Access, components};
 use multibeam_model::attachment::CLUSTER_JSON;
 use multibeam_model::link::{Prepare, PrepareError, WorkerMessage};
-use multibeam_model::remark::Finding;
+use multibeam_model::remark::ClusterFinding;
 use multibeam_model::{Epoch, ProcessId, RunId, TargetId};
 use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
 use multibeam_proto::coordinator::v1::UploadCatalogRequest;
@@ -21,47 +21,49 @@ use tokio::sync::{OnceCell, mpsc, watch};
 use tokio::time::Instant;
 
 use super::AgentConfig;
-use super::blocking::using_disk;
-use super::cluster::{CLEAN_UP_AGAIN, Cleaned, ClusterLink, check_kubeconfig};
+use super::blocking::with_blocking_io;
+use super::cluster::{CLEAN_UP_RETRY_WINDOW, CleanupOutcome, ClusterLink, check_kubeconfig};
+use super::cluster_holds::{
+    ClusterHolds, LOCK_RENEWAL_INTERVAL, process_mark, processes_before_restart, run_directory,
+};
 use super::end_reports::EndReports;
 use super::files::{UPLOAD_TIMEOUT, Uploader};
-use super::gauge::{self, Gauge};
-use super::holds::{Holds, RENEWAL, directory_of, earlier_processes, mark_of};
+use super::gauge::{self, LoadGauge};
 use super::host::missing_programs;
-use super::prepare::{DiscoveryTools, prepare};
-use super::probe::finding_of;
+use super::notify::RemarkSender;
+use super::prepare::{DiscoveryTools, prepare_target};
+use super::probe::health_finding;
 use super::target::Target;
-use super::tell::RemarkSender;
 
 /// How long orders to clean up after other workers are collected. They come in bursts, one for each process.
-const GATHER: Duration = Duration::from_millis(200);
+const ORPHAN_BATCH_DELAY: Duration = Duration::from_millis(200);
 
 /// What the tasks of a worker share: its targets, its cluster, and connections to the services.
 #[derive(Debug)]
-pub(super) struct Shared {
+pub(super) struct WorkerState {
     pub(super) config: AgentConfig,
     pub(super) tools: DiscoveryTools,
     pub(super) coordinator: CoordinatorClient<Endpoints>,
     pub(super) ledger: LedgerClient<Inject<Endpoints>>,
     pub(super) files: Uploader,
     pub(super) progress: ProgressClient<Endpoints>,
-    pub(super) news: mpsc::Sender<WorkerMessage>,
+    pub(super) events: mpsc::Sender<WorkerMessage>,
     pub(super) targets: Mutex<BTreeMap<(RunId, TargetId), Arc<Target>>>,
     /// The connection for the present run. Between two runs, the cluster may be made anew.
     pub(super) cluster: Mutex<Arc<OnceCell<Arc<ClusterLink>>>>,
     /// Whether the coordinator was told that the cluster did not answer at first.
-    pub(super) away: AtomicBool,
+    pub(super) reported_unavailable: AtomicBool,
     /// How many attempts have begun on this worker.
-    pub(super) begun: AtomicU64,
+    pub(super) started_attempts: AtomicU64,
     /// Dead processes of other workers whose clean-up has not begun.
     pub(super) orphans: Mutex<BTreeMap<RunId, BTreeSet<ProcessId>>>,
-    pub(super) holds: Holds,
+    pub(super) cluster_holds: ClusterHolds,
     /// Measures the load; only with `processes: auto`.
-    pub(super) gauge: Option<Gauge>,
+    pub(super) load_gauge: Option<LoadGauge>,
     pub(super) reports: Arc<EndReports>,
 }
 
-impl Shared {
+impl WorkerState {
     pub(super) fn targets(
         &self,
     ) -> std::sync::MutexGuard<'_, BTreeMap<(RunId, TargetId), Arc<Target>>> {
@@ -73,7 +75,7 @@ impl Shared {
     }
 
     /// The connection to the cluster, if a run has opened one.
-    pub(super) fn link(&self) -> Option<Arc<ClusterLink>> {
+    pub(super) fn cluster_link(&self) -> Option<Arc<ClusterLink>> {
         self.cluster.lock().unwrap_or_else(PoisonError::into_inner).get().cloned()
     }
 
@@ -85,45 +87,50 @@ impl Shared {
     pub(super) async fn prepare(
         &self,
         order: &Prepare,
-    ) -> Result<(Target, multibeam_model::link::Prepared), PrepareError> {
-        let cluster = self.cluster(order.limits.cluster_unready).await?;
+    ) -> Result<(Target, multibeam_model::link::DiscoverySummary), PrepareError> {
+        let cluster = self.connect(order.limits.cluster_unready).await?;
         if let Some(cluster) = &cluster {
-            self.tell_findings(cluster, order).await;
+            self.send_findings(cluster, order).await;
         }
-        let found = prepare(&self.tools, order, cluster.as_deref()).await?;
-        if let Some(known) = self.target(&order.run, order.target) {
-            found.0.probed.send_replace(known.probed.borrow().clone());
+        let prepared = prepare_target(&self.tools, order, cluster.as_deref()).await?;
+        if let Some(existing) = self.target(&order.run, order.target) {
+            prepared.0.probe_results.send_replace(existing.probe_results.borrow().clone());
         }
         if let Some(cluster) = &cluster {
-            self.check(cluster, order, &found.0).await;
-            using_disk(Box::pin(self.hold(cluster, order))).await?;
-            self.describe(cluster, order).await;
+            self.run_preflight_checks(cluster, order, &prepared.0).await;
+            with_blocking_io(Box::pin(self.acquire_hold(cluster, order))).await?;
+            self.upload_cluster_info(cluster, order).await;
         }
         // Once a target runs, its own pods would count as taken.
-        if let Some(gauge) = self.gauge.as_ref().filter(|_| self.targets().is_empty()) {
-            gauge.begin(cluster.as_deref().map(ClusterLink::api)).await;
+        if let Some(gauge) = self.load_gauge.as_ref().filter(|_| self.targets().is_empty()) {
+            gauge.start_run(cluster.as_deref().map(ClusterLink::api)).await;
         }
-        Ok(found)
+        Ok(prepared)
     }
 
     /// Tells the scheduler what is known of the cluster. After a takeover, that includes the last probe.
-    async fn tell_findings(&self, cluster: &ClusterLink, order: &Prepare) {
-        let known = self.target(&order.run, order.target);
-        let probed = known.and_then(|target| finding_of(target.probed.borrow().last()?));
+    async fn send_findings(&self, cluster: &ClusterLink, order: &Prepare) {
+        let existing = self.target(&order.run, order.target);
+        let probe_finding =
+            existing.and_then(|target| health_finding(target.probe_results.borrow().last()?));
         let remarks = RemarkSender::new(self.coordinator.clone(), order.run.clone(), order.target);
-        let host = OptionFuture::from(self.gauge.as_ref().map(|_| gauge::host_of(cluster.api())));
-        for finding in host.await.flatten().map(Finding::Host).into_iter().chain(probed) {
-            remarks.found(cluster.name(), finding).await;
+        let host = OptionFuture::from(
+            self.load_gauge.as_ref().map(|_| gauge::host_of_all_nodes(cluster.api())),
+        );
+        for finding in
+            host.await.flatten().map(ClusterFinding::Host).into_iter().chain(probe_finding)
+        {
+            remarks.send_finding(cluster.name(), finding).await;
         }
     }
 
     /// Warns of what `multibeam run` would have found before it began.
-    async fn check(&self, cluster: &ClusterLink, order: &Prepare, target: &Target) {
+    async fn run_preflight_checks(&self, cluster: &ClusterLink, order: &Prepare, target: &Target) {
         let mut warnings = missing_programs(&target.suite, &target.binary, &target.catalog);
         warnings.iter().for_each(|missing| tracing::warn!("{missing}"));
         let Some(setup) = &self.tools.setup else { return };
         // After a takeover, the cluster is in the middle of the run.
-        if order.certified && self.holds.get(&order.run).await.is_none() {
+        if order.certified && self.cluster_holds.get(&order.run).await.is_none() {
             warnings.extend(setup.check(cluster.api(), &target.catalog).await);
         }
         let remarks = RemarkSender::new(self.coordinator.clone(), order.run.clone(), order.target);
@@ -133,15 +140,17 @@ impl Shared {
     }
 
     /// Sends what the cluster is made of. Without services, `multibeam run` reads that itself.
-    async fn describe(&self, cluster: &ClusterLink, order: &Prepare) {
+    async fn upload_cluster_info(&self, cluster: &ClusterLink, order: &Prepare) {
         let Prepare { run, target, .. } = order;
         // A target that is prepared again after a takeover was described before its specs began.
         if self.tools.setup.is_none() || self.target(run, *target).is_some() {
             return;
         }
-        let facts = BTreeMap::from([(cluster.name(), makeup::read(cluster.api()).await)]);
-        let facts = serde_json::to_vec(&facts).unwrap_or_default();
-        let sent = self.files.send(run, *target, CLUSTER_JSON, facts.into(), UPLOAD_TIMEOUT).await;
+        let cluster_info =
+            BTreeMap::from([(cluster.name(), components::read(cluster.api()).await)]);
+        let cluster_info = serde_json::to_vec(&cluster_info).unwrap_or_default();
+        let sent =
+            self.files.send(run, *target, CLUSTER_JSON, cluster_info.into(), UPLOAD_TIMEOUT).await;
         if let Err(status) = sent {
             tracing::warn!(
                 error = status.message(),
@@ -151,25 +160,26 @@ impl Shared {
     }
 
     /// With `processes: auto`, takes readings while there is a run.
-    pub(super) async fn measure(&self) {
-        let Some(gauge) = &self.gauge else { return };
+    pub(super) async fn measure_load(&self) {
+        let Some(gauge) = &self.load_gauge else { return };
         loop {
-            tokio::time::sleep(gauge::INTERVAL).await;
+            tokio::time::sleep(gauge::READING_INTERVAL).await;
             let Some((run, target)) = self.targets().keys().next().cloned() else { continue };
-            let own_pods = self.targets().values().map(|target| target.own_pods.places()).sum();
-            let cluster = self.link();
-            gauge.read(cluster.as_deref().map(ClusterLink::api), own_pods).await;
-            if let Some((cluster, host)) = cluster.zip(gauge.new_host().await) {
+            let probe_pods =
+                self.targets().values().map(|target| target.probe_pods.reserved()).sum();
+            let cluster = self.cluster_link();
+            gauge.take_reading(cluster.as_deref().map(ClusterLink::api), probe_pods).await;
+            if let Some((cluster, host)) = cluster.zip(gauge.host_if_changed().await) {
                 let remarks = RemarkSender::new(self.coordinator.clone(), run, target);
-                remarks.found(cluster.name(), Finding::Host(host)).await;
+                remarks.send_finding(cluster.name(), ClusterFinding::Host(host)).await;
             }
         }
     }
 
     /// Connects once for each run, and waits for this long until the cluster answers. After a
     /// failure, the next target tries again.
-    async fn cluster(&self, patience: Duration) -> Result<Option<Arc<ClusterLink>>, PrepareError> {
-        let AgentConfig { cluster, context, probing, .. } = &self.config;
+    async fn connect(&self, max_wait: Duration) -> Result<Option<Arc<ClusterLink>>, PrepareError> {
+        let AgentConfig { cluster, context, probing: readiness_config, .. } = &self.config;
         let Some(kubeconfig) = &self.config.kubeconfig else { return Ok(None) };
         let access = Access {
             cluster: cluster.clone(),
@@ -179,17 +189,17 @@ impl Shared {
         let server = || check_kubeconfig(cluster, kubeconfig, context.as_deref()).ok();
         let open = || async {
             loop {
-                let first = server();
-                let link = ClusterLink::open(&access, *probing).await?;
+                let initial_server = server();
+                let link = ClusterLink::open(&access, *readiness_config).await?;
                 // The kubeconfig of a cluster that was made anew may arrive after the run.
-                let moved = async {
-                    while server().is_none_or(|now| Some(now) == first) {
-                        tokio::time::sleep(probing.interval).await;
+                let server_changed = async {
+                    while server().is_none_or(|current| Some(current) == initial_server) {
+                        tokio::time::sleep(readiness_config.interval).await;
                     }
                 };
                 tokio::select! {
-                    greeted = self.greet(&link, patience) => greeted?,
-                    () = moved => continue,
+                    result = self.wait_for_cluster(&link, max_wait) => result?,
+                    () = server_changed => continue,
                 }
                 return Ok(Arc::new(link));
             }
@@ -199,47 +209,56 @@ impl Shared {
     }
 
     /// Waits until the cluster answers. Watchers of the run are told at once why it waits.
-    async fn greet(&self, cluster: &ClusterLink, patience: Duration) -> Result<(), PrepareError> {
-        let tell = async |ready, detail| {
-            let _ = self.news.send(WorkerMessage::ClusterReady { ready, detail }).await;
+    async fn wait_for_cluster(
+        &self,
+        cluster: &ClusterLink,
+        max_wait: Duration,
+    ) -> Result<(), PrepareError> {
+        let send_readiness = async |ready, detail| {
+            let _ = self.events.send(WorkerMessage::ClusterReady { ready, detail }).await;
         };
-        if let Some(detail) = cluster.trouble().await {
-            self.away.store(true, Ordering::Relaxed);
-            tell(false, detail).await;
+        if let Some(detail) = cluster.why_unavailable().await {
+            self.reported_unavailable.store(true, Ordering::Relaxed);
+            send_readiness(false, detail).await;
         }
-        cluster.persist(patience, || cluster.identify()).await?;
-        if self.away.swap(false, Ordering::Relaxed) {
-            tell(true, String::new()).await;
+        cluster.retry_through_outage(max_wait, || cluster.identify()).await?;
+        if self.reported_unavailable.swap(false, Ordering::Relaxed) {
+            send_readiness(true, String::new()).await;
         }
         Ok(())
     }
 
-    async fn hold(&self, cluster: &ClusterLink, order: &Prepare) -> Result<(), PrepareError> {
+    async fn acquire_hold(
+        &self,
+        cluster: &ClusterLink,
+        order: &Prepare,
+    ) -> Result<(), PrepareError> {
         let (run, config) = (&order.run, &self.config);
-        let directory = directory_of(&config.data, run);
+        let directory = run_directory(&config.data, run);
         // This is the same after a restart, so the worker need not wait for its own earlier lock.
         let data = std::path::absolute(&config.data).unwrap_or_else(|_| config.data.clone());
         let worker = format!("{}:{}", config.host, data.display());
         let cleanup = order.limits.cleanup;
-        let take = || self.holds.take(cluster, run, &config.host, &worker, &directory, cleanup);
-        let taken = cluster.persist(order.limits.cluster_unready, take).await?;
-        let Some(warnings) = taken else { return Ok(()) };
+        let acquire =
+            || self.cluster_holds.acquire(cluster, run, &config.host, &worker, &directory, cleanup);
+        let acquired = cluster.retry_through_outage(order.limits.cluster_unready, acquire).await?;
+        let Some(warnings) = acquired else { return Ok(()) };
         let remarks = RemarkSender::new(self.coordinator.clone(), run.clone(), order.target);
         for warning in warnings {
             remarks.warn(warning).await;
         }
         if cleanup {
-            self.clean_up_earlier(run, earlier_processes(&directory)).await;
+            self.clean_up_after_restart(run, processes_before_restart(&directory)).await;
         }
         Ok(())
     }
 
     /// Removes what processes have left that died before this worker's last restart.
-    pub(super) async fn clean_up_earlier(&self, run: &RunId, dead: BTreeSet<ProcessId>) {
+    pub(super) async fn clean_up_after_restart(&self, run: &RunId, dead: BTreeSet<ProcessId>) {
         let Some(process) = dead.last().copied() else { return };
-        let removed = self.remove(run, dead, false).await;
+        let removed = self.delete_leftovers(run, dead, false).await;
         let _ =
-            self.news.send(WorkerMessage::CleanedUp { run: run.clone(), process, removed }).await;
+            self.events.send(WorkerMessage::CleanedUp { run: run.clone(), process, removed }).await;
     }
 
     /// Removes what a process of another worker has left. Only its mark counts: the run may have stood still since,
@@ -247,23 +266,23 @@ impl Shared {
     pub(super) async fn clean_up_orphan(&self, run: RunId, process: ProcessId) {
         let orphans = || self.orphans.lock().unwrap_or_else(PoisonError::into_inner);
         orphans().entry(run.clone()).or_default().insert(process);
-        tokio::time::sleep(GATHER).await;
+        tokio::time::sleep(ORPHAN_BATCH_DELAY).await;
         let Some(dead) = orphans().remove(&run) else { return };
-        let mut removed = self.remove(&run, dead.clone(), false).await;
+        let mut removed = self.delete_leftovers(&run, dead.clone(), false).await;
         for process in dead {
             let (run, removed) = (run.clone(), std::mem::take(&mut removed));
-            let _ = self.news.send(WorkerMessage::CleanedUp { run, process, removed }).await;
+            let _ = self.events.send(WorkerMessage::CleanedUp { run, process, removed }).await;
         }
     }
 
-    pub(super) async fn upload(
+    pub(super) async fn upload_catalog(
         &self,
         run: &RunId,
         target: TargetId,
-        found: &Target,
+        prepared_target: &Target,
     ) -> Result<(), tonic::Status> {
-        let (run, digest) = (run.0.clone(), found.digest.clone());
-        let chunks = multibeam_proto::chunks(found.admission.clone());
+        let (run, digest) = (run.0.clone(), prepared_target.digest.clone());
+        let chunks = multibeam_proto::chunks(prepared_target.catalog_upload.clone());
         let requests = chunks.map(move |data| UploadCatalogRequest {
             run: run.clone(),
             target: target.0,
@@ -276,81 +295,88 @@ impl Shared {
 
     /// Tells the coordinator when the cluster begins or stops answering, and renews the locks. A new
     /// coordinator (`epoch`) assumes that the cluster is ready until it is told otherwise.
-    pub(super) async fn monitor(&self, mut epoch: watch::Receiver<Option<Epoch>>) {
+    pub(super) async fn monitor_cluster(&self, mut epoch: watch::Receiver<Option<Epoch>>) {
         let mut ready = true;
-        let mut renewed = tokio::time::Instant::now();
+        let mut renewed_at = tokio::time::Instant::now();
         let mut lost_lock = None;
         loop {
-            let Some(cluster) = self.link() else {
+            let Some(cluster) = self.cluster_link() else {
                 // What was wrong at the end of the last run says nothing about the next one.
                 lost_lock = None;
-                if !std::mem::replace(&mut ready, true) && !self.away.load(Ordering::Relaxed) {
-                    let news = WorkerMessage::ClusterReady { ready, detail: String::new() };
-                    let _ = self.news.send(news).await;
+                if !std::mem::replace(&mut ready, true)
+                    && !self.reported_unavailable.load(Ordering::Relaxed)
+                {
+                    let event = WorkerMessage::ClusterReady { ready, detail: String::new() };
+                    let _ = self.events.send(event).await;
                 }
                 tokio::time::sleep(Duration::from_secs(1)).await;
                 continue;
             };
             let mut problem = cluster.why_unready().await;
             if problem.is_none() {
-                if renewed.elapsed() >= RENEWAL {
-                    renewed = tokio::time::Instant::now();
-                    lost_lock = self.holds.renew().await.err();
+                if renewed_at.elapsed() >= LOCK_RENEWAL_INTERVAL {
+                    renewed_at = tokio::time::Instant::now();
+                    lost_lock = self.cluster_holds.renew().await.err();
                 }
                 problem = lost_lock.as_ref().map(ToString::to_string);
             }
-            let other = epoch.has_changed().unwrap_or(false);
-            if other {
+            let is_new_coordinator = epoch.has_changed().unwrap_or(false);
+            if is_new_coordinator {
                 epoch.mark_unchanged();
             }
-            if problem.is_none() != ready || (other && !ready) {
+            if problem.is_none() != ready || (is_new_coordinator && !ready) {
                 ready = problem.is_none();
                 let detail = problem.unwrap_or_default();
-                let _ = self.news.send(WorkerMessage::ClusterReady { ready, detail }).await;
+                let _ = self.events.send(WorkerMessage::ClusterReady { ready, detail }).await;
             }
-            tokio::time::sleep(cluster.probing().interval).await;
+            tokio::time::sleep(cluster.readiness_config().interval).await;
         }
     }
 
-    /// Removes what dead processes have left, and begins again if the API server was away meanwhile. `alone` says
+    /// Removes what dead processes have left, and begins again if the API server was away meanwhile. `is_idle` says
     /// that no process of this worker is alive.
-    pub(super) async fn remove(
+    pub(super) async fn delete_leftovers(
         &self,
         run: &RunId,
         dead: BTreeSet<ProcessId>,
-        mut alone: bool,
+        mut is_idle: bool,
     ) -> Vec<String> {
-        let Some(cluster) = self.link() else { return Vec::new() };
-        let until = Instant::now() + CLEAN_UP_AGAIN;
+        let Some(cluster) = self.cluster_link() else { return Vec::new() };
+        let deadline = Instant::now() + CLEAN_UP_RETRY_WINDOW;
         let mut lines = Vec::new();
         loop {
-            let done = self.remove_once(&cluster, run, &dead, alone).await;
-            lines.extend(done.removed);
-            if !done.is_cut_short || !cluster.comes_back(until).await {
-                lines.extend(done.failed);
+            let outcome = self.delete_leftovers_once(&cluster, run, &dead, is_idle).await;
+            lines.extend(outcome.removed);
+            if !outcome.hit_outage || !cluster.wait_for_recovery(deadline).await {
+                lines.extend(outcome.failed);
                 return lines;
             }
             // Others may have begun by now.
-            alone = false;
+            is_idle = false;
         }
     }
 
-    async fn remove_once(
+    async fn delete_leftovers_once(
         &self,
         cluster: &ClusterLink,
         run: &RunId,
         dead: &BTreeSet<ProcessId>,
-        alone: bool,
-    ) -> Cleaned {
-        let begun = self.begun.load(Ordering::Relaxed);
-        let Some(hold) = self.holds.get(run).await else { return Cleaned::default() };
-        let Some(baseline) = &hold.baseline else { return Cleaned::default() };
-        let alone = alone && !hold.is_shared().await;
-        let first = dead.iter().filter(|process| process.number.is_first() && !alone);
-        let shared = first.filter_map(|process| mark_of(run, *process)).collect();
-        let marks = dead.iter().filter_map(|process| mark_of(run, *process)).collect();
-        let still_alone =
-            async { !hold.is_shared().await && self.begun.load(Ordering::Relaxed) == begun };
-        cluster.clean(baseline, marks, shared, alone, still_alone).await
+        is_idle: bool,
+    ) -> CleanupOutcome {
+        let attempts_before = self.started_attempts.load(Ordering::Relaxed);
+        let Some(hold) = self.cluster_holds.get(run).await else {
+            return CleanupOutcome::default();
+        };
+        let Some(baseline) = &hold.baseline else { return CleanupOutcome::default() };
+        let is_idle = is_idle && !hold.is_shared().await;
+        let first_processes = dead.iter().filter(|process| process.number.is_first() && !is_idle);
+        let first_process_marks =
+            first_processes.filter_map(|process| process_mark(run, *process)).collect();
+        let marks = dead.iter().filter_map(|process| process_mark(run, *process)).collect();
+        let is_still_idle = async {
+            !hold.is_shared().await
+                && self.started_attempts.load(Ordering::Relaxed) == attempts_before
+        };
+        cluster.delete_leftovers(baseline, marks, first_process_marks, is_idle, is_still_idle).await
     }
 }

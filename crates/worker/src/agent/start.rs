@@ -11,7 +11,7 @@ use multibeam_ginkgo::catalog::{Catalog, SerialIndex};
 use multibeam_ginkgo::protocol::MessageError;
 use multibeam_kubernetes::SuiteMark;
 use multibeam_kubernetes::host::{KUBERC, is_personal};
-use multibeam_model::compat::is_for_worker;
+use multibeam_model::compat::is_worker_variable;
 use multibeam_model::link::{StartProcess, WorkerMessage};
 use multibeam_model::{GroupId, ProcessId, RunId};
 use multibeam_rt::tasks::TaskGroup;
@@ -20,21 +20,21 @@ use tokio::sync::{mpsc, watch};
 use super::cluster::ClusterLink;
 use super::cover;
 use super::end_reports::EndReports;
-use super::evidence::Observer;
+use super::evidence::ClusterObserver;
 use super::files::Uploader;
 use super::host::needs_kuberc_off;
-use super::originals::Originals;
-use super::probe::Probes;
+use super::ledger_upload::LedgerUploader;
+use super::notify::RemarkSender;
+use super::probe::ProbeScheduler;
 use super::process::idle_waits::IdleWaits;
 use super::progress::ProgressLink;
-use super::ship::Shipper;
+use super::raw_output::RawOutput;
 use super::target::{REPO_LIST_VARIABLE, Target};
-use super::tell::RemarkSender;
 use crate::guard::clock::BootMillis;
 use crate::memory::MemoryWatch;
-use crate::suite::last_words;
+use crate::suite::crash_output;
 use crate::suite::process::{self, GuardProgram, Handle, Launch};
-use crate::suite::server::{Incoming, Protocol, Server};
+use crate::suite::server::{IncomingRequest, Protocol, Server};
 
 /// Tells a suite process its target's name, unless the run file sets it.
 const TARGET_VARIABLE: &str = "MULTIBEAM_TARGET";
@@ -47,20 +47,20 @@ const GODEBUG: &str = "GODEBUG";
 
 /// Everything a process needs from its worker.
 #[derive(Debug)]
-pub(super) struct Context {
+pub(super) struct ProcessContext {
     pub(super) run: RunId,
     pub(super) process: ProcessId,
     pub(super) target: Arc<Target>,
-    pub(super) start: StartProcess,
+    pub(super) start_order: StartProcess,
     pub(super) guard: GuardProgram,
     pub(super) memory: MemoryWatch,
     /// The process's own directory, for its output and reports.
     pub(super) directory: PathBuf,
     pub(super) lease: watch::Receiver<BootMillis>,
-    pub(super) shipper: Shipper,
+    pub(super) ledger_uploader: LedgerUploader,
     pub(super) files: Uploader,
     pub(super) remarks: RemarkSender,
-    pub(super) probes: Probes,
+    pub(super) probes: ProbeScheduler,
     pub(super) progress: ProgressLink,
     pub(super) idle_waits: IdleWaits,
     pub(super) reports: Arc<EndReports>,
@@ -71,19 +71,19 @@ pub(super) struct Context {
     pub(super) mark: Option<SuiteMark>,
     /// Whether the worker is a service.
     pub(super) is_service: bool,
-    pub(super) observer: Option<Observer>,
+    pub(super) observer: Option<ClusterObserver>,
     /// See [`crate::suite::process::Launch::alive`].
-    pub(super) alive: Option<Arc<File>>,
-    pub(super) news: mpsc::Sender<WorkerMessage>,
+    pub(super) liveness_file: Option<Arc<File>>,
+    pub(super) events: mpsc::Sender<WorkerMessage>,
 }
 
 /// A process that was started.
-pub(super) struct Started {
+pub(super) struct StartedProcess {
     pub(super) handle: Handle,
-    pub(super) requests: mpsc::Receiver<Incoming>,
+    pub(super) requests: mpsc::Receiver<IncomingRequest>,
     /// The process's messages that cannot be used.
-    pub(super) refusals: mpsc::Receiver<MessageError>,
-    pub(super) originals: Originals,
+    pub(super) message_errors: mpsc::Receiver<MessageError>,
+    pub(super) raw_output: RawOutput,
     /// Dropping this ends the server.
     _server: TaskGroup,
 }
@@ -106,19 +106,19 @@ pub(super) enum StartError {
 }
 
 /// Binds the process's server and starts the process.
-pub(super) async fn start(
-    context: &Context,
+pub(super) async fn start_suite_process(
+    context: &ProcessContext,
     node_flags: Vec<String>,
-) -> Result<Started, StartError> {
+) -> Result<StartedProcess, StartError> {
     let directory = &context.directory;
-    let has_secrets = !context.target.redactor.current().secrets().is_empty();
+    let has_secrets = !context.target.redactor.current_redactor().secrets().is_empty();
     // Only the workers within `multibeam run` have that file.
-    let originals = Originals::create(directory, has_secrets, context.alive.is_some());
-    let originals = originals.map_err(|error| StartError::Directory(directory.clone(), error))?;
-    let reports = &originals.reports;
+    let raw_output = RawOutput::create(directory, has_secrets, context.liveness_file.is_some());
+    let raw_output = raw_output.map_err(|error| StartError::Directory(directory.clone(), error))?;
+    let reports = &raw_output.reports;
     let server = Server::bind().await.map_err(StartError::Port)?;
-    let mut server = server.with_secrets(context.target.redactor.with_output(&originals.output));
-    let refusals = server.refusals();
+    let mut server = server.with_secrets(context.target.redactor.with_output(&raw_output.output));
+    let message_errors = server.refusals();
     let host = server.expect_process(context.process.number.0, context.target.protocol);
     let mut args = arguments(context, &host, &reports.to_string_lossy())?;
     // First, so that the user's own arguments can end the flags.
@@ -127,11 +127,11 @@ pub(super) async fn start(
     let is_kuberc_off = target.catalog.is_kubernetes() && needs_kuberc_off(target).await;
     let lease = *context.lease.borrow();
     let mut launch =
-        Launch::new(&target.binary, &target.directory, &originals.output, lease).args(args);
-    launch = launch.env(Protocol::VARIABLE, target.protocol.name());
+        Launch::new(&target.binary, &target.directory, &raw_output.output, lease).args(args);
+    launch = launch.env(Protocol::ENV_VARIABLE, target.protocol.name());
     launch.spool_limit = target.limits.spool;
     launch.name = program_name(context).map(Into::into);
-    launch.alive = context.alive.clone();
+    launch.alive = context.liveness_file.clone();
     launch = launch.env(TARGET_VARIABLE, &target.name).env(CLUSTER_VARIABLE, &context.cluster_name);
     if let Some(cluster) = &context.cluster {
         launch = launch.env("KUBECONFIG", cluster.kubeconfig());
@@ -144,28 +144,30 @@ pub(super) async fn start(
     if let Some(list) = &target.suite.images.repo_list {
         launch = launch.env(REPO_LIST_VARIABLE, write("repo-list.yaml", list)?);
     }
-    let mut personal = Vec::new();
+    let mut removed_variables = Vec::new();
     if target.catalog.is_kubernetes() {
-        personal.extend(std::env::vars_os().map(|(name, _)| name).filter(|name| is_personal(name)));
+        removed_variables
+            .extend(std::env::vars_os().map(|(name, _)| name).filter(|name| is_personal(name)));
         let kuberc = if is_kuberc_off { "off".into() } else { write("kuberc", KUBERC)? };
         launch = launch.env("KUBERC", kuberc);
     }
-    for (name, value) in target.suite.env.iter().filter(|(name, _)| !is_for_worker(name)) {
+    for (name, value) in target.suite.env.iter().filter(|(name, _)| !is_worker_variable(name)) {
         launch = launch.env(name, value);
     }
-    let own = target.suite.env.get(GODEBUG).map(Into::into).or_else(|| std::env::var_os(GODEBUG));
-    launch = launch.env(GODEBUG, last_words::godebug(own));
-    let handle = process::spawn_without(&context.guard, launch, &personal).await?;
+    let user_godebug =
+        target.suite.env.get(GODEBUG).map(Into::into).or_else(|| std::env::var_os(GODEBUG));
+    launch = launch.env(GODEBUG, crash_output::godebug_value(user_godebug));
+    let handle = process::spawn_without_env(&context.guard, launch, &removed_variables).await?;
     let (requests_tx, requests) = mpsc::channel(16);
     let tasks = TaskGroup::new();
     let name = format!("server of {}", context.process);
     tasks.spawner().spawn(name, server.run(requests_tx, std::future::pending()));
-    Ok(Started { handle, requests, refusals, originals, _server: tasks })
+    Ok(StartedProcess { handle, requests, message_errors, raw_output, _server: tasks })
 }
 
 /// The `argv[0]` of a process, if it is not the path of its binary. Suites use it to start themselves, or to find their
 /// files. So in a run without clean-up, such as one of `multibeam ginkgo`, it has a mark only if there is a cluster.
-fn program_name(context: &Context) -> Option<PathBuf> {
+fn program_name(context: &ProcessContext) -> Option<PathBuf> {
     let target = &context.target;
     let marked = context.mark.as_ref()?.argv0(&target.binary);
     if target.limits.cleanup {
@@ -179,26 +181,31 @@ fn program_name(context: &Context) -> Option<PathBuf> {
     }
 }
 
-fn arguments(context: &Context, host: &str, reports: &str) -> Result<Vec<String>, StartError> {
+fn arguments(
+    context: &ProcessContext,
+    host: &str,
+    reports: &str,
+) -> Result<Vec<String>, StartError> {
     let target = &context.target;
     let catalog = &target.catalog;
-    let first = context.process.number.is_first();
-    let not_here = if first {
-        let share = context.start.serial_share.iter();
+    let is_first = context.process.number.is_first();
+    let serial_skips = if is_first {
+        let share = context.start_order.serial_share.iter();
         let share = share.filter_map(|group| serial_index(catalog, *group)).collect();
         catalog.skip_all_serial_but(&share)?
     } else {
         Vec::new()
     };
-    let options = target.options.with_own_profiles(&cover::suffix(&context.run, context.process));
+    let options =
+        target.options.with_own_profiles(&cover::profile_suffix(&context.run, context.process));
     let mut args = options.process(&Process {
         process: context.process.number.0,
-        total: context.start.total,
+        total: context.start_order.total,
         host,
         seed: catalog.seed,
         randomize_all: catalog.randomize_all,
         filters: &catalog.filters,
-        not_here: &not_here,
+        not_here: &serial_skips,
         output_directory: Some(reports),
     });
     for flag in REPORT_FLAGS {

@@ -13,45 +13,45 @@ use std::task::{Context, Poll, Waker};
 use std::thread::available_parallelism;
 use std::time::Duration;
 
-use multibeam_model::link::{ProcessOrder, SessionFact, StopHow};
+use multibeam_model::link::{ProcessOrder, SessionFact, StopMode};
 use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::timeout;
 
 use crate::driver::Teardown;
 
 /// How many processes start at once, per CPU. While one reads its binary, another can use the CPU.
-const PER_CPU: usize = 2;
+const STARTS_PER_CPU: usize = 2;
 
 /// A process that has sent no request for this long no longer delays others.
-pub(super) const LONGEST: Duration = Duration::from_secs(60);
+pub(super) const MAX_PERMIT_TIME: Duration = Duration::from_secs(60);
 
 /// For so long a process keeps its place in the queue while it looks at its cluster.
-const QUICK_LOOK: Duration = Duration::from_secs(2);
+const CLUSTER_WAIT_IN_QUEUE: Duration = Duration::from_secs(2);
 
 /// The turns of a host. All workers of one program share them.
 #[derive(Debug, Clone)]
-pub(super) struct Starts(Arc<Semaphore>);
+pub(super) struct StartQueue(Arc<Semaphore>);
 
-type Turn = Result<OwnedSemaphorePermit, AcquireError>;
-type Waiting = Pin<Box<dyn Future<Output = Turn> + Send>>;
+type PermitResult = Result<OwnedSemaphorePermit, AcquireError>;
+type PermitFuture = Pin<Box<dyn Future<Output = PermitResult> + Send>>;
 
 /// A request for a turn.
-pub(super) enum TurnRequest {
+pub(super) enum PermitRequest {
     /// The process is first in the queue.
-    First(Turn),
+    Granted(PermitResult),
     /// The process has to wait for others.
-    Behind(Waiting),
+    Queued(PermitFuture),
 }
 
 /// A message from the worker to the task of one of its processes.
 #[derive(Debug)]
-pub(super) enum ToProcess {
+pub(super) enum ProcessMessage {
     /// An order of the coordinator, and the trace contexts that came with it.
     Order(ProcessOrder, Vec<String>),
     /// A fact of the process's session.
     Fact(SessionFact),
     /// The worker shuts down.
-    Leave,
+    WorkerShutdown,
     /// For process 1 after that.
     Teardown(Teardown),
 }
@@ -59,109 +59,110 @@ pub(super) enum ToProcess {
 /// The messages to a process, in order, including those from before it was started.
 #[derive(Debug)]
 pub(super) struct Inbox {
-    messages: mpsc::Receiver<ToProcess>,
+    messages: mpsc::Receiver<ProcessMessage>,
     /// Messages that came while it waited for its turn.
-    early: VecDeque<ToProcess>,
+    buffered: VecDeque<ProcessMessage>,
 }
 
-// === impl Starts ===
+// === impl StartQueue ===
 
-impl Starts {
+impl StartQueue {
     /// As many turns at once as fit the CPUs that this program may use.
-    pub(super) fn of_this_host() -> Self {
-        Self::at_once(PER_CPU * available_parallelism().map_or(1, NonZero::get))
+    pub(super) fn for_this_host() -> Self {
+        Self::with_permits(STARTS_PER_CPU * available_parallelism().map_or(1, NonZero::get))
     }
 
-    fn at_once(count: usize) -> Self {
+    fn with_permits(count: usize) -> Self {
         Self(Arc::new(Semaphore::new(count)))
     }
 
     /// Takes the last place in the queue, without waiting.
-    pub(super) fn line_up(&self) -> TurnRequest {
-        let mut turn: Waiting = Box::pin(Arc::clone(&self.0).acquire_owned());
+    pub(super) fn enqueue(&self) -> PermitRequest {
+        let mut permit: PermitFuture = Box::pin(Arc::clone(&self.0).acquire_owned());
         // The first poll enters it into the semaphore's queue. The waiter polls it again later.
-        match turn.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
-            Poll::Ready(turn) => TurnRequest::First(turn),
-            Poll::Pending => TurnRequest::Behind(turn),
+        match permit.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
+            Poll::Ready(permit) => PermitRequest::Granted(permit),
+            Poll::Pending => PermitRequest::Queued(permit),
         }
     }
 }
 
 /// Waits for what a process needs of its cluster, and then for its turn. A process that has to wait for its cluster lines
 /// up again, so that those of other clusters can start meanwhile. `None` if the process should no longer start.
-pub(super) async fn turn_after<T>(
-    cluster: impl Future<Output = T>,
-    (starts, mut request): (Starts, TurnRequest),
+pub(super) async fn acquire_permit_after<T>(
+    wait_for_cluster: impl Future<Output = T>,
+    (queue, mut request): (StartQueue, PermitRequest),
     inbox: &mut Inbox,
 ) -> Option<(OwnedSemaphorePermit, T)> {
-    tokio::pin!(cluster);
-    let needed = match inbox.before_start(timeout(QUICK_LOOK, &mut cluster)).await? {
-        Ok(needed) => needed,
-        Err(_) => {
-            drop(request);
-            let needed = inbox.before_start(cluster).await?;
-            request = starts.line_up();
-            needed
-        }
-    };
-    Some((request.turn(inbox).await?, needed))
+    tokio::pin!(wait_for_cluster);
+    let output =
+        match inbox.unless_stopped(timeout(CLUSTER_WAIT_IN_QUEUE, &mut wait_for_cluster)).await? {
+            Ok(output) => output,
+            Err(_) => {
+                drop(request);
+                let output = inbox.unless_stopped(wait_for_cluster).await?;
+                request = queue.enqueue();
+                output
+            }
+        };
+    Some((request.acquire(inbox).await?, output))
 }
 
-// === impl TurnRequest ===
+// === impl PermitRequest ===
 
-impl TurnRequest {
+impl PermitRequest {
     /// Waits for the turn, which lasts until it is dropped. `None` if the process should no longer start.
-    async fn turn(self, inbox: &mut Inbox) -> Option<OwnedSemaphorePermit> {
-        let turn = async {
+    async fn acquire(self, inbox: &mut Inbox) -> Option<OwnedSemaphorePermit> {
+        let permit = async {
             match self {
-                Self::First(turn) => turn,
-                Self::Behind(turn) => turn.await,
+                Self::Granted(permit) => permit,
+                Self::Queued(permit) => permit.await,
             }
         };
         // The semaphore is never closed.
-        inbox.before_start(turn).await?.ok()
+        inbox.unless_stopped(permit).await?.ok()
     }
 }
 
 // === impl Inbox ===
 
 impl Inbox {
-    pub(super) fn new(messages: mpsc::Receiver<ToProcess>) -> Self {
-        Self { messages, early: VecDeque::new() }
+    pub(super) fn new(messages: mpsc::Receiver<ProcessMessage>) -> Self {
+        Self { messages, buffered: VecDeque::new() }
     }
 
     /// Waits for something that the start of a process needs. `None` if the process should no longer start.
-    pub(super) async fn before_start<T>(&mut self, needed: impl Future<Output = T>) -> Option<T> {
-        tokio::pin!(needed);
+    pub(super) async fn unless_stopped<T>(&mut self, future: impl Future<Output = T>) -> Option<T> {
+        tokio::pin!(future);
         loop {
             tokio::select! {
                 biased;
                 message = self.messages.recv() => match message {
                     // It has not started, so there is nothing to clean up.
-                    None | Some(ToProcess::Leave | ToProcess::Order(ProcessOrder::Stop(
-                        StopHow::Interrupt | StopHow::Hung | StopHow::Kill,
+                    None | Some(ProcessMessage::WorkerShutdown | ProcessMessage::Order(ProcessOrder::Stop(
+                        StopMode::Interrupt | StopMode::Hung | StopMode::Kill,
                     ), _)) => return None,
-                    Some(message) => self.early.push_back(message),
+                    Some(message) => self.buffered.push_back(message),
                 },
-                done = &mut needed => return Some(done),
+                output = &mut future => return Some(output),
             }
         }
     }
 
     /// Waits until the worker shuts down. Other messages are kept.
-    pub(super) async fn leave(&mut self) {
+    pub(super) async fn wait_for_shutdown(&mut self) {
         loop {
             match self.messages.recv().await {
-                None | Some(ToProcess::Leave) => return,
-                Some(message) => self.early.push_back(message),
+                None | Some(ProcessMessage::WorkerShutdown) => return,
+                Some(message) => self.buffered.push_back(message),
             }
         }
     }
 
     /// The next message, or `None` once the worker has forgotten the process. No message is lost if this is
     /// dropped before it is ready.
-    pub(super) async fn recv(&mut self) -> Option<ToProcess> {
-        match self.early.pop_front() {
+    pub(super) async fn recv(&mut self) -> Option<ProcessMessage> {
+        match self.buffered.pop_front() {
             Some(message) => Some(message),
             None => self.messages.recv().await,
         }
@@ -173,7 +174,7 @@ mod tests {
     use super::*;
 
     /// Whether a future is pending.
-    async fn waits(future: &mut (impl Future + Unpin)) -> bool {
+    async fn is_pending(future: &mut (impl Future + Unpin)) -> bool {
         tokio::select! {
             biased;
             _ = future => false,
@@ -181,58 +182,63 @@ mod tests {
         }
     }
 
-    fn stop(how: StopHow) -> ToProcess {
-        ToProcess::Order(ProcessOrder::Stop(how), Vec::new())
+    fn stop(how: StopMode) -> ProcessMessage {
+        ProcessMessage::Order(ProcessOrder::Stop(how), Vec::new())
     }
 
-    fn inbox() -> (mpsc::Sender<ToProcess>, Inbox) {
+    fn inbox() -> (mpsc::Sender<ProcessMessage>, Inbox) {
         let (sender, messages) = mpsc::channel(8);
         (sender, Inbox::new(messages))
     }
 
     #[tokio::test]
-    async fn processes_take_turns_in_the_order_in_which_they_lined_up() {
-        let starts = Starts::at_once(1);
+    async fn permits_are_granted_in_fifo_order() {
+        let starts = StartQueue::with_permits(1);
         let ((_a, mut a), (_b, mut b), (_c, mut c)) = (inbox(), inbox(), inbox());
-        let [first, second, third] = [(); 3].map(|()| starts.line_up());
+        let [first, second, third] = [(); 3].map(|()| starts.enqueue());
         // The order of the polls does not matter.
-        let mut third = Box::pin(third.turn(&mut c));
-        assert!(waits(&mut third).await);
-        let mut second = Box::pin(second.turn(&mut b));
-        assert!(waits(&mut second).await);
-        drop(first.turn(&mut a).await.unwrap());
-        assert!(waits(&mut third).await, "it came last");
-        let turn = second.await.unwrap();
-        assert!(waits(&mut third).await);
-        drop(turn);
+        let mut third = Box::pin(third.acquire(&mut c));
+        assert!(is_pending(&mut third).await);
+        let mut second = Box::pin(second.acquire(&mut b));
+        assert!(is_pending(&mut second).await);
+        drop(first.acquire(&mut a).await.unwrap());
+        assert!(is_pending(&mut third).await, "it came last");
+        let permit = second.await.unwrap();
+        assert!(is_pending(&mut third).await);
+        drop(permit);
         assert!(third.await.is_some());
     }
 
     #[tokio::test]
-    async fn what_comes_meanwhile_is_kept_and_a_stop_ends_the_wait() {
-        let starts = Starts::at_once(1);
+    async fn messages_are_buffered_while_queued_and_a_stop_ends_the_wait() {
+        let starts = StartQueue::with_permits(1);
         let ((_a, mut a), (sender, mut b)) = (inbox(), inbox());
-        let first = starts.line_up().turn(&mut a).await.unwrap();
-        let turn_request = starts.line_up();
-        let orders = [ProcessOrder::NoMoreGroups, ProcessOrder::Stop(StopHow::Recall)];
+        let first = starts.enqueue().acquire(&mut a).await.unwrap();
+        let permit_request = starts.enqueue();
+        let orders = [ProcessOrder::NoMoreGroups, ProcessOrder::Stop(StopMode::Recall)];
         for order in orders.clone() {
-            sender.send(ToProcess::Order(order, Vec::new())).await.unwrap();
+            sender.send(ProcessMessage::Order(order, Vec::new())).await.unwrap();
         }
-        let mut turn = Box::pin(turn_request.turn(&mut b));
-        assert!(waits(&mut turn).await);
+        let mut permit = Box::pin(permit_request.acquire(&mut b));
+        assert!(is_pending(&mut permit).await);
         drop(first);
-        let turn = turn.await;
-        assert!(turn.is_some());
+        let permit = permit.await;
+        assert!(permit.is_some());
         for order in orders {
             let message = b.recv().await;
-            assert!(matches!(message, Some(ToProcess::Order(sent, _)) if sent == order));
+            assert!(matches!(message, Some(ProcessMessage::Order(sent, _)) if sent == order));
         }
 
-        for stop in [stop(StopHow::Interrupt), stop(StopHow::Kill), ToProcess::Leave] {
+        for stop in
+            [stop(StopMode::Interrupt), stop(StopMode::Kill), ProcessMessage::WorkerShutdown]
+        {
             sender.send(stop).await.unwrap();
-            assert!(starts.line_up().turn(&mut b).await.is_none());
+            assert!(starts.enqueue().acquire(&mut b).await.is_none());
         }
-        drop((turn, sender));
-        assert!(starts.line_up().turn(&mut b).await.is_none(), "forgotten, though there is a turn");
+        drop((permit, sender));
+        assert!(
+            starts.enqueue().acquire(&mut b).await.is_none(),
+            "forgotten, though there is a turn"
+        );
     }
 }

@@ -13,12 +13,12 @@ use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
 use multibeam_model::GroupId;
 use multibeam_model::compat::runs_as_ginkgo;
 use multibeam_model::run::{Limits, SuiteSpec};
-use multibeam_probe::needs::{Checkup, NEEDS, Need, Unmet};
-use multibeam_probe::suspicion::{Suspicions, blocker_of};
+use multibeam_probe::needs::{Checkup, NEEDS, Need, UnmetNeed};
+use multibeam_probe::suspicion::{Suspicions, describe_spec_blocker};
 
 use super::nodes::NodeFlags;
-use super::own_pods::OwnPods;
-use crate::driver::{Expected, SuiteMap};
+use super::probe_pods::ProbePods;
+use crate::driver::{ExpectedSpec, SuiteMap};
 use crate::suite::secrets::Secrets;
 use crate::suite::server::Protocol;
 
@@ -47,53 +47,53 @@ pub(super) struct Target {
     /// What discovery found.
     pub(super) catalog: Catalog,
     /// What each group is expected to report.
-    pub(super) map: Arc<SuiteMap>,
+    pub(super) suite_map: Arc<SuiteMap>,
     /// Whether a process of this worker has called `AbortSuite`, or has failed with Ginkgo's own `--fail-fast`.
     pub(super) is_aborted: AtomicBool,
     /// The run's limits.
     pub(super) limits: Limits,
     /// The data for the ledger: the catalog and the reports of the dry run, compressed.
-    pub(super) admission: Bytes,
+    pub(super) catalog_upload: Bytes,
     /// The report of the dry run, in the cache.
     pub(super) dry_run: PathBuf,
     /// The SHA-256 of the catalog without the parts that may differ between hosts, in hex.
     pub(super) digest: String,
     /// Whether the target's suite was looked into for later runs.
-    pub(super) is_looked_ahead: AtomicBool,
+    pub(super) cache_warming_scheduled: AtomicBool,
     /// Whether one of the target's specs has failed on this worker.
     pub(super) has_failures: AtomicBool,
     /// The probes that this worker has begun for the target.
-    pub(super) begun_probes: std::sync::Mutex<super::probe::Begun>,
+    pub(super) probe_history: std::sync::Mutex<super::probe::ProbeHistory>,
     /// The pods that this worker's probes have in the cluster.
-    pub(super) own_pods: OwnPods,
+    pub(super) probe_pods: ProbePods,
     /// The flags for the nodes that the suite has to do without.
     pub(super) node_flags: NodeFlags,
     /// What the probes for the target have found, the oldest first.
-    pub(super) probed: tokio::sync::watch::Sender<Vec<multibeam_probe::Probed>>,
+    pub(super) probe_results: tokio::sync::watch::Sender<Vec<multibeam_probe::ProbeDiagnosis>>,
     /// Which needs of specs those probes have found met, the oldest first.
-    pub(super) checkups: tokio::sync::watch::Sender<Vec<Checkup>>,
+    pub(super) requirement_results: tokio::sync::watch::Sender<Vec<Checkup>>,
     /// What the latest of those probes suspects.
-    pub(super) suspicions: tokio::sync::watch::Sender<Suspicions>,
+    pub(super) suspected_faults: tokio::sync::watch::Sender<Suspicions>,
     /// The requests of users for the progress of its specs, while one of its processes runs.
-    pub(super) progress_requests: super::progress::SharedRequests,
+    pub(super) progress_requests: super::progress::SharedProgressRequests,
     /// Whether placeholder pods could not be started. They are not tried again.
-    pub(super) lacks_placeholders: AtomicBool,
+    pub(super) placeholders_failed: AtomicBool,
     /// What the suite prints for `--list-images`, once somebody has asked.
     pub(super) images: std::sync::OnceLock<String>,
     /// The suite's agnhost image, once a probe has asked for it.
-    pub(super) agnhost: std::sync::OnceLock<String>,
+    pub(super) agnhost_image: std::sync::OnceLock<String>,
     /// The ids of the unmet needs that the user was warned of.
-    pub(super) warned: std::sync::Mutex<BTreeSet<&'static str>>,
+    pub(super) warned_requirements: std::sync::Mutex<BTreeSet<&'static str>>,
 }
 
 impl Target {
     /// Whether specs with the tag `[Disruptive]` have the cluster to themselves.
-    pub(super) fn knows_disruptive(&self) -> bool {
+    pub(super) fn isolates_disruptive(&self) -> bool {
         self.catalog.is_kubernetes() && !runs_as_ginkgo(&self.suite)
     }
 
     /// How long a spec may take; `None` if it has no limit.
-    pub(super) fn limit_of(&self, spec: &Expected) -> Option<Duration> {
+    pub(super) fn timeout_for(&self, spec: &ExpectedSpec) -> Option<Duration> {
         let index = SpecIndex(spec.spec.0);
         let (text, labels) = (self.catalog.full_text(index), &self.catalog.spec(index).labels);
         let mut timeouts = self.limits.spec_timeouts.iter();
@@ -103,63 +103,75 @@ impl Target {
     /// Describes a fault or an unmet need that the probes have proven, and that the spec with this name cannot pass with.
     pub(super) fn proven_blocker_of(&self, spec: &str) -> Option<String> {
         let mut unmet = Vec::new();
-        for checkup in self.checkups.borrow().iter() {
-            unmet.retain(|need: &&Need| !checkup.met.contains(&need.id));
-            unmet.extend(checkup.unmet.iter().filter_map(Unmet::need));
+        for check_result in self.requirement_results.borrow().iter() {
+            unmet.retain(|requirement: &&Need| !check_result.met.contains(&requirement.id));
+            unmet.extend(check_result.unmet.iter().filter_map(UnmetNeed::need));
         }
-        let probes = self.probed.borrow();
+        let probes = self.probe_results.borrow();
         let faults = probes.last().into_iter().flat_map(|probe| &probe.faults);
-        blocker_of(spec, faults, unmet).map(str::to_owned)
+        describe_spec_blocker(spec, faults, unmet).map(str::to_owned)
     }
 
     /// Whether the failure of the spec with this name may be blamed on a finding of a probe.
     pub(super) fn may_blame_probe_finding(&self, spec: &str) -> bool {
-        let has_fault = self.probed.borrow().last().is_some_and(|probe| !probe.faults.is_empty());
-        has_fault || !self.suspicions.borrow().is_empty() || self.proven_blocker_of(spec).is_some()
+        let has_fault =
+            self.probe_results.borrow().last().is_some_and(|probe| !probe.faults.is_empty());
+        has_fault
+            || !self.suspected_faults.borrow().is_empty()
+            || self.proven_blocker_of(spec).is_some()
     }
 
     /// Whether the spec with this name has a need for which no trial has had an outcome, and another one may.
-    pub(super) fn has_unchecked_need(&self, spec: &str) -> bool {
+    pub(super) fn has_unchecked_requirement(&self, spec: &str) -> bool {
         const MAX_TRIES: usize = 3;
-        let checkups = self.checkups.borrow();
-        let is_open = |Need { id, .. }: &Need| {
-            let has_outcome = |checkup: &Checkup| {
-                checkup.met.contains(id) || checkup.unmet.iter().any(|one| one.kind == *id)
+        let check_results = self.requirement_results.borrow();
+        let is_undecided = |Need { id, .. }: &Need| {
+            let has_outcome = |check_result: &Checkup| {
+                check_result.met.contains(id)
+                    || check_result.unmet.iter().any(|problem| problem.kind == *id)
             };
-            let tries = checkups.iter().filter(|checkup| checkup.untried.contains_key(id)).count();
-            tries < MAX_TRIES && !checkups.iter().any(has_outcome)
+            let tries = check_results
+                .iter()
+                .filter(|check_result| check_result.untried.contains_key(id))
+                .count();
+            tries < MAX_TRIES && !check_results.iter().any(has_outcome)
         };
-        NEEDS.iter().any(|need| !need.expect.is_empty() && is_open(need) && need.is_needed_by(spec))
+        NEEDS.iter().any(|requirement| {
+            !requirement.expect.is_empty()
+                && is_undecided(requirement)
+                && requirement.is_needed_by(spec)
+        })
     }
 
     /// How many selected specs cannot pass without a need.
-    pub(super) fn specs_with(&self, need: &Need) -> usize {
-        self.selected().filter(|name| need.is_needed_by(name)).count()
+    pub(super) fn count_specs_requiring(&self, requirement: &Need) -> usize {
+        self.selected_spec_names().filter(|name| requirement.is_needed_by(name)).count()
     }
 
     pub(super) fn has_conformance_specs(&self) -> bool {
-        self.selected().any(|name| name.contains("[Conformance]"))
+        self.selected_spec_names().any(|name| name.contains("[Conformance]"))
     }
 
     /// The names of the selected specs.
-    fn selected(&self) -> impl Iterator<Item = &str> {
-        let specs = self.map.parallel.iter().chain(&self.map.serial).flatten();
+    fn selected_spec_names(&self) -> impl Iterator<Item = &str> {
+        let specs = self.suite_map.parallel.iter().chain(&self.suite_map.serial).flatten();
         specs.filter(|spec| spec.selected).map(|spec| spec.key.text.as_str())
     }
 
     /// The text of the first selected spec of a group. Serial groups are numbered after the parallel ones.
-    pub(super) fn first_spec(&self, group: GroupId) -> &str {
-        let specs = self.map.parallel.iter().chain(&self.map.serial).nth(group.0 as usize);
+    pub(super) fn first_spec_name(&self, group: GroupId) -> &str {
+        let specs =
+            self.suite_map.parallel.iter().chain(&self.suite_map.serial).nth(group.0 as usize);
         specs.into_iter().flatten().find(|spec| spec.selected).map_or("", |spec| &spec.key.text)
     }
 }
 
 /// What each group is expected to report.
-pub(super) fn suite_map(catalog: &Catalog) -> SuiteMap {
+pub(super) fn build_suite_map(catalog: &Catalog) -> SuiteMap {
     let groups = |groups: &[Vec<SpecIndex>]| {
         let expected = |index: &SpecIndex| {
             let spec = catalog.spec(*index);
-            Expected {
+            ExpectedSpec {
                 spec: multibeam_model::SpecIndex(index.0),
                 key: spec.key(),
                 selected: spec.is_selected(),
@@ -176,7 +188,7 @@ pub(super) fn suite_map(catalog: &Catalog) -> SuiteMap {
 }
 
 /// The suite's settings as options for Ginkgo.
-pub(super) fn options(suite: &SuiteSpec) -> SuiteOptions {
+pub(super) fn ginkgo_options(suite: &SuiteSpec) -> SuiteOptions {
     let mut args = suite.args.clone();
     if suite.flake_attempts > 1 {
         args.push(format!("--ginkgo.flake-attempts={}", suite.flake_attempts));

@@ -9,10 +9,10 @@ use std::time::SystemTime;
 use aws_lc_rs::digest::{Context, SHA256};
 use multibeam_ginkgo::catalog::KUBERNETES_SUITE;
 use multibeam_ginkgo::protocol::rpc::NewerFields;
-use multibeam_model::compat::ASK_VERSION;
+use multibeam_model::compat::ASK_VERSION_VARIABLE;
 
 use super::DiscoverError;
-use super::unchanged::LastRead;
+use super::file_memo::FileMemo;
 use crate::suite::server::Protocol;
 
 /// A suite binary on disk.
@@ -38,11 +38,11 @@ pub async fn inspect(path: &Path) -> Result<Binary, DiscoverError> {
 ///
 /// # Errors
 /// [`DiscoverError`] if it is missing, unreadable, or not executable.
-pub fn look_at(path: &Path) -> Result<(), DiscoverError> {
+pub fn check_executable(path: &Path) -> Result<(), DiscoverError> {
     open(path).map(drop)
 }
 
-fn unreadable(path: &Path, source: io::Error) -> DiscoverError {
+fn read_error(path: &Path, source: io::Error) -> DiscoverError {
     match source.kind() {
         io::ErrorKind::NotFound | io::ErrorKind::NotADirectory => {
             DiscoverError::NotFound { suite: path.to_owned() }
@@ -53,10 +53,10 @@ fn unreadable(path: &Path, source: io::Error) -> DiscoverError {
 
 /// The file, and its absolute path.
 fn open(path: &Path) -> Result<(File, PathBuf), DiscoverError> {
-    let unreadable = |source| unreadable(path, source);
-    let absolute = std::fs::canonicalize(path).map_err(unreadable)?;
-    let file = File::open(&absolute).map_err(unreadable)?;
-    let metadata = file.metadata().map_err(unreadable)?;
+    let to_error = |source| read_error(path, source);
+    let absolute = std::fs::canonicalize(path).map_err(to_error)?;
+    let file = File::open(&absolute).map_err(to_error)?;
+    let metadata = file.metadata().map_err(to_error)?;
     if !metadata.is_file() {
         return Err(DiscoverError::NotAFile { suite: absolute });
     }
@@ -71,10 +71,10 @@ fn open(path: &Path) -> Result<(File, PathBuf), DiscoverError> {
 /// # Errors
 /// See [`inspect`].
 pub fn inspect_blocking(path: &Path) -> Result<Binary, DiscoverError> {
-    static DIGEST: LastRead<String> = LastRead::new();
+    static DIGEST: FileMemo<String> = FileMemo::new();
     let (file, absolute) = open(path)?;
     let digest =
-        DIGEST.get(file, SystemTime::now(), sha256).map_err(|error| unreadable(path, error))?;
+        DIGEST.get(file, SystemTime::now(), sha256).map_err(|error| read_error(path, error))?;
     Ok(Binary { path: absolute, digest })
 }
 
@@ -95,9 +95,9 @@ fn sha256(mut file: File) -> io::Result<String> {
 
 /// What the words in a suite binary tell about it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Traits {
-    /// See [`may_be_asked`].
-    pub(crate) may_be_asked: bool,
+pub(crate) struct BinaryTraits {
+    /// See [`tolerates_unknown_flags`].
+    pub(crate) tolerates_unknown_flags: bool,
     /// Whether it is Kubernetes' suite, which sets nothing up before it answers a flag.
     pub(super) is_kubernetes: bool,
     /// Whether it was built with Go's race detector.
@@ -108,10 +108,10 @@ pub(crate) struct Traits {
     pub(crate) protocol: Protocol,
 }
 
-impl Traits {
+impl BinaryTraits {
     pub(crate) async fn read(path: &Path) -> Self {
-        static FOUND: LastRead<[bool; 6]> = LastRead::new();
-        let words = [
+        static MATCHES: FileMemo<[bool; 6]> = FileMemo::new();
+        let needles = [
             ".TestMain\0",
             KUBERNETES_SUITE,
             "Displays version information",
@@ -120,14 +120,20 @@ impl Traits {
             "\nbuild\t-race=true\n",
             "testing.(*M).Run\0",
         ];
-        let search = move |file| FOUND.get(file, SystemTime::now(), |file| find(file, words));
+        let search =
+            move |file| MATCHES.get(file, SystemTime::now(), |file| find_strings(file, needles));
         let [has_main, is_kubernetes, has_version_flag, has_old_json, detects_races, is_go_test] =
             search_file(path, search).await;
-        let wants_http = std::env::var_os(Protocol::VARIABLE).is_some_and(|name| name == "HTTP");
-        let wants_version = std::env::var_os(ASK_VERSION).is_some_and(|value| value == "1");
+        let wants_http =
+            std::env::var_os(Protocol::ENV_VARIABLE).is_some_and(|name| name == "HTTP");
+        let wants_version =
+            std::env::var_os(ASK_VERSION_VARIABLE).is_some_and(|value| value == "1");
         let fields = if has_old_json { NewerFields::Never } else { NewerFields::IfRecent };
         Self {
-            may_be_asked: !has_main || is_kubernetes || has_version_flag || wants_version,
+            tolerates_unknown_flags: !has_main
+                || is_kubernetes
+                || has_version_flag
+                || wants_version,
             is_kubernetes,
             detects_races,
             // A script may start any suite.
@@ -145,20 +151,23 @@ impl Traits {
 /// So whatever a `TestMain` has set up before would stay. Kubernetes' suite and its copies read their flags first.
 /// For another suite that has `--version`, the user sets `MULTIBEAM_ASK_VERSION=1`.
 #[doc(hidden)]
-pub async fn may_be_asked(path: &Path) -> bool {
-    Traits::read(path).await.may_be_asked
+pub async fn tolerates_unknown_flags(path: &Path) -> bool {
+    BinaryTraits::read(path).await.tolerates_unknown_flags
 }
 
 /// Whether a suite has a `TestMain` that may fail it after its tests. That of Kubernetes only passes their status on.
 #[doc(hidden)]
 pub async fn may_fail_in_main(path: &Path) -> bool {
-    Traits::read(path).await.may_fail_in_main
+    BinaryTraits::read(path).await.may_fail_in_main
 }
 
 /// For each of some words, whether a program has it. One that cannot be read has none.
 #[doc(hidden)]
-pub async fn contains<const N: usize>(path: &Path, words: [&'static str; N]) -> [bool; N] {
-    search_file(path, move |file| find(file, words)).await
+pub async fn file_contains_strings<const N: usize>(
+    path: &Path,
+    needles: [&'static str; N],
+) -> [bool; N] {
+    search_file(path, move |file| find_strings(file, needles)).await
 }
 
 /// Searches a file on a thread that may block. Nothing is found in a file that cannot be read.
@@ -167,18 +176,18 @@ async fn search_file<const N: usize>(
     search: impl FnOnce(File) -> io::Result<[bool; N]> + Send + 'static,
 ) -> [bool; N] {
     let path = path.to_owned();
-    let found = tokio::task::spawn_blocking(move || search(File::open(path)?)).await;
-    found.ok().and_then(Result::ok).unwrap_or([false; N])
+    let result = tokio::task::spawn_blocking(move || search(File::open(path)?)).await;
+    result.ok().and_then(Result::ok).unwrap_or([false; N])
 }
 
-fn find<const N: usize>(mut file: File, words: [&str; N]) -> io::Result<[bool; N]> {
-    let overlap = words.iter().map(|word| word.len()).max().unwrap_or(0);
-    let (mut window, mut found) = (Vec::new(), [false; N]);
+fn find_strings<const N: usize>(mut file: File, needles: [&str; N]) -> io::Result<[bool; N]> {
+    let overlap = needles.iter().map(|needle| needle.len()).max().unwrap_or(0);
+    let (mut window, mut is_present) = (Vec::new(), [false; N]);
     while (&mut file).take(1 << 20).read_to_end(&mut window)? > 0 {
-        for (found, word) in found.iter_mut().zip(words) {
-            *found = *found || memchr::memmem::find(&window, word.as_bytes()).is_some();
+        for (is_present, needle) in is_present.iter_mut().zip(needles) {
+            *is_present = *is_present || memchr::memmem::find(&window, needle.as_bytes()).is_some();
         }
         window.drain(..window.len().saturating_sub(overlap));
     }
-    Ok(found)
+    Ok(is_present)
 }

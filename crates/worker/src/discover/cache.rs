@@ -20,33 +20,34 @@ const FORMAT: u32 = 5;
 
 /// How many discoveries are kept. A run without a seed gets a random one, and so needs a new discovery, which
 /// takes about 25 MB for a suite as large as that of Kubernetes.
-const KEPT: usize = 8;
+const MAX_ENTRIES: usize = 8;
 
 /// Discoveries that were used within this time are always kept, because somebody may be about to read them.
-const IN_USE: Duration = Duration::from_secs(60 * 60);
+const MIN_RETENTION: Duration = Duration::from_secs(60 * 60);
 
 /// How much of a file that an argument names tells discoveries apart.
-const MAX_NAMED_FILE: u64 = 1 << 20;
+const MAX_HASHED_FILE_BYTES: u64 = 1 << 20;
 
-/// The end of the names of [`Seeds`] files.
-const SEEDS: &str = ".seeds.json";
+/// The end of the names of [`SeedInfo`] files.
+const SEEDS_SUFFIX: &str = ".seeds.json";
 
 /// What a discovery depends on.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Key(String);
+pub(super) struct CacheKey(String);
 
-impl Key {
+impl CacheKey {
     pub(super) fn new(binary: &Binary, options: &DiscoverOptions) -> Self {
         Self::with_seed(binary, options, options.seed)
     }
 
     /// The key that discoveries with all seeds have in common, and with all values of focus and skip.
-    pub(super) fn of_any_seed(binary: &Binary, options: &DiscoverOptions) -> Self {
-        let mut any = options.clone();
-        if any.options.selects_by_text() {
-            (any.options.focus, any.options.skip) = (vec!["*".to_owned()], Vec::new());
+    pub(super) fn ignoring_seed(binary: &Binary, options: &DiscoverOptions) -> Self {
+        let mut generalized = options.clone();
+        if generalized.options.selects_only_by_text() {
+            (generalized.options.focus, generalized.options.skip) =
+                (vec!["*".to_owned()], Vec::new());
         }
-        Self::with_seed(binary, &any, -1)
+        Self::with_seed(binary, &generalized, -1)
     }
 
     fn with_seed(binary: &Binary, options: &DiscoverOptions, seed: i64) -> Self {
@@ -63,7 +64,7 @@ impl Key {
         for argument in options.options.effective(seed) {
             add(argument.as_bytes());
         }
-        named_files(options).iter().for_each(|content| add(content));
+        contents_of_flag_files(options).iter().for_each(|content| add(content));
         for (name, value) in &options.env {
             add(name.as_bytes());
             add(value.as_bytes());
@@ -74,7 +75,7 @@ impl Key {
 
 /// The content of the files that the suite's own flags name. Specs get their names from some, such as from that of
 /// `--storage.testdriver`. A kubeconfig is new for each cluster, and names no spec.
-fn named_files(options: &DiscoverOptions) -> Vec<Vec<u8>> {
+fn contents_of_flag_files(options: &DiscoverOptions) -> Vec<Vec<u8>> {
     let mut contents = Vec::new();
     replace_values(&mut options.options.args.clone(), |flag, value| {
         let path = options.directory.join(value);
@@ -83,7 +84,7 @@ fn named_files(options: &DiscoverOptions) -> Vec<Vec<u8>> {
         if is_input && let Some(file) = path.is_file().then(|| File::open(&path).ok()).flatten() {
             let mut content = Vec::new();
             // What cannot be read is the suite's to report.
-            let _ = file.take(MAX_NAMED_FILE).read_to_end(&mut content);
+            let _ = file.take(MAX_HASHED_FILE_BYTES).read_to_end(&mut content);
             contents.push(content);
         }
         None
@@ -93,7 +94,7 @@ fn named_files(options: &DiscoverOptions) -> Vec<Vec<u8>> {
 
 /// What is known about discoveries that differ only in their seed, focus, and skip.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Seeds {
+pub(super) struct SeedInfo {
     format: u32,
     /// The key of the newest one that started the suite.
     found: String,
@@ -104,10 +105,10 @@ pub(super) struct Seeds {
     pub(super) quiet: bool,
 }
 
-impl Seeds {
+impl SeedInfo {
     /// The key of the newest discovery that started the suite.
-    pub(super) fn found(&self) -> Key {
-        Key(self.found.clone())
+    pub(super) fn latest_key(&self) -> CacheKey {
+        CacheKey(self.found.clone())
     }
 }
 
@@ -140,13 +141,13 @@ impl Cache {
             .map_err(failed)
     }
 
-    fn paths(&self, key: &Key) -> (PathBuf, PathBuf) {
-        let path = |end| self.directory.join(format!("{}.{end}.json", key.0));
+    fn paths(&self, key: &CacheKey) -> (PathBuf, PathBuf) {
+        let path = |kind| self.directory.join(format!("{}.{kind}.json", key.0));
         (path("catalog"), path("dry-run"))
     }
 
     /// Loads a discovery: its catalog, and the path of the dry run's report.
-    pub(super) fn load(&self, key: &Key) -> Option<(Catalog, PathBuf)> {
+    pub(super) fn load(&self, key: &CacheKey) -> Option<(Catalog, PathBuf)> {
         let (entry_path, dry_run_path) = self.paths(key);
         let entry = fs::read(&entry_path).ok()?;
         let read = || -> Option<Catalog> {
@@ -175,32 +176,44 @@ impl Cache {
     }
 
     /// What is known about discoveries with other seeds.
-    pub(super) fn seeds(&self, any: &Key) -> Option<Seeds> {
-        let seeds: Seeds = serde_json::from_slice(&fs::read(self.seeds_path(any)).ok()?).ok()?;
+    pub(super) fn load_seed_info(&self, seedless_key: &CacheKey) -> Option<SeedInfo> {
+        let seeds: SeedInfo =
+            serde_json::from_slice(&fs::read(self.seeds_path(seedless_key)).ok()?).ok()?;
         (seeds.format == FORMAT).then_some(seeds)
     }
 
     /// Keeps what is known after a discovery that started the suite. It only saves time, so a failure does not
     /// matter.
-    pub(super) fn keep_seeds(&self, any: &Key, found: &Key, computable: Option<bool>, quiet: bool) {
-        let seeds = Seeds { format: FORMAT, found: found.0.clone(), computable, quiet };
+    pub(super) fn store_seed_info(
+        &self,
+        seedless_key: &CacheKey,
+        latest_key: &CacheKey,
+        is_order_computable: Option<bool>,
+        ran_no_nodes: bool,
+    ) {
+        let seeds = SeedInfo {
+            format: FORMAT,
+            found: latest_key.0.clone(),
+            computable: is_order_computable,
+            quiet: ran_no_nodes,
+        };
         let bytes = serde_json::to_vec(&seeds).expect("strings and numbers can be written");
-        let written = self
-            .make_scratch()
-            .and_then(|scratch| replace(scratch.path(), &self.seeds_path(any), &bytes));
+        let written = self.make_scratch().and_then(|scratch| {
+            write_atomically(scratch.path(), &self.seeds_path(seedless_key), &bytes)
+        });
         if let Err(error) = written {
             tracing::debug!(path = %self.directory.display(), %error, "cannot keep what is known about seeds");
         }
     }
 
-    fn seeds_path(&self, any: &Key) -> PathBuf {
-        self.directory.join(format!("{}{SEEDS}", any.0))
+    fn seeds_path(&self, seedless_key: &CacheKey) -> PathBuf {
+        self.directory.join(format!("{}{SEEDS_SUFFIX}", seedless_key.0))
     }
 
     /// Stores a discovery, and returns the path of the dry run's report.
     pub(super) fn store(
         &self,
-        key: &Key,
+        key: &CacheKey,
         catalog: &Catalog,
         dry_run: &[u8],
     ) -> Result<PathBuf, DiscoverError> {
@@ -212,11 +225,11 @@ impl Cache {
         let write = || -> io::Result<()> {
             let scratch = self.make_scratch()?;
             // The entry is written last, because it makes the pair valid.
-            replace(scratch.path(), &dry_run_path, dry_run)?;
-            replace(scratch.path(), &entry_path, &entry)
+            write_atomically(scratch.path(), &dry_run_path, dry_run)?;
+            write_atomically(scratch.path(), &entry_path, &entry)
         };
-        let what = format!("write to the cache directory {}", self.directory.display());
-        write().map_err(DiscoverError::io(what))?;
+        let action = format!("write to the cache directory {}", self.directory.display());
+        write().map_err(DiscoverError::io(action))?;
         if let Err(error) = self.prune(SystemTime::now()) {
             tracing::warn!(path = %self.directory.display(), %error, "cannot remove old discoveries");
         }
@@ -224,11 +237,11 @@ impl Cache {
     }
 
     /// Removes the discovery with this report, and what is known about seeds, which may lead to it again.
-    pub(super) fn forget(dry_run: &Path) -> io::Result<()> {
+    pub(super) fn invalidate(dry_run: &Path) -> io::Result<()> {
         let entry = dry_run.with_extension("").with_extension("catalog.json");
         for file in fs::read_dir(dry_run.parent().unwrap_or(dry_run))? {
             let path = file?.path();
-            if path == entry || path.to_string_lossy().ends_with(SEEDS) {
+            if path == entry || path.to_string_lossy().ends_with(SEEDS_SUFFIX) {
                 fs::remove_file(path)?;
             }
         }
@@ -242,7 +255,7 @@ impl Cache {
             let path = file?.path();
             let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
             if let Some(key) = name.strip_suffix(".catalog.json") {
-                let key = Key(key.to_owned());
+                let key = CacheKey(key.to_owned());
                 if is_of_earlier_format(&path) {
                     // It cannot be used any more, and may have secrets.
                     fs::remove_file(&path)?;
@@ -250,13 +263,13 @@ impl Cache {
                 } else {
                     entries.push((fs::metadata(&path)?.modified()?, key));
                 }
-            } else if name.ends_with(SEEDS) {
+            } else if name.ends_with(SEEDS_SUFFIX) {
                 seeds.push(path);
             }
         }
-        entries.sort_by_key(|(used, _)| std::cmp::Reverse(*used));
-        for (used, key) in entries.into_iter().skip(KEPT) {
-            if now.duration_since(used).is_ok_and(|age| age > IN_USE) {
+        entries.sort_by_key(|(last_used, _)| std::cmp::Reverse(*last_used));
+        for (last_used, key) in entries.into_iter().skip(MAX_ENTRIES) {
+            if now.duration_since(last_used).is_ok_and(|age| age > MIN_RETENTION) {
                 let (entry, dry_run) = self.paths(&key);
                 // The entry is removed first, because the pair is invalid without it.
                 fs::remove_file(entry)?;
@@ -264,8 +277,8 @@ impl Cache {
             }
         }
         for path in seeds {
-            let known: Option<Seeds> = serde_json::from_slice(&fs::read(&path)?).ok();
-            if known.is_none_or(|seeds| !self.paths(&Key(seeds.found)).0.exists()) {
+            let seed_info: Option<SeedInfo> = serde_json::from_slice(&fs::read(&path)?).ok();
+            if seed_info.is_none_or(|seeds| !self.paths(&CacheKey(seeds.found)).0.exists()) {
                 fs::remove_file(path)?;
             }
         }
@@ -273,18 +286,18 @@ impl Cache {
     }
 
     /// A directory that is removed when this is dropped.
-    pub(super) fn scratch(&self) -> Result<Scratch, DiscoverError> {
-        let what = format!("write to the cache directory {}", self.directory.display());
-        self.make_scratch().map_err(DiscoverError::io(what))
+    pub(super) fn create_scratch_dir(&self) -> Result<ScratchDir, DiscoverError> {
+        let action = format!("write to the cache directory {}", self.directory.display());
+        self.make_scratch().map_err(DiscoverError::io(action))
     }
 
-    fn make_scratch(&self) -> io::Result<Scratch> {
+    fn make_scratch(&self) -> io::Result<ScratchDir> {
         static NEXT: AtomicU64 = AtomicU64::new(0);
         loop {
             let number = NEXT.fetch_add(1, Ordering::Relaxed);
             let path = self.directory.join(format!("tmp-{}-{number}", std::process::id()));
             match fs::create_dir(&path) {
-                Ok(()) => return Ok(Scratch(path)),
+                Ok(()) => return Ok(ScratchDir(path)),
                 // An earlier process with the same id has left it.
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
                 Err(error) => return Err(error),
@@ -294,21 +307,21 @@ impl Cache {
 }
 
 /// Writes a file atomically: readers see either all of it or nothing.
-fn replace(scratch: &Path, path: &Path, bytes: &[u8]) -> io::Result<()> {
+fn write_atomically(scratch: &Path, path: &Path, bytes: &[u8]) -> io::Result<()> {
     multibeam_files::AtomicFile::new(path, scratch.join("new")).write(bytes)
 }
 
 /// A directory that is removed when this is dropped.
 #[derive(Debug)]
-pub(super) struct Scratch(PathBuf);
+pub(super) struct ScratchDir(PathBuf);
 
-impl Scratch {
+impl ScratchDir {
     pub(super) fn path(&self) -> &Path {
         &self.0
     }
 }
 
-impl Drop for Scratch {
+impl Drop for ScratchDir {
     fn drop(&mut self) {
         if let Err(error) = fs::remove_dir_all(&self.0) {
             tracing::warn!(path = %self.0.display(), %error, "cannot remove a temporary directory");
@@ -340,7 +353,7 @@ mod tests {
             let binary = Binary { path: PathBuf::new(), digest: String::new() };
             let [old, new] = ["Name: old", "Name: new"].map(|content| {
                 fs::write(directory.path().join("file.yaml"), content).unwrap();
-                Key::of_any_seed(&binary, &options)
+                CacheKey::ignoring_seed(&binary, &options)
             });
             old != new
         };
@@ -356,26 +369,26 @@ mod tests {
         let now = SystemTime::now();
         // The higher the number, the older the entry. Every second one was used within the last hour.
         for number in 0..20_u32 {
-            let (entry, dry_run) = cache.paths(&Key(number.to_string()));
+            let (entry, dry_run) = cache.paths(&CacheKey(number.to_string()));
             fs::write(&dry_run, b"{}").unwrap();
             let file = File::create(&entry).unwrap();
             let age = Duration::from_secs(60 * u64::from(number));
-            let age = if number.is_multiple_of(2) { age } else { age + 2 * IN_USE };
+            let age = if number.is_multiple_of(2) { age } else { age + 2 * MIN_RETENTION };
             file.set_modified(now - age).unwrap();
         }
         cache.prune(now).unwrap();
-        let left = |number: &u32| cache.paths(&Key(number.to_string())).0.exists();
-        let left: Vec<u32> = (0..20).filter(left).collect();
+        let remaining = |number: &u32| cache.paths(&CacheKey(number.to_string())).0.exists();
+        let remaining: Vec<u32> = (0..20).filter(remaining).collect();
         assert_eq!(
-            left,
+            remaining,
             [0, 2, 4, 6, 8, 10, 12, 14, 16, 18],
             "those in use are the newest as well"
         );
         for number in (0..20_u32).step_by(2) {
-            let (_, dry_run) = cache.paths(&Key(number.to_string()));
+            let (_, dry_run) = cache.paths(&CacheKey(number.to_string()));
             fs::remove_file(dry_run).unwrap();
         }
-        let rest: Vec<_> = fs::read_dir(directory.path()).unwrap().collect();
-        assert_eq!(rest.len(), 10, "both files of a discovery are removed: {rest:?}");
+        let files: Vec<_> = fs::read_dir(directory.path()).unwrap().collect();
+        assert_eq!(files.len(), 10, "both files of a discovery are removed: {files:?}");
     }
 }

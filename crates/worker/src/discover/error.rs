@@ -160,9 +160,9 @@ pub enum DiscoverError {
 }
 
 impl DiscoverError {
-    pub(super) fn io(what: impl Into<String>) -> impl FnOnce(io::Error) -> Self {
-        let what = what.into();
-        |source| Self::Io { what, source }
+    pub(super) fn io(action: impl Into<String>) -> impl FnOnce(io::Error) -> Self {
+        let action = action.into();
+        |source| Self::Io { what: action, source }
     }
 }
 
@@ -172,7 +172,7 @@ pub struct Output(String);
 
 impl Output {
     /// How many bytes from the end are shown.
-    const SHOWN: usize = 4096;
+    const MAX_SHOWN_BYTES: usize = 4096;
 
     /// Picks the line that says which flag is wrong, because pages of flags follow it. If there is none,
     /// picks the end.
@@ -183,7 +183,7 @@ impl Output {
             return Self(line.to_owned());
         }
         let text = text.trim();
-        let start = text.ceil_char_boundary(text.len().saturating_sub(Self::SHOWN));
+        let start = text.ceil_char_boundary(text.len().saturating_sub(Self::MAX_SHOWN_BYTES));
         Self(text[start..].to_owned())
     }
 }
@@ -202,12 +202,12 @@ mod tests {
     use super::Output;
 
     #[test]
-    fn output_is_cut_to_what_matters() {
+    fn output_is_reduced_to_the_flag_error_or_its_tail() {
         assert_eq!(Output::new(" \n").to_string(), "");
         let usage =
             format!("flag provided but not defined: -x\nUsage:\n{}", "flags\n".repeat(9999));
         assert_eq!(Output::new(&usage).0, "flag provided but not defined: -x");
         let long = "\u{e9}".repeat(5000);
-        assert_eq!(Output::new(&long).0.len(), Output::SHOWN);
+        assert_eq!(Output::new(&long).0.len(), Output::MAX_SHOWN_BYTES);
     }
 }

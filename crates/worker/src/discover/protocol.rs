@@ -7,19 +7,19 @@ use multibeam_ginkgo::protocol::UnknownProtocol;
 use multibeam_ginkgo::version::Version;
 
 use super::DiscoverError;
-use super::steps::Steps;
-use crate::suite::last_words::REPLACED_TRANSPORT;
+use super::steps::Discoverer;
+use crate::suite::crash_output::REPLACED_TRANSPORT_MESSAGE;
 use crate::suite::server::Protocol;
 
-impl Steps<'_> {
+impl Discoverer<'_> {
     /// The error for a suite that said something unknown. Only a dry run can tell its version then.
-    pub(super) async fn unknown_protocol(&self, detail: String) -> DiscoverError {
-        self.unsupported(UnknownProtocol { ginkgo: self.ginkgo().await, detail })
+    pub(super) async fn unknown_protocol_error(&self, detail: String) -> DiscoverError {
+        self.unsupported_error(UnknownProtocol { ginkgo: self.ginkgo_version().await, detail })
     }
 
     /// Names the suite's Ginkgo if that is newer than this program, and another protocol could explain the
     /// error. `ginkgo` is the version, if it is known already.
-    pub(super) async fn explain(
+    pub(super) async fn explain_protocol_error(
         &self,
         error: DiscoverError,
         ginkgo: Option<Version>,
@@ -45,29 +45,29 @@ impl Steps<'_> {
         };
         let ginkgo = match ginkgo {
             Some(ginkgo) => Some(ginkgo),
-            None => self.ginkgo().await,
+            None => self.ginkgo_version().await,
         };
         if ginkgo.is_some_and(Version::is_newer_than_known) {
-            self.unsupported(UnknownProtocol { ginkgo, detail })
+            self.unsupported_error(UnknownProtocol { ginkgo, detail })
         } else if is_unconnected && self.traits.protocol == Protocol::Http {
-            self.replaced_transport()
+            self.replaced_transport_error()
         } else {
             error
         }
     }
 
     /// The error for a suite whose messages do not arrive.
-    pub(super) fn replaced_transport(&self) -> DiscoverError {
-        let error = io::Error::other(format!("its process {REPLACED_TRANSPORT}"));
-        DiscoverError::io(format!("run {}", self.suite().display()))(error)
+    pub(super) fn replaced_transport_error(&self) -> DiscoverError {
+        let error = io::Error::other(format!("its process {REPLACED_TRANSPORT_MESSAGE}"));
+        DiscoverError::io(format!("run {}", self.suite_path().display()))(error)
     }
 
-    async fn ginkgo(&self) -> Option<Version> {
+    async fn ginkgo_version(&self) -> Option<Version> {
         self.dry_run(self.options.seed, false).await.ok()?.1
     }
 
-    fn unsupported(&self, error: UnknownProtocol) -> DiscoverError {
+    fn unsupported_error(&self, error: UnknownProtocol) -> DiscoverError {
         let error = io::Error::new(io::ErrorKind::Unsupported, error);
-        DiscoverError::io(format!("run {}", self.suite().display()))(error)
+        DiscoverError::io(format!("run {}", self.suite_path().display()))(error)
     }
 }

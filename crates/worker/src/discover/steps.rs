@@ -4,45 +4,45 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anstream::adapter::strip_str;
-use multibeam_model::compat::ASK_VERSION;
+use multibeam_model::compat::ASK_VERSION_VARIABLE;
 
 use super::error::Output;
-use super::{Binary, DiscoverError, DiscoverOptions, Traits};
+use super::{Binary, BinaryTraits, DiscoverError, DiscoverOptions};
 use crate::guard::clock::BootMillis;
 use crate::guard::wire::Exit;
 use crate::suite::process::{GuardProgram, Handle, Launch, spawn};
 use crate::suite::server::Protocol;
 
 /// How many bytes of output are read.
-pub(super) const READ: u64 = 1 << 20;
+pub(super) const MAX_OUTPUT_BYTES: u64 = 1 << 20;
 
 const VERSION_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Tells a suite that this is only a discovery. This is for code outside of its nodes, and for reporting
 /// nodes that cannot be prevented from running. Users rely on it.
-const DISCOVERY: (&str, &str) = ("MULTIBEAM_DISCOVERY", "1");
+const DISCOVERY_VARIABLE: (&str, &str) = ("MULTIBEAM_DISCOVERY", "1");
 
-pub(super) struct Steps<'a> {
+pub(super) struct Discoverer<'a> {
     pub(super) guard: &'a GuardProgram,
     pub(super) options: &'a DiscoverOptions,
     pub(super) binary: &'a Binary,
     pub(super) scratch: &'a Path,
-    pub(super) traits: Traits,
+    pub(super) traits: BinaryTraits,
 }
 
-impl<'a> Steps<'a> {
+impl<'a> Discoverer<'a> {
     pub(super) async fn new(
         guard: &'a GuardProgram,
         options: &'a DiscoverOptions,
         binary: &'a Binary,
         scratch: &'a Path,
     ) -> Self {
-        Self { guard, options, binary, scratch, traits: Traits::read(&binary.path).await }
+        Self { guard, options, binary, scratch, traits: BinaryTraits::read(&binary.path).await }
     }
 
-    pub(super) async fn start(
+    pub(super) async fn start_suite(
         &self,
-        spool: &str,
+        log_name: &str,
         args: Vec<String>,
         timeout: Duration,
     ) -> Result<Handle, DiscoverError> {
@@ -50,42 +50,47 @@ impl<'a> Steps<'a> {
         let lease = BootMillis::now().after(timeout);
         let options = self.options;
         let mut launch =
-            Launch::new(&self.binary.path, &options.directory, &self.scratch.join(spool), lease)
+            Launch::new(&self.binary.path, &options.directory, &self.scratch.join(log_name), lease)
                 .args(args)
-                .env(Protocol::VARIABLE, self.traits.protocol.name());
+                .env(Protocol::ENV_VARIABLE, self.traits.protocol.name());
         launch.env.extend(options.env.iter().cloned());
-        Ok(spawn(self.guard, launch.env(DISCOVERY.0, DISCOVERY.1)).await?)
+        Ok(spawn(self.guard, launch.env(DISCOVERY_VARIABLE.0, DISCOVERY_VARIABLE.1)).await?)
     }
 
     /// The output of a program, without colours, which Ginkgo always uses.
-    pub(super) fn said(handle: &Handle) -> String {
-        strip_str(&handle.output_tail(READ)).to_string()
+    pub(super) fn plain_output(handle: &Handle) -> String {
+        strip_str(&handle.output_tail(MAX_OUTPUT_BYTES)).to_string()
     }
 
     pub(super) fn output(handle: &Handle) -> Output {
-        Output::new(&Self::said(handle))
+        Output::new(&Self::plain_output(handle))
     }
 
-    pub(super) fn suite(&self) -> PathBuf {
+    pub(super) fn suite_path(&self) -> PathBuf {
         self.binary.path.clone()
     }
 
-    pub(super) fn timed_out(&self, what: &'static str, handle: &Handle) -> DiscoverError {
+    pub(super) fn timeout_error(&self, action: &'static str, handle: &Handle) -> DiscoverError {
         DiscoverError::TimedOut {
-            suite: self.suite(),
-            what,
+            suite: self.suite_path(),
+            what: action,
             seconds: self.options.timeout.as_secs(),
             output: Self::output(handle),
         }
     }
 
     /// Why a program did not list its specs.
-    pub(super) fn no_listing(&self, listing: Listing, exit: Exit, text: &str) -> DiscoverError {
-        let (suite, output) = (self.suite(), Output::new(text));
-        match listing {
-            Listing::Failed => DiscoverError::DryRunFailed { suite, exit, output },
-            Listing::Version1 => DiscoverError::GinkgoV1 { suite },
-            Listing::Foreign => DiscoverError::NotGinkgo { suite, exit, output },
+    pub(super) fn listing_error(
+        &self,
+        failure: ListingFailure,
+        exit: Exit,
+        text: &str,
+    ) -> DiscoverError {
+        let (suite, output) = (self.suite_path(), Output::new(text));
+        match failure {
+            ListingFailure::Failed => DiscoverError::DryRunFailed { suite, exit, output },
+            ListingFailure::Version1 => DiscoverError::GinkgoV1 { suite },
+            ListingFailure::NotGinkgo => DiscoverError::NotGinkgo { suite, exit, output },
         }
     }
 
@@ -93,26 +98,30 @@ impl<'a> Steps<'a> {
     /// suite that does not know the flag refuses it. If a suite knows the flag but still wants to run, Ginkgo
     /// stops it before any node, because a run cannot have 0 processes. That argument comes first, in case
     /// the flag takes a value.
-    pub(super) async fn ask(
+    pub(super) async fn start_with_query_flag(
         &self,
         flag: &str,
-        spool: &str,
+        log_name: &str,
         timeout: Duration,
     ) -> Result<Handle, DiscoverError> {
         let args = ["--ginkgo.parallel.total=0", flag].map(str::to_owned);
-        self.start(spool, args.into(), timeout).await
+        self.start_suite(log_name, args.into(), timeout).await
     }
 
     /// What `--version` prints, if it looks like a version.
     pub(super) async fn suite_version(&self) -> Option<String> {
-        let is_wanted =
-            self.options.env.iter().any(|(name, value)| name == ASK_VERSION && value == "1");
-        if !self.traits.may_be_asked && !is_wanted {
+        let is_requested = self
+            .options
+            .env
+            .iter()
+            .any(|(name, value)| name == ASK_VERSION_VARIABLE && value == "1");
+        if !self.traits.tolerates_unknown_flags && !is_requested {
             return None;
         }
-        let mut handle = self.ask("--version", "version.log", VERSION_TIMEOUT).await.ok()?;
+        let mut handle =
+            self.start_with_query_flag("--version", "version.log", VERSION_TIMEOUT).await.ok()?;
         let exit = handle.wait().await;
-        let output = handle.output_tail(READ);
+        let output = handle.output_tail(MAX_OUTPUT_BYTES);
         let line = output.trim();
         (exit.is_success() && looks_like_version(line)).then(|| line.to_owned())
     }
@@ -120,16 +129,16 @@ impl<'a> Steps<'a> {
 
 /// Kinds of programs that do not list their specs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Listing {
+pub(super) enum ListingFailure {
     /// A Ginkgo 2 suite that refused something.
     Failed,
     /// A suite built with Ginkgo 1, which knows the flag under its old name.
     Version1,
     /// Another program.
-    Foreign,
+    NotGinkgo,
 }
 
-impl Listing {
+impl ListingFailure {
     /// When a Go program refuses a flag, it prints all its flags on indented lines. Other programs only
     /// repeat the refused one. If a filter cannot be read, Ginkgo itself says so.
     pub(super) fn parse(output: &str) -> Self {
@@ -147,7 +156,7 @@ impl Listing {
         {
             Self::Failed
         } else {
-            Self::Foreign
+            Self::NotGinkgo
         }
     }
 }
@@ -165,23 +174,29 @@ fn looks_like_version(text: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{Listing, looks_like_version};
+    use super::{ListingFailure, looks_like_version};
 
     #[test]
-    fn tells_programs_by_the_flags_they_print() {
+    fn classifies_binaries_by_the_flags_they_print() {
         let refusal = "flag provided but not defined: -ginkgo.dry-run\nUsage:\n";
-        assert_eq!(Listing::parse(&format!("{refusal}  -test.v\n")), Listing::Foreign);
-        assert_eq!(Listing::parse(&format!("{refusal}  -ginkgo.dryRun\n")), Listing::Version1);
+        assert_eq!(
+            ListingFailure::parse(&format!("{refusal}  -test.v\n")),
+            ListingFailure::NotGinkgo
+        );
+        assert_eq!(
+            ListingFailure::parse(&format!("{refusal}  -ginkgo.dryRun\n")),
+            ListingFailure::Version1
+        );
         let own = "flag provided but not defined: -x\nUsage:\n  --ginkgo.dry-run\n";
-        assert_eq!(Listing::parse(own), Listing::Failed);
-        assert_eq!(Listing::parse("hello"), Listing::Foreign);
+        assert_eq!(ListingFailure::parse(own), ListingFailure::Failed);
+        assert_eq!(ListingFailure::parse("hello"), ListingFailure::NotGinkgo);
         for repeats in ["ls: unrecognized option '--ginkgo.dry-run'\n", "--ginkgo.dry-run --x\n"] {
-            assert_eq!(Listing::parse(repeats), Listing::Foreign);
+            assert_eq!(ListingFailure::parse(repeats), ListingFailure::NotGinkgo);
         }
     }
 
     #[test]
-    fn versions_look_like_versions() {
+    fn recognizes_version_strings() {
         for version in ["v1.36.2", "v1.37.0-alpha.1.5+abc"] {
             assert!(looks_like_version(version), "{version}");
         }

@@ -4,7 +4,7 @@ use multibeam_ginkgo::spec;
 use multibeam_model::SpecState;
 
 /// Ginkgo's state in the model. The zero value comes from nodes that never ran.
-pub(super) fn state_of(state: spec::SpecState) -> SpecState {
+pub(super) fn from_ginkgo_state(state: spec::SpecState) -> SpecState {
     match state {
         spec::SpecState::Invalid | spec::SpecState::Skipped => SpecState::Skipped,
         spec::SpecState::Pending => SpecState::Pending,
@@ -18,7 +18,7 @@ pub(super) fn state_of(state: spec::SpecState) -> SpecState {
 }
 
 /// The model's state for Ginkgo.
-pub(super) fn state_for(state: SpecState) -> spec::SpecState {
+pub(super) fn to_ginkgo_state(state: SpecState) -> spec::SpecState {
     match state {
         SpecState::Skipped => spec::SpecState::Skipped,
         SpecState::Pending => spec::SpecState::Pending,
@@ -32,24 +32,24 @@ pub(super) fn state_for(state: SpecState) -> spec::SpecState {
 }
 
 /// The part of a failure message that is sent as news. The report has all of it.
-pub(super) fn first_lines(message: &str) -> String {
+pub(super) fn shorten_failure_message(message: &str) -> String {
     // Gomega writes an expectation in four, and the suite's own words before it.
-    const LINES: usize = 12;
-    const BYTES: usize = 600;
+    const MAX_LINES: usize = 12;
+    const MAX_BYTES: usize = 600;
     let text = multibeam_evidence::message::fold(message);
-    let text = text.trim().lines().take(LINES).collect::<Vec<_>>().join("\n");
-    match text.char_indices().find(|(at, _)| *at >= BYTES) {
-        Some((at, _)) => format!("{}…", &text[..at]),
+    let text = text.trim().lines().take(MAX_LINES).collect::<Vec<_>>().join("\n");
+    match text.char_indices().find(|(index, _)| *index >= MAX_BYTES) {
+        Some((index, _)) => format!("{}…", &text[..index]),
         None => text,
     }
 }
 
 /// Whether an API server that does not answer could explain the state.
-pub(super) fn may_be_the_cluster(state: SpecState) -> bool {
+pub(super) fn outage_could_explain(state: SpecState) -> bool {
     matches!(state, SpecState::Failed | SpecState::Panicked | SpecState::TimedOut)
 }
 
 /// Whether a spec has failed for another reason than an interrupt.
-pub(crate) fn is_own_failure(spec: &spec::SpecHeader) -> bool {
+pub(crate) fn is_non_interrupt_failure(spec: &spec::SpecHeader) -> bool {
     spec.state.is_failure() && spec.state != spec::SpecState::Interrupted
 }

@@ -13,13 +13,13 @@ const MAX_HEAD_START: i64 = 1_000_000_000;
 
 /// When a process runs out of time.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Deadline {
+pub(super) struct SuiteDeadline {
     start: GoTime,
     /// The suite's timeout, in nanoseconds.
     timeout: i64,
 }
 
-impl Deadline {
+impl SuiteDeadline {
     /// Reads the first report of a process. `None` if it has no limit.
     pub(super) fn from_report(suite: &SuiteReport) -> Option<Self> {
         #[derive(Deserialize)]
@@ -33,7 +33,7 @@ impl Deadline {
     }
 
     /// Why the target ends, if this spec came too late.
-    pub(super) fn missed_by(self, spec: &SpecHeader) -> Option<String> {
+    pub(super) fn message_if_missed_by(self, spec: &SpecHeader) -> Option<String> {
         let elapsed = GoTime::parse(&spec.start_time)?.since(&self.start);
         let is_late = elapsed >= self.timeout - MAX_HEAD_START.min(self.timeout / 10);
         is_late.then(|| format!("the suite's timeout of {} has elapsed", display(self.timeout)))

@@ -9,26 +9,30 @@ use multibeam_ginkgo::protocol::SpecReport;
 use multibeam_ginkgo::report::Substitute;
 use serde_json::json;
 
-use super::Expected;
+use super::ExpectedSpec;
 
 /// Ginkgo's own descriptions of the specs, with their containers and labels.
 #[derive(Debug, Default)]
-pub(super) struct Descriptions {
+pub(super) struct SpecDescriptions {
     /// The target's admission, compressed. Few processes ever need it.
-    admission: Bytes,
+    compressed_catalog: Bytes,
     dry_run: OnceLock<Option<DryRun>>,
 }
 
-impl Descriptions {
-    pub(super) fn new(admission: Bytes) -> Self {
-        Self { admission, dry_run: OnceLock::new() }
+impl SpecDescriptions {
+    pub(super) fn new(compressed_catalog: Bytes) -> Self {
+        Self { compressed_catalog, dry_run: OnceLock::new() }
     }
 
     /// The report of a spec with this outcome. Without an admission it has only the spec's text and location.
-    pub(super) fn report(&self, spec: &Expected, outcome: &Substitute) -> Option<SpecReport> {
+    pub(super) fn substitute_report(
+        &self,
+        spec: &ExpectedSpec,
+        outcome: &Substitute,
+    ) -> Option<SpecReport> {
         let dry_run = self.dry_run.get_or_init(|| {
-            let admission = zstd::decode_all(&*self.admission).ok()?;
-            Some(Admission::decode(&admission.into()).ok()?.dry_run)
+            let decompressed = zstd::decode_all(&*self.compressed_catalog).ok()?;
+            Some(Admission::decode(&decompressed.into()).ok()?.dry_run)
         });
         let listed = dry_run.as_ref().and_then(|dry_run| dry_run.specs.get(spec.spec.0 as usize));
         let description = listed.map(|listed| listed.raw.clone()).unwrap_or_else(|| {

@@ -9,20 +9,22 @@ use multibeam_ginkgo::protocol::SuiteReport;
 use multibeam_model::outcome::ProcessEnd;
 use nix::sys::signal::Signal;
 
-use crate::suite::last_words::{FAILED_TEST, REPLACED_TRANSPORT, has_finished_tests};
+use crate::suite::crash_output::{
+    FAILED_TEST_PREFIX, REPLACED_TRANSPORT_MESSAGE, has_finished_tests,
+};
 
 /// Exit status of a suite that passed with programmatic focus.
-const FOCUSED: i32 = 197;
+const FOCUS_EXIT_CODE: i32 = 197;
 
 /// The signals with which people, service managers, and the kernel end a process.
-const FROM_OUTSIDE: [Signal; 4] =
+const EXTERNAL_SIGNALS: [Signal; 4] =
     [Signal::SIGKILL, Signal::SIGTERM, Signal::SIGINT, Signal::SIGHUP];
 
 /// How Ginkgo says that it could not ask for the next group.
-const NO_COUNTER: &str = "Failed to iterate over specs";
+const COUNTER_ERROR_MESSAGE: &str = "Failed to iterate over specs";
 
 /// What Go prints below a test in which `-race` has found a data race.
-const RACE: &str = "race detected during execution of test";
+const RACE_MESSAGE: &str = "race detected during execution of test";
 
 /// What a process has reported about its suite at the end.
 #[derive(Clone, Debug)]
@@ -36,27 +38,27 @@ pub(super) struct SuiteEnd {
 
 /// What a process was doing when it ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum At {
+pub(super) enum ProcessPhase {
     /// The process ran a spec, or started its session. That is repeated if it was ended from outside.
-    Repeated,
+    Working,
     /// The process waited for a group, or started while others were running. Other processes can continue without it.
     Waiting,
     /// The process was at the end of its suite. That is not repeated.
-    Rest,
+    Finishing,
 }
 
 /// A process that is gone.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Ending<'a> {
+pub(super) struct ExitContext<'a> {
     pub(super) end: ProcessEnd,
     /// Whether the process was stopped.
     pub(super) stopped: bool,
     /// Whether the process's suite has a known reason to be failed: a failure was reported, counted or not, or the
     /// process was recalled.
-    pub(super) has_reason: bool,
+    pub(super) has_known_cause: bool,
     /// What the process reported at the end, if it got that far.
     pub(super) suite: Option<&'a SuiteEnd>,
-    pub(super) at: At,
+    pub(super) phase: ProcessPhase,
     /// The end of the process's output outside of specs and suite nodes.
     pub(super) output: &'a str,
 }
@@ -72,19 +74,21 @@ impl From<&SuiteReport> for SuiteEnd {
     }
 }
 
-impl Ending<'_> {
+impl ExitContext<'_> {
     /// Whether the process has ended by itself before the end of its suite.
     pub(super) fn has_crashed(&self) -> bool {
         let by_itself = match self.end {
             ProcessEnd::Exit(_) => true,
-            ProcessEnd::Signal(signal) => !FROM_OUTSIDE.iter().any(|known| *known as i32 == signal),
+            ProcessEnd::Signal(signal) => {
+                !EXTERNAL_SIGNALS.iter().any(|external| *external as i32 == signal)
+            }
             ProcessEnd::LeaseExpired | ProcessEnd::NotStarted => false,
         };
         by_itself && !self.stopped && self.suite.is_none()
     }
 
     /// How the process failed, in words that follow its name, if no report of its own shows that.
-    pub(super) fn failure(&self) -> Option<String> {
+    pub(super) fn describe_unreported_failure(&self) -> Option<String> {
         let end = self.end;
         // A stop explains a signal and a failed suite, and nothing else.
         let has_exited = self.suite.is_some() && matches!(end, ProcessEnd::Exit(_));
@@ -93,34 +97,37 @@ impl Ending<'_> {
         {
             return None;
         }
-        let is_cut_off = match self.suite {
-            Some(suite) => suite.reasons.iter().any(|reason| reason.starts_with(NO_COUNTER)),
+        let lost_connection = match self.suite {
+            Some(suite) => {
+                suite.reasons.iter().any(|reason| reason.starts_with(COUNTER_ERROR_MESSAGE))
+            }
             None => self.has_crashed() && has_finished_tests(self.output),
         };
-        if is_cut_off && !self.stopped {
-            return Some(REPLACED_TRANSPORT.to_owned());
+        if lost_connection && !self.stopped {
+            return Some(REPLACED_TRANSPORT_MESSAGE.to_owned());
         }
         let Some(suite) = self.suite else {
-            let has_failed = self.has_crashed() || self.at == At::Rest;
+            let has_failed = self.has_crashed() || self.phase == ProcessPhase::Finishing;
             return has_failed.then(|| format!("ended before its suite was over ({end})"));
         };
-        let unknown = !suite.succeeded && !self.has_reason && !self.stopped;
+        let is_unexplained = !suite.succeeded && !self.has_known_cause && !self.stopped;
         match end {
-            _ if unknown && suite.reasons.is_empty() => {
+            _ if is_unexplained && suite.reasons.is_empty() => {
                 Some("says that its suite failed, and not why".to_owned())
             }
-            _ if unknown => Some(format!("failed: {}", suite.reasons.join(", "))),
+            _ if is_unexplained => Some(format!("failed: {}", suite.reasons.join(", "))),
             ProcessEnd::Exit(0) => None,
-            ProcessEnd::Exit(FOCUSED) if suite.succeeded && suite.focused => None,
-            ProcessEnd::Exit(1) if !suite.succeeded => self.failed_tests(),
+            ProcessEnd::Exit(FOCUS_EXIT_CODE) if suite.succeeded && suite.focused => None,
+            ProcessEnd::Exit(1) if !suite.succeeded => self.describe_go_test_failure(),
             _ => Some(format!("failed after its suite was over ({end})")),
         }
     }
 
     /// What failed in addition to `RunSpecs`, whose reason is known. The exit status is the same for both.
-    fn failed_tests(&self) -> Option<String> {
-        let failed = self.output.lines().filter(|line| line.starts_with(FAILED_TEST)).count();
-        if self.output.contains(RACE) {
+    fn describe_go_test_failure(&self) -> Option<String> {
+        let failed =
+            self.output.lines().filter(|line| line.starts_with(FAILED_TEST_PREFIX)).count();
+        if self.output.contains(RACE_MESSAGE) {
             Some("has a data race".to_owned())
         } else {
             (failed > 1).then(|| "failed in a test beside its specs".to_owned())
@@ -136,85 +143,113 @@ mod tests {
         SuiteEnd { succeeded, focused: false, reasons: Vec::new() }
     }
 
-    fn ended(end: ProcessEnd, suite: Option<&SuiteEnd>) -> Ending<'_> {
-        Ending { end, stopped: false, has_reason: false, suite, at: At::Rest, output: "FAIL" }
+    fn exit_context(end: ProcessEnd, suite: Option<&SuiteEnd>) -> ExitContext<'_> {
+        ExitContext {
+            end,
+            stopped: false,
+            has_known_cause: false,
+            suite,
+            phase: ProcessPhase::Finishing,
+            output: "FAIL",
+        }
     }
 
     /// One row: what is known, and how the process failed, if no other report shows that.
-    fn check(what: &str, ending: Ending<'_>, expected: Option<&str>) {
-        assert_eq!(ending.failure().as_deref(), expected, "{what}");
+    fn check(case: &str, context: ExitContext<'_>, expected: Option<&str>) {
+        assert_eq!(context.describe_unreported_failure().as_deref(), expected, "{case}");
     }
 
     #[test]
-    fn a_process_that_came_to_the_end_of_its_suite() {
+    fn classifies_exits_after_the_end_of_the_suite() {
         use ProcessEnd::{Exit, Signal};
 
         let (passed, failed) = (suite(true), suite(false));
         let focused = SuiteEnd { focused: true, ..passed.clone() };
         let timed_out = SuiteEnd { reasons: vec!["Suite Timeout Elapsed".into()], ..suite(false) };
-        let of = |end, suite| ended(end, Some(suite));
-        let known = |end, suite, output| Ending { has_reason: true, output, ..of(end, suite) };
+        let ended_with = |end, suite| exit_context(end, Some(suite));
+        let with_known_cause = |end, suite, output| ExitContext {
+            has_known_cause: true,
+            output,
+            ..ended_with(end, suite)
+        };
         let specs = "--- FAIL: TestSpecs (0.10s)\nFAIL";
         let race = "--- FAIL: TestSpecs (0.10s)\n    race detected during execution of test\nFAIL";
         let other = "--- FAIL: TestSpecs (0.10s)\n--- FAIL: TestOther (0.00s)\nFAIL";
         let after = |end: &str| format!("failed after its suite was over ({end})");
 
-        check("passed", of(Exit(0), &passed), None);
-        check("race, other test, TestMain", of(Exit(1), &passed), Some(&after("exit status 1")));
-        check("panic after the suite", of(Exit(2), &passed), Some(&after("exit status 2")));
-        check("race after the tests", of(Exit(66), &passed), Some(&after("exit status 66")));
-        check("killed", of(Signal(9), &passed), Some(&after("killed by signal 9")));
-        check("crashed", of(Signal(11), &passed), Some(&after("killed by signal 11")));
-        check("passed, with focus in the source", of(Exit(197), &focused), None);
-        check("197 without focus", of(Exit(197), &passed), Some(&after("exit status 197")));
-        check("a reported failure", known(Exit(1), &failed, specs), None);
+        check("passed", ended_with(Exit(0), &passed), None);
+        check(
+            "race, other test, TestMain",
+            ended_with(Exit(1), &passed),
+            Some(&after("exit status 1")),
+        );
+        check("panic after the suite", ended_with(Exit(2), &passed), Some(&after("exit status 2")));
+        check(
+            "race after the tests",
+            ended_with(Exit(66), &passed),
+            Some(&after("exit status 66")),
+        );
+        check("killed", ended_with(Signal(9), &passed), Some(&after("killed by signal 9")));
+        check("crashed", ended_with(Signal(11), &passed), Some(&after("killed by signal 11")));
+        check("passed, with focus in the source", ended_with(Exit(197), &focused), None);
+        check("197 without focus", ended_with(Exit(197), &passed), Some(&after("exit status 197")));
+        check("a reported failure", with_known_cause(Exit(1), &failed, specs), None);
         check(
             "TestMain has a status of its own",
-            known(Exit(3), &failed, specs),
+            with_known_cause(Exit(3), &failed, specs),
             Some(&after("exit status 3")),
         );
-        check("and a race", known(Exit(1), &failed, race), Some("has a data race"));
+        check("and a race", with_known_cause(Exit(1), &failed, race), Some("has a data race"));
         let beside = Some("failed in a test beside its specs");
-        check("and another test", known(Exit(1), &failed, other), beside);
-        check("and a crash", known(Signal(6), &failed, specs), Some(&after("killed by signal 6")));
+        check("and another test", with_known_cause(Exit(1), &failed, other), beside);
+        check(
+            "and a crash",
+            with_known_cause(Signal(6), &failed, specs),
+            Some(&after("killed by signal 6")),
+        );
         for end in [Exit(0), Exit(1)] {
-            let why = Some("failed: Suite Timeout Elapsed");
-            check("the suite's own reason", of(end, &timed_out), why);
-            let why = Some("says that its suite failed, and not why");
-            check("no reason at all", of(end, &failed), why);
+            let expected = Some("failed: Suite Timeout Elapsed");
+            check("the suite's own reason", ended_with(end, &timed_out), expected);
+            let expected = Some("says that its suite failed, and not why");
+            check("no reason at all", ended_with(end, &failed), expected);
         }
     }
 
     #[test]
-    fn a_process_that_ended_before_its_suite() {
+    fn classifies_exits_before_the_end_of_the_suite() {
         use ProcessEnd::{Exit, Signal};
 
-        let at = |at, end| Ending { at, output: "", ..ended(end, None) };
+        let at = |at, end| ExitContext { phase: at, output: "", ..exit_context(end, None) };
         let before = |end: &str| format!("ended before its suite was over ({end})");
         for end in [Signal(9), Signal(15)] {
-            check("its spec is run again", at(At::Repeated, end), None);
+            check("its spec is run again", at(ProcessPhase::Working, end), None);
         }
-        for place in [At::Repeated, At::Waiting, At::Rest] {
-            check("exit with 0", at(place, Exit(0)), Some(&before("exit status 0")));
-            check("exit", at(place, Exit(1)), Some(&before("exit status 1")));
-            check("panic", at(place, Exit(2)), Some(&before("exit status 2")));
-            check("crash", at(place, Signal(11)), Some(&before("killed by signal 11")));
-            let unheard = Ending { output: "--- FAIL: TestSpecs\nFAIL\n", ..at(place, Exit(1)) };
-            check("its messages were lost", unheard, Some(REPLACED_TRANSPORT));
+        for phase in [ProcessPhase::Working, ProcessPhase::Waiting, ProcessPhase::Finishing] {
+            check("exit with 0", at(phase, Exit(0)), Some(&before("exit status 0")));
+            check("exit", at(phase, Exit(1)), Some(&before("exit status 1")));
+            check("panic", at(phase, Exit(2)), Some(&before("exit status 2")));
+            check("crash", at(phase, Signal(11)), Some(&before("killed by signal 11")));
+            let unheard =
+                ExitContext { output: "--- FAIL: TestSpecs\nFAIL\n", ..at(phase, Exit(1)) };
+            check("its messages were lost", unheard, Some(REPLACED_TRANSPORT_MESSAGE));
         }
-        check("others take its place", at(At::Waiting, Signal(9)), None);
+        check("others take its place", at(ProcessPhase::Waiting, Signal(9)), None);
         let killed = before("killed by signal 9");
-        check("nobody ends the suite for it", at(At::Rest, Signal(9)), Some(&killed));
+        check(
+            "nobody ends the suite for it",
+            at(ProcessPhase::Finishing, Signal(9)),
+            Some(&killed),
+        );
     }
 
     #[test]
-    fn a_process_that_was_to_end_or_never_began() {
+    fn classifies_exits_of_stopped_or_unstarted_processes() {
         use ProcessEnd::{Exit, LeaseExpired, NotStarted, Signal};
 
         let (passed, failed) = (suite(true), suite(false));
-        let stopped = |end, suite| Ending { stopped: true, ..ended(end, suite) };
+        let stopped = |end, suite| ExitContext { stopped: true, ..exit_context(end, suite) };
         check("interrupted", stopped(Exit(1), Some(&failed)), None);
-        let race = Ending { output: RACE, ..stopped(Exit(1), Some(&failed)) };
+        let race = ExitContext { output: RACE_MESSAGE, ..stopped(Exit(1), Some(&failed)) };
         check("interrupted after a race", race, Some("has a data race"));
         let after = Some("failed after its suite was over (exit status 1)");
         check("stopped too late to matter", stopped(Exit(1), Some(&passed)), after);
@@ -222,8 +257,8 @@ mod tests {
             for end in [Exit(0), Signal(9)] {
                 check("stopped", stopped(end, suite), None);
             }
-            check("its worker was cut off", ended(LeaseExpired, suite), None);
+            check("its worker was cut off", exit_context(LeaseExpired, suite), None);
         }
-        check("not started", ended(NotStarted, None), None);
+        check("not started", exit_context(NotStarted, None), None);
     }
 }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use multibeam_ginkgo::protocol::{Answer, Request};
 use multibeam_model::Timestamp;
 use multibeam_model::command::{Reply, Report, SuiteNode};
-use multibeam_model::link::{ProcessNews, ProcessOrder, SessionFact};
+use multibeam_model::link::{ProcessEvent, ProcessOrder, SessionFact};
 use multibeam_model::outcome::ProcessEnd;
 
 /// Identifies a request that waits for its answer.
@@ -53,14 +53,14 @@ pub enum Input {
         ticket: Ticket,
     },
     /// The process and all its descendants are gone, and what it has reported was shipped.
-    Ended(Ended),
+    Ended(ProcessExitEvent),
     /// What was shipped because of that is durable, or never will be. This is the last input.
     Closed,
 }
 
 /// How a process has ended.
 #[derive(Debug)]
-pub struct Ended {
+pub struct ProcessExitEvent {
     /// Identifies what is shipped because of the process's end.
     pub ticket: Ticket,
     /// How the process ended.
@@ -92,7 +92,7 @@ pub enum Output {
     /// Answer process 1 with the sum of the reports that were kept for its session.
     GatherReports(Ticket),
     /// Tell the coordinator.
-    News(ProcessNews),
+    News(ProcessEvent),
 }
 
 /// What goes to the ledger.

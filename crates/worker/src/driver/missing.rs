@@ -5,67 +5,69 @@ use multibeam_ginkgo::protocol::{Request, SpecReport};
 use multibeam_ginkgo::report::{GoTime, Substitute};
 use multibeam_ginkgo::spec::{SpecKey, SpecState};
 
-use super::{Driver, Expected, Output, SuiteMap, Ticket};
+use super::{Driver, ExpectedSpec, Output, SuiteMap, Ticket};
 
-const MESSAGE: &str = "the suite process ran this spec but sent no report of it, so its result is unknown (hint: Ginkgo cannot send a report entry whose value has no JSON, such as NaN, a channel, or a function)";
+const MISSING_REPORT_MESSAGE: &str = "the suite process ran this spec but sent no report of it, so its result is unknown (hint: Ginkgo cannot send a report entry whose value has no JSON, such as NaN, a channel, or a function)";
 
 impl Driver {
     /// Takes a request. If it shows that a report is missing, it waits until a substitute is durable.
     pub(super) fn receive(&mut self, ticket: Ticket, request: Request, out: &mut Vec<Output>) {
         let missing = match &request {
-            _ if self.refused || self.leaving || self.postponed.is_some() => None,
-            Request::Counter => self.parallel.unreported().first(),
+            _ if self.has_mismatch || self.is_shutting_down || self.postponed_request.is_some() => {
+                None
+            }
+            Request::Counter => self.parallel.unreported_specs().first(),
             Request::DidRun(report) if report.header.is_spec() => {
                 let key = report.header.key();
-                if self.serial.has_begun() {
-                    passed_by(&self.map, self.serial.unreported(), &key)
+                if self.serial.has_started() {
+                    first_unreported(&self.suite_map, self.serial.unreported_specs(), &key)
                 } else {
-                    passed_by(&self.map, self.parallel.unreported().iter(), &key)
+                    first_unreported(&self.suite_map, self.parallel.unreported_specs().iter(), &key)
                 }
             }
             _ => None,
         };
         match missing.and_then(|expected| self.substitute(expected)) {
             Some(report) => {
-                self.postponed = Some((ticket, request));
-                self.did_run(ticket, report, out);
+                self.postponed_request = Some((ticket, request));
+                self.on_did_run(ticket, report, out);
             }
-            None => self.request(ticket, request, out),
+            None => self.handle_request(ticket, request, out),
         }
     }
 
-    fn substitute(&self, expected: &Expected) -> Option<SpecReport> {
+    fn substitute(&self, expected: &ExpectedSpec) -> Option<SpecReport> {
         let substitute = Substitute {
             state: if expected.selected { SpecState::Failed } else { SpecState::Skipped },
-            message: if expected.selected { MESSAGE } else { "" }.to_owned(),
+            message: if expected.selected { MISSING_REPORT_MESSAGE } else { "" }.to_owned(),
             start_time: GoTime::default(),
             end_time: GoTime::default(),
             parallel_process: self.process.number.0.into(),
             output: String::new(),
         };
-        self.descriptions.report(expected, &substitute)
+        self.descriptions.substitute_report(expected, &substitute)
     }
 
     /// The answer to a substitute is not for the process. It means that the request that waited has its turn.
     pub(super) fn resume_postponed(&mut self, out: &mut Vec<Output>) {
-        while let Some((ticket, _)) = self.postponed
-            && let Some(at) = out
-                .iter()
-                .position(|output| matches!(output, Output::Answer(to, _) if *to == ticket))
-            && let Some((ticket, request)) = self.postponed.take()
+        while let Some((ticket, _)) = self.postponed_request
+            && let Some(index) = out.iter().position(
+                |output| matches!(output, Output::Answer(answered, _) if *answered == ticket),
+            )
+            && let Some((ticket, request)) = self.postponed_request.take()
         {
-            out.remove(at);
+            out.remove(index);
             self.receive(ticket, request, out);
         }
     }
 }
 
 /// The first of these specs, if a report is not about it but about a later one.
-fn passed_by<'a>(
+fn first_unreported<'a>(
     map: &SuiteMap,
-    mut specs: impl Iterator<Item = &'a Expected>,
+    mut specs: impl Iterator<Item = &'a ExpectedSpec>,
     reported: &SpecKey,
-) -> Option<&'a Expected> {
+) -> Option<&'a ExpectedSpec> {
     let first = specs.next().filter(|first| !map.is_report_of(first, reported))?;
     specs.any(|later| map.is_report_of(later, reported)).then_some(first)
 }

@@ -12,22 +12,22 @@ use super::Ticket;
 pub(super) enum Recall {
     /// None was ordered.
     #[default]
-    No,
+    NotOrdered,
     /// The recall was ordered, and a group may still run.
     Ordered,
     /// The process is held between two groups.
     Held(Ticket),
     /// The process was told to abort, and is let go in a moment.
-    Answered(Ticket),
+    AbortSent(Ticket),
     /// The process skips the rest of its list.
-    Over,
+    Released,
 }
 
 // === impl Recall ===
 
 impl Recall {
     pub(super) fn order(&mut self) {
-        if *self == Self::No {
+        if *self == Self::NotOrdered {
             *self = Self::Ordered;
         }
     }
@@ -38,7 +38,7 @@ impl Recall {
     }
 
     /// Records that the process has come to the end of a group. Returns whether it is held there.
-    pub(super) fn holds(&mut self, ticket: Ticket) -> bool {
+    pub(super) fn hold_if_ordered(&mut self, ticket: Ticket) -> bool {
         let holds = *self == Self::Ordered;
         if holds {
             *self = Self::Held(ticket);
@@ -47,32 +47,32 @@ impl Recall {
     }
 
     /// The process asks whether to abort. Returns the request that it is held by, if it is told so now.
-    pub(super) fn asked(&mut self) -> Option<Ticket> {
+    pub(super) fn on_abort_poll(&mut self) -> Option<Ticket> {
         let Self::Held(ticket) = *self else {
             return None;
         };
-        *self = Self::Answered(ticket);
+        *self = Self::AbortSent(ticket);
         Some(ticket)
     }
 
     /// Whether the process was told to abort. It may ask again if it did not get the answer.
-    pub(super) fn is_answered(self) -> bool {
-        matches!(self, Self::Answered(_))
+    pub(super) fn is_abort_sent(self) -> bool {
+        matches!(self, Self::AbortSent(_))
     }
 
     /// Whether the suite may report that it was aborted because of this.
     pub(super) fn may_have_aborted(self) -> bool {
-        matches!(self, Self::Answered(_) | Self::Over)
+        matches!(self, Self::AbortSent(_) | Self::Released)
     }
 
     /// Lets the process go. Returns the request that it was held by.
-    pub(super) fn let_go(&mut self) -> Option<Ticket> {
+    pub(super) fn release(&mut self) -> Option<Ticket> {
         match *self {
-            Self::Held(ticket) | Self::Answered(ticket) => {
-                *self = Self::Over;
+            Self::Held(ticket) | Self::AbortSent(ticket) => {
+                *self = Self::Released;
                 Some(ticket)
             }
-            Self::No | Self::Ordered | Self::Over => None,
+            Self::NotOrdered | Self::Ordered | Self::Released => None,
         }
     }
 }

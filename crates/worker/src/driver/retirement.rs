@@ -4,15 +4,15 @@
 //! another spec. But the coordinator counts on the end of the process. So the process gets no further group. Process 1 would
 //! go on to its serial specs, so it is told to abort between two groups: Ginkgo asks for that before each spec.
 
-use multibeam_model::link::ProcessNews;
+use multibeam_model::link::ProcessEvent;
 
-use super::{Driver, Expected, Output};
+use super::{Driver, ExpectedSpec, Output};
 
 /// How far a process has come on its way to the end.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Retirement {
     #[default]
-    No,
+    NotRetiring,
     /// The process finishes the group that it runs.
     Finishing,
     /// The process begins no further group.
@@ -33,24 +33,26 @@ impl Driver {
         let is_running = self.parallel.is_running() || self.serial.is_running();
         self.retirement = if is_running { Retirement::Finishing } else { Retirement::Done };
         for attempt in self.parallel.drop_queue() {
-            self.journal.tell(ProcessNews::NotRun { attempt }, out);
+            self.output_queue.emit(ProcessEvent::NotRun { attempt }, out);
         }
-        out.extend(self.parallel.no_more());
+        out.extend(self.parallel.close_queue());
     }
 
     /// The spec that the process runs, or is about to.
-    pub(crate) fn running_spec(&self) -> Option<&Expected> {
-        self.running().map(|running| running.spec)
+    pub(crate) fn running_spec(&self) -> Option<&ExpectedSpec> {
+        self.running_group().map(|running| running.spec)
     }
 
     /// The serial spec that the process runs, or is about to.
-    pub(crate) fn running_serial_spec(&self) -> Option<&Expected> {
+    pub(crate) fn running_serial_spec(&self) -> Option<&ExpectedSpec> {
         self.serial.running().map(|running| running.spec)
     }
 
     /// Whether the process is told to abort. One that was interrupted is not, or it would skip its clean-up.
     pub(super) fn aborts_to_retire(&self) -> bool {
-        self.retirement == Retirement::Done && self.process.number.is_first() && self.stop.is_none()
+        self.retirement == Retirement::Done
+            && self.process.number.is_first()
+            && self.stop_mode.is_none()
     }
 
     pub(super) fn is_between_groups(&self) -> bool {

@@ -6,14 +6,14 @@ use multibeam_ginkgo::dryrun::SuiteHeader;
 use multibeam_ginkgo::spec::SpecKey;
 use multibeam_model::{GroupId, ProcessNumber, SpecIndex};
 
-use crate::names::likeness;
+use crate::names::name_similarity;
 
 /// What a suite has to be like, if its processes differ from its discovery.
-pub(super) const SAME_SPECS: &str = "(hint: which specs a suite has and selects must not depend on the process number, the time, or chance)";
+pub(super) const SAME_SPECS_HINT: &str = "(hint: which specs a suite has and selects must not depend on the process number, the time, or chance)";
 
 /// One spec that a group should report.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Expected {
+pub struct ExpectedSpec {
     /// The spec's index in the catalog.
     pub spec: SpecIndex,
     /// What identifies the spec.
@@ -30,9 +30,9 @@ pub struct SuiteMap {
     /// Whether groups are shuffled one by one.
     pub randomize_all: bool,
     /// Parallel groups by `/counter` index.
-    pub parallel: Vec<Vec<Expected>>,
+    pub parallel: Vec<Vec<ExpectedSpec>>,
     /// Serial groups in suite order.
-    pub serial: Vec<Vec<Expected>>,
+    pub serial: Vec<Vec<ExpectedSpec>>,
 }
 
 /// How the suite of a process differs from the discovered one. The text follows the name of the process.
@@ -44,11 +44,11 @@ pub(super) enum Mismatch {
     Seed { found: i64, expected: i64 },
     #[error("has RandomizeAllSpecs set to {0} instead of {expected} (hint: the suite must set it everywhere or nowhere)", expected = !.0)]
     RandomizeAll(bool),
-    #[error("has {found} specs instead of {total} {SAME_SPECS}")]
+    #[error("has {found} specs instead of {total} {SAME_SPECS_HINT}")]
     Total { found: u32, total: usize },
-    #[error("selects {found} specs instead of {nearest} {SAME_SPECS}")]
+    #[error("selects {found} specs instead of {nearest} {SAME_SPECS_HINT}")]
     Selected { found: usize, nearest: usize },
-    #[error("has a spec that discovery did not find: {0:?} {SAME_SPECS}")]
+    #[error("has a spec that discovery did not find: {0:?} {SAME_SPECS_HINT}")]
     UnknownSpec(String),
 }
 
@@ -75,9 +75,9 @@ impl SuiteMap {
         if config.randomize_all_specs != self.randomize_all {
             return Err(Mismatch::RandomizeAll(config.randomize_all_specs));
         }
-        let (total, found) = (self.specs().count(), suite.pre_run_stats);
-        if found.total_specs as usize != total {
-            return Err(Mismatch::Total { found: found.total_specs, total });
+        let (total, stats) = (self.specs().count(), suite.pre_run_stats);
+        if stats.total_specs as usize != total {
+            return Err(Mismatch::Total { found: stats.total_specs, total });
         }
         // The filters of process 1 exclude the serial specs of other clusters.
         let excluded = if process.is_first() { usize::MAX } else { 0 };
@@ -93,23 +93,23 @@ impl SuiteMap {
         suite: &SuiteHeader,
         excluded: usize,
     ) -> Result<usize, Mismatch> {
-        let all = self.specs().filter(|spec| spec.selected).count();
-        let expected = all.saturating_sub(excluded);
-        let found = suite.pre_run_stats.specs_that_will_run as usize;
-        if !(expected..=all).contains(&found) {
-            let nearest = found.clamp(expected, all);
-            return Err(Mismatch::Selected { found, nearest });
+        let total_selected = self.specs().filter(|spec| spec.selected).count();
+        let expected = total_selected.saturating_sub(excluded);
+        let actual = suite.pre_run_stats.specs_that_will_run as usize;
+        if !(expected..=total_selected).contains(&actual) {
+            let nearest = actual.clamp(expected, total_selected);
+            return Err(Mismatch::Selected { found: actual, nearest });
         }
-        Ok(found - expected)
+        Ok(actual - expected)
     }
 
     /// How many selected specs the filters of a process 1 with this serial share exclude.
-    pub(super) fn excluded_by(&self, share: &[GroupId]) -> usize {
-        let own: BTreeSet<usize> =
+    pub(super) fn count_excluded_specs(&self, share: &[GroupId]) -> usize {
+        let assigned: BTreeSet<usize> =
             share.iter().filter_map(|group| self.serial_place(*group)).collect();
-        let texts = |is_own: bool| -> BTreeSet<&str> {
+        let texts = |is_assigned: bool| -> BTreeSet<&str> {
             let groups = self.serial.iter().enumerate();
-            let specs = groups.filter(|(place, _)| own.contains(place) == is_own);
+            let specs = groups.filter(|(index, _)| assigned.contains(index) == is_assigned);
             let selected = specs.flat_map(|(_, specs)| specs).filter(|spec| spec.selected);
             selected.map(|spec| spec.key.text.as_str()).collect()
         };
@@ -140,16 +140,17 @@ impl SuiteMap {
 
     /// Whether a report is about this spec. Its name may have changed, unless it is now more like that of another spec
     /// from the same line of the source: Ginkgo sorts those by name, so the process may have another order.
-    pub(super) fn is_report_of(&self, spec: &Expected, reported: &SpecKey) -> bool {
+    pub(super) fn is_report_of(&self, spec: &ExpectedSpec, reported: &SpecKey) -> bool {
         if spec.key.location != reported.location || spec.key.text == reported.text {
             return spec.key == *reported;
         }
-        let own = likeness(&spec.key.text, &reported.text);
-        let mut neighbours = self.specs().filter(|other| other.key.location == reported.location);
-        neighbours.all(|other| likeness(&other.key.text, &reported.text) <= own)
+        let similarity = name_similarity(&spec.key.text, &reported.text);
+        let mut same_location =
+            self.specs().filter(|other| other.key.location == reported.location);
+        same_location.all(|other| name_similarity(&other.key.text, &reported.text) <= similarity)
     }
 
-    fn specs(&self) -> impl Iterator<Item = &Expected> {
+    fn specs(&self) -> impl Iterator<Item = &ExpectedSpec> {
         self.parallel.iter().chain(&self.serial).flatten()
     }
 
@@ -161,14 +162,14 @@ impl SuiteMap {
 
     /// The specs of a parallel group.
     #[must_use]
-    pub fn parallel_group(&self, group: GroupId) -> Option<&[Expected]> {
+    pub fn parallel_group(&self, group: GroupId) -> Option<&[ExpectedSpec]> {
         self.parallel.get(group.0 as usize).map(Vec::as_slice)
     }
 
     /// The index of a serial group in the serial list. Serial groups are numbered after the parallel ones.
     #[must_use]
     pub fn serial_place(&self, group: GroupId) -> Option<usize> {
-        let place = (group.0 as usize).checked_sub(self.parallel.len())?;
-        (place < self.serial.len()).then_some(place)
+        let index = (group.0 as usize).checked_sub(self.parallel.len())?;
+        (index < self.serial.len()).then_some(index)
     }
 }

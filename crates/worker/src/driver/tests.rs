@@ -6,26 +6,26 @@ use std::sync::Arc;
 use multibeam_ginkgo::protocol::{Answer, Request, SpecReport};
 use multibeam_ginkgo::spec::{CodeLocation, SpecKey};
 use multibeam_model::command::Reply;
-use multibeam_model::link::{ProcessNews, ProcessOrder, SessionFact, StopHow};
+use multibeam_model::link::{ProcessEvent, ProcessOrder, SessionFact, StopMode};
 use multibeam_model::outcome::LossCause;
 use multibeam_model::{
     AttemptId, GroupId, ProcessId, ProcessNumber, SessionId, SpecIndex, SpecState, TargetId,
 };
 
-use super::convert::state_of;
-use super::{Driver, Expected, Input, Output, Shipment, SuiteMap, Ticket};
-use multibeam_ginkgo::protocol::NO_GROUP;
+use super::convert::from_ginkgo_state;
+use super::{Driver, ExpectedSpec, Input, Output, Shipment, SuiteMap, Ticket};
+use multibeam_ginkgo::protocol::NO_MORE_GROUPS;
 
 /// A driver with short commands for tests. Keeps all outputs.
-struct Bench {
+struct DriverHarness {
     driver: Driver,
     tickets: u64,
     out: Vec<Output>,
 }
 
-fn expected(index: u32, text: &str, selected: bool) -> Expected {
+fn expected(index: u32, text: &str, selected: bool) -> ExpectedSpec {
     let location = CodeLocation { file: "suite.go".into(), line: index };
-    Expected { spec: SpecIndex(index), key: SpecKey { text: text.into(), location }, selected }
+    ExpectedSpec { spec: SpecIndex(index), key: SpecKey { text: text.into(), location }, selected }
 }
 
 /// Groups a | b, c (Ordered; c unselected) and serial s | t.
@@ -57,7 +57,7 @@ fn report(line: u32, text: &str, state: &str, message: &str) -> Request {
     Request::DidRun(SpecReport::parse(raw.into()).unwrap())
 }
 
-impl Bench {
+impl DriverHarness {
     fn new(number: u32, cluster: Option<&str>) -> Self {
         let process =
             ProcessId { session: SessionId(1), number: ProcessNumber(number), incarnation: 1 };
@@ -89,8 +89,7 @@ impl Bench {
 
     /// Reports a spec, lets the ledger reply, and returns what follows. Only a failed spec waits for the reply.
     fn report(&mut self, request: Request, reply: Reply) -> Vec<Output> {
-        let failed =
-            matches!(&request, Request::DidRun(spec) if state_of(spec.header.state).is_failure());
+        let failed = matches!(&request, Request::DidRun(spec) if from_ginkgo_state(spec.header.state).is_failure());
         let (ticket, mut all) = self.ask(request);
         assert!(
             all.iter()
@@ -111,7 +110,7 @@ fn answer_to(out: &[Output], ticket: Ticket) -> Option<Answer> {
     })
 }
 
-fn news(out: &[Output]) -> Vec<&ProcessNews> {
+fn news(out: &[Output]) -> Vec<&ProcessEvent> {
     out.iter()
         .filter_map(|output| match output {
             Output::News(news) => Some(news),
@@ -122,34 +121,34 @@ fn news(out: &[Output]) -> Vec<&ProcessNews> {
 
 #[test]
 fn a_process_waits_at_the_counter_until_a_group_comes() {
-    let mut bench = Bench::new(2, None);
+    let mut bench = DriverHarness::new(2, None);
     let (ticket, out) = bench.ask(Request::Counter);
-    assert_eq!(news(&out), [&ProcessNews::WantsGroup]);
+    assert_eq!(news(&out), [&ProcessEvent::WantsGroup]);
     assert_eq!(answer_to(&out, ticket), None);
     let out = bench.order(ProcessOrder::HandOut { attempt: attempt(1) });
     assert_eq!(answer_to(&out, ticket), Some(Answer::counter(1)));
     assert_eq!(
         news(&out),
-        [&ProcessNews::Started { attempt: attempt(1) }, &ProcessNews::WantsGroup],
+        [&ProcessEvent::Started { attempt: attempt(1) }, &ProcessEvent::WantsGroup],
         "the next one is wanted while this one runs"
     );
 }
 
 #[test]
 fn a_retried_request_gets_the_same_group() {
-    let mut bench = Bench::new(2, None);
+    let mut bench = DriverHarness::new(2, None);
     bench.order(ProcessOrder::HandOut { attempt: attempt(0) });
     bench.order(ProcessOrder::HandOut { attempt: attempt(1) });
     assert_eq!(bench.answered(Request::Counter), Answer::counter(0));
     assert_eq!(bench.answered(Request::Counter), Answer::counter(0));
     let out = bench.report(report(0, "a", "passed", ""), Reply::Sealed);
-    assert!(news(&out).contains(&&ProcessNews::Sealed { attempt: attempt(0), failed: false }));
+    assert!(news(&out).contains(&&ProcessEvent::Sealed { attempt: attempt(0), failed: false }));
     assert_eq!(bench.answered(Request::Counter), Answer::counter(1));
 }
 
 #[test]
 fn a_spec_that_ran_without_a_report_fails_and_does_not_run_again() {
-    let mut bench = Bench::new(2, None);
+    let mut bench = DriverHarness::new(2, None);
     bench.order(ProcessOrder::HandOut { attempt: attempt(1) });
     bench.order(ProcessOrder::HandOut { attempt: attempt(0) });
     assert_eq!(bench.answered(Request::Counter), Answer::counter(1));
@@ -160,20 +159,20 @@ fn a_spec_that_ran_without_a_report_fails_and_does_not_run_again() {
         assert_eq!((report.state, answer_to(&out, ticket)), (state, None));
         out = bench.input(Input::Shipped { ticket, reply });
     }
-    assert!(news(&out).contains(&&ProcessNews::Sealed { attempt: attempt(1), failed: true }));
+    assert!(news(&out).contains(&&ProcessEvent::Sealed { attempt: attempt(1), failed: true }));
     assert_eq!(answer_to(&out, ticket), Some(Answer::counter(0)));
 }
 
 #[test]
-fn only_a_group_that_has_not_begun_is_given_back() {
-    let mut bench = Bench::new(2, None);
+fn only_a_group_that_has_not_started_is_given_back() {
+    let mut bench = DriverHarness::new(2, None);
     bench.order(ProcessOrder::HandOut { attempt: attempt(0) });
     bench.answered(Request::Counter);
     let out = bench.order(ProcessOrder::TakeBack { attempt: attempt(0) });
     assert_eq!(out, [], "it runs");
     bench.order(ProcessOrder::HandOut { attempt: attempt(1) });
     let out = bench.order(ProcessOrder::TakeBack { attempt: attempt(1) });
-    assert_eq!(news(&out), [&ProcessNews::GivenBack { attempt: attempt(1) }]);
+    assert_eq!(news(&out), [&ProcessEvent::GivenBack { attempt: attempt(1) }]);
     let out = bench.order(ProcessOrder::TakeBack { attempt: attempt(1) });
     assert_eq!(out, [], "it is gone");
     bench.report(report(0, "a", "passed", ""), Reply::Sealed);
@@ -185,40 +184,40 @@ fn only_a_group_that_has_not_begun_is_given_back() {
 }
 
 #[test]
-fn a_seal_says_that_an_earlier_spec_has_failed() {
-    let mut bench = Bench::new(2, None);
+fn the_sealed_event_reports_an_earlier_failure_in_the_group() {
+    let mut bench = DriverHarness::new(2, None);
     bench.order(ProcessOrder::HandOut { attempt: attempt(1) });
     bench.answered(Request::Counter);
     bench.report(report(1, "b", "failed", "no"), Reply::Done);
     let out = bench.report(report(2, "c", "skipped", ""), Reply::Sealed);
-    assert!(news(&out).contains(&&ProcessNews::Sealed { attempt: attempt(1), failed: true }));
+    assert!(news(&out).contains(&&ProcessEvent::Sealed { attempt: attempt(1), failed: true }));
 }
 
 #[test]
 fn another_spec_than_the_assigned_one_is_a_mismatch() {
-    let mut bench = Bench::new(2, None);
+    let mut bench = DriverHarness::new(2, None);
     bench.order(ProcessOrder::HandOut { attempt: attempt(0) });
     bench.answered(Request::Counter);
     let (_, out) = bench.ask(report(1, "b", "passed", ""));
-    assert!(matches!(news(&out)[..], [ProcessNews::Mismatch { .. }]), "{out:?}");
+    assert!(matches!(news(&out)[..], [ProcessEvent::Mismatch { .. }]), "{out:?}");
     let (ticket, out) = bench.ask(report(0, "a", "passed", ""));
     assert_eq!(out, [Output::Answer(ticket, Answer::Ok)], "nothing counts after a mismatch");
 }
 
 #[test]
 fn a_selected_spec_that_was_skipped_did_not_run() {
-    let mut bench = Bench::new(2, None);
+    let mut bench = DriverHarness::new(2, None);
     bench.order(ProcessOrder::HandOut { attempt: attempt(1) });
     bench.answered(Request::Counter);
     let (_, out) = bench.ask(report(1, "b", "skipped", ""));
-    assert_eq!(news(&out), [&ProcessNews::NotRun { attempt: attempt(1) }]);
+    assert_eq!(news(&out), [&ProcessEvent::NotRun { attempt: attempt(1) }]);
     let (ticket, out) = bench.ask(report(2, "c", "skipped", ""));
     assert_eq!(out, [Output::Answer(ticket, Answer::Ok)]);
 }
 
 #[test]
 fn skip_with_a_message_is_a_result() {
-    let mut bench = Bench::new(2, None);
+    let mut bench = DriverHarness::new(2, None);
     bench.order(ProcessOrder::HandOut { attempt: attempt(0) });
     bench.answered(Request::Counter);
     let (_, out) = bench.ask(report(0, "a", "skipped", "not here"));
@@ -230,17 +229,17 @@ fn skip_with_a_message_is_a_result() {
 
 #[test]
 fn the_serial_share_waits_for_the_others_and_the_rest_is_ignored() {
-    let mut bench = Bench::new(1, None);
+    let mut bench = DriverHarness::new(1, None);
     bench.order(ProcessOrder::NoMoreGroups);
-    assert_eq!(bench.answered(Request::Counter), Answer::counter(NO_GROUP), "past the end");
+    assert_eq!(bench.answered(Request::Counter), Answer::counter(NO_MORE_GROUPS), "past the end");
     assert_eq!(bench.answered(Request::HaveNonprimaryProcsFinished), Answer::TooEarly);
     bench.order(ProcessOrder::SerialPhase { attempts: vec![attempt(3)] });
     let (ticket, out) = bench.ask(Request::HaveNonprimaryProcsFinished);
     assert_eq!(answer_to(&out, ticket), Some(Answer::Ok));
-    assert_eq!(news(&out), [&ProcessNews::Started { attempt: attempt(3) }]);
+    assert_eq!(news(&out), [&ProcessEvent::Started { attempt: attempt(3) }]);
     assert_eq!(bench.answered(report(3, "s", "skipped", "")), Answer::Ok, "not its share");
     let out = bench.report(report(4, "t", "passed", ""), Reply::Sealed);
-    assert!(news(&out).contains(&&ProcessNews::Sealed { attempt: attempt(3), failed: false }));
+    assert!(news(&out).contains(&&ProcessEvent::Sealed { attempt: attempt(3), failed: false }));
 }
 
 #[test]
@@ -248,40 +247,40 @@ fn a_stopped_process_may_have_begun_a_serial_spec_outside_of_its_share() {
     for (is_stopped, state, is_mismatch) in
         [(true, "interrupted", false), (true, "failed", true), (false, "passed", true)]
     {
-        let mut bench = Bench::new(1, None);
+        let mut bench = DriverHarness::new(1, None);
         bench.order(ProcessOrder::NoMoreGroups);
         bench.answered(Request::Counter);
         if is_stopped {
-            bench.order(ProcessOrder::Stop(StopHow::Interrupt));
+            bench.order(ProcessOrder::Stop(StopMode::Interrupt));
         }
         bench.order(ProcessOrder::SerialPhase { attempts: Vec::new() });
         bench.answered(Request::HaveNonprimaryProcsFinished);
         let (_, out) = bench.ask(report(3, "s", state, ""));
-        let is_told = news(&out).iter().any(|news| matches!(news, ProcessNews::Mismatch { .. }));
+        let is_told = news(&out).iter().any(|news| matches!(news, ProcessEvent::Mismatch { .. }));
         assert_eq!(is_told, is_mismatch, "{state}");
     }
 }
 
 #[test]
 fn the_start_of_each_serial_group_is_reported_once() {
-    let mut bench = Bench::new(1, None);
+    let mut bench = DriverHarness::new(1, None);
     bench.order(ProcessOrder::NoMoreGroups);
     bench.answered(Request::Counter);
     bench.order(ProcessOrder::SerialPhase { attempts: vec![attempt(2), attempt(3)] });
     bench.answered(Request::HaveNonprimaryProcsFinished);
     let out = bench.report(report(3, "s", "passed", ""), Reply::Sealed);
     assert_eq!(
-        news(&out).iter().filter(|n| matches!(n, ProcessNews::Started { .. })).count(),
+        news(&out).iter().filter(|n| matches!(n, ProcessEvent::Started { .. })).count(),
         1,
         "{out:?}"
     );
     let out = bench.report(report(4, "t", "passed", ""), Reply::Sealed);
-    assert!(!news(&out).iter().any(|n| matches!(n, ProcessNews::Started { .. })), "{out:?}");
+    assert!(!news(&out).iter().any(|n| matches!(n, ProcessEvent::Started { .. })), "{out:?}");
 }
 
 #[test]
 fn other_processes_get_the_before_suite_only_when_it_is_durable() {
-    let mut first = Bench::new(1, None);
+    let mut first = DriverHarness::new(1, None);
     let raw = r#"{"Data":"aGk=","State":"passed"}"#;
     let request = Request::parse("POST", "/before-suite-completed", raw.into()).unwrap();
     let (ticket, out) = first.ask(request);
@@ -289,9 +288,9 @@ fn other_processes_get_the_before_suite_only_when_it_is_durable() {
     let fact = fact.clone();
     assert_eq!(answer_to(&out, ticket), None);
     let out = first.input(Input::Shipped { ticket, reply: Reply::Done });
-    assert_eq!(news(&out), [&ProcessNews::Fact(fact.clone())]);
+    assert_eq!(news(&out), [&ProcessEvent::Fact(fact.clone())]);
 
-    let mut second = Bench::new(2, None);
+    let mut second = DriverHarness::new(2, None);
     assert_eq!(second.answered(Request::BeforeSuiteState), Answer::TooEarly);
     second.input(Input::Fact(fact));
     assert_eq!(second.answered(Request::BeforeSuiteState), Answer::Json(raw.into()));
@@ -299,7 +298,7 @@ fn other_processes_get_the_before_suite_only_when_it_is_durable() {
 
 #[test]
 fn a_failure_while_the_cluster_is_unreachable_is_lost_to_the_cluster() {
-    let mut bench = Bench::new(2, Some("blue"));
+    let mut bench = DriverHarness::new(2, Some("blue"));
     bench.order(ProcessOrder::HandOut { attempt: attempt(1) });
     bench.answered(Request::Counter);
     let (ticket, out) = bench.ask(report(1, "b", "failed", "refused"));
@@ -309,7 +308,7 @@ fn a_failure_while_the_cluster_is_unreachable_is_lost_to_the_cluster() {
     assert!(shipped.cluster_lost);
     let out = bench.input(Input::Shipped { ticket, reply: Reply::Done });
     let cause = LossCause::ClusterLost { cluster: "blue".into() };
-    assert_eq!(news(&out), [&ProcessNews::Lost { attempt: attempt(1), cause }]);
+    assert_eq!(news(&out), [&ProcessEvent::Lost { attempt: attempt(1), cause }]);
     assert_eq!(answer_to(&out, ticket), None, "what comes next would fail as well");
     assert!(out.contains(&Output::AwaitCluster(ticket)));
     let out = bench.input(Input::ClusterBack { ticket });
@@ -318,12 +317,12 @@ fn a_failure_while_the_cluster_is_unreachable_is_lost_to_the_cluster() {
 }
 
 #[test]
-fn a_disruptive_spec_that_leaves_its_api_server_away_has_failed_and_the_next_one_waits() {
-    let (mut bench, name) = (Bench::new(2, Some("blue")), "b [Disruptive]");
+fn a_disruptive_spec_that_leaves_the_api_server_down_fails_and_the_next_spec_waits() {
+    let (mut bench, name) = (DriverHarness::new(2, Some("blue")), "b [Disruptive]");
     let mut map = SuiteMap::clone(&map());
     map.parallel[1][0].key.text = name.to_owned();
     bench.driver = Driver::new(bench.driver.process, Arc::new(map), Some("blue".to_owned()));
-    bench.driver.knows_disruptive = true;
+    bench.driver.isolates_disruptive = true;
     bench.order(ProcessOrder::HandOut { attempt: attempt(1) });
     bench.answered(Request::Counter);
     assert!(bench.driver.runs_disruptive_group());
@@ -337,66 +336,66 @@ fn a_disruptive_spec_that_leaves_its_api_server_away_has_failed_and_the_next_one
 
 #[test]
 fn a_process_that_waits_for_its_cluster_can_be_stopped() {
-    let mut bench = Bench::new(2, Some("blue"));
+    let mut bench = DriverHarness::new(2, Some("blue"));
     bench.order(ProcessOrder::HandOut { attempt: attempt(1) });
     bench.answered(Request::Counter);
     let (ticket, _) = bench.ask(report(1, "b", "failed", "refused"));
     bench.input(Input::ClusterChecked { ticket, unreachable: true });
     bench.input(Input::Shipped { ticket, reply: Reply::Done });
-    let out = bench.order(ProcessOrder::Stop(StopHow::Interrupt));
+    let out = bench.order(ProcessOrder::Stop(StopMode::Interrupt));
     assert_eq!(answer_to(&out, ticket), Some(Answer::Ok));
     assert_eq!(bench.input(Input::ClusterBack { ticket }), []);
 }
 
 #[test]
 fn a_process_that_is_killed_stays_held() {
-    let mut bench = Bench::new(2, Some("blue"));
+    let mut bench = DriverHarness::new(2, Some("blue"));
     bench.order(ProcessOrder::HandOut { attempt: attempt(1) });
     bench.answered(Request::Counter);
     let (ticket, _) = bench.ask(report(1, "b", "failed", "refused"));
     bench.input(Input::ClusterChecked { ticket, unreachable: true });
     bench.input(Input::Shipped { ticket, reply: Reply::Done });
-    let out = bench.order(ProcessOrder::Stop(StopHow::Kill));
+    let out = bench.order(ProcessOrder::Stop(StopMode::Kill));
     assert_eq!(answer_to(&out, ticket), None, "it would begin its next spec");
 }
 
 #[test]
 fn a_process_that_is_killed_is_not_told_that_the_before_suite_is_gone() {
-    let mut bench = Bench::new(2, None);
-    bench.order(ProcessOrder::Stop(StopHow::Kill));
+    let mut bench = DriverHarness::new(2, None);
+    bench.order(ProcessOrder::Stop(StopMode::Kill));
     assert_eq!(bench.answered(Request::BeforeSuiteState), Answer::TooEarly);
     assert_eq!(bench.answered(Request::ReportBeforeSuiteState), Answer::TooEarly);
 }
 
 #[test]
 fn a_failure_on_a_healthy_cluster_counts() {
-    let mut bench = Bench::new(2, Some("blue"));
+    let mut bench = DriverHarness::new(2, Some("blue"));
     bench.order(ProcessOrder::HandOut { attempt: attempt(0) });
     bench.answered(Request::Counter);
     let (ticket, _) = bench.ask(report(0, "a", "failed", "no"));
     bench.input(Input::ClusterChecked { ticket, unreachable: false });
     let out = bench.input(Input::Shipped { ticket, reply: Reply::Sealed });
-    assert!(news(&out).contains(&&ProcessNews::Sealed { attempt: attempt(0), failed: true }));
+    assert!(news(&out).contains(&&ProcessEvent::Sealed { attempt: attempt(0), failed: true }));
 }
 
 #[test]
-fn a_stop_returns_what_has_not_begun_and_lets_the_process_end() {
-    let mut bench = Bench::new(2, None);
+fn a_stop_returns_unstarted_groups_and_lets_the_process_exit() {
+    let mut bench = DriverHarness::new(2, None);
     bench.order(ProcessOrder::HandOut { attempt: attempt(0) });
     bench.answered(Request::Counter);
     bench.order(ProcessOrder::HandOut { attempt: attempt(1) });
-    let out = bench.order(ProcessOrder::Stop(StopHow::Interrupt));
-    assert_eq!(news(&out), [&ProcessNews::NotRun { attempt: attempt(1) }]);
+    let out = bench.order(ProcessOrder::Stop(StopMode::Interrupt));
+    assert_eq!(news(&out), [&ProcessEvent::NotRun { attempt: attempt(1) }]);
     bench.report(report(0, "a", "interrupted", "by user"), Reply::Sealed);
-    assert_eq!(bench.answered(Request::Counter), Answer::counter(NO_GROUP));
+    assert_eq!(bench.answered(Request::Counter), Answer::counter(NO_MORE_GROUPS));
     let out = bench.order(ProcessOrder::HandOut { attempt: attempt(1) });
-    assert_eq!(news(&out), [&ProcessNews::NotRun { attempt: attempt(1) }], "too late");
+    assert_eq!(news(&out), [&ProcessEvent::NotRun { attempt: attempt(1) }], "too late");
     assert_eq!(bench.answered(Request::BeforeSuiteState), Answer::Gone);
 }
 
 #[test]
-fn what_a_worker_interrupts_when_it_shuts_down_does_not_count() {
-    let mut bench = Bench::new(2, None);
+fn specs_interrupted_by_a_worker_shutdown_do_not_count() {
+    let mut bench = DriverHarness::new(2, None);
     bench.order(ProcessOrder::HandOut { attempt: attempt(0) });
     bench.answered(Request::Counter);
     bench.order(ProcessOrder::HandOut { attempt: attempt(1) });
@@ -414,7 +413,7 @@ fn what_a_worker_interrupts_when_it_shuts_down_does_not_count() {
     );
     assert!(news(&out).is_empty(), "the attempt stays open until the report is stored");
     let out = bench.input(Input::Shipped { ticket, reply: Reply::Done });
-    assert_eq!(news(&out), [&ProcessNews::NotRun { attempt: attempt(0) }]);
+    assert_eq!(news(&out), [&ProcessEvent::NotRun { attempt: attempt(0) }]);
     for (state, message) in [("interrupted", "again"), ("skipped", ""), ("passed", "")] {
         let (ticket, out) = bench.ask(report(0, "a", state, message));
         assert_eq!(
@@ -424,23 +423,23 @@ fn what_a_worker_interrupts_when_it_shuts_down_does_not_count() {
         );
     }
     assert_eq!(bench.order(ProcessOrder::HandOut { attempt: attempt(1) }), [], "too late");
-    assert_eq!(bench.answered(Request::Counter), Answer::counter(NO_GROUP));
+    assert_eq!(bench.answered(Request::Counter), Answer::counter(NO_MORE_GROUPS));
 
-    let mut early = Bench::new(2, None);
+    let mut early = DriverHarness::new(2, None);
     early.order(ProcessOrder::HandOut { attempt: attempt(0) });
     early.answered(Request::Counter);
     early.input(Input::Leave);
     let (_, out) = early.ask(report(0, "a", "skipped", ""));
-    assert_eq!(news(&out), [&ProcessNews::NotRun { attempt: attempt(0) }], "it never began");
+    assert_eq!(news(&out), [&ProcessEvent::NotRun { attempt: attempt(0) }], "it never began");
 
-    let mut in_time = Bench::new(2, None);
+    let mut in_time = DriverHarness::new(2, None);
     in_time.order(ProcessOrder::HandOut { attempt: attempt(0) });
     in_time.answered(Request::Counter);
     in_time.input(Input::Leave);
     let out = in_time.report(report(0, "a", "failed", "no"), Reply::Sealed);
-    assert!(news(&out).contains(&&ProcessNews::Sealed { attempt: attempt(0), failed: true }));
+    assert!(news(&out).contains(&&ProcessEvent::Sealed { attempt: attempt(0), failed: true }));
 
-    let mut first = Bench::new(1, None);
+    let mut first = DriverHarness::new(1, None);
     first.input(Input::Leave);
     assert_eq!(first.answered(Request::HaveNonprimaryProcsFinished), Answer::Gone);
     let before = r#"{"State":"interrupted"}"#;
@@ -451,15 +450,15 @@ fn what_a_worker_interrupts_when_it_shuts_down_does_not_count() {
 
 #[test]
 fn facts_given_at_the_start_are_known() {
-    let mut bench = Bench::new(3, None);
+    let mut bench = DriverHarness::new(3, None);
     bench.input(Input::Fact(SessionFact::ReportBeforeSuite { state: SpecState::Passed }));
     let answer = bench.answered(Request::ReportBeforeSuiteState);
     assert_eq!(answer, Answer::Json("\"passed\"".into()));
 }
 
 /// A process that runs group 0 with group 1 queued, and has shipped the report of its only spec.
-fn with_report_on_its_way() -> (Bench, Ticket) {
-    let mut bench = Bench::new(2, None);
+fn with_report_on_its_way() -> (DriverHarness, Ticket) {
+    let mut bench = DriverHarness::new(2, None);
     bench.order(ProcessOrder::HandOut { attempt: attempt(0) });
     bench.order(ProcessOrder::HandOut { attempt: attempt(1) });
     bench.answered(Request::Counter);
@@ -469,27 +468,27 @@ fn with_report_on_its_way() -> (Bench, Ticket) {
 }
 
 #[test]
-fn a_process_goes_on_before_its_report_is_durable_but_its_news_waits() {
+fn a_process_continues_before_its_report_is_durable_but_its_events_wait() {
     let (mut bench, first) = with_report_on_its_way();
     let (ticket, out) = bench.ask(Request::Counter);
     assert_eq!(answer_to(&out, ticket), Some(Answer::counter(1)));
-    assert_eq!(news(&out), Vec::<&ProcessNews>::new(), "an earlier group may have to run again");
+    assert_eq!(news(&out), Vec::<&ProcessEvent>::new(), "an earlier group may have to run again");
     let (second, out) = bench.ask(report(1, "b", "passed", ""));
     assert_eq!(out, [], "two reports are not durable");
 
     let out = bench.input(Input::Shipped { ticket: first, reply: Reply::Sealed });
     let told = news(&out);
-    assert!(matches!(told[0], ProcessNews::SpecDone { .. }), "{told:?}");
-    let sealed = ProcessNews::Sealed { attempt: attempt(0), failed: false };
-    let started = ProcessNews::Started { attempt: attempt(1) };
-    assert_eq!(told[1..], [&sealed, &started, &ProcessNews::WantsGroup]);
+    assert!(matches!(told[0], ProcessEvent::SpecDone { .. }), "{told:?}");
+    let sealed = ProcessEvent::Sealed { attempt: attempt(0), failed: false };
+    let started = ProcessEvent::Started { attempt: attempt(1) };
+    assert_eq!(told[1..], [&sealed, &started, &ProcessEvent::WantsGroup]);
     assert!(matches!(&out[out.len() - 2], Output::Ship(shipped, _) if *shipped == second));
     assert_eq!(answer_to(&out, second), Some(Answer::Ok));
 }
 
 #[test]
-fn a_late_seal_says_that_its_own_group_has_failed() {
-    let mut bench = Bench::new(2, None);
+fn a_late_sealed_event_reports_the_failure_of_its_own_group() {
+    let mut bench = DriverHarness::new(2, None);
     bench.order(ProcessOrder::HandOut { attempt: attempt(1) });
     bench.answered(Request::Counter);
     bench.order(ProcessOrder::HandOut { attempt: attempt(0) });
@@ -497,7 +496,7 @@ fn a_late_seal_says_that_its_own_group_has_failed() {
     let (ticket, _) = bench.ask(report(2, "c", "skipped", ""));
     assert_eq!(bench.answered(Request::Counter), Answer::counter(0));
     let out = bench.input(Input::Shipped { ticket, reply: Reply::Sealed });
-    assert!(news(&out).contains(&&ProcessNews::Sealed { attempt: attempt(1), failed: true }));
+    assert!(news(&out).contains(&&ProcessEvent::Sealed { attempt: attempt(1), failed: true }));
 }
 
 #[test]
@@ -513,8 +512,8 @@ fn a_failed_spec_waits_for_the_report_before_it_as_well() {
 }
 
 /// A process 1 that runs the first of its two serial groups.
-fn in_serial_part() -> Bench {
-    let mut bench = Bench::new(1, None);
+fn in_serial_part() -> DriverHarness {
+    let mut bench = DriverHarness::new(1, None);
     bench.order(ProcessOrder::NoMoreGroups);
     bench.answered(Request::Counter);
     bench.order(ProcessOrder::SerialPhase { attempts: vec![attempt(2), attempt(3)] });
@@ -525,11 +524,11 @@ fn in_serial_part() -> Bench {
 #[test]
 fn a_recalled_process_ends_its_group_and_begins_no_other() {
     let mut bench = in_serial_part();
-    assert_eq!(bench.order(ProcessOrder::Stop(StopHow::Recall)), []);
+    assert_eq!(bench.order(ProcessOrder::Stop(StopMode::Recall)), []);
     assert_eq!(bench.answered(Request::ShouldAbort), Answer::Ok, "a spec runs");
     let (held, _) = bench.ask(report(3, "s", "passed", ""));
     let out = bench.input(Input::Shipped { ticket: held, reply: Reply::Sealed });
-    assert!(news(&out).contains(&&ProcessNews::Sealed { attempt: attempt(2), failed: false }));
+    assert!(news(&out).contains(&&ProcessEvent::Sealed { attempt: attempt(2), failed: false }));
     assert_eq!(answer_to(&out, held), None, "it would begin its next spec");
     let (ticket, out) = bench.ask(Request::ShouldAbort);
     assert_eq!(out, [Output::Answer(ticket, Answer::Gone), Output::AwaitAbort(held)]);
@@ -537,31 +536,31 @@ fn a_recalled_process_ends_its_group_and_begins_no_other() {
     let out = bench.input(Input::AbortSeen { ticket: held });
     assert_eq!(out, [Output::Answer(held, Answer::Ok)]);
     let (ticket, out) = bench.ask(report(4, "t", "skipped", ""));
-    assert_eq!(news(&out), [&ProcessNews::NotRun { attempt: attempt(3) }]);
+    assert_eq!(news(&out), [&ProcessEvent::NotRun { attempt: attempt(3) }]);
     assert_eq!(answer_to(&out, ticket), Some(Answer::Ok));
 }
 
 #[test]
 fn a_recalled_process_can_be_stopped_harder() {
     let mut bench = in_serial_part();
-    bench.order(ProcessOrder::Stop(StopHow::Recall));
+    bench.order(ProcessOrder::Stop(StopMode::Recall));
     let (held, _) = bench.ask(report(3, "s", "passed", ""));
     bench.input(Input::Shipped { ticket: held, reply: Reply::Sealed });
-    let out = bench.order(ProcessOrder::Stop(StopHow::Interrupt));
+    let out = bench.order(ProcessOrder::Stop(StopMode::Interrupt));
     assert_eq!(answer_to(&out, held), Some(Answer::Ok));
     assert_eq!(bench.input(Input::AbortSeen { ticket: held }), []);
 }
 
 #[test]
 fn process_1_is_told_when_the_others_have_finished() {
-    let mut first = Bench::new(1, None);
+    let mut first = DriverHarness::new(1, None);
     assert_eq!(first.answered(Request::AggregatedNonprimaryProcsReport), Answer::TooEarly);
     first.order(ProcessOrder::SerialPhase { attempts: Vec::new() });
     let (ticket, out) = first.ask(Request::AggregatedNonprimaryProcsReport);
     assert_eq!(out, [Output::GatherReports(ticket)]);
 
     let end = || Request::parse("POST", "/suite-did-end", "{}".into()).unwrap();
-    let (ticket, out) = Bench::new(2, None).ask(end());
+    let (ticket, out) = DriverHarness::new(2, None).ask(end());
     assert_eq!(out, [Output::KeepReport("{}".into()), Output::Answer(ticket, Answer::Ok)]);
     assert_eq!(first.answered(end()), Answer::Ok, "its own is not of the others");
 }

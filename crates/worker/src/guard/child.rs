@@ -21,7 +21,7 @@ use nix::unistd::getppid;
 use crate::memory;
 
 /// Added to the score by which the kernel chooses a process when memory runs out. 1000 stands for all memory.
-const FIRST_TO_GO: i32 = 500;
+const OOM_SCORE_INCREASE: i32 = 500;
 
 /// Replaces this process with the program. Returns only if that fails.
 pub(super) fn exec(mut args: impl Iterator<Item = OsString>) -> io::Result<Infallible> {
@@ -32,13 +32,13 @@ pub(super) fn exec(mut args: impl Iterator<Item = OsString>) -> io::Result<Infal
     let name = args.next().ok_or_else(missing)?;
     let program = args.next().ok_or_else(missing)?;
     set_pdeathsig(Signal::SIGKILL)?;
-    super::signals::blocked().thread_unblock()?;
+    super::signals::blocked_signals().thread_unblock()?;
     // The guard may have died before the kernel was asked.
     if getppid().as_raw() != guard {
         return Err(io::Error::new(io::ErrorKind::BrokenPipe, "the guard has exited"));
     }
     // Raising the score needs no privileges. Without /proc it stays as it is.
-    if !memory::ends_all_at_once() {
+    if !memory::oom_kills_whole_cgroup() {
         let _ = raise_oom_score();
     }
     Err(Command::new(program).arg0(name).args(args).exec())
@@ -47,5 +47,5 @@ pub(super) fn exec(mut args: impl Iterator<Item = OsString>) -> io::Result<Infal
 fn raise_oom_score() -> io::Result<()> {
     let file = "/proc/self/oom_score_adj";
     let score: i32 = fs::read_to_string(file)?.trim().parse().map_err(io::Error::other)?;
-    fs::write(file, (score + FIRST_TO_GO).min(1000).to_string())
+    fs::write(file, (score + OOM_SCORE_INCREASE).min(1000).to_string())
 }

@@ -45,13 +45,13 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         eprintln!("multibeam: cannot start the suite: {error}");
         return ExitCode::from(126);
     }
-    match Setup::parse(args) {
-        Some(setup) => {
-            setup.run();
+    match GuardArgs::parse(args) {
+        Some(guard_args) => {
+            guard_args.run();
             ExitCode::SUCCESS
         }
         None => {
-            say(&Report::NotStarted(
+            send_report(&Report::NotStarted(
                 "expected guard SPOOL LIMIT LEASE NAME PROGRAM ARGS...".into(),
             ));
             ExitCode::FAILURE
@@ -59,7 +59,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     }
 }
 
-struct Setup {
+struct GuardArgs {
     spool: PathBuf,
     spool_limit: u64,
     lease: BootMillis,
@@ -69,13 +69,13 @@ struct Setup {
 enum Event {
     Order(Order),
     /// The worker has closed its end, or has died.
-    WorkerGone,
+    WorkerDisconnected,
     SuiteEnded(Exit),
     /// The guard has no child left. Orphans become its children, so nothing of the tree is alive.
-    TreeGone,
+    TreeExited,
 }
 
-impl Setup {
+impl GuardArgs {
     fn parse(mut args: impl Iterator<Item = OsString>) -> Option<Self> {
         fn number(arg: Option<OsString>) -> Option<u64> {
             arg?.to_str()?.parse().ok()
@@ -92,7 +92,7 @@ impl Setup {
         // This only fails for the leader of a process group, which the terminal does not reach anyway.
         let _ = setsid();
         let prepared = nix::sys::prctl::set_child_subreaper(true)
-            .and_then(|()| super::signals::blocked().thread_block())
+            .and_then(|()| super::signals::blocked_signals().thread_block())
             .map_err(io::Error::from)
             .and_then(|()| Spool::create(&self.spool, self.spool_limit))
             .and_then(|spool| Ok((spool, io::pipe()?)));
@@ -100,19 +100,19 @@ impl Setup {
             Ok(prepared) => prepared,
             Err(error) => {
                 let spool = self.spool.display();
-                return say(&Report::NotStarted(format!(
+                return send_report(&Report::NotStarted(format!(
                     "cannot write to the spool file {spool}: {error}"
                 )));
             }
         };
         let suite = match start(&self.command, input) {
             Ok(suite) => suite,
-            Err(error) => return say(&Report::NotStarted(error.to_string())),
+            Err(error) => return send_report(&Report::NotStarted(error.to_string())),
         };
-        say(&Report::Started(suite.as_raw()));
+        send_report(&Report::Started(suite.as_raw()));
 
         let pump = thread::spawn(move || {
-            spool.drain(output, |loss| say(&Report::Lost(loss)));
+            spool.drain(output, |loss| send_report(&Report::Lost(loss)));
             let (_, loss) = spool.finish();
             loss
         });
@@ -126,9 +126,9 @@ impl Setup {
         reaper.join().expect("the reaper does not panic");
         // All writers are dead, so the pump reaches the end of the pipe.
         if let Some(loss) = pump.join().expect("the pump does not panic") {
-            say(&Report::Lost(loss));
+            send_report(&Report::Lost(loss));
         }
-        say(&Report::Ended(exit));
+        send_report(&Report::Ended(exit));
     }
 }
 
@@ -164,7 +164,7 @@ fn forward_orders(events: &Sender<Event>) {
         }
     }
     // The loop may be over by now.
-    let _ = events.send(Event::WorkerGone);
+    let _ = events.send(Event::WorkerDisconnected);
 }
 
 /// Reaps the suite process, and every orphan that this process has adopted.
@@ -180,17 +180,17 @@ fn reap(suite: Pid, events: &Sender<Event>) {
             return;
         }
     }
-    let _ = events.send(Event::TreeGone);
+    let _ = events.send(Event::TreeExited);
 }
 
 /// Waits until nothing of the tree is left. When the suite ends, everything that it has left running is
 /// killed.
 fn supervise(suite: Pid, mut lease: BootMillis, events: &Receiver<Event>) -> Exit {
     // Set as soon as everything has to be killed, with the reason, if the guard knows it.
-    let mut verdict: Option<Exit> = None;
-    let mut ended: Option<Exit> = None;
+    let mut kill_reason: Option<Exit> = None;
+    let mut suite_exit: Option<Exit> = None;
     loop {
-        let wait = match verdict.or(ended) {
+        let wait = match kill_reason.or(suite_exit) {
             Some(_) => {
                 tree::kill_descendants(getpid());
                 KILL_INTERVAL
@@ -199,7 +199,7 @@ fn supervise(suite: Pid, mut lease: BootMillis, events: &Receiver<Event>) -> Exi
         };
         match events.recv_timeout(wait) {
             Ok(Event::Order(Order::Lease(deadline))) => lease = deadline,
-            Ok(Event::Order(Order::Signal(signal))) if ended.is_none() => {
+            Ok(Event::Order(Order::Signal(signal))) if suite_exit.is_none() => {
                 let signal = match signal {
                     Signal::Interrupt => Unix::SIGINT,
                     Signal::Progress => Unix::SIGUSR1,
@@ -208,25 +208,27 @@ fn supervise(suite: Pid, mut lease: BootMillis, events: &Receiver<Event>) -> Exi
                 let _ = kill(suite, signal);
             }
             Ok(Event::Order(Order::Signal(_))) => {}
-            Ok(Event::Order(Order::Kill) | Event::WorkerGone) => {
-                verdict = verdict.or(Some(Exit::Killed));
+            Ok(Event::Order(Order::Kill) | Event::WorkerDisconnected) => {
+                kill_reason = kill_reason.or(Some(Exit::Killed));
             }
-            Ok(Event::SuiteEnded(exit)) => ended = Some(exit),
+            Ok(Event::SuiteEnded(exit)) => suite_exit = Some(exit),
             // If the suite ended by itself, that is reported, even if a kill was ordered meanwhile.
-            Ok(Event::TreeGone) | Err(RecvTimeoutError::Disconnected) => {
-                let by_itself = ended.filter(|exit| *exit != Exit::Signal(Unix::SIGKILL as i32));
-                return by_itself.or(verdict).or(ended).unwrap_or(Exit::GuardLost);
+            Ok(Event::TreeExited) | Err(RecvTimeoutError::Disconnected) => {
+                let natural_exit =
+                    suite_exit.filter(|exit| *exit != Exit::Signal(Unix::SIGKILL as i32));
+                return natural_exit.or(kill_reason).or(suite_exit).unwrap_or(Exit::GuardLost);
             }
             Err(RecvTimeoutError::Timeout) => {}
         }
-        if verdict.is_none() && ended.is_none() && lease.until(BootMillis::now()).is_zero() {
-            verdict = Some(Exit::LeaseExpired);
+        if kill_reason.is_none() && suite_exit.is_none() && lease.until(BootMillis::now()).is_zero()
+        {
+            kill_reason = Some(Exit::LeaseExpired);
         }
     }
 }
 
 /// Sends a report to the worker. If the worker is gone, the other pipe shows that.
-fn say(report: &Report) {
+fn send_report(report: &Report) {
     let mut out = io::stdout().lock();
     let _ = writeln!(out, "{report}").and_then(|()| out.flush());
 }

@@ -11,12 +11,12 @@ use nix::sys::signal::{SigSet, Signal};
 const INTERRUPTS: [Signal; 2] = [Signal::SIGINT, Signal::SIGTERM];
 
 /// The signals that a guard blocks, and its suite must not.
-pub(super) fn blocked() -> SigSet {
+pub(super) fn blocked_signals() -> SigSet {
     INTERRUPTS.into_iter().chain([Signal::SIGHUP]).collect()
 }
 
 /// Whether somebody has sent an interrupt to the guard with this process id.
-pub(crate) fn has_interrupt(guard: u32) -> bool {
+pub(crate) fn has_pending_interrupt(guard: u32) -> bool {
     let status = fs::read_to_string(format!("/proc/{guard}/status")).unwrap_or_default();
     let pending = status.lines().find_map(|line| line.strip_prefix("ShdPnd:"));
     let pending = pending.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or(0);

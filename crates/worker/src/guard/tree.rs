@@ -9,7 +9,7 @@ use nix::unistd::Pid;
 /// Kills every descendant of `ancestor` that exists at this moment. New ones may appear meanwhile, so this is
 /// called until nothing is left.
 pub(super) fn kill_descendants(ancestor: Pid) {
-    for pid in descendants(ancestor.as_raw(), &parents()) {
+    for pid in descendants(ancestor.as_raw(), &parent_pids()) {
         // It may be gone already.
         let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
     }
@@ -17,7 +17,7 @@ pub(super) fn kill_descendants(ancestor: Pid) {
 
 /// The parent of every process, by process id.
 #[must_use]
-pub fn parents() -> BTreeMap<i32, i32> {
+pub fn parent_pids() -> BTreeMap<i32, i32> {
     let Ok(entries) = fs::read_dir("/proc") else {
         return BTreeMap::new();
     };
@@ -38,16 +38,16 @@ fn parent(stat: &[u8]) -> Option<i32> {
 
 /// All descendants of a process.
 pub(crate) fn descendants(ancestor: i32, parents: &BTreeMap<i32, i32>) -> BTreeSet<i32> {
-    let mut found = BTreeSet::new();
+    let mut tree = BTreeSet::new();
     loop {
-        let more = parents.iter().filter(|(pid, parent)| {
-            (**parent == ancestor || found.contains(*parent)) && !found.contains(*pid)
+        let children = parents.iter().filter(|(pid, parent)| {
+            (**parent == ancestor || tree.contains(*parent)) && !tree.contains(*pid)
         });
-        let more: Vec<i32> = more.map(|(pid, _)| *pid).collect();
-        if more.is_empty() {
-            return found;
+        let children: Vec<i32> = children.map(|(pid, _)| *pid).collect();
+        if children.is_empty() {
+            return tree;
         }
-        found.extend(more);
+        tree.extend(children);
     }
 }
 
@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_the_parent_behind_any_name() {
+    fn parses_the_parent_after_any_command_name() {
         assert_eq!(parent(b"12 (sh) S 7 12 12 0"), Some(7));
         assert_eq!(parent(b"12 (a) 9 (b\xff) ) R 3 1"), Some(3));
         assert_eq!(parent(b"12 (sh"), None);
@@ -71,6 +71,6 @@ mod tests {
 
     #[test]
     fn sees_this_process() {
-        assert!(parents().contains_key(&i32::try_from(std::process::id()).unwrap()));
+        assert!(parent_pids().contains_key(&i32::try_from(std::process::id()).unwrap()));
     }
 }

@@ -105,7 +105,7 @@ impl fmt::Display for Report {
         let one_line = |text: &str| text.replace(['\n', '\r'], " ");
         match self {
             Self::Started(pid) => write!(f, "started {pid}"),
-            Self::NotStarted(why) => write!(f, "not-started {}", one_line(why)),
+            Self::NotStarted(reason) => write!(f, "not-started {}", one_line(reason)),
             Self::Ended(Exit::Code(code)) => write!(f, "ended code {code}"),
             Self::Ended(Exit::Signal(signal)) => write!(f, "ended signal {signal}"),
             Self::Ended(Exit::Killed) => write!(f, "ended killed"),
@@ -125,18 +125,18 @@ impl Report {
         let (word, rest) = line.split_once(' ')?;
         Some(match (word, rest) {
             ("started", pid) => Self::Started(pid.parse().ok()?),
-            ("not-started", why) => Self::NotStarted(why.to_owned()),
-            ("lost", what) => {
-                let (bytes, error) = match what.split_once(' ') {
+            ("not-started", reason) => Self::NotStarted(reason.to_owned()),
+            ("lost", details) => {
+                let (bytes, error) = match details.split_once(' ') {
                     Some((bytes, error)) => (bytes, Some(error.to_owned())),
-                    None => (what, None),
+                    None => (details, None),
                 };
                 Self::Lost(Loss { bytes: bytes.parse().ok()?, error })
             }
             ("ended", "killed") => Self::Ended(Exit::Killed),
             ("ended", "lease-expired") => Self::Ended(Exit::LeaseExpired),
             ("ended", "guard-lost") => Self::Ended(Exit::GuardLost),
-            ("ended", how) => Self::Ended(match how.split_once(' ')? {
+            ("ended", status) => Self::Ended(match status.split_once(' ')? {
                 ("code", code) => Exit::Code(code.parse().ok()?),
                 ("signal", signal) => Exit::Signal(signal.parse().ok()?),
                 _ => return None,
@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn orders_and_reports_survive_their_lines() {
+    fn orders_and_reports_round_trip() {
         let orders = [
             Order::Lease(BootMillis(u64::MAX)),
             Order::Signal(Signal::Interrupt),
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn other_lines_are_nothing() {
+    fn unknown_lines_do_not_parse() {
         for line in ["", "lease", "lease x", "signal KILL", "kill now"] {
             assert_eq!(Order::parse(line), None, "{line}");
         }

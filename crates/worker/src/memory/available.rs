@@ -3,24 +3,28 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::cgroup::{WholeGroup, entry, groups, read};
+use super::cgroup::{MemoryCgroup, cgroup_ancestors, read_number, table_value};
 
 /// The bytes, by the files below `root`. `None` if these say nothing.
-pub(super) fn below(root: &Path) -> Option<u64> {
+pub(super) fn available_bytes(root: &Path) -> Option<u64> {
     let text = |path| fs::read_to_string(root.join(path)).unwrap_or_default();
-    let (own, mount) = (text("proc/self/cgroup"), root.join("sys/fs/cgroup"));
-    let host = entry(&text("proc/meminfo"), "MemAvailable:").map(|kib| kib << 10);
-    let v1 = groups(&own, "memory", &mount.join("memory")).into_iter().filter_map(left_in_v1);
-    let v2 = groups(&own, "", &mount).into_iter().filter_map(|dir| WholeGroup::at(&dir).memory());
+    let (membership, mount) = (text("proc/self/cgroup"), root.join("sys/fs/cgroup"));
+    let host = table_value(&text("proc/meminfo"), "MemAvailable:").map(|kib| kib << 10);
+    let v1 = cgroup_ancestors(&membership, "memory", &mount.join("memory"))
+        .into_iter()
+        .filter_map(available_in_v1);
+    let v2 = cgroup_ancestors(&membership, "", &mount)
+        .into_iter()
+        .filter_map(|dir| MemoryCgroup::at(&dir).memory());
     v2.map(|memory| memory.limit.saturating_sub(memory.used)).chain(v1).chain(host).min()
 }
 
-fn left_in_v1(group: PathBuf) -> Option<u64> {
+fn available_in_v1(group: PathBuf) -> Option<u64> {
     let stat = fs::read_to_string(group.join("memory.stat")).ok()?;
-    let of = |name| entry(&stat, name).unwrap_or(0);
-    let files = of("total_cache").saturating_sub(of("total_shmem"));
-    let used = read(&group, "memory.usage_in_bytes")?.saturating_sub(files);
-    Some(read(&group, "memory.limit_in_bytes")?.saturating_sub(used))
+    let stat_value = |name| table_value(&stat, name).unwrap_or(0);
+    let page_cache = stat_value("total_cache").saturating_sub(stat_value("total_shmem"));
+    let used = read_number(&group, "memory.usage_in_bytes")?.saturating_sub(page_cache);
+    Some(read_number(&group, "memory.limit_in_bytes")?.saturating_sub(used))
 }
 
 #[cfg(test)]
@@ -36,7 +40,7 @@ mod tests {
                 fs::create_dir_all(path.parent().unwrap()).unwrap();
                 fs::write(path, text).unwrap();
             }
-            below(root.path())
+            available_bytes(root.path())
         };
         assert_eq!(with(&[("proc/self/cgroup", "4:cpu,memory:/a/b\n0::/c/d\n")]), None);
         assert_eq!(with(&[("proc/meminfo", "MemFree: 1 kB\nMemAvailable:   8 kB\n")]), Some(8192));

@@ -5,40 +5,40 @@ use std::path::{Component, Path, PathBuf};
 
 /// How much of the limit is kept free: a sixteenth, within these bounds. Without a reserve, the memory could
 /// be used up between two readings.
-const RESERVE: u64 = 16;
+const RESERVE_DIVISOR: u64 = 16;
 const MIN_RESERVE: u64 = 32 << 20;
 const MAX_RESERVE: u64 = 512 << 20;
 
 /// The group whose limit applies to this program.
 #[derive(Debug)]
-pub(super) struct WholeGroup {
+pub(super) struct MemoryCgroup {
     directory: PathBuf,
 }
 
 /// How much memory a group uses and may use, in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Memory {
+pub(super) struct MemoryUsage {
     pub(super) limit: u64,
     /// The bytes in use, without memory that the kernel can reclaim before it kills anything.
     pub(super) used: u64,
 }
 
-// === impl WholeGroup ===
+// === impl MemoryCgroup ===
 
-impl WholeGroup {
+impl MemoryCgroup {
     /// The group of this program.
-    pub(super) fn of_this_program() -> Option<Self> {
+    pub(super) fn for_current_process() -> Option<Self> {
         Self::find(Path::new("/proc/self/cgroup"), Path::new("/sys/fs/cgroup"))
     }
 
     /// Finds the group of a program, from its `/proc/self/cgroup` and the cgroup file system. `None` if the
     /// kernel would kill single processes, or if there is no limit.
-    fn find(own: &Path, mount: &Path) -> Option<Self> {
-        let mut whole = false;
-        for group in &groups(&fs::read_to_string(own).ok()?, "", mount) {
-            whole |= read(group, "memory.oom.group") == Some(1);
-            if read(group, "memory.max").is_some() {
-                return whole.then(|| Self::at(group));
+    fn find(membership_file: &Path, mount: &Path) -> Option<Self> {
+        let mut is_oom_group = false;
+        for group in &cgroup_ancestors(&fs::read_to_string(membership_file).ok()?, "", mount) {
+            is_oom_group |= read_number(group, "memory.oom.group") == Some(1);
+            if read_number(group, "memory.max").is_some() {
+                return is_oom_group.then(|| Self::at(group));
             }
         }
         None
@@ -49,48 +49,49 @@ impl WholeGroup {
     }
 
     /// What the cgroup uses at this moment. `None` once it has no limit.
-    pub(super) fn memory(&self) -> Option<Memory> {
-        let limit = read(&self.directory, "memory.max")?;
-        let current = read(&self.directory, "memory.current")?;
+    pub(super) fn memory(&self) -> Option<MemoryUsage> {
+        let limit = read_number(&self.directory, "memory.max")?;
+        let current = read_number(&self.directory, "memory.current")?;
         let stat = fs::read_to_string(self.directory.join("memory.stat")).ok()?;
-        let of = |name| entry(&stat, name).unwrap_or(0);
+        let stat_value = |name| table_value(&stat, name).unwrap_or(0);
         // Files in memory (`shmem`) count as files, but cannot be written to a disk.
-        let free = of("file").saturating_sub(of("shmem")) + of("slab_reclaimable");
-        Some(Memory { limit, used: current.saturating_sub(free) })
+        let reclaimable =
+            stat_value("file").saturating_sub(stat_value("shmem")) + stat_value("slab_reclaimable");
+        Some(MemoryUsage { limit, used: current.saturating_sub(reclaimable) })
     }
 }
 
 /// The group of a program and those above it, from its `/proc/self/cgroup`. Version 2 has an empty `controller`.
-pub(super) fn groups(own: &str, controller: &str, mount: &Path) -> Vec<PathBuf> {
-    let mut lines = own.lines().filter_map(|line| line.split_once(':')?.1.split_once(":/"));
+pub(super) fn cgroup_ancestors(cgroup: &str, controller: &str, mount: &Path) -> Vec<PathBuf> {
+    let mut lines = cgroup.lines().filter_map(|line| line.split_once(':')?.1.split_once(":/"));
     let Some((_, path)) = lines.find(|(names, _)| names.split(',').any(|name| name == controller))
     else {
         return Vec::new();
     };
     // It is `/../...` if it is outside of what the container sees. Then the container's own group is the root.
-    let below = Path::new(path);
-    let plain = below.components().all(|part| matches!(part, Component::Normal(_)));
-    let own = mount.join(if plain { below } else { Path::new("") });
-    own.ancestors().take_while(|group| group.starts_with(mount)).map(Path::to_owned).collect()
+    let relative = Path::new(path);
+    let is_visible = relative.components().all(|part| matches!(part, Component::Normal(_)));
+    let cgroup = mount.join(if is_visible { relative } else { Path::new("") });
+    cgroup.ancestors().take_while(|group| group.starts_with(mount)).map(Path::to_owned).collect()
 }
 
 /// The number after a name in a table of the kernel.
-pub(super) fn entry(table: &str, name: &str) -> Option<u64> {
+pub(super) fn table_value(table: &str, name: &str) -> Option<u64> {
     let rest = table.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '))?;
     rest.split_whitespace().next()?.parse().ok()
 }
 
 /// A number in a file of a group; `None` for "max".
-pub(super) fn read(group: &Path, name: &str) -> Option<u64> {
+pub(super) fn read_number(group: &Path, name: &str) -> Option<u64> {
     fs::read_to_string(group.join(name)).ok()?.trim().parse().ok()
 }
 
-// === impl Memory ===
+// === impl MemoryUsage ===
 
-impl Memory {
+impl MemoryUsage {
     /// Whether the memory will soon be used up.
-    pub(super) fn is_short(self) -> bool {
-        let reserve = (self.limit / RESERVE).clamp(MIN_RESERVE, MAX_RESERVE);
+    pub(super) fn is_nearly_exhausted(self) -> bool {
+        let reserve = (self.limit / RESERVE_DIVISOR).clamp(MIN_RESERVE, MAX_RESERVE);
         self.used.saturating_add(reserve) > self.limit
     }
 }
@@ -102,28 +103,28 @@ mod tests {
     const GIB: u64 = 1 << 30;
 
     /// Nested groups, each with its limit and whether all its processes are killed together.
-    fn find(own: &str, groups: &[(&str, &str, &str)]) -> Option<PathBuf> {
+    fn find(own_path: &str, groups: &[(&str, &str, &str)]) -> Option<PathBuf> {
         let mount = tempfile::tempdir().unwrap();
-        for (path, limit, whole) in groups {
+        for (path, limit, oom_group) in groups {
             let group = mount.path().join(path);
             fs::create_dir_all(&group).unwrap();
             fs::write(group.join("memory.max"), limit).unwrap();
-            fs::write(group.join("memory.oom.group"), whole).unwrap();
+            fs::write(group.join("memory.oom.group"), oom_group).unwrap();
         }
         let file = mount.path().join("self");
-        fs::write(&file, format!("12:pids:/x\n0::{own}\n")).unwrap();
-        let found = WholeGroup::find(&file, mount.path())?;
-        Some(found.directory.strip_prefix(mount.path()).unwrap().to_owned())
+        fs::write(&file, format!("12:pids:/x\n0::{own_path}\n")).unwrap();
+        let cgroup = MemoryCgroup::find(&file, mount.path())?;
+        Some(cgroup.directory.strip_prefix(mount.path()).unwrap().to_owned())
     }
 
     #[test]
-    fn a_container_ends_as_a_whole() {
+    fn a_container_is_oom_killed_as_a_whole() {
         assert_eq!(find("/", &[("", "4294967296\n", "1\n")]), Some("".into()));
         assert_eq!(find("/../../pod/it", &[("", "4294967296\n", "1\n")]), Some("".into()));
     }
 
     #[test]
-    fn the_nearest_limit_counts_and_every_group_below_it() {
+    fn the_nearest_limit_applies_with_the_oom_group_of_any_cgroup_below_it() {
         let slice = ("a", "4294967296", "0");
         assert_eq!(find("/a/b", &[slice, ("a/b", "max", "1")]), Some("a".into()));
         assert_eq!(find("/a/b", &[slice, ("a/b", "max", "0")]), None);
@@ -133,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_kernel_takes_back_by_itself_is_not_in_use() {
+    fn reclaimable_memory_does_not_count_as_used() {
         let group = tempfile::tempdir().unwrap();
         let write = |name: &str, text: String| fs::write(group.path().join(name), text).unwrap();
         write("memory.max", format!("{}\n", 4 * GIB));
@@ -142,9 +143,9 @@ mod tests {
             "memory.stat",
             format!("anon 5\nfile {}\nshmem {GIB}\nslab_reclaimable 7\n", 2 * GIB),
         );
-        let memory = WholeGroup::at(group.path()).memory().unwrap();
-        assert_eq!(memory, Memory { limit: 4 * GIB, used: 3 * GIB - 7 });
-        assert!(!memory.is_short());
-        assert!(Memory { limit: 4 * GIB, used: 4 * GIB - (100 << 20) }.is_short());
+        let memory = MemoryCgroup::at(group.path()).memory().unwrap();
+        assert_eq!(memory, MemoryUsage { limit: 4 * GIB, used: 3 * GIB - 7 });
+        assert!(!memory.is_nearly_exhausted());
+        assert!(MemoryUsage { limit: 4 * GIB, used: 4 * GIB - (100 << 20) }.is_nearly_exhausted());
     }
 }

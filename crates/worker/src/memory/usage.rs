@@ -6,20 +6,23 @@ use std::fs;
 use crate::guard::tree;
 
 /// The memory of each process and its descendants in bytes, without files that the kernel can drop.
-pub(super) fn of_trees(pids: impl Iterator<Item = i32>, parents: &BTreeMap<i32, i32>) -> Vec<u64> {
-    let of_tree = |pid: i32| {
-        let below = tree::descendants(pid, parents);
-        below.iter().chain([&pid]).map(|pid| of_process(*pid).unwrap_or(0)).sum()
+pub(super) fn bytes_per_tree(
+    pids: impl Iterator<Item = i32>,
+    parents: &BTreeMap<i32, i32>,
+) -> Vec<u64> {
+    let tree_bytes = |pid: i32| {
+        let descendant_pids = tree::descendants(pid, parents);
+        descendant_pids.iter().chain([&pid]).map(|pid| process_bytes(*pid).unwrap_or(0)).sum()
     };
-    pids.map(of_tree).collect()
+    pids.map(tree_bytes).collect()
 }
 
-fn of_process(pid: i32) -> Option<u64> {
+fn process_bytes(pid: i32) -> Option<u64> {
     let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-    Some(in_status(&status))
+    Some(parse_status_bytes(&status))
 }
 
-fn in_status(status: &str) -> u64 {
+fn parse_status_bytes(status: &str) -> u64 {
     let kib = |line: &str| {
         let (name, value) = line.split_once(':')?;
         let counts = ["RssAnon", "RssShmem", "VmSwap"].contains(&name);
@@ -36,13 +39,13 @@ mod tests {
     fn files_do_not_count() {
         let status = "Name:\tRssAnon\nVmRSS:\t 900 kB\nRssAnon:\t 300 kB\nRssFile:\t 500 kB\n\
                       RssShmem:\t 100 kB\nVmSwap:\t 7 kB\nThreads:\t3\n";
-        assert_eq!(in_status(status), 407 << 10);
+        assert_eq!(parse_status_bytes(status), 407 << 10);
     }
 
     #[test]
     fn this_process_uses_memory() {
         let pid = i32::try_from(std::process::id()).unwrap();
-        let used = of_trees([pid].into_iter(), &tree::parents());
+        let used = bytes_per_tree([pid].into_iter(), &tree::parent_pids());
         assert!(used[0] > 100 << 10, "{used:?}");
     }
 }

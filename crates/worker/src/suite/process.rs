@@ -18,7 +18,7 @@ use crate::spool::{self, Loss};
 
 /// There are few orders, and they are small. A full queue means that the guard does not read them, which ends
 /// with its lease.
-const ORDER_QUEUE: usize = 64;
+const ORDER_QUEUE_CAPACITY: usize = 64;
 
 /// By default, 64 MiB of a suite's output are kept, plus its end.
 pub const DEFAULT_SPOOL_LIMIT: u64 = 64 << 20;
@@ -144,13 +144,13 @@ pub struct Handle {
 pub struct Control {
     orders: mpsc::Sender<Order>,
     /// The process id of the guard.
-    guard: Option<u32>,
+    guard_pid: Option<u32>,
 }
 
 impl Control {
     /// Whether somebody has sent SIGINT or SIGTERM to the guard.
     pub(crate) fn is_guard_interrupted(&self) -> bool {
-        self.guard.is_some_and(crate::guard::signals::has_interrupt)
+        self.guard_pid.is_some_and(crate::guard::signals::has_pending_interrupt)
     }
 
     /// Renews the lease. Orders to a process that has ended are lost without harm.
@@ -224,23 +224,23 @@ impl Handle {
 /// # Errors
 /// [`SpawnError`].
 pub async fn spawn(guard: &GuardProgram, launch: Launch) -> Result<Handle, SpawnError> {
-    spawn_without(guard, launch, &[]).await
+    spawn_without_env(guard, launch, &[]).await
 }
 
 /// Starts a process that does not inherit some environment variables. [`Launch::env`] can still set them.
-pub(crate) async fn spawn_without(
+pub(crate) async fn spawn_without_env(
     guard: &GuardProgram,
     launch: Launch,
-    variables: &[OsString],
+    removed_variables: &[OsString],
 ) -> Result<Handle, SpawnError> {
     let guard_error = |source| SpawnError::Guard { program: guard.program.file().into(), source };
-    let alive = match &launch.alive {
+    let liveness_file = match &launch.alive {
         // The guard does not use its standard error for anything else, and its suite gets a different one.
         Some(file) => file.try_clone().map_err(guard_error)?.into(),
         None => Stdio::null(),
     };
     let mut command = Command::from(guard.program.command());
-    for name in variables {
+    for name in removed_variables {
         command.env_remove(name);
     }
     let mut child = command
@@ -256,25 +256,26 @@ pub(crate) async fn spawn_without(
         .current_dir(&launch.directory)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
-        .stderr(alive)
+        .stderr(liveness_file)
         .spawn()
         .map_err(guard_error)?;
     let stdin = child.stdin.take().expect("standard input was asked for");
     let stdout = child.stdout.take().expect("standard output was asked for");
 
-    let mut reports = Reports { lines: BufReader::new(stdout).lines() };
-    let refused = |reason: String| SpawnError::Suite { program: launch.program.clone(), reason };
+    let mut reports = GuardReportReader { lines: BufReader::new(stdout).lines() };
+    let suite_error =
+        |reason: String| SpawnError::Suite { program: launch.program.clone(), reason };
     let pid = match reports.next().await {
         Some(Report::Started(pid)) => pid,
         Some(Report::NotStarted(reason)) => {
             let _ = child.wait().await;
-            return Err(refused(reason));
+            return Err(suite_error(reason));
         }
-        Some(_) | None => return Err(refused("the guard exited during start-up".to_owned())),
+        Some(_) | None => return Err(suite_error("the guard exited during start-up".to_owned())),
     };
 
-    let (orders_tx, orders_rx) = mpsc::channel(ORDER_QUEUE);
-    let control = Control { orders: orders_tx, guard: child.id() };
+    let (orders_tx, orders_rx) = mpsc::channel(ORDER_QUEUE_CAPACITY);
+    let control = Control { orders: orders_tx, guard_pid: child.id() };
     let (exit_tx, exit_rx) = watch::channel(None);
     let (loss_tx, loss_rx) = watch::channel(None);
     #[expect(
@@ -282,7 +283,7 @@ pub(crate) async fn spawn_without(
         reason = "it ends with the guard, which ends when `orders_tx` is dropped, and must not end \
                   earlier: it reaps the guard and tells the exit"
     )]
-    tokio::spawn(attend(
+    tokio::spawn(relay_guard_io(
         child,
         stdin,
         reports,
@@ -292,11 +293,11 @@ pub(crate) async fn spawn_without(
     Ok(Handle { control, exit: exit_rx, loss: loss_rx, pid, spool: launch.spool })
 }
 
-struct Reports {
+struct GuardReportReader {
     lines: tokio::io::Lines<BufReader<ChildStdout>>,
 }
 
-impl Reports {
+impl GuardReportReader {
     /// The next report; `None` if the guard has exited.
     async fn next(&mut self) -> Option<Report> {
         loop {
@@ -315,10 +316,10 @@ struct Senders {
     loss: watch::Sender<Option<Loss>>,
 }
 
-async fn attend(
+async fn relay_guard_io(
     mut child: Child,
     stdin: ChildStdin,
-    mut reports: Reports,
+    mut reports: GuardReportReader,
     mut orders: mpsc::Receiver<Order>,
     senders: Senders,
 ) {

@@ -7,10 +7,10 @@ use nix::sys::signal::Signal;
 use tokio::sync::broadcast;
 
 /// A console that is further behind loses the oldest reports.
-const MAX_WAITING: usize = 256;
+const MAX_QUEUED_REPORTS: usize = 256;
 
 static REPORTS: LazyLock<broadcast::Sender<Bytes>> =
-    LazyLock::new(|| broadcast::Sender::new(MAX_WAITING));
+    LazyLock::new(|| broadcast::Sender::new(MAX_QUEUED_REPORTS));
 
 /// The JSON of each progress report from now on, without secrets.
 pub fn progress_reports() -> broadcast::Receiver<Bytes> {

@@ -8,12 +8,12 @@ use std::io;
 use bytes::BytesMut;
 use futures::StreamExt as _;
 use futures::stream::{self, BoxStream};
-use multibeam_ginkgo::protocol::rpc::{CONNECT, CONNECTED, Call, Codec};
-use multibeam_ginkgo::protocol::{Answer, MessageError, Received};
+use multibeam_ginkgo::protocol::rpc::{CONNECT_REQUEST, CONNECT_RESPONSE, Call, Codec};
+use multibeam_ginkgo::protocol::{Answer, MessageError, ReceivedBody};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
-use super::socket::accept;
+use super::socket::accept_with_retry;
 
 /// The free space of the input buffer before each read.
 const READ_BYTES: usize = 16 << 10;
@@ -31,9 +31,9 @@ impl Connection {
     /// The clients that greet as Go's RPC does. Other connections are ignored.
     pub fn clients(listener: TcpListener) -> BoxStream<'static, TcpStream> {
         let accepted = stream::unfold(listener, |listener| async {
-            Some((accept(&listener).await, listener))
+            Some((accept_with_retry(&listener).await, listener))
         });
-        accepted.map(greet).buffer_unordered(usize::MAX).flat_map(stream::iter).boxed()
+        accepted.map(handshake).buffer_unordered(usize::MAX).flat_map(stream::iter).boxed()
     }
 
     /// The connection of one of the [clients](Self::clients).
@@ -51,7 +51,7 @@ impl Connection {
     ///
     /// # Errors
     /// [`MessageError`] if no known Ginkgo sends this.
-    pub async fn next_call(&mut self) -> Result<Option<(Call, Received)>, MessageError> {
+    pub async fn next_call(&mut self) -> Result<Option<(Call, ReceivedBody)>, MessageError> {
         loop {
             if let Some(call) = self.codec.read(&mut self.input)? {
                 return Ok(Some(call));
@@ -79,12 +79,12 @@ impl Connection {
     }
 }
 
-async fn greet(mut stream: TcpStream) -> io::Result<TcpStream> {
-    let mut greeting = [0; CONNECT.len()];
+async fn handshake(mut stream: TcpStream) -> io::Result<TcpStream> {
+    let mut greeting = [0; CONNECT_REQUEST.len()];
     stream.read_exact(&mut greeting).await?;
-    if greeting != CONNECT {
+    if greeting != CONNECT_REQUEST {
         return Err(io::ErrorKind::InvalidData.into());
     }
-    stream.write_all(CONNECTED).await?;
+    stream.write_all(CONNECT_RESPONSE).await?;
     Ok(stream)
 }

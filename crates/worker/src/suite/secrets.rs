@@ -19,15 +19,15 @@ const CHUNK_BYTES: u64 = 1 << 20;
 /// Follows the credentials as they are renewed. Clones share what they learn.
 #[derive(Clone, Default)]
 pub(crate) struct Secrets {
-    of_suite: Redactor,
+    suite_redactor: Redactor,
     cluster: Option<Cluster>,
-    learned: Arc<Mutex<Learned>>,
+    runtime_secrets: Arc<Mutex<RuntimeSecrets>>,
     /// The file with what one process prints outside of its reports, and how much of it was searched for masks.
     output: Option<Arc<(PathBuf, AtomicU64)>>,
 }
 
 #[derive(Default)]
-struct Learned {
+struct RuntimeSecrets {
     credentials: Vec<String>,
     masks: Masks,
     /// The redactor for all secrets, unless they have changed.
@@ -35,8 +35,8 @@ struct Learned {
 }
 
 impl Secrets {
-    pub(crate) fn new(of_suite: Redactor, cluster: Option<Cluster>) -> Self {
-        Self { of_suite, cluster, ..Self::default() }
+    pub(crate) fn new(suite_redactor: Redactor, cluster: Option<Cluster>) -> Self {
+        Self { suite_redactor, cluster, ..Self::default() }
     }
 
     /// A clone that also looks for masks in the output file of a process.
@@ -45,32 +45,32 @@ impl Secrets {
     }
 
     /// The redactor for all secrets so far.
-    pub(crate) fn current(&self) -> Redactor {
+    pub(crate) fn current_redactor(&self) -> Redactor {
         // Output that cannot be read cannot be shown either.
-        let _ = self.read_output();
-        let Learned { credentials, masks, redactor } = &mut *self.learned();
+        let _ = self.scan_output_for_masks();
+        let RuntimeSecrets { credentials, masks, redactor } = &mut *self.lock_runtime_secrets();
         let renewed = self.cluster.as_ref().map(Cluster::secrets).unwrap_or_default();
         if renewed != *credentials {
             *credentials = renewed;
             *redactor = None;
         }
-        let new = || self.of_suite.with(credentials).with_declared(masks.values());
-        redactor.get_or_insert_with(new).clone()
+        let build = || self.suite_redactor.with_secrets(credentials).with_declared(masks.values());
+        redactor.get_or_insert_with(build).clone()
     }
 
     /// Lets `read` add masks, and say whether it has.
-    pub(crate) fn learn(&self, read: impl FnOnce(&mut Masks) -> bool) {
-        let mut learned = self.learned();
-        if read(&mut learned.masks) {
-            learned.redactor = None;
+    pub(crate) fn add_masks(&self, read: impl FnOnce(&mut Masks) -> bool) {
+        let mut runtime_secrets = self.lock_runtime_secrets();
+        if read(&mut runtime_secrets.masks) {
+            runtime_secrets.redactor = None;
         }
     }
 
-    fn learned(&self) -> MutexGuard<'_, Learned> {
-        self.learned.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_runtime_secrets(&self) -> MutexGuard<'_, RuntimeSecrets> {
+        self.runtime_secrets.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn read_output(&self) -> io::Result<()> {
+    fn scan_output_for_masks(&self) -> io::Result<()> {
         let Some((path, searched)) = self.output.as_deref() else { return Ok(()) };
         let mut file = File::open(path)?;
         let size = file.metadata()?.len();
@@ -85,7 +85,7 @@ impl Secrets {
                 None if chunk.len() as u64 == CHUNK_BYTES => chunk.len(),
                 None => break,
             };
-            self.learn(|masks| masks.read_text(&chunk[..length]));
+            self.add_masks(|masks| masks.read_text(&chunk[..length]));
             start += length as u64;
         }
         searched.store(start, Ordering::Relaxed);
@@ -94,13 +94,13 @@ impl Secrets {
 
     /// Free text without secrets.
     pub(crate) fn redact<'a>(&self, text: &'a str) -> Cow<'a, str> {
-        self.current().redact(text)
+        self.current_redactor().redact(text)
     }
 
     /// The JSON of a report without secrets.
     pub(crate) fn redact_report(&self, json: Bytes) -> Bytes {
-        self.learn(|masks| masks.read_report(&json));
-        match Cleaner::new(&self.current()).report(&json) {
+        self.add_masks(|masks| masks.read_report(&json));
+        match Cleaner::new(&self.current_redactor()).report(&json) {
             Cow::Owned(cleaned) => cleaned.into(),
             Cow::Borrowed(_) => json,
         }
@@ -109,6 +109,6 @@ impl Secrets {
 
 impl std::fmt::Debug for Secrets {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        self.of_suite.fmt(f)
+        self.suite_redactor.fmt(f)
     }
 }

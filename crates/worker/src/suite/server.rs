@@ -3,7 +3,7 @@
 //! With RPC, a server has only one process (see `rpc`).
 //! With HTTP, every process has its own URL, `http://127.0.0.1:PORT/TOKEN/NUMBER`. The number is needed because `GET
 //! /counter` does not name the process. The token prevents other users of the host from posting results. The
-//! server makes no decisions: it turns requests into [`Incoming`], and writes the answers.
+//! server makes no decisions: it turns requests into [`IncomingRequest`], and writes the answers.
 //!
 //! A wrong or missing answer does harm. For example, a broken connection makes process 1 start its serial
 //! specs at once. So requests that get no answer are held open. End the processes first, and then the server.
@@ -29,7 +29,9 @@ use hyper::service::service_fn;
 use hyper::{Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use multibeam_ginkgo::protocol::rpc::{Codec, NewerFields};
-use multibeam_ginkgo::protocol::{self, Answer, Message, MessageError, Peer, Received, Request};
+use multibeam_ginkgo::protocol::{
+    self, Answer, Message, MessageError, Peer, ReceivedBody, Request,
+};
 use multibeam_model::secrets::Redactor;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, oneshot};
@@ -37,7 +39,8 @@ use tokio::task::JoinSet;
 
 use super::rpc::Connection;
 use super::secrets::Secrets;
-use super::socket::accept;
+use super::socket::accept_with_retry;
+pub use crate::compat::suite_server_names::*;
 
 /// The largest request body that is kept whole, in bytes. This is generous, because a report contains all
 /// output of its spec. A larger report is cut.
@@ -53,9 +56,9 @@ pub(crate) enum Protocol {
 
 impl Protocol {
     /// The variable by which Ginkgo chooses.
-    pub(crate) const VARIABLE: &str = "GINKGO_PARALLEL_PROTOCOL";
+    pub(crate) const ENV_VARIABLE: &str = "GINKGO_PARALLEL_PROTOCOL";
 
-    /// The value of [`Self::VARIABLE`].
+    /// The value of [`Self::ENV_VARIABLE`].
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Http => "HTTP",
@@ -66,7 +69,7 @@ impl Protocol {
 
 /// A request of a suite process.
 #[derive(Debug)]
-pub struct Incoming {
+pub struct IncomingRequest {
     /// The process number in the URL.
     pub process: u32,
     /// The request itself.
@@ -116,7 +119,7 @@ impl Server {
     pub async fn bind() -> io::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let address = listener.local_addr()?;
-        let token = token()?.into();
+        let token = random_token()?.into();
         let (refusals, redactor) = Default::default();
         Ok(Self {
             listener,
@@ -169,15 +172,19 @@ impl Server {
     }
 
     /// Serves until `shutdown` is ready, then drops all connections.
-    pub async fn run(self, incoming: mpsc::Sender<Incoming>, shutdown: impl Future<Output = ()>) {
-        let desk = Arc::new(Desk {
+    pub async fn run(
+        self,
+        incoming: mpsc::Sender<IncomingRequest>,
+        shutdown: impl Future<Output = ()>,
+    ) {
+        let handler = Arc::new(RequestHandler {
             token: self.token,
             body_limit: self.body_limit,
             incoming,
             refusals: self.refusals,
             redactor: self.redactor.0,
             peers: Mutex::default(),
-            unknown_notice: Once::new(),
+            log_unknown_message_once: Once::new(),
         });
         let mut connections = JoinSet::new();
         let mut listener = Some(self.listener);
@@ -185,13 +192,13 @@ impl Server {
             && let Some(listener) = listener.take()
         {
             let codec = Codec::new(self.body_limit, fields);
-            connections.spawn(serve_rpc(listener, codec, process, Arc::clone(&desk)));
+            connections.spawn(serve_rpc(listener, codec, process, Arc::clone(&handler)));
         }
         tokio::pin!(shutdown);
         loop {
             tokio::select! {
-                Some(stream) = async { Some(accept(listener.as_ref()?).await) } => {
-                    connections.spawn(serve_http(stream, Arc::clone(&desk)));
+                Some(stream) = async { Some(accept_with_retry(listener.as_ref()?).await) } => {
+                    connections.spawn(serve_http(stream, Arc::clone(&handler)));
                 }
                 Some(ended) = connections.join_next() => {
                     if let Err(error) = ended && error.is_panic() {
@@ -204,7 +211,7 @@ impl Server {
     }
 }
 
-fn token() -> io::Result<String> {
+fn random_token() -> io::Result<String> {
     use std::io::Read as _;
 
     let mut random = [0u8; 16];
@@ -212,29 +219,34 @@ fn token() -> io::Result<String> {
     Ok(hex::encode(random))
 }
 
-struct Desk {
+struct RequestHandler {
     token: Arc<str>,
     body_limit: usize,
-    incoming: mpsc::Sender<Incoming>,
+    incoming: mpsc::Sender<IncomingRequest>,
     refusals: Option<mpsc::Sender<MessageError>>,
     redactor: Secrets,
     /// The protocol of each process that has begun its suite, by its number.
     peers: Mutex<BTreeMap<u32, Peer>>,
-    unknown_notice: Once,
+    log_unknown_message_once: Once,
 }
 
-async fn serve_rpc(listener: TcpListener, codec: Codec, process: u32, desk: Arc<Desk>) {
+async fn serve_rpc(
+    listener: TcpListener,
+    codec: Codec,
+    process: u32,
+    handler: Arc<RequestHandler>,
+) {
     let mut connection = Connection::accept(listener, codec).await;
-    if let Err(error) = desk.answer_calls(&mut connection, process).await {
+    if let Err(error) = handler.answer_calls(&mut connection, process).await {
         // The connection stays open meanwhile, so that the process waits.
-        desk.refuse(process, error).await;
+        handler.refuse(process, error).await;
     }
 }
 
-async fn serve_http(stream: TcpStream, desk: Arc<Desk>) {
+async fn serve_http(stream: TcpStream, handler: Arc<RequestHandler>) {
     let service = service_fn(move |request| {
-        let desk = Arc::clone(&desk);
-        async move { Ok::<_, Infallible>(desk.answer(request).await) }
+        let handler = Arc::clone(&handler);
+        async move { Ok::<_, Infallible>(handler.answer(request).await) }
     });
     // `writev(false)` puts head and body into one buffer, so that an answer is one write.
     let connection =
@@ -245,20 +257,20 @@ async fn serve_http(stream: TcpStream, desk: Arc<Desk>) {
     }
 }
 
-impl Desk {
+impl RequestHandler {
     async fn answer(&self, request: hyper::Request<Body>) -> Response<Full<Bytes>> {
         let Some((process, path)) = self.route(request.uri().path()) else {
-            return status(StatusCode::NOT_FOUND);
+            return empty_response(StatusCode::NOT_FOUND);
         };
         let (path, method) = (path.to_owned(), request.method().clone());
-        let answer = match self.receive(&path, request.into_body()).await {
-            Ok(Some(body)) => self.decide(process, method.as_str(), &path, body).await,
+        let answer = match self.read_body(&path, request.into_body()).await {
+            Ok(Some(body)) => self.handle_message(process, method.as_str(), &path, body).await,
             // The process is gone.
             Ok(None) => Ok(None),
             Err(error) => Err(error),
         };
         match answer {
-            Ok(answer) => answer.map_or_else(|| status(StatusCode::BAD_REQUEST), respond),
+            Ok(answer) => answer.map_or_else(|| empty_response(StatusCode::BAD_REQUEST), respond),
             Err(error) => self.refuse(process, error).await,
         }
     }
@@ -269,7 +281,7 @@ impl Desk {
         connection: &mut Connection,
         process: u32,
     ) -> Result<(), MessageError> {
-        self.ask(process, Request::Up).await;
+        self.forward(process, Request::Up).await;
         let mut waiting = FuturesUnordered::new();
         loop {
             tokio::select! {
@@ -281,7 +293,7 @@ impl Desk {
                 }
                 next = connection.next_call() => {
                     let Some((call, body)) = next? else { return Ok(()) };
-                    let answer = self.decide(process, call.method, call.path, body);
+                    let answer = self.handle_message(process, call.method, call.path, body);
                     waiting.push(async move { (call, answer.await) });
                 }
             }
@@ -289,12 +301,12 @@ impl Desk {
     }
 
     /// The answer to a message; `None` if the message is unknown and cannot matter.
-    async fn decide(
+    async fn handle_message(
         &self,
         process: u32,
         method: &str,
         path: &str,
-        Received { bytes, cut_at }: Received,
+        ReceivedBody { bytes, cut_at }: ReceivedBody,
     ) -> Result<Option<Answer>, MessageError> {
         let has_reports = protocol::carries_report(path);
         let bytes = if has_reports { self.redactor.redact_report(bytes) } else { bytes };
@@ -303,7 +315,7 @@ impl Desk {
             Message::Request(request) => request,
             Message::Notice => return Ok(Some(Answer::Ok)),
             Message::UnknownNotice => {
-                self.unknown_notice.call_once(|| {
+                self.log_unknown_message_once.call_once(|| {
                     tracing::info!(process, path, "ignoring an unknown message of a suite process");
                 });
                 return Ok(None);
@@ -314,7 +326,7 @@ impl Desk {
                 self.peers().insert(process, peer);
             }
             (Request::EmitOutput(output), _) => {
-                self.redactor.learn(|masks| masks.read_text(output))
+                self.redactor.add_masks(|masks| masks.read_text(output))
             }
             (Request::DidRun(report), Some(limit)) => tracing::error!(
                 "the report of [{}] {} is larger than {} MiB, so its long texts and lists are cut; the report says which",
@@ -325,15 +337,15 @@ impl Desk {
             _ => {}
         }
         let is_counter = matches!(request, Request::Counter);
-        let answer = self.ask(process, request).await;
+        let answer = self.forward(process, request).await;
         Ok(Some(if is_counter { peer.counter(answer) } else { answer }))
     }
 
     /// Passes a request on. Without an answer, this waits for ever.
-    async fn ask(&self, process: u32, request: Request) -> Answer {
+    async fn forward(&self, process: u32, request: Request) -> Answer {
         let (reply, answer) = oneshot::channel();
         // If nobody listens, `reply` is dropped.
-        let _ = self.incoming.send(Incoming { process, request, reply }).await;
+        let _ = self.incoming.send(IncomingRequest { process, request, reply }).await;
         match answer.await {
             Ok(answer) => answer,
             Err(_) => pending().await,
@@ -341,7 +353,11 @@ impl Desk {
     }
 
     /// The body of a request; `None` if it breaks off.
-    async fn receive(&self, path: &str, mut body: Body) -> Result<Option<Received>, MessageError> {
+    async fn read_body(
+        &self,
+        path: &str,
+        mut body: Body,
+    ) -> Result<Option<ReceivedBody>, MessageError> {
         let announced = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
         let mut received = protocol::Body::new(path, self.body_limit, announced)?;
         while let Some(frame) = body.frame().await {
@@ -360,7 +376,7 @@ impl Desk {
             return pending().await;
         }
         tracing::error!(process, %error, "cannot use a message of a suite process");
-        status(match error {
+        empty_response(match error {
             MessageError::TooLarge { .. } => StatusCode::PAYLOAD_TOO_LARGE,
             _ => StatusCode::BAD_REQUEST,
         })
@@ -389,7 +405,7 @@ fn respond(answer: Answer) -> Response<Full<Bytes>> {
     response
 }
 
-fn status(status: StatusCode) -> Response<Full<Bytes>> {
+fn empty_response(status: StatusCode) -> Response<Full<Bytes>> {
     let mut response = Response::new(Full::default());
     *response.status_mut() = status;
     response

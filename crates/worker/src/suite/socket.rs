@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
 
 /// Waits for the next connection.
-pub(super) async fn accept(listener: &TcpListener) -> TcpStream {
+pub(super) async fn accept_with_retry(listener: &TcpListener) -> TcpStream {
     loop {
         match listener.accept().await {
             Ok((stream, _)) => {

@@ -46,13 +46,13 @@ fn wrapped(dir: &TempDir, commands: &str) -> PathBuf {
     script
 }
 
-async fn find(options: &DiscoverOptions) -> Result<Discovery, DiscoverError> {
+async fn discover_or_reuse(options: &DiscoverOptions) -> Result<Discovery, DiscoverError> {
     discover(&guard(), options).await
 }
 
 async fn fails(suite: &Path) -> DiscoverError {
     let dir = tempfile::tempdir().unwrap();
-    find(&options(suite, &dir)).await.unwrap_err()
+    discover_or_reuse(&options(suite, &dir)).await.unwrap_err()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -60,12 +60,13 @@ async fn slow_finds_the_zoo_of_every_version() {
     for version in VERSIONS {
         let dir = tempfile::tempdir().unwrap();
         let options = options(&built(version, "zoo.test"), &dir);
-        let found = find(&options).await.unwrap_or_else(|error| panic!("{version}: {error}"));
-        let catalog = &found.catalog;
+        let discovery =
+            discover_or_reuse(&options).await.unwrap_or_else(|error| panic!("{version}: {error}"));
+        let catalog = &discovery.catalog;
         assert_eq!(catalog.ginkgo.exact, Version::parse(version), "{version}");
         assert_eq!(catalog.suite_version, None, "{version}");
         assert_eq!(catalog.required_tests, [], "{version}");
-        assert!(!found.cached && !catalog.programmatic_focus, "{version}");
+        assert!(!discovery.cached && !catalog.programmatic_focus, "{version}");
 
         let places: Vec<_> =
             catalog.groups.iter().chain(&catalog.serial_groups).flatten().copied().collect();
@@ -82,7 +83,8 @@ async fn slow_finds_the_zoo_of_every_version() {
                 assert_eq!(spec.is_serial(), labelled, "{version}: {}", spec.key());
             }
         }
-        let dry_run = DryRun::parse(&Bytes::from(std::fs::read(&found.dry_run).unwrap())).unwrap();
+        let dry_run =
+            DryRun::parse(&Bytes::from(std::fs::read(&discovery.dry_run).unwrap())).unwrap();
         assert_eq!(dry_run.specs.len(), catalog.specs.len());
     }
 }
@@ -93,27 +95,28 @@ async fn slow_finds_the_shaped_suite_of_every_version_and_keeps_it() {
         let dir = tempfile::tempdir().unwrap();
         let mut options = large(&built(version, "shaped.test"), &dir);
         options.options.args = vec!["--provider=local".into(), "--report-dir=/nowhere".into()];
-        let found = find(&options).await.unwrap_or_else(|error| panic!("{version}: {error}"));
-        let catalog = &found.catalog;
+        let discovery =
+            discover_or_reuse(&options).await.unwrap_or_else(|error| panic!("{version}: {error}"));
+        let catalog = &discovery.catalog;
         assert!(catalog.suite_version.as_ref().is_some_and(|version| version.starts_with("v1.")));
         assert_eq!(catalog.suite_digest.len(), 64);
         assert_eq!(catalog.required_tests.len(), 402, "{version}");
         assert!(catalog.serial_groups.len() > 1, "{version}");
 
-        let again = find(&options).await.unwrap();
+        let again = discover_or_reuse(&options).await.unwrap();
         assert!(again.cached);
-        assert_eq!(again.catalog, found.catalog);
-        assert_eq!(again.dry_run, found.dry_run);
+        assert_eq!(again.catalog, discovery.catalog);
+        assert_eq!(again.dry_run, discovery.dry_run);
 
         // With another seed the specs are the same, but their order is not.
         options.seed = 43;
-        let other = find(&options).await.unwrap();
+        let other = discover_or_reuse(&options).await.unwrap();
         assert!(!other.cached, "the first time, the suite is started to compare");
-        let texts = |found: &Discovery| -> BTreeSet<_> {
-            found.catalog.specs.iter().map(|spec| spec.key()).collect()
+        let texts = |discovery: &Discovery| -> BTreeSet<_> {
+            discovery.catalog.specs.iter().map(|spec| spec.key()).collect()
         };
-        assert_eq!(texts(&other), texts(&found));
-        assert_ne!(other.catalog.specs, found.catalog.specs);
+        assert_eq!(texts(&other), texts(&discovery));
+        assert_ne!(other.catalog.specs, discovery.catalog.specs);
         let leftovers = std::fs::read_dir(&options.cache).unwrap();
         assert_eq!(
             leftovers.count(),
@@ -123,8 +126,8 @@ async fn slow_finds_the_shaped_suite_of_every_version_and_keeps_it() {
     }
 }
 
-fn report_of(found: &Discovery) -> Bytes {
-    std::fs::read(&found.dry_run).unwrap().into()
+fn report_of(discovery: &Discovery) -> Bytes {
+    std::fs::read(&discovery.dry_run).unwrap().into()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -134,19 +137,19 @@ async fn slow_the_order_with_another_seed_can_be_computed() {
         let dir = tempfile::tempdir().unwrap();
         let mut options = options(&built(version, name), &dir);
         options.options.randomize_all = true;
-        let known = find(&options).await.unwrap();
+        let known = discover_or_reuse(&options).await.unwrap();
         for seed in [3, i64::from(i32::MAX)] {
             options.seed = seed;
             let (catalog, report) =
                 reorder(&known.catalog, &report_of(&known), &options.options, seed).unwrap();
-            let found = find(&options).await.unwrap();
-            assert!(!found.cached, "a small suite is always listed");
-            assert!(catalog.to_json() == found.catalog.to_json(), "{version} {name}");
+            let discovery = discover_or_reuse(&options).await.unwrap();
+            assert!(!discovery.cached, "a small suite is always listed");
+            assert!(catalog.to_json() == discovery.catalog.to_json(), "{version} {name}");
             let keys = |report: &Bytes| -> Vec<_> {
                 let specs = DryRun::parse(report).unwrap().specs;
                 specs.iter().map(|spec| (spec.header.key(), spec.selection())).collect()
             };
-            assert_eq!(keys(&report), keys(&report_of(&found)));
+            assert_eq!(keys(&report), keys(&report_of(&discovery)));
         }
     }
 }
@@ -167,16 +170,16 @@ async fn slow_a_new_focus_or_skip_needs_no_listing_unless_the_suite_disagrees() 
     for (number, (focus, skip, is_remembered)) in cases.into_iter().enumerate() {
         let owned = |patterns: &[&str]| patterns.iter().map(ToString::to_string).collect();
         (options.options.focus, options.options.skip) = (owned(focus), owned(skip));
-        let found = find(&options).await.unwrap();
-        assert_eq!(found.cached, is_remembered, "{focus:?}");
+        let discovery = discover_or_reuse(&options).await.unwrap();
+        assert_eq!(discovery.cached, is_remembered, "{focus:?}");
         if is_remembered {
             let anew =
                 DiscoverOptions { cache: dir.path().join(number.to_string()), ..options.clone() };
-            let anew = find(&anew).await.unwrap();
-            assert!(found.catalog == anew.catalog, "{focus:?}");
-            let [found, anew] =
-                [found, anew].map(|found| DryRun::parse(&report_of(&found)).unwrap().suite);
-            assert_eq!(found, anew);
+            let anew = discover_or_reuse(&anew).await.unwrap();
+            assert!(discovery.catalog == anew.catalog, "{focus:?}");
+            let [discovery, anew] = [discovery, anew]
+                .map(|discovery| DryRun::parse(&report_of(&discovery)).unwrap().suite);
+            assert_eq!(discovery, anew);
         }
     }
 }
@@ -188,45 +191,48 @@ async fn slow_the_third_seed_of_a_large_suite_needs_no_listing() {
     let mut options = large(&built(NEWEST, "shaped.test"), &dir);
     for (seed, is_remembered) in [(1, false), (2, false), (3, true)] {
         options.seed = seed;
-        assert_eq!(find(&options).await.unwrap().cached, is_remembered, "{seed}");
+        assert_eq!(discover_or_reuse(&options).await.unwrap().cached, is_remembered, "{seed}");
     }
     let elsewhere = DiscoverOptions { cache: dir.path().join("new"), ..options.clone() };
-    assert!(find(&options).await.unwrap().catalog == find(&elsewhere).await.unwrap().catalog);
+    assert!(
+        discover_or_reuse(&options).await.unwrap().catalog
+            == discover_or_reuse(&elsewhere).await.unwrap().catalog
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn slow_the_second_seed_needs_no_listing_if_somebody_looked_ahead() {
+async fn slow_the_second_seed_needs_no_listing_after_cache_warming() {
     let dir = tempfile::tempdir().unwrap();
     let counted = wrapped(&dir, "case $* in *parallel.total=0*) ;; *) echo >> starts ;; esac");
     let count = || std::fs::read_to_string(dir.path().join("starts")).unwrap().lines().count();
     let binary = inspect(&counted).await.unwrap();
     let small = options(&counted, &dir);
-    assert!(!find(&small).await.unwrap().cached);
+    assert!(!discover_or_reuse(&small).await.unwrap().cached);
     let before = count();
     look_ahead(&guard(), &small, &binary).await.unwrap();
     assert_eq!(count(), before, "a small suite is not remembered");
 
     let mut options = large(&counted, &dir);
-    assert!(!find(&options).await.unwrap().cached);
+    assert!(!discover_or_reuse(&options).await.unwrap().cached);
     let first = count() - before;
     look_ahead(&guard(), &options, &binary).await.unwrap();
     assert_eq!(count(), before + 2 * first, "it is started as for a discovery");
     for seed in [1, 7] {
         options.seed = seed;
-        assert!(find(&options).await.unwrap().cached, "{seed}");
+        assert!(discover_or_reuse(&options).await.unwrap().cached, "{seed}");
     }
     look_ahead(&guard(), &options, &binary).await.unwrap();
     assert_eq!(count(), before + 2 * first + 2, "one short start for each");
 }
 
 #[tokio::test]
-async fn slow_a_remembered_list_is_held_against_the_suite() {
+async fn slow_a_cached_list_is_validated_against_the_suite() {
     let dir = tempfile::tempdir().unwrap();
     let options = options(&wrapped(&dir, "export SHAPED_EXTRA=$(cat extra)"), &dir);
     for (extra, is_remembered) in [(600, false), (600, true), (601, false), (601, true)] {
         std::fs::write(dir.path().join("extra"), extra.to_string()).unwrap();
-        let found = find(&options).await.unwrap();
-        assert_eq!((found.catalog.specs.len(), found.cached), (402 + extra, is_remembered));
+        let discovery = discover_or_reuse(&options).await.unwrap();
+        assert_eq!((discovery.catalog.specs.len(), discovery.cached), (402 + extra, is_remembered));
     }
 }
 
@@ -234,7 +240,7 @@ async fn slow_a_remembered_list_is_held_against_the_suite() {
 async fn slow_a_suite_whose_order_cannot_be_computed_is_started_for_every_seed() {
     let dir = tempfile::tempdir().unwrap();
     let mut options = large(&built(NEWEST, "shaped.test"), &dir);
-    let first = find(&options).await.unwrap();
+    let first = discover_or_reuse(&options).await.unwrap();
     // As if the suite had been different with the first seed.
     let version = first.catalog.suite_version.unwrap();
     let files = std::fs::read_dir(&options.cache).unwrap().map(|file| file.unwrap().path());
@@ -245,9 +251,9 @@ async fn slow_a_suite_whose_order_cannot_be_computed_is_started_for_every_seed()
     std::fs::write(&entry, text.replace(&version, "v1.0.0")).unwrap();
     for seed in [43, 44, 45] {
         options.seed = seed;
-        let found = find(&options).await.unwrap();
-        assert!(!found.cached, "{seed}");
-        assert_eq!(found.catalog.suite_version.as_ref(), Some(&version));
+        let discovery = discover_or_reuse(&options).await.unwrap();
+        assert!(!discovery.cached, "{seed}");
+        assert_eq!(discovery.catalog.suite_version.as_ref(), Some(&version));
     }
 }
 
@@ -255,7 +261,7 @@ async fn slow_a_suite_whose_order_cannot_be_computed_is_started_for_every_seed()
 async fn slow_damaged_caches_are_replaced() {
     let dir = tempfile::tempdir().unwrap();
     let options = large(&built(NEWEST, "shaped.test"), &dir);
-    let found = find(&options).await.unwrap();
+    let discovery = discover_or_reuse(&options).await.unwrap();
     let files: Vec<PathBuf> =
         std::fs::read_dir(&options.cache).unwrap().map(|file| file.unwrap().path()).collect();
     assert_eq!(files.len(), 3);
@@ -269,10 +275,10 @@ async fn slow_damaged_caches_are_replaced() {
                 continue;
             }
             std::fs::write(&file, damaged).unwrap();
-            let again = find(&options).await.unwrap();
+            let again = discover_or_reuse(&options).await.unwrap();
             assert!(!again.cached, "{}", file.display());
-            assert_eq!(again.catalog, found.catalog);
-            assert!(find(&options).await.unwrap().cached);
+            assert_eq!(again.catalog, discovery.catalog);
+            assert!(discover_or_reuse(&options).await.unwrap().cached);
         }
     }
 }
@@ -284,8 +290,8 @@ async fn slow_filters_are_the_suites_own() {
     options.options.skip = vec!["Dangerous".into(), "hostile".into()];
     options.options.label_filter = Some("!red".into());
     options.options.randomize_all = true;
-    let found = find(&options).await.unwrap();
-    let catalog = &found.catalog;
+    let discovery = discover_or_reuse(&options).await.unwrap();
+    let catalog = &discovery.catalog;
     assert_eq!(catalog.filters.skip, ["Dangerous", "hostile"]);
     assert_eq!(catalog.filters.label_filter, "!red");
     assert!(catalog.randomize_all);
@@ -332,13 +338,13 @@ async fn slow_programmatic_focus_is_refused_unless_allowed() {
         let dir = tempfile::tempdir().unwrap();
         let mut options = options(&built(version, "zoo-focused.test"), &dir);
         for _ in 0..2 {
-            let error = find(&options).await.unwrap_err();
+            let error = discover_or_reuse(&options).await.unwrap_err();
             assert!(matches!(error, DiscoverError::ProgrammaticFocus { .. }), "{version}: {error}");
         }
         options.allow_programmatic_focus = true;
-        let found = find(&options).await.unwrap();
-        assert!(found.catalog.programmatic_focus);
-        assert!(found.catalog.selected_specs() < found.catalog.specs.len());
+        let discovery = discover_or_reuse(&options).await.unwrap();
+        assert!(discovery.catalog.programmatic_focus);
+        assert!(discovery.catalog.selected_specs() < discovery.catalog.specs.len());
     }
 }
 
@@ -347,7 +353,7 @@ async fn slow_a_selection_of_nothing_is_an_error() {
     let dir = tempfile::tempdir().unwrap();
     let mut options = options(&built(NEWEST, "zoo.test"), &dir);
     options.options.focus = vec!["no spec is called this".into()];
-    let error = find(&options).await.unwrap_err();
+    let error = discover_or_reuse(&options).await.unwrap_err();
     assert!(matches!(error, DiscoverError::NothingSelected { total, .. } if total > 50), "{error}");
 }
 
@@ -356,15 +362,15 @@ async fn slow_a_suite_that_refuses_its_arguments_says_why() {
     let dir = tempfile::tempdir().unwrap();
     let mut options = options(&built(NEWEST, "zoo.test"), &dir);
     options.options.args = vec!["--no-such-flag=1".into()];
-    let error = find(&options).await.unwrap_err();
+    let error = discover_or_reuse(&options).await.unwrap_err();
     assert!(matches!(error, DiscoverError::DryRunFailed { .. }), "{error}");
     assert!(error.to_string().contains("no-such-flag"), "{error}");
     options.options.args = vec!["--ginkgo.seed=1".into()];
-    assert!(matches!(find(&options).await.unwrap_err(), DiscoverError::Arguments(_)));
+    assert!(matches!(discover_or_reuse(&options).await.unwrap_err(), DiscoverError::Arguments(_)));
 
     options.options.args = Vec::new();
     options.options.label_filter = Some("(((".into());
-    let error = find(&options).await.unwrap_err();
+    let error = discover_or_reuse(&options).await.unwrap_err();
     assert!(matches!(error, DiscoverError::DryRunFailed { .. }), "{error}");
     let text = error.to_string();
     assert!(text.contains("Syntax Error Parsing Label Filter\n  (((\n"), "{text:?}");
@@ -378,7 +384,7 @@ async fn slow_a_suite_that_hangs_is_killed() {
     std::fs::set_permissions(&script, std::fs::Permissions::from_mode(0o755)).unwrap();
     let mut options = options(&script, &dir);
     options.timeout = Duration::from_millis(500);
-    let error = find(&options).await.unwrap_err();
+    let error = discover_or_reuse(&options).await.unwrap_err();
     assert!(matches!(error, DiscoverError::TimedOut { .. }), "{error}");
     assert!(error.to_string().contains("waiting"), "{error}");
 }

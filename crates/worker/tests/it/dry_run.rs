@@ -7,11 +7,11 @@ use std::process::{Command, Stdio};
 use bytes::Bytes;
 use multibeam_fixtures::suites::{NEWEST, VERSIONS, WITH_COMMAND, built};
 use multibeam_ginkgo::argv::SuiteOptions;
-use multibeam_ginkgo::catalog::{Catalog, Discovered};
+use multibeam_ginkgo::catalog::{Catalog, CatalogInputs};
 use multibeam_ginkgo::dryrun::{DryRun, PlannedSpec};
 use multibeam_ginkgo::probe::{ListedSpec, ProbeOutcome};
 use multibeam_ginkgo::protocol::Request;
-use multibeam_ginkgo::serial::{Lasting, Neighbours};
+use multibeam_ginkgo::serial::{Neighbours, StablePairSearch};
 use multibeam_ginkgo::spec::SpecHeader;
 use multibeam_worker::discover::{DiscoverOptions, discover};
 use tempfile::TempDir;
@@ -56,15 +56,15 @@ fn headers(specs: &[PlannedSpec]) -> impl Iterator<Item = &SpecHeader> {
 }
 
 /// The catalog of the same groups, made from dry runs.
-fn by_dry_runs(options: &DiscoverOptions, found: &Catalog) -> Catalog {
+fn by_dry_runs(options: &DiscoverOptions, discovered: &Catalog) -> Catalog {
     let listed = dry_run(options, 0);
     let told = |index: &multibeam_ginkgo::catalog::SpecIndex| ListedSpec {
         header: listed.specs[index.0 as usize].header.clone(),
         raw: Bytes::new(),
-        selected: found.spec(*index).is_selected(),
+        selected: discovered.spec(*index).is_selected(),
         questions: 0,
     };
-    let mut serial: Vec<_> = found.serial_groups.iter().flatten().collect();
+    let mut serial: Vec<_> = discovered.serial_groups.iter().flatten().collect();
     serial.sort();
     let serial: Vec<ListedSpec> = serial.into_iter().map(told).collect();
     let Ok(Request::SuiteWillBegin(suite)) =
@@ -74,22 +74,22 @@ fn by_dry_runs(options: &DiscoverOptions, found: &Catalog) -> Catalog {
     };
     let mut lasting = Neighbours::of(serial.iter().map(|told| &told.header));
     lasting.intersect(&Neighbours::of(headers(&listed.specs)));
-    let mut lasting = Lasting::new(lasting);
+    let mut lasting = StablePairSearch::new(lasting);
     if serial.iter().filter(|told| told.selected).count() > 1 {
         while let Some(further) = lasting.next() {
             lasting.look_at(&Neighbours::of(headers(&dry_run(options, further).specs)));
         }
     }
-    let parallel = found.groups.iter().map(|group| group.iter().map(told).collect()).collect();
+    let parallel = discovered.groups.iter().map(|group| group.iter().map(told).collect()).collect();
     let probe = ProbeOutcome { parallel, serial, suite };
-    Catalog::join(Discovered {
-        suite_digest: found.suite_digest.clone(),
+    Catalog::join(CatalogInputs {
+        suite_digest: discovered.suite_digest.clone(),
         arguments: options.options.effective(options.seed),
         seed: options.seed,
-        ginkgo: listed.suite.ginkgo.with_exact(found.ginkgo.exact),
-        suite_version: found.suite_version.clone(),
-        required_tests: found.required_tests.clone(),
-        own_settings: found.own_settings.clone(),
+        ginkgo: listed.suite.ginkgo.with_exact(discovered.ginkgo.exact),
+        suite_version: discovered.suite_version.clone(),
+        required_tests: discovered.required_tests.clone(),
+        own_settings: discovered.own_settings.clone(),
         dry_run: &listed,
         probe: &probe,
         lasting: &lasting.pairs(),
@@ -121,7 +121,7 @@ async fn look_into_set(
     let tell = ["MULTIBEAM_TRACE", "REPORTING_TO", "QUIRK_ONCE"];
     options.env = tell.map(|name| (name.into(), told.clone().into())).into();
     options.env.extend(SET.map(|name| (name.into(), code.into())));
-    let found = discover(&guard(), &options)
+    let discovered = discover(&guard(), &options)
         .await
         .unwrap_or_else(|error| panic!("{version} {name}: {error}"));
     let lines = std::fs::read_to_string(&told).unwrap_or_default();
@@ -132,7 +132,7 @@ async fn look_into_set(
         let name = file.unwrap().file_name();
         assert!(name == "cache" || name == "told" && !lines.is_empty(), "{code}: {name:?}");
     }
-    (found.catalog, Case { options, _dir: dir })
+    (discovered.catalog, Case { options, _dir: dir })
 }
 
 /// A suite, and how to do a dry run of it.
@@ -176,9 +176,9 @@ async fn slow_a_catalog_is_byte_for_byte_that_of_dry_runs() {
     let cases =
         built.chain(others).zip(1..).map(|((version, name, randomize_all), seed)| async move {
             let settings = SuiteOptions { randomize_all, ..SuiteOptions::default() };
-            let (found, case) = look_into(version, name, seed, settings).await;
-            let expected = by_dry_runs(&case.options, &found);
-            assert!(found.to_json() == expected.to_json(), "{version} {name} {seed}");
+            let (discovered, case) = look_into(version, name, seed, settings).await;
+            let expected = by_dry_runs(&case.options, &discovered);
+            assert!(discovered.to_json() == expected.to_json(), "{version} {name} {seed}");
         });
     all(cases).await;
 }
@@ -217,11 +217,11 @@ async fn slow_the_selection_is_that_of_a_dry_run() {
         };
         let version = NEWEST;
         async move {
-            let (found, case) = look_into(version, "reporting.test", 1, settings).await;
+            let (discovered, case) = look_into(version, "reporting.test", 1, settings).await;
             let expected = dry_run(&case.options, 0);
             let expected: Vec<_> = expected.specs.iter().map(PlannedSpec::selection).collect();
-            let found: Vec<_> = found.specs.iter().map(|spec| spec.selection).collect();
-            assert_eq!(found, expected, "{:?}", case.options.options);
+            let discovered: Vec<_> = discovered.specs.iter().map(|spec| spec.selection).collect();
+            assert_eq!(discovered, expected, "{:?}", case.options.options);
         }
     });
     all(cases).await;
@@ -257,9 +257,10 @@ async fn slow_suites_that_configure_themselves_are_discovered_correctly() {
         let version = NEWEST;
         async move {
             let settings = SuiteOptions { randomize_all, ..SuiteOptions::default() };
-            let (found, case) = look_into_set(version, "reporting.test", 1, settings, code).await;
-            let expected = by_dry_runs(&case.options, &found);
-            assert!(found.to_json() == expected.to_json(), "{code} {randomize_all}");
+            let (discovered, case) =
+                look_into_set(version, "reporting.test", 1, settings, code).await;
+            let expected = by_dry_runs(&case.options, &discovered);
+            assert!(discovered.to_json() == expected.to_json(), "{code} {randomize_all}");
         }
     });
     all(cases).await;
@@ -272,23 +273,24 @@ async fn slow_suites_that_configure_themselves_are_discovered_correctly() {
 async fn slow_specs_with_priorities_are_found() {
     for version in WITH_COMMAND {
         let settings = SuiteOptions { randomize_all: true, ..SuiteOptions::default() };
-        let (found, case) = look_into_set(version, "quirks.test", 1, settings, "priority").await;
+        let (discovered, case) =
+            look_into_set(version, "quirks.test", 1, settings, "priority").await;
         let keys = |specs: &mut dyn Iterator<Item = String>| specs.collect::<BTreeSet<_>>();
         let listed = dry_run(&case.options, 0);
         assert_eq!(
-            keys(&mut found.specs.iter().map(|spec| spec.key().to_string())),
+            keys(&mut discovered.specs.iter().map(|spec| spec.key().to_string())),
             keys(&mut headers(&listed.specs).map(|spec| spec.key().to_string())),
             "{version}"
         );
         let leaves = |group: &Vec<_>| -> Vec<&str> {
-            group.iter().map(|index| found.spec(*index).leaf.as_str()).collect()
+            group.iter().map(|index| discovered.spec(*index).leaf.as_str()).collect()
         };
-        let groups: Vec<Vec<&str>> = found.serial_groups.iter().map(leaves).collect();
+        let groups: Vec<Vec<&str>> = discovered.serial_groups.iter().map(leaves).collect();
         // Other specs with consecutive priorities may also be kept together.
         assert!(groups.contains(&vec!["step 1", "step 2", "step 3"]), "{version}: {groups:?}");
         assert!(groups.len() >= 5, "{version}: {groups:?}");
         if version == NEWEST {
-            assert!(found.to_json() == by_dry_runs(&case.options, &found).to_json());
+            assert!(discovered.to_json() == by_dry_runs(&case.options, &discovered).to_json());
         }
     }
 }
@@ -297,7 +299,10 @@ async fn slow_specs_with_priorities_are_found() {
 #[tokio::test(flavor = "multi_thread")]
 async fn slow_specs_with_a_priority_have_the_order_of_a_dry_run() {
     let settings = SuiteOptions { randomize_all: true, ..SuiteOptions::default() };
-    let (found, case) = look_into_set("2.28.0", "quirks.test", 1, settings, "slow-first").await;
-    assert!(found.specs[..12].iter().all(|spec| spec.labels.iter().any(|label| label == "Slow")));
-    assert!(found.to_json() == by_dry_runs(&case.options, &found).to_json());
+    let (discovered, case) =
+        look_into_set("2.28.0", "quirks.test", 1, settings, "slow-first").await;
+    assert!(
+        discovered.specs[..12].iter().all(|spec| spec.labels.iter().any(|label| label == "Slow"))
+    );
+    assert!(discovered.to_json() == by_dry_runs(&case.options, &discovered).to_json());
 }

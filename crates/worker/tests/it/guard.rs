@@ -88,7 +88,7 @@ async fn passes_environment_and_directory() {
 }
 
 #[tokio::test]
-async fn what_cannot_run_says_so() {
+async fn a_binary_that_cannot_run_is_reported() {
     let dir = tempfile::tempdir().unwrap();
     let mut handle = spawn(&guard(), launch(&dir, "/no/such/program", &[])).await.unwrap();
     assert_eq!(handle.wait().await, Exit::Code(126));
@@ -142,7 +142,7 @@ async fn nothing_outlives_a_process_that_ends_by_itself() {
 }
 
 #[tokio::test]
-async fn a_lost_worker_takes_the_tree_along() {
+async fn losing_the_worker_kills_the_tree() {
     let dir = tempfile::tempdir().unwrap();
     let (handle, grandchild) = family(&dir, "stay", BootMillis::now().after(LONG)).await;
     let pid = handle.pid();
@@ -200,7 +200,7 @@ async fn a_stopped_worker_cannot_keep_the_tree_alive() {
 }
 
 #[tokio::test]
-async fn a_killed_guard_takes_its_suite_along() {
+async fn killing_a_guard_kills_its_suite() {
     let dir = tempfile::tempdir().unwrap();
     let mut handle = shell(&dir, "while :; do sleep 1; done").await;
     let stat = std::fs::read_to_string(format!("/proc/{}/stat", handle.pid())).unwrap();

@@ -5,13 +5,13 @@ use std::net::TcpStream;
 use std::time::Duration;
 
 use multibeam_ginkgo::protocol::{Answer, Request};
-use multibeam_worker::suite::server::{Incoming, Server};
+use multibeam_worker::suite::server::{IncomingRequest, Server};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::{JoinHandle, spawn_blocking};
 
 struct Fixture {
     url: String,
-    incoming: mpsc::Receiver<Incoming>,
+    incoming: mpsc::Receiver<IncomingRequest>,
     stop: oneshot::Sender<()>,
     server: JoinHandle<()>,
 }
@@ -84,7 +84,7 @@ impl Client {
 }
 
 #[tokio::test]
-async fn a_connection_carries_many_questions() {
+async fn a_connection_carries_many_requests() {
     let Fixture { url, mut incoming, stop, server } = start(1 << 20).await;
     let client = spawn_blocking(move || {
         let mut client = Client::connect(&url);

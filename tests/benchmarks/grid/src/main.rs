@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use multibeam_conformance::catalog::{Catalog, Test};
-use multibeam_forecast::{ClusterScenario, Costs, Draw, Scenario, TargetScenario, play};
+use multibeam_forecast::{ClusterScenario, Costs, Scenario, SeededRng, TargetScenario, simulate};
 use multibeam_history::{Durations, History};
 use multibeam_model::plan::{GroupPlan, TargetPlan};
 use multibeam_model::run::Concurrency;
@@ -21,10 +21,10 @@ use serde_json::{Value, json};
 
 const DAY: Duration = Duration::from_secs(86_400);
 
-struct Nights {
+struct NightlyRunGenerator {
     tests: Vec<Test>,
     scenario: Scenario,
-    draw: Draw,
+    draw: SeededRng,
 }
 
 fn main() {
@@ -35,7 +35,7 @@ fn main() {
     let list = Catalog::built_in(Catalog::built_in_minors().into_iter().max().unwrap()).unwrap();
     let mut tests: Vec<Test> = list.tests().take(450).cloned().collect();
     tests.sort_by_key(|test| test.has_tag("Serial"));
-    let mut nights = Nights { scenario: scenario(&tests), tests, draw: Draw(1) };
+    let mut nights = NightlyRunGenerator { scenario: scenario(&tests), tests, draw: SeededRng(1) };
     let midnight = Timestamp::from_second(Timestamp::now().as_second() / 86_400 * 86_400).unwrap();
     for age in 0..runs {
         let started = midnight - DAY * age;
@@ -60,7 +60,7 @@ fn scenario(tests: &[Test]) -> Scenario {
         id: GroupId(id),
         serial: test.has_tag("Serial"),
         reports: 1,
-        expected: durations.expect(&test.text),
+        expected: durations.expected_duration(&test.text),
         twin: None,
         avoid_first: false,
         limit: None,
@@ -76,7 +76,7 @@ fn scenario(tests: &[Test]) -> Scenario {
     }
 }
 
-impl Nights {
+impl NightlyRunGenerator {
     /// Writes the report of a target in the run of `age` days ago, and gives its summary.
     fn target(&mut self, run: &Path, at: usize, age: u32, started: Timestamp) -> Value {
         let (cni, mode) =
@@ -86,7 +86,7 @@ impl Nights {
         let takes = groups.map(|group| {
             ((TargetId(0), group.id), group.expected.mul_f64(self.draw.log_normal(0.2)))
         });
-        let course = play(&self.scenario, &takes.collect()).unwrap();
+        let course = simulate(&self.scenario, &takes.collect()).unwrap();
         let is_broken = age > 0 && self.draw.unit() < 0.02;
         let time = |after: Duration| (started + after).to_string();
         let specs = course.bars.iter().map(|bar| {

@@ -18,7 +18,7 @@ use tonic::{Code, Request, Status};
 use tonic_prost::ProstCodec;
 
 use crate::Outcome;
-use crate::group::{Authority, MEMBERS, free_urls, security};
+use crate::group::{BenchmarkCa, MEMBERS, free_urls, security};
 use crate::processes::Process;
 use crate::store::Store;
 
@@ -75,7 +75,7 @@ pub(crate) struct Etcd {
 
 /// A client of etcd, with its own connections.
 #[derive(Clone)]
-pub(crate) struct Puts(Endpoints);
+pub(crate) struct EtcdClient(Endpoints);
 
 /// A key and a value.
 #[derive(Clone)]
@@ -93,7 +93,7 @@ impl Etcd {
         Some(String::from_utf8_lossy(&said.stdout).lines().next()?.replace("etcd Version: ", ""))
     }
 
-    pub(crate) async fn start(program: &str, dir: &Path, pki: &Authority) -> Outcome<Self> {
+    pub(crate) async fn start(program: &str, dir: &Path, pki: &BenchmarkCa) -> Outcome<Self> {
         std::fs::create_dir_all(dir)?;
         let files = pki.issue(Role::Aggregator, "etcd")?;
         let mut urls = free_urls(2 * MEMBERS as usize)?;
@@ -145,13 +145,13 @@ impl Etcd {
     }
 
     /// Clients that use the leader first, because it does not have to forward anything.
-    pub(crate) async fn clients(&mut self, count: usize) -> Outcome<Vec<Puts>> {
+    pub(crate) async fn clients(&mut self, count: usize) -> Outcome<Vec<EtcdClient>> {
         let leader = self.leader().await?;
         let order: Vec<&String> = self.urls[leader..].iter().chain(&self.urls[..leader]).collect();
         let open = |url: &String| Ok((url.clone(), self.security.channel(url)?));
         let client = || {
             let channels = order.iter().map(|url| open(url)).collect::<Outcome<Vec<_>>>()?;
-            Ok(Puts(Endpoints::new(channels)))
+            Ok(EtcdClient(Endpoints::new(channels)))
         };
         (0..count).map(|_| client()).collect()
     }
@@ -214,9 +214,9 @@ async fn status(channel: tonic::transport::Channel) -> Result<StatusResponse, St
     Ok(client.unary(Request::new(StatusRequest {}), path, codec).await?.into_inner())
 }
 
-// === impl Puts ===
+// === impl EtcdClient ===
 
-impl Store for Puts {
+impl Store for EtcdClient {
     type Item = Pair;
 
     async fn put(&self, Pair { key, value }: Pair) -> Result<(), Status> {

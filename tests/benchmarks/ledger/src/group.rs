@@ -37,7 +37,7 @@ const GROUP_TIMEOUT: Duration = Duration::from_secs(60);
 const LOOK: Duration = Duration::from_millis(50);
 
 /// Issues all certificates for this benchmark.
-pub(crate) struct Authority {
+pub(crate) struct BenchmarkCa {
     dir: PathBuf,
 }
 
@@ -65,9 +65,9 @@ pub(crate) struct Admin {
 #[derive(Clone)]
 pub(crate) struct Ledger(LedgerClient<Endpoints>);
 
-// === impl Authority ===
+// === impl BenchmarkCa ===
 
-impl Authority {
+impl BenchmarkCa {
     const VALID: Duration = Duration::from_secs(24 * 60 * 60);
 
     pub(crate) fn new(dir: PathBuf) -> Outcome<Self> {
@@ -102,7 +102,7 @@ impl Group {
     pub(crate) async fn start(
         program: &Path,
         dir: &Path,
-        pki: &Authority,
+        pki: &BenchmarkCa,
         founders: u64,
     ) -> Outcome<Self> {
         fs::create_dir_all(dir)?;

@@ -26,8 +26,8 @@ use clap::{Parser, ValueEnum};
 use tokio::signal::unix::{SignalKind, signal};
 
 use etcd::Etcd;
-use group::{Authority, Group, MEMBERS};
-use measure::{Bench, Ours, Yardstick};
+use group::{BenchmarkCa, Group, MEMBERS};
+use measure::{Bench, EtcdBaseline, LedgerUnderTest};
 use runs::Coordinator;
 
 type Outcome<T> = Result<T, Box<dyn Error + Send + Sync>>;
@@ -89,7 +89,7 @@ struct Args {
     rates: Vec<f64>,
     /// When processes ask for their next group; each variant is measured separately
     #[arg(long, value_delimiter = ',', default_value = "ahead,late")]
-    asks: Vec<workers::Asks>,
+    asks: Vec<workers::RequestTiming>,
     /// The number of aggregators for the workers
     #[arg(long, default_value_t = 1)]
     members: u64,
@@ -206,9 +206,9 @@ async fn measure_ledger(args: &Args, measures: Vec<Measure>, dir: &Path) -> Outc
     let version = Etcd::version(&args.etcd);
     let yardstick = match &version {
         Some(_) => {
-            let pki = Authority::new(dir.join("etcd-pki"))?;
+            let pki = BenchmarkCa::new(dir.join("etcd-pki"))?;
             let etcd = Etcd::start(&args.etcd, &dir.join("etcd"), &pki).await?;
-            Some(Yardstick { etcd, keys: 0 })
+            Some(EtcdBaseline { etcd, keys: 0 })
         }
         None => None,
     };
@@ -256,15 +256,15 @@ async fn measure_ledger(args: &Args, measures: Vec<Measure>, dir: &Path) -> Outc
 }
 
 /// An empty group, and its clients.
-async fn begin(args: &Args, dir: &Path) -> Outcome<Ours> {
-    let pki = Authority::new(dir.join("pki"))?;
+async fn begin(args: &Args, dir: &Path) -> Outcome<LedgerUnderTest> {
+    let pki = BenchmarkCa::new(dir.join("pki"))?;
     let group = Group::start(&args.multibeam, &dir.join("members"), &pki, MEMBERS).await?;
     let coordinator = Coordinator::become_active(group.coordinator()?).await?;
     let workers = group.workers(args.connections)?;
-    Ok(Ours { group, coordinator, workers, live_bytes: 0 })
+    Ok(LedgerUnderTest { group, coordinator, workers, live_bytes: 0 })
 }
 
-async fn measure_workers(args: &Args, asks: workers::Asks, dir: &Path) -> Outcome<()> {
+async fn measure_workers(args: &Args, asks: workers::RequestTiming, dir: &Path) -> Outcome<()> {
     workers::measure(&workers::Plan {
         program: args.multibeam.clone(),
         dir: dir.to_owned(),

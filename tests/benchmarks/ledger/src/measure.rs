@@ -14,7 +14,7 @@ use crate::runs::Coordinator;
 use crate::{Outcome, Payloads, Plan};
 
 /// The measured group, and its clients.
-pub(crate) struct Ours {
+pub(crate) struct LedgerUnderTest {
     pub(crate) group: crate::group::Group,
     pub(crate) coordinator: Coordinator,
     pub(crate) workers: Vec<Ledger>,
@@ -23,7 +23,7 @@ pub(crate) struct Ours {
 }
 
 /// The system to compare with.
-pub(crate) struct Yardstick {
+pub(crate) struct EtcdBaseline {
     pub(crate) etcd: crate::etcd::Etcd,
     /// The number of keys used so far. No key is used twice.
     pub(crate) keys: u64,
@@ -33,13 +33,13 @@ pub(crate) struct Yardstick {
 pub(crate) struct Bench {
     pub(crate) plan: Plan,
     pub(crate) payloads: Payloads,
-    pub(crate) ours: Ours,
-    pub(crate) yardstick: Option<Yardstick>,
+    pub(crate) ours: LedgerUnderTest,
+    pub(crate) yardstick: Option<EtcdBaseline>,
 }
 
-// === impl Ours ===
+// === impl LedgerUnderTest ===
 
-impl Ours {
+impl LedgerUnderTest {
     /// The commands for this many reports, each for a different attempt. The payloads are used in turn.
     pub(crate) async fn reports(
         &mut self,
@@ -56,9 +56,9 @@ impl Ours {
     }
 }
 
-// === impl Yardstick ===
+// === impl EtcdBaseline ===
 
-impl Yardstick {
+impl EtcdBaseline {
     /// This many pairs with new keys. The values are used in turn.
     pub(crate) fn pairs(&mut self, count: usize, values: &[Bytes]) -> Vec<Pair> {
         let first = self.keys;

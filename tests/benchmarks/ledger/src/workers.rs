@@ -20,15 +20,15 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use crate::group::{Authority, Group, security};
+use crate::group::{BenchmarkCa, Group, security};
 use crate::processes::Meter;
 use crate::table::{Table, goal, mb, ms};
 use crate::{Outcome, note, reports};
 use active::ActiveCoordinator;
-pub(crate) use process::Asks;
+pub(crate) use process::RequestTiming;
 use suite::Suite;
 use times::Times;
-use worker::{Shared, Worker, hello};
+use worker::{SharedWorkload, Worker, hello};
 
 /// The goal for the 99th percentile of the time for an assignment.
 const GOAL: Duration = Duration::from_millis(5);
@@ -57,13 +57,13 @@ pub(crate) struct Plan {
     /// Assignments per second.
     pub(crate) rates: Vec<f64>,
     pub(crate) seconds: Duration,
-    pub(crate) asks: Asks,
+    pub(crate) asks: RequestTiming,
     pub(crate) seed: u64,
 }
 
 /// Measures each rate and prints a table.
 pub(crate) async fn measure(plan: &Plan) -> Outcome<()> {
-    let pki = Authority::new(plan.dir.join("pki"))?;
+    let pki = BenchmarkCa::new(plan.dir.join("pki"))?;
     note(&format!("starting {} aggregators and a coordinator", plan.members));
     let group = Group::start(&plan.program, &plan.dir.join("group"), &pki, plan.members).await?;
     let active = ActiveCoordinator::start(plan, &pki, &group).await?;
@@ -71,7 +71,7 @@ pub(crate) async fn measure(plan: &Plan) -> Outcome<()> {
     let pace = |rate: f64| Duration::from_secs_f64(processes / rate);
     // The first rate is low, because all processes start at once anyway.
     let slowest = plan.rates.iter().copied().fold(GOAL_RATE, f64::min);
-    let shared = Arc::new(Shared {
+    let shared = Arc::new(SharedWorkload {
         suite: Suite::new(plan.specs)?,
         reports: reports::usual(plan.seed, REPORTS)?
             .into_iter()
@@ -82,8 +82,8 @@ pub(crate) async fn measure(plan: &Plan) -> Outcome<()> {
         asks: plan.asks,
     });
     let when = match plan.asks {
-        Asks::Ahead => "for one group in advance, like real workers",
-        Asks::Late => "only when they have nothing left",
+        RequestTiming::Ahead => "for one group in advance, like real workers",
+        RequestTiming::Late => "only when they have nothing left",
     };
     let mut workers = connect(plan, &pki, &group, &active, &shared).await?;
     let run = active.submit(plan).await?;
@@ -104,7 +104,7 @@ async fn measure_all(
     plan: &Plan,
     group: &Group,
     active: &ActiveCoordinator,
-    shared: &Shared,
+    shared: &SharedWorkload,
     pace: impl Fn(f64) -> Duration,
 ) -> Outcome<Table> {
     let mut table = Table::new(
@@ -163,10 +163,10 @@ async fn measure_all(
 /// Connects all workers, which then begin to work.
 async fn connect(
     plan: &Plan,
-    pki: &Authority,
+    pki: &BenchmarkCa,
     group: &Group,
     active: &ActiveCoordinator,
-    shared: &Arc<Shared>,
+    shared: &Arc<SharedWorkload>,
 ) -> Outcome<JoinSet<Outcome<()>>> {
     note(&format!("connecting {} workers", plan.workers));
     let mut workers = JoinSet::new();

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 #[test]
-fn nothing_that_was_answered_is_lost() {
+fn no_acknowledged_report_is_lost() {
     let bench = Path::new(env!("CARGO_BIN_EXE_multibeam-bench-ledger"));
     // The last build is used, whether it comes from all tests or was made by hand.
     let multibeam = bench.with_file_name("multibeam");

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use multibeam_forecast::{Environment, Scenario, Takes, rest};
+use multibeam_forecast::{ActualDurations, Environment, Scenario, remaining_times};
 use multibeam_history::Durations;
 use multibeam_model::load::{Capacity, HostId, Load, MAX_PROCESSES};
 use multibeam_model::plan::TargetPlan;
@@ -29,7 +29,7 @@ pub struct RealRun {
     /// Weights, and what workers measure.
     pub environment: Environment,
     /// How long its specs took.
-    pub takes: Takes,
+    pub takes: ActualDurations,
 }
 
 impl RealRun {
@@ -40,7 +40,8 @@ impl RealRun {
     #[must_use]
     pub fn new(clusters: u32, processes: Option<u32>) -> Self {
         let durations = Durations::built_in();
-        let (mut groups, mut hints, mut takes) = (Vec::new(), Hints::default(), Takes::new());
+        let (mut groups, mut hints, mut takes) =
+            (Vec::new(), Hints::default(), ActualDurations::new());
         for (id, line) in (0..).zip(RUN.lines().skip(1)) {
             let [seconds, serial, text] = line.rsplitn(3, ',').collect::<Vec<_>>()[..] else {
                 panic!("expected three columns: {line}")
@@ -94,12 +95,13 @@ impl RealRun {
     /// If the run never ends.
     #[must_use]
     pub fn times_left(&self) -> Vec<f64> {
-        let end = self.environment.play(&self.scenario, &self.takes).expect("it ends").end();
+        let end = self.environment.simulate(&self.scenario, &self.takes).expect("it ends").end();
         let start = Moment::default();
         let times: Vec<Moment> = (2..=18).map(|part| start + end * part / 20).collect();
         let states = self.environment.replay(&self.scenario, &self.takes, &times);
         let ratios = states.iter().zip(times).map(|(scheduler, now)| {
-            let said = rest(scheduler, &self.scenario, now).expect("it is in progress")[&TARGET];
+            let said = remaining_times(scheduler, &self.scenario, now).expect("it is in progress")
+                [&TARGET];
             said.div_duration_f64(end - now.since(start))
         });
         ratios.collect()

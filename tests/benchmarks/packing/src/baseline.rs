@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::time::Duration;
 
-use multibeam_forecast::{Costs, Takes};
+use multibeam_forecast::{ActualDurations, Costs};
 use multibeam_model::plan::{GroupPlan, TargetPlan};
 
 /// The order in which groups run.
@@ -22,7 +22,7 @@ pub enum Order {
 #[must_use]
 pub fn makespan(
     plan: &TargetPlan,
-    takes: &Takes,
+    takes: &ActualDurations,
     clusters: usize,
     slots: usize,
     order: Order,

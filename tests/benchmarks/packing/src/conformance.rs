@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use multibeam_forecast::{ClusterScenario, Costs, Scenario, Takes, TargetScenario};
+use multibeam_forecast::{ActualDurations, ClusterScenario, Costs, Scenario, TargetScenario};
 use multibeam_model::plan::{GroupPlan, TargetPlan};
 use multibeam_model::{ClusterId, GroupId, TargetId};
 
@@ -64,6 +64,6 @@ pub fn scenario(plan: TargetPlan, clusters: u32, slots: u32) -> Scenario {
 
 /// How long the groups of a plan take if all expected durations are right.
 #[must_use]
-pub fn exactly(plan: &TargetPlan) -> Takes {
+pub fn exactly(plan: &TargetPlan) -> ActualDurations {
     plan.groups.iter().map(|group| ((plan.target, group.id), group.expected)).collect()
 }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use multibeam_forecast::{Scenario, Takes, record};
+use multibeam_forecast::{ActualDurations, Scenario, record};
 use multibeam_model::Moment;
 use multibeam_model::TargetId;
 use multibeam_model::plan::TargetPlan;
@@ -36,7 +36,7 @@ pub fn instance(clusters: u32, slots: u32, groups: u32) -> Scenario {
 /// If the run does not end.
 #[must_use]
 pub fn inputs(clusters: u32, slots: u32, groups: u32) -> Inputs {
-    record(&instance(clusters, slots, groups), &Takes::new()).expect("every run ends")
+    record(&instance(clusters, slots, groups), &ActualDurations::new()).expect("every run ends")
 }
 
 /// Replays the inputs to a new scheduler. Returns how many of them led to a full pass.

@@ -6,12 +6,12 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use multibeam_forecast::{Costs, Takes, limit, play};
+use multibeam_forecast::{ActualDurations, Costs, limit, simulate};
 use multibeam_model::plan::TargetPlan;
 use multibeam_packing::auto::RealRun;
 use multibeam_packing::baseline::{Order, makespan};
 use multibeam_packing::conformance::{self, GOALS, exactly, scenario};
-use multibeam_packing::optimum::Small;
+use multibeam_packing::optimum::SmallInstance;
 use multibeam_packing::overload::{WORLDS, World};
 use multibeam_packing::plot::{self, Line, Words};
 use multibeam_packing::{cost, perturb};
@@ -39,7 +39,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 
 /// The duration of the schedule, and the limit.
 fn measure(believed: &TargetPlan, truth: &TargetPlan, clusters: u32, slots: u32) -> (f64, f64) {
-    let course = play(&scenario(believed.clone(), clusters, slots), &exactly(truth));
+    let course = simulate(&scenario(believed.clone(), clusters, slots), &exactly(truth));
     let took = course.map_or(f64::NAN, |course| course.end().as_secs_f64());
     let least = limit(truth, clusters, slots).map_or(f64::NAN, |least| least.as_secs_f64());
     (took, least)
@@ -52,8 +52,7 @@ fn auto() {
     );
     for (clusters, processes) in [(1, None), (1, Some(4)), (1, Some(16)), (2, None), (2, Some(8))] {
         let run = RealRun::new(clusters, processes);
-        let plan =
-            run.environment.planned_course(&run.scenario).unwrap_or_default().end().as_secs();
+        let plan = run.environment.expected_run(&run.scenario).unwrap_or_default().end().as_secs();
         let least = limit(run.plan(), clusters, 1000).unwrap_or_default().as_secs();
         let ratios = sorted(run.times_left());
         let (low, high) = (at(&ratios, 0), at(&ratios, 100));
@@ -91,7 +90,7 @@ fn goals(plan: &TargetPlan) {
 
 fn optimum() {
     let ratio = |seed| {
-        let small = Small::draw(seed);
+        let small = SmallInstance::draw(seed);
         small.scheduled().as_secs_f64() / small.optimum().as_secs_f64()
     };
     let ratios = sorted((0..SAMPLES).map(ratio).collect());
@@ -194,7 +193,7 @@ fn large() {
     let (clusters, slots, groups) = (10, 800, 100_000);
     let scenario = cost::instance(clusters, slots, groups);
     let begun = Instant::now();
-    let course = play(&scenario, &Takes::new());
+    let course = simulate(&scenario, &ActualDurations::new());
     let took = begun.elapsed();
     let end = course.map_or(f64::NAN, |course| course.end().as_secs_f64());
     let least = limit(&scenario.targets[0].plan, clusters, slots);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use multibeam_forecast::{Costs, Draw, Scenario, play};
+use multibeam_forecast::{Costs, Scenario, SeededRng, simulate};
 use multibeam_model::TargetId;
 use multibeam_model::plan::{GroupPlan, TargetPlan};
 
@@ -10,7 +10,7 @@ use crate::conformance::{exactly, group, scenario};
 
 /// A small instance: at most 8 groups on at most 3 clusters with at most 3 processes each.
 #[derive(Clone, Debug)]
-pub struct Small {
+pub struct SmallInstance {
     /// The groups.
     pub plan: TargetPlan,
     /// How many clusters.
@@ -19,13 +19,13 @@ pub struct Small {
     pub slots: u32,
 }
 
-// === impl Small ===
+// === impl SmallInstance ===
 
-impl Small {
+impl SmallInstance {
     /// The instance of a seed. A third of the groups is serial, and a fifth is long.
     #[must_use]
     pub fn draw(seed: u64) -> Self {
-        let mut draw = Draw(seed);
+        let mut draw = SeededRng(seed);
         let groups = draw.range(2, 8);
         let groups = (0..groups).map(|id| {
             let serial = draw.range(0, 2) == 0;
@@ -44,7 +44,7 @@ impl Small {
     pub fn scheduled(&self) -> Duration {
         let scenario = scenario(self.plan.clone(), self.clusters, self.slots);
         let scenario = Scenario { costs: Costs::NOTHING, ..scenario };
-        play(&scenario, &exactly(&self.plan)).expect("every run ends").end()
+        simulate(&scenario, &exactly(&self.plan)).expect("every run ends").end()
     }
 
     /// The shortest possible time. This tries every assignment of parallel groups to processes and of serial

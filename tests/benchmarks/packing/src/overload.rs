@@ -9,8 +9,8 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use multibeam_forecast::{Draw, Next, Orders};
-use multibeam_model::link::{ProcessNews, ProcessOrder};
+use multibeam_forecast::{Next, Orders, SeededRng};
+use multibeam_model::link::{ProcessEvent, ProcessOrder};
 use multibeam_model::load::{Load, MAX_PROCESSES};
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::plan::TargetPlan;
@@ -119,7 +119,7 @@ impl World {
 
 impl Sim {
     fn new(seed: u64) -> Self {
-        let (run, mut draw) = (RealRun::new(1, None), Draw(seed));
+        let (run, mut draw) = (RealRun::new(1, None), SeededRng(seed));
         let hints = run.environment.hints[&TARGET].clone();
         let weights =
             hints.weights.iter().map(|(id, weight)| (*id, weight * draw.off_by(2.0))).collect();
@@ -162,7 +162,7 @@ impl Sim {
         }
     }
 
-    fn advance(&mut self, id: ProcessId, slowdown: f64) -> Vec<ProcessNews> {
+    fn advance(&mut self, id: ProcessId, slowdown: f64) -> Vec<ProcessEvent> {
         let (step, mut news) = (STEP.as_secs_f64(), Vec::new());
         let Some(process) = self.processes.get_mut(&id) else { return news };
         process.age += step;
@@ -175,7 +175,7 @@ impl Sim {
         if let Some(spec) = process.spec.take_if(|spec| spec.left <= 0.0) {
             let failed = spec.slowdowns / spec.took >= FATAL;
             self.outcome.failed += u32::from(failed);
-            news.push(ProcessNews::Sealed { attempt: spec.attempt, failed });
+            news.push(ProcessEvent::Sealed { attempt: spec.attempt, failed });
         }
         if process.age < BOOT || process.spec.is_some() {
             return news;
@@ -185,15 +185,15 @@ impl Sim {
                 let left = self.run.plan().groups[attempt.group.0 as usize].expected.as_secs_f64();
                 let weight = self.weights[&attempt.group];
                 process.spec = Some(Spec { attempt, weight, left, took: 0.0, slowdowns: 0.0 });
-                news.push(ProcessNews::Started { attempt });
-                news.extend(asks.then_some(ProcessNews::WantsGroup));
+                news.push(ProcessEvent::Started { attempt });
+                news.extend(asks.then_some(ProcessEvent::WantsGroup));
             }
-            Next::Ask => news.push(ProcessNews::WantsGroup),
+            Next::Ask => news.push(ProcessEvent::WantsGroup),
             Next::Skip { .. } | Next::Wait => {}
             Next::Finish => {
                 self.processes.remove(&id);
                 let (end, last_output) = (ProcessEnd::Exit(0), String::new());
-                news.push(ProcessNews::Ended { end, complete: true, last_output });
+                news.push(ProcessEvent::Ended { end, complete: true, last_output });
             }
         }
         news

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use multibeam_forecast::{Draw, Takes};
+use multibeam_forecast::{ActualDurations, SeededRng};
 use multibeam_model::plan::TargetPlan;
 
 use crate::conformance::exactly;
@@ -10,8 +10,8 @@ use crate::conformance::exactly;
 /// Adds log-normal noise to every group, with a standard deviation of 0.3, so that two of three groups are
 /// within a third of the expected duration. A tenth of the groups takes five times as long.
 #[must_use]
-pub fn noisy(plan: &TargetPlan, seed: u64) -> Takes {
-    let mut draw = Draw(seed);
+pub fn noisy(plan: &TargetPlan, seed: u64) -> ActualDurations {
+    let mut draw = SeededRng(seed);
     let mut takes = exactly(plan);
     for time in takes.values_mut() {
         let factor = draw.log_normal(0.3) * if draw.unit() < 0.1 { 5.0 } else { 1.0 };
@@ -23,7 +23,7 @@ pub fn noisy(plan: &TargetPlan, seed: u64) -> Takes {
 /// The plan with every expected duration wrong by its own random factor, up to `factor` in either direction.
 #[must_use]
 pub fn misjudged(plan: &TargetPlan, factor: f64, seed: u64) -> TargetPlan {
-    let mut draw = Draw(seed);
+    let mut draw = SeededRng(seed);
     let mut plan = plan.clone();
     for group in &mut plan.groups {
         group.expected = group.expected.mul_f64(draw.off_by(factor));
@@ -43,7 +43,7 @@ pub fn unknown(plan: &TargetPlan, expected: Duration) -> TargetPlan {
 
 /// The plan with the real durations, which determine its limit.
 #[must_use]
-pub fn in_truth(plan: &TargetPlan, takes: &Takes) -> TargetPlan {
+pub fn in_truth(plan: &TargetPlan, takes: &ActualDurations) -> TargetPlan {
     let mut plan = plan.clone();
     for group in &mut plan.groups {
         group.expected = takes[&(plan.target, group.id)];

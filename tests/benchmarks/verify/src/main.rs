@@ -36,8 +36,8 @@ fn main() {
     println!("junit_01.xml {:.1} MB, e2e.log {:.1} MB", size("junit_01.xml"), size("e2e.log"));
 
     measure("verify, from disk", || {
-        let found = input::collect(std::slice::from_ref(&directory)).unwrap();
-        let checked = verify(&found[0], &Request::default());
+        let collected = input::collect(std::slice::from_ref(&directory)).unwrap();
+        let checked = verify(&collected[0], &Request::default());
         assert_eq!(checked.verdict, Verdict::Verified);
     });
     if let Some(program) = std::env::var_os("MULTIBEAM") {

@@ -42,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_place_has_the_types_of_all_its_values() {
+    fn a_path_has_the_types_of_all_its_values() {
         let mut surface = Surface::default();
         surface.document(
             "it",

@@ -1,6 +1,6 @@
 //! Operations on an aggregator's directory: checks, backups, restores, and the recovery from a single member.
 
-use multibeam_e2e::{Ended, Results, RunFile, Scratch, suites, wait_for, zoo};
+use multibeam_e2e::{ProgramOutput, Results, RunFile, Scratch, suites, wait_for, zoo};
 use serde_json::{Value, json};
 
 use crate::support::trio::{CLUSTERS, System, certificate, words};
@@ -28,7 +28,7 @@ fn fetch(system: &System, run: &str, to: &str) -> Results {
     Results::at(to)
 }
 
-fn directory(scratch: &Scratch, args: &[&str]) -> Ended {
+fn directory(scratch: &Scratch, args: &[&str]) -> ProgramOutput {
     scratch.run([&["aggregator"], args].concat())
 }
 
@@ -168,7 +168,7 @@ fn slow_a_single_survivor_continues_and_says_what_may_be_missing() {
 }
 
 #[test]
-fn a_folder_without_a_ledger_is_the_users_mistake() {
+fn a_directory_without_a_ledger_is_a_user_error() {
     let scratch = Scratch::new();
     std::fs::create_dir(scratch.path().join("notes")).unwrap();
     let _ = scratch.write("notes/today.txt", "");

@@ -4,7 +4,7 @@ use multibeam_e2e::{RunFile, Scratch, suites, wait_for};
 use nix::unistd::{Pid, getsid};
 use serde_json::{Value, json};
 
-use crate::support::processes::{self, Background};
+use crate::support::processes::{self, DetachedRunGuard};
 
 /// The conformance-shaped suite. All of its specs pass.
 fn shaped(scale: u32) -> RunFile {
@@ -23,7 +23,7 @@ fn state(scratch: &Scratch) -> String {
 #[test]
 fn a_detached_run_is_found_stopped_and_resumed() {
     let scratch = Scratch::new();
-    let _background = Background(&scratch);
+    let _background = DetachedRunGuard(&scratch);
     let file = scratch.run_file("run.yaml", scratch.gated(shaped(1000)));
     let begun = scratch.run(["run", "--detach", "-f", file.to_str().unwrap()]).expect(0);
     let run = scratch.results().run();
@@ -68,7 +68,7 @@ fn a_detached_run_is_found_stopped_and_resumed() {
 #[test]
 fn mistakes_of_a_detached_run_are_shown_at_once() {
     let scratch = Scratch::new();
-    let _background = Background(&scratch);
+    let _background = DetachedRunGuard(&scratch);
     let missing = scratch.write("run.yaml", &shaped(1).set(&["suite", "binary"], "no.test").text());
     let refused = scratch.run(["run", "--detach", "-f", missing.to_str().unwrap()]).expect(3);
     assert!(

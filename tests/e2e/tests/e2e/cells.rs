@@ -4,12 +4,12 @@ use multibeam_e2e::Scratch;
 use serde_json::{Value, json};
 
 use crate::nights::assert_has;
-use crate::support::generated::{Generated, it};
+use crate::support::generated::{GeneratedSuite, it};
 use crate::support::lab::{Lab, shaped};
 
 #[test]
 fn each_cell_is_a_job_with_its_own_skips_and_the_file_says_which_are_missing() {
-    let suite = Generated::new(
+    let suite = GeneratedSuite::new(
         &["starts", "routes IPv6", "is dual", "is Alpha"].map(|text| it(text, &["pass"])),
     );
     let cell = |name: &str, pattern: &str| {
@@ -80,7 +80,7 @@ fn a_cell_runs_on_the_cluster_of_its_job_and_needs_nothing_of_other_cells() {
 
 #[test]
 fn the_labels_of_ginkgo_commands_explain_their_failures() {
-    let suite = Generated::new(&[it("serves", &["pass", "fail"])]);
+    let suite = GeneratedSuite::new(&[it("serves", &["pass", "fail"])]);
     suite.output("MULTIBEAM_RESULTS=jobs MULTIBEAM_LABELS=ipvs ginkgo ./s.test", 1);
     for (mode, status) in [("iptables", 0), ("nftables", 1)] {
         suite.output(

@@ -1,6 +1,6 @@
 //! Vendors with forks of Kubernetes certify them: every output gives the same answer, and submissions tell the truth.
 
-use multibeam_e2e::{Ended, Results};
+use multibeam_e2e::{ProgramOutput, Results};
 use serde_json::json;
 
 use crate::support::lab::Lab;
@@ -15,12 +15,12 @@ fn assert_has(text: &str, part: &str) {
     assert!(text.contains(part), "no {part:?} in:\n{text}");
 }
 
-fn certify(vendor: &Vendor, build: &Build) -> (Ended, Results) {
+fn certify(vendor: &Vendor, build: &Build) -> (ProgramOutput, Results) {
     vendor.run(&vendor.file(&[("metal", build)]), &[])
 }
 
 #[test]
-fn a_fork_that_lacks_a_test_is_told_before_the_run_and_refused_everywhere() {
+fn a_fork_that_lacks_a_test_is_reported_before_the_run_and_refused_everywhere() {
     let (vendor, mut fork) = (Vendor::new(), Build::new(37, 1, "+acme.1"));
     let lost = fork.tests.remove(0);
     let (ended, results) = certify(&vendor, &fork);

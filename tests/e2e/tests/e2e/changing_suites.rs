@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use multibeam_e2e::{Ended, Program, RunFile, Scratch, suites, wait_for};
+use multibeam_e2e::{Program, ProgramOutput, RunFile, Scratch, suites, wait_for};
 use nix::sys::signal::Signal;
 use serde_json::json;
 
@@ -24,7 +24,7 @@ fn command(scratch: &Scratch, version: &str, quirk: &str, more: &[&str]) -> Comm
     command
 }
 
-fn run(scratch: &Scratch, quirk: &str, more: &[&str]) -> Ended {
+fn run(scratch: &Scratch, quirk: &str, more: &[&str]) -> ProgramOutput {
     Program::start(command(scratch, suites::KUBERNETES, quirk, more)).wait()
 }
 
@@ -35,14 +35,14 @@ fn notes(scratch: &Scratch) -> Vec<String> {
     notes
 }
 
-fn says(ended: &Ended, words: &str) {
+fn says(ended: &ProgramOutput, words: &str) {
     let said = format!("{}{}", ended.stdout, ended.stderr);
     let said = said.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(said.contains(words), "expected {words:?} in: {said}");
 }
 
 #[test]
-fn a_selection_by_a_variable_is_not_remembered() {
+fn a_selection_by_an_environment_variable_is_not_cached() {
     let scratch = Scratch::new();
     for (family, status) in [("ipv4", 0), ("ipv6", 1), ("ipv4", 0), ("", 1)] {
         let mut command = command(&scratch, suites::KUBERNETES, "family", &["--processes=1"]);
@@ -52,7 +52,7 @@ fn a_selection_by_a_variable_is_not_remembered() {
 }
 
 #[test]
-fn specs_that_are_made_of_files_are_not_remembered() {
+fn specs_generated_from_files_are_not_cached() {
     let scratch = Scratch::new();
     let good = scratch.write("good.txt", "");
     let _ = run(&scratch, "files", &[]).expect(0);
@@ -82,7 +82,7 @@ fn names_that_change_at_each_start_are_no_error() {
 }
 
 #[test]
-fn every_start_comes_to_the_end_of_its_test_main_before_the_next() {
+fn each_invocation_finishes_its_test_main_before_the_next_starts() {
     let scratch = Scratch::new();
     let cases: [(&[&str], i32); 3] =
         [(&[], 0), (&["--focus=no such spec"], 3), (&["--report-dir=reports"], 0)];

@@ -8,7 +8,7 @@ use multibeam_e2e::RunFile;
 use multibeam_e2e::{Scratch, program_path, suites};
 use serde_json::{Value, json};
 
-use crate::support::github::{GitHub, Names, names, prepare, root, yaml};
+use crate::support::github::{GitHub, NamedValues, names, prepare, root, yaml};
 use crate::support::lab::{Cluster, Lab};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -73,9 +73,9 @@ fn slow_conformance_in_four_jobs_is_merged_verified_and_bundled() {
         assert!(github.job(test, names([("matrix.shard", shard)])), "{}", github.log);
         assert!(summary(&github).starts_with(&format!("## Shard {shard}/4 passed\n")));
     }
-    assert!(!github.shell("multibeam verify ../artifacts/*", &Names::new()));
+    assert!(!github.shell("multibeam verify ../artifacts/*", &NamedValues::new()));
     assert!(github.log.contains("it is only shard 3/4"), "{}", github.log);
-    assert!(!github.job(merge, Names::new()));
+    assert!(!github.job(merge, NamedValues::new()));
     assert!(
         github.log.contains("::error title=Not everything ran in v1.38.0::shard 4/4 is missing"),
         "{}",
@@ -84,14 +84,14 @@ fn slow_conformance_in_four_jobs_is_merged_verified_and_bundled() {
 
     // The merge has saved new durations, but the job that comes late divides as the others did.
     assert!(github.job(test, names([("matrix.shard", "4")])), "{}", github.log);
-    assert!(github.job(merge, Names::new()), "{}", github.log);
+    assert!(github.job(merge, NamedValues::new()), "{}", github.log);
     assert!(summary(&github).starts_with("## The run passed\n"));
     let bundle = "multibeam init --example product >product.yaml; multibeam bundle --product product.yaml temp/multibeam-*/results/*/
         grep -r 'it was sharded over 4 jobs' --include README.md .";
-    assert!(github.shell(bundle, &Names::new()), "{}", github.log);
+    assert!(github.shell(bundle, &NamedValues::new()), "{}", github.log);
     assert!(github.shell(
         "! grep -r sesame-open ../artifacts ../caches && ! find ../artifacts -name '.?*' | grep .",
-        &Names::new()
+        &NamedValues::new()
     ));
     assert_eq!(github.caches.iter().filter(|key| key.starts_with("multibeam-suite-")).count(), 1);
 
@@ -118,14 +118,14 @@ fn the_action_confirms_failures_and_takes_notes() {
     inputs["arguments"] =
         "--kubeconfig=kubeconfig\n--focus=mount an API token\n--env=SHAPED_FAIL=.".into();
     inputs["notes"] = scratch.write("notes", "known API token").to_str().into();
-    assert!(github.job(&job, Names::new()), "{}", github.log);
+    assert!(github.job(&job, NamedValues::new()), "{}", github.log);
     let shown = summary(&github);
     assert!(shown.starts_with("## Shard 1/1 failed, but only with known failures"), "{shown}");
     assert!(shown.contains("fails alone, 3 of 3"), "{shown}");
 }
 
 #[test]
-fn slow_a_night_passes_the_gate_only_with_all_its_cells_and_specs() {
+fn slow_a_nightly_run_passes_the_gate_only_with_all_its_cells_and_specs() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
     let cluster = lab.cluster("a");
     let (mut github, workflow) =
@@ -135,7 +135,7 @@ fn slow_a_night_passes_the_gate_only_with_all_its_cells_and_specs() {
         scratch.path(),
         &format!("mkdir repository; cp {}/examples/ci/network-* repository", root().display()),
     );
-    assert!(github.job(&jobs["cells"], Names::new()), "{}", github.log);
+    assert!(github.job(&jobs["cells"], NamedValues::new()), "{}", github.log);
     let output = fs::read_to_string(github.workspace().join("temp/output")).unwrap();
     let cells: Vec<Value> = serde_json::from_str(output.strip_prefix("cells=").unwrap()).unwrap();
     assert_eq!(cells.len(), 7);
@@ -158,7 +158,7 @@ fn slow_a_night_passes_the_gate_only_with_all_its_cells_and_specs() {
     scratch.write("repository/network-matrix.yaml", &matrix.to_string());
     for (cell, passes) in cells.iter().zip([false, true]) {
         run(&mut github, cell);
-        assert_eq!(github.job(&jobs["gate"], Names::new()), passes, "{}", github.log);
+        assert_eq!(github.job(&jobs["gate"], NamedValues::new()), passes, "{}", github.log);
         assert_eq!(
             github.log.contains("target iptables-ipv6 is missing"),
             !passes,
@@ -174,11 +174,11 @@ fn slow_a_night_passes_the_gate_only_with_all_its_cells_and_specs() {
     matrix["targets"][0]["alsoSkip"] = json!([{"pattern": "API token", "reason": "too wide"}]);
     scratch.write("repository/network-matrix.yaml", &matrix.to_string());
     cells[..2].iter().for_each(|cell| run(&mut github, cell));
-    assert!(!github.job(&jobs["gate"], Names::new()));
+    assert!(!github.job(&jobs["gate"], NamedValues::new()));
     assert!(github.log.contains("stopped running in iptables::"), "{}", github.log);
     assert!(summary(&github).contains("filtered out: too wide"), "{}", summary(&github));
     scratch.write("repository/network-notes.txt", "known family=ipv4 API token");
-    assert!(github.job(&jobs["gate"], Names::new()), "{}", github.log);
+    assert!(github.job(&jobs["gate"], NamedValues::new()), "{}", github.log);
 }
 
 #[test]
@@ -204,7 +204,7 @@ fn the_jobs_of_gitlab_merge_a_few_specs_which_do_not_verify() {
     }
     assert!(runner.log.contains("not verified"), "{}", runner.log);
     let check = "grep FlowSchema durations.csv; jq -e '.verdict == \"passed\"' results/*/run.json";
-    assert!(runner.shell(check, &Names::new()), "{}", runner.log);
+    assert!(runner.shell(check, &NamedValues::new()), "{}", runner.log);
 
     let install = pipeline["default"]["before_script"].as_array().unwrap().iter();
     let install = Vec::from_iter(install.filter_map(Value::as_str)).join("\n");
@@ -236,7 +236,7 @@ exec {} "$@""#,
     );
     let job = |github: &mut GitHub<'_>, with: Value| {
         let job = json!({"steps": [{"uses": "OWNER/multibeam@v", "with": with}]});
-        assert!(github.job(&job, Names::new()), "{}", github.log);
+        assert!(github.job(&job, NamedValues::new()), "{}", github.log);
     };
     // Only the last night has the job that hands on the durations.
     for (night, is_handed_on) in [("1", false), ("2", false), ("3", true)] {
@@ -254,12 +254,12 @@ exec {} "$@""#,
             "jq -es 'length == 2 and all((.durations != null) == {is_handed_on})' ../artifacts/multibeam-run-*/shard.json
             find temp/multibeam-*/results | grep a_b/23_00_.json"
         );
-        assert!(github.shell(&check, &Names::new()), "{}", github.log);
+        assert!(github.shell(&check, &NamedValues::new()), "{}", github.log);
     }
 }
 
 #[test]
-fn the_job_of_prow_puts_the_program_on_the_path_and_keeps_no_hidden_files() {
+fn the_prow_job_puts_the_binary_on_the_path_and_keeps_no_hidden_files() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
     let cluster = lab.cluster("a");
     let (mut runner, jobs) = (set_up(&scratch, &cluster), yaml("examples/ci/prow.yaml"));
@@ -267,7 +267,7 @@ fn the_job_of_prow_puts_the_program_on_the_path_and_keeps_no_hidden_files() {
     let variable = |variable: &Value| {
         ["name", "value"].map(|key| variable[key].as_str().unwrap().to_owned()).into()
     };
-    let mut env: Names = container["env"].as_array().unwrap().iter().map(variable).collect();
+    let mut env: NamedValues = container["env"].as_array().unwrap().iter().map(variable).collect();
     env.remove("RELEASE");
     env.extend(names([
         ("KUBERNETES_RELEASES", &runner.env["TEST_RELEASES"]),

@@ -5,10 +5,10 @@ use std::time::{Duration, Instant};
 use multibeam_e2e::wait_for;
 use serde_json::{Value, json};
 
-use crate::support::generated::{Generated, it, marked, node, ordered, synchronized};
+use crate::support::generated::{GeneratedSuite, it, marked, node, ordered, synchronized};
 
-fn on_two_clusters(nodes: &[Value]) -> Generated {
-    let suite = Generated::new(nodes);
+fn on_two_clusters(nodes: &[Value]) -> GeneratedSuite {
+    let suite = GeneratedSuite::new(nodes);
     suite.run_file(|file| file.target("t", &["a", "b"]));
     suite
 }
@@ -24,12 +24,12 @@ fn in_order(children: &[Vec<Value>]) -> Value {
     json!({"kind": "Describe", "text": "suite", "children": children.concat()})
 }
 
-fn states(suite: &Generated) -> Value {
+fn states(suite: &GeneratedSuite) -> Value {
     suite.results().target("t")["specs"]["states"].clone()
 }
 
 /// Only `a` has a GPU. Twelve specs in a row fail there, and then another one.
-fn gpu_suite() -> Generated {
+fn gpu_suite() -> GeneratedSuite {
     let fails = "on=b:skip+slow+fail";
     let gpu = [specs("gpu sharing", 12, fails), specs("gpu transfer", 1, fails)].concat();
     on_two_clusters(&[in_order(&[gpu, specs("volume", 30, "slow")])])
@@ -56,7 +56,7 @@ fn a_failed_step_outlives_its_attempt(loss: &str) {
     let steps = [it("keeps its data", &["fail", "pass"]), it("can be detached", &[loss, "pass"])];
     let mut container = ordered("volume", &steps);
     container["marks"] = json!(["Ordered", "ContinueOnFailure"]);
-    let suite = Generated::new(&[container]);
+    let suite = GeneratedSuite::new(&[container]);
     suite.run_file(|file| {
         file.target("t", &["a", "b"])
             .set(&["specTimeout", "default"], if loss == "stall" { "3s" } else { "off" })
@@ -85,7 +85,7 @@ fn a_failed_step_counts_although_the_next_one_is_killed() {
 fn slow_a_spec_whose_clean_up_hangs_is_tried_again_only_if_it_has_not_failed() {
     for (does, status, state, runs) in [("fail", 1, "failed", 1), ("pass", 0, "passed", 2)] {
         let nodes = [it("keeps its data", &[does, "pass"]), node("AfterEach", &["stall", "pass"])];
-        let suite = Generated::new(&[in_order(&[nodes.into()])]);
+        let suite = GeneratedSuite::new(&[in_order(&[nodes.into()])]);
         suite.run_file(|file| {
             let file = file.target("t", &["a", "b"]).set(&["specTimeout", "default"], "3s");
             file.set(&["limits", "grace"], "1s")
@@ -174,7 +174,7 @@ fn a_container_with_a_skipped_step_runs_on_all_other_clusters_at_once() {
         it("saves to S3", &["skip"]),
         it("restores", &["pass"]),
     ];
-    let suite = Generated::new(&[ordered("backup", &steps)]);
+    let suite = GeneratedSuite::new(&[ordered("backup", &steps)]);
     suite.run_file(|file| file.target("t", &["a", "b", "c", "d"]));
     suite.output("run -f run.yaml", 0);
     assert_eq!(suite.events("fault"), [Value::Null; 0]);

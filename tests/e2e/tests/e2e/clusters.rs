@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use multibeam_apiserver::Reply;
-use multibeam_e2e::{Ended, Program, Results, RunFile, Scratch, trace, wait_for};
+use multibeam_e2e::{Program, ProgramOutput, Results, RunFile, Scratch, trace, wait_for};
 use nix::sys::signal::Signal;
 use serde_json::json;
 
@@ -34,18 +34,18 @@ fn start_looking(scratch: &Scratch, spacing: &str, args: &[&str], file: Option<&
     Program::start(command)
 }
 
-fn run(scratch: &Scratch, file: RunFile) -> (Ended, Results) {
+fn run(scratch: &Scratch, file: RunFile) -> (ProgramOutput, Results) {
     let path = scratch.run_file("run.yaml", file);
     let ended = start(scratch, &[], Some(&path)).wait();
     (ended, scratch.results())
 }
 
 /// Standard output and error.
-fn said(ended: &Ended) -> String {
+fn said(ended: &ProgramOutput) -> String {
     format!("{}\n{}", ended.stdout, ended.stderr)
 }
 
-fn assert_says(ended: &Ended, texts: &[&str]) {
+fn assert_says(ended: &ProgramOutput, texts: &[&str]) {
     let said = said(ended);
     for text in texts {
         assert!(said.contains(text), "expected {text:?} in:\n{said}");
@@ -230,7 +230,7 @@ fn a_cluster_is_held_while_the_run_lasts_and_suites_get_a_private_kubeconfig() {
 }
 
 #[test]
-fn an_unreachable_cluster_is_named_and_other_targets_go_on() {
+fn an_unreachable_cluster_is_named_and_other_targets_continue() {
     let lab = Lab::new();
     let (a, mut b) = (lab.cluster("lab-a"), lab.cluster("lab-b"));
     b.die();
@@ -253,7 +253,7 @@ fn an_unreachable_cluster_is_named_and_other_targets_go_on() {
 }
 
 #[test]
-fn a_target_goes_on_without_its_unreachable_cluster() {
+fn a_target_continues_without_its_unreachable_cluster() {
     let lab = Lab::new();
     let (a, mut b) = (lab.cluster("lab-a"), lab.cluster("lab-b"));
     b.die();
@@ -331,7 +331,7 @@ fn an_api_server_that_is_busy_at_first_keeps_its_cluster_in_the_run() {
 }
 
 #[test]
-fn a_clean_up_goes_on_when_the_api_server_is_back() {
+fn a_clean_up_continues_when_the_api_server_is_back() {
     let lab = Lab::new();
     let a = lab.cluster("lab-a");
     let mut is_refused = false;

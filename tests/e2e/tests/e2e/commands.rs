@@ -385,7 +385,7 @@ fn example_run_files() {
 }
 
 #[test]
-fn install_copies_the_program_for_other_containers() {
+fn install_copies_the_binary_for_other_containers() {
     let scratch = Scratch::new();
     for _ in 0..2 {
         let ended = scratch.run(["install", "volume/bin"]).expect(0);

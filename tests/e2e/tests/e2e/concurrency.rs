@@ -8,7 +8,7 @@ use serde_json::json;
 use crate::support::lab::Lab;
 
 #[test]
-fn no_more_runs_on_a_cluster_than_the_run_file_allows() {
+fn concurrency_on_a_cluster_stays_within_the_limit_of_the_run_file() {
     let scratch = Scratch::new();
     let file = RunFile::new(&suites::shaped(suites::KUBERNETES))
         .set(&["suite", "focus"], json!([r"\[sig-(node|storage)\]"]))
@@ -37,7 +37,7 @@ fn no_more_runs_on_a_cluster_than_the_run_file_allows() {
 }
 
 #[test]
-fn auto_says_what_it_begins_with_and_runs_everything() {
+fn auto_reports_its_initial_concurrency_and_runs_everything() {
     let scratch = Scratch::new();
     let file = RunFile::new(&suites::shaped(suites::KUBERNETES))
         .set(&["suite", "focus"], json!([r"\[sig-(apps|scheduling)\]"]))

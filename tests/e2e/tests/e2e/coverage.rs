@@ -11,7 +11,7 @@ use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
 use crate::support::lab::{Lab, target};
-use crate::support::processes::{self, Background};
+use crate::support::processes::{self, DetachedRunGuard};
 
 /// An item of a list, as API servers send it.
 fn event(agent: &str, uri: &str, nanos: i64) -> Value {
@@ -45,10 +45,10 @@ fn address(program: &Program) -> String {
 
 /// The specs that requests of a run are credited to.
 fn credited(scratch: &Scratch, run: &str) -> Vec<String> {
-    let found = scratch.run(["coverage", "operations", "--run", run, "--json"]).expect(0).stdout;
-    let found: Vec<Value> = serde_json::from_str(&found).unwrap();
-    assert!(found.iter().all(|credit| credit["by"] == "its process"), "{found:?}");
-    found.iter().map(|credit| credit["test"].as_str().unwrap().to_owned()).collect()
+    let listed = scratch.run(["coverage", "operations", "--run", run, "--json"]).expect(0).stdout;
+    let listed: Vec<Value> = serde_json::from_str(&listed).unwrap();
+    assert!(listed.iter().all(|credit| credit["by"] == "its process"), "{listed:?}");
+    listed.iter().map(|credit| credit["test"].as_str().unwrap().to_owned()).collect()
 }
 
 fn file(audit: &str, clusters: &[&str]) -> RunFile {
@@ -115,7 +115,7 @@ fn a_run_credits_requests_to_the_specs_of_its_processes() {
 #[test]
 fn a_run_listens_also_in_the_background_and_after_a_resume() {
     let scratch = Scratch::new();
-    let _background = Background(&scratch);
+    let _background = DetachedRunGuard(&scratch);
     let at = format!("{}:7490", loopback());
     // Its specs take hours, so the test decides when it ends.
     let file = file(&format!("http://{at}"), &["a"]).env("SHAPED_SCALE", "0.00001");

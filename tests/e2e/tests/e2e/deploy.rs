@@ -11,7 +11,7 @@ use multibeam_e2e::{
 use serde_json::json;
 
 use crate::support::lab::{Cluster, Lab, shaped};
-use crate::support::units::{Installed, Service, Site};
+use crate::support::units::{InstalledUnit, Service, Site};
 
 const LEDGER: [&str; 3] = ["ledger-1", "ledger-2", "ledger-3"];
 const RUNS: [&str; 2] = ["runs-1", "runs-2"];
@@ -26,9 +26,9 @@ const SPECS: usize = 40;
 /// A system with installed units.
 struct System<'a> {
     site: Site,
-    aggregators: Vec<Installed>,
-    coordinators: Vec<Installed>,
-    workers: Vec<Installed>,
+    aggregators: Vec<InstalledUnit>,
+    coordinators: Vec<InstalledUnit>,
+    workers: Vec<InstalledUnit>,
     _clusters: Vec<Cluster<'a>>,
 }
 
@@ -58,7 +58,7 @@ impl<'a> System<'a> {
         Self { site, aggregators, coordinators, workers, _clusters: clusters }
     }
 
-    fn all(&mut self) -> impl Iterator<Item = &mut Installed> {
+    fn all(&mut self) -> impl Iterator<Item = &mut InstalledUnit> {
         self.workers.iter_mut().chain(&mut self.coordinators).chain(&mut self.aggregators)
     }
 
@@ -159,7 +159,7 @@ fn slow_the_units_start_a_system_that_runs_suites() {
     let lab = Lab::new();
     let mut system = System::install(&lab);
     // All start at once, in no particular order, like after a power failure.
-    system.all().for_each(Installed::start);
+    system.all().for_each(InstalledUnit::start);
     system.wait_until_ready();
     system.all().for_each(|unit| unit.reload());
 
@@ -179,7 +179,7 @@ fn slow_the_units_start_a_system_that_runs_suites() {
     let _ = system.user(&["attach", "--plain", night.trim()]).wait().expect(0);
 
     // After a restart with the same command lines, they still have their data.
-    system.aggregators.iter_mut().for_each(Installed::stop);
+    system.aggregators.iter_mut().for_each(InstalledUnit::stop);
     let trouble = "no aggregator answers";
     system.coordinators.iter().for_each(|unit| unit.wait_until_it_misses(trouble));
     let commands = [&["run", "--detach", "-f", path.to_str().unwrap()][..], &["runs"], &["status"]];
@@ -187,7 +187,7 @@ fn slow_the_units_start_a_system_that_runs_suites() {
         let refused = asking.wait().expect(4);
         assert!(refused.stderr.contains(trouble), "{}", refused.stderr);
     }
-    system.aggregators.iter_mut().for_each(Installed::start);
+    system.aggregators.iter_mut().for_each(InstalledUnit::start);
     system.wait_until_ready();
     let run = results.run();
     let again = system.site.scratch.path().join("again");
@@ -201,8 +201,8 @@ fn slow_the_units_start_a_system_that_runs_suites() {
     }
     std::fs::remove_file(system.workers[0].suite.as_ref().unwrap()).unwrap();
     system.workers[0].wait_until_it_misses("suite: ");
-    system.coordinators.iter_mut().for_each(Installed::stop);
+    system.coordinators.iter_mut().for_each(InstalledUnit::stop);
     system.workers[1].wait_until_it_misses("coordinator: no coordinator");
-    system.workers.iter_mut().chain(&mut system.aggregators).for_each(Installed::stop);
+    system.workers.iter_mut().chain(&mut system.aggregators).for_each(InstalledUnit::stop);
     assert_eq!(system.files_elsewhere(), Vec::<PathBuf>::new());
 }

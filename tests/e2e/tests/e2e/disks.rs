@@ -10,12 +10,12 @@ use nix::sys::signal::Signal::{SIGINT, SIGKILL, SIGTERM};
 use serde_json::Value;
 
 use crate::support::disk::{Disk, WAITING};
-use crate::support::generated::{Generated, it, synchronized};
+use crate::support::generated::{GeneratedSuite, it, synchronized};
 use crate::support::processes::wait_until_gone;
 
 /// A suite with a teardown, whose first spec pauses once, and the command that runs it on the disk.
-fn paused_suite(settings: &[([&str; 2], &str)]) -> (Generated, Disk, String) {
-    let suite = Generated::new(&[
+fn paused_suite(settings: &[([&str; 2], &str)]) -> (GeneratedSuite, Disk, String) {
+    let suite = GeneratedSuite::new(&[
         synchronized("SynchronizedBeforeSuite", &[], &[]),
         it("waits", &["pause"]),
         it("reads", &[]),
@@ -31,11 +31,11 @@ fn paused_suite(settings: &[([&str; 2], &str)]) -> (Generated, Disk, String) {
     (suite, disk, line)
 }
 
-fn teardowns(suite: &Generated) -> usize {
+fn teardowns(suite: &GeneratedSuite) -> usize {
     suite.events("run").iter().filter(|event| event["does"] == "step=teardown").count()
 }
 
-fn assert_ran_once(suite: &Generated) {
+fn assert_ran_once(suite: &GeneratedSuite) {
     assert_eq!((suite.runs_of("It").len(), teardowns(suite)), (3, 1));
     assert_eq!(suite.results().target("t")["lostAttempts"], Value::Array(Vec::new()));
     assert_eq!(suite.results().report("t").count("passed"), 3);
@@ -124,7 +124,7 @@ fn a_run_is_stopped_and_resumed_on_nfs() {
 }
 
 #[test]
-fn a_file_system_without_locks_or_sockets_is_refused_with_the_way_out() {
+fn a_file_system_without_locks_or_sockets_is_refused_with_a_hint() {
     let (suite, disk, line) = paused_suite(&[]);
     let refused = |lack: &str, line: &str, cause: &str| {
         let said = suite.output(&format!("DISK={lack} {} {line}", disk.variables()), 4);
@@ -144,7 +144,7 @@ fn a_file_system_without_locks_or_sockets_is_refused_with_the_way_out() {
 }
 
 /// The content of all files of a run, except for the output of its processes.
-fn files(suite: &Generated) -> BTreeMap<PathBuf, Option<Vec<u8>>> {
+fn files(suite: &GeneratedSuite) -> BTreeMap<PathBuf, Option<Vec<u8>>> {
     let run = suite.results().path().to_owned();
     let names = files_below(&run).filter(|name| !name.starts_with(".multibeam/workers"));
     names.map(|name| (name.clone(), std::fs::read(run.join(name)).ok())).collect()

@@ -5,12 +5,12 @@ use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
-use multibeam_e2e::{Ended, wait_for};
+use multibeam_e2e::{ProgramOutput, wait_for};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
 use crate::nights::assert_has;
-use crate::support::generated::{Generated, it, marked};
+use crate::support::generated::{GeneratedSuite, it, marked};
 use crate::support::processes::wait_until_gone;
 use crate::support::storage::Storage;
 
@@ -18,7 +18,7 @@ const RUN: &str = "run -f run.yaml --notes known.txt";
 
 /// What all outputs have to say about a run.
 #[derive(Clone, Copy, Debug)]
-struct Story {
+struct ExpectedSummary {
     state: &'static str,
     verdict: Option<&'static str>,
     /// How many specs have passed, failed, were interrupted, and were not run.
@@ -26,7 +26,7 @@ struct Story {
     passes: bool,
 }
 
-impl Story {
+impl ExpectedSummary {
     fn outcome(self) -> String {
         match (self.verdict, self.state) {
             (None, state) => state.to_owned(),
@@ -71,16 +71,21 @@ impl Story {
 }
 
 /// A suite of a spec that passes, and a later one that does this.
-fn suite(does: &str, notes: &str) -> Generated {
+fn suite(does: &str, notes: &str) -> GeneratedSuite {
     let suite =
-        Generated::new(&[it("is first", &["pass"]), marked("Serial", it("is last", &[does]))]);
+        GeneratedSuite::new(&[it("is first", &["pass"]), marked("Serial", it("is last", &[does]))]);
     suite.run_file(|file| file.target("t", &["c"]));
     suite.scratch.write("known.txt", notes);
     suite
 }
 
 /// The pages of the web UI at some paths.
-fn web_pages(suite: &Generated, storage: Storage, results: &str, paths: &[&str]) -> Vec<String> {
+fn web_pages(
+    suite: &GeneratedSuite,
+    storage: Storage,
+    results: &str,
+    paths: &[&str],
+) -> Vec<String> {
     let server = storage.start(suite, &format!("web --listen 127.0.0.1:0 --results {results}"));
     let url = wait_for("the address", || {
         Some(server.stderr().split_once("http://")?.1.split_once('\n')?.0.to_owned())
@@ -102,11 +107,11 @@ fn web_pages(suite: &Generated, storage: Storage, results: &str, paths: &[&str])
 
 /// One run in one kind of storage.
 struct Reader<'a> {
-    suite: &'a Generated,
+    suite: &'a GeneratedSuite,
     storage: Storage,
     results: String,
     run: String,
-    story: Story,
+    story: ExpectedSummary,
 }
 
 impl Reader<'_> {
@@ -114,7 +119,7 @@ impl Reader<'_> {
         !matches!(self.storage, Storage::WithoutHiddenFiles | Storage::OfAnotherUser)
     }
 
-    fn ask(&self, line: &str) -> Ended {
+    fn ask(&self, line: &str) -> ProgramOutput {
         self.storage.start(self.suite, line).wait()
     }
 
@@ -244,7 +249,7 @@ impl Reader<'_> {
 }
 
 /// Asks all commands about the only run of a suite, in each kind of storage.
-fn check_everywhere(suite: &Generated, story: Story) {
+fn check_everywhere(suite: &GeneratedSuite, story: ExpectedSummary) {
     let root = suite.scratch.path();
     let run = fs::read_dir(root.join("results"))
         .unwrap()
@@ -261,26 +266,31 @@ fn check_everywhere(suite: &Generated, story: Story) {
         // Only the original shows whether a run is alive.
         let state = if is_original || story.verdict.is_some() { story.state } else { "unknown" };
         let run = run.file_name().unwrap().to_string_lossy().into_owned();
-        let reader = Reader { suite, storage, results, run, story: Story { state, ..story } };
+        let reader =
+            Reader { suite, storage, results, run, story: ExpectedSummary { state, ..story } };
         reader.check_judges();
         storage.unpack(&stored);
         reader.check();
     }
 }
 
-fn check_end(suite: &Generated, ended: Ended, story: Story) {
+fn check_end(suite: &GeneratedSuite, ended: ProgramOutput, story: ExpectedSummary) {
     story.check_summary(&ended.expect(story.exit_status()).stdout);
     check_everywhere(suite, story);
 }
 
-const PASSED: Story =
-    Story { state: "ended", verdict: Some("passed"), counts: [2, 0, 0, 0], passes: true };
-const FAILED: Story =
-    Story { verdict: Some("failed"), counts: [1, 1, 0, 0], passes: false, ..PASSED };
-const STOPPED: Story =
-    Story { state: "stopped", verdict: Some("incomplete"), counts: [1, 0, 1, 0], passes: false };
-const RUNNING: Story =
-    Story { state: "running", verdict: None, counts: [1, 0, 0, 1], passes: false };
+const PASSED: ExpectedSummary =
+    ExpectedSummary { state: "ended", verdict: Some("passed"), counts: [2, 0, 0, 0], passes: true };
+const FAILED: ExpectedSummary =
+    ExpectedSummary { verdict: Some("failed"), counts: [1, 1, 0, 0], passes: false, ..PASSED };
+const STOPPED: ExpectedSummary = ExpectedSummary {
+    state: "stopped",
+    verdict: Some("incomplete"),
+    counts: [1, 0, 1, 0],
+    passes: false,
+};
+const RUNNING: ExpectedSummary =
+    ExpectedSummary { state: "running", verdict: None, counts: [1, 0, 0, 1], passes: false };
 
 #[test]
 fn passed() {
@@ -297,7 +307,7 @@ fn failed() {
 #[test]
 fn known_failures() {
     let suite = suite("fail", "known is last\n");
-    check_end(&suite, suite.start(RUN).wait(), Story { passes: true, ..FAILED });
+    check_end(&suite, suite.start(RUN).wait(), ExpectedSummary { passes: true, ..FAILED });
 }
 
 #[test]
@@ -305,7 +315,7 @@ fn could_not_start() {
     let suite = suite("pass", "");
     suite.scratch.write("suite.json", &json!({"main": {"before": "exit=2"}}).to_string());
     suite.output(RUN, 3);
-    check_everywhere(&suite, Story { state: "not started", counts: [0; 4], ..STOPPED });
+    check_everywhere(&suite, ExpectedSummary { state: "not started", counts: [0; 4], ..STOPPED });
 }
 
 #[test]
@@ -321,7 +331,7 @@ fn cancelled() {
     let suite = suite("pause", "");
     let run = suite.start_paused(RUN);
     suite.output("cancel", 0);
-    check_end(&suite, run.wait(), Story { state: "cancelled", ..STOPPED });
+    check_end(&suite, run.wait(), ExpectedSummary { state: "cancelled", ..STOPPED });
 }
 
 #[test]
@@ -332,7 +342,7 @@ fn killed() {
     run.signal(Signal::SIGKILL);
     let _ = run.wait();
     wait_until_gone(suite.scratch.path());
-    check_everywhere(&suite, Story { state: "died", ..RUNNING });
+    check_everywhere(&suite, ExpectedSummary { state: "died", ..RUNNING });
 }
 
 #[test]
@@ -346,6 +356,6 @@ fn still_running() {
 }
 
 /// The ledger stores a result a moment after the spec has ended.
-fn wait_for_the_first_result(suite: &Generated) {
+fn wait_for_the_first_result(suite: &GeneratedSuite) {
     wait_for("a result", || suite.output("logs", 0).contains("passed").then_some(()));
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use multibeam_apiserver::{Asked, Reply};
+use multibeam_apiserver::{ReceivedRequest, Reply};
 use multibeam_e2e::{RunFile, Scratch, wait_for};
 use serde_json::{Value, json};
 
@@ -21,7 +21,7 @@ pub(crate) fn offer_watches(cluster: &Cluster<'_>) {
 
 fn offer_watches_with(
     cluster: &Cluster<'_>,
-    mut log: impl FnMut(&Asked) -> Reply + Send + 'static,
+    mut log: impl FnMut(&ReceivedRequest) -> Reply + Send + 'static,
 ) {
     cluster.server.on(move |asked, objects| {
         if asked.path.ends_with("/log") {
@@ -115,8 +115,10 @@ fn slow_the_logs_of_a_late_spec_outlive_its_pods() {
     let cluster = lab.cluster("lab-a");
     let mut read = BTreeSet::new();
     // The pod is gone after each of its logs was read once.
-    let logs = move |asked: &Asked| match (read.insert(asked.query.contains("quiet")), &asked.query)
-    {
+    let logs = move |asked: &ReceivedRequest| match (
+        read.insert(asked.query.contains("quiet")),
+        &asked.query,
+    ) {
         (false, _) => Reply::failure(404, "NotFound", "pods \"web\" not found"),
         (true, query) if query.contains("quiet") => Reply::text(200, ""),
         (true, _) => Reply::text(200, "retrying\n"),
@@ -145,7 +147,7 @@ fn slow_the_logs_of_a_late_spec_outlive_its_pods() {
 }
 
 #[test]
-fn without_the_right_to_watch_a_run_says_so_once_and_goes_on() {
+fn without_permission_to_watch_a_run_warns_once_and_continues() {
     let (lab, scratch) = (Lab::new(), Scratch::new());
     let cluster = lab.cluster("lab-a");
     cluster.server.on(|asked, _| {

@@ -3,8 +3,8 @@
 use std::process::Command;
 
 use multibeam_e2e::{
-    Ended, Program, Report, Results, RunFile, Scratch, SpecLine, assert_rendered_as_by_ginkgo,
-    suites, trace, wait_for, zoo,
+    Program, ProgramOutput, Report, Results, RunFile, Scratch, SpecLine,
+    assert_rendered_as_by_ginkgo, suites, trace, wait_for, zoo,
 };
 use multibeam_fixtures::SmallDisk;
 use nix::sys::signal::Signal;
@@ -28,13 +28,13 @@ fn file(sick: Value, args: &[&str]) -> RunFile {
 }
 
 /// Runs a run file to its end, and checks that the other target was not affected.
-fn run(scratch: &Scratch, file: RunFile, code: i32) -> (Ended, Results) {
+fn run(scratch: &Scratch, file: RunFile, code: i32) -> (ProgramOutput, Results) {
     let (ended, results) = scratch.run_to_end(file);
     check(scratch, &ended.expect(code), &results);
     (scratch.run(["status"]), results)
 }
 
-fn check(scratch: &Scratch, ended: &Ended, results: &Results) {
+fn check(scratch: &Scratch, ended: &ProgramOutput, results: &Results) {
     let well = results.report("well");
     assert!(well.suite_succeeded, "{}", ended.stdout);
     assert_eq!(results.target("well")["verdict"], "passed");

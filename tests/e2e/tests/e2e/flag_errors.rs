@@ -4,11 +4,11 @@ use multibeam_e2e::suites;
 use nix::sys::signal::Signal::SIGINT;
 
 use crate::nights::assert_has;
-use crate::support::generated::{Generated, it};
+use crate::support::generated::{GeneratedSuite, it};
 
 /// A directory that also has `e2e.test`, which pretends to be Kubernetes' suite.
-fn with_kubernetes_suite() -> Generated {
-    let suite = Generated::new(&[it("waits", &["pause"]), it("reads", &[])]);
+fn with_kubernetes_suite() -> GeneratedSuite {
+    let suite = GeneratedSuite::new(&[it("waits", &["pause"]), it("reads", &[])]);
     let link = suite.scratch.path().join("e2e.test");
     std::os::unix::fs::symlink(suites::shaped(suites::KUBERNETES), link).unwrap();
     suite
@@ -104,7 +104,7 @@ fn a_resume_takes_the_run_file_of_the_first_command_unless_that_has_changed() {
 
 #[test]
 fn a_certified_run_without_a_focus_gets_one_warning_with_a_count() {
-    let suite = Generated::new(&[it("a [Conformance]", &[]), it("b", &[]), it("c", &[])]);
+    let suite = GeneratedSuite::new(&[it("a [Conformance]", &[]), it("b", &[]), it("c", &[])]);
     suite.run_file(|file| file.set(&["certified"], true).target("t", &["a"]));
     for command in ["list", "run"] {
         let said = suite.output(&format!("{command} -f run.yaml"), 0);

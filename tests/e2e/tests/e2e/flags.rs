@@ -69,7 +69,7 @@ fn clusters_of_one_version_share_the_conformance_suite_of_its_release() {
 }
 
 #[test]
-fn a_suite_of_ones_own_needs_no_cluster() {
+fn a_custom_suite_needs_no_cluster() {
     let scratch = Scratch::new();
     let args = ["run", "--plain", "--processes", "2", "--focus", "works [1-4]", "--suite"];
     let mut command = multibeam(&scratch, &[], &args);
@@ -81,7 +81,7 @@ fn a_suite_of_ones_own_needs_no_cluster() {
 }
 
 #[test]
-fn mistakes_are_told_before_anything_starts() {
+fn mistakes_are_reported_before_anything_starts() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
     official(&scratch);
     let a = named(lab.cluster("a"));
@@ -131,7 +131,7 @@ fn a_run_that_is_not_certified_does_not_wait_for_tainted_nodes() {
 }
 
 #[test]
-fn pods_cannot_get_their_suite_from_a_folder() {
+fn pods_cannot_get_their_suite_from_a_directory() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
     official(&scratch);
     let a = lab.cluster("a");

@@ -3,13 +3,13 @@
 use serde_json::{Value, json};
 
 use crate::nights::assert_has;
-use crate::support::generated::{Generated, it, marked};
-use crate::support::matrix::{Night, ORDERED};
+use crate::support::generated::{GeneratedSuite, it, marked};
+use crate::support::matrix::{NightlyRun, ORDERED};
 
 const STRICT: &str = "grid history --gate --strict";
 
-fn history(nights: &[Night]) -> Generated {
-    let suite = Generated::new(&[]);
+fn history(nights: &[NightlyRun]) -> GeneratedSuite {
+    let suite = GeneratedSuite::new(&[]);
     for night in nights {
         night.run(&suite);
     }
@@ -18,7 +18,7 @@ fn history(nights: &[Night]) -> Generated {
 
 /// Checks that all outputs of the strict gate have its verdict, and all but the badge this text.
 #[track_caller]
-fn assert_gate(suite: &Generated, status: usize, text: &str) {
+fn assert_gate(suite: &GeneratedSuite, status: usize, text: &str) {
     let output = |flags| suite.output(&format!("{STRICT} {flags}"), status as i32);
     let terminal = output("--html grid.html --junit gate.xml --badge badge.svg");
     let (json, junit, html) = (output("--json"), suite.read("gate.xml"), suite.read("grid.html"));
@@ -40,8 +40,8 @@ fn assert_gate(suite: &Generated, status: usize, text: &str) {
 }
 
 #[test]
-fn a_night_without_the_results_of_a_cell_is_inconclusive() {
-    let suite = history(&[Night::of(&["P", "P"]), Night::of(&["P", ""])]);
+fn a_nightly_run_without_the_results_of_a_cell_is_inconclusive() {
+    let suite = history(&[NightlyRun::of(&["P", "P"]), NightlyRun::of(&["P", ""])]);
     assert_gate(&suite, 2, "has no results for this target");
     suite.output(&format!("{STRICT} --target iptables"), 0);
     suite.output("run -f run.yaml --target ipvs --shard 1/2 --results history", 0);
@@ -53,8 +53,8 @@ fn a_night_without_the_results_of_a_cell_is_inconclusive() {
 }
 
 #[test]
-fn a_night_without_any_results_stays_the_newest_when_an_older_one_is_merged_again() {
-    let suite = history(&[Night::of(&["P"])]);
+fn a_nightly_run_without_results_stays_the_newest_when_an_older_one_is_merged_again() {
+    let suite = history(&[NightlyRun::of(&["P"])]);
     suite.output("merge nothing -f run.yaml --results history", 3);
     suite.output("merge artifacts -f run.yaml --results history", 0);
     assert_gate(&suite, 2, "has no results for this target");
@@ -62,7 +62,10 @@ fn a_night_without_any_results_stays_the_newest_when_an_older_one_is_merged_agai
 
 #[test]
 fn a_killed_run_is_inconclusive_until_it_is_resumed() {
-    let suite = history(&[Night::of(&["P"]), Night { is_killed: true, ..Night::of(&["P"]) }]);
+    let suite = history(&[
+        NightlyRun::of(&["P"]),
+        NightlyRun { is_killed: true, ..NightlyRun::of(&["P"]) },
+    ]);
     assert_gate(&suite, 2, "was killed");
     suite.go_on();
     suite.output("run --resume --results history", 0);
@@ -74,7 +77,7 @@ fn losing_most_specs_fails_a_strict_gate_at_once() {
     for (letters, status, text) in
         [("PPf", 1, "filtered out"), ("PP-", 1, "removed with most"), ("P--P", 0, "iptables")]
     {
-        let suite = history(&[Night::of(&["P"]), Night::of(&[letters])]);
+        let suite = history(&[NightlyRun::of(&["P"]), NightlyRun::of(&[letters])]);
         assert_gate(&suite, status, text);
         suite.output("grid history --gate", 0);
     }
@@ -82,7 +85,7 @@ fn losing_most_specs_fails_a_strict_gate_at_once() {
 
 #[test]
 fn a_spec_with_a_build_number_stays_the_same_spec() {
-    let night = |build, letters| Night { build: Some(build), ..Night::of(&[letters]) };
+    let night = |build, letters| NightlyRun { build: Some(build), ..NightlyRun::of(&[letters]) };
     let suite = history(&[101, 102, 103].map(|build| night(build, "FP")));
     assert_gate(&suite, 1, "dev.103");
     night(104, "P").run(&suite);
@@ -91,7 +94,7 @@ fn a_spec_with_a_build_number_stays_the_same_spec() {
 
 #[test]
 fn a_known_failure_does_not_excuse_the_rest_of_its_container() {
-    let (suite, mut night) = (history(&[]), Night::of(&["PPPPPPPPPPPFH"]));
+    let (suite, mut night) = (history(&[]), NightlyRun::of(&["PPPPPPPPPPPFH"]));
     for (last, status) in [(ORDERED, 1), (ORDERED + 2, 0)] {
         night.known.extend(ORDERED..=last);
         assert_eq!(night.run(&suite), Some(status));
@@ -101,14 +104,14 @@ fn a_known_failure_does_not_excuse_the_rest_of_its_container() {
 
 #[test]
 fn a_cell_that_was_removed_from_the_run_file_is_retired() {
-    assert_gate(&history(&[Night::of(&["P", "F"]), Night::of(&["P"])]), 0, "retired");
+    assert_gate(&history(&[NightlyRun::of(&["P", "F"]), NightlyRun::of(&["P"])]), 0, "retired");
 }
 
 #[test]
 fn the_known_failures_of_the_run_file_hold_for_merge_and_gate() {
     let suite = history(&[]);
     assert_eq!(
-        Night { known: (0..9).collect(), ..Night::of(&["FFFFFFFFFP"]) }.run(&suite),
+        NightlyRun { known: (0..9).collect(), ..NightlyRun::of(&["FFFFFFFFFP"]) }.run(&suite),
         Some(0)
     );
     assert_gate(&suite, 0, "known");
@@ -119,13 +122,14 @@ fn the_known_failures_of_the_run_file_hold_for_merge_and_gate() {
 
 #[test]
 fn a_job_counts_once_however_often_it_is_merged() {
-    let suite = history(&[Night::of(&["P"]), Night { repeats: 2, ..Night::of(&["FP"]) }]);
+    let suite =
+        history(&[NightlyRun::of(&["P"]), NightlyRun { repeats: 2, ..NightlyRun::of(&["FP"]) }]);
     assert_has(&suite.output(&format!("{STRICT} artifacts"), 0), &["  ✗✓  new"]);
 }
 
 #[test]
 fn a_failure_that_a_known_one_has_hidden_reaches_the_gate() {
-    let suite = Generated::new(&[it("leaks", &["leak"]), it("fails", &["fail"])]);
+    let suite = GeneratedSuite::new(&[it("leaks", &["leak"]), it("fails", &["fail"])]);
     suite.scratch.write("known.txt", "known fails\n");
     suite.output("run --suite ./s.test --processes 1 --notes known.txt --results history", 1);
     assert_gate(&suite, 2, "fails without its known failures too");
@@ -134,8 +138,11 @@ fn a_failure_that_a_known_one_has_hidden_reaches_the_gate() {
 #[test]
 fn a_label_filter_shows_what_runs_nowhere_and_check_finds_a_skip_of_everything() {
     let proxy = |text| marked("Label=proxy", it(text, &["pass"]));
-    let suite =
-        Generated::new(&[proxy("serves TCP"), proxy("serves SCTP"), it("stores SCTP", &["pass"])]);
+    let suite = GeneratedSuite::new(&[
+        proxy("serves TCP"),
+        proxy("serves SCTP"),
+        it("stores SCTP", &["pass"]),
+    ]);
     let skip = |pattern| {
         let target = json!({"name": "t", "clusters": [{"name": "a"}], "alsoSkip": [{"pattern": pattern, "reason": "elsewhere"}]});
         suite.run_file(|file| {

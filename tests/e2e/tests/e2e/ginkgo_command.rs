@@ -12,7 +12,7 @@ use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use multibeam_e2e::{Ended, Program, Scratch, program_path, suites, trace};
+use multibeam_e2e::{Program, ProgramOutput, Scratch, program_path, suites, trace};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use serde_json::Value;
@@ -99,7 +99,7 @@ fn command(program: &Path, project: &Scratch, line: &str) -> Command {
 
 /// What can be compared of a command.
 #[derive(Debug, PartialEq)]
-struct Seen {
+struct CommandEffects {
     status: i32,
     /// The specs that began.
     begun: Vec<String>,
@@ -109,7 +109,7 @@ struct Seen {
     counts: Vec<String>,
 }
 
-fn seen(project: &Scratch, ended: &Ended) -> Seen {
+fn seen(project: &Scratch, ended: &ProgramOutput) -> CommandEffects {
     let begun =
         trace::executions(&project.trace("all")).into_iter().map(|execution| execution.start.text);
     let mut files = BTreeMap::new();
@@ -137,7 +137,12 @@ fn seen(project: &Scratch, ended: &Ended) -> Seen {
         .lines()
         .filter(sums_up)
         .map(|line| line.rsplit(" -- ").next().unwrap().to_owned());
-    Seen { status: ended.code(), begun: sorted(begun.collect()), files, counts: counts.collect() }
+    CommandEffects {
+        status: ended.code(),
+        begun: sorted(begun.collect()),
+        files,
+        counts: counts.collect(),
+    }
 }
 
 fn content(path: &Path) -> Vec<String> {
@@ -192,7 +197,7 @@ fn sorted(mut lines: Vec<String>) -> Vec<String> {
 }
 
 /// Runs a line with both programs. Gives their projects and ends, first those of Ginkgo.
-fn both(version: &str, status: i32, line: &str) -> [(Scratch, Ended); 2] {
+fn both(version: &str, status: i32, line: &str) -> [(Scratch, ProgramOutput); 2] {
     let [theirs, ours] = [true, false].map(|is_real| {
         let project = project(version);
         let program = if is_real {
@@ -283,7 +288,7 @@ fn packages() {
 }
 
 #[test]
-fn a_build_that_a_failure_has_overtaken_ends_and_leaves_no_binary() {
+fn a_build_in_progress_at_a_failure_finishes_and_leaves_no_binary() {
     // The suite of the first package fails as soon as the build of the second has begun.
     const SUITE: &str = "#!/bin/sh\nuntil [ -e ../../begun ]; do sleep 0.05; done; exit 1";
     const SLOW_GO: &str = r#"#!/bin/sh
@@ -384,7 +389,7 @@ fn sigterm_to_the_process_group_interrupts_specs_and_leaves_reports() {
 }
 
 #[test]
-fn a_lost_process_is_replaced_and_the_run_has_a_page() {
+fn a_lost_process_is_replaced_and_the_run_has_an_html_report() {
     let project = project(suites::NEWEST);
     let line = "CRASH_BY_KILL=1 ZOO_CRASH_ONCE=$D/once MULTIBEAM_RESULTS=results ginkgo -procs=2 --label-filter=!red bin/zoo.test";
     let ended = Program::start(command(&program_path(), &project, line)).wait().expect(0);

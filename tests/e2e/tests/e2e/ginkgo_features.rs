@@ -2,7 +2,9 @@
 
 use std::process::Command;
 
-use multibeam_e2e::{Ended, Program, RunFile, Scratch, assert_rendered_as_by_ginkgo, suites};
+use multibeam_e2e::{
+    Program, ProgramOutput, RunFile, Scratch, assert_rendered_as_by_ginkgo, suites,
+};
 use serde_json::json;
 
 /// A run of the quirks with one cluster.
@@ -163,7 +165,7 @@ fn a_suite_with_an_unknown_protocol_is_refused_with_its_version() {
 }
 
 /// Runs a command on a suite that changes its messages. It can do that only with HTTP.
-fn with_other_protocol(scratch: &Scratch, command: &str, change: &str) -> Ended {
+fn with_other_protocol(scratch: &Scratch, command: &str, change: &str) -> ProgramOutput {
     scratch.run_file("run.yaml", quirk(scratch, suites::NEWEST, &format!("protocol-{change}")));
     let mut command = scratch.multibeam([command, "-f", "run.yaml"]);
     command.env("GINKGO_PARALLEL_PROTOCOL", "HTTP");

@@ -2,11 +2,11 @@
 
 use std::fs;
 
-use multibeam_e2e::{Ended, RunFile, Scratch, suites, wait_for, zoo};
+use multibeam_e2e::{ProgramOutput, RunFile, Scratch, suites, wait_for, zoo};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-fn json_of(ended: Ended) -> Value {
+fn json_of(ended: ProgramOutput) -> Value {
     serde_json::from_str(&ended.expect(0).stdout).unwrap()
 }
 

@@ -4,7 +4,7 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 
 use multibeam_apiserver::Reply;
-use multibeam_e2e::{Ended, Scratch, suites};
+use multibeam_e2e::{ProgramOutput, Scratch, suites};
 use serde_json::json;
 
 use crate::support::lab::{Cluster, Lab};
@@ -16,7 +16,7 @@ const JOBS: &str = "/apis/batch/v1/namespaces/kube-system/jobs";
 const PODS: &str = "/api/v1/namespaces/kube-system/pods";
 const EARLIER_PODS: &str = "/api/v1/namespaces/earlier/pods";
 
-fn multibeam(scratch: &Scratch, cluster: &Cluster<'_>, args: &[&str]) -> Ended {
+fn multibeam(scratch: &Scratch, cluster: &Cluster<'_>, args: &[&str]) -> ProgramOutput {
     let node = json!({"status": {"conditions": [{"type": "Ready", "status": "True"}]}});
     cluster.server.objects(|objects| objects.put("/api/v1/nodes/west-1", node));
     let script = format!(
@@ -79,7 +79,7 @@ fn specs_are_held_for_placeholders_and_earlier_pods_and_the_run_is_no_evidence()
 }
 
 #[test]
-fn without_the_right_to_make_placeholders_the_run_says_so_once_and_goes_on() {
+fn without_permission_to_create_placeholders_the_run_warns_once_and_continues() {
     let (lab, scratch) = (Lab::new(), Scratch::new());
     let cluster = lab.cluster("west");
     cluster

@@ -10,7 +10,7 @@ use nix::sys::signal::Signal;
 use serde_json::json;
 
 use crate::support::lab::{Cluster, Lab, shaped, target};
-use crate::support::processes::{self, Background};
+use crate::support::processes::{self, DetachedRunGuard};
 
 /// 40 specs, 8 of them Serial.
 const FOCUS: &str = r"\[sig-(auth|cli|instrumentation|scheduling)\]";
@@ -65,7 +65,7 @@ fn wait_for_specs(scratch: &Scratch, cluster: &str, count: usize) {
 }
 
 #[test]
-fn slow_workers_in_pods_join_again_after_the_program_was_paused() {
+fn slow_workers_in_pods_rejoin_after_multibeam_was_paused() {
     let (lab, scratch) = (Lab::new(), Scratch::new());
     let cluster = lab.cluster("a");
     cluster.server.run_pods();
@@ -94,7 +94,7 @@ fn assert_complete(scratch: &Scratch, cluster: &Cluster<'_>) {
 }
 
 #[test]
-fn slow_a_run_in_pods_goes_on_when_streams_break_and_pods_are_lost() {
+fn slow_a_run_in_pods_continues_when_streams_break_and_pods_are_lost() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     east.server.run_pods();
@@ -146,7 +146,7 @@ fn slow_a_detached_run_keeps_its_pods_and_removes_them_in_the_end() {
     let east = lab.cluster("east");
     east.server.run_pods();
     let scratch = Scratch::new();
-    let _background = Background(&scratch);
+    let _background = DetachedRunGuard(&scratch);
     let file = scratch.run_file("run.yaml", with_launcher(&scratch, file(60, &[&east])));
     let args = ["run", "--detach", "--in-cluster", "-f", file.to_str().unwrap()];
     let begun = scratch.run(args).expect(0);
@@ -162,7 +162,7 @@ fn slow_a_detached_run_keeps_its_pods_and_removes_them_in_the_end() {
 }
 
 #[test]
-fn slow_pods_that_nobody_comes_back_for_remove_themselves_and_new_ones_clean_up() {
+fn slow_abandoned_pods_remove_themselves_and_new_ones_clean_up() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     east.server.run_pods();

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use multibeam_e2e::{
-    Ended, Program, RunFile, Scratch, copy_program, program_path, suites, trace, zoo,
+    Program, ProgramOutput, RunFile, Scratch, copy_program, program_path, suites, trace, zoo,
 };
 use serde_json::json;
 
@@ -80,10 +80,10 @@ targets:
         ("7:51", "bad-pattern"),
         ("7:89", "wrong-type"),
     ];
-    let found = scratch.run(["check", "--json", "-f", path]).expect(3).stdout;
-    let found: serde_json::Value = serde_json::from_str(&found).unwrap();
-    assert_eq!(found["format"], 1);
-    let items = found["items"].as_array().unwrap().iter();
+    let reported = scratch.run(["check", "--json", "-f", path]).expect(3).stdout;
+    let reported: serde_json::Value = serde_json::from_str(&reported).unwrap();
+    assert_eq!(reported["format"], 1);
+    let items = reported["items"].as_array().unwrap().iter();
     let places: Vec<(String, &str)> = items
         .map(|finding| {
             (
@@ -93,7 +93,7 @@ targets:
         })
         .collect();
     let places: Vec<(&str, &str)> = places.iter().map(|(at, code)| (at.as_str(), *code)).collect();
-    assert_eq!(places, mistakes, "{found:#}");
+    assert_eq!(places, mistakes, "{reported:#}");
     for command in ["run", "check"] {
         let said = scratch.run([command, "-f", path]).expect(3).stderr;
         for (at, _) in mistakes {
@@ -169,7 +169,7 @@ fn run_files_with_mistakes() {
 #[test]
 fn missing_results() {
     let scratch = Scratch::new();
-    let none = |args: &[&str]| -> Ended { scratch.run(args).expect(3) };
+    let none = |args: &[&str]| -> ProgramOutput { scratch.run(args).expect(3) };
     for command in ["status", "logs", "results", "attach", "cancel"] {
         assert_says(&none(&[command]).stderr, &["no run in results", "hint"]);
         assert_says(&none(&[command, "20200101-000000-abcd"]).stderr, &["20200101-000000-abcd"]);
@@ -195,8 +195,8 @@ fn data_of_another_version() {
     let _ = ended.expect(0);
     let marker = results.path().join(".multibeam/ledger/FORMAT");
     let before = std::fs::read_to_string(&marker).unwrap_or_else(|error| {
-        let found = std::fs::read_dir(marker.parent().unwrap()).unwrap();
-        panic!("{error}: {:?}", found.map(|entry| entry.unwrap().path()).collect::<Vec<_>>())
+        let entries = std::fs::read_dir(marker.parent().unwrap()).unwrap();
+        panic!("{error}: {:?}", entries.map(|entry| entry.unwrap().path()).collect::<Vec<_>>())
     });
     let (word, _) = before.trim().rsplit_once(' ').unwrap();
     for (format, says) in [("1", "outdated data format"), ("4000000000", "newer")] {

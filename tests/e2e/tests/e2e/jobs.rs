@@ -4,7 +4,7 @@ use std::fs::{self, File, Permissions};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::Path;
 
-use multibeam_e2e::{Ended, Program, RunFile, Scratch, program_path, suites, wait_for};
+use multibeam_e2e::{Program, ProgramOutput, RunFile, Scratch, program_path, suites, wait_for};
 use nix::sys::signal::Signal;
 
 use crate::support::github::prepare;
@@ -38,7 +38,7 @@ fn project(suite: &str) -> Scratch {
     scratch
 }
 
-fn sh(scratch: &Scratch, script: &str) -> Ended {
+fn sh(scratch: &Scratch, script: &str) -> ProgramOutput {
     let mut command = scratch.multibeam_at(Path::new("sh"), ["-ec", script]);
     let tools = scratch.path().join("tools");
     command.env("PATH", format!("{}:{}", tools.display(), std::env::var("PATH").unwrap()));
@@ -67,7 +67,7 @@ fn focus_in_the_source_fails_the_merge_as_it_fails_the_jobs() {
 }
 
 #[test]
-fn the_newest_try_of_a_job_counts_whatever_made_it_fail() {
+fn the_newest_attempt_of_a_job_counts_whatever_made_it_fail() {
     let project = project("quirks.test");
     prepare(project.path(), "cp -a source other-runner; touch file");
     let mut tries = 0..;
@@ -124,7 +124,7 @@ fn a_run_that_fails_after_its_suite_has_passed_does_not_pass_a_merge() {
 }
 
 #[test]
-fn a_changed_letter_shows_in_a_folder_and_in_an_archive() {
+fn a_corrupted_byte_is_detected_in_a_directory_and_in_an_archive() {
     let project = project("quirks.test");
     passed(&project, &["t"]);
     let _ = sh(&project, "cd jobs/t/*/; sha256sum --check --strict checksums.sha256").expect(0);

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use crate::support::generated::{Generated, it, marked};
+use crate::support::generated::{GeneratedSuite, it, marked};
 
-fn container(specs: impl Iterator<Item = Value>) -> Generated {
-    Generated::new(&[
+fn container(specs: impl Iterator<Item = Value>) -> GeneratedSuite {
+    GeneratedSuite::new(&[
         json!({"kind": "Describe", "text": "storage", "children": Vec::from_iter(specs)}),
     ])
 }

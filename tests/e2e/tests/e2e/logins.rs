@@ -7,7 +7,7 @@ use multibeam_apiserver::Reply;
 use multibeam_e2e::{Program, RunFile};
 use serde_json::{Value, json};
 
-use crate::support::generated::{Generated, it, marked, node};
+use crate::support::generated::{GeneratedSuite, it, marked, node};
 use crate::support::lab::{Cluster, Lab, target};
 
 /// The token of [`Lab::cluster`].
@@ -29,20 +29,20 @@ fn start(
     cluster: &Cluster<'_>,
     mark: Option<&str>,
     change: impl FnOnce(RunFile) -> RunFile,
-) -> (Generated, Program) {
+) -> (GeneratedSuite, Program) {
     let mut nodes = Vec::from_iter((1..=6).map(|number| {
         let spec =
             it(&format!("asks {number}"), &[if number == 3 { "pause+request" } else { "request" }]);
         mark.into_iter().fold(spec, |spec, mark| marked(mark, spec))
     }));
     nodes.push(node("AfterSuite", &["request"]));
-    let suite = Generated::new(&nodes);
+    let suite = GeneratedSuite::new(&nodes);
     suite.run_file(|file| change(file).target_json(target("t", &[cluster])));
     let run = suite.start_paused("run -f run.yaml");
     (suite, run)
 }
 
-fn lost(suite: &Generated) -> usize {
+fn lost(suite: &GeneratedSuite) -> usize {
     suite.results().target("t")["lostAttempts"].as_array().unwrap().len()
 }
 
@@ -128,7 +128,7 @@ fn the_prompt_of_an_exec_plugin_is_shown_while_it_waits() {
         &cluster,
         &format!("[ -e done ] || printf '{prompt}' >&2; until [ -e done ]; do sleep 0.1; done"),
     );
-    let suite = Generated::new(&[it("passes", &[])]);
+    let suite = GeneratedSuite::new(&[it("passes", &[])]);
     let run =
         suite.start(&format!("run --suite ./s.test --kubeconfig {}", cluster.kubeconfig.display()));
     run.wait_for_text(prompt);

@@ -3,7 +3,7 @@
 use multibeam_apiserver::Reply;
 use serde_json::{Value, json};
 
-use crate::support::generated::{Generated, it};
+use crate::support::generated::{GeneratedSuite, it};
 use crate::support::lab::{Cluster, Lab, target};
 
 fn flags(clusters: &[Cluster<'_>]) -> String {
@@ -25,7 +25,7 @@ fn builds_of_one_release_share_the_specs_only_if_a_run_file_says_so() {
         cluster.server.objects(|objects| objects.git_version = format!("v1.38.0-gke.{build}"));
         cluster
     });
-    let suite = Generated::new(&[it("a", &["meet=east,west"]), it("b", &["meet=east,west"])]);
+    let suite = GeneratedSuite::new(&[it("a", &["meet=east,west"]), it("b", &["meet=east,west"])]);
     let joined = |certified: bool| {
         suite.run_file(|file| {
             file.set(&["certified"], certified).target_json(target("gke", &clusters.each_ref()))
@@ -56,7 +56,7 @@ fn a_version_without_a_suite_gets_the_newest_patch_of_the_release_that_it_serves
         ("v1.33.3-gke.1000", "32", "v1.32.13", Some("emulates v1.32")),
         ("v1.33.0-gke.1000", "33", "v1.33.0", None),
     ] {
-        let (lab, suite) = (Lab::new(), Generated::new(&[]));
+        let (lab, suite) = (Lab::new(), GeneratedSuite::new(&[]));
         let cluster = lab.cluster("a");
         let answer =
             json!({"gitVersion": version, "emulationMajor": "1", "emulationMinor": emulated});
@@ -90,7 +90,7 @@ fn first_limit(names: &[&'static str], cpus: u32, labels: &Value) -> String {
         let node = json!({"metadata": {"labels": labels}, "status": status});
         cluster.server.objects(|objects| objects.put(&format!("/api/v1/nodes/{name}"), node));
     }
-    let suite = Generated::new(&[it("passes", &[])]);
+    let suite = GeneratedSuite::new(&[it("passes", &[])]);
     let said =
         suite.output(&format!("plan --suite ./s.test --processes auto{}", flags(&clusters)), 0);
     said.lines().find(|line| line.contains("starting with")).expect(&said).to_owned()
@@ -133,7 +133,7 @@ fn webhooks_are_cleaned_up_although_aks_has_edited_them() {
             objects.put(&format!("{WEBHOOKS}/{name}"), json!({"metadata": metadata}))
         });
     }
-    Generated::new(&[])
+    GeneratedSuite::new(&[])
         .output(&format!("clean --yes --kubeconfig {}", cluster.kubeconfig.display()), 0);
     let has = |name| cluster.server.objects(|objects| objects.has(&format!("{WEBHOOKS}/{name}")));
     assert_eq!(["same-second", "next-second", "of-a-user"].map(has), [false, false, true]);

@@ -6,17 +6,17 @@ use std::fs;
 use multibeam_e2e::Scratch;
 use serde_json::{Value, json};
 
-use crate::support::generated::{Generated, it};
+use crate::support::generated::{GeneratedSuite, it};
 use crate::support::lab::{Lab, shaped, target};
 
 const RUN: &str = "run --suite ./s.test --processes 1";
 const STRICT: &str = "grid --gate --strict";
 
 /// Twenty specs. One of them, and eighteen others, do one of these things in each night.
-fn suite(sessions: &[&str], routes: &[&str]) -> Generated {
+fn suite(sessions: &[&str], routes: &[&str]) -> GeneratedSuite {
     let mut specs = vec![it("starts", &["pass"]), it("keeps sessions", sessions)];
     specs.extend((1..=18).map(|way| it(&format!("routes between nodes, way {way}"), routes)));
-    Generated::new(&specs)
+    GeneratedSuite::new(&specs)
 }
 
 #[track_caller]
@@ -26,18 +26,18 @@ pub(crate) fn assert_has(text: &str, parts: &[&str]) {
     }
 }
 
-fn ids(suite: &Generated) -> Vec<String> {
+fn ids(suite: &GeneratedSuite) -> Vec<String> {
     let mut runs = suite.scratch.runs();
     runs.sort_by_key(|run| run.summary()["started"].as_str().unwrap().to_owned());
     runs.iter().map(|run| run.run()).collect()
 }
 
-fn json_of(suite: &Generated, line: &str, status: i32) -> Value {
+fn json_of(suite: &GeneratedSuite, line: &str, status: i32) -> Value {
     serde_json::from_str(&suite.start(line).wait().expect(status).stdout).unwrap()
 }
 
 #[test]
-fn specs_that_begin_to_skip_themselves_are_named_with_their_reason() {
+fn specs_that_start_skipping_themselves_are_named_with_their_reason() {
     let suite = suite(&["pass"], &["pass", "skip"]);
     assert!(!suite.output(RUN, 0).contains("skipped themselves"));
     suite.output(STRICT, 0);
@@ -179,14 +179,14 @@ fn the_grid_says_what_has_changed_in_the_cluster() {
 }
 
 #[test]
-fn a_first_night_of_kubernetes_tries_each_container_early() {
+fn without_timing_history_a_kubernetes_run_samples_each_container_early() {
     let containers_of_first_ten = |title: &str| {
         let container = |name: &str| {
             let specs = (0..10).map(|number| it(&number.to_string(), &["pass"]));
             json!({"kind": "Describe", "text": name, "children": specs.collect::<Vec<_>>()})
         };
         let nodes = ["a", "b", "c"].map(container);
-        let suite = Generated::described(json!({"title": title, "nodes": nodes}));
+        let suite = GeneratedSuite::described(json!({"title": title, "nodes": nodes}));
         suite.output(RUN, 0);
         let runs = suite.runs_of("It");
         assert_eq!(runs.len(), 30);

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::in_cluster::with_launcher;
 use crate::support::disk::{Disk, WAITING};
-use crate::support::generated::{Generated, it};
+use crate::support::generated::{GeneratedSuite, it};
 use crate::support::lab::{Cluster, Lab, target};
 
 /// The commands that only look at a run.
@@ -72,7 +72,7 @@ impl Row {
         self.look_and_kill();
         for (command, listed) in ["stop", "cancel"].into_iter().zip(self.listed) {
             let lab = Lab::new();
-            let (mut held, run) = Held::new(&lab, self.phase);
+            let (mut held, run) = BlockedRun::new(&lab, self.phase);
             held.suite.output(command, 0);
             if command == "cancel" || self.phase == "reports" {
                 held.unblock();
@@ -105,7 +105,7 @@ impl Row {
 
     /// The run ends as it does on a healthy disk, and says so whenever it waits.
     fn stop_and_resume_on_a_stalled_disk(&self) {
-        let outlast_stall = |held: &Held<'_>, mut run: Program, status: i32| {
+        let outlast_stall = |held: &BlockedRun<'_>, mut run: Program, status: i32| {
             wait_for("a wait or the end", || {
                 (run.stderr().contains(WAITING) || run.has_ended()).then_some(())
             });
@@ -113,7 +113,7 @@ impl Row {
             let _ = run.wait().expect(status);
         };
         let lab = Lab::new();
-        let (mut held, run) = Held::new(&lab, self.phase);
+        let (mut held, run) = BlockedRun::new(&lab, self.phase);
         held.disk.stall();
         held.suite.output("status", 0);
         held.suite.output("stop", 0);
@@ -135,7 +135,7 @@ impl Row {
 
     fn look_and_kill(&self) {
         let lab = Lab::new();
-        let (mut held, run) = Held::new(&lab, self.phase);
+        let (mut held, run) = BlockedRun::new(&lab, self.phase);
         let suite = &held.suite;
         assert_eq!(held.listed(), "running");
         let mut waiting = Vec::new();
@@ -171,8 +171,8 @@ impl Row {
 }
 
 /// A run that cannot leave a phase.
-struct Held<'a> {
-    suite: Generated,
+struct BlockedRun<'a> {
+    suite: GeneratedSuite,
     id: String,
     disk: Disk,
     /// A resume waits for this lock, as for the suite processes of the earlier program.
@@ -182,7 +182,7 @@ struct Held<'a> {
     _cluster: Cluster<'a>,
 }
 
-impl<'a> Held<'a> {
+impl<'a> BlockedRun<'a> {
     fn new(lab: &'a Lab, phase: &str) -> (Self, Program) {
         let (specs, flags) = match phase {
             "running" | "resuming" => (vec![it("waits", &["pause"])], ""),
@@ -194,7 +194,7 @@ impl<'a> Held<'a> {
             "plugins" => (vec![it("passes", &[])], "--plugin plugin.yaml"),
             _ => (vec![it("passes", &[])], "--report-dir ."),
         };
-        let (suite, cluster) = (Generated::new(&specs), lab.cluster("a"));
+        let (suite, cluster) = (GeneratedSuite::new(&specs), lab.cluster("a"));
         let at = suite.scratch.path();
         suite.scratch.write("known.txt", "known is known");
         suite.run_file(|file| match phase {
@@ -303,7 +303,7 @@ fn lock(path: &Path) -> File {
 #[test]
 fn a_resume_waits_for_a_command_and_attach_waits_for_the_resume() {
     let lab = Lab::new();
-    let (held, run) = Held::new(&lab, "running");
+    let (held, run) = BlockedRun::new(&lab, "running");
     let suite = &held.suite;
     run.signal(SIGTERM);
     let _ = run.wait().expect(2);

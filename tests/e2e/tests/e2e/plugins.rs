@@ -238,9 +238,9 @@ fn each_driver_and_format_runs_after_the_suite() {
     assert!(
         !results.log("t").contains("bench") && !results.read("t/junit_01.xml").contains("bench")
     );
-    let found =
+    let grep_output =
         Command::new("grep").args(["-r", "open-sesame"]).arg(results.path()).output().unwrap();
-    assert_eq!(found.status.code(), Some(1), "{found:?}");
+    assert_eq!(grep_output.status.code(), Some(1), "{grep_output:?}");
     site.assert_nothing_is_left();
     let exported = site.scratch.run(["export", "--format", "sonobuoy", &results.run()]).expect(0);
     let show = |more: &[&str]| {
@@ -305,7 +305,7 @@ fn what_keeps_a_plugin_from_its_results_is_named() {
 }
 
 #[test]
-fn a_missing_image_and_a_plugin_without_an_end_are_bounded() {
+fn a_missing_image_or_an_endless_plugin_does_not_hang_the_run() {
     let lab = Lab::new();
     let site = Site::new(&lab);
     site.plugin("endless", "Job", "raw", "sleep 1000", |_| {});

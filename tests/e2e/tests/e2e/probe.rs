@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use multibeam_apiserver::Reply;
-use multibeam_e2e::{Ended, Program, Scratch, suites, wait_for};
+use multibeam_e2e::{Program, ProgramOutput, Scratch, suites, wait_for};
 use serde_json::{Value, json};
 
 use crate::support::lab::{Cluster, Lab};
@@ -14,7 +14,7 @@ use crate::support::lab::{Cluster, Lab};
 const AGNHOST: &str = "registry.k8s.io/e2e-test-images/agnhost:2.63.0";
 
 /// Runs a few specs of a suite that lists this image.
-fn run(cluster: &Cluster<'_>, suite: &Path, image: &str, flag: &str) -> Ended {
+fn run(cluster: &Cluster<'_>, suite: &Path, image: &str, flag: &str) -> ProgramOutput {
     run_on(cluster, ready_node(), suite, image, flag)
 }
 
@@ -22,7 +22,13 @@ fn ready_node() -> Value {
     json!({"status": {"conditions": [{"type": "Ready", "status": "True"}]}})
 }
 
-fn run_on(cluster: &Cluster<'_>, node: Value, suite: &Path, image: &str, flag: &str) -> Ended {
+fn run_on(
+    cluster: &Cluster<'_>,
+    node: Value,
+    suite: &Path,
+    image: &str,
+    flag: &str,
+) -> ProgramOutput {
     let flags = ["--focus=should get a host IP|^Quirks", flag];
     start(&Scratch::new(), cluster, node, suite, image, &flags).wait()
 }
@@ -80,7 +86,7 @@ fn slow_a_fault_ends_a_run_that_requires_a_ready_cluster() {
 }
 
 #[test]
-fn outside_of_conformance_the_trials_wait_for_a_failure() {
+fn outside_of_conformance_the_checks_wait_for_a_failure() {
     let suite = suites::shaped(suites::KUBERNETES);
     for (focus, is_conformance) in [("should get a host IP", true), ("spec 00001 is never", false)]
     {

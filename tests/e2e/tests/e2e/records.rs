@@ -8,22 +8,22 @@ use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
 use crate::nights::assert_has;
-use crate::support::generated::{Generated, it, node};
-use crate::support::matrix::Night;
+use crate::support::generated::{GeneratedSuite, it, node};
+use crate::support::matrix::NightlyRun;
 use crate::support::processes::wait_until_gone;
 use crate::support::storage::Storage;
 
 const STRICT: &str = "grid history --gate --strict";
 
 /// A matrix of the cells `ceph` and `nfs`.
-fn matrix() -> Generated {
-    let suite = Generated::new(&[it("mounts", &["pass"])]);
+fn matrix() -> GeneratedSuite {
+    let suite = GeneratedSuite::new(&[it("mounts", &["pass"])]);
     suite.run_file(|file| file.target("ceph", &["ceph"]).target("nfs", &["nfs"]));
     suite
 }
 
 /// Changes what `TestMain` does first, and what the only spec does.
-fn behave(suite: &Generated, main: &str, spec: &str) {
+fn behave(suite: &GeneratedSuite, main: &str, spec: &str) {
     let node = json!({"id": 1, "line": 1, "kind": "It", "text": "mounts", "does": [spec]});
     let described = json!({"main": {"before": main}, "nodes": [node]});
     suite.scratch.write("suite.json", &described.to_string());
@@ -31,7 +31,7 @@ fn behave(suite: &Generated, main: &str, spec: &str) {
 }
 
 /// The directories of runs in a results directory, the oldest first.
-fn runs_in(suite: &Generated, results: &str) -> Vec<PathBuf> {
+fn runs_in(suite: &GeneratedSuite, results: &str) -> Vec<PathBuf> {
     let entries = fs::read_dir(suite.scratch.path().join(results)).unwrap();
     let mut runs =
         Vec::from_iter(entries.map(|entry| entry.unwrap().path()).filter(|of| of.is_dir()));
@@ -39,19 +39,19 @@ fn runs_in(suite: &Generated, results: &str) -> Vec<PathBuf> {
     runs
 }
 
-fn newest(suite: &Generated, results: &str) -> String {
+fn newest(suite: &GeneratedSuite, results: &str) -> String {
     runs_in(suite, results).pop().unwrap().file_name().unwrap().to_string_lossy().into_owned()
 }
 
 /// The state and the verdict of the newest run, as `runs` lists it.
-fn listed(suite: &Generated, results: &str) -> Value {
+fn listed(suite: &GeneratedSuite, results: &str) -> Value {
     let rows = suite.start(&format!("runs --json --results {results}")).wait().expect(0).stdout;
     let row = serde_json::from_str::<Vec<Value>>(&rows).unwrap().pop().unwrap();
     json!([row["state"], row["verdict"]])
 }
 
 /// Moves a directory into an archive beside it.
-fn archive(suite: &Generated, directory: &str, to: &str) {
+fn archive(suite: &GeneratedSuite, directory: &str, to: &str) {
     let root = suite.scratch.path();
     fs::create_dir_all(root.join(to).parent().unwrap()).unwrap();
     let mut tar =
@@ -60,7 +60,7 @@ fn archive(suite: &Generated, directory: &str, to: &str) {
 }
 
 #[test]
-fn a_night_that_cannot_start_is_red_and_in_nobodys_way() {
+fn a_run_that_cannot_start_blocks_the_gate_but_is_skipped_by_other_commands() {
     let suite = matrix();
     suite.output("run -f run.yaml --results history", 0);
     let passed = newest(&suite, "history");
@@ -129,7 +129,7 @@ fn a_run_that_cannot_be_read_is_not_passed_over() {
 
 #[test]
 fn a_stop_in_a_suite_node_is_no_failure() {
-    let suite = Generated::new(&[node("BeforeSuite", &["pause"]), it("mounts", &["pass"])]);
+    let suite = GeneratedSuite::new(&[node("BeforeSuite", &["pause"]), it("mounts", &["pass"])]);
     let run = suite.start_paused("run --suite ./s.test --processes 1");
     run.signal(Signal::SIGINT);
     let summary = run.wait().expect(2).stdout;
@@ -193,7 +193,7 @@ fn a_job_without_results_makes_a_merge_incomplete_until_it_is_tried_again() {
 
 #[test]
 fn the_cluster_table_of_a_merge_has_every_target() {
-    let suite = Generated::new(&[it("mounts", &["pass"]), it("resizes", &["pass"])]);
+    let suite = GeneratedSuite::new(&[it("mounts", &["pass"]), it("resizes", &["pass"])]);
     suite.run_file(|file| file.target("ceph", &["ceph"]).target("nfs", &["nfs"]));
     for job in ["ceph", "nfs --shard 1/2", "nfs --shard 2/2"] {
         suite.output(&format!("run -f run.yaml --results artifacts --target {job}"), 0);
@@ -205,7 +205,7 @@ fn the_cluster_table_of_a_merge_has_every_target() {
 }
 
 #[test]
-fn a_shard_that_did_not_start_is_replaced_by_its_next_try() {
+fn a_shard_that_did_not_start_is_replaced_by_its_retry() {
     let suite = matrix();
     let job = "run -f run.yaml --target nfs --results artifacts --shard";
     behave(&suite, "exit=2", "pass");
@@ -243,12 +243,12 @@ fn a_leftover_of_an_earlier_pipeline_does_not_stand_in_for_a_cell() {
 }
 
 #[test]
-fn archived_nights_give_the_verdict_of_their_directories() {
-    let suite = Generated::new(&[]);
+fn archived_runs_give_the_same_verdict_as_their_directories() {
+    let suite = GeneratedSuite::new(&[]);
     for (night, (letters, status)) in
         [("P", 0), ("FP", 0), ("FP", 0), ("FP", 1)].into_iter().enumerate()
     {
-        Night::of(&[letters]).run(&suite);
+        NightlyRun::of(&[letters]).run(&suite);
         archive(&suite, "history", &format!("nights/night-{night}.tar.gz"));
         let output = suite.output("grid nights --gate --strict", status);
         assert!(!output.contains("history/"), "{output}");
@@ -259,8 +259,8 @@ fn archived_nights_give_the_verdict_of_their_directories() {
 
 #[test]
 fn an_archive_that_cannot_be_read_does_not_pass() {
-    let suite = Generated::new(&[]);
-    Night::of(&["P"]).run(&suite);
+    let suite = GeneratedSuite::new(&[]);
+    NightlyRun::of(&["P"]).run(&suite);
     archive(&suite, "history", "nights/a.tar.gz");
     for (name, content) in [("b.tar.gz", ""), ("b.zip", ""), ("night-2.tar.xz", "packed")] {
         suite.output("grid nights --gate --strict", 0);
@@ -271,10 +271,10 @@ fn an_archive_that_cannot_be_read_does_not_pass() {
 }
 
 #[test]
-fn an_archived_night_that_was_killed_is_inconclusive() {
-    let suite = Generated::new(&[]);
+fn an_archived_run_that_was_killed_is_inconclusive() {
+    let suite = GeneratedSuite::new(&[]);
     for (night, status) in [0, 2].into_iter().enumerate() {
-        Night { is_killed: status == 2, ..Night::of(&["P"]) }.run(&suite);
+        NightlyRun { is_killed: status == 2, ..NightlyRun::of(&["P"]) }.run(&suite);
         let _ = fs::remove_file(runs_in(&suite, "history")[0].join(".multibeam/control.sock"));
         archive(&suite, "history", &format!("nights/night-{night}.tar.gz"));
         suite.output("grid nights --gate --strict", status);
@@ -287,7 +287,7 @@ fn a_resume_without_an_id_refuses_only_a_run_that_was_replaced() {
     for (main, flags, status, resumed) in
         [("", "", 1, 3), ("exit=2", "", 3, 3), ("", "--focus mounts", 1, 0)]
     {
-        let suite = Generated::new(&[]);
+        let suite = GeneratedSuite::new(&[]);
         behave(&suite, "", "pause");
         let old = suite.start_paused(run);
         old.signal(Signal::SIGTERM);

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use multibeam_e2e::{Ended, Program, RunFile, Scratch, suites, zoo};
+use multibeam_e2e::{Program, ProgramOutput, RunFile, Scratch, suites, zoo};
 
 /// A run with one spec, which can be made to hang.
 fn one() -> RunFile {
@@ -13,7 +13,7 @@ fn one() -> RunFile {
 }
 
 /// Runs the program in a different directory than that of the run file.
-fn apart(scratch: &Scratch, args: &[&str], results: Option<&str>) -> Ended {
+fn apart(scratch: &Scratch, args: &[&str], results: Option<&str>) -> ProgramOutput {
     let mut command = scratch.multibeam(args);
     command.current_dir(scratch.path().join("here"));
     if let Some(results) = results {

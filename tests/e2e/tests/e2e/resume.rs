@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use multibeam_e2e::{
-    Ended, Program, Results, RunFile, Scratch, assert_rendered_as_by_ginkgo, copy_program, suites,
-    trace, wait_for,
+    Program, ProgramOutput, Results, RunFile, Scratch, assert_rendered_as_by_ginkgo, copy_program,
+    suites, trace, wait_for,
 };
 use nix::sys::signal::Signal;
 
@@ -29,7 +29,7 @@ fn start(scratch: &Scratch, file: RunFile) -> Program {
     scratch.start(["run".as_ref(), "--plain".as_ref(), "-f".as_ref(), path.as_os_str()])
 }
 
-fn resume(scratch: &Scratch, more: &[&str]) -> Ended {
+fn resume(scratch: &Scratch, more: &[&str]) -> ProgramOutput {
     let run = scratch.results().run();
     scratch.run(["run", "--plain", "--resume", &run].iter().chain(more))
 }

@@ -5,20 +5,20 @@ use std::os::unix::fs::PermissionsExt as _;
 use multibeam_e2e::wait_for;
 
 use crate::nights::assert_has;
-use crate::support::generated::{Generated, it};
+use crate::support::generated::{GeneratedSuite, it};
 use crate::support::plain::PlainServices;
 
 const SECRET: &str = "sesame-open-4711";
 
-fn suite() -> Generated {
+fn suite() -> GeneratedSuite {
     let steps = format!("print=logging in with {SECRET}+step=waiting for DNS+pause");
-    let suite = Generated::new(&[it("resolves names", &[&steps]), it("counts", &[])]);
+    let suite = GeneratedSuite::new(&[it("resolves names", &[&steps]), it("counts", &[])]);
     suite.run_file(|file| file.env("API_TOKEN", SECRET).target("t", &["east"]));
     suite
 }
 
 /// The output of `logs`, once the coordinator knows that the spec runs.
-fn logs(suite: &Generated, flags: &str) -> String {
+fn logs(suite: &GeneratedSuite, flags: &str) -> String {
     wait_for("the running spec", || {
         let shown = suite.output(&format!("logs --spec resolves {flags}"), 0);
         shown.contains("[t] running resolves names [").then_some(shown)
@@ -59,7 +59,7 @@ fn a_spec_on_services_shows_the_same() {
 }
 
 #[test]
-fn slow_a_script_around_the_suite_survives_the_question() {
+fn slow_a_wrapper_script_survives_a_request_for_logs() {
     let suite = suite();
     let directory = suite.scratch.path();
     std::fs::rename(directory.join("s.test"), directory.join("inner.test")).unwrap();

@@ -45,13 +45,13 @@ fn as_ginkgo(version: &str) {
 }
 
 /// The results of `ginkgo -p`.
-struct Theirs {
+struct ReferenceResults {
     report: Report,
     junit: Junit,
     executions: Vec<trace::Execution>,
 }
 
-fn ginkgo(version: &str, directory: &Path) -> Theirs {
+fn ginkgo(version: &str, directory: &Path) -> ReferenceResults {
     let at = |name: &str| directory.join(name);
     let mut command = Command::new(suites::built(version, "ginkgo"));
     command.args(["--procs=4", "--no-color", "--randomize-all"]);
@@ -59,14 +59,14 @@ fn ginkgo(version: &str, directory: &Path) -> Theirs {
     command.arg(directory).arg(suites::zoo(version)).current_dir(directory);
     command.env("MULTIBEAM_TRACE", at("ginkgo.trace")).env("MULTIBEAM_LOCK", at("ginkgo.lock"));
     let _ = Program::start(command).wait().expect(1);
-    Theirs {
+    ReferenceResults {
         report: Report::read(&at("ginkgo.json")),
         junit: Junit::read(&at("ginkgo.xml")),
         executions: trace::executions(&trace::read(&at("ginkgo.trace"))),
     }
 }
 
-fn compare(theirs: &Theirs, ours: &Report) {
+fn compare(theirs: &ReferenceResults, ours: &Report) {
     assert_same("outcomes", Outcome::all(&theirs.report), Outcome::all(ours));
     let places = |report: &Report| {
         let failed = report.specs().filter(|spec| spec.failure.is_object());
@@ -112,7 +112,7 @@ fn assert_told_of_all(report: &Report) {
 
 /// Compares cases and states only, because the `ginkgo` command writes its files with different settings than
 /// Kubernetes.
-fn compare_junit(theirs: &Theirs, ours: &Junit) {
+fn compare_junit(theirs: &ReferenceResults, ours: &Junit) {
     let texts: Vec<String> =
         theirs.report.specs().map(|spec| format!("[It] {}", spec.text())).collect();
     let is_text = |name: &str| texts.iter().any(|text| text == name);
@@ -134,7 +134,7 @@ fn compare_junit(theirs: &Theirs, ours: &Junit) {
 
 /// Compares only the traces: every spec ran as often as with Ginkgo, which is once, or once on each cluster after
 /// a skip. Serial specs ran alone on their cluster.
-fn compare_traces(theirs: &Theirs, scratch: &Scratch, clusters: &[&str]) {
+fn compare_traces(theirs: &ReferenceResults, scratch: &Scratch, clusters: &[&str]) {
     trace::assert_serial_alone("ginkgo", &theirs.executions);
     let all = trace::of_target(scratch, clusters);
     for cluster in clusters {

@@ -6,14 +6,14 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use multibeam_e2e::{Ended, Program, RunFile, Scratch, suites, wait_for, zoo};
+use multibeam_e2e::{Program, ProgramOutput, RunFile, Scratch, suites, wait_for, zoo};
 use nix::sys::signal::Signal;
 use serde_json::json;
 
 use crate::support::collector::Collector;
 use crate::support::lab::{Lab, mode, target};
 use crate::support::processes;
-use crate::support::told::{HARMLESS, Plan, Saying, Spec};
+use crate::support::told::{HARMLESS, Plan, PlannedOutput, Spec};
 
 /// Every planted secret has this in it.
 const MARK: &str = "Sesame";
@@ -92,7 +92,7 @@ fn planted_secrets_are_nowhere() {
         command.env("MULTIBEAM_LOG", "debug").env("OTEL_EXPORTER_OTLP_ENDPOINT", collector.url());
         command
     };
-    let mut printed: Vec<Ended> = Vec::new();
+    let mut printed: Vec<ProgramOutput> = Vec::new();
     let program = Program::start(command(&["run", "--json", "-f", file]));
     scratch.wait_for_a_spec("a");
     wait_for("both kubeconfigs", || (with_secrets(&temporary, &secrets).len() == 2).then_some(()));
@@ -194,8 +194,8 @@ fn plan(secret: &str, state: &'static str, says: &[(&str, &[&'static str], &str)
     }
 }
 
-fn saying(text: &str, forms: &[&'static str], to: &str) -> Saying {
-    Saying { text: text.to_owned(), forms: forms.to_vec(), to: to.to_owned() }
+fn saying(text: &str, forms: &[&'static str], to: &str) -> PlannedOutput {
+    PlannedOutput { text: text.to_owned(), forms: forms.to_vec(), to: to.to_owned() }
 }
 
 #[test]
@@ -220,7 +220,7 @@ fn an_archive_is_whole_or_left_out_with_a_warning() {
 }
 
 #[test]
-fn each_line_of_a_secret_and_the_password_of_a_url_go() {
+fn each_line_of_a_secret_and_the_password_of_a_url_are_redacted() {
     let key = "FirstLineOfAKey1\nSecondLineOfAKey2\n";
     plan(key, "failed", &[(key, &["indented"], "end"), (key, &["crlf"], "writer")]).check(None);
     plan("db://me:Swordfish99@db/x", "failed", &[("Swordfish99", &[], "end")]).check(None);

@@ -5,8 +5,8 @@ use std::fs;
 use std::process::Command;
 
 use multibeam_e2e::{
-    Ended, Program, Results, RunFile, Scratch, assert_plain_zoo, assert_rendered_as_by_ginkgo,
-    suites, trace, zoo,
+    Program, ProgramOutput, Results, RunFile, Scratch, assert_plain_zoo,
+    assert_rendered_as_by_ginkgo, suites, trace, zoo,
 };
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
@@ -32,7 +32,7 @@ fn upload(job: &Scratch, to: &Scratch, name: &str) {
 }
 
 /// Merges into an empty results directory.
-fn merge(scratch: &Scratch, args: &[&str], status: i32) -> (Ended, Results) {
+fn merge(scratch: &Scratch, args: &[&str], status: i32) -> (ProgramOutput, Results) {
     let _ = fs::remove_dir_all(scratch.path().join("results"));
     (scratch.run([&["merge"], args].concat()).expect(status), scratch.results())
 }

@@ -3,17 +3,17 @@
 use multibeam_e2e::{Results, RunFile, wait_for};
 use serde_json::{Value, json};
 
-use crate::support::generated::{Generated, it, marked, node, ordered};
+use crate::support::generated::{GeneratedSuite, it, marked, node, ordered};
 use crate::support::system::System;
 
 /// What a run prints, and its files.
-struct Ran {
+struct RunArtifacts {
     output: String,
     results: Results,
-    _suite: Generated,
+    _suite: GeneratedSuite,
 }
 
-impl Ran {
+impl RunArtifacts {
     #[track_caller]
     fn says(&self, text: &str) {
         assert!(self.output.contains(text), "expected {text:?} in:\n{}", self.output);
@@ -30,8 +30,8 @@ impl Ran {
     }
 }
 
-fn run(nodes: &[Value], flags: &[&str], status: i32, on_services: bool) -> Ran {
-    let suite = Generated::new(nodes);
+fn run(nodes: &[Value], flags: &[&str], status: i32, on_services: bool) -> RunArtifacts {
+    let suite = GeneratedSuite::new(nodes);
     suite.run_file(|file| file.target("t", &["a", "b"]));
     let args = [&["run", "-f", "run.yaml"], flags].concat();
     let output = if on_services {
@@ -40,7 +40,7 @@ fn run(nodes: &[Value], flags: &[&str], status: i32, on_services: bool) -> Ran {
     } else {
         suite.output(&args.join(" "), status)
     };
-    Ran { output, results: suite.results(), _suite: suite }
+    RunArtifacts { output, results: suite.results(), _suite: suite }
 }
 
 /// Specs that wait until both clusters have one, and then do something on `b`.
@@ -131,7 +131,7 @@ fn slow_the_same_on_services() {
 }
 
 #[test]
-fn slow_a_bug_that_fails_everywhere_sets_nobody_aside() {
+fn slow_a_bug_that_fails_everywhere_sets_no_cluster_aside() {
     let flags = ["--confirm-failures", "--confirm-specs", "1"];
     let failing = (0..30).map(|number| it(&format!("case {number}"), &["meet=a,b+fail"]));
     let ran = run(&Vec::from_iter(failing), &flags, 1, false);
@@ -141,7 +141,7 @@ fn slow_a_bug_that_fails_everywhere_sets_nobody_aside() {
 
 #[test]
 fn a_run_frees_a_cluster_while_it_waits_for_a_worker_of_another() {
-    let suite = Generated::new(&[it("works", &["pass"])]);
+    let suite = GeneratedSuite::new(&[it("works", &["pass"])]);
     let system = System::without_workers(&suite.scratch);
     let _worker = system.worker("a", "a", "data");
     let submit = |change: fn(RunFile) -> RunFile| system.submit(change(suite.file()));

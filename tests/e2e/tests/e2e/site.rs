@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use multibeam_e2e::{Ended, Scratch};
+use multibeam_e2e::{ProgramOutput, Scratch};
 use multibeam_rt::identity::{Identity, Role};
 use multibeam_rt::pki;
 use serde_json::{Value, json};
@@ -41,7 +41,7 @@ fn clusters() -> Scratch {
     scratch
 }
 
-fn deploy(scratch: &Scratch, flags: &str) -> Ended {
+fn deploy(scratch: &Scratch, flags: &str) -> ProgramOutput {
     let image = if flags.contains("--image") { "" } else { "--image example.invalid:5000/mb:1" };
     scratch.run(shlex::split(&format!("deploy {flags} {image} --to site")).unwrap())
 }
@@ -195,7 +195,7 @@ fn secrets_are_private_and_ignored_by_git() {
 }
 
 #[test]
-fn again_it_keeps_what_is_valid_and_adds_and_removes_workers() {
+fn redeploying_keeps_valid_files_and_adds_and_removes_workers() {
     let scratch = clusters();
     let _ = deploy(&scratch, "--kubeconfig east.yaml").expect(0);
     for name in ["site/kustomization.yaml", "site/endpoint.yaml"] {
@@ -222,7 +222,7 @@ fn again_it_keeps_what_is_valid_and_adds_and_removes_workers() {
 }
 
 #[test]
-fn certificates_that_are_damaged_or_end_soon_are_renewed() {
+fn certificates_that_are_damaged_or_expire_soon_are_renewed() {
     let scratch = clusters();
     let folder = scratch.path().join("site/pki");
     let day = Duration::from_secs(24 * 3600);
@@ -252,7 +252,7 @@ fn run_file(scratch: &Scratch, keys: &str, clusters: &str) {
 }
 
 #[test]
-fn a_run_file_sets_up_the_workers_and_the_nights() {
+fn a_run_file_sets_up_the_workers_and_the_scheduled_runs() {
     let scratch = clusters();
     let notes = "# none yet\n";
     scratch.write("known.txt", notes);
@@ -371,7 +371,7 @@ fn credentials_do_not_expire_unnoticed() {
             "{server: 'https://east.invalid'}",
             &format!("{{token: e30.{claims}.c2ln}}"),
         );
-        let Ended { stdout, stderr, .. } =
+        let ProgramOutput { stdout, stderr, .. } =
             deploy(&scratch, "--kubeconfig east.yaml").expect(status);
         assert!(stderr.contains(said.unwrap_or_default()) && !stderr.contains(&claims), "{stderr}");
         assert_eq!(stderr.contains("long-lived service account token"), said.is_some(), "{stderr}");

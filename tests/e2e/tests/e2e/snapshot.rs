@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use multibeam_apiserver::Reply;
-use multibeam_e2e::{Ended, Scratch};
+use multibeam_e2e::{ProgramOutput, Scratch};
 use serde_json::{Value, json};
 
 use crate::support::lab::{Cluster, Lab};
@@ -49,7 +49,7 @@ pub(crate) fn furnish(cluster: &Cluster<'_>) {
     });
 }
 
-fn doctor(scratch: &Scratch, cluster: &Cluster<'_>, args: &[&str]) -> Ended {
+fn doctor(scratch: &Scratch, cluster: &Cluster<'_>, args: &[&str]) -> ProgramOutput {
     let kubeconfig = cluster.kubeconfig.to_str().unwrap();
     scratch.run([&["doctor", "--kubeconfig", kubeconfig, "--snapshot"], args].concat())
 }

@@ -72,7 +72,7 @@ fn scripts_get_a_last_event_and_a_verdict_of_a_stopped_run() {
 }
 
 #[test]
-fn one_of_two_resumes_goes_on_and_the_other_is_told_so() {
+fn one_of_two_resumes_continues_and_the_other_is_refused() {
     let scratch = Scratch::new();
     stop(start_with(&scratch, scratch.gated(file())));
     let run = scratch.results().run();
@@ -81,13 +81,13 @@ fn one_of_two_resumes_goes_on_and_the_other_is_told_so() {
     wait_for("the end of a resume", || both.iter_mut().any(Program::has_ended).then_some(()));
     scratch.open_gate();
     let mut both = both.map(Program::wait);
-    both.sort_by_key(multibeam_e2e::Ended::code);
+    both.sort_by_key(multibeam_e2e::ProgramOutput::code);
     assert_eq!([both[0].code(), both[1].code()], [0, 3], "{both:?}");
     assert!(both[1].stderr.contains(&format!("run {run} is in progress")), "{both:?}");
 }
 
 #[test]
-fn the_own_worker_joins_again_after_a_pause() {
+fn the_embedded_worker_joins_again_after_a_pause() {
     let scratch = Scratch::new();
     let program = start_with(&scratch, scratch.gated(file()));
     // The coordinator gives a worker up a heartbeat and a tenth of the lease after its end. It is paused as well, so

@@ -7,7 +7,7 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::Path;
 
-use multibeam_e2e::{Ended, Program, Scratch, program_path, suites};
+use multibeam_e2e::{Program, ProgramOutput, Scratch, program_path, suites};
 use serde_json::{Value, json};
 
 use crate::snapshot::furnish;
@@ -35,7 +35,7 @@ exec {} "$@"
     scratch
 }
 
-fn sh(scratch: &Scratch, cluster: &Cluster<'_>, script: &str) -> Ended {
+fn sh(scratch: &Scratch, cluster: &Cluster<'_>, script: &str) -> ProgramOutput {
     let bin = scratch.path().join("bin");
     let mut command = scratch.multibeam_at(Path::new("sh"), ["-ec", script]);
     command.env("PATH", format!("{}:{}", bin.display(), std::env::var("PATH").unwrap()));
@@ -66,7 +66,7 @@ fn the_lines_of_the_guides_work_in_their_order() {
         sonobuoy results results --plugin systemd-logs --mode detailed --node closed
         sonobuoy delete --wait
         ! sonobuoy status";
-    let Ended { stdout, stderr, .. } = sh(&scratch, &east, script).expect(0);
+    let ProgramOutput { stdout, stderr, .. } = sh(&scratch, &east, script).expect(0);
     for expected in [
         "registry.k8s.io/pause:3.10 -> localhost:1/mine/pause:3.10\n",
         "passed [sig-node] Pods should be submitted and removed",
@@ -221,7 +221,7 @@ fn a_full_disk_does_not_cut_what_was_retrieved_before() {
 }
 
 #[test]
-fn a_wait_that_nobody_reads_ends_and_is_no_success() {
+fn a_wait_with_closed_output_exits_with_a_failure() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     let script = "
@@ -233,7 +233,7 @@ fn a_wait_that_nobody_reads_ends_and_is_no_success() {
 }
 
 #[test]
-fn a_log_that_nobody_reads_ends_before_its_run() {
+fn a_log_with_closed_output_exits_before_its_run_ends() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     let script = "

@@ -7,17 +7,17 @@ use nix::sys::signal::Signal::{SIGINT, SIGKILL, SIGTERM};
 use serde_json::{Value, json};
 
 use crate::in_cluster::with_launcher;
-use crate::support::generated::{Generated, it, marked, node, synchronized};
+use crate::support::generated::{GeneratedSuite, it, marked, node, synchronized};
 use crate::support::lab::{Lab, target};
-use crate::support::processes::{self, Reach};
+use crate::support::processes::{self, SignalScope};
 use crate::support::system::System;
 
 const RUN: &str = "run -f run.yaml --report-dir reports";
 
 /// A suite with a database, and with two specs that wait the first time. `after_each` is what their clean-up does.
-fn suite(after_each: &[&str], change: impl FnOnce(RunFile) -> RunFile) -> Generated {
+fn suite(after_each: &[&str], change: impl FnOnce(RunFile) -> RunFile) -> GeneratedSuite {
     let waits = |text| marked("Cleans", it(text, &["step=waiting for the last pod+pause", "pass"]));
-    let suite = Generated::new(&[
+    let suite = GeneratedSuite::new(&[
         synchronized("SynchronizedBeforeSuite", &[], &[]),
         synchronized("SynchronizedAfterSuite", &["tidy"], &["tidy"]),
         node("ReportAfterSuite", &["tidy"]),
@@ -33,11 +33,11 @@ fn here(file: RunFile) -> RunFile {
     file.processes(2).target("t", &["a"])
 }
 
-fn wait_for_both(suite: &Generated, kind: &str) {
+fn wait_for_both(suite: &GeneratedSuite, kind: &str) {
     wait_for(kind, || (suite.runs_of(kind).len() == 2).then_some(()));
 }
 
-fn start(suite: &Generated) -> Program {
+fn start(suite: &GeneratedSuite) -> Program {
     let mut command = suite.command(RUN);
     command.process_group(0);
     let program = Program::start(command);
@@ -45,13 +45,13 @@ fn start(suite: &Generated) -> Program {
     program
 }
 
-fn has_database(suite: &Generated) -> bool {
+fn has_database(suite: &GeneratedSuite) -> bool {
     suite.scratch.path().join("suite/database-a").exists()
 }
 
 /// Each process has cleaned up after its spec and its suite, and after that process 1 for all.
 #[track_caller]
-fn assert_torn_down(suite: &Generated) {
+fn assert_torn_down(suite: &GeneratedSuite) {
     let mut ids =
         Vec::from_iter(suite.events("tidied").iter().map(|event| event["node"].as_u64().unwrap()));
     let last = ids.split_off(ids.len().min(4));
@@ -63,7 +63,7 @@ fn assert_torn_down(suite: &Generated) {
 
 /// The reports show both specs as interrupted, until a resume replaces them.
 #[track_caller]
-fn assert_resumable(suite: &Generated) {
+fn assert_resumable(suite: &GeneratedSuite) {
     let results = suite.results();
     assert_eq!(results.target("t")["specs"]["states"], json!({"interrupted": 2}));
     assert!(suite.read("reports/junit_01.xml").contains(r#"errors="2""#));
@@ -78,7 +78,7 @@ fn assert_resumable(suite: &Generated) {
     assert_eq!(suite.events("fault"), [Value::Null; 0]);
 }
 
-fn check(suite: &Generated, stop: impl FnOnce(&Generated, &Program)) {
+fn check(suite: &GeneratedSuite, stop: impl FnOnce(&GeneratedSuite, &Program)) {
     let run = start(suite);
     stop(suite, &run);
     let summary = run.wait().expect(2).stdout;
@@ -103,14 +103,14 @@ fn the_command_stops_several_workers() {
 fn a_ctrl_c_that_arrives_twice_counts_once() {
     check(&suite(&["tidy"], here), |_, run| {
         // The kernel would merge two equal signals.
-        Reach::Group.send(run, SIGINT);
+        SignalScope::Group.send(run, SIGINT);
         run.signal(SIGTERM);
     });
 }
 
 #[test]
 fn every_process_gets_sigterm() {
-    for reach in [Reach::Tree, Reach::TreeFromBelow] {
+    for reach in [SignalScope::Tree, SignalScope::TreeFromBelow] {
         check(&suite(&["tidy"], here), |_, run| reach.send(run, SIGTERM));
     }
 }
@@ -192,7 +192,7 @@ fn a_later_sigterm_or_the_time_limit_cuts_the_clean_up_short() {
 
 #[test]
 fn a_before_suite_that_hangs_is_reported_until_the_resume() {
-    let suite = Generated::new(&[
+    let suite = GeneratedSuite::new(&[
         node("BeforeSuite", &["step=creating machines+pause", "pass"]),
         it("works", &[]),
     ]);

@@ -7,23 +7,24 @@ use multibeam_e2e::wait_for;
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use crate::support::generated::{Generated, it, marked};
+use crate::support::generated::{GeneratedSuite, it, marked};
 use crate::support::system::System;
 
 const CANNOT_TELL: &str = "cannot tell whether a TestMain would fail";
 
-fn with_known_failure(first: &str) -> Generated {
-    let suite = Generated::new(&[it("starts a watch", &[first]), it("keeps affinity", &["fail"])]);
+fn with_known_failure(first: &str) -> GeneratedSuite {
+    let suite =
+        GeneratedSuite::new(&[it("starts a watch", &[first]), it("keeps affinity", &["fail"])]);
     suite.scratch.write("known.txt", "known keeps affinity\n");
     suite
 }
 
 #[test]
-fn a_resume_finds_what_the_stopped_process_has_hidden() {
+fn a_resume_detects_a_failure_that_the_stop_masked() {
     for (signal, does, status) in
         [(Signal::SIGINT, "leak", 1), (Signal::SIGKILL, "leak", 1), (Signal::SIGINT, "pass", 0)]
     {
-        let suite = Generated::new(&[
+        let suite = GeneratedSuite::new(&[
             it("starts a watch", &[does]),
             marked("Serial", it("is slow", &["pause", "pass"])),
         ]);
@@ -75,7 +76,7 @@ fn a_suite_behind_a_script_is_checked_too() {
 }
 
 #[test]
-fn a_merge_says_so_if_a_job_has_not_looked() {
+fn a_merge_reports_a_job_that_did_not_check_test_main() {
     let suite = with_known_failure("pass");
     suite.output("MULTIBEAM_SHARD=1/1 ginkgo s.test", 1);
     for line in ["merge results --notes known.txt", "status", "results", "attach"] {
@@ -89,7 +90,7 @@ fn a_merge_says_so_if_a_job_has_not_looked() {
 }
 
 #[test]
-fn the_conclusion_on_services_agrees_with_itself() {
+fn on_services_the_status_and_the_files_report_an_unchecked_test_main() {
     let suite = with_known_failure("pass");
     suite.run_file(|file| file.target("t", &["b"]).set(&["notes"], "known.txt"));
     let system = System::start(&suite.scratch);
@@ -97,9 +98,9 @@ fn the_conclusion_on_services_agrees_with_itself() {
     let status = system.status(&suite.results().run());
     let stored: Value = serde_json::from_str(&suite.results().read("triage.json")).unwrap();
     assert_eq!(status["conclusion"]["passed"], true);
-    for found in [&status["conclusion"], &stored] {
+    for conclusion in [&status["conclusion"], &stored] {
         assert_eq!(
-            json!([found["notes"]["onlyKnownFailures"], found["testMainUnchecked"]]),
+            json!([conclusion["notes"]["onlyKnownFailures"], conclusion["testMainUnchecked"]]),
             json!([true, ["t"]])
         );
     }

@@ -69,8 +69,8 @@ fn triage(run: &Results) -> Value {
 
 fn tally(run: &Results, list: &str, spec: &str) -> Value {
     let all = triage(run);
-    let found = all[list].as_array().unwrap().iter().find(|tally| tally["spec"] == spec);
-    found.unwrap_or_else(|| panic!("no {spec} in {all}")).clone()
+    let matching = all[list].as_array().unwrap().iter().find(|tally| tally["spec"] == spec);
+    matching.unwrap_or_else(|| panic!("no {spec} in {all}")).clone()
 }
 
 /// The summary and the annotations of a job on GitHub.
@@ -119,7 +119,7 @@ fn failed_specs_run_again_alone_on_their_cluster_and_change_no_result() {
 }
 
 #[test]
-fn slow_tries_do_not_overlap_and_keep_to_their_budget() {
+fn slow_retries_do_not_overlap_and_keep_to_their_budget() {
     let scratch = Scratch::new();
     scratch.run_file("run.yaml", focused("States (times out|fails|panics)$").target("t", &["a"]));
     let (_, run) = new_run(&scratch, "run -f run.yaml --confirm-failures --confirm-specs 2", 1);
@@ -153,7 +153,7 @@ fn slow_the_findings_of_shards_survive_a_merge_without_secrets() {
 }
 
 #[test]
-fn slow_a_stopped_run_gets_its_tries_when_it_is_resumed() {
+fn slow_a_stopped_run_gets_its_retries_when_it_is_resumed() {
     let (scratch, lab) = (Scratch::new(), Lab::new());
     let cluster = lab.cluster("a");
     let file = shaped(20000)

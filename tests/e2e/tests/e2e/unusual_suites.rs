@@ -4,7 +4,7 @@ use multibeam_e2e::{Results, RunFile, Scratch, assert_rendered_as_by_ginkgo, sui
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use crate::support::generated::{Generated, marked, node};
+use crate::support::generated::{GeneratedSuite, marked, node};
 use crate::support::processes;
 use crate::support::system::System;
 
@@ -179,7 +179,7 @@ fn a_parallel_and_a_serial_spec_with_one_text_end_on_two_clusters() {
         [1, 2].map(|line| json!({"kind": "It", "text": "writes", "line": line}));
     let halves = [node("FirstBeforeSuite", &["pass"]), node("BeforeSuite", &["pass"])];
     let before = json!({"kind": "SynchronizedBeforeSuite", "children": halves});
-    let suite = Generated::new(&[parallel, marked("Serial", serial), before]);
+    let suite = GeneratedSuite::new(&[parallel, marked("Serial", serial), before]);
     let target = json!({"name": "t", "clusters": [{"name": "east"}, {"name": "west"}]});
     suite.run_file(|file| file.set(&["targets"], json!([target])));
     let output = suite.output("run --plain -f run.yaml", 0);

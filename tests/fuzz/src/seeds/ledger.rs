@@ -9,12 +9,12 @@ use multibeam_aggregator::{Member, Store, StoreError};
 use multibeam_ledger::Ledger;
 use multibeam_ledger::node::disk::{EntryKind, HardState, LogEntry, NodeId, Write};
 use multibeam_ledger::node::founding;
-use multibeam_model::attachment::{Attachment, Share, Subject};
+use multibeam_model::attachment::{Attachment, AttachmentSubject, QuotaCategory};
 use multibeam_model::command::{Change, Command, Decision, Report, SuiteNode};
 use multibeam_model::incident::Incident;
-use multibeam_model::measurement::{Measurement, Took};
+use multibeam_model::measurement::{Measurement, SpecTiming};
 use multibeam_model::outcome::{LossCause, ProcessEnd, SpecState, Verdict};
-use multibeam_model::plan::Planned;
+use multibeam_model::plan::InitialForecast;
 use multibeam_model::{
     AttemptId, ClusterId, Epoch, GroupId, ProcessId, ProcessNumber, RunId, SessionId, SpecIndex,
     TargetId, Timestamp, WorkerId,
@@ -94,9 +94,9 @@ fn entries() -> Vec<Vec<u8>> {
     ];
     let in_run = |change| Command::Run { run: run.clone(), change };
     commands.extend(changes.into_iter().map(in_run));
-    let durations = vec![Took { spec: "a spec".to_owned(), millis: 7 }];
+    let durations = vec![SpecTiming { spec: "a spec".to_owned(), millis: 7 }];
     commands.push(Command::Learn(Measurement { at, durations, ..Measurement::default() }));
-    commands.push(Command::Plan { run: run.clone(), target, planned: Planned::default() });
+    commands.push(Command::Plan { run: run.clone(), target, planned: InitialForecast::default() });
     let incidents = [
         Incident::OverLimit { attempt: attempt(0, 1), spec: SpecIndex(0), limit_ms: 7 },
         Incident::WorkerRefused {
@@ -110,10 +110,10 @@ fn entries() -> Vec<Vec<u8>> {
     commands.push(Command::Witness { index: 3, hash: [0; 32] });
     commands.push(Command::Raise { format: 2 });
     let subjects = [
-        Subject::Plan,
-        Subject::Timeline { since: at },
-        Subject::File { target, share: Share::Causes, id: 7 },
-        Subject::LeftOut { target, holder: 7 },
+        AttachmentSubject::Plan,
+        AttachmentSubject::Timeline { since: at },
+        AttachmentSubject::File { target, share: QuotaCategory::Causes, id: 7 },
+        AttachmentSubject::LeftOut { target, holder: 7 },
     ];
     let attach = |subject| Attachment { run: run.clone(), subject, version: 1, payload: vec![7] };
     let mut entries: Vec<_> = commands.iter().map(Command::encode).collect();

@@ -3,7 +3,7 @@
 use multibeam_ledger::Ledger;
 use multibeam_model::attachment::Attachment;
 use multibeam_model::command::Command;
-use multibeam_model::reopen::Reopen;
+use multibeam_model::reopen::ReopenEntry;
 
 pub(crate) fn check(data: &[u8]) -> bool {
     let mut ledger = Ledger::default();
@@ -24,7 +24,7 @@ pub(crate) fn apply(ledger: &mut Ledger, entry: &[u8]) -> bool {
         let _ = ledger.attach(index, &attachment);
         return true;
     }
-    if let Ok(reopen) = Reopen::decode(entry) {
+    if let Ok(reopen) = ReopenEntry::decode(entry) {
         let _ = ledger.reopen(index, &reopen);
         return true;
     }

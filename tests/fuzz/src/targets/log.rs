@@ -4,13 +4,13 @@ use std::io::{self, Read};
 use std::time::Duration;
 
 use multibeam_conformance::log::Log;
-use multibeam_probe::{Board, Node, Site, diagnose, doubts};
+use multibeam_probe::{CheckTracker, Node, ProbeTopology, diagnose, doubts};
 use serde_json::json;
 
 /// Gives one byte at a time.
-struct Dripping<'a>(&'a [u8]);
+struct OneByteReader<'a>(&'a [u8]);
 
-impl Read for Dripping<'_> {
+impl Read for OneByteReader<'_> {
     fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
         let count = out.len().min(1);
         (&mut self.0).read(&mut out[..count])
@@ -21,8 +21,8 @@ impl Read for Dripping<'_> {
 fn probe(data: &[u8]) {
     let node = Node { name: "a".to_owned(), addresses: Vec::new(), service: Err(String::new()) };
     let api = ([10, 0, 0, 1], 443).into();
-    let site = Site { nodes: vec![node], api, dns: None, domain: "d".to_owned() };
-    let mut board = Board::new(site, Duration::from_secs(1));
+    let site = ProbeTopology { nodes: vec![node], api, dns: None, domain: "d".to_owned() };
+    let mut board = CheckTracker::new(site, Duration::from_secs(1));
     let status =
         json!({"podIPs": [{"ip": "10.1.0.1"}], "containerStatuses": [{"state": {"running": {}}}]});
     let pods =
@@ -30,7 +30,7 @@ fn probe(data: &[u8]) {
     let events = serde_json::from_slice(data).unwrap_or_default();
     board.see_pods(&json!({"items": pods}), &events, &[]);
     let round = board.round(0).expect("both pods run");
-    board.heard(round, &String::from_utf8_lossy(data), Duration::from_secs(2));
+    board.record_round_output(round, &String::from_utf8_lossy(data), Duration::from_secs(2));
     let seen = board.observations();
     let _ = (diagnose(&seen), doubts(&seen));
 }
@@ -38,7 +38,7 @@ fn probe(data: &[u8]) {
 pub(crate) fn check(data: &[u8]) -> bool {
     probe(data);
     let whole = Log::read(data);
-    let dripped = Log::read(Dripping(data));
+    let dripped = Log::read(OneByteReader(data));
     let Ok(log) = whole else { return false };
     assert!(log.specs.values().all(|mention| (1..=log.lines).contains(&mention.line)));
     // What a log begins with may come in pieces, too; only its first bytes tell the encoding.

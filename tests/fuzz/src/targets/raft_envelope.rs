@@ -1,10 +1,10 @@
 //! A message of raft as it came from another member.
 
 use bytes::Bytes;
-use multibeam_ledger::node::envelope::Received;
+use multibeam_ledger::node::envelope::ReceivedMessage;
 
 pub(crate) fn check(data: &[u8]) -> bool {
-    let Ok(received) = Received::decode(&Bytes::copy_from_slice(data)) else { return false };
+    let Ok(received) = ReceivedMessage::decode(&Bytes::copy_from_slice(data)) else { return false };
     let _ = (received.from(), received.to(), received.is_snapshot(), received.snapshot_index());
     true
 }

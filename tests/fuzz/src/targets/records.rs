@@ -1,16 +1,16 @@
 //! Our own files among the results, which `merge` and `report` read.
 
-use multibeam_evidence::cause::{Failed, cause};
+use multibeam_evidence::cause::{ReportedFailure, cause};
 use multibeam_evidence::message::fold;
 use multibeam_evidence::record;
 use multibeam_results::triage::Triage;
-use multibeam_shards::command::{FoundCommand, judge};
+use multibeam_shards::command::{LocatedCommandRecord, assess_commands};
 use multibeam_shards::merge::{Job, sort};
-use multibeam_shards::{Merged, Record};
+use multibeam_shards::{MergeRecord, Record};
 use serde_json::Value;
 
 pub(crate) fn check(data: &[u8]) -> bool {
-    let is_merged = Merged::read(data).is_ok();
+    let is_merged = MergeRecord::read(data).is_ok();
     let is_triage = serde_json::from_slice::<Triage>(data).is_ok();
     [is_merged, is_triage, shard(data), evidence(data), command(data)].contains(&true)
 }
@@ -28,10 +28,13 @@ fn shard(data: &[u8]) -> bool {
 }
 
 fn evidence(data: &[u8]) -> bool {
-    let Ok(record::Record { evidence, .. }) = record::Record::read(data) else { return false };
+    let Ok(record::EvidenceFile { evidence, .. }) = record::EvidenceFile::read(data) else {
+        return false;
+    };
     let Some(spec) = &evidence.spec else { return false };
     let text = String::from_utf8_lossy(data);
-    let _ = cause(Failed { message: &fold(&text), log: &text, at: spec.to }, spec, &evidence);
+    let _ =
+        cause(ReportedFailure { message: &fold(&text), log: &text, at: spec.to }, spec, &evidence);
     true
 }
 
@@ -39,6 +42,6 @@ fn evidence(data: &[u8]) -> bool {
 fn command(data: &[u8]) -> bool {
     let Ok(Value::Object(mut file)) = serde_json::from_slice(data) else { return false };
     let Some(Ok(record)) = file.remove("command").map(serde_json::from_value) else { return false };
-    let _ = judge(vec![FoundCommand::new(record, String::new(), false)], &[]);
+    let _ = assess_commands(vec![LocatedCommandRecord::new(record, String::new(), false)], &[]);
     true
 }

@@ -3,7 +3,7 @@
 
 use multibeam_model::Timestamp;
 use multibeam_reader::End;
-use multibeam_reader::checksums::{CHECKSUMS, Checksums};
+use multibeam_reader::checksums::{CHECKSUMS_FILE, Checksums};
 use multibeam_results::plugins::{PluginJson, ResultFormat};
 
 pub(crate) fn check(data: &[u8]) -> bool {
@@ -24,7 +24,7 @@ pub(crate) fn check(data: &[u8]) -> bool {
             assert!(target.tests.is_sorted_by(|a, b| a.name < b.name));
         }
     }
-    std::fs::write(home.path().join(CHECKSUMS), data).expect("a file can be written");
+    std::fs::write(home.path().join(CHECKSUMS_FILE), data).expect("a file can be written");
     if let Ok(checksums) = Checksums::read(home.path()) {
         is_read |= !checksums.files.is_empty();
         let _ = checksums.check(|_| true);

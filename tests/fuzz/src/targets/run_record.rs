@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use multibeam_model::record::{RunLine, RunRecord};
-use multibeam_sched::Recovered;
+use multibeam_sched::RecoveredRun;
 
 pub(crate) fn check(data: &[u8]) -> bool {
     let line = RunLine::decode(data);
@@ -13,6 +13,6 @@ pub(crate) fn check(data: &[u8]) -> bool {
     let Ok(record) = RunRecord::decode(data) else { return line.is_ok() };
     assert_eq!(RunRecord::decode(&record.encode()).expect("what was written is read"), record);
     let _ = (record.line(), record.live().count(), record.queued());
-    let _ = Recovered::take_over(&record, Duration::from_secs(60));
+    let _ = RecoveredRun::take_over(&record, Duration::from_secs(60));
     true
 }

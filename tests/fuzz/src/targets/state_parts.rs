@@ -5,7 +5,7 @@ use bytes::Bytes;
 use multibeam_aggregator::peers::PeerConfig;
 use multibeam_aggregator::peers::assemble::{Assembler, Step};
 use multibeam_aggregator::peers::sum::Sum;
-use multibeam_aggregator::store::Acquaintances;
+use multibeam_aggregator::store::PeerIdentities;
 use multibeam_ledger::node::disk::NodeId;
 use multibeam_proto::aggregator::v1::InstallRequest;
 use prost::Message as _;
@@ -20,7 +20,7 @@ pub(crate) fn check(data: &[u8]) -> bool {
         }
         Some(request)
     });
-    let config = PeerConfig::new(NodeId(2), "east", "", Acquaintances::unwritten(2));
+    let config = PeerConfig::new(NodeId(2), "east", "", PeerIdentities::unwritten(2));
     let Some(first) = requests.next() else { return false };
     let Ok(mut assembler) = Assembler::begin(&config, first) else { return false };
     let mut last = u64::from(flags >> 1);

@@ -10,6 +10,7 @@ pub(crate) fn check(data: &[u8]) -> bool {
     let Ok(spec) = read_spec(&request.spec_json) else { return is_spec };
     let again = serde_json::to_vec(&spec).expect("it was read from JSON");
     assert_eq!(read_spec(&again).expect("what was written is read"), spec);
-    let _ = (spec.limits.patience(), SubmitRequest::decode(&request.encode_to_vec()[..]));
+    let _ =
+        (spec.limits.worker_loss_timeout(), SubmitRequest::decode(&request.encode_to_vec()[..]));
     true
 }

@@ -221,11 +221,12 @@ fn crates_use_only_what_the_table_allows() {
 }
 
 #[test]
-fn only_the_program_reads_a_command_line() {
+fn only_the_cli_parses_a_command_line() {
     let graph = Graph::read();
     let has_clap = |id: &&String| graph.tree(id).into_iter().any(|used| graph.name(used) == "clap");
-    let found: Vec<&str> = graph.shipped.iter().filter(has_clap).map(|id| graph.name(id)).collect();
-    assert_eq!(found, ["multibeam"]);
+    let clap_users: Vec<&str> =
+        graph.shipped.iter().filter(has_clap).map(|id| graph.name(id)).collect();
+    assert_eq!(clap_users, ["multibeam"]);
 }
 
 #[test]
@@ -288,13 +289,13 @@ impl Graph {
 
     /// A package and everything below it.
     fn tree<'a>(&'a self, root: &'a String) -> BTreeSet<&'a String> {
-        let mut found = BTreeSet::new();
+        let mut visited = BTreeSet::new();
         let mut open = vec![root];
         while let Some(id) = open.pop() {
-            if found.insert(id) {
+            if visited.insert(id) {
                 open.extend(&self.uses[id]);
             }
         }
-        found
+        visited
     }
 }

@@ -135,25 +135,29 @@ impl Sources {
 
     /// Uses that the table does not allow, and commands that use other commands.
     fn forbidden(&self) -> Vec<String> {
-        let mut found = Vec::new();
+        let mut violations = Vec::new();
         for module in self.0.keys() {
-            let Some(here) = layer(module) else { continue };
+            let Some(from_layer) = layer(module) else { continue };
             let below =
-                LAYERS.iter().find(|(layer, _)| *layer == here).map_or(&[][..], |row| row.1);
+                LAYERS.iter().find(|(layer, _)| *layer == from_layer).map_or(&[][..], |row| row.1);
             for used in self.used_by(module) {
                 let is_allowed = match layer(used) {
-                    Some("commands") if here == "commands" => {
+                    Some("commands") if from_layer == "commands" => {
                         module.len() == 1 || module.get(1) == used.get(1)
                     }
-                    Some(there) => there == here || below.contains(&there),
+                    Some(to_layer) => to_layer == from_layer || below.contains(&to_layer),
                     None => false,
                 };
                 if !is_allowed {
-                    found.push(format!("{} must not use {}", module.join("::"), used.join("::")));
+                    violations.push(format!(
+                        "{} must not use {}",
+                        module.join("::"),
+                        used.join("::")
+                    ));
                 }
             }
         }
-        found
+        violations
     }
 }
 
@@ -171,10 +175,10 @@ fn circle_from<'a>(
         return None;
     }
     way.push(module);
-    let found = uses[module].iter().find_map(|used| circle_from(used, uses, way, done));
+    let cycle = uses[module].iter().find_map(|used| circle_from(used, uses, way, done));
     way.pop();
     done.insert(module);
-    found
+    cycle
 }
 
 /// The layer of a module; the root of the crate has none.

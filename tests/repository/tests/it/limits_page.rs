@@ -83,9 +83,9 @@ impl Sources {
         let name = expression.rsplit("::").next().unwrap();
         let here = (name == expression).then(|| self.value(file, name)).flatten();
         let anywhere = || {
-            let mut found = self.0.keys().filter_map(|other| self.value(other, name));
-            let value = found.next();
-            assert_eq!(found.next(), None, "{name} in {} is not the only one", file.display());
+            let mut candidates = self.0.keys().filter_map(|other| self.value(other, name));
+            let value = candidates.next();
+            assert_eq!(candidates.next(), None, "{name} in {} is not the only one", file.display());
             value
         };
         here.or_else(anywhere).unwrap_or_else(|| panic!("{}: {expression}", file.display()))

@@ -11,7 +11,7 @@ pub(crate) type Module = Vec<String>;
 
 /// The source of each module of a crate outside of tests.
 pub(crate) fn modules(root: &Path) -> BTreeMap<Module, String> {
-    let mut found = BTreeMap::new();
+    let mut modules = BTreeMap::new();
     let mut open = vec![(Module::new(), root.to_owned())];
     while let Some((module, file)) = open.pop() {
         let text = fs::read_to_string(file).unwrap();
@@ -20,9 +20,9 @@ pub(crate) fn modules(root: &Path) -> BTreeMap<Module, String> {
             let file = root.with_file_name(child.join("/")).with_extension("rs");
             open.push((child, file));
         }
-        found.insert(module, text);
+        modules.insert(module, text);
     }
-    found
+    modules
 }
 
 /// The tokens of a file, without items that are for tests only.

@@ -7,7 +7,7 @@ use super::Stage;
 use super::hub::Answers;
 use crate::client::Purpose;
 use crate::fault::Fault;
-use crate::message::{Ask, Order};
+use crate::message::{LedgerRequest, Order};
 use crate::rules::run_id;
 use crate::world::World;
 
@@ -64,7 +64,7 @@ impl World {
             for command in &commands {
                 self.rules.proposes(command);
             }
-            return self.call(host, Purpose::Commit, Ask::Propose(commands));
+            return self.call(host, Purpose::Commit, LedgerRequest::Propose(commands));
         }
     }
 

@@ -7,18 +7,18 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use multibeam_model::command::{Change, Command, Decision, Refusal};
-use multibeam_model::event::{Phase, What};
-use multibeam_model::link::{ProcessNews, ProcessOrder};
+use multibeam_model::event::{EventKind, Phase};
+use multibeam_model::link::{ProcessEvent, ProcessOrder};
 use multibeam_model::outcome::{LossCause, ProcessEnd, SpecState, Verdict};
 use multibeam_model::record::{AttemptState, RunRecord};
 use multibeam_model::{AttemptId, ClusterId, Moment, ProcessId, TargetId, Timestamp, WorkerId};
-use multibeam_sched::{Input, Notice, Output, Scheduler};
+use multibeam_sched::{Input, Output, Scheduler, SchedulerNotice};
 
 use super::Stage;
 use super::committer::Effect;
 use crate::client::Purpose;
 use crate::fault::Fault;
-use crate::message::{Ask, Hello, Order};
+use crate::message::{Hello, LedgerRequest, Order};
 use crate::rules::run_id;
 use crate::world::{Timer, World, note};
 
@@ -131,9 +131,9 @@ impl World {
         self.schedule(n, Input::CleanedUp { process });
     }
 
-    pub(super) fn process_news(&mut self, n: usize, process: ProcessId, news: ProcessNews) {
+    pub(super) fn process_news(&mut self, n: usize, process: ProcessId, news: ProcessEvent) {
         let ignores_skips = self.fault == Some(Fault::SkipsNotOffered);
-        if let ProcessNews::SpecDone { attempt, spec, state, .. } = &news
+        if let ProcessEvent::SpecDone { attempt, spec, state, .. } = &news
             && let Some(run) = self.active(n)
         {
             run.failed.extend(state.is_failure().then_some(*attempt));
@@ -167,7 +167,7 @@ impl World {
         if sealed && !hearsay {
             run.voided.extend(voided);
             run.refused.extend(refused);
-            return self.call(host, Purpose::Read, Ask::Read);
+            return self.call(host, Purpose::Read, LedgerRequest::Read);
         }
         for attempt in voided {
             let failed = self.active(n).is_some_and(|run| run.failed.contains(&attempt));
@@ -192,7 +192,7 @@ impl World {
         for attempt in sealed {
             let failed = record.attempt(attempt).is_some_and(|attempt| attempt.has_failed());
             if let Some((run, record)) = self.active(n).zip(record.attempt(attempt)) {
-                run.scheduler.note_record(attempt, record);
+                run.scheduler.note_attempt_record(attempt, record);
             }
             self.schedule(n, Input::LossVoided { attempt, failed });
         }
@@ -210,7 +210,7 @@ impl World {
         let change = Change::Cancel { by: "user".to_owned(), force, at: Timestamp(2) };
         let cancel = Command::Run { run: run_id(), change };
         self.cancelled = true;
-        self.call(host, Purpose::Cancel { force }, Ask::Propose(vec![cancel]));
+        self.call(host, Purpose::Cancel { force }, LedgerRequest::Propose(vec![cancel]));
     }
 
     pub(crate) fn cancelled(&mut self, n: usize, force: bool) {
@@ -235,12 +235,15 @@ impl World {
         let puts_off = run.scheduler.has_deferred_pass();
         for notice in run.scheduler.take_notices() {
             let may_refuse = self.setting.has_old_ledger || self.fault.is_some();
-            assert!(may_refuse || notice != Notice::OfferRefused, "this ledger takes offers");
+            assert!(
+                may_refuse || notice != SchedulerNotice::SkipRetryRefused,
+                "this ledger takes offers"
+            );
             self.seen.count(match notice {
-                Notice::OfferEnded { .. } => "offer ended",
-                Notice::Restored { .. } => "cluster restored",
-                Notice::SetAside { .. } => "cluster set aside",
-                Notice::OfferRefused => "offer refused",
+                SchedulerNotice::SkipRetriesEnded { .. } => "offer ended",
+                SchedulerNotice::QuarantineLifted { .. } => "cluster restored",
+                SchedulerNotice::SetAside { .. } => "cluster set aside",
+                SchedulerNotice::SkipRetryRefused => "offer refused",
             });
         }
         if puts_off {
@@ -329,7 +332,7 @@ impl World {
     fn pretend_end(&mut self, n: usize, process: ProcessId) {
         if !process.number.is_first() {
             let end = ProcessEnd::Exit(0);
-            let news = ProcessNews::Ended { end, complete: true, last_output: String::new() };
+            let news = ProcessEvent::Ended { end, complete: true, last_output: String::new() };
             self.schedule(n, Input::Process { process, news });
         }
     }
@@ -344,14 +347,14 @@ impl World {
         }
     }
 
-    fn count_event(&mut self, what: &What) {
+    fn count_event(&mut self, what: &EventKind) {
         match what {
-            What::ClusterGivenUp { .. } => self.seen.count("cluster given up"),
-            What::SessionOpened { session, .. } if session.0 > 1 => {
+            EventKind::ClusterGivenUp { .. } => self.seen.count("cluster given up"),
+            EventKind::SessionOpened { session, .. } if session.0 > 1 => {
                 self.seen.count("session reopened");
             }
-            What::SessionClosed { lost: true, .. } => self.seen.count("session lost"),
-            What::PhaseBegan { phase: Phase::Serial, .. } => self.seen.count("serial phase"),
+            EventKind::SessionClosed { lost: true, .. } => self.seen.count("session lost"),
+            EventKind::PhaseBegan { phase: Phase::Serial, .. } => self.seen.count("serial phase"),
             _ => {}
         }
     }

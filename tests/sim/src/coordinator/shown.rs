@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use multibeam_ledger::merge::merge;
-use multibeam_model::counted::Counted;
-use multibeam_model::event::{Event, What};
-use multibeam_model::link::ProcessNews;
+use multibeam_model::counted::LedgerCounts;
+use multibeam_model::event::{Event, EventKind};
+use multibeam_model::link::ProcessEvent;
 use multibeam_model::record::{AttemptState, RunRecord};
 use multibeam_model::status::RunStatus;
 use multibeam_model::{AttemptId, ClusterId, LossCause, ProcessId, RunId, TargetId, Timestamp};
@@ -16,7 +16,7 @@ use crate::world::World;
 
 /// The status, and losses that the ledger has not confirmed.
 #[derive(Debug, Default)]
-pub(crate) struct Shown {
+pub(crate) struct PublishedStatus {
     pub(crate) status: RunStatus,
     /// Whether the run ended while this coordinator was active.
     pub(crate) ended: bool,
@@ -24,7 +24,7 @@ pub(crate) struct Shown {
 }
 
 impl World {
-    pub(super) fn show(&mut self, n: usize, what: What) {
+    pub(super) fn show(&mut self, n: usize, what: EventKind) {
         if let Some(active_state) = self.active_state(n) {
             active_state.shown.status.apply(&Event { at: Timestamp(1), what });
         }
@@ -33,7 +33,7 @@ impl World {
     /// Shows the state that the run has in the ledger.
     pub(super) fn show_beginning(&mut self, n: usize, record: &RunRecord) {
         let targets = &self.setting.shape.targets;
-        let started = What::RunStarted {
+        let started = EventKind::RunStarted {
             run: RunId::from("r"),
             name: String::new(),
             certified: false,
@@ -47,13 +47,13 @@ impl World {
         self.show_counted(n, record);
     }
 
-    pub(super) fn show_news(&mut self, n: usize, process: ProcessId, news: &ProcessNews) {
+    pub(super) fn show_news(&mut self, n: usize, process: ProcessId, news: &ProcessEvent) {
         match news {
-            ProcessNews::SpecDone { attempt, state, message, .. } => {
+            ProcessEvent::SpecDone { attempt, state, message, .. } => {
                 let (attempt, state, message) = (*attempt, *state, message.clone());
                 self.show(
                     n,
-                    What::SpecDone {
+                    EventKind::SpecDone {
                         attempt,
                         process,
                         cluster: ClusterId(0),
@@ -66,8 +66,8 @@ impl World {
                     },
                 );
             }
-            ProcessNews::Sealed { attempt, .. } => {
-                self.show(n, What::AttemptSealed { attempt: *attempt });
+            ProcessEvent::Sealed { attempt, .. } => {
+                self.show(n, EventKind::AttemptSealed { attempt: *attempt });
             }
             _ => {}
         }
@@ -94,7 +94,7 @@ impl World {
                 .and_then(|active_state| active_state.shown.losses.remove(attempt));
             if let Some((cause, given_up)) = loss {
                 let (attempt, spec) = (*attempt, String::new());
-                self.show(n, What::AttemptLost { attempt, spec, cause, given_up });
+                self.show(n, EventKind::AttemptLost { attempt, spec, cause, given_up });
             }
         }
     }
@@ -107,7 +107,7 @@ impl World {
         for (target, found) in &record.targets {
             if let Some(end) = &found.end {
                 let (target, verdict, cause) = (*target, end.verdict, end.cause.clone());
-                self.show(n, What::TargetEnded { target, verdict, cause });
+                self.show(n, EventKind::TargetEnded { target, verdict, cause });
             }
         }
         if let Some(active_state) = self.active_state(n) {
@@ -118,16 +118,16 @@ impl World {
     fn show_counted(&mut self, n: usize, record: &RunRecord) {
         for target in self.setting.groups.keys().copied().collect::<Vec<_>>() {
             let counted = self.counted(record, target);
-            self.show(n, What::TargetCounted { target, counted });
+            self.show(n, EventKind::TargetCounted { target, counted });
         }
     }
 
     /// The numbers in the report of a target.
-    pub(crate) fn counted(&self, record: &RunRecord, target: TargetId) -> Counted {
+    pub(crate) fn counted(&self, record: &RunRecord, target: TargetId) -> LedgerCounts {
         let merged = merge(record, target, &self.setting.planned(target));
         let attempts = record.attempts().filter(|(id, _)| id.target == target);
         let lost = attempts.filter(|(_, attempt)| matches!(attempt.state, AttemptState::Lost(_)));
-        Counted {
+        LedgerCounts {
             states: merged.states,
             lost_attempts: u32::try_from(lost.count()).unwrap_or(u32::MAX),
             failed_suite_nodes: merged.failed_nodes,

@@ -7,12 +7,12 @@ use std::sync::Arc;
 use multibeam_model::command::{Change, Command, Decision, Refusal, Reply};
 use multibeam_model::record::{AttemptState, RunRecord};
 use multibeam_model::{LossCause, Moment, WorkerId};
-use multibeam_sched::Recovered;
+use multibeam_sched::RecoveredRun;
 
 use super::{ActiveState, Stage};
 use crate::client::Purpose;
 use crate::fault::Fault;
-use crate::message::Ask;
+use crate::message::LedgerRequest;
 use crate::rules::run_id;
 use crate::scale;
 use crate::world::{World, note};
@@ -60,7 +60,11 @@ impl World {
     pub(super) fn read_run(&mut self, n: usize) {
         let host = self.coordinator_host(n);
         let stale = self.fault == Some(Fault::StaleTakeover);
-        self.call(host, Purpose::Read, if stale { Ask::ReadStale } else { Ask::Read });
+        self.call(
+            host,
+            Purpose::Read,
+            if stale { LedgerRequest::ReadStale } else { LedgerRequest::Read },
+        );
     }
 
     pub(crate) fn was_read(&mut self, n: usize, record: Option<Arc<RunRecord>>) {
@@ -132,13 +136,13 @@ impl World {
             .map(|(session, _)| decide(Decision::CloseSession { session: *session, lost: true }));
         let commands: Vec<Command> = lost.chain(closed).collect();
         if commands.is_empty() {
-            return self.begin_run(n, Recovered::from_record(record), record);
+            return self.begin_run(n, RecoveredRun::from_record(record), record);
         }
         self.seen.count("run taken over");
         for command in &commands {
             self.rules.proposes(command);
         }
-        self.call(host, Purpose::TakeOver, Ask::Propose(commands));
+        self.call(host, Purpose::TakeOver, LedgerRequest::Propose(commands));
     }
 
     /// Checks that everything that counts as lost is dead. A process without any group yet may be on a worker
@@ -180,7 +184,7 @@ impl World {
             seed: 1,
             at: multibeam_model::Timestamp(1),
         };
-        self.call(host, Purpose::Create, Ask::Propose(vec![create]));
+        self.call(host, Purpose::Create, LedgerRequest::Propose(vec![create]));
     }
 
     pub(crate) fn created(&mut self, n: usize) {

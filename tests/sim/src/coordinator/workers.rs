@@ -3,19 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use multibeam_model::link::{ProcessNews, ProcessOrder};
+use multibeam_model::link::{ProcessEvent, ProcessOrder};
 use multibeam_model::relay::{Inbox, Outbox};
 use multibeam_model::{Moment, ProcessId, WorkerId};
 
 use super::Stage;
 use crate::fault::Fault;
-use crate::message::{Body, Frame, Hello, News, Order, Packet};
+use crate::message::{Body, Frame, Hello, Order, Packet, WorkerUpdate};
 use crate::world::{Host, World, note};
 
 /// All workers.
 #[derive(Debug, Default)]
 pub(crate) struct Workers {
-    known: BTreeMap<WorkerId, Known>,
+    known: BTreeMap<WorkerId, RegisteredWorker>,
     /// Workers that were given up, and when they were last heard from, if their processes may be alive. They
     /// may only come back under a new id.
     lost: BTreeMap<WorkerId, Option<Moment>>,
@@ -23,7 +23,7 @@ pub(crate) struct Workers {
 
 /// One worker.
 #[derive(Debug)]
-struct Known {
+struct RegisteredWorker {
     hello: Hello,
     outbox: Outbox<Order>,
     inbox: Inbox,
@@ -41,19 +41,21 @@ impl Workers {
     /// `sole` is when other coordinators could no longer renew any.
     pub(super) fn last_renewal(&self, worker: &WorkerId, sole: Moment) -> Option<Moment> {
         match self.known.get(worker) {
-            Some(known) => {
-                (!known.processes.is_empty() || !known.settled).then(|| known.renewed(sole))
-            }
+            Some(registered) => (!registered.processes.is_empty() || !registered.settled)
+                .then(|| registered.renewed(sole)),
             None => self.lost.get(worker).copied().unwrap_or(Some(sole)),
         }
     }
 
     pub(super) fn all(&self) -> Vec<(Hello, bool)> {
-        self.known.values().map(|known| (known.hello.clone(), known.unready)).collect()
+        self.known
+            .values()
+            .map(|registered| (registered.hello.clone(), registered.unready))
+            .collect()
     }
 }
 
-impl Known {
+impl RegisteredWorker {
     /// The latest time at which its lease can have been renewed. Until it has ended the earlier processes, it
     /// may not even know that there is a new coordinator.
     fn renewed(&self, sole: Moment) -> Moment {
@@ -84,22 +86,27 @@ impl World {
         }
         let epoch = active_state.epoch;
         let new = !active_state.workers.known.contains_key(&hello.worker);
-        let known =
-            active_state.workers.known.entry(hello.worker.clone()).or_insert_with(|| Known {
-                hello: hello.clone(),
-                outbox: Outbox::default(),
-                inbox: Inbox::default(),
-                stream: None,
-                heard: now,
-                unready: false,
-                settled: false,
-                processes: BTreeSet::new(),
+        let registered =
+            active_state.workers.known.entry(hello.worker.clone()).or_insert_with(|| {
+                RegisteredWorker {
+                    hello: hello.clone(),
+                    outbox: Outbox::default(),
+                    inbox: Inbox::default(),
+                    stream: None,
+                    heard: now,
+                    unready: false,
+                    settled: false,
+                    processes: BTreeSet::new(),
+                }
             });
-        known.heard = now;
-        let old = known.stream.replace(stream);
-        let again: Vec<(u64, Order)> =
-            known.outbox.unacknowledged().map(|(number, order)| (number, order.clone())).collect();
-        let acknowledged = known.inbox.last();
+        registered.heard = now;
+        let old = registered.stream.replace(stream);
+        let again: Vec<(u64, Order)> = registered
+            .outbox
+            .unacknowledged()
+            .map(|(number, order)| (number, order.clone()))
+            .collect();
+        let acknowledged = registered.inbox.last();
         if !new {
             self.seen.count("worker reconnected");
         }
@@ -122,13 +129,16 @@ impl World {
         let n = host - self.setting.nodes;
         let now = self.local(host);
         let Some(active_state) = self.active_state(n) else { return };
-        let found =
-            active_state.workers.known.iter_mut().find(|(_, known)| known.stream == Some(stream));
-        let Some((worker, known)) = found else { return };
+        let matching = active_state
+            .workers
+            .known
+            .iter_mut()
+            .find(|(_, registered)| registered.stream == Some(stream));
+        let Some((worker, registered)) = matching else { return };
         let worker = worker.clone();
-        known.heard = now;
-        known.outbox.acknowledge(frame.acknowledged);
-        let new = frame.number == 0 || known.inbox.accept(frame.number);
+        registered.heard = now;
+        registered.outbox.acknowledge(frame.acknowledged);
+        let new = frame.number == 0 || registered.inbox.accept(frame.number);
         let Body::News(news) = frame.body else { return };
         if !new {
             // This is rare, because the welcome says what has arrived.
@@ -137,9 +147,9 @@ impl World {
         self.said(n, &worker, news);
     }
 
-    fn said(&mut self, n: usize, worker: &WorkerId, news: News) {
+    fn said(&mut self, n: usize, worker: &WorkerId, news: WorkerUpdate) {
         match news {
-            News::Heartbeat { sent_at, leaves } => {
+            WorkerUpdate::Heartbeat { sent_at, leaves } => {
                 if self.is_fresh(n) || self.fault == Some(Fault::AcksOutOfOffice) {
                     self.send_now(n, worker, Order::HeartbeatAck { sent_at });
                     if leaves {
@@ -147,55 +157,55 @@ impl World {
                     }
                 }
             }
-            News::Prepared { target } => self.prepared(n, worker, target),
+            WorkerUpdate::Prepared { target } => self.prepared(n, worker, target),
             // The inventory includes everything that the worker said before it.
-            News::Process { .. }
+            WorkerUpdate::Process { .. }
                 if self.setting.adopts
-                    && self.known(n, worker).is_none_or(|known| !known.settled) => {}
-            News::Process { process, news } => {
-                if matches!(news, ProcessNews::Ended { .. })
-                    && let Some(known) = self.known(n, worker)
+                    && self.known(n, worker).is_none_or(|registered| !registered.settled) => {}
+            WorkerUpdate::Process { process, news } => {
+                if matches!(news, ProcessEvent::Ended { .. })
+                    && let Some(registered) = self.known(n, worker)
                 {
-                    known.processes.remove(&process);
+                    registered.processes.remove(&process);
                     self.finish_takeover(n);
                 }
                 self.process_news(n, process, news);
             }
-            News::ClusterReady { ready } => {
-                if let Some(known) = self.known(n, worker) {
-                    known.unready = !ready;
+            WorkerUpdate::ClusterReady { ready } => {
+                if let Some(registered) = self.known(n, worker) {
+                    registered.unready = !ready;
                 }
                 self.cluster_ready(n, worker, ready);
             }
-            News::CleanedUp { process } => self.cleaned_up(n, process),
-            News::Inventory { epoch, processes } => {
+            WorkerUpdate::CleanedUp { process } => self.cleaned_up(n, process),
+            WorkerUpdate::Inventory { epoch, processes } => {
                 let Some(active_state) =
                     self.active_state(n).filter(|active_state| active_state.epoch == epoch)
                 else {
                     return;
                 };
-                if let Some(known) = active_state.workers.known.get_mut(worker) {
-                    known.settled = true;
+                if let Some(registered) = active_state.workers.known.get_mut(worker) {
+                    registered.settled = true;
                     let alive = processes.iter().filter(|process| !process.has_ended());
-                    known.processes.extend(alive.map(|process| process.process));
+                    registered.processes.extend(alive.map(|process| process.process));
                 }
                 self.adopt_processes(n, worker, processes);
             }
-            News::Settled { epoch } => {
+            WorkerUpdate::Settled { epoch } => {
                 let Some(active_state) =
                     self.active_state(n).filter(|active_state| active_state.epoch == epoch)
                 else {
                     return;
                 };
-                if let Some(known) = active_state.workers.known.get_mut(worker) {
-                    known.settled = true;
+                if let Some(registered) = active_state.workers.known.get_mut(worker) {
+                    registered.settled = true;
                 }
                 self.finish_takeover(n);
             }
         }
     }
 
-    fn known(&mut self, n: usize, worker: &WorkerId) -> Option<&mut Known> {
+    fn known(&mut self, n: usize, worker: &WorkerId) -> Option<&mut RegisteredWorker> {
         self.active_state(n)?.workers.known.get_mut(worker)
     }
 
@@ -203,15 +213,19 @@ impl World {
         let n = host - self.setting.nodes;
         self.streams.remove(&stream);
         let Some(active_state) = self.active_state(n) else { return };
-        for known in active_state.workers.known.values_mut() {
-            known.stream.take_if(|open| *open == stream);
+        for registered in active_state.workers.known.values_mut() {
+            registered.stream.take_if(|open| *open == stream);
         }
     }
 
     pub(super) fn close_streams(&mut self, n: usize) {
         let host = self.coordinator_host(n);
         let Some(active_state) = self.active_state(n) else { return };
-        let open = active_state.workers.known.values_mut().filter_map(|known| known.stream.take());
+        let open = active_state
+            .workers
+            .known
+            .values_mut()
+            .filter_map(|registered| registered.stream.take());
         for stream in open.collect::<Vec<_>>() {
             self.close_stream(host, stream, false);
         }
@@ -220,13 +234,13 @@ impl World {
     /// Sends an order, and repeats it until it has arrived.
     pub(super) fn send_order(&mut self, n: usize, worker: &WorkerId, order: Order) {
         let host = self.coordinator_host(n);
-        let Some(known) = self.known(n, worker) else { return };
+        let Some(registered) = self.known(n, worker) else { return };
         if let Order::Process { process, order: ProcessOrder::Start(_) } = &order {
-            known.processes.insert(*process);
+            registered.processes.insert(*process);
         }
-        let number = known.outbox.push(order.clone());
-        let acknowledged = known.inbox.last();
-        if let Some(stream) = known.stream {
+        let number = registered.outbox.push(order.clone());
+        let acknowledged = registered.inbox.last();
+        if let Some(stream) = registered.stream {
             let frame = Frame { number, acknowledged, body: Body::Order(order) };
             self.send_frame(host, stream, frame);
         }
@@ -235,9 +249,9 @@ impl World {
     /// Sends an order that is useless later, so it is not repeated.
     fn send_now(&mut self, n: usize, worker: &WorkerId, order: Order) {
         let host = self.coordinator_host(n);
-        let Some(known) = self.known(n, worker) else { return };
-        let acknowledged = known.inbox.last();
-        if let Some(stream) = known.stream {
+        let Some(registered) = self.known(n, worker) else { return };
+        let acknowledged = registered.inbox.last();
+        if let Some(stream) = registered.stream {
             let frame = Frame { number: 0, acknowledged, body: Body::Order(order) };
             self.send_within(host, stream, Packet::Frame { stream, frame });
         }
@@ -249,17 +263,22 @@ impl World {
         let patience = self.patience();
         let Some(active_state) = self.active_state(n) else { return };
         let sole = active_state.sole_since();
-        let silent = |known: &Known| now.since(known.renewed(sole)) > patience;
-        let known = active_state.workers.known.iter();
-        let gone: Vec<WorkerId> =
-            known.filter(|(_, known)| silent(known)).map(|(id, _)| id.clone()).collect();
+        let silent = |registered: &RegisteredWorker| now.since(registered.renewed(sole)) > patience;
+        let registered = active_state.workers.known.iter();
+        let gone: Vec<WorkerId> = registered
+            .filter(|(_, registered)| silent(registered))
+            .map(|(id, _)| id.clone())
+            .collect();
         for worker in gone {
-            if let Some(known) = self
+            if let Some(registered) = self
                 .active_state(n)
                 .and_then(|active_state| active_state.workers.known.remove(&worker))
             {
                 if let Some(active_state) = self.active_state(n) {
-                    active_state.workers.lost.insert(worker.clone(), Some(known.renewed(sole)));
+                    active_state
+                        .workers
+                        .lost
+                        .insert(worker.clone(), Some(registered.renewed(sole)));
                 }
                 self.seen.count("worker given up");
                 self.check_nothing_lives(n, &worker);
@@ -272,7 +291,7 @@ impl World {
     /// A worker has shut down cleanly, so its lease does not matter.
     fn worker_leaves(&mut self, n: usize, worker: &WorkerId) {
         let Some(active_state) = self.active_state(n) else { return };
-        if active_state.workers.known.get(worker).is_none_or(|known| !known.settled) {
+        if active_state.workers.known.get(worker).is_none_or(|registered| !registered.settled) {
             return;
         }
         active_state.workers.known.remove(worker);
@@ -300,7 +319,11 @@ impl World {
 
     pub(super) fn patience(&self) -> Duration {
         let limits = &self.setting.shape.limits;
-        if self.fault == Some(Fault::NoMargin) { limits.lease } else { limits.patience() }
+        if self.fault == Some(Fault::NoMargin) {
+            limits.lease
+        } else {
+            limits.worker_loss_timeout()
+        }
     }
 
     /// Tells all workers to forget the run, because it is over or belongs to another coordinator.

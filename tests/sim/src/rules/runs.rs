@@ -3,7 +3,7 @@
 
 use multibeam_model::{AttemptId, ClusterId, GroupId, ProcessId, TargetId};
 
-use super::{Activity, Rules, Running, run_id};
+use super::{Activity, ProcessActivity, Rules, run_id};
 use crate::world::Host;
 
 impl Rules {
@@ -27,15 +27,15 @@ impl Rules {
     ) {
         let serial = |what: Activity| matches!(what, Activity::Group { serial: true, .. });
         for ((_, other), running) in &self.running {
-            if running.cluster == cluster && (serial(what) || serial(running.what)) {
+            if running.cluster == cluster && (serial(what) || serial(running.activity)) {
                 let text = format!(
                     "{what:?} of {process} begins while {:?} of {other} runs on c{cluster}",
-                    running.what
+                    running.activity
                 );
                 return self.breaks(text);
             }
             if let (Activity::Group { attempt, .. }, Activity::Group { attempt: old, .. }) =
-                (what, running.what)
+                (what, running.activity)
                 && (attempt.target, attempt.group) == (old.target, old.group)
                 && (running.cluster == cluster || !self.is_offer(old.target, old.group))
             {
@@ -50,7 +50,7 @@ impl Rules {
         {
             return self.breaks(format!("{attempt} begins twice"));
         }
-        self.running.insert((host, process), Running { cluster, what });
+        self.running.insert((host, process), ProcessActivity { cluster, activity: what });
     }
 
     /// A process 1 runs a serial group that was not assigned to it.

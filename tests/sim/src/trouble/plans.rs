@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use multibeam_fixtures::Rng;
 
-use super::Trouble;
+use super::FaultEvent;
 use crate::world::{Event, Host, World};
 
 impl World {
@@ -19,7 +19,7 @@ impl World {
         self.plan_restarts(last);
         self.plan_hangs(last);
         self.plan_outage();
-        self.at(heal, Event::Trouble(Trouble::Heal));
+        self.at(heal, Event::Trouble(FaultEvent::Heal));
     }
 
     /// This is planned separately, so that the rest of what a seed means does not change.
@@ -29,7 +29,7 @@ impl World {
             let mut rng = Rng::new(seed);
             let worker = rng.below(self.setting.seats.len());
             let (at, time) = (rng.range(500, last), rng.range(13_000, 40_000));
-            let cut = Trouble::CutFromCoordinators(worker, Duration::from_millis(time));
+            let cut = FaultEvent::CutFromCoordinators(worker, Duration::from_millis(time));
             self.plan(Duration::from_millis(at), cut);
         }
     }
@@ -41,7 +41,7 @@ impl World {
             let mut rng = Rng::new(seed);
             let mut at = Duration::from_millis(rng.range(500, last));
             for worker in 0..self.setting.seats.len() {
-                self.plan(at, Trouble::StopWorker(worker));
+                self.plan(at, FaultEvent::StopWorker(worker));
                 at += Duration::from_millis(rng.range(1_000, 9_000));
             }
         }
@@ -52,7 +52,7 @@ impl World {
         if self.setting.seed % 32 == 11 {
             for cluster in 0..self.setting.shape.clusters.len() {
                 let cluster = u32::try_from(cluster).unwrap_or(0);
-                self.plan(Duration::from_millis(500), Trouble::Unready(cluster, true));
+                self.plan(Duration::from_millis(500), FaultEvent::Unready(cluster, true));
             }
         }
     }
@@ -64,7 +64,7 @@ impl World {
             let mut rng = Rng::new(self.setting.seed);
             for _ in 0..2 {
                 let (at, time) = (rng.range(500, last), rng.range(2_000, 30_000));
-                let hang = Trouble::PauseActive(Duration::from_millis(time));
+                let hang = FaultEvent::PauseActive(Duration::from_millis(time));
                 self.plan(Duration::from_millis(at), hang);
             }
         }
@@ -81,34 +81,34 @@ impl World {
         let cluster = self.setting.seats[w].cluster;
         match self.rng.range(0, 41) {
             0 | 1 => {
-                self.plan(at, Trouble::CrashNode(n));
-                self.plan(at + time, Trouble::StartNode(n));
+                self.plan(at, FaultEvent::CrashNode(n));
+                self.plan(at + time, FaultEvent::StartNode(n));
             }
-            2 | 3 => self.plan(at, Trouble::CrashLeader(time)),
-            4 => self.plan(at, Trouble::Pause(n, time)),
+            2 | 3 => self.plan(at, FaultEvent::CrashLeader(time)),
+            4 => self.plan(at, FaultEvent::Pause(n, time)),
             5 => {
                 // A power failure hits all nodes.
                 for n in 0..self.setting.nodes {
                     let apart = self.some_ms(0, 30);
-                    self.plan(at + apart, Trouble::CrashNode(n));
-                    self.plan(at + time + apart, Trouble::StartNode(n));
+                    self.plan(at + apart, FaultEvent::CrashNode(n));
+                    self.plan(at + time + apart, FaultEvent::StartNode(n));
                 }
             }
             6 => {
-                self.plan(at, Trouble::SlowDisk(n, true));
-                self.plan(at + long, Trouble::SlowDisk(n, false));
+                self.plan(at, FaultEvent::SlowDisk(n, true));
+                self.plan(at + long, FaultEvent::SlowDisk(n, false));
             }
             7 => {
-                self.plan(at, Trouble::FullDisk(n, true));
-                self.plan(at + time, Trouble::FullDisk(n, false));
+                self.plan(at, FaultEvent::FullDisk(n, true));
+                self.plan(at + time, FaultEvent::FullDisk(n, false));
             }
             8 | 9 => {
                 let links = self.split(hosts);
-                self.plan(at, Trouble::Cut(links, time));
+                self.plan(at, FaultEvent::Cut(links, time));
             }
             10 => {
                 let links = self.split(hosts).into_iter().step_by(2).collect();
-                self.plan(at, Trouble::Cut(links, time));
+                self.plan(at, FaultEvent::Cut(links, time));
             }
             11 => {
                 // The partition comes and goes.
@@ -116,93 +116,93 @@ impl World {
                 let mut when = at;
                 for _ in 0..6 {
                     let down = self.some_ms(100, 2_500);
-                    self.plan(when, Trouble::Cut(links.clone(), down));
+                    self.plan(when, FaultEvent::Cut(links.clone(), down));
                     when += down + self.some_ms(50, 2_500);
                 }
             }
             12 => {
                 let alone = self.alone(n, self.setting.nodes);
-                self.plan(at, Trouble::Cut(alone, time));
+                self.plan(at, FaultEvent::Cut(alone, time));
             }
             13 => {
-                self.plan(at, Trouble::SlowNet(true));
-                self.plan(at + time, Trouble::SlowNet(false));
+                self.plan(at, FaultEvent::SlowNet(true));
+                self.plan(at + time, FaultEvent::SlowNet(false));
             }
-            14..=16 => self.plan(at, Trouble::PauseActive(long)),
-            17 | 18 => self.plan(at, Trouble::CrashActive(time)),
+            14..=16 => self.plan(at, FaultEvent::PauseActive(long)),
+            17 | 18 => self.plan(at, FaultEvent::CrashActive(time)),
             19 => {
-                self.plan(at, Trouble::CrashCoordinator(c));
-                self.plan(at + time, Trouble::StartCoordinator(c));
+                self.plan(at, FaultEvent::CrashCoordinator(c));
+                self.plan(at + time, FaultEvent::StartCoordinator(c));
             }
             20 | 21 => {
                 let time = long + Duration::from_secs(15);
-                self.plan(at, Trouble::CutActive { from_nodes: true, time });
+                self.plan(at, FaultEvent::CutActive { from_nodes: true, time });
             }
-            22 => self.plan(at, Trouble::CutActive { from_nodes: false, time: long }),
+            22 => self.plan(at, FaultEvent::CutActive { from_nodes: false, time: long }),
             23 => {
-                self.plan(at, Trouble::KillWorker(w));
-                self.plan(at + time, Trouble::StartWorker(w));
+                self.plan(at, FaultEvent::KillWorker(w));
+                self.plan(at + time, FaultEvent::StartWorker(w));
             }
             24 => {
                 let host = self.worker_host(w);
-                self.plan(at, Trouble::Pause(host, time));
+                self.plan(at, FaultEvent::Pause(host, time));
             }
             25 => {
                 let host = self.worker_host(w);
                 let alone = self.alone(host, self.setting.nodes + self.setting.coordinators);
-                self.plan(at, Trouble::Cut(alone, long));
+                self.plan(at, FaultEvent::Cut(alone, long));
             }
-            26 => self.plan(at, Trouble::KillSuite(w)),
+            26 => self.plan(at, FaultEvent::KillSuite(w)),
             27 => {
-                self.plan(at, Trouble::Unready(cluster, true));
+                self.plan(at, FaultEvent::Unready(cluster, true));
                 let back = if self.rng.chance(20) { Duration::from_secs(80) } else { time };
-                self.plan(at + back, Trouble::Unready(cluster, false));
+                self.plan(at + back, FaultEvent::Unready(cluster, false));
             }
-            28 => self.plan(at, Trouble::TakeOver(c)),
-            29 | 30 => self.plan(at, Trouble::PauseBoth(long)),
+            28 => self.plan(at, FaultEvent::TakeOver(c)),
+            29 | 30 => self.plan(at, FaultEvent::PauseBoth(long)),
             31 | 32 => {
                 // A node falls behind, and a new coordinator may ask exactly that one.
                 let alone = self.alone(n, self.setting.nodes);
-                self.plan(at, Trouble::Cut(alone, Duration::from_secs(40)));
-                self.plan(at + short, Trouble::CrashActive(Duration::from_secs(30)));
+                self.plan(at, FaultEvent::Cut(alone, Duration::from_secs(40)));
+                self.plan(at + short, FaultEvent::CrashActive(Duration::from_secs(30)));
             }
-            33 => self.plan(at, Trouble::ResetStreams),
+            33 => self.plan(at, FaultEvent::ResetStreams),
             34 | 35 => {
                 // An operator forces a takeover while the active coordinator is cut off, and workers may
                 // reach both.
-                self.plan(at, Trouble::CutActive { from_nodes: true, time: long });
+                self.plan(at, FaultEvent::CutActive { from_nodes: true, time: long });
                 for c in 0..self.setting.coordinators {
-                    self.plan(at + Duration::from_millis(200), Trouble::TakeOver(c));
+                    self.plan(at + Duration::from_millis(200), FaultEvent::TakeOver(c));
                 }
                 for n in 1..5 {
                     let when = at + Duration::from_millis(900 * n);
-                    self.plan(when, Trouble::ResetStreams);
+                    self.plan(when, FaultEvent::ResetStreams);
                 }
             }
             36 | 37 => {
                 let (asleep, apart) = (self.some_ms(3_000, 9_000), long + Duration::from_secs(15));
-                self.plan(at, Trouble::Nap { worker: w, asleep, apart });
+                self.plan(at, FaultEvent::Nap { worker: w, asleep, apart });
             }
             39 | 40 => {
                 let time = self.some_ms(1_500, 5_000);
-                self.plan(at, Trouble::CutLeader(time));
+                self.plan(at, FaultEvent::CutLeader(time));
             }
             38 => {
                 // A host that runs both a coordinator and a node is suspended.
                 let host = self.coordinator_host(c);
-                self.plan(at, Trouble::Pause(host, long));
-                self.plan(at, Trouble::Pause(n, long));
+                self.plan(at, FaultEvent::Pause(host, long));
+                self.plan(at, FaultEvent::Pause(n, long));
             }
             _ => {
                 if self.rng.chance(25) {
                     let force = self.rng.chance(40);
-                    self.plan(at, Trouble::Cancel(force));
+                    self.plan(at, FaultEvent::Cancel(force));
                 }
             }
         }
     }
 
-    fn plan(&mut self, at: Duration, trouble: Trouble) {
+    fn plan(&mut self, at: Duration, trouble: FaultEvent) {
         self.at(at, Event::Trouble(trouble));
     }
 

@@ -7,7 +7,7 @@ use multibeam_model::inventory::ProcessInventory;
 use multibeam_model::{Epoch, ProcessId};
 
 use crate::fault::Fault;
-use crate::message::News;
+use crate::message::WorkerUpdate;
 use crate::rules::run_id;
 use crate::world::{Host, World};
 
@@ -39,7 +39,7 @@ impl World {
             self.end_processes(host, epoch);
         }
         if !self.agent(host).ready {
-            self.say(host, News::ClusterReady { ready: false });
+            self.say(host, WorkerUpdate::ClusterReady { ready: false });
         }
         self.tell_settled(host);
     }
@@ -50,7 +50,7 @@ impl World {
         let listed = self.agent(host).handover.inventory.processes(now);
         let listed = listed.into_iter().filter(|_| self.fault != Some(Fault::InventoryEmpty));
         let processes = listed.map(|(_, process)| process).collect();
-        self.say(host, News::Inventory { epoch, processes });
+        self.say(host, WorkerUpdate::Inventory { epoch, processes });
     }
 
     fn end_processes(&mut self, host: Host, epoch: Epoch) {
@@ -61,7 +61,7 @@ impl World {
         if !handover.before.is_empty() {
             self.seen.count("processes of an old epoch ended");
             if early {
-                self.say(host, News::Settled { epoch });
+                self.say(host, WorkerUpdate::Settled { epoch });
             }
         }
         self.forget(host);
@@ -72,7 +72,7 @@ impl World {
         if handover.before.is_empty()
             && let Some(epoch) = handover.owed.take()
         {
-            self.say(host, News::Settled { epoch });
+            self.say(host, WorkerUpdate::Settled { epoch });
         }
     }
 
@@ -92,9 +92,9 @@ impl World {
     }
 
     /// Keeps the inventory up to date with what the worker says.
-    pub(super) fn note_news(&mut self, host: Host, news: &News) {
+    pub(super) fn note_news(&mut self, host: Host, news: &WorkerUpdate) {
         let now = self.local(host);
-        if let News::Process { process, news } = news {
+        if let WorkerUpdate::Process { process, news } = news {
             self.agent(host).handover.inventory.note_news(&run_id(), *process, news, now);
         }
     }

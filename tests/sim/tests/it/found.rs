@@ -18,7 +18,7 @@ fn two_first_claims_at_once() {
 /// A coordinator wakes up while the request of its successor is on its way through the log. If the leader
 /// confirms that it is still active, it renews leases that its successor considers over.
 #[test]
-fn a_sign_of_life_during_a_claim() {
+fn the_old_coordinator_wakes_up_during_its_successors_claim() {
     ends_well(2_022);
 }
 

@@ -37,7 +37,7 @@ fn slow_every_planted_fault_is_found() {
     // Cores panic if their own rules are broken. Here that is expected, so the messages are hidden.
     std::panic::set_hook(Box::new(|_| {}));
     let next = AtomicUsize::new(0);
-    let found = Mutex::new(Vec::new());
+    let detections = Mutex::new(Vec::new());
     std::thread::scope(|scope| {
         for _ in 0..2 {
             scope.spawn(|| {
@@ -48,15 +48,15 @@ fn slow_every_planted_fault_is_found() {
                     }
                     let seed = find(*fault);
                     show(*fault, seed.as_ref());
-                    found.lock().unwrap().push((*fault, seed));
+                    detections.lock().unwrap().push((*fault, seed));
                 }
             });
         }
     });
     let _ = std::panic::take_hook();
-    let mut found = found.into_inner().unwrap();
-    found.sort_by_key(|(fault, _)| *fault);
+    let mut detections = detections.into_inner().unwrap();
+    detections.sort_by_key(|(fault, _)| *fault);
     let missed: Vec<Fault> =
-        found.iter().filter(|(_, seed)| seed.is_none()).map(|(fault, _)| *fault).collect();
+        detections.iter().filter(|(_, seed)| seed.is_none()).map(|(fault, _)| *fault).collect();
     assert!(missed.is_empty(), "not found within {MAX_SEEDS} seeds: {missed:?}");
 }

@@ -2,7 +2,7 @@
 //! `SIM_SEED=n` runs one seed and shows the last lines of its trace, `SIM_TAIL=n` sets how many, and
 //! `SIM_SEEDS=n` sets the number of seeds.
 
-use multibeam_sim::{Seen, run_all, trace};
+use multibeam_sim::{EventCounts, run_all, trace};
 
 /// The number of seeds in one test run.
 const SEEDS: u64 = 4_000;
@@ -134,7 +134,7 @@ fn slow_the_rules_hold_in_every_world() {
     }
 }
 
-fn check_paths(seen: &Seen) {
+fn check_paths(seen: &EventCounts) {
     let missed: Vec<&&str> = PATHS.iter().filter(|path| seen.times(path) == 0).collect();
     assert!(missed.is_empty(), "no seed took these paths: {missed:?}");
 }

@@ -37,12 +37,12 @@ use tokio_rustls::TlsAcceptor;
 
 pub use objects::Objects;
 use pods::Kubelet;
-pub use proxy::{Proxy, Speaks};
-use streams::Wanted;
+pub use proxy::{Proxy, ProxyProtocol};
+use streams::PodStreamRequest;
 
 /// A request, as tests see it.
 #[derive(Clone, Debug)]
-pub struct Asked {
+pub struct ReceivedRequest {
     /// Its method.
     pub method: Method,
     /// Its path, without the query.
@@ -119,12 +119,12 @@ impl Reply {
 }
 
 /// Gets every request first. `Some` is the answer, and with `None` the objects answer.
-pub type Hook = Box<dyn FnMut(&Asked, &mut Objects) -> Option<Reply> + Send>;
+pub type Hook = Box<dyn FnMut(&ReceivedRequest, &mut Objects) -> Option<Reply> + Send>;
 
 struct State {
     objects: Objects,
     hook: Hook,
-    log: Vec<Asked>,
+    log: Vec<ReceivedRequest>,
     /// Runs pods, if it shall.
     kubelet: Option<Kubelet>,
     /// Breaks the connections to pods when it changes.
@@ -134,7 +134,7 @@ struct State {
 }
 
 /// A running stand-in with its certificate authority.
-pub struct StandIn {
+pub struct FakeApiServer {
     /// The address that it listens on.
     pub address: SocketAddr,
     /// The directory with its kubeconfigs.
@@ -146,7 +146,7 @@ pub struct StandIn {
     server: JoinHandle<()>,
 }
 
-impl Drop for StandIn {
+impl Drop for FakeApiServer {
     fn drop(&mut self) {
         self.server.abort();
     }
@@ -180,7 +180,7 @@ impl Default for Options {
     }
 }
 
-impl StandIn {
+impl FakeApiServer {
     /// Starts a stand-in with default options.
     pub async fn start() -> Self {
         Self::start_with(Options::default()).await
@@ -234,7 +234,10 @@ impl StandIn {
     }
 
     /// Installs a hook.
-    pub fn on(&self, hook: impl FnMut(&Asked, &mut Objects) -> Option<Reply> + Send + 'static) {
+    pub fn on(
+        &self,
+        hook: impl FnMut(&ReceivedRequest, &mut Objects) -> Option<Reply> + Send + 'static,
+    ) {
         self.state.lock().unwrap().hook = Box::new(hook);
     }
 
@@ -244,7 +247,7 @@ impl StandIn {
     }
 
     /// All requests so far.
-    pub fn log(&self) -> Vec<Asked> {
+    pub fn log(&self) -> Vec<ReceivedRequest> {
         self.state.lock().unwrap().log.clone()
     }
 
@@ -351,14 +354,15 @@ async fn answer(
 ) -> io::Result<Response<Full<Bytes>>> {
     if request.headers().contains_key(http::header::UPGRADE)
         && let Some((path, wanted)) =
-            Wanted::read(request.uri().path(), request.uri().query().unwrap_or_default())
+            PodStreamRequest::read(request.uri().path(), request.uri().query().unwrap_or_default())
     {
         let (pod, cut, breaks) = {
             let mut state = state.lock().unwrap();
             (
                 state.kubelet.as_ref().and_then(|kubelet| kubelet.pod(&path, &state.objects)),
                 state.cut.subscribe(),
-                matches!(wanted, Wanted::Exec(..)) && state.breaks.pop_front() == Some(true),
+                matches!(wanted, PodStreamRequest::Exec(..))
+                    && state.breaks.pop_front() == Some(true),
             )
         };
         return Ok(match pod {
@@ -374,7 +378,7 @@ async fn answer(
     let header = |name| {
         head.headers.get(name).and_then(|v: &http::HeaderValue| v.to_str().ok()).map(str::to_owned)
     };
-    let asked = Asked {
+    let received = ReceivedRequest {
         method: head.method,
         path: head.uri.path().to_owned(),
         query: head.uri.query().unwrap_or_default().to_owned(),
@@ -386,11 +390,11 @@ async fn answer(
     };
     let reply = {
         let mut state = state.lock().unwrap();
-        state.log.push(asked.clone());
+        state.log.push(received.clone());
         let State { objects, hook, kubelet, .. } = &mut *state;
-        hook(&asked, objects)
-            .or_else(|| kubelet.as_mut()?.answer(&asked, objects))
-            .unwrap_or_else(|| objects.answer(&asked))
+        hook(&received, objects)
+            .or_else(|| kubelet.as_mut()?.answer(&received, objects))
+            .unwrap_or_else(|| objects.answer(&received))
     };
     tokio::time::sleep(reply.delay).await;
     if reply.cut {

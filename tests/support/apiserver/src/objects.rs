@@ -6,7 +6,7 @@ use http::Method;
 use serde_json::{Value, json};
 
 use super::select::Selection;
-use super::{Asked, Reply};
+use super::{ReceivedRequest, Reply};
 
 /// Objects by their paths.
 pub struct Objects {
@@ -43,7 +43,7 @@ const KINDS: [(&str, &str, &str, bool); 14] = [
 const ADMISSION: &str = "admissionregistration.k8s.io";
 
 /// What a path refers to.
-enum Named<'a> {
+enum PathKind<'a> {
     Collection,
     Object,
     /// A part of the object at the path before it.
@@ -51,19 +51,19 @@ enum Named<'a> {
     Nothing,
 }
 
-fn named(path: &str) -> Named<'_> {
+fn named(path: &str) -> PathKind<'_> {
     let parts: Vec<&str> = path.trim_start_matches('/').split('/').collect();
     let inner = match parts.as_slice() {
         ["api", "v1", inner @ ..] | ["apis", _, "v1", inner @ ..] => inner,
-        _ => return Named::Nothing,
+        _ => return PathKind::Nothing,
     };
     match inner {
         ["namespaces", _, "finalize" | "status"] | ["nodes", _, "status"] => {
-            Named::Part(path.rsplit_once('/').map_or(path, |(object, _)| object))
+            PathKind::Part(path.rsplit_once('/').map_or(path, |(object, _)| object))
         }
-        [_] | ["namespaces", _, _] => Named::Collection,
-        [_, _] | ["namespaces", _, _, _] => Named::Object,
-        _ => Named::Nothing,
+        [_] | ["namespaces", _, _] => PathKind::Collection,
+        [_, _] | ["namespaces", _, _, _] => PathKind::Object,
+        _ => PathKind::Nothing,
     }
 }
 
@@ -158,7 +158,7 @@ impl Objects {
     }
 
     /// Performs a request, and returns the answer.
-    pub fn answer(&mut self, asked: &Asked) -> Reply {
+    pub fn answer(&mut self, asked: &ReceivedRequest) -> Reply {
         let path = asked.path.as_str();
         let looks = path == "/api/v1/namespaces" || self.leaving.contains_key(path);
         if looks && asked.method == Method::GET {
@@ -182,15 +182,15 @@ impl Objects {
             _ => {}
         }
         let path = match named(path) {
-            Named::Collection => {
+            PathKind::Collection => {
                 return match asked.method {
                     Method::GET => self.list(path, &asked.query),
                     Method::POST => self.create(path, asked),
                     _ => Reply::failure(405, "MethodNotAllowed", "not this"),
                 };
             }
-            Named::Part(object) => object,
-            Named::Object | Named::Nothing => path,
+            PathKind::Part(object) => object,
+            PathKind::Object | PathKind::Nothing => path,
         };
         let Some(current) = self.all.get(path).cloned() else {
             return Reply::failure(404, "NotFound", &format!("{path} not found"));
@@ -220,7 +220,7 @@ impl Objects {
         )
     }
 
-    fn create(&mut self, collection: &str, asked: &Asked) -> Reply {
+    fn create(&mut self, collection: &str, asked: &ReceivedRequest) -> Reply {
         let mut object = asked.body.clone();
         let path = format!("{collection}/{}", object["metadata"]["name"].as_str().unwrap());
         if let Some(agent) = &asked.user_agent {

@@ -15,7 +15,7 @@ use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
 use serde_json::{Value, json};
 
-use super::{Asked, Reply, StandIn, State};
+use super::{FakeApiServer, ReceivedRequest, Reply, State};
 use crate::objects::Objects;
 
 /// Where Kubernetes puts the credentials of a service account.
@@ -55,7 +55,7 @@ pub(crate) struct Pod {
     cuts: Arc<AtomicUsize>,
 }
 
-impl StandIn {
+impl FakeApiServer {
     /// From now on, pods run: as processes of this machine.
     pub fn run_pods(&self) {
         let kubelet = Kubelet::new(self.dir.path(), self.address, self.ca.pem(), &self.state);
@@ -70,7 +70,7 @@ impl StandIn {
 
     /// Deletes a pod or a namespace, as somebody else would.
     pub fn delete(&self, path: &str) {
-        let asked = Asked {
+        let asked = ReceivedRequest {
             method: Method::DELETE,
             path: path.to_owned(),
             query: String::new(),
@@ -133,7 +133,11 @@ impl Kubelet {
     }
 
     /// Answers requests that start or end pods.
-    pub(crate) fn answer(&mut self, asked: &Asked, objects: &mut Objects) -> Option<Reply> {
+    pub(crate) fn answer(
+        &mut self,
+        asked: &ReceivedRequest,
+        objects: &mut Objects,
+    ) -> Option<Reply> {
         let path = asked.path.as_str();
         match (asked.method.clone(), path.strip_prefix("/api/v1/namespaces/")?) {
             (Method::POST, rest) if rest.ends_with("/pods") => {

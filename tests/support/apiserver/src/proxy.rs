@@ -10,7 +10,7 @@ use tokio::task::{JoinHandle, JoinSet};
 
 /// The protocol of a proxy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Speaks {
+pub enum ProxyProtocol {
     /// `http://`
     Http,
     /// `socks5://`
@@ -33,7 +33,7 @@ impl Drop for Proxy {
 
 impl Proxy {
     /// Starts a proxy that connects to `to`.
-    pub async fn start(speaks: Speaks, to: SocketAddr) -> Self {
+    pub async fn start(speaks: ProxyProtocol, to: SocketAddr) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let asked = Arc::new(Mutex::new(Vec::new()));
@@ -56,14 +56,14 @@ impl Proxy {
 
 async fn pass(
     client: TcpStream,
-    speaks: Speaks,
+    speaks: ProxyProtocol,
     to: SocketAddr,
     log: Arc<Mutex<Vec<String>>>,
 ) -> io::Result<()> {
     let mut client = BufReader::new(client);
     let asked = match speaks {
-        Speaks::Http => http(&mut client).await?,
-        Speaks::Socks5 => socks5(&mut client).await?,
+        ProxyProtocol::Http => http(&mut client).await?,
+        ProxyProtocol::Socks5 => socks5(&mut client).await?,
     };
     log.lock().unwrap().push(asked);
     let mut server = TcpStream::connect(to).await?;

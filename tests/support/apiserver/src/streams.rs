@@ -30,14 +30,14 @@ type Socket = WebSocketStream<TokioIo<Upgraded>>;
 type Sender = SplitSink<Socket, Message>;
 
 /// What a client wants of a pod.
-pub(crate) enum Wanted {
+pub(crate) enum PodStreamRequest {
     /// To run a command, and whether to get its standard output.
     Exec(Vec<String>, bool),
     /// To connect to a port.
     Forward(u16),
 }
 
-impl Wanted {
+impl PodStreamRequest {
     /// Reads a request, and gives the path of its pod.
     pub(crate) fn read(path: &str, query: &str) -> Option<(String, Self)> {
         let (pod, what) = path.rsplit_once('/')?;
@@ -80,14 +80,14 @@ pub(crate) fn decoded(text: &str) -> String {
 pub(crate) fn answer(
     mut request: Request<Incoming>,
     pod: Pod,
-    wanted: Wanted,
+    wanted: PodStreamRequest,
     mut cut: watch::Receiver<u64>,
     breaks: bool,
 ) -> Response<Full<Bytes>> {
     // Kubelets forward ports with the older protocol.
     let protocol = match wanted {
-        Wanted::Exec(..) => "v5.channel.k8s.io",
-        Wanted::Forward(_) => "v4.channel.k8s.io",
+        PodStreamRequest::Exec(..) => "v5.channel.k8s.io",
+        PodStreamRequest::Forward(_) => "v4.channel.k8s.io",
     };
     let header = |name: HeaderName| request.headers()[name].to_str().unwrap().to_owned();
     assert!(header(SEC_WEBSOCKET_PROTOCOL).contains(protocol));
@@ -105,8 +105,10 @@ pub(crate) fn answer(
         let socket = WebSocketStream::from_raw_socket(io, Role::Server, None).await;
         let work = async {
             match wanted {
-                Wanted::Exec(line, stdout) => exec(socket, &pod, &line, stdout, breaks).await,
-                Wanted::Forward(port) => forward(socket, &pod, port).await,
+                PodStreamRequest::Exec(line, stdout) => {
+                    exec(socket, &pod, &line, stdout, breaks).await
+                }
+                PodStreamRequest::Forward(port) => forward(socket, &pod, port).await,
             }
         };
         tokio::select! {

@@ -9,7 +9,7 @@ use tokio::sync::watch;
 
 use super::{Origin, TargetReport};
 use crate::handle::Handle;
-use crate::render::{FileError, payload, run_spec};
+use crate::render::{FileError, parse_run_spec, read_payload};
 
 /// Gives each report of a target once. Its calls read the disk, and only work while the ledger is open.
 #[derive(Clone, Debug)]
@@ -45,7 +45,7 @@ impl Feed {
     ///
     /// # Errors
     /// If something stored cannot be read.
-    pub fn advance(&mut self, tell: &mut impl FnMut(Piece<'_>)) -> Result<(), FileError> {
+    pub fn advance(&mut self, emit: &mut impl FnMut(Piece<'_>)) -> Result<(), FileError> {
         if !self.applied.has_changed().unwrap_or(false) {
             return Ok(());
         }
@@ -55,13 +55,13 @@ impl Feed {
                 Err(FileError::NotDiscovered { .. }) => return Ok(()),
                 report => report?,
             };
-            tell(Piece::Begin(&report));
+            emit(Piece::Begin(&report));
             for (_, origin) in &report.entries {
                 if let Origin::Unselected(spec) = origin {
-                    tell(Piece::Spec(report.planned(*spec)));
+                    emit(Piece::Spec(report.dry_run_report(*spec)));
                 }
             }
-            self.groups = Some(report.admission.catalog.planned());
+            self.groups = Some(report.discovery.catalog.planned());
         }
         let Some(record) = self.ledger.record(&self.run) else { return Ok(()) };
         let items = merge(&record, self.target, self.groups.as_deref().unwrap_or_default()).items;
@@ -72,8 +72,10 @@ impl Feed {
             _ => None,
         });
         // In the order in which they came.
-        for at in received.filter(|at| self.sent.insert(*at)).collect::<BTreeSet<_>>() {
-            tell(Piece::Spec(&payload(&self.ledger, at)?));
+        for reference in
+            received.filter(|reference| self.sent.insert(*reference)).collect::<BTreeSet<_>>()
+        {
+            emit(Piece::Spec(&read_payload(&self.ledger, reference)?));
         }
         Ok(())
     }
@@ -82,13 +84,13 @@ impl Feed {
     ///
     /// # Errors
     /// If the suite is not known, or something stored cannot be read.
-    pub fn end(mut self, tell: &mut impl FnMut(Piece<'_>)) -> Result<TargetReport, FileError> {
+    pub fn end(mut self, emit: &mut impl FnMut(Piece<'_>)) -> Result<TargetReport, FileError> {
         self.applied.mark_changed();
-        self.advance(tell)?;
+        self.advance(emit)?;
         let report = self.open()?;
         for (_, origin) in &report.entries {
-            if let Origin::Made(..) = origin {
-                tell(Piece::Spec(&report.bytes(origin)?));
+            if let Origin::Synthesized(..) = origin {
+                emit(Piece::Spec(&report.load_report_json(origin)?));
             }
         }
         Ok(report)
@@ -97,6 +99,6 @@ impl Feed {
     fn open(&self) -> Result<TargetReport, FileError> {
         let record = self.ledger.record(&self.run);
         let record = record.ok_or_else(|| FileError::NoRun { run: self.run.clone() })?;
-        TargetReport::open(&self.ledger, &record, &run_spec(&record)?, self.target)
+        TargetReport::open(&self.ledger, &record, &parse_run_spec(&record)?, self.target)
     }
 }

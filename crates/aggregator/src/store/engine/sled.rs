@@ -11,23 +11,23 @@ use std::time::{Duration, Instant};
 
 use sled::{Db, Tree};
 
-use super::{Batch, Failure, KeyValues};
+use super::{Batch, EngineError, KeyValues};
 use crate::store::layout::Key;
 
 /// How much of the tree sled may keep in memory, in bytes. Replay and reports read each entry once, so more
 /// would not help.
-const CACHE: u64 = 16 << 20;
+const CACHE_BYTES: u64 = 16 << 20;
 
 /// How often each value is read. Only so do the reads of a leaf with some 16 values make sled evict what it
 /// kept before. Otherwise it keeps nearly everything that is read.
-const ASKS: usize = 4;
+const READS_PER_VALUE: usize = 4;
 
 /// How often sled's own thread collects garbage, in milliseconds. Flushes do not wait for it.
 const HOUSEKEEPING_MS: u64 = 1000;
 
 /// How long this process may still use the files of a store that it has just closed: sled's threads finish
 /// their work. Nobody else can use them, because we have the directory's own lock.
-const LEFTOVER: Duration = Duration::from_secs(10);
+const REOPEN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// An open database of sled with one tree in it.
 #[derive(Debug)]
@@ -41,67 +41,70 @@ pub(super) struct Sled {
 
 impl Sled {
     /// Opens the database in a directory that nobody else uses, or creates one.
-    pub(super) fn open(log: &Path) -> Result<Self, Failure> {
-        remove_unfinished(log)?;
+    pub(super) fn open(log: &Path) -> Result<Self, EngineError> {
+        remove_unfinished_snapshots(log)?;
         let config = sled::Config::new()
             .path(log)
-            .cache_capacity(CACHE)
+            .cache_capacity(CACHE_BYTES)
             .flush_every_ms(Some(HOUSEKEEPING_MS));
-        let until = Instant::now() + LEFTOVER;
+        let until = Instant::now() + REOPEN_TIMEOUT;
         let (db, tree) = loop {
-            let opened = guard(log, || {
+            let opened = catch_sled_failures(log, || {
                 let db = config.open()?;
                 let tree = db.open_tree("ledger")?;
                 Ok((db, tree))
             });
             match opened {
-                Err(Failure::Locked) if Instant::now() < until => thread::sleep(LEFTOVER / 500),
+                Err(EngineError::Locked) if Instant::now() < until => {
+                    thread::sleep(REOPEN_TIMEOUT / 500)
+                }
                 // Any other obstacle is in its files: only this function chooses its settings.
-                Err(Failure::Other(e)) => return Err(Failure::Damaged(e.to_string())),
+                Err(EngineError::Other(e)) => return Err(EngineError::Damaged(e.to_string())),
                 opened => break opened?,
             }
         };
         let path = log.join("db");
-        let file = File::open(&path).map_err(|e| Failure::io("open", &path, e))?;
+        let file = File::open(&path).map_err(|e| EngineError::io("open", &path, e))?;
         // The names of new files must be as durable as their content.
         let synced = File::open(log).and_then(|dir| dir.sync_all());
-        synced.map_err(|e| Failure::io("sync", log, e))?;
+        synced.map_err(|e| EngineError::io("sync", log, e))?;
         Ok(Self { tree, db, file, path })
     }
 
     /// Values are read one by one, and not as a range: sled cleans up its cache only after 64 reads around a
     /// page, and a range counts as one read per page.
     fn value(&self, key: &Key) -> sled::Result<Option<sled::IVec>> {
-        for _ in 1..ASKS {
+        for _ in 1..READS_PER_VALUE {
             self.tree.get(key)?;
         }
         self.tree.get(key)
     }
 
-    fn guard<T>(&self, call: impl FnOnce() -> sled::Result<T>) -> Result<T, Failure> {
-        guard(&self.path, call)
+    fn catch_failures<T>(&self, call: impl FnOnce() -> sled::Result<T>) -> Result<T, EngineError> {
+        catch_sled_failures(&self.path, call)
     }
 }
 
 impl KeyValues for Sled {
-    fn read(&self, key: &Key, into: &mut Vec<u8>) -> Result<bool, Failure> {
-        let value = self.guard(|| self.value(key))?;
+    fn read(&self, key: &Key, into: &mut Vec<u8>) -> Result<bool, EngineError> {
+        let value = self.catch_failures(|| self.value(key))?;
         into.extend_from_slice(value.as_deref().unwrap_or_default());
         Ok(value.is_some())
     }
 
-    fn last_before(&self, key: &Key) -> Result<Option<Key>, Failure> {
-        let found = self.guard(|| self.tree.get_lt(key))?;
-        found.map(|(key, _)| as_key(&key)).transpose()
+    fn last_before(&self, key: &Key) -> Result<Option<Key>, EngineError> {
+        let previous = self.catch_failures(|| self.tree.get_lt(key))?;
+        previous.map(|(key, _)| as_key(&key)).transpose()
     }
 
-    fn keys(&self, range: RangeInclusive<Key>, most: usize) -> Result<Vec<Key>, Failure> {
-        let keys =
-            self.guard(|| self.tree.range(range).keys().take(most).collect::<Result<Vec<_>, _>>())?;
+    fn keys(&self, range: RangeInclusive<Key>, limit: usize) -> Result<Vec<Key>, EngineError> {
+        let keys = self.catch_failures(|| {
+            self.tree.range(range).keys().take(limit).collect::<Result<Vec<_>, _>>()
+        })?;
         keys.iter().map(|key| as_key(key)).collect()
     }
 
-    fn apply(&self, batch: Batch) -> Result<(), Failure> {
+    fn apply(&self, batch: Batch) -> Result<(), EngineError> {
         let mut changes = sled::Batch::default();
         for (key, value) in batch.changes {
             match value {
@@ -109,14 +112,14 @@ impl KeyValues for Sled {
                 None => changes.remove(&key),
             }
         }
-        self.guard(|| self.tree.apply_batch(changes))
+        self.catch_failures(|| self.tree.apply_batch(changes))
     }
 
-    fn sync(&self) -> Result<(), Failure> {
-        self.guard(|| self.db.flush().map(|_| ()))?;
+    fn sync(&self) -> Result<(), EngineError> {
+        self.catch_failures(|| self.db.flush().map(|_| ()))?;
         // sled's flush writes its pages back and waits for that, but includes neither the file's length nor
         // the disk's own cache. This does both.
-        self.file.sync_data().map_err(|e| Failure::io("sync", &self.path, e))
+        self.file.sync_data().map_err(|e| EngineError::io("sync", &self.path, e))
     }
 }
 
@@ -124,11 +127,11 @@ impl KeyValues for Sled {
 /// files. If the disk is full or the process is killed at that moment, the next start takes the unfinished
 /// file for the newest snapshot, and reports the whole database as corrupt. The previous snapshot is still
 /// there, and the log after it is complete.
-fn remove_unfinished(log: &Path) -> Result<(), Failure> {
+fn remove_unfinished_snapshots(log: &Path) -> Result<(), EngineError> {
     let files = match fs::read_dir(log) {
         Ok(files) => files,
         Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(()),
-        Err(e) => return Err(Failure::io("read", log, e)),
+        Err(e) => return Err(EngineError::io("read", log, e)),
     };
     for file in files.flatten() {
         let name = file.file_name();
@@ -138,35 +141,40 @@ fn remove_unfinished(log: &Path) -> Result<(), Failure> {
         if is_unfinished {
             let path = file.path();
             tracing::info!(path = %path.display(), "removing an unfinished snapshot of the storage engine");
-            fs::remove_file(&path).map_err(|e| Failure::io("remove", &path, e))?;
+            fs::remove_file(&path).map_err(|e| EngineError::io("remove", &path, e))?;
         }
     }
     Ok(())
 }
 
 /// Calls the engine. With damaged files it returns errors or panics, depending on where it fails.
-fn guard<T>(path: &Path, call: impl FnOnce() -> sled::Result<T>) -> Result<T, Failure> {
+fn catch_sled_failures<T>(
+    path: &Path,
+    call: impl FnOnce() -> sled::Result<T>,
+) -> Result<T, EngineError> {
     match catch_unwind(AssertUnwindSafe(call)) {
         Ok(Ok(value)) => Ok(value),
-        Ok(Err(sled::Error::Io(e))) if is_lock(&e) => Err(Failure::Locked),
-        Ok(Err(e @ sled::Error::Corruption { .. })) => Err(Failure::Damaged(e.to_string())),
-        Ok(Err(sled::Error::Io(e))) if is_cut(&e) => Err(Failure::Damaged(e.to_string())),
-        Ok(Err(sled::Error::Io(e))) => Err(Failure::io("use", path, e)),
-        Ok(Err(e)) => Err(Failure::Other(e.into())),
-        Err(_) => Err(Failure::Damaged("its storage engine could not read its files".to_owned())),
+        Ok(Err(sled::Error::Io(e))) if is_lock_error(&e) => Err(EngineError::Locked),
+        Ok(Err(e @ sled::Error::Corruption { .. })) => Err(EngineError::Damaged(e.to_string())),
+        Ok(Err(sled::Error::Io(e))) if is_truncated(&e) => Err(EngineError::Damaged(e.to_string())),
+        Ok(Err(sled::Error::Io(e))) => Err(EngineError::io("use", path, e)),
+        Ok(Err(e)) => Err(EngineError::Other(e.into())),
+        Err(_) => {
+            Err(EngineError::Damaged("its storage engine could not read its files".to_owned()))
+        }
     }
 }
 
-fn as_key(bytes: &[u8]) -> Result<Key, Failure> {
-    bytes.try_into().map_err(|_| Failure::Damaged("it has a malformed key".to_owned()))
+fn as_key(bytes: &[u8]) -> Result<Key, EngineError> {
+    bytes.try_into().map_err(|_| EngineError::Damaged("it has a malformed key".to_owned()))
 }
 
 /// Whether the engine's files are locked. sled has no kind of error for that.
-fn is_lock(e: &io::Error) -> bool {
+fn is_lock_error(e: &io::Error) -> bool {
     e.to_string().starts_with("could not acquire lock")
 }
 
 /// Whether a file of the engine is shorter than it should be.
-fn is_cut(e: &io::Error) -> bool {
+fn is_truncated(e: &io::Error) -> bool {
     matches!(e.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::InvalidData)
 }

@@ -36,7 +36,7 @@ async fn says_it_is(from: u64, security: &Security, member: &Member) -> Result<(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn members_speak_for_themselves() {
+async fn a_member_may_only_send_as_itself() {
     let dir = tempfile::tempdir().unwrap();
     pki::make_ca(dir.path(), YEAR).unwrap();
     let own = |node: &str| issue(dir.path(), Role::Aggregator, node);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use multibeam_aggregator::peers::{PeerConfig, PeerEvent};
-use multibeam_aggregator::store::Acquaintances;
+use multibeam_aggregator::store::PeerIdentities;
 use multibeam_ledger::node::disk::NodeId;
 
 use crate::proxy::{Mode, Proxy};
@@ -56,7 +56,7 @@ async fn messages_flow_both_ways_in_order() {
             }
         }
         let other = NodeId(3 - member.node.0);
-        assert_eq!(formats, [(other, multibeam_model::record::OFFER_FORMAT)]);
+        assert_eq!(formats, [(other, multibeam_model::record::SKIP_RETRY_FORMAT)]);
     }
     a.stop().await;
     b.stop().await;
@@ -72,7 +72,7 @@ async fn a_member_that_comes_back_with_another_directory_is_refused() {
     b.knows(&[]);
     a.stop().await;
     let empty = |config: &mut PeerConfig| {
-        config.acquaintances = Arc::new(Acquaintances::unwritten(99));
+        config.acquaintances = Arc::new(PeerIdentities::unwritten(99));
     };
     let mut a = Member::start(1, &Security::Plaintext, "127.0.0.1:0", empty);
     a.knows(&[(2, &b.address)]);
@@ -93,7 +93,7 @@ async fn a_member_that_comes_back_with_another_directory_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn they_flow_again_after_a_cut_and_a_restart() {
+async fn messages_flow_again_after_a_partition_and_a_restart() {
     let (mut a, mut b) = (member(1), member(2));
     let proxy = Proxy::before(&b.address).await;
     a.knows(&[(2, &proxy.address)]);
@@ -114,7 +114,7 @@ async fn they_flow_again_after_a_cut_and_a_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_silent_cut_is_noticed() {
+async fn a_silent_partition_is_detected() {
     let (mut a, mut b) = (member(1), member(2));
     let proxy = Proxy::before(&b.address).await;
     a.knows(&[(2, &proxy.address)]);
@@ -186,7 +186,7 @@ async fn the_last_messages_to_a_member_are_still_sent() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_may_move() {
+async fn a_member_may_change_its_address() {
     let (a, mut b, mut c) = (member(1), member(2), member(2));
     a.knows(&[(2, &b.address)]);
     let last = flows(&a, &mut b, 1).await;

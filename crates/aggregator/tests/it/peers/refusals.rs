@@ -30,7 +30,7 @@ async fn deliver(member: &Member, envelopes: Vec<wire::Envelope>) -> Status {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn envelopes_that_no_member_sends_are_refused() {
+async fn invalid_envelopes_are_refused() {
     let mut b = member(2);
     let good = || message(HEARTBEAT, 1, 2, 5);
     let cases: Vec<(&str, Code, wire::Envelope)> = vec![
@@ -206,7 +206,7 @@ async fn install(member: &mut Member, parts: Vec<wire::InstallRequest>) -> (Stat
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_state_is_accepted_as_it_was_sent_or_not_at_all() {
+async fn a_snapshot_is_accepted_only_if_it_is_intact() {
     let mut b = member(2);
     let (status, _) = install(&mut b, summed(parts())).await;
     assert_eq!(status.code(), Code::Ok, "{status:?}");

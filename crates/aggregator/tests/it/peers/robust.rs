@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use multibeam_aggregator::peers::PeerConfig;
 use multibeam_aggregator::peers::assemble::{Assembler, Step};
-use multibeam_aggregator::store::Acquaintances;
+use multibeam_aggregator::store::PeerIdentities;
 use multibeam_ledger::node::disk::{EntryKind, LogEntry, NodeId, ReadLog};
-use multibeam_ledger::node::envelope::Received;
+use multibeam_ledger::node::envelope::ReceivedMessage;
 use multibeam_ledger::node::io::Input;
 use multibeam_ledger::node::members::Member;
 use multibeam_ledger::node::{Node, NodeConfig, founding};
@@ -17,9 +17,9 @@ use prost::Message as _;
 
 use super::refusals::{parts, summed};
 
-struct Empty;
+struct EmptyLog;
 
-impl ReadLog for Empty {
+impl ReadLog for EmptyLog {
     fn entry(&self, _: u64) -> Result<Option<LogEntry>, Box<dyn std::error::Error + Send + Sync>> {
         Ok(None)
     }
@@ -31,7 +31,7 @@ fn real_messages() -> Vec<Bytes> {
         (1..=3).map(|id| (NodeId(id), Member { address: format!("https://{id}") })).collect();
     let recovered = founding(&members);
     let config = NodeConfig::new(NodeId(1), 1);
-    let mut node = Node::new(config, &recovered, Empty).unwrap();
+    let mut node = Node::new(config, &recovered, EmptyLog).unwrap();
     let mut messages = Vec::new();
     for _ in 0..100 {
         node.handle(Moment::default(), Input::Tick).unwrap();
@@ -70,7 +70,7 @@ proptest! {
     #[test]
     fn damaged_messages_of_raft(which in any::<prop::sample::Index>(), damage in damage()) {
         let messages = real_messages();
-        let _ = Received::decode(&apply(&messages[which.index(messages.len())], &damage).into());
+        let _ = ReceivedMessage::decode(&apply(&messages[which.index(messages.len())], &damage).into());
     }
 
     #[test]
@@ -79,7 +79,7 @@ proptest! {
         damage in damage(),
         right_sums in any::<bool>(),
     ) {
-        let config = PeerConfig::new(NodeId(2), crate::rig::GROUP, "", Acquaintances::unwritten(2));
+        let config = PeerConfig::new(NodeId(2), crate::rig::GROUP, "", PeerIdentities::unwritten(2));
         let mut requests = summed(parts());
         let which = which.index(requests.len());
         let bytes = apply(&requests[which].encode_to_vec(), &damage);

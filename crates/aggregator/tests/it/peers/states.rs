@@ -7,17 +7,20 @@ use multibeam_ledger::node::disk::NodeId;
 
 use crate::proxy::{Mode, Proxy};
 use crate::rig::member;
-use crate::source::{Came, Made, sent, state, take_state};
+use crate::source::{GeneratedLog, TransferOutcome, sent, state, take_state};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_state_arrives_without_what_the_receiver_has() {
+async fn a_snapshot_omits_entries_that_the_receiver_has() {
     let (mut a, mut b) = (member(1), member(2));
     a.knows(&[(2, &b.address)]);
-    let log = Arc::new(Made::new(40_000));
+    let log = Arc::new(GeneratedLog::new(40_000));
     for has in [0, 60, 101, 500] {
         a.send_state(state(1, 2, 101), &log);
         let entries = 101_u64.saturating_sub(has);
-        assert_eq!(take_state(&mut b, has, &log).await, Came::Whole { entries, index: 101 });
+        assert_eq!(
+            take_state(&mut b, has, &log).await,
+            TransferOutcome::Whole { entries, index: 101 }
+        );
         assert!(sent(&mut a).await);
     }
     // Messages go their own way at the same time.
@@ -30,43 +33,43 @@ async fn a_state_arrives_without_what_the_receiver_has() {
     a.send(2, 3);
     assert_eq!(b.next_number().await, 3);
     asked.send(0).unwrap();
-    assert!(matches!(take_state(&mut b, 0, &log).await, Came::Whole { .. }));
+    assert!(matches!(take_state(&mut b, 0, &log).await, TransferOutcome::Whole { .. }));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cut_in_the_middle_is_reported_on_both_sides_and_the_next_try_works() {
+async fn a_broken_transfer_is_reported_on_both_sides_and_the_retry_works() {
     let (mut a, mut b) = (member(1), member(2));
     let proxy = Proxy::before(&b.address).await;
     a.knows(&[(2, &proxy.address)]);
-    let log = Arc::new(Made::new(100_000));
+    let log = Arc::new(GeneratedLog::new(100_000));
     for after in [100 << 10, 4 << 20, 16 << 20] {
         proxy.set(Mode::Pass);
         proxy.cut_after(after);
         a.send_state(state(1, 2, 200), &log);
         let came = take_state(&mut b, 0, &log).await;
-        assert!(matches!(came, Came::Aborted { entries } if entries < 200), "{came:?}");
+        assert!(matches!(came, TransferOutcome::Aborted { entries } if entries < 200), "{came:?}");
         assert!(!sent(&mut a).await);
     }
     proxy.set(Mode::Pass);
     a.send_state(state(1, 2, 200), &log);
-    let whole = Came::Whole { entries: 200, index: 200 };
+    let whole = TransferOutcome::Whole { entries: 200, index: 200 };
     assert_eq!(take_state(&mut b, 0, &log).await, whole);
     assert!(sent(&mut a).await);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_ends_a_state_early_is_reported_on_both_sides() {
+async fn an_aborted_transfer_is_reported_on_both_sides() {
     let (mut a, mut b) = (member(1), member(2));
     a.knows(&[(2, &b.address)]);
-    let log = Arc::new(Made::new(50_000));
+    let log = Arc::new(GeneratedLog::new(50_000));
     log.missing.lock().unwrap().insert(150);
     a.send_state(state(1, 2, 200), &log);
-    assert!(matches!(take_state(&mut b, 0, &log).await, Came::Aborted { .. }));
+    assert!(matches!(take_state(&mut b, 0, &log).await, TransferOutcome::Aborted { .. }));
     assert!(!sent(&mut a).await);
     log.missing.lock().unwrap().clear();
 
     // It cannot even be made.
-    a.peers.snapshot(NodeId(2), || panic!("no such state"), log.clone());
+    a.peers.send_snapshot(NodeId(2), || panic!("no such state"), log.clone());
     assert!(!sent(&mut a).await);
 
     // The receiver's disk is full.
@@ -87,11 +90,11 @@ async fn what_ends_a_state_early_is_reported_on_both_sides() {
     let came = loop {
         a.send_state(state(1, 2, 100), &log);
         let came = take_state(&mut b, 0, &log).await;
-        if let Came::Whole { .. } = came {
+        if let TransferOutcome::Whole { .. } = came {
             break came;
         }
     };
-    assert_eq!(came, Came::Whole { entries: 100, index: 100 });
+    assert_eq!(came, TransferOutcome::Whole { entries: 100, index: 100 });
     while !sent(&mut a).await {}
 
     // Nobody knows the address of member 9.
@@ -103,9 +106,9 @@ async fn what_ends_a_state_early_is_reported_on_both_sides() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_state_at_a_time_is_received() {
+async fn one_snapshot_is_received_at_a_time() {
     let (mut a, mut b, mut c) = (member(1), member(2), member(3));
-    let log = Arc::new(Made::new(50_000));
+    let log = Arc::new(GeneratedLog::new(50_000));
     for other in [&a, &c] {
         other.knows(&[(2, &b.address)]);
     }
@@ -118,9 +121,15 @@ async fn one_state_at_a_time_is_received() {
     c.send_state(state(3, 2, 60), &log);
     assert!(!sent(&mut c).await);
     asked.send(0).unwrap();
-    assert_eq!(take_state(&mut b, 0, &log).await, Came::Whole { entries: 60, index: 60 });
+    assert_eq!(
+        take_state(&mut b, 0, &log).await,
+        TransferOutcome::Whole { entries: 60, index: 60 }
+    );
     assert!(sent(&mut a).await);
     c.send_state(state(3, 2, 60), &log);
-    assert_eq!(take_state(&mut b, 0, &log).await, Came::Whole { entries: 60, index: 60 });
+    assert_eq!(
+        take_state(&mut b, 0, &log).await,
+        TransferOutcome::Whole { entries: 60, index: 60 }
+    );
     assert!(sent(&mut c).await);
 }

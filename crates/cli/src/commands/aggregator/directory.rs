@@ -13,14 +13,14 @@ use crate::error::{CliError, Exit, OrFail as _};
 use crate::terminal::{OutputError, print_line};
 
 /// Version of the `--json` format. New keys do not change it.
-const FORMAT: u32 = 1;
+const JSON_FORMAT_VERSION: u32 = 1;
 
 /// Checks a directory for damage.
 pub(super) fn check(dir: &Path, as_json: bool) -> Result<Exit, CliError> {
-    let report = store::check(dir).map_err(unusable)?;
+    let report = store::check(dir).map_err(store_error)?;
     if as_json {
         let json = json!({
-            "format": FORMAT,
+            "format": JSON_FORMAT_VERSION,
             "sound": report.is_sound(),
             "summary": to_json(&report.summary),
             "findings": report.findings,
@@ -28,7 +28,7 @@ pub(super) fn check(dir: &Path, as_json: bool) -> Result<Exit, CliError> {
         });
         print_line(format_args!("{json:#}"))?;
     } else {
-        describe(&report.summary)?;
+        print_summary(&report.summary)?;
         for finding in &report.findings {
             print_line(format_args!("damaged: {finding}"))?;
         }
@@ -46,19 +46,19 @@ pub(super) fn check(dir: &Path, as_json: bool) -> Result<Exit, CliError> {
 
 /// Backs up a directory to a file.
 pub(super) fn backup(dir: &Path, file: &Path) -> Result<Exit, CliError> {
-    let failed = |error: std::io::Error| {
+    let write_error = |error: std::io::Error| {
         CliError::environment(format!("cannot write {}: {error}", file.display()))
     };
     // Like the ledger, it has the arguments and the environment of suites.
-    let out = multibeam_files::create_private_file(file).map_err(failed)?;
+    let out = multibeam_files::create_private_file(file).map_err(write_error)?;
     let mut out = BufWriter::new(out);
-    let summary = store::backup(dir, &mut out).map_err(unusable).and_then(|summary| {
-        out.flush().and_then(|()| out.get_ref().sync_all()).map_err(failed)?;
+    let summary = store::backup(dir, &mut out).map_err(store_error).and_then(|summary| {
+        out.flush().and_then(|()| out.get_ref().sync_all()).map_err(write_error)?;
         Ok(summary)
     });
     // An incomplete backup is useless.
     let summary = summary.inspect_err(|_| drop(std::fs::remove_file(file)))?;
-    describe(&summary)?;
+    print_summary(&summary)?;
     print_line(format_args!("written to {}", file.display()))?;
     Ok(Exit::SUCCESS)
 }
@@ -69,36 +69,43 @@ pub(super) fn restore(file: &Path, dir: &Path, node: Option<u64>) -> Result<Exit
         .map_err(|error| CliError::input(format!("cannot read {}: {error}", file.display())))?;
     let restored = store::restore(BufReader::new(input), dir, node.map(NodeId));
     let summary = restored.or_fail(Exit::ENVIRONMENT)?;
-    describe(&summary)?;
+    print_summary(&summary)?;
     print_line(format_args!("restored to {}", dir.display()))?;
     Ok(Exit::SUCCESS)
 }
 
 /// Turns the directory of a survivor into a group of one.
-pub(super) fn alone(dir: &Path, group: &str, address: Option<&str>) -> Result<Exit, CliError> {
-    let alone = store::restore_alone(dir, group, address).map_err(unusable)?;
+pub(super) fn restore_alone(
+    dir: &Path,
+    group: &str,
+    address: Option<&str>,
+) -> Result<Exit, CliError> {
+    let survivor = store::restore_alone(dir, group, address).map_err(store_error)?;
     print_line(format_args!(
         "member {} is now the only member of group {:?}",
-        alone.node, alone.group
+        survivor.node, survivor.group
     ))?;
-    print_line(format_args!("no entry up to {} is missing", alone.committed))?;
-    if alone.last > alone.committed {
+    print_line(format_args!("no entry up to {} is missing", survivor.committed))?;
+    if survivor.last > survivor.committed {
         print_line(format_args!(
             "entries {} to {} may not have been on a majority of the disks; they count from now on",
-            alone.committed + 1,
-            alone.last
+            survivor.committed + 1,
+            survivor.last
         ))?;
     }
     print_line(format_args!(
         "entries after {} that only the others had are lost; some may have been acknowledged",
-        alone.last
+        survivor.last
     ))?;
-    print_line(format_args!("start it with --group {} and --node {}", alone.group, alone.node))?;
+    print_line(format_args!(
+        "start it with --group {} and --node {}",
+        survivor.group, survivor.node
+    ))?;
     Ok(Exit::SUCCESS)
 }
 
 /// A directory without a ledger is a mistake of the user.
-fn unusable(error: StoreError) -> CliError {
+fn store_error(error: StoreError) -> CliError {
     let exit = match error {
         StoreError::NoLedger { .. } => Exit::INPUT,
         _ => Exit::ENVIRONMENT,
@@ -106,7 +113,7 @@ fn unusable(error: StoreError) -> CliError {
     CliError::from_error(exit, &error)
 }
 
-fn describe(summary: &Summary) -> Result<(), OutputError> {
+fn print_summary(summary: &Summary) -> Result<(), OutputError> {
     match (summary.node, &summary.group) {
         (Some(node), Some(group)) => {
             print_line(format_args!("member {node} of group {group:?}"))?;

@@ -4,26 +4,26 @@ use multibeam_services::group::{Group, no_leader};
 
 use crate::args::GroupLocation;
 use crate::error::{CliError, Exit};
-use crate::notices::notices;
+use crate::notices::stderr_notices;
 use crate::terminal::{print_line, print_text};
-use crate::view::members::{table, to_json};
+use crate::view::members::{members_json, members_table};
 
 /// Lists the members of a group. Without a leader, the list is what another member knows.
 pub(super) async fn list(
     location: &GroupLocation,
-    stale: bool,
+    allow_stale: bool,
     as_json: bool,
 ) -> Result<Exit, CliError> {
     let group = group_at(location)?;
-    let led = if stale { None } else { group.members().await? };
-    let has_leader = led.is_some();
-    let list = match led {
+    let from_leader = if allow_stale { None } else { group.members().await? };
+    let has_leader = from_leader.is_some();
+    let list = match from_leader {
         Some(list) => list,
         None => group.known_members().await?,
     };
-    let text = if as_json { to_json(&list) } else { table(&list) };
+    let text = if as_json { members_json(&list) } else { members_table(&list) };
     print_text(&text)?;
-    if has_leader || stale { Ok(Exit::SUCCESS) } else { Err(no_leader().into()) }
+    if has_leader || allow_stale { Ok(Exit::SUCCESS) } else { Err(no_leader().into()) }
 }
 
 /// Adds a member, and waits until it votes unless the user does not want to.
@@ -37,7 +37,7 @@ pub(super) async fn add(
     group.add(node, address).await?;
     print_line(format_args!("member {node} was added and is catching up"))?;
     if !no_wait {
-        group.until_it_votes(node, &notices()).await?;
+        group.until_it_votes(node, &stderr_notices()).await?;
         print_line(format_args!("member {node} has caught up and votes"))?;
     }
     Ok(Exit::SUCCESS)

@@ -4,112 +4,116 @@ use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use multibeam_coverage::{Added, Log, Store, StoreError};
+use multibeam_coverage::{ImportSummary, Log, Store, StoreError};
 use multibeam_runner::coverage::description;
-use multibeam_runner::coverage::store::{complain, count_of};
-use multibeam_runner::files::unwritten;
+use multibeam_runner::coverage::store::{count_of, warn_about_unreadable_input};
+use multibeam_runner::files::write_error;
 use multibeam_text::shell;
 use serde_json::json;
 
-use super::answer::{FORMAT, note_age};
-use super::listen::listen;
+use super::listen::receive_audit_events;
+use super::output::{JSON_FORMAT_VERSION, note_if_outdated};
 use crate::args::AddArgs;
 use crate::error::{CliError, Exit};
-use crate::notices::notices;
-use crate::terminal::{count, note, print_line, say, warn};
+use crate::notices::stderr_notices;
+use crate::terminal::{count, print_line, print_message, print_note, warn};
 
 /// Endings that do not belong to the name of a log.
-const ENDINGS: [&str; 9] =
+const LOG_EXTENSIONS: [&str; 9] =
     [".gz", ".zst", ".tar", ".tgz", ".zip", ".json", ".jsonl", ".log", ".txt"];
 
 /// How many bytes of events wait for one that names the release.
-const WAITING: usize = 1 << 20;
+const MAX_BUFFERED_BYTES: usize = 1 << 20;
 
 /// Adds an OpenAPI description and audit logs.
-pub(super) fn run(args: &AddArgs, path: &Path) -> Result<Exit, CliError> {
-    let directory = path.parent().filter(|dir| !dir.as_os_str().is_empty() && !dir.exists());
+pub(super) fn run(args: &AddArgs, store_path: &Path) -> Result<Exit, CliError> {
+    let directory = store_path.parent().filter(|dir| !dir.as_os_str().is_empty() && !dir.exists());
     if let Some(directory) = directory {
-        fs::create_dir_all(directory).map_err(|error| unwritten(directory, error))?;
+        fs::create_dir_all(directory).map_err(|error| write_error(directory, error))?;
     }
-    let mut store = Store::create(path)?;
+    let mut store = Store::create(store_path)?;
     store.borrow_operations();
     if let Some(file) = &args.openapi {
-        describe(&mut store, args, file)?;
+        add_openapi(&mut store, args, file)?;
     }
     let mut log = Log { paths: Vec::new(), run: String::new(), release: args.release };
-    let added = if let Some(address) = args.webhook.listen {
+    let imported = if let Some(address) = args.webhook.listen {
         log.run = args.run.clone().unwrap_or_else(|| "live".to_owned());
         store.share()?;
-        receive(address, args, &mut store, &mut log)?
+        add_from_webhook(address, args, &mut store, &mut log)?
     } else if let Some(first) = args.paths.first() {
-        log.run = args.run.clone().unwrap_or_else(|| name(first));
-        log.paths = args.paths.iter().map(|path| readable(path).to_owned()).collect();
+        log.run = args.run.clone().unwrap_or_else(|| default_run_name(first));
+        log.paths =
+            args.paths.iter().map(|store_path| resolve_stdin(store_path).to_owned()).collect();
         store.add(&log)?
     } else {
         return Ok(Exit::SUCCESS);
     };
-    complain(&added, &notices());
-    if let Some(release) = added.release {
-        note_age(release, &store)?;
+    warn_about_unreadable_input(&imported, &stderr_notices());
+    if let Some(release) = imported.release {
+        note_if_outdated(release, &store)?;
     }
-    let (run, operand) = (shell::word(&log.run), shell::operand(&log.run));
-    if let (Some(other), Some(release)) = (added.other_release, added.release) {
+    let (run, operand) = (shell::quote_word(&log.run), shell::operand(&log.run));
+    if let (Some(logged_release), Some(release)) = (imported.other_release, imported.release) {
         warn(format_args!(
-            "the log is from a control plane of {other}, but counts for {release} (hint: `multibeam coverage remove {operand}` undoes this)"
+            "the log is from a control plane of {logged_release}, but counts for {release} (hint: `multibeam coverage remove {operand}` undoes this)"
         ));
     }
-    if added.requests == 0 && added.events > 0 && !added.had_run && args.run.is_some() {
-        note(format_args!(
+    if imported.requests == 0 && imported.events > 0 && !imported.had_run && args.run.is_some() {
+        print_note(format_args!(
             "these requests count for another run already, so there is no run {run} (hint: `multibeam coverage runs` lists them, and `remove` removes one)"
         ));
-    } else if added.requests > 0 && added.had_run && args.run.is_none() {
-        note(format_args!("{run} has earlier logs too (hint: --run NAME keeps logs apart)"));
+    } else if imported.requests > 0 && imported.had_run && args.run.is_none() {
+        print_note(format_args!("{run} has earlier logs too (hint: --run NAME keeps logs apart)"));
     }
     if args.json {
         print_line(json!({
-            "format": FORMAT,
+            "format": JSON_FORMAT_VERSION,
             "run": log.run,
-            "release": added.release,
-            "files": added.files,
-            "events": added.events,
-            "newRequests": added.requests,
-            "otherLines": added.problems,
-            "cutFiles": added.cut.iter().map(|file| file.path.display().to_string()).collect::<Vec<_>>(),
+            "release": imported.release,
+            "files": imported.files,
+            "events": imported.events,
+            "newRequests": imported.requests,
+            "otherLines": imported.problems,
+            "cutFiles": imported.cut.iter().map(|file| file.path.display().to_string()).collect::<Vec<_>>(),
         }))?;
         return Ok(Exit::SUCCESS);
     }
-    let mut from = count_of(added.events, "event");
-    if added.files > 0 {
-        from += &format!(" in {}", count(added.files, "file"));
+    let mut source = count_of(imported.events, "event");
+    if imported.files > 0 {
+        source += &format!(" in {}", count(imported.files, "file"));
     }
-    match added.requests {
-        0 => print_line(format_args!("nothing new: {from}"))?,
-        new => {
-            let release = added.release.map(|release| format!(" of {release}")).unwrap_or_default();
-            let new = count_of(new, "new request");
-            print_line(format_args!("{new}{release} as {}, from {from}", log.run))?;
+    match imported.requests {
+        0 => print_line(format_args!("nothing new: {source}"))?,
+        new_requests => {
+            let release =
+                imported.release.map(|release| format!(" of {release}")).unwrap_or_default();
+            let new_requests = count_of(new_requests, "new request");
+            print_line(format_args!("{new_requests}{release} as {}, from {source}", log.run))?;
         }
     }
     Ok(Exit::SUCCESS)
 }
 
 /// Adds each list that the webhook gets, and returns the sum.
-fn receive(
+fn add_from_webhook(
     address: SocketAddr,
     args: &AddArgs,
     store: &mut Store,
     log: &mut Log,
-) -> Result<Added, CliError> {
-    let (mut all, mut waiting) = (Added::default(), String::new());
-    let mut add = |lines: &str, is_last: bool| {
-        waiting += lines;
-        if waiting.is_empty() {
+) -> Result<ImportSummary, CliError> {
+    let (mut totals, mut buffer) = (ImportSummary::default(), String::new());
+    let mut import_lines = |lines: &str, is_last: bool| {
+        buffer += lines;
+        if buffer.is_empty() {
             return Ok(());
         }
-        let added = match store.add_lines(log, waiting.as_bytes()) {
-            Err(StoreError::Release(_)) if !is_last && waiting.len() < WAITING => {
-                if waiting.len() == lines.len() {
-                    note("events wait until one of them names the release (hint: --release v1.36)");
+        let imported = match store.add_lines(log, buffer.as_bytes()) {
+            Err(StoreError::Release(_)) if !is_last && buffer.len() < MAX_BUFFERED_BYTES => {
+                if buffer.len() == lines.len() {
+                    print_note(
+                        "events wait until one of them names the release (hint: --release v1.36)",
+                    );
                 }
                 return Ok(());
             }
@@ -117,63 +121,67 @@ fn receive(
             Err(StoreError::Release(_)) => {
                 let newest = *log.release.insert(store.scope(None, None)?.release);
                 warn(format_args!("no event names the release, so they count for {newest}"));
-                store.add_lines(log, waiting.as_bytes())?
+                store.add_lines(log, buffer.as_bytes())?
             }
-            added => added?,
+            imported => imported?,
         };
-        if all.events == 0 && !is_last {
-            say("events are coming in");
+        if totals.events == 0 && !is_last {
+            print_message("events are coming in");
         }
-        waiting.clear();
-        (log.release, all.release) = (added.release, added.release);
-        all.events += added.events;
-        all.requests += added.requests;
+        buffer.clear();
+        (log.release, totals.release) = (imported.release, imported.release);
+        totals.events += imported.events;
+        totals.requests += imported.requests;
         Ok(())
     };
-    listen(address, &args.webhook, |lines| add(lines, false))?;
-    add("", true)?;
-    Ok(all)
+    receive_audit_events(address, &args.webhook, |lines| import_lines(lines, false))?;
+    import_lines("", true)?;
+    Ok(totals)
 }
 
 /// `-` is standard input.
-fn readable(path: &Path) -> &Path {
+fn resolve_stdin(path: &Path) -> &Path {
     if path == Path::new("-") { Path::new("/dev/stdin") } else { path }
 }
 
-fn describe(store: &mut Store, args: &AddArgs, file: &Path) -> Result<(), CliError> {
-    let found = description::read(readable(file))?;
-    let within = |error: CliError| error.within(format!("in {}", file.display()));
-    let release = args.release.or(found.release).ok_or_else(|| {
-        within(CliError::input("the description does not name its release").hint("--release v1.36"))
+fn add_openapi(store: &mut Store, args: &AddArgs, file: &Path) -> Result<(), CliError> {
+    let openapi = description::read(resolve_stdin(file))?;
+    let with_context = |error: CliError| error.context(format!("in {}", file.display()));
+    let release = args.release.or(openapi.release).ok_or_else(|| {
+        with_context(
+            CliError::input("the description does not name its release").hint("--release v1.36"),
+        )
     })?;
-    store.describe(release, &found.operations)?;
-    let custom = found.operations.iter().filter(|operation| operation.custom).count();
-    let own = found.operations.len() - custom;
+    store.add_operations(release, &openapi.operations)?;
+    let custom = openapi.operations.iter().filter(|operation| operation.custom).count();
+    let built_in = openapi.operations.len() - custom;
     if !args.json {
         print_line(format_args!(
             "{release} has {}, and {custom} of custom resources",
-            count(own, "operation")
+            count(built_in, "operation")
         ))?;
     } else if args.paths.is_empty() && args.webhook.listen.is_none() {
         print_line(
-            json!({"format": FORMAT, "release": release, "operations": own, "custom": custom}),
+            json!({"format": JSON_FORMAT_VERSION, "release": release, "operations": built_in, "custom": custom}),
         )?;
     }
     Ok(())
 }
 
 /// The name of a log without its endings.
-fn name(path: &Path) -> String {
+fn default_run_name(path: &Path) -> String {
     if path == Path::new("-") {
         return "input".to_owned();
     }
-    let whole = fs::canonicalize(path).unwrap_or_else(|_| PathBuf::from(path));
-    let name = whole.file_name().unwrap_or(whole.as_os_str()).to_string_lossy().into_owned();
-    let mut rest = name.as_str();
-    while let Some(shorter) = ENDINGS.iter().find_map(|ending| rest.strip_suffix(ending)) {
-        rest = shorter;
+    let absolute = fs::canonicalize(path).unwrap_or_else(|_| PathBuf::from(path));
+    let name = absolute.file_name().unwrap_or(absolute.as_os_str()).to_string_lossy().into_owned();
+    let mut stem = name.as_str();
+    while let Some(shorter) =
+        LOG_EXTENSIONS.iter().find_map(|extension| stem.strip_suffix(extension))
+    {
+        stem = shorter;
     }
-    if rest.is_empty() { name } else { rest.to_owned() }
+    if stem.is_empty() { name } else { stem.to_owned() }
 }
 
 #[cfg(test)]
@@ -181,14 +189,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_log_is_called_as_its_file() {
+    fn the_run_name_defaults_to_the_file_name() {
         for (path, expected) in [
             ("none/audit-v1.36.2.log.gz", "audit-v1.36.2"),
             ("none/night", "night"),
             ("none/.log", ".log"),
             ("/", "/"),
         ] {
-            assert_eq!(name(Path::new(path)), expected, "{path}");
+            assert_eq!(default_run_name(Path::new(path)), expected, "{path}");
         }
     }
 }

@@ -4,49 +4,49 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use multibeam_coverage::Store;
-use multibeam_coverage::answers::{Coverage, gate, new};
-use multibeam_coverage::operations::{known, names_in};
+use multibeam_coverage::answers::{Coverage, gate, new_operations};
+use multibeam_coverage::operations::{all_built_in, names_in};
 use multibeam_runner::files::read_text;
 
-use super::answer::{json, noted};
+use super::output::{note_missing_data, versioned_json};
 use crate::args::{GateArgs, GateFormat};
 use crate::error::{CliError, Exit};
-use crate::terminal::{Style, count, note, print_text, warn};
+use crate::terminal::{Style, count, print_note, print_text, warn};
 use crate::view::coverage as view;
 
 /// Says whether the new operations of a release have conformance tests.
 pub(super) fn run(args: &GateArgs, store: &Store, style: Style) -> Result<Exit, CliError> {
     let scope = store.scope(args.release, args.run.as_deref())?;
     store.check_earlier(scope.release)?;
-    let scope = noted(scope, store)?;
-    let logs = store.all_runs()?.iter().filter(|run| run.release == scope.release).count();
-    if logs > 1 && scope.run.is_none() {
-        note(format_args!(
-            "all {logs} runs of {} count, also the older ones (hint: --run NAME judges only one)",
+    let scope = note_missing_data(scope, store)?;
+    let run_count = store.all_runs()?.iter().filter(|run| run.release == scope.release).count();
+    if run_count > 1 && scope.run.is_none() {
+        print_note(format_args!(
+            "all {run_count} runs of {} count, also the older ones (hint: --run NAME judges only one)",
             scope.release
         ));
     }
     let mut coverage = store.coverage(&scope)?;
     if let Some(list) = &args.not_eligible {
-        let names = listed(list, &coverage)?;
+        let names = read_operation_names(list, &coverage)?;
         for entry in &mut coverage {
             let is_listed = names.contains(&entry.operation.to_lowercase());
             entry.not_eligible = is_listed.then(|| list.display().to_string());
         }
     }
     if let Some(list) = &args.pending {
-        let names = listed(list, &coverage)?;
+        let names = read_operation_names(list, &coverage)?;
         for entry in &mut coverage {
             entry.pending = names.contains(&entry.operation.to_lowercase());
         }
     }
     let missing = gate(&coverage, scope.release);
     let passed = missing.is_empty();
-    let new = new(&coverage, scope.release);
+    let new = new_operations(&coverage, scope.release);
     let gate = view::Gate { release: scope.release, passed, missing, new };
     print_text(&match args.format {
-        _ if args.json => json(&gate)?,
-        GateFormat::Json => json(&gate)?,
+        _ if args.json => versioned_json(&gate)?,
+        GateFormat::Json => versioned_json(&gate)?,
         GateFormat::Text => view::gate_text(&gate, style),
         GateFormat::Junit => view::junit(&gate),
     })?;
@@ -54,16 +54,18 @@ pub(super) fn run(args: &GateArgs, store: &Store, style: Style) -> Result<Exit, 
 }
 
 /// The operations in a list, in lower case. Names that no release has cause a warning.
-fn listed(path: &Path, coverage: &[Coverage]) -> Result<BTreeSet<String>, CliError> {
+fn read_operation_names(path: &Path, coverage: &[Coverage]) -> Result<BTreeSet<String>, CliError> {
     let text = read_text(path)?;
-    let built_in = known().into_iter().map(|known| known.operation.name.to_lowercase());
-    let all: BTreeSet<_> =
+    let built_in = all_built_in()
+        .into_iter()
+        .map(|built_in_entry| built_in_entry.operation.name.to_lowercase());
+    let valid_names: BTreeSet<_> =
         built_in.chain(coverage.iter().map(|entry| entry.operation.to_lowercase())).collect();
-    let (found, unknown): (Vec<_>, Vec<_>) =
-        names_in(&text).partition(|name| all.contains(&name.to_lowercase()));
+    let (recognized, unknown): (Vec<_>, Vec<_>) =
+        names_in(&text).partition(|name| valid_names.contains(&name.to_lowercase()));
     if let Some(first) = unknown.first() {
         let names = count(unknown.len(), "unknown operation");
         warn(format_args!("{} has {names}, such as {first}", path.display()));
     }
-    Ok(found.into_iter().map(str::to_lowercase).collect())
+    Ok(recognized.into_iter().map(str::to_lowercase).collect())
 }

@@ -10,30 +10,30 @@ use multibeam_webhook::Webhook;
 
 use crate::args::WebhookArgs;
 use crate::error::{CliError, Exit, OrFail as _};
-use crate::terminal::{say, warn};
+use crate::terminal::{print_message, warn};
 
-/// Gives `take` the events of each list as lines, until a signal comes. The sender is answered after that.
-pub(super) fn listen(
+/// Gives `on_events` the events of each list as lines, until a signal comes. The sender is answered after that.
+pub(super) fn receive_audit_events(
     address: SocketAddr,
     args: &WebhookArgs,
-    mut take: impl FnMut(&str) -> Result<(), CliError>,
+    mut on_events: impl FnMut(&str) -> Result<(), CliError>,
 ) -> Result<(), CliError> {
     let (ca, cert, key) = (args.ca.clone(), args.cert.clone(), args.key.clone());
     let security = security(&Tls { plaintext: ca.is_none(), ca, cert, key })?;
-    let listened = block_on(async {
+    let result = block_on(async {
         let mut signals = Signals::new().or_fail(Exit::ENVIRONMENT)?;
         let mut webhook =
             Webhook::listen(address, &security, |text| warn(text)).await.map_err(Error::from)?;
-        say(format_args!("listening for audit events at {} until Ctrl-C", webhook.url));
+        print_message(format_args!("listening for audit events at {} until Ctrl-C", webhook.url));
         loop {
             tokio::select! {
-                _ = signals.asked() => return Ok(()),
+                _ = signals.recv() => return Ok(()),
                 Some(delivery) = webhook.next() => {
-                    take(&delivery.lines)?;
+                    on_events(&delivery.lines)?;
                     delivery.answer(Ok(()));
                 }
             }
         }
     });
-    listened.or_fail(Exit::ENVIRONMENT)?
+    result.or_fail(Exit::ENVIRONMENT)?
 }

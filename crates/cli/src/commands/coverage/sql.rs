@@ -8,27 +8,27 @@ use multibeam_coverage::answers::{Answer, Cell};
 use multibeam_text::{Table, csv};
 use serde_json::{Map, Value};
 
-use super::answer::{note_age, pretty};
+use super::output::{note_if_outdated, pretty_json};
 use crate::args::{SqlArgs, SqlFormat};
 use crate::error::{CliError, Exit};
-use crate::terminal::{Style, paint_table, print_data, print_text};
+use crate::terminal::{Style, paint_table, print_text, print_verbatim};
 
 /// Prints the answer to a query.
 pub(super) fn run(args: &SqlArgs, path: &Path, style: Style) -> Result<Exit, CliError> {
     let store = Store::open(path)?;
-    note_age(store.scope(None, None)?.release, &store)?;
-    let answer = Store::open_for_queries(path)?.query(&args.query)?;
+    note_if_outdated(store.scope(None, None)?.release, &store)?;
+    let result = Store::open_for_queries(path)?.query(&args.query)?;
     let texts = |row: Vec<Cell>| row.into_iter().map(cell_text);
     match if args.json { SqlFormat::Json } else { args.format } {
-        SqlFormat::Json => print_text(&pretty(&objects(answer))?)?,
-        SqlFormat::Csv => print_data(|out| {
-            let rows = answer.rows.into_iter().map(|row| csv::line(texts(row)));
-            let mut lines = [csv::line(answer.columns)].into_iter().chain(rows);
+        SqlFormat::Json => print_text(&pretty_json(&rows_as_json(result))?)?,
+        SqlFormat::Csv => print_verbatim(|out| {
+            let rows = result.rows.into_iter().map(|row| csv::line(texts(row)));
+            let mut lines = [csv::line(result.columns)].into_iter().chain(rows);
             lines.try_for_each(|line| out.write_all(line.as_bytes()))
         })?,
         _ => {
-            let mut table = Table::new(answer.columns);
-            answer.rows.into_iter().for_each(|row| table.row(texts(row)));
+            let mut table = Table::new(result.columns);
+            result.rows.into_iter().for_each(|row| table.row(texts(row)));
             print_text(&paint_table(&table, style))?;
         }
     }
@@ -44,7 +44,7 @@ fn cell_text(cell: Cell) -> String {
     }
 }
 
-fn objects(answer: Answer) -> Vec<Map<String, Value>> {
+fn rows_as_json(result: Answer) -> Vec<Map<String, Value>> {
     let value = |cell| match cell {
         Cell::Null => Value::Null,
         Cell::Integer(number) => number.into(),
@@ -52,7 +52,7 @@ fn objects(answer: Answer) -> Vec<Map<String, Value>> {
         Cell::Text(text) => text.into(),
     };
     let object = |row: Vec<Cell>| {
-        answer.columns.iter().cloned().zip(row.into_iter().map(value)).collect::<Map<_, _>>()
+        result.columns.iter().cloned().zip(row.into_iter().map(value)).collect::<Map<_, _>>()
     };
-    answer.rows.into_iter().map(object).collect()
+    result.rows.into_iter().map(object).collect()
 }

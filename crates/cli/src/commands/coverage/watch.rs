@@ -3,101 +3,117 @@
 use std::io::{self, BufRead as _, IsTerminal as _, Read as _, Write as _};
 use std::path::Path;
 
-use multibeam_coverage::live::{Live, News};
+use multibeam_coverage::live::{CoverageUpdate, LiveCoverage};
 use multibeam_coverage::{Store, StoreError};
-use multibeam_files::Waiting;
+use multibeam_files::BlockingWriter;
 use multibeam_runner::coverage::store::count_of;
-use multibeam_text::ci::AsText;
+use multibeam_text::ci::CiEscapingWriter;
 
-use super::answer::note_age;
-use super::listen::listen;
+use super::listen::receive_audit_events;
+use super::output::note_if_outdated;
 use crate::args::WatchArgs;
 use crate::error::{CliError, Exit};
-use crate::terminal::{OutputError, clean, note, print_line};
+use crate::terminal::{OutputError, print_line, print_note, sanitize_line};
 
 /// The longest line on standard input.
-const MAX_LINE: usize = 256 << 20;
+const MAX_LINE_BYTES: usize = 256 << 20;
 
 /// Shows what a user agent does, until the log ends or the webhook is stopped.
-pub(super) fn run(args: &WatchArgs, path: &Path) -> Result<Exit, CliError> {
-    let store = match Store::open(path) {
+pub(super) fn run(args: &WatchArgs, store_path: &Path) -> Result<Exit, CliError> {
+    let store = match Store::open(store_path) {
         Err(StoreError::Missing(_)) => Store::empty()?,
         store => store?,
     };
     let scope = store.scope(args.release, None)?;
     if !store.has_log(scope.release)? {
-        note(format_args!(
+        print_note(format_args!(
             "no log of {} was added, so every operation counts as new",
             scope.release
         ));
     }
-    note_age(scope.release, &store)?;
-    let mut live = Live::new(store.coverage(&scope)?, &args.user_agent);
-    let mut out = AsText::new(Waiting(io::stdout()));
+    note_if_outdated(scope.release, &store)?;
+    let mut tracker = LiveCoverage::new(store.coverage(&scope)?, &args.user_agent);
+    let mut out = CiEscapingWriter::new(BlockingWriter(io::stdout()));
     // Line by line, so that each operation is shown with the figures of its moment.
-    let mut show = |line: &[u8]| {
+    let mut process_line = |line: &[u8]| {
         // Other lines do not matter to somebody who waits for a test.
-        for news in live.read(line).unwrap_or_default() {
+        for update in tracker.read(line).unwrap_or_default() {
             // The input may never end, so a reader that is gone has to end the command.
-            writeln!(out, "{}", describe(&news, &live)).map_err(OutputError)?;
+            writeln!(out, "{}", describe_update(&update, &tracker)).map_err(OutputError)?;
         }
         Ok(())
     };
     match args.webhook.listen {
-        Some(address) => listen(address, &args.webhook, |lines| {
-            lines.lines().try_for_each(|line| show(line.as_bytes()))
+        Some(address) => receive_audit_events(address, &args.webhook, |lines| {
+            lines.lines().try_for_each(|line| process_line(line.as_bytes()))
         })?,
-        None => read(show)?,
+        None => read_stdin_lines(process_line)?,
     }
-    if live.events() == 0 && args.webhook.listen.is_none() {
+    if tracker.events() == 0 && args.webhook.listen.is_none() {
         return Err(CliError::input("no audit event on standard input")
             .hint("it needs one event in each line, not compressed"));
     }
-    if !live.has_seen_agent() {
-        let events = count_of(live.events(), "event");
-        note(format_args!("no user agent in {events} contains {:?}", args.user_agent));
+    if !tracker.has_seen_agent() {
+        let events = count_of(tracker.events(), "event");
+        print_note(format_args!("no user agent in {events} contains {:?}", args.user_agent));
     }
-    let [before, more, all] = live.change();
+    let [before, added, total] = tracker.change();
     print_line(format_args!(
-        "tested stable operations: {before} before, {} with this test, of {all}",
-        before + more
+        "tested stable operations: {before} before, {} with this test, of {total}",
+        before + added
     ))?;
     Ok(Exit::SUCCESS)
 }
 
-fn read(mut show: impl FnMut(&[u8]) -> Result<(), CliError>) -> Result<(), CliError> {
+fn read_stdin_lines(
+    mut on_line: impl FnMut(&[u8]) -> Result<(), CliError>,
+) -> Result<(), CliError> {
     let mut input = io::stdin().lock();
     if input.is_terminal() {
         return Err(CliError::input("expected --listen, or an audit log on standard input")
             .hint("tail -F audit.log | multibeam coverage watch ..."));
     }
-    let failed = |error| CliError::environment(format!("cannot read the log: {error}"));
+    let read_error = |error| CliError::environment(format!("cannot read the log: {error}"));
     loop {
         let mut line = Vec::new();
-        match input.by_ref().take(MAX_LINE as u64).read_until(b'\n', &mut line).map_err(failed)? {
+        match input
+            .by_ref()
+            .take(MAX_LINE_BYTES as u64)
+            .read_until(b'\n', &mut line)
+            .map_err(read_error)?
+        {
             0 => return Ok(()),
-            MAX_LINE => {
+            MAX_LINE_BYTES => {
                 return Err(CliError::input("expected audit events, found a line of 256 MiB"));
             }
-            _ => show(&line)?,
+            _ => on_line(&line)?,
         }
     }
 }
 
-fn describe(news: &News, live: &Live) -> String {
-    match news {
-        News::Uses(used) if used.tested && used.tests == 0 => {
-            format!("{}  used by a suite before, outside of its tests", clean(&used.operation))
+fn describe_update(update: &CoverageUpdate, tracker: &LiveCoverage) -> String {
+    match update {
+        CoverageUpdate::Uses(usage) if usage.tested && usage.tests == 0 => {
+            format!(
+                "{}  used by a suite before, outside of its tests",
+                sanitize_line(&usage.operation)
+            )
         }
-        News::Uses(used) if used.tested => {
-            format!("{}  used by {} before", clean(&used.operation), count_of(used.tests, "test"))
+        CoverageUpdate::Uses(usage) if usage.tested => {
+            format!(
+                "{}  used by {} before",
+                sanitize_line(&usage.operation),
+                count_of(usage.tests, "test")
+            )
         }
-        News::Uses(used) => {
-            let [before, more, all] = live.change();
-            let change = format!("tests now use {} of {all} stable operations", before + more);
-            format!("{}  NEW: no test used it before; {change}", clean(&used.operation))
+        CoverageUpdate::Uses(usage) => {
+            let [before, added, total] = tracker.change();
+            let change = format!("tests now use {} of {total} stable operations", before + added);
+            format!("{}  NEW: no test used it before; {change}", sanitize_line(&usage.operation))
         }
-        News::Deprecated(name) => format!("{name}  is deprecated, and does not count"),
-        News::Unmatched(request, why) => format!("{}  no operation: {why}", clean(request)),
+        CoverageUpdate::Deprecated(name) => format!("{name}  is deprecated, and does not count"),
+        CoverageUpdate::Unmatched(request, reason) => {
+            format!("{}  no operation: {reason}", sanitize_line(request))
+        }
     }
 }

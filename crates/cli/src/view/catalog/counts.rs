@@ -6,7 +6,7 @@ use multibeam_ginkgo::catalog::Catalog;
 use multibeam_ginkgo::dryrun::Selection;
 use multibeam_model::spec_text;
 
-use super::selected;
+use super::selected_indices;
 
 /// Counts of the selected specs. The fields are keys of `multibeam list --json`.
 #[derive(Debug, Default, PartialEq, Eq, serde::Serialize)]
@@ -36,7 +36,7 @@ impl Counts {
             parallel_groups: catalog.selected_groups().count(),
             ..Self::default()
         };
-        for index in selected(catalog) {
+        for index in selected_indices(catalog) {
             let spec = catalog.spec(index);
             counts.selected += 1;
             counts.serial += usize::from(catalog.takes_cluster(index));
@@ -56,7 +56,7 @@ impl Counts {
 
 /// The most frequent first.
 pub(super) fn by_frequency(map: &BTreeMap<String, usize>) -> Vec<(&str, usize)> {
-    let mut all: Vec<(&str, usize)> = map.iter().map(|(name, n)| (name.as_str(), *n)).collect();
-    all.sort_by_key(|(_, n)| std::cmp::Reverse(*n));
-    all
+    let mut entries: Vec<(&str, usize)> = map.iter().map(|(name, n)| (name.as_str(), *n)).collect();
+    entries.sort_by_key(|(_, n)| std::cmp::Reverse(*n));
+    entries
 }

@@ -27,14 +27,14 @@ use std::io::{self, Write};
 
 use multibeam_ginkgo::catalog::Placement;
 use multibeam_model::run::RunSpec;
-use multibeam_runner::run_file::load::Loaded;
+use multibeam_runner::run_file::load::LoadedRunFile;
 use serde::Serialize;
 
 use super::counts::Counts;
-use super::{Listed, selected};
+use super::{ListedSuite, selected_indices};
 
 /// Version of the format.
-pub(crate) const FORMAT: u32 = 1;
+pub(crate) const JSON_FORMAT_VERSION: u32 = 1;
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -82,23 +82,24 @@ struct Target<'a> {
 pub(crate) fn write(
     out: &mut impl Write,
     run: &RunSpec,
-    suites: &[Listed<'_>],
+    suites: &[ListedSuite<'_>],
     seed: i64,
     only_counts: bool,
 ) -> io::Result<()> {
     // In the order of the run file. The suites may have another order.
     let targets = run.targets.iter().filter_map(|target| {
-        let uses = |suite: &Listed<'_>| suite.targets.iter().any(|t| t.name == target.name);
+        let is_used_by_target =
+            |suite: &ListedSuite<'_>| suite.targets.iter().any(|t| t.name == target.name);
         let clusters = target.clusters.iter();
         Some(Target {
             name: &target.name,
             labels: &target.labels,
             clusters: clusters.map(|index| run.clusters[*index as usize].name.as_str()).collect(),
-            suite: suites.iter().position(uses)?,
+            suite: suites.iter().position(is_used_by_target)?,
         })
     });
     let listing = Listing {
-        format: FORMAT,
+        format: JSON_FORMAT_VERSION,
         name: &run.name,
         certified: run.certified,
         seed,
@@ -110,9 +111,10 @@ pub(crate) fn write(
 }
 
 /// Writes the targets of a run file as a list in one line, which GitHub takes as an axis of a matrix.
-pub(crate) fn write_matrix(out: &mut impl Write, file: &Loaded) -> io::Result<()> {
-    let cells = file.run.targets.iter().enumerate().map(|(at, target)| {
-        let release = file.releases.iter().find(|one| one.target == at).map(|one| &one.release);
+pub(crate) fn write_matrix(out: &mut impl Write, file: &LoadedRunFile) -> io::Result<()> {
+    let cells = file.run.targets.iter().enumerate().map(|(index, target)| {
+        let release =
+            file.releases.iter().find(|entry| entry.target == index).map(|entry| &entry.release);
         serde_json::json!({"name": target.name, "labels": target.labels, "release": release})
     });
     serde_json::to_writer(&mut *out, &Vec::from_iter(cells))?;
@@ -120,10 +122,10 @@ pub(crate) fn write_matrix(out: &mut impl Write, file: &Loaded) -> io::Result<()
 }
 
 impl<'a> Suite<'a> {
-    fn new(listed: &'a Listed<'_>, only_counts: bool) -> Self {
+    fn new(listed: &'a ListedSuite<'_>, only_counts: bool) -> Self {
         let catalog = &listed.catalog;
         let specs = || {
-            selected(catalog).map(|index| {
+            selected_indices(catalog).map(|index| {
                 let spec = catalog.spec(index);
                 Spec {
                     name: catalog.full_text(index),

@@ -98,13 +98,13 @@ fn run() -> RunSpec {
     }
 }
 
-fn listed(run: &RunSpec) -> Listed<'_> {
+fn listed(run: &RunSpec) -> ListedSuite<'_> {
     let targets = run.targets.iter().collect();
-    Listed { suite: &run.targets[0].suite, targets, catalog: catalog() }
+    ListedSuite { suite: &run.targets[0].suite, targets, catalog: catalog() }
 }
 
 #[test]
-fn people_get_counts_and_marks() {
+fn text_output_has_counts_and_marks() {
     let run = run();
     let mut out = Vec::new();
     text::write(&mut out, &[listed(&run)], false, Style::PLAIN).unwrap();
@@ -141,12 +141,12 @@ fn counts_alone_leave_the_specs_out() {
 }
 
 #[test]
-fn scripts_get_everything_under_stable_names() {
+fn json_output_has_all_data_under_stable_keys() {
     let run = run();
     let mut out = Vec::new();
     json::write(&mut out, &run, &[listed(&run)], 5, false).unwrap();
-    let found: Value = serde_json::from_slice(&out).unwrap();
-    let mut suites = found["suites"].as_array().unwrap().clone();
+    let listing: Value = serde_json::from_slice(&out).unwrap();
+    let mut suites = listing["suites"].as_array().unwrap().clone();
     let specs = suites[0].as_object_mut().unwrap().remove("specs").unwrap();
     assert_eq!(
         suites[0],
@@ -173,9 +173,9 @@ fn scripts_get_everything_under_stable_names() {
             "labels": ["Conformance"], "serial": false, "group": 0,
         })
     );
-    assert_eq!((&found["format"], &found["seed"]), (&json!(1), &json!(5)));
+    assert_eq!((&listing["format"], &listing["seed"]), (&json!(1), &json!(5)));
     assert_eq!(
-        found["targets"],
+        listing["targets"],
         json!([
             {"name": "a", "labels": {"cni": "cilium"}, "clusters": ["x"], "suite": 0},
             {"name": "b", "labels": {"cni": "calico"}, "clusters": ["x", "y"], "suite": 0},
@@ -183,6 +183,6 @@ fn scripts_get_everything_under_stable_names() {
     );
     let mut out = Vec::new();
     json::write(&mut out, &run, &[listed(&run)], 5, true).unwrap();
-    let found: Value = serde_json::from_slice(&out).unwrap();
-    assert_eq!(found["suites"][0].get("specs"), None);
+    let listing: Value = serde_json::from_slice(&out).unwrap();
+    assert_eq!(listing["suites"][0].get("specs"), None);
 }

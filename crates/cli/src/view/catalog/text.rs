@@ -5,16 +5,16 @@ use std::io::{self, Write};
 use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
 
 use super::counts::{Counts, by_frequency};
-use super::{Listed, members, selected};
+use super::{ListedSuite, group_members, selected_indices};
 use crate::terminal::{Line, Role, Style, count, shown_path};
 
 /// How many digits of a digest are shown: enough to tell two suites apart.
-const DIGEST: usize = 12;
+const DIGEST_PREFIX_LEN: usize = 12;
 
 /// Writes every suite with its targets, counts, and specs.
 pub(crate) fn write(
     out: &mut impl Write,
-    suites: &[Listed<'_>],
+    suites: &[ListedSuite<'_>],
     only_counts: bool,
     style: Style,
 ) -> io::Result<()> {
@@ -23,17 +23,17 @@ pub(crate) fn write(
             writeln!(out)?;
         }
         let counts = Counts::new(&listed.catalog);
-        for line in head(listed, &counts) {
+        for line in header_lines(listed, &counts) {
             writeln!(out, "{}", line.paint(style))?;
         }
         if !only_counts {
-            specs(out, &listed.catalog, style)?;
+            write_specs(out, &listed.catalog, style)?;
         }
     }
     Ok(())
 }
 
-fn head(listed: &Listed<'_>, counts: &Counts) -> Vec<Line> {
+fn header_lines(listed: &ListedSuite<'_>, counts: &Counts) -> Vec<Line> {
     let catalog = &listed.catalog;
     let mut lines = Vec::new();
     for target in &listed.targets {
@@ -46,7 +46,7 @@ fn head(listed: &Listed<'_>, counts: &Counts) -> Vec<Line> {
     lines.push(
         Line::of(Role::Plain, "  suite    ").with(Role::Plain, &shown_path(&listed.suite.binary)),
     );
-    let digest = catalog.suite_digest.get(..DIGEST).unwrap_or(&catalog.suite_digest);
+    let digest = catalog.suite_digest.get(..DIGEST_PREFIX_LEN).unwrap_or(&catalog.suite_digest);
     let version = catalog.suite_version.as_deref().map(|v| format!("{v}, ")).unwrap_or_default();
     let text = format!("  version  {version}Ginkgo {}, sha256 {digest}", catalog.ginkgo);
     lines.push(Line::of(Role::Plain, &text));
@@ -62,11 +62,11 @@ fn head(listed: &Listed<'_>, counts: &Counts) -> Vec<Line> {
     lines.push(line);
 
     // Newer suites have labels where older ones have words in brackets. Some have both.
-    let known = |label: &&(&str, usize)| {
+    let is_only_label = |label: &&(&str, usize)| {
         !counts.sigs.contains_key(label.0) && !counts.tags.contains_key(label.0)
     };
     let labels: Vec<(&str, usize)> = by_frequency(&counts.labels);
-    let labels: Vec<(&str, usize)> = labels.iter().filter(known).copied().collect();
+    let labels: Vec<(&str, usize)> = labels.iter().filter(is_only_label).copied().collect();
     // Tags with blanks are names of drivers and test patterns, which nobody selects by.
     let tags = by_frequency(&counts.tags);
     let tags: Vec<(&str, usize)> = tags.into_iter().filter(|(tag, _)| !tag.contains(' ')).collect();
@@ -83,9 +83,9 @@ fn head(listed: &Listed<'_>, counts: &Counts) -> Vec<Line> {
     lines
 }
 
-fn specs(out: &mut impl Write, catalog: &Catalog, style: Style) -> io::Result<()> {
+fn write_specs(out: &mut impl Write, catalog: &Catalog, style: Style) -> io::Result<()> {
     writeln!(out)?;
-    for index in selected(catalog) {
+    for index in selected_indices(catalog) {
         let serial = catalog.takes_cluster(index);
         let mut line = Line::of(Role::Warn, if serial { "  serial " } else { "         " });
         line.push(Role::Dim, group_mark(catalog, index));
@@ -97,9 +97,10 @@ fn specs(out: &mut impl Write, catalog: &Catalog, style: Style) -> io::Result<()
 
 /// A bracket around the specs of a group. They run on one process, one after the other.
 fn group_mark(catalog: &Catalog, index: SpecIndex) -> &'static str {
-    let mates = members(catalog, catalog.spec(index).placement).iter().copied();
-    let mates: Vec<SpecIndex> = mates.filter(|mate| catalog.spec(*mate).is_selected()).collect();
-    match (mates.first(), mates.last()) {
+    let group = group_members(catalog, catalog.spec(index).placement).iter().copied();
+    let group: Vec<SpecIndex> =
+        group.filter(|member| catalog.spec(*member).is_selected()).collect();
+    match (group.first(), group.last()) {
         (first, last) if first == last => "  ",
         (Some(first), _) if *first == index => "┌ ",
         (_, Some(last)) if *last == index => "└ ",

@@ -5,7 +5,7 @@ use multibeam_coverage::answers::Coverage;
 use multibeam_text::junit::{self, Case, Outcome, Suite};
 use serde::Serialize;
 
-use super::text::untested;
+use super::text::untested_table;
 use crate::terminal::{Style, count};
 
 /// The new operations of a release that need a conformance test.
@@ -32,7 +32,7 @@ pub(crate) fn text(gate: &Gate<'_>, style: Style) -> String {
         "{}: {new}, {} without a conformance test\n{}",
         gate.release,
         gate.missing.len(),
-        untested(&gate.missing, style)
+        untested_table(&gate.missing, style)
     )
 }
 

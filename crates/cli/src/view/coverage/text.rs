@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_coverage::answers::{
-    Change, Counts, Coverage, Part, Progress, Run, Scope, Summary, Touch, Unmatched, todo,
+    Change, Counts, Coverage, OperationUsage, Part, Progress, Run, Scope, Summary,
+    UnmatchedRequests, suggest_test,
 };
 use multibeam_model::spec_text::sig;
 use multibeam_text::Table;
@@ -11,22 +12,22 @@ use multibeam_text::Table;
 use crate::terminal::{Style, count, paint_table};
 
 /// A number with its share of another one.
-fn share(part: usize, of: usize) -> [String; 2] {
-    let percent = (part * 100).checked_div(of).map(|percent| format!("{percent}%"));
+fn count_with_percent(part: usize, total: usize) -> [String; 2] {
+    let percent = (part * 100).checked_div(total).map(|percent| format!("{percent}%"));
     [part.to_string(), percent.unwrap_or_default()]
 }
 
-fn counted(name: &str, counts: &Counts) -> Vec<String> {
+fn counts_row(name: &str, counts: &Counts) -> Vec<String> {
     let mut row = vec![name.to_owned(), counts.operations.to_string()];
-    row.extend(share(counts.tested, counts.operations));
-    row.extend(share(counts.conformance, counts.operations));
+    row.extend(count_with_percent(counts.tested, counts.operations));
+    row.extend(count_with_percent(counts.conformance, counts.operations));
     row
 }
 
-const COUNTED: [&str; 6] = ["operations", "number", "tested", "", "by conformance tests", ""];
+const COUNTS_HEADER: [&str; 6] = ["operations", "number", "tested", "", "by conformance tests", ""];
 
 /// What the answer is about, as the first words of a line.
-fn about(scope: &Scope) -> String {
+fn scope_title(scope: &Scope) -> String {
     match &scope.run {
         Some(run) => format!("{} in {run}", scope.release),
         None => scope.release.to_string(),
@@ -35,7 +36,7 @@ fn about(scope: &Scope) -> String {
 
 /// The counts of a release.
 pub(crate) fn summary(summary: &Summary, style: Style) -> String {
-    let mut table = Table::new(COUNTED);
+    let mut table = Table::new(COUNTS_HEADER);
     for (name, counts) in [
         ("stable, and need a conformance test", &summary.eligible),
         ("stable", &summary.stable),
@@ -44,23 +45,23 @@ pub(crate) fn summary(summary: &Summary, style: Style) -> String {
         ("custom resources, aggregated APIs", &summary.custom),
     ] {
         if counts.operations > 0 {
-            table.row(counted(name, counts));
+            table.row(counts_row(name, counts));
         }
     }
     let Counts { tested_with_helpers, conformance_with_helpers, .. } = summary.eligible;
     format!(
         "{}\n{}\nWith the requests of kubectl, controllers, and pods for a test, {tested_with_helpers} of the first are \
          tested, and {conformance_with_helpers} by conformance tests.\n",
-        about(&summary.scope),
+        scope_title(&summary.scope),
         paint_table(&table, style)
     )
 }
 
 /// The counts of each part of the API.
-pub(crate) fn parts(parts: &[Part], style: Style) -> String {
-    let mut table = Table::new(COUNTED);
+pub(crate) fn breakdown_table(parts: &[Part], style: Style) -> String {
+    let mut table = Table::new(COUNTS_HEADER);
     for part in parts {
-        table.row(counted(&part.name, &part.counts));
+        table.row(counts_row(&part.name, &part.counts));
     }
     paint_table(&table, style)
 }
@@ -68,7 +69,7 @@ pub(crate) fn parts(parts: &[Part], style: Style) -> String {
 /// What the tests of a SIG use.
 #[derive(Debug, serde::Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct OfSig {
+pub(crate) struct SigUsage {
     /// `sig-apps`, for example.
     name: String,
     /// How many tests there are.
@@ -80,27 +81,30 @@ pub(crate) struct OfSig {
 }
 
 /// Counts operations by the SIGs of the tests that use them.
-pub(crate) fn by_sig(touches: &[Touch]) -> Vec<OfSig> {
+pub(crate) fn count_by_sig(usages: &[OperationUsage]) -> Vec<SigUsage> {
     let mut sigs: BTreeMap<&str, [BTreeSet<&str>; 2]> = BTreeMap::new();
-    let mut users: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    for touch in touches.iter().filter(|touch| touch.by.is_none() && !touch.test.is_empty()) {
-        let name = sig(&touch.test);
+    let mut sigs_by_operation: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for usage in usages.iter().filter(|usage| usage.by.is_none() && !usage.test.is_empty()) {
+        let name = sig(&usage.test);
         let [tests, operations] = sigs.entry(name).or_default();
-        tests.insert(&touch.test);
-        operations.insert(&touch.operation);
-        users.entry(&touch.operation).or_default().insert(name);
+        tests.insert(&usage.test);
+        operations.insert(&usage.operation);
+        sigs_by_operation.entry(&usage.operation).or_default().insert(name);
     }
-    let of = |(name, [tests, operations]): (&str, [BTreeSet<&str>; 2])| OfSig {
+    let to_usage = |(name, [tests, operations]): (&str, [BTreeSet<&str>; 2])| SigUsage {
         name: if name.is_empty() { "(none)" } else { name }.to_owned(),
         tests: tests.len(),
-        only_here: operations.iter().filter(|operation| users[**operation].len() == 1).count(),
+        only_here: operations
+            .iter()
+            .filter(|operation| sigs_by_operation[**operation].len() == 1)
+            .count(),
         operations: operations.len(),
     };
-    sigs.into_iter().map(of).collect()
+    sigs.into_iter().map(to_usage).collect()
 }
 
-/// The counts of [`by_sig`] as a table.
-pub(crate) fn sigs(sigs: &[OfSig], style: Style) -> String {
+/// The counts of [`count_by_sig`] as a table.
+pub(crate) fn sig_table(sigs: &[SigUsage], style: Style) -> String {
     let mut table = Table::new(["SIG", "tests", "operations", "only here"]);
     for sig in sigs {
         let numbers = [sig.tests, sig.operations, sig.only_here].map(|number| number.to_string());
@@ -110,32 +114,32 @@ pub(crate) fn sigs(sigs: &[OfSig], style: Style) -> String {
 }
 
 /// Operations, each with what a test would have to do.
-pub(crate) fn untested(coverage: &[&Coverage], style: Style) -> String {
+pub(crate) fn untested_table(coverage: &[&Coverage], style: Style) -> String {
     let mut table = Table::new(["operation", "a test would have to"]);
     for entry in coverage {
-        table.row([entry.operation.clone(), todo(entry)]);
+        table.row([entry.operation.clone(), suggest_test(entry)]);
     }
     format!("{}{}\n", paint_table(&table, style), count(coverage.len(), "operation"))
 }
 
 /// Which tests use which operations.
-pub(crate) fn touches(touches: &[Touch], style: Style) -> String {
-    if touches.is_empty() {
+pub(crate) fn usage_table(usages: &[OperationUsage], style: Style) -> String {
+    if usages.is_empty() {
         return "no test uses it\n".to_owned();
     }
     let mut table = Table::new(["operation", "requests", "sent by", "test"]);
-    for touch in touches {
-        let by = touch.by.as_deref().unwrap_or("the test");
-        let by = if by.is_empty() { "(no user agent)" } else { by };
-        let test = if touch.test.is_empty() { "(outside of tests)" } else { &touch.test };
-        let cells = [touch.operation.as_str(), &touch.requests.to_string(), by, test];
+    for usage in usages {
+        let sender = usage.by.as_deref().unwrap_or("the test");
+        let sender = if sender.is_empty() { "(no user agent)" } else { sender };
+        let test = if usage.test.is_empty() { "(outside of tests)" } else { &usage.test };
+        let cells = [usage.operation.as_str(), &usage.requests.to_string(), sender, test];
         table.row(cells.map(str::to_owned));
     }
     paint_table(&table, style)
 }
 
 /// The operations that a release added.
-pub(crate) fn new(coverage: &[&Coverage], scope: &Scope, style: Style) -> String {
+pub(crate) fn new_operations_table(coverage: &[&Coverage], scope: &Scope, style: Style) -> String {
     if coverage.is_empty() {
         return format!("{} added no operation that needs a conformance test\n", scope.release);
     }
@@ -154,7 +158,7 @@ pub(crate) fn new(coverage: &[&Coverage], scope: &Scope, style: Style) -> String
 }
 
 /// For each release, how many operations it added, and how many got conformance tests.
-pub(crate) fn progress(progress: &[Progress], style: Style) -> String {
+pub(crate) fn progress_table(progress: &[Progress], style: Style) -> String {
     let mut table = Table::new([
         "release",
         "new",
@@ -168,27 +172,27 @@ pub(crate) fn progress(progress: &[Progress], style: Style) -> String {
         "operations",
         "covered in all",
     ]);
-    for step in progress {
+    for release_progress in progress {
         let numbers = [
-            step.new,
-            step.covered,
-            step.covered_by_old_tests,
-            step.covered_later,
-            step.still_untested,
-            step.old_debt,
-            step.old_debt_paid,
-            step.new_tests,
-            step.total,
-            step.total_tested,
+            release_progress.new,
+            release_progress.covered,
+            release_progress.covered_by_old_tests,
+            release_progress.covered_later,
+            release_progress.still_untested,
+            release_progress.old_debt,
+            release_progress.old_debt_paid,
+            release_progress.new_tests,
+            release_progress.total,
+            release_progress.total_tested,
         ];
-        let release = [step.release.to_string()];
+        let release = [release_progress.release.to_string()];
         table.row(release.into_iter().chain(numbers.map(|number| number.to_string())));
     }
     paint_table(&table, style)
 }
 
 /// The runs of a store.
-pub(crate) fn runs(runs: &[Run], style: Style) -> String {
+pub(crate) fn runs_table(runs: &[Run], style: Style) -> String {
     let mut table = Table::new(["run", "release", "requests", "from", "to"]);
     for run in runs {
         let minute = |time: &str| time.chars().take("2026-12-18T17:39".len()).collect();
@@ -199,7 +203,7 @@ pub(crate) fn runs(runs: &[Run], style: Style) -> String {
 }
 
 /// What tests use in only one of two runs or releases.
-pub(crate) fn changes(changes: &[Change], style: Style) -> String {
+pub(crate) fn changes_table(changes: &[Change], style: Style) -> String {
     if changes.is_empty() {
         return "tests use the same operations in both\n".to_owned();
     }
@@ -217,7 +221,7 @@ pub(crate) fn changes(changes: &[Change], style: Style) -> String {
 }
 
 /// Requests without an operation.
-pub(crate) fn unmatched(unmatched: &[Unmatched], style: Style) -> String {
+pub(crate) fn unmatched_table(unmatched: &[UnmatchedRequests], style: Style) -> String {
     if unmatched.is_empty() {
         return "every request belongs to an operation\n".to_owned();
     }

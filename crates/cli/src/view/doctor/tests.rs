@@ -2,7 +2,7 @@ use multibeam_kubernetes::{Diagnosis, Facts};
 
 use super::*;
 
-fn examined() -> Vec<Examined> {
+fn examined() -> Vec<ClusterCheckReport> {
     let finding = |severity, what: &str| Finding {
         check: "nodes",
         severity,
@@ -15,7 +15,7 @@ fn examined() -> Vec<Examined> {
         facts: Facts { git_version: "v1.36.2".to_owned(), nodes: Some(2), ..Facts::default() },
         suite_flags: vec!["--allowed-not-ready-nodes=1".to_owned()],
     };
-    let cluster = |name: &str, outcome| Examined {
+    let cluster = |name: &str, outcome| ClusterCheckReport {
         name: name.to_owned(),
         server: Some("https://e:1".to_owned()),
         outcome,
@@ -34,7 +34,7 @@ fn examined() -> Vec<Examined> {
 #[test]
 fn the_text_fits_the_terminal() {
     let mut out = Vec::new();
-    text(&mut out, &examined(), Style::PLAIN, 50).unwrap();
+    write_findings_text(&mut out, &examined(), Style::PLAIN, 50).unwrap();
     let expected = "\
 east  v1.36.2, 2 nodes  not ready
   error    1 of 2 nodes can run pods
@@ -60,7 +60,7 @@ fn a_cluster_with_an_inconclusive_check_is_not_called_ready() {
         let finding = Finding { check, severity: Severity::Warning, what, why, todo };
         west.outcome.as_mut().unwrap().add([finding]);
         let mut out = Vec::new();
-        text(&mut out, &[west], Style::PLAIN, 50).unwrap();
+        write_findings_text(&mut out, &[west], Style::PLAIN, 50).unwrap();
         let out = String::from_utf8(out).unwrap();
         assert!(
             out.starts_with("west  v1.36.2, 2 nodes  inconclusive\n  warning  cannot tell"),
@@ -72,7 +72,7 @@ fn a_cluster_with_an_inconclusive_check_is_not_called_ready() {
 #[test]
 fn the_json_has_every_cluster() {
     let mut out = Vec::new();
-    json(&mut out, &examined()).unwrap();
+    write_findings_json(&mut out, &examined()).unwrap();
     let document: serde_json::Value = serde_json::from_slice(&out).unwrap();
     let clusters = document["clusters"].as_array().unwrap();
     assert_eq!((document["format"].as_u64(), clusters.len()), (Some(1), 3));

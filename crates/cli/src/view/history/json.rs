@@ -16,11 +16,11 @@ use std::time::Duration;
 use multibeam_history::{History, Labels};
 use serde::Serialize;
 
-use super::{Wanted, shown};
+use super::{DurationFilter, matching_entries};
 use crate::terminal::write_json;
 
 /// Version of the format.
-const FORMAT: u32 = 1;
+const JSON_FORMAT_VERSION: u32 = 1;
 
 #[derive(Serialize)]
 struct Listing<'a> {
@@ -39,13 +39,17 @@ struct Spec<'a> {
 }
 
 /// Writes what is wanted.
-pub(crate) fn write(out: &mut impl Write, history: &History, wanted: &Wanted) -> io::Result<()> {
-    let specs = shown(history, wanted).into_iter().map(|entry| Spec {
+pub(crate) fn write(
+    out: &mut impl Write,
+    history: &History,
+    filter: &DurationFilter,
+) -> io::Result<()> {
+    let specs = matching_entries(history, filter).into_iter().map(|entry| Spec {
         spec: entry.spec,
         labels: entry.labels,
-        expected_seconds: entry.robust.typical.as_secs_f64(),
-        spread_seconds: entry.robust.spread.as_secs_f64(),
-        seconds: entry.took.iter().map(Duration::as_secs_f64).collect(),
+        expected_seconds: entry.estimate.typical.as_secs_f64(),
+        spread_seconds: entry.estimate.spread.as_secs_f64(),
+        seconds: entry.durations.iter().map(Duration::as_secs_f64).collect(),
     });
-    write_json(out, &Listing { format: FORMAT, specs: specs.collect() })
+    write_json(out, &Listing { format: JSON_FORMAT_VERSION, specs: specs.collect() })
 }

@@ -4,47 +4,48 @@ use std::borrow::Cow;
 
 use maud::{Markup, html};
 use multibeam_forecast::{
-    Bar as Execution, ClusterScenario, MORE_PROCESSES, TargetForecast, TargetScenario,
+    ClusterScenario, GroupExecution as Execution, MORE_PROCESSES, TargetForecast, TargetScenario,
 };
 use multibeam_pages::{Bar, Column, Kind, Lane, Page, Row, Timeline, table, visible};
 
-use super::{NO_TIME, PlanView};
-use crate::terminal::{count, short};
+use super::{PlanView, UNKNOWN_TIME_TEXT};
+use crate::terminal::{count, short_duration};
 
 /// The whole page.
-pub(crate) fn page(planned: &PlanView<'_>) -> String {
+pub(crate) fn page(plan: &PlanView<'_>) -> String {
     let (mut targets, mut guessed) = (Vec::new(), Vec::new());
-    for ((id, scenario), target) in planned.scenario.targets().zip(&planned.forecast.targets) {
-        let kind = if planned.guessed.contains(&id) { &mut guessed } else { &mut targets };
-        kind.push((scenario, target));
+    for ((id, scenario), target) in plan.scenario.targets().zip(&plan.forecast.targets) {
+        let list = if plan.guessed_targets.contains(&id) { &mut guessed } else { &mut targets };
+        list.push((scenario, target));
     }
     let times = html! {
-        @if !targets.is_empty() { (figures(planned, &targets)) }
-        @for (of, _) in &guessed { p { "The time of " (visible(&of.name)) " is " (NO_TIME) "." } }
+        @if !targets.is_empty() { (estimates_table(plan, &targets)) }
+        @for (guessed_target, _) in &guessed { p { "The time of " (visible(&guessed_target.name)) " is " (UNKNOWN_TIME_TEXT) "." } }
     };
-    let page = Page::new(&format!("Plan of {}", planned.run.name))
-        .introduction(html! { p { (planned.assumptions()) } })
+    let page = Page::new(&format!("Plan of {}", plan.run.name))
+        .introduction(html! { p { (plan.assumptions()) } })
         .section("targets", "How long it takes", times);
     if !guessed.is_empty() {
         return page.render();
     }
-    page.section("timeline", "What runs when", html! { (timeline(planned)) })
-        .section("critical", "Critical path", critical(planned, &targets))
+    page.section("timeline", "What runs when", html! { (timeline(plan)) })
+        .section("critical", "Critical path", critical_path_table(plan, &targets))
         .render()
 }
 
-fn figures(planned: &PlanView<'_>, targets: &[(&TargetScenario, &TargetForecast)]) -> Markup {
-    let more = format!("With {MORE_PROCESSES} more processes on each");
-    let columns = ["Expected", "Best case", "With one more cluster", &more].map(Column::Number);
+fn estimates_table(plan: &PlanView<'_>, targets: &[(&TargetScenario, &TargetForecast)]) -> Markup {
+    let more_processes_title = format!("With {MORE_PROCESSES} more processes on each");
+    let columns = ["Expected", "Best case", "With one more cluster", &more_processes_title]
+        .map(Column::Number);
     let columns = [&[Column::Text("Target")], &columns[..]].concat();
     let rows = html! {
         @for (scenario, target) in targets {
             tr {
                 th.short scope="row" { (visible(&scenario.name)) }
-                td.number { (planned.expected(scenario, target)) }
-                td.number { (short(target.limit)) }
-                td.number { (short(target.with_cluster)) }
-                td.number { (short(target.with_processes)) }
+                td.number { (plan.expected_time_text(scenario, target)) }
+                td.number { (short_duration(target.limit)) }
+                td.number { (short_duration(target.with_cluster)) }
+                td.number { (short_duration(target.with_processes)) }
             }
         }
     };
@@ -52,23 +53,23 @@ fn figures(planned: &PlanView<'_>, targets: &[(&TargetScenario, &TargetForecast)
 }
 
 /// One row for each process of each cluster.
-fn timeline<'a>(planned: &'a PlanView<'_>) -> Timeline<'a> {
-    let critical = |bar: &Execution| {
-        planned.forecast.targets.iter().flat_map(|target| &target.critical).any(|one| one == bar)
+fn timeline<'a>(plan: &'a PlanView<'_>) -> Timeline<'a> {
+    let is_critical = |bar: &Execution| {
+        plan.forecast.targets.iter().flat_map(|target| &target.critical).any(|other| other == bar)
     };
     let bar = |bar: &&Execution| Bar {
         from: bar.from,
         to: bar.to,
         kind: if bar.serial { Kind::Serial } else { Kind::Parallel },
-        is_critical: critical(bar),
-        text: Cow::Owned(planned.name(bar)),
+        is_critical: is_critical(bar),
+        text: Cow::Owned(plan.bar_name(bar)),
         link: None,
     };
     let lane = |(id, cluster): (_, &'a ClusterScenario)| {
-        let processes = planned.processes(id);
-        let memory = (processes * planned.process_memory) >> 20;
+        let processes = plan.peak_processes(id);
+        let memory = (processes * plan.process_memory) >> 20;
         let processes = count(usize::try_from(processes).unwrap_or(usize::MAX), "process");
-        let rows = planned.rows(id).into_iter().zip(1..);
+        let rows = plan.rows(id).into_iter().zip(1..);
         Lane {
             name: &cluster.name,
             note: format!("{processes}, {memory} MiB"),
@@ -85,23 +86,26 @@ fn timeline<'a>(planned: &'a PlanView<'_>) -> Timeline<'a> {
     Timeline {
         id: "plan",
         label: "Planned timeline by cluster and process",
-        end: planned.forecast.course.end(),
-        lanes: planned.scenario.clusters().map(lane).collect(),
+        end: plan.forecast.course.end(),
+        lanes: plan.scenario.clusters().map(lane).collect(),
     }
 }
 
 /// The specs that decide when a target ends.
-fn critical(planned: &PlanView<'_>, targets: &[(&TargetScenario, &TargetForecast)]) -> Markup {
+fn critical_path_table(
+    plan: &PlanView<'_>,
+    targets: &[(&TargetScenario, &TargetForecast)],
+) -> Markup {
     let cluster = |bar: &Execution| {
-        planned.scenario.clusters.get(bar.cluster.0 as usize).map_or("", |cluster| &cluster.name)
+        plan.scenario.clusters.get(bar.cluster.0 as usize).map_or("", |cluster| &cluster.name)
     };
     let rows = html! {
         @for (scenario, target) in targets {
             @for bar in &target.critical {
                 tr {
-                    th scope="row" { (visible(&planned.name(bar))) }
-                    td.number { (short(bar.length())) }
-                    td.number { (short(bar.from)) }
+                    th scope="row" { (visible(&plan.bar_name(bar))) }
+                    td.number { (short_duration(bar.length())) }
+                    td.number { (short_duration(bar.from)) }
                     td.short { (visible(cluster(bar))) @if bar.serial { ", alone" } }
                     td { (visible(&scenario.name)) }
                 }

@@ -25,7 +25,7 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::time::Duration;
 
-use multibeam_forecast::Bar;
+use multibeam_forecast::GroupExecution;
 use multibeam_history::Basis;
 use serde::Serialize;
 
@@ -34,7 +34,7 @@ use super::shards::PlannedShard;
 use crate::terminal::write_json;
 
 /// Version of the format.
-pub(crate) const FORMAT: u32 = 1;
+pub(crate) const JSON_FORMAT_VERSION: u32 = 1;
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -88,44 +88,44 @@ struct Execution<'a> {
 }
 
 /// Writes a plan as JSON.
-pub(crate) fn write(out: &mut impl Write, planned: &PlanView<'_>) -> io::Result<()> {
-    let forecast = planned.forecast;
-    let targets = planned.scenario.targets.iter().zip(&forecast.targets);
-    let clusters = planned.scenario.clusters().map(|(id, cluster)| {
-        let processes = planned.processes(id);
-        Cluster { name: &cluster.name, processes, memory_bytes: processes * planned.process_memory }
+pub(crate) fn write(out: &mut impl Write, view: &PlanView<'_>) -> io::Result<()> {
+    let forecast = view.forecast;
+    let targets = view.scenario.targets.iter().zip(&forecast.targets);
+    let clusters = view.scenario.clusters().map(|(id, cluster)| {
+        let processes = view.peak_processes(id);
+        Cluster { name: &cluster.name, processes, memory_bytes: processes * view.process_memory }
     });
     let plan = Plan {
-        format: FORMAT,
+        format: JSON_FORMAT_VERSION,
         expected_seconds: secs(forecast.course.end()),
-        assumptions: planned.assumptions(),
-        durations: &planned.bases,
+        assumptions: view.assumptions(),
+        durations: &view.duration_sources,
         targets: targets
             .map(|(scenario, target)| Target {
                 name: &scenario.name,
                 expected_seconds: secs(target.expected),
                 low_seconds: secs(target.range.0),
                 high_seconds: secs(target.range.1),
-                has_upper_limit: planned.environment.has_upper_limit(scenario, target),
+                has_upper_limit: view.environment.has_upper_limit(scenario, target),
                 limit_seconds: secs(target.limit),
                 ratio: target.ratio(),
                 one_more_cluster_seconds: secs(target.with_cluster),
                 more_processes_seconds: secs(target.with_processes),
-                critical_path: target.critical.iter().map(|bar| execution(planned, bar)).collect(),
+                critical_path: target.critical.iter().map(|bar| execution(view, bar)).collect(),
             })
             .collect(),
         clusters: clusters.collect(),
-        shards: planned.shards,
-        bars: forecast.course.bars.iter().map(|bar| execution(planned, bar)).collect(),
+        shards: view.shards,
+        bars: forecast.course.bars.iter().map(|bar| execution(view, bar)).collect(),
     };
     write_json(out, &plan)
 }
 
-fn execution<'a>(planned: &'a PlanView<'_>, bar: &Bar) -> Execution<'a> {
-    let cluster = planned.scenario.clusters.get(bar.cluster.0 as usize);
+fn execution<'a>(view: &'a PlanView<'_>, bar: &GroupExecution) -> Execution<'a> {
+    let cluster = view.scenario.clusters.get(bar.cluster.0 as usize);
     Execution {
         target: bar.target.0,
-        spec: planned.name(bar),
+        spec: view.bar_name(bar),
         cluster: cluster.map_or("", |cluster| &cluster.name),
         process: bar.process.number.0,
         serial: bar.serial,

@@ -8,7 +8,7 @@ use multibeam_runner::shards::Shard;
 use multibeam_text::{Column, Table};
 use serde::Serialize;
 
-use crate::terminal::{count, short};
+use crate::terminal::{count, short_duration};
 
 /// The forecast for one job.
 #[derive(Clone, Copy, Debug, Serialize)]
@@ -48,17 +48,17 @@ pub(super) fn write_sizes(out: &mut impl Write, shards: &[PlannedShard]) -> io::
     writeln!(out, "\n{}", table.lines().join("\n"))
 }
 
-/// Writes a line for each shard, if there are any. `whole` is the time of one job.
+/// Writes a line for each shard, if there are any. `unsharded_time` is the time of one job.
 pub(super) fn write(
     out: &mut impl Write,
     shards: &[PlannedShard],
-    whole: Duration,
+    unsharded_time: Duration,
 ) -> io::Result<()> {
     let Some(slowest) = shards.iter().map(|planned| planned.expected_seconds).reduce(f64::max)
     else {
         return Ok(());
     };
-    let time = |seconds| short(Duration::from_secs_f64(seconds));
+    let time = |seconds| short_duration(Duration::from_secs_f64(seconds));
     let mut table = Table::new(
         [Column::left("shard")]
             .into_iter()
@@ -78,6 +78,6 @@ pub(super) fn write(
         out,
         "With {jobs}, each on its own clusters: {} instead of {}.",
         time(slowest),
-        short(whole)
+        short_duration(unsharded_time)
     )
 }

@@ -3,10 +3,10 @@
 use super::*;
 
 #[test]
-fn a_wait_is_told_line_by_line_and_to_who_comes_later() {
+fn queueing_is_printed_live_and_after_attaching() {
     let mut story = Story::new(&[("t", &["east"])]);
     let behind = multibeam_model::ids::RunId::from("20260101-000000-0001");
-    story.at(0.1).tell(What::Queued { behind, cluster: ClusterId(0) });
+    story.at(0.1).tell(EventKind::Queued { behind, cluster: ClusterId(0) });
     let waits = "queued: waits for run 20260101-000000-0001, which also needs cluster east\n";
     let text = plain(&story);
     assert!(text.ends_with(&format!("[    0.1s] {waits}")), "{text}");
@@ -14,17 +14,17 @@ fn a_wait_is_told_line_by_line_and_to_who_comes_later() {
     PlainView::new(&mut out, Style::PLAIN).update(&story.status(), None).unwrap();
     let text = String::from_utf8(out).unwrap();
     assert_eq!(text, format!("following run 20260101-000000-ab12 (nightly)\n{waits}"));
-    story.at(9.0).tell(What::Dequeued);
+    story.at(9.0).tell(EventKind::Dequeued);
     assert!(plain(&story).ends_with("[    9.0s] no longer queued: its clusters are free\n"));
 }
 
 #[test]
-fn a_silence_is_told_when_it_begins_and_when_it_is_over() {
+fn an_unresponsive_worker_and_its_recovery_are_printed() {
     let mut story = Story::new(&[("t", &["east"])]);
     let (worker, cluster) = ("w0".to_owned(), ClusterId(0));
     let (since, until) = (at(10.0), at(81.0));
-    story.at(26.0).tell(What::WorkerSilent { worker: worker.clone(), cluster, since, until });
-    story.at(40.0).tell(What::WorkerHeard { worker, cluster });
+    story.at(26.0).tell(EventKind::WorkerSilent { worker: worker.clone(), cluster, since, until });
+    story.at(40.0).tell(EventKind::WorkerHeard { worker, cluster });
     let text = plain(&story);
     let lines: Vec<&str> = text.lines().skip(1).collect();
     assert_eq!(
@@ -37,13 +37,13 @@ fn a_silence_is_told_when_it_begins_and_when_it_is_over() {
 }
 
 #[test]
-fn what_a_cancel_cuts_short_is_one_line_and_no_finding() {
+fn specs_interrupted_by_a_cancel_are_one_line_and_not_failures() {
     let mut story = Story::new(&[("v1.36", &["a"]), ("v1.35", &["b"])]);
     for target in 0..2 {
         story.prepared(target, 9, 0, 60).session(target + 1, target, target, 2);
     }
     story.done(1, "is broken", SpecState::Failed, "no");
-    story.tell(What::Cancelling { force: false });
+    story.tell(EventKind::Cancelling { force: false });
     for spec in ["one", "two"] {
         let why = "Interrupted by User";
         story.done(1, spec, SpecState::Interrupted, why).done(2, spec, SpecState::Interrupted, why);
@@ -73,11 +73,11 @@ run ";
 }
 
 #[test]
-fn who_comes_later_is_told_why_a_cluster_does_not_answer() {
+fn attaching_shows_why_a_cluster_is_unavailable() {
     let mut story = Story::new(&[("t", &["east", "west"])]);
     let (cluster, detail) = (ClusterId(1), "10.0.0.1:6443 refuses connections".to_owned());
-    story.at(0.1).tell(What::ClusterReady { cluster, ready: false, detail });
-    story.at(4.0).tell(What::ClusterGivenUp { cluster, reason: "it is too late".to_owned() });
+    story.at(0.1).tell(EventKind::ClusterReady { cluster, ready: false, detail });
+    story.at(4.0).tell(EventKind::ClusterGivenUp { cluster, reason: "it is too late".to_owned() });
     let mut out = Vec::new();
     PlainView::new(&mut out, Style::PLAIN).update(&story.status(), None).unwrap();
     let text = String::from_utf8(out).unwrap();

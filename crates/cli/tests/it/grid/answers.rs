@@ -36,13 +36,13 @@ fn touch(home: &Path, folder: &str, seconds: u64) {
 
 #[track_caller]
 fn gate(home: &Path, more: &[&str], code: i32, shown: &str) -> String {
-    let found = run(home, &[&["job", "--gate"], more].concat());
-    assert!(found.0 == code && found.1.contains(shown), "{found:?}");
-    found.2
+    let actual = run(home, &[&["job", "--gate"], more].concat());
+    assert!(actual.0 == code && actual.1.contains(shown), "{actual:?}");
+    actual.2
 }
 
 #[test]
-fn the_times_of_folders_do_not_order_runs_that_have_times_or_numbers() {
+fn directory_times_do_not_order_runs_that_have_times_or_numbers() {
     for (runs, zone) in [(["f", "e", "d", "c"], Some("+02:00")), (["9", "10", "11", "12"], None)] {
         let home = tempfile::tempdir().unwrap();
         for (day, run) in (1..).zip(runs) {
@@ -106,7 +106,7 @@ fn history(failures: &[&[&str]]) -> tempfile::TempDir {
 }
 
 #[test]
-fn only_failures_of_one_test_in_a_row_are_steady() {
+fn only_consecutive_failures_of_one_test_are_consistent() {
     let subtests =
         history(&[&[], &["TestA", "TestA/a"], &["TestA", "TestA/b"], &["TestA", "TestA/c"]]);
     gate(subtests.path(), &[], 0, "job     flaky");
@@ -190,7 +190,7 @@ fn a_page_says_why_a_run_did_not_pass_and_what_needed_a_retry() {
 }
 
 #[test]
-fn compare_and_grid_call_the_same_history_steady() {
+fn compare_and_grid_agree_on_consistent_failures() {
     let home = tempfile::tempdir().unwrap();
     let mut compare = multibeam(home.path());
     for (run, letter) in (7..).zip("PFPFFF".chars()) {
@@ -217,8 +217,11 @@ fn an_import_reads_what_the_others_read_and_says_what_it_leaves_out() {
         .status();
     assert!(packed.unwrap().success());
     for path in ["old", "old.tgz"] {
-        let found = import(path);
-        assert!(found.0 == 0 && found.2.starts_with("imported durations of 1 spec "), "{found:?}");
+        let actual = import(path);
+        assert!(
+            actual.0 == 0 && actual.2.starts_with("imported durations of 1 spec "),
+            "{actual:?}"
+        );
     }
     let rows: String = (0..25_010).map(|n| format!("spec {n},1\n")).collect();
     write(home.path(), "many.csv", &format!("spec,seconds\n{rows}"));
@@ -240,10 +243,10 @@ fn results_that_are_not_read_make_the_gate_inconclusive() {
 /// The state of the only run in a grid with its reason, and the page of that run.
 fn both(home: &Path, path: &str) -> ([String; 2], String) {
     let grid: serde_json::Value = serde_json::from_str(&run(home, &[path, "--json"]).1).unwrap();
-    let found = &grid["targets"][0]["runs"][0];
+    let actual = &grid["targets"][0]["runs"][0];
     assert_eq!(crate::common::run(multibeam(home).args(["report", path, "-o", "p.html"])).0, 0);
     let page = fs::read_to_string(home.join("p.html")).unwrap();
-    (["state", "reason"].map(|key| found[key].as_str().unwrap().to_owned()), page)
+    (["state", "reason"].map(|key| actual[key].as_str().unwrap().to_owned()), page)
 }
 
 #[test]

@@ -145,8 +145,8 @@ fn a_suite_that_fails_outside_of_its_specs_is_inconclusive() {
     let home = tempfile::tempdir().unwrap();
     let home = home.path();
     let gate = |path, code, reason: &str| {
-        let found = run(home, &[path, "--gate"]);
-        assert!(found.0 == code && found.1.contains(reason), "{found:?}");
+        let actual = run(home, &[path, "--gate"]);
+        assert!(actual.0 == code && actual.1.contains(reason), "{actual:?}");
     };
     let first = r#"{"SuiteSucceeded":true,"SpecReports":[{"LeafNodeType":"It","LeafNodeText":"a","State":"passed"}]}"#;
     for (succeeded, reasons, code, reason) in [
@@ -208,8 +208,8 @@ fn a_damaged_run_is_placed_by_its_name() {
         write(home, &file(middle), sound);
         for (damaged, code) in [(old, 0), (new, 2)] {
             write(home, &file(damaged), "<testsuites><testsu");
-            let found = run(home, &["all", "--gate"]);
-            assert!(found.0 == code && found.2.contains(&file(damaged)), "{found:?}");
+            let actual = run(home, &["all", "--gate"]);
+            assert!(actual.0 == code && actual.2.contains(&file(damaged)), "{actual:?}");
         }
     }
 }
@@ -224,8 +224,8 @@ fn an_archive_without_results_is_a_broken_run_only_if_it_is_named_like_one() {
         let tar =
             Command::new("tar").args(["-cf", archive, "nodes.txt"]).current_dir(home).status();
         assert!(tar.unwrap().success());
-        let found = run(home, &["job", "--gate"]);
-        assert!(found.0 == code && found.2.contains(archive), "{found:?}");
+        let actual = run(home, &["job", "--gate"]);
+        assert!(actual.0 == code && actual.2.contains(archive), "{actual:?}");
     }
 }
 

@@ -6,21 +6,25 @@ use std::sync::Arc;
 
 use multibeam_files::HeaderTooLarge;
 
-use crate::limits::{ARCHIVE, HEADERS, RATIO, RATIO_FROM};
+use crate::limits::{
+    MAX_ARCHIVE_BYTES, MAX_COMPRESSION_RATIO, MAX_ENTRY_HEADER_BYTES, RATIO_EXEMPT_BYTES,
+};
 
 /// The limit that was reached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(super) enum LimitReached {
-    #[error("more than {ARCHIVE} bytes after decompression")]
+    #[error("more than {MAX_ARCHIVE_BYTES} bytes after decompression")]
     Size,
-    #[error("more than {RATIO} bytes from each compressed byte, as in a decompression bomb")]
+    #[error(
+        "more than {MAX_COMPRESSION_RATIO} bytes from each compressed byte, as in a decompression bomb"
+    )]
     Ratio,
-    #[error("an entry has a header of more than {HEADERS} bytes")]
+    #[error("an entry has a header of more than {MAX_ENTRY_HEADER_BYTES} bytes")]
     Header,
 }
 
 /// Counts the decompressed bytes, and enforces the limits.
-pub(super) struct Guard<'a, R> {
+pub(super) struct DecompressionGuard<'a, R> {
     inner: R,
     compressed: &'a Cell<u64>,
     decompressed: u64,
@@ -28,23 +32,24 @@ pub(super) struct Guard<'a, R> {
     failure: Option<String>,
 }
 
-impl<'a, R: Read> Guard<'a, R> {
+impl<'a, R: Read> DecompressionGuard<'a, R> {
     pub(super) fn new(inner: R, compressed: &'a Cell<u64>) -> Self {
         Self { inner, compressed, decompressed: 0, failure: None }
     }
 
-    fn reached(&self) -> Option<LimitReached> {
-        if self.decompressed > ARCHIVE {
+    fn exceeded_limit(&self) -> Option<LimitReached> {
+        if self.decompressed > MAX_ARCHIVE_BYTES {
             return Some(LimitReached::Size);
         }
         let ratio = self.decompressed / self.compressed.get().max(1);
-        (self.decompressed > RATIO_FROM && ratio > RATIO).then_some(LimitReached::Ratio)
+        (self.decompressed > RATIO_EXEMPT_BYTES && ratio > MAX_COMPRESSION_RATIO)
+            .then_some(LimitReached::Ratio)
     }
 }
 
-impl<R: Read> Read for Guard<'_, R> {
+impl<R: Read> Read for DecompressionGuard<'_, R> {
     fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
-        if let Some(limit) = self.reached() {
+        if let Some(limit) = self.exceeded_limit() {
             return Err(io::Error::other(limit));
         } else if let Some(failure) = &self.failure {
             return Err(io::Error::other(failure.clone()));
@@ -58,7 +63,7 @@ impl<R: Read> Read for Guard<'_, R> {
 }
 
 /// The limit that caused an error, even if other errors wrap it.
-pub(super) fn limit_of(error: &io::Error) -> Option<LimitReached> {
+pub(super) fn find_limit_cause(error: &io::Error) -> Option<LimitReached> {
     let mut cause: &(dyn std::error::Error + 'static) = error.get_ref()?;
     loop {
         if let Some(limit) = cause.downcast_ref::<LimitReached>() {

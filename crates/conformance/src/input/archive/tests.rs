@@ -3,7 +3,7 @@ use std::io::Write as _;
 use tar::{Builder, EntryType, Header};
 
 use super::*;
-use crate::limits::{ENTRIES, HEADERS};
+use crate::limits::{MAX_ENTRIES, MAX_ENTRY_HEADER_BYTES};
 
 const JUNIT: &str = "<testsuites><testsuite></testsuite></testsuites>";
 
@@ -32,7 +32,8 @@ fn gzip(bytes: &[u8]) -> Vec<u8> {
 }
 
 fn read(bytes: &[u8]) -> Result<Vec<Evidence>, InputError> {
-    super::read(bytes, "a.tar", super::Reading::AsTheBot).map(|found| found.expect("an archive"))
+    super::read(bytes, "a.tar", super::JunitMode::Strict)
+        .map(|collected| collected.expect("an archive"))
 }
 
 fn fault(kind: EntryType, path: &str, link: &str) -> EntryFault {
@@ -57,11 +58,11 @@ fn a_sonobuoy_tarball_is_read_whatever_its_compression() {
     });
     let zstd = zstd::encode_all(&plain[..], 3).unwrap();
     for bytes in [&plain[..], &gzip(&plain), &zstd] {
-        let found = read(bytes).unwrap();
-        assert_eq!(found.len(), 1);
-        assert_eq!(found[0].place, format!("a.tar/{name}"));
-        assert!(found[0].read_junit().is_some() && found[0].read_log().is_some());
-        assert_eq!(found[0].folder, None);
+        let collected = read(bytes).unwrap();
+        assert_eq!(collected.len(), 1);
+        assert_eq!(collected[0].place, format!("a.tar/{name}"));
+        assert!(collected[0].parsed_junit().is_some() && collected[0].parsed_log().is_some());
+        assert_eq!(collected[0].folder, None);
     }
 }
 
@@ -92,13 +93,13 @@ fn decompression_bombs_are_stopped() {
     let said = read(&zstd::encode_all(&zeros[..], 3).unwrap()).unwrap_err().to_string();
     assert!(said.contains("decompression bomb"), "{said}");
 
-    let name = vec![b'x'; 2 * usize::try_from(HEADERS).unwrap()];
+    let name = vec![b'x'; 2 * usize::try_from(MAX_ENTRY_HEADER_BYTES).unwrap()];
     let long = archive(|builder| add(builder, EntryType::GNULongName, "x", "", &name));
     let said = read(&long).unwrap_err().to_string();
     assert!(said.contains("header"), "{said}");
 
     let many = archive(|builder| {
-        for _ in 0..=ENTRIES {
+        for _ in 0..=MAX_ENTRIES {
             add(builder, EntryType::Directory, "d/", "", b"");
         }
     });
@@ -146,8 +147,8 @@ fn an_archive_with_the_same_file_twice_is_refused() {
     );
     // Another spelling is another file. The one with the right name is read, wherever it is.
     for (first, second) in [("junit_01.xml", "JUNIT_01.XML"), ("junit_9.xml", "junit_01.xml")] {
-        let found = read(&twice(first, second)).unwrap();
-        assert_eq!(found[0].junit.as_ref().unwrap().0, "junit_01.xml");
+        let collected = read(&twice(first, second)).unwrap();
+        assert_eq!(collected[0].junit.as_ref().unwrap().0, "junit_01.xml");
     }
 }
 

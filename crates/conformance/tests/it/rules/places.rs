@@ -16,10 +16,10 @@ fn a_link_is_listed_and_never_followed() {
     link(&mut submission, "e2e.log");
     let root = tempfile::tempdir().unwrap();
     let directory = submission.write(root.path());
-    let found = input::collect(&[directory]).unwrap();
-    let checked = verify(&found[0], &submission.request);
+    let collected = input::collect(&[directory]).unwrap();
+    let checked = verify(&collected[0], &submission.request);
     assert_eq!(broken(&checked), [Rule::FilesPlain]);
-    assert!(found[0].log.is_none());
+    assert!(collected[0].log.is_none());
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn a_test_that_a_later_patch_release_has_dropped_is_only_a_warning() {
 }
 
 #[test]
-fn an_answer_from_outdated_lists_says_so() {
+fn a_verdict_from_outdated_lists_has_a_warning() {
     let submission = Submission::good();
     let request = |date: &str| Request { today: Some(date.parse().unwrap()), ..Request::default() };
     let check = |request: Request| Submission { request, ..submission.clone() }.verify();
@@ -134,7 +134,7 @@ fn the_list_beside_results_counts_only_for_an_unknown_release() {
     )
     .unwrap();
     let checked = verified();
-    assert!(checked.rests_on_suite());
+    assert!(checked.uses_suite_list());
     assert_eq!(broken(&checked), [Rule::TestsRequired]);
     assert_eq!(checked.origin, Some(Origin::File(path.display().to_string())));
     assert_eq!((checked.required, checked.passed), (1, Some(0)));
@@ -161,9 +161,9 @@ fn results_without_a_submission_get_their_release_from_the_log() {
     for paths in
         [vec![root.path().to_owned()], vec![target.join("e2e.log"), target.join("junit_01.xml")]]
     {
-        let found = input::collect(&paths).unwrap();
-        assert_eq!(found.len(), 1);
-        let checked = verify(&found[0], &submission.request);
+        let collected = input::collect(&paths).unwrap();
+        assert_eq!(collected.len(), 1);
+        let checked = verify(&collected[0], &submission.request);
         assert_eq!(checked.verdict, Verdict::Verified, "{:?}", submission::found(&checked));
         assert_eq!(checked.claim.unwrap().minor, submission::MINOR);
         assert!(!checked.submission);
@@ -203,23 +203,23 @@ fn a_product_file_beside_results_does_not_make_them_a_submission() {
     for name in ["e2e.log", "junit_01.xml"] {
         std::fs::write(root.path().join(name), &submission.files[name]).unwrap();
     }
-    let found = input::collect(&[root.path().to_owned()]).unwrap();
-    let checked = verify(&found[0], &submission.request);
+    let collected = input::collect(&[root.path().to_owned()]).unwrap();
+    let checked = verify(&collected[0], &submission.request);
     assert_eq!((checked.verdict, checked.submission), (Verdict::Verified, false));
 }
 
 #[test]
-fn several_submissions_in_one_directory_are_places_of_their_own() {
+fn several_submissions_in_one_directory_are_verified_separately() {
     let root = tempfile::tempdir().unwrap();
     let mut submission = Submission::good();
     submission.write(root.path());
     submission.folder = "v1.36/other".into();
     submission.write(root.path());
-    let found = input::collect(&[root.path().to_owned()]).unwrap();
-    let places: Vec<_> = found.iter().map(|e| e.folder.clone().unwrap().1).collect();
+    let collected = input::collect(&[root.path().to_owned()]).unwrap();
+    let places: Vec<_> = collected.iter().map(|e| e.folder.clone().unwrap().1).collect();
     assert_eq!(places, ["other", "turbo"]);
-    assert!(found.iter().all(|e| verify(e, &submission.request).verdict == Verdict::Verified));
-    assert_eq!(urls(&found[0]).len(), 4);
+    assert!(collected.iter().all(|e| verify(e, &submission.request).verdict == Verdict::Verified));
+    assert_eq!(urls(&collected[0]).len(), 4);
     // Each is read once, even if several paths lead to it.
     let below = root.path().join("v1.36/../v1.36");
     let twice = input::collect(&[below, root.path().to_owned()]).unwrap();

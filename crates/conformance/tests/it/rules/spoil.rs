@@ -1,6 +1,6 @@
 //! Ways to put a mistake into a submission.
 
-use multibeam_conformance::{Online, UrlAnswer};
+use multibeam_conformance::{LinkResponses, UrlAnswer};
 use multibeam_fixtures::submission::{Run, Submission};
 
 /// The text of the first spec in the sorted JUnit file, which is also in the log.
@@ -103,5 +103,5 @@ pub(crate) fn dots(s: &mut Submission) {
 
 pub(crate) fn answer(s: &mut Submission, answer: UrlAnswer) {
     let url = "https://yoyo.dyne/turbo-encabulator/docs".to_owned();
-    s.request.online = Some(Online { answers: [(url, answer)].into() });
+    s.request.online = Some(LinkResponses { answers: [(url, answer)].into() });
 }

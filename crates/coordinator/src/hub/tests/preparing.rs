@@ -1,12 +1,12 @@
 //! Workers prepare targets, or fail to.
 
-use multibeam_model::link::{PrepareError, Prepared};
+use multibeam_model::link::{DiscoverySummary, PrepareError};
 
 use super::*;
 
 /// A worker has prepared the run's only target. Its suite and catalog have this digest.
-fn prepared(hub: &mut Task, name: &str, number: u64, digest: &str) {
-    let prepared = Prepared {
+fn prepared(hub: &mut HubTask, name: &str, number: u64, digest: &str) {
+    let prepared = DiscoverySummary {
         suite_digest: digest.to_owned(),
         catalog_digest: digest.to_owned(),
         cluster: None,
@@ -16,20 +16,20 @@ fn prepared(hub: &mut Task, name: &str, number: u64, digest: &str) {
 }
 
 /// A worker cannot prepare the run's only target.
-fn unable(hub: &mut Task, name: &str, number: u64, message: &str) {
+fn unable(hub: &mut HubTask, name: &str, number: u64, message: &str) {
     let error = PrepareError { input: false, message: message.to_owned() };
     let (run, target) = (RunId("r".into()), TargetId(0));
     say(hub, name, number, WorkerMessage::Prepared { run, target, result: Err(error) });
 }
 
 /// Whether the run is over, and its warnings.
-fn stand(hub: &mut Task) -> (bool, Vec<String>) {
+fn stand(hub: &mut HubTask) -> (bool, Vec<String>) {
     let run = hub.runs.get(&RunId("r".into())).unwrap();
     (run.is_over(), run.watch().status.warnings)
 }
 
 #[tokio::test]
-async fn a_worker_with_another_suite_is_refused_and_the_others_go_on() {
+async fn a_worker_with_a_different_suite_is_refused_and_the_others_continue() {
     let mut hub = hub();
     connect(&mut hub, "a-1", "a");
     begin(&mut hub, "r", &["a"]);
@@ -51,7 +51,7 @@ async fn a_worker_with_another_suite_is_refused_and_the_others_go_on() {
     let before = asked();
     assert!(matches!(before[..], [CoordinatorMessage::Prepare(_)]), "{before:?}");
     let now = hub.clock.now();
-    hub.with_run(&RunId("r".into()), |run| run.worker_lost(&worker("a-1"), "silent", now));
+    hub.with_run(&RunId("r".into()), |run| run.on_worker_lost(&worker("a-1"), "silent", now));
     assert_eq!(asked(), before, "it is asked again");
     prepared(&mut hub, "a-2", 2, "new");
     assert_eq!((stand(&mut hub).1.len(), refused(&mut hub).len()), (0, 0));
@@ -60,7 +60,7 @@ async fn a_worker_with_another_suite_is_refused_and_the_others_go_on() {
 }
 
 /// The workers that may not serve the run's only target.
-fn refused(hub: &mut Task) -> Vec<String> {
+fn refused(hub: &mut HubTask) -> Vec<String> {
     let run = hub.runs.get(&RunId("r".into())).unwrap();
     let target = run.watch().status.targets.remove(0);
     target.refused.into_iter().map(|refused| refused.worker).collect()
@@ -68,7 +68,7 @@ fn refused(hub: &mut Task) -> Vec<String> {
 
 /// A hub with workers a-1, a-2, ... of one cluster, and a run that expects all of them, and possibly a
 /// certain suite.
-fn crew(workers: u32, expected: Option<&str>) -> Task {
+fn crew(workers: u32, expected: Option<&str>) -> HubTask {
     let mut hub = hub();
     (1..=workers).for_each(|number| connect(&mut hub, &format!("a-{number}"), "a"));
     let mut begin = a_run("r", &["a"]);
@@ -79,7 +79,7 @@ fn crew(workers: u32, expected: Option<&str>) -> Task {
 }
 
 #[tokio::test]
-async fn a_worker_with_another_suite_than_the_run_names_does_not_decide() {
+async fn a_worker_cannot_override_the_suite_that_the_run_specifies() {
     let mut hub = crew(2, Some("named"));
     prepared(&mut hub, "a-1", 1, "other");
     assert_eq!((stand(&mut hub).0, refused(&mut hub)), (false, vec!["a-1".to_owned()]));
@@ -115,9 +115,9 @@ async fn a_tie_between_suites_refuses_the_target() {
 async fn a_missing_worker_has_no_vote() {
     let mut hub = crew(2, None);
     let now = hub.clock.now();
-    hub.with_run(&RunId("r".into()), |run| run.worker_lost(&worker("a-2"), "silent", now));
+    hub.with_run(&RunId("r".into()), |run| run.on_worker_lost(&worker("a-2"), "silent", now));
     prepared(&mut hub, "a-1", 1, "suite");
-    let chosen = |hub: &mut Task| {
+    let chosen = |hub: &mut HubTask| {
         let run = hub.runs.get(&RunId("r".into())).unwrap();
         run.has_suite(TargetId(0))
     };
@@ -132,7 +132,7 @@ async fn a_target_without_a_worker_that_has_its_suite_ends() {
     let mut hub = hub();
     connect(&mut hub, "a-1", "a");
     connect(&mut hub, "b-1", "b");
-    let begin = Begin { past: Some(a_past("old").into()), ..a_run("r", &["a", "b"]) };
+    let begin = RunSetup { prior_record: Some(a_past("old").into()), ..a_run("r", &["a", "b"]) };
     begin_as(&mut hub, begin);
     prepared(&mut hub, "a-1", 1, "new");
     assert!(!stand(&mut hub).0, "the other worker may have the old suite");
@@ -157,7 +157,7 @@ async fn the_others_continue_without_a_worker_that_cannot_prepare() {
     assert!(sent(&mut stream).iter().any(asked), "it takes the place of the first one");
     // Only the one that cannot prepare the target is left.
     let now = hub.clock.now();
-    hub.with_run(&RunId("r".into()), |run| run.worker_lost(&worker("a-2"), "silent", now));
+    hub.with_run(&RunId("r".into()), |run| run.on_worker_lost(&worker("a-2"), "silent", now));
     assert_eq!(stand(&mut hub), (true, vec![of_worker.to_owned()]), "the cause has the rest");
 }
 
@@ -201,17 +201,17 @@ async fn a_cluster_is_not_refused_while_its_good_worker_restarts() {
     };
     let mut hub = one_is_left();
     let now = hub.clock.now();
-    hub.with_run(&run, |run| run.worker_lost(&worker("a-1"), "silent", now));
+    hub.with_run(&run, |run| run.on_worker_lost(&worker("a-1"), "silent", now));
     assert!(stand(&mut hub).0, "the other one is of no use");
 
     let mut hub = one_is_left();
-    let (now, patience) = (hub.clock.now(), hub.patience());
+    let (now, patience) = (hub.clock.now(), hub.worker_timeout());
     let until = now + patience;
-    hub.with_run(&run, |run| run.worker_stopped(&worker("a-1"), until, now));
+    hub.with_run(&run, |run| run.on_worker_stopped(&worker("a-1"), until, now));
     assert!(!stand(&mut hub).0, "its successor may come");
     let late = until + Duration::from_secs(1);
     for run in hub.runs.values_mut() {
-        run.notice_silence(&hub.workers, patience, late);
+        run.report_silent_workers(&hub.workers, patience, late);
     }
     assert!(stand(&mut hub).0, "nobody came");
 }

@@ -2,7 +2,7 @@
 
 use multibeam_ginkgo::sample;
 use multibeam_model::command::{Change, Command, Decision, Report};
-use multibeam_model::event::What;
+use multibeam_model::event::EventKind;
 use multibeam_model::load::Load;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::status::TargetStatus;
@@ -10,7 +10,7 @@ use multibeam_model::{ClusterId, LossCause, SpecIndex, SpecState};
 use multibeam_sched::Input;
 
 use super::*;
-use crate::catalog::SentCatalog;
+use crate::catalog::ReceivedCatalog;
 
 const TARGET: TargetId = TargetId(0);
 const PROCESS: ProcessId =
@@ -21,9 +21,9 @@ fn attempt(group: u32, number: u32) -> AttemptId {
 }
 
 /// The ledger of a run whose target has the specs a, b, and c, each a group of its own.
-struct Bench(multibeam_ledger::Ledger);
+struct Fixture(multibeam_ledger::Ledger);
 
-impl Bench {
+impl Fixture {
     fn new() -> Self {
         let mut this = Self(multibeam_ledger::Ledger::default());
         let (at, coordinator) = (Timestamp(1), "c".to_owned());
@@ -71,44 +71,49 @@ impl Bench {
 }
 
 /// A coordinator takes over the run with what the ledger has.
-fn go_on(hub: &mut Task, bench: &Bench) {
-    let sent = SentCatalog {
-        turns: std::collections::BTreeMap::new(),
+fn go_on(hub: &mut HubTask, bench: &Fixture) {
+    let sent = ReceivedCatalog {
+        priority_order: std::collections::BTreeMap::new(),
         digest: "suite".into(),
         bytes: Vec::new(),
         catalog: Ok(sample::catalog(["a", "b", "c"])),
     };
     let admitted = BTreeMap::from([(TARGET, sent)]);
     let past = bench.record();
-    let recovered = Some(Recovered::take_over(&past, Duration::from_secs(60)));
-    hub.take_over(vec![Begin { recovered, past: Some(past), admitted, ..a_run("r", &["a"]) }]);
+    let recovered = Some(RecoveredRun::take_over(&past, Duration::from_secs(60)));
+    hub.take_over(vec![RunSetup {
+        recovered,
+        prior_record: Some(past),
+        stored_catalogs: admitted,
+        ..a_run("r", &["a"])
+    }]);
 }
 
-fn target(hub: &mut Task) -> TargetStatus {
+fn target(hub: &mut HubTask) -> TargetStatus {
     watch(hub, "r").status.targets.remove(0)
 }
 
 /// Passed and failed specs, lost attempts, and the names of the failed ones.
-fn summary(hub: &mut Task) -> (u32, u32, u32, Vec<String>) {
+fn summary(hub: &mut HubTask) -> (u32, u32, u32, Vec<String>) {
     let target = target(hub);
     let count = |state| target.states.get(&state).copied().unwrap_or_default();
     let failures = target.failures.iter().map(|failure| failure.spec.clone()).collect();
     (count(SpecState::Passed), count(SpecState::Failed), target.lost_attempts, failures)
 }
 
-fn performed(hub: &mut Task, events: Vec<What>, answers: Vec<Input>, bench: &Bench) {
+fn performed(hub: &mut HubTask, events: Vec<EventKind>, answers: Vec<Input>, bench: &Fixture) {
     let (now, record) = (hub.clock.now(), bench.record());
-    hub.with_run(&"r".into(), |run| run.performed(events, answers, Some(&record), now));
+    hub.with_run(&"r".into(), |run| run.on_committed(events, answers, Some(&record), now));
 }
 
-fn lose(bench: &mut Bench, attempt: AttemptId) {
+fn lose(bench: &mut Fixture, attempt: AttemptId) {
     let cause = LossCause::WorkerLost { worker: "w".into() };
     bench.decide(Decision::Lose { attempt, cause });
 }
 
 #[tokio::test]
-async fn what_an_earlier_coordinator_has_left_is_shown_at_once() {
-    let (mut hub, mut bench) = (hub(), Bench::new());
+async fn results_from_an_earlier_coordinator_are_shown_at_once() {
+    let (mut hub, mut bench) = (hub(), Fixture::new());
     bench.run(attempt(0, 1), SpecState::Passed);
     bench.hand_out(attempt(1, 1));
     lose(&mut bench, attempt(1, 1));
@@ -121,7 +126,7 @@ async fn what_an_earlier_coordinator_has_left_is_shown_at_once() {
 
 #[tokio::test]
 async fn a_target_that_was_over_before_is_shown_with_its_specs() {
-    let (mut hub, mut bench) = (hub(), Bench::new());
+    let (mut hub, mut bench) = (hub(), Fixture::new());
     for (group, state) in [(0, SpecState::Passed), (1, SpecState::Passed), (2, SpecState::Failed)] {
         bench.run(attempt(group, 1), state);
     }
@@ -134,21 +139,21 @@ async fn a_target_that_was_over_before_is_shown_with_its_specs() {
 }
 
 #[tokio::test]
-async fn the_end_shows_what_no_news_has_shown() {
-    let (mut hub, mut bench) = (hub(), Bench::new());
+async fn the_final_status_includes_results_that_no_worker_update_reported() {
+    let (mut hub, mut bench) = (hub(), Fixture::new());
     go_on(&mut hub, &bench);
     for (group, state) in [(0, SpecState::Passed), (1, SpecState::Failed), (2, SpecState::Passed)] {
         bench.run(attempt(group, 1), state);
     }
     assert_eq!(summary(&mut hub), (0, 0, 0, vec![]));
-    let ended = What::TargetEnded { target: TARGET, verdict: Verdict::Failed, cause: None };
+    let ended = EventKind::TargetEnded { target: TARGET, verdict: Verdict::Failed, cause: None };
     performed(&mut hub, vec![ended], Vec::new(), &bench);
     assert_eq!(summary(&mut hub), (2, 1, 0, vec!["b".to_owned()]));
 }
 
 #[tokio::test]
-async fn a_loss_is_shown_when_the_ledger_has_it_and_a_void_one_never() {
-    let (mut hub, mut bench) = (hub(), Bench::new());
+async fn a_loss_is_shown_only_after_the_ledger_accepts_it() {
+    let (mut hub, mut bench) = (hub(), Fixture::new());
     for group in 0..2 {
         bench.hand_out(attempt(group, 1));
     }
@@ -172,22 +177,23 @@ async fn a_loss_is_shown_when_the_ledger_has_it_and_a_void_one_never() {
 #[tokio::test]
 async fn under_overload_a_spec_gets_one_note_on_what_it_waits_for_and_its_cause() {
     let shown = |pod_wait| {
-        let (mut hub, bench) = (hub(), Bench::new());
+        let (mut hub, bench) = (hub(), Fixture::new());
         go_on(&mut hub, &bench);
         connect(&mut hub, "a-1", "a");
         let load = Load { pod_wait: Duration::from_secs(pod_wait), ..Load::ASSUMED };
-        hub.handle(ToHub::Measured { worker: worker("a-1"), load });
+        hub.handle(HubMessage::LoadMeasured { worker: worker("a-1"), load });
         let (session, cluster, attempt) = (PROCESS.session, ClusterId(0), attempt(0, 1));
-        let opened = What::SessionOpened { session, target: TARGET, cluster, processes: 1 };
-        let started = What::SpecStarted { attempt, process: PROCESS, cluster, spec: "a".into() };
+        let opened = EventKind::SessionOpened { session, target: TARGET, cluster, processes: 1 };
+        let started =
+            EventKind::SpecStarted { attempt, process: PROCESS, cluster, spec: "a".into() };
         performed(&mut hub, vec![opened, started], Vec::new(), &bench);
         let mut events = watch(&mut hub, "r").events;
         for note in ["pod 1", "pod 2", "", "pod 3", "cause"] {
-            let remark = Remark::Waiting(Waiting { process: PROCESS, attempt, note: note.into() });
+            let remark = Remark::Waiting(SpecWait { process: PROCESS, attempt, note: note.into() });
             hub.with_run(&"r".into(), |run| run.show_remark(TARGET, remark, note == "cause"));
         }
         let notes = std::iter::from_fn(|| events.try_recv().ok()).map(|event| match event.what {
-            What::SpecWaiting(wait) => wait.note,
+            EventKind::SpecWaiting(wait) => wait.note,
             other => panic!("{other:?}"),
         });
         Vec::from_iter(notes)
@@ -199,12 +205,20 @@ async fn under_overload_a_spec_gets_one_note_on_what_it_waits_for_and_its_cause(
 #[tokio::test]
 async fn guessed_durations_give_no_time_left_before_some_specs_have_ended() {
     let is_forecast = |done| {
-        let (mut hub, bench) = (hub(), Bench::new());
+        let (mut hub, bench) = (hub(), Fixture::new());
         go_on(&mut hub, &bench);
         let (expected, work, since) = Default::default();
         let (target, selected, total, serial) = (TARGET, 100, 100, 0);
-        let prepared =
-            What::TargetPrepared { target, selected, total, serial, done, expected, work, since };
+        let prepared = EventKind::TargetPrepared {
+            target,
+            selected,
+            total,
+            serial,
+            done,
+            expected,
+            work,
+            since,
+        };
         performed(&mut hub, vec![prepared], Vec::new(), &bench);
         let now = hub.clock.now();
         hub.runs.get_mut(&RunId("r".into())).unwrap().next_forecast(now).is_some()

@@ -1,7 +1,7 @@
 //! What watchers see while a run waits for its turn, or for silent workers.
 
 use multibeam_model::ClusterId;
-use multibeam_model::event::What;
+use multibeam_model::event::EventKind;
 use multibeam_model::link::StartProcess;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::record::{ProcessRecord, TargetEnd};
@@ -16,12 +16,12 @@ async fn a_run_that_waits_for_its_turn_says_for_which_run() {
     begin(&mut hub, "r1", &["a"]);
     begin(&mut hub, "r2", &["b"]);
     begin(&mut hub, "r3", &["b", "a"]);
-    let queue = |hub: &mut Task| {
+    let queue = |hub: &mut HubTask| {
         let (reply, mut answer) = oneshot::channel();
-        hub.handle(ToHub::Queue { reply });
+        hub.handle(HubMessage::Queue { reply });
         answer.try_recv().unwrap().into_iter().collect::<Vec<_>>()
     };
-    let queued = |hub: &mut Task| watch(hub, "r3").status.queued;
+    let queued = |hub: &mut HubTask| watch(hub, "r3").status.queued;
     let behind = |run: &str, cluster| Queue { behind: run.into(), cluster: ClusterId(cluster) };
     assert_eq!(queue(&mut hub), [("r3".into(), "r2".into())]);
     assert_eq!(queued(&mut hub), Some(behind("r2", 0)));
@@ -35,22 +35,22 @@ async fn a_run_that_waits_for_its_turn_says_for_which_run() {
     hub.activate_runs(now);
     assert_eq!((queue(&mut hub), queued(&mut hub)), (vec![], None));
     let told = std::iter::from_fn(|| events.try_recv().ok()).map(|event| event.what);
-    let queued = What::Queued { behind: "r1".into(), cluster: ClusterId(1) };
-    assert_eq!(told.collect::<Vec<_>>(), [queued, What::Dequeued], "each event comes once");
+    let queued = EventKind::Queued { behind: "r1".into(), cluster: ClusterId(1) };
+    assert_eq!(told.collect::<Vec<_>>(), [queued, EventKind::Dequeued], "each event comes once");
 }
 
 /// The silent workers of the first cluster of run `r`, as its watchers see them at that time.
-fn silent_at(hub: &mut Task, now: Moment) -> Vec<String> {
-    let patience = hub.patience();
+fn silent_at(hub: &mut HubTask, now: Moment) -> Vec<String> {
+    let patience = hub.worker_timeout();
     for run in hub.runs.values_mut() {
-        run.notice_silence(&hub.workers, patience, now);
+        run.report_silent_workers(&hub.workers, patience, now);
     }
     watch(hub, "r").status.clusters[0].silent.keys().cloned().collect()
 }
 
 /// A heartbeat of a worker comes in.
-fn hear(hub: &mut Task, name: &str, now: Moment) {
-    assert!(hub.workers.heard(&worker(name), 0, 0, now));
+fn hear(hub: &mut HubTask, name: &str, now: Moment) {
+    assert!(hub.workers.accept_message(&worker(name), 0, 0, now));
 }
 
 #[tokio::test]
@@ -65,13 +65,13 @@ async fn watchers_see_silent_workers_before_they_are_given_up() {
     assert_eq!(silent_at(&mut hub, now + beat * 3 + second), ["a-1"]);
     let silence = watch(&mut hub, "r").status.clusters[0].silent["a-1"];
     let whole = u128::try_from(silence.until.0 - silence.since.0).unwrap();
-    assert_eq!(whole, hub.patience().as_nanos(), "the whole time until it is given up");
+    assert_eq!(whole, hub.worker_timeout().as_nanos(), "the whole time until it is given up");
     let again = now + beat * 5;
     hear(&mut hub, "a-1", again);
     assert_eq!(silent_at(&mut hub, again), [""; 0]);
     let late = again + beat * 4;
     assert_eq!(silent_at(&mut hub, late), ["a-1"]);
-    hub.with_run(&RunId("r".into()), |run| run.worker_lost(&worker("a-1"), "silent", late));
+    hub.with_run(&RunId("r".into()), |run| run.on_worker_lost(&worker("a-1"), "silent", late));
     assert_eq!(silent_at(&mut hub, late), [""; 0], "it is gone");
 }
 
@@ -96,8 +96,8 @@ async fn a_worker_that_does_not_reconnect_after_a_takeover_is_silent() {
         cancelled: None,
         resumed: false,
     };
-    let recovered = Recovered { takeover: Some(takeover), ..Recovered::default() };
-    hub.take_over(vec![Begin { recovered: Some(recovered), ..a_run("r", &["a"]) }]);
+    let recovered = RecoveredRun { takeover: Some(takeover), ..RecoveredRun::default() };
+    hub.take_over(vec![RunSetup { recovered: Some(recovered), ..a_run("r", &["a"]) }]);
     connect(&mut hub, "a-2", "a");
     let now = hub.clock.now();
     assert_eq!(silent_at(&mut hub, now), [""; 0]);
@@ -110,29 +110,32 @@ async fn a_worker_that_does_not_reconnect_after_a_takeover_is_silent() {
 }
 
 #[tokio::test]
-async fn a_target_that_was_over_before_a_takeover_ended_then() {
+async fn a_target_that_ended_before_a_takeover_keeps_its_end_time() {
     let mut hub = hub();
     let at = Timestamp(7);
     let mut past = a_past("old");
     past.targets.get_mut(&TargetId(0)).unwrap().end =
         Some(TargetEnd { verdict: Verdict::Passed, cause: None, at });
-    begin_as(&mut hub, Begin { past: Some(past.into()), ..a_run("r", &["a"]) });
+    begin_as(&mut hub, RunSetup { prior_record: Some(past.into()), ..a_run("r", &["a"]) });
     let status = watch(&mut hub, "r").status;
     assert_eq!(status.targets[0].ended, Some(at));
     assert!(status.updated > at, "time does not go back");
 }
 
 #[tokio::test]
-async fn time_counts_from_the_beginning_or_from_the_resume() {
+async fn elapsed_time_counts_from_the_start_or_the_last_resume() {
     let mut hub = hub();
     let past = Some(Arc::new(a_past("old")));
-    begin_as(&mut hub, Begin { past: past.clone(), ..a_run("r", &["a"]) });
+    begin_as(&mut hub, RunSetup { prior_record: past.clone(), ..a_run("r", &["a"]) });
     let resumed = Some(Timestamp(9));
-    begin_as(&mut hub, Begin { past, resumed, ..a_run("again", &["b"]) });
-    let since = |hub: &mut Task, run| {
+    begin_as(
+        &mut hub,
+        RunSetup { prior_record: past, resumed_at: resumed, ..a_run("again", &["b"]) },
+    );
+    let since = |hub: &mut HubTask, run| {
         let status = watch(hub, run).status;
         let run = hub.runs.get(&RunId::from(run)).unwrap();
-        (status.started, status.resumed, run.at_work_since(TargetId(0)))
+        (status.started, status.resumed, run.target_start_time(TargetId(0)))
     };
     assert_eq!(since(&mut hub, "r"), (Timestamp(1), false, Timestamp(5)));
     assert_eq!(since(&mut hub, "again"), (Timestamp(9), true, Timestamp(9)));
@@ -146,8 +149,8 @@ async fn a_worker_that_has_shut_down_cleanly_is_not_waited_for() {
     let _ = sent(&mut stream);
     let farewell = WorkerMessage::Heartbeat { sent_at: Moment(7), leaves: true };
     let heard = [CoordinatorMessage::HeartbeatAck { sent_at: Moment(7) }];
-    let may_live = |hub: &Task| hub.workers.last_renewal(&worker("a-1"), &"r".into()).is_some();
-    let here = |hub: &mut Task| watch(hub, "r").status.clusters[0].workers.len();
+    let may_live = |hub: &HubTask| hub.workers.last_renewal(&worker("a-1"), &"r".into()).is_some();
+    let here = |hub: &mut HubTask| watch(hub, "r").status.clusters[0].workers.len();
 
     // It may have processes of an earlier coordinator.
     say(&mut hub, "a-1", 0, farewell.clone());

@@ -2,7 +2,7 @@
 //!
 //! The table is from Go's `math/rand`: Copyright 2009 The Go Authors, BSD-3-Clause. NOTICE has the license.
 
-pub(super) const STATE: [u64; super::LENGTH] = [
+pub(super) const INITIAL_STATE: [u64; super::STATE_LENGTH] = [
     0xc5f74a33eb98ffea,
     0xc07b4a41ba965f5b,
     0x135ec513cb81af0f,

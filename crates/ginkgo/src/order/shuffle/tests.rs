@@ -2,7 +2,7 @@ use super::permutation;
 
 /// What Go prints for `rand.New(rand.NewSource(seed)).Perm(12)`.
 #[test]
-fn numbers_are_those_of_go() {
+fn permutations_match_go() {
     let known: [(i64, [usize; 12]); 7] = [
         (0, [8, 2, 3, 0, 5, 7, 1, 6, 10, 4, 9, 11]),
         (1, [9, 4, 2, 6, 10, 0, 3, 11, 7, 5, 8, 1]),

@@ -7,14 +7,14 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use super::RpcError;
-use super::gob::{BOOL, BYTES, INT, Kind, STRING, TypeId, Types, UINT, Writer};
+use super::gob::{BOOL, BYTES, GobWriter, INT, STRING, TypeId, TypeKind, TypeRegistry, UINT};
 use super::schema::Enumeration;
 use crate::report::GoTime;
 
 /// Writes JSON as a value of the type `id`, which is in a field with the name `field`. Keys that the type lacks are left out.
-pub(super) fn write(
-    out: &mut Writer,
-    types: &Types,
+pub(super) fn write_gob(
+    out: &mut GobWriter,
+    types: &TypeRegistry,
     id: TypeId,
     field: &str,
     json: &RawValue,
@@ -23,53 +23,59 @@ pub(super) fn write(
         _ if json.get() == "null" => out.uint(0),
         BOOL => out.uint(parse::<bool>(json)?.into()),
         INT => out.int(parse(json)?),
-        UINT => out.uint(unsigned(field, json)?),
+        UINT => out.uint(parse_unsigned(field, json)?),
         STRING => out.bytes(parse::<String>(json)?.as_bytes()),
         BYTES => {
             let bytes = BASE64_STANDARD.decode(parse::<String>(json)?);
             out.bytes(&bytes.map_err(|_| RpcError::Malformed)?)
         }
-        _ => return write_defined(out, types, id, json),
+        _ => return write_defined_type(out, types, id, json),
     };
     Ok(())
 }
 
-fn write_defined(
-    out: &mut Writer,
-    types: &Types,
+fn write_defined_type(
+    out: &mut GobWriter,
+    types: &TypeRegistry,
     id: TypeId,
     json: &RawValue,
 ) -> Result<(), RpcError> {
-    let known = types.get(id)?;
-    match &known.kind {
-        Kind::Opaque if known.name == "Time" => {
+    let gob_type = types.get(id)?;
+    match &gob_type.kind {
+        TypeKind::Opaque if gob_type.name == "Time" => {
             out.bytes(&parse::<GoTime>(json)?.to_binary());
         }
-        Kind::Opaque => {
+        TypeKind::Opaque => {
             out.bytes(json.get().as_bytes());
         }
-        Kind::Slice(item) => {
+        TypeKind::Slice(item_type) => {
             let items: Vec<&RawValue> = parse(json)?;
             out.uint(items.len() as u64);
             for value in items {
-                write(out, types, *item, "", value)?;
+                write_gob(out, types, *item_type, "", value)?;
             }
         }
-        Kind::Map(item) => {
+        TypeKind::Map(item_type) => {
             let entries: BTreeMap<String, &RawValue> = parse(json)?;
             out.uint(entries.len() as u64);
             for (key, value) in entries {
-                write(out.bytes(key.as_bytes()), types, *item, "", value)?;
+                write_gob(out.bytes(key.as_bytes()), types, *item_type, "", value)?;
             }
         }
-        Kind::Struct(fields) => {
+        TypeKind::Struct(fields) => {
             let mut members: BTreeMap<&str, &RawValue> = parse(json)?;
-            let mut last = 0;
+            let mut previous_number = 0;
             for (number, field) in (1..).zip(fields) {
                 let value = members.remove(field.name.as_str());
                 if let Some(value) = value.filter(|value| !matches!(value.get(), "null" | "[]")) {
-                    write(out.uint(number - last), types, field.id, &field.name, value)?;
-                    last = number;
+                    write_gob(
+                        out.uint(number - previous_number),
+                        types,
+                        field.id,
+                        &field.name,
+                        value,
+                    )?;
+                    previous_number = number;
                 }
             }
             out.uint(0);
@@ -78,10 +84,13 @@ fn write_defined(
     Ok(())
 }
 
-fn unsigned(field: &str, json: &RawValue) -> Result<u64, RpcError> {
-    let Some(enumeration) = Enumeration::from_field(field) else { return parse(json) };
-    let word: &str = parse(json)?;
-    Ok(enumeration.values().find(|(_, known)| *known == word).map_or(0, |(value, _)| value))
+fn parse_unsigned(field: &str, json: &RawValue) -> Result<u64, RpcError> {
+    let Some(enumeration) = Enumeration::from_field_name(field) else { return parse(json) };
+    let name: &str = parse(json)?;
+    Ok(enumeration
+        .values()
+        .find(|(_, variant_name)| *variant_name == name)
+        .map_or(0, |(value, _)| value))
 }
 
 fn parse<'a, T: Deserialize<'a>>(json: &'a RawValue) -> Result<T, RpcError> {

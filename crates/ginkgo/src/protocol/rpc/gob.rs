@@ -29,13 +29,13 @@ pub(super) type TypeId = i64;
 #[derive(Debug)]
 pub(super) struct Type {
     pub(super) name: String,
-    pub(super) kind: Kind,
+    pub(super) kind: TypeKind,
     /// The definition as it was sent. An answer of this type sends it back.
     pub(super) definition: Vec<u8>,
 }
 
 #[derive(Debug)]
-pub(super) enum Kind {
+pub(super) enum TypeKind {
     Struct(Vec<Field>),
     /// A slice, with the type of its items.
     Slice(TypeId),
@@ -53,9 +53,9 @@ pub(super) struct Field {
 
 /// The bytes of a message that are not read yet.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Reader<'a>(pub(super) &'a [u8]);
+pub(super) struct GobReader<'a>(pub(super) &'a [u8]);
 
-impl<'a> Reader<'a> {
+impl<'a> GobReader<'a> {
     pub(super) fn uint(&mut self) -> Result<u64, RpcError> {
         let first = *self.0.split_off_first().ok_or(RpcError::Malformed)?;
         match first {
@@ -115,32 +115,32 @@ impl<'a> Reader<'a> {
 
 /// The types of a stream.
 #[derive(Debug, Default)]
-pub(super) struct Types(BTreeMap<TypeId, Type>);
+pub(super) struct TypeRegistry(BTreeMap<TypeId, Type>);
 
-impl Types {
+impl TypeRegistry {
     /// Adds a type. Its definition is a struct in which one field is set: that for the kind of the type.
     pub(super) fn define(&mut self, id: TypeId, definition: &[u8]) -> Result<(), RpcError> {
         if self.0.len() >= MAX_TYPES || definition.len() > MAX_DEFINITION_BYTES {
             return Err(RpcError::Malformed);
         }
-        let mut reader = Reader(definition);
+        let mut reader = GobReader(definition);
         let mut kind = match reader.uint()? {
-            2 => Kind::Slice(0),
-            3 => Kind::Struct(Vec::new()),
-            4 => Kind::Map(0),
-            5..=7 => Kind::Opaque,
+            2 => TypeKind::Slice(0),
+            3 => TypeKind::Struct(Vec::new()),
+            4 => TypeKind::Map(0),
+            5..=7 => TypeKind::Opaque,
             _ => return Err(RpcError::Malformed),
         };
         let mut name = String::new();
         reader.each_field(|index, reader| {
             match (index, &mut kind) {
                 (0, _) => name = reader.field()?.name,
-                (1, Kind::Slice(item)) | (2, Kind::Map(item)) => *item = reader.int()?,
-                (1, Kind::Struct(fields)) => {
+                (1, TypeKind::Slice(item)) | (2, TypeKind::Map(item)) => *item = reader.int()?,
+                (1, TypeKind::Struct(fields)) => {
                     *fields =
                         (0..reader.uint()?).map(|_| reader.field()).collect::<Result<_, _>>()?;
                 }
-                (1, Kind::Map(_)) if reader.int()? == STRING => {}
+                (1, TypeKind::Map(_)) if reader.int()? == STRING => {}
                 _ => return Err(RpcError::Malformed),
             }
             Ok(())
@@ -154,23 +154,23 @@ impl Types {
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (TypeId, &Type)> {
-        self.0.iter().map(|(id, known)| (*id, known))
+        self.0.iter().map(|(id, gob_type)| (*id, gob_type))
     }
 
     /// The id and the fields of the struct with this name.
     pub(super) fn find_struct(&self, name: &str) -> Option<(TypeId, &[Field])> {
-        self.iter().find_map(|(id, known)| match &known.kind {
-            Kind::Struct(fields) if known.name == name => Some((id, &fields[..])),
+        self.iter().find_map(|(id, gob_type)| match &gob_type.kind {
+            TypeKind::Struct(fields) if gob_type.name == name => Some((id, &fields[..])),
             _ => None,
         })
     }
 
     /// Reads a struct, and returns where the value of each field begins. A field that is zero has none.
-    pub(super) fn split<'a>(
+    pub(super) fn split_fields<'a>(
         &self,
         fields: &[Field],
-        reader: &mut Reader<'a>,
-    ) -> Result<Vec<Option<Reader<'a>>>, RpcError> {
+        reader: &mut GobReader<'a>,
+    ) -> Result<Vec<Option<GobReader<'a>>>, RpcError> {
         let mut values = vec![None; fields.len()];
         reader.each_field(|index, reader| {
             *values.get_mut(index).ok_or(RpcError::Malformed)? = Some(*reader);
@@ -183,7 +183,7 @@ impl Types {
     pub(super) fn skip(
         &self,
         id: TypeId,
-        reader: &mut Reader<'_>,
+        reader: &mut GobReader<'_>,
         depth: usize,
     ) -> Result<(), RpcError> {
         let depth = depth.checked_sub(1).ok_or(RpcError::Malformed)?;
@@ -193,15 +193,15 @@ impl Types {
             _ => {}
         }
         match &self.get(id)?.kind {
-            Kind::Opaque => reader.bytes().map(drop),
-            Kind::Slice(item) => {
+            TypeKind::Opaque => reader.bytes().map(drop),
+            TypeKind::Slice(item) => {
                 (0..reader.uint()?).try_for_each(|_| self.skip(*item, reader, depth))
             }
-            Kind::Map(item) => (0..reader.uint()?).try_for_each(|_| {
+            TypeKind::Map(item) => (0..reader.uint()?).try_for_each(|_| {
                 reader.bytes()?;
                 self.skip(*item, reader, depth)
             }),
-            Kind::Struct(fields) => reader.each_field(|index, reader| {
+            TypeKind::Struct(fields) => reader.each_field(|index, reader| {
                 self.skip(fields.get(index).ok_or(RpcError::Malformed)?.id, reader, depth)
             }),
         }
@@ -210,9 +210,9 @@ impl Types {
 
 /// A message that is being written.
 #[derive(Debug, Default)]
-pub(super) struct Writer(pub(super) Vec<u8>);
+pub(super) struct GobWriter(pub(super) Vec<u8>);
 
-impl Writer {
+impl GobWriter {
     pub(super) fn uint(&mut self, value: u64) -> &mut Self {
         let length = (8 - value.leading_zeros() as usize / 8).max(1);
         if value >= 0x80 {
@@ -245,10 +245,10 @@ impl Writer {
 
 /// The definition of a struct with at least one field.
 pub(super) fn define_struct(id: TypeId, name: &str, fields: &[(&str, TypeId)]) -> Vec<u8> {
-    let field = |out: &mut Writer, name: &str, id| {
+    let field = |out: &mut GobWriter, name: &str, id| {
         out.uint(1).bytes(name.as_bytes()).uint(1).int(id).uint(0);
     };
-    let mut out = Writer::default();
+    let mut out = GobWriter::default();
     field(out.uint(3).uint(1), name, id);
     out.uint(1).uint(fields.len() as u64);
     for (name, id) in fields {

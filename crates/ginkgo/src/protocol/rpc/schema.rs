@@ -21,17 +21,17 @@ pub(super) enum Enumeration {
     /// The values are 2, 4, 8, and so on.
     Bits(&'static [&'static str]),
     /// The values are 1, 2, 3, and so on.
-    Counted(&'static [&'static str]),
+    Sequential(&'static [&'static str]),
 }
 
 impl Enumeration {
     /// The enumeration of an unsigned field with this name.
-    pub(super) fn from_field(name: &str) -> Option<Self> {
+    pub(super) fn from_field_name(name: &str) -> Option<Self> {
         Some(match name {
             "State" => Self::Bits(STATES),
             "SpecEventType" => Self::Bits(SpecEventType::WORDS),
-            "FailureNodeContext" => Self::Counted(FailureContext::WORDS),
-            "Visibility" => Self::Counted(EntryVisibility::WORDS),
+            "FailureNodeContext" => Self::Sequential(FailureContext::WORDS),
+            "Visibility" => Self::Sequential(EntryVisibility::WORDS),
             _ if name.ends_with("NodeType") => Self::Bits(NodeType::WORDS),
             _ => return None,
         })
@@ -39,17 +39,17 @@ impl Enumeration {
 
     /// Each value with its word.
     pub(super) fn values(self) -> impl Iterator<Item = (u64, &'static str)> {
-        let (Self::Bits(words) | Self::Counted(words)) = self;
-        (1..).zip(words).map(move |(place, word)| match self {
-            Self::Bits(_) => (1 << place, *word),
-            Self::Counted(_) => (place, *word),
+        let (Self::Bits(names) | Self::Sequential(names)) = self;
+        (1..).zip(names).map(move |(position, name)| match self {
+            Self::Bits(_) => (1 << position, *name),
+            Self::Sequential(_) => (position, *name),
         })
     }
 }
 
-/// Whether the JSON of the struct `owner` leaves this field out if it is empty.
-pub(super) fn omits_empty(owner: &str, field: &str) -> bool {
-    match owner {
+/// Whether the JSON of the struct `struct_name` leaves this field out if it is empty.
+pub(super) fn omits_empty_field(struct_name: &str, field: &str) -> bool {
+    match struct_name {
         "CodeLocation" | "TimelineLocation" | "ProgressReport" => true,
         "Failure" => field != "Message",
         "SpecEvent" => field != "SpecEventType",

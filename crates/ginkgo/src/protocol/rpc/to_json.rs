@@ -7,23 +7,25 @@ use std::io::Write as _;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 
 use super::RpcError;
-use super::gob::{BOOL, BYTES, Field, INT, Kind, MAX_DEPTH, Reader, STRING, TypeId, Types, UINT};
-use super::schema::{Enumeration, NEWER_FIELDS, omits_empty};
-use crate::protocol::{Body, Received};
+use super::gob::{
+    BOOL, BYTES, Field, GobReader, INT, MAX_DEPTH, STRING, TypeId, TypeKind, TypeRegistry, UINT,
+};
+use super::schema::{Enumeration, NEWER_FIELDS, omits_empty_field};
+use crate::protocol::{Body, ReceivedBody};
 use crate::report::GoTime;
 
 /// How much JSON is collected before the body gets it.
 const CHUNK_BYTES: usize = 64 << 10;
 
 /// The zero value of every type: a number 0, a length of 0, or the end of a struct.
-const ZERO: Reader<'static> = Reader(&[0]);
+const ZERO: GobReader<'static> = GobReader(&[0]);
 
 /// The value of `types.NodeTypeIt`.
 const NODE_TYPE_IT: u64 = 4;
 
 /// Writes the JSON of one value into a body, which cuts it if it is too large.
 pub(super) struct JsonWriter<'a> {
-    types: &'a Types,
+    types: &'a TypeRegistry,
     has_newer_fields: bool,
     /// Whether the report of a suite is written without its specs.
     pub(super) omits_specs: bool,
@@ -32,11 +34,15 @@ pub(super) struct JsonWriter<'a> {
 }
 
 impl<'a> JsonWriter<'a> {
-    pub(super) fn new(types: &'a Types, has_newer_fields: bool, body: Body) -> Self {
+    pub(super) fn new(types: &'a TypeRegistry, has_newer_fields: bool, body: Body) -> Self {
         Self { types, has_newer_fields, omits_specs: false, chunk: Vec::with_capacity(2048), body }
     }
 
-    pub(super) fn write(mut self, id: TypeId, mut value: Reader<'_>) -> Result<Received, RpcError> {
+    pub(super) fn write(
+        mut self,
+        id: TypeId,
+        mut value: GobReader<'_>,
+    ) -> Result<ReceivedBody, RpcError> {
         // This limits the depth of the recursion below.
         self.types.skip(id, &mut { value }, MAX_DEPTH)?;
         // The only number that Ginkgo sends by itself is a state.
@@ -45,7 +51,12 @@ impl<'a> JsonWriter<'a> {
         Ok(self.body.finish())
     }
 
-    fn value(&mut self, id: TypeId, field: &str, reader: &mut Reader<'_>) -> Result<(), RpcError> {
+    fn value(
+        &mut self,
+        id: TypeId,
+        field: &str,
+        reader: &mut GobReader<'_>,
+    ) -> Result<(), RpcError> {
         match id {
             BOOL => self.display(reader.uint()? != 0),
             INT => self.display(reader.int()?),
@@ -56,21 +67,23 @@ impl<'a> JsonWriter<'a> {
                 bytes => self.string(BASE64_STANDARD.encode(bytes).as_bytes()),
             },
             _ => {
-                let known = self.types.get(id)?;
-                match &known.kind {
-                    Kind::Struct(fields) => self.object(&known.name, fields, reader),
-                    Kind::Slice(item) => self.list(*item, reader),
-                    Kind::Map(item) => self.map(*item, reader),
-                    Kind::Opaque => self.opaque(&known.name, reader.bytes()?),
+                let gob_type = self.types.get(id)?;
+                match &gob_type.kind {
+                    TypeKind::Struct(fields) => self.object(&gob_type.name, fields, reader),
+                    TypeKind::Slice(item) => self.list(*item, reader),
+                    TypeKind::Map(item) => self.map(*item, reader),
+                    TypeKind::Opaque => self.opaque(&gob_type.name, reader.bytes()?),
                 }
             }
         }
     }
 
     fn unsigned(&mut self, field: &str, number: u64) -> Result<(), RpcError> {
-        let Some(enumeration) = Enumeration::from_field(field) else { return self.display(number) };
+        let Some(enumeration) = Enumeration::from_field_name(field) else {
+            return self.display(number);
+        };
         match enumeration.values().find(|(value, _)| *value == number) {
-            Some((_, word)) => self.string(word.as_bytes()),
+            Some((_, name)) => self.string(name.as_bytes()),
             // A state that a later Ginkgo has added may be a failure.
             None if field == "State" && number != 0 => Err(RpcError::Malformed),
             None => self.raw(b"null"),
@@ -90,7 +103,7 @@ impl<'a> JsonWriter<'a> {
         }
     }
 
-    fn list(&mut self, item: TypeId, reader: &mut Reader<'_>) -> Result<(), RpcError> {
+    fn list(&mut self, item: TypeId, reader: &mut GobReader<'_>) -> Result<(), RpcError> {
         self.chunk.push(b'[');
         for index in 0..reader.uint()? {
             self.chunk.extend((index > 0).then_some(b','));
@@ -100,7 +113,7 @@ impl<'a> JsonWriter<'a> {
     }
 
     /// Go's JSON sorts the keys of a map.
-    fn map(&mut self, item: TypeId, reader: &mut Reader<'_>) -> Result<(), RpcError> {
+    fn map(&mut self, item: TypeId, reader: &mut GobReader<'_>) -> Result<(), RpcError> {
         let mut entries = BTreeMap::new();
         for _ in 0..reader.uint()? {
             entries.insert(reader.bytes()?, *reader);
@@ -116,23 +129,25 @@ impl<'a> JsonWriter<'a> {
 
     fn object(
         &mut self,
-        owner: &str,
+        struct_name: &str,
         fields: &[Field],
-        reader: &mut Reader<'_>,
+        reader: &mut GobReader<'_>,
     ) -> Result<(), RpcError> {
-        let mut members = Vec::from_iter(fields.iter().zip(self.types.split(fields, reader)?));
-        let is_spec = owner == "SpecReport" && self.arrange_spec_report(&mut members);
+        let mut members =
+            Vec::from_iter(fields.iter().zip(self.types.split_fields(fields, reader)?));
+        let is_spec = struct_name == "SpecReport" && self.arrange_spec_report(&mut members);
         self.chunk.push(b'{');
         let mut is_first = true;
         for (Field { name, id }, value) in members {
-            let missing = value.is_none().then(|| self.types.get(*id).map(|known| &known.kind));
-            let is_null = match missing {
+            let missing_field_kind =
+                value.is_none().then(|| self.types.get(*id).map(|gob_type| &gob_type.kind));
+            let is_null = match missing_field_kind {
                 None if self.omits_specs && name == "SpecReports" => true,
-                None | Some(Ok(Kind::Opaque)) => false,
-                Some(_) if omits_empty(owner, name) => continue,
+                None | Some(Ok(TypeKind::Opaque)) => false,
+                Some(_) if omits_empty_field(struct_name, name) => continue,
                 // Gob does not tell an empty list from none. Ginkgo makes empty ones for specs and for the suite's labels.
-                Some(Ok(Kind::Slice(_))) => !is_spec && !name.starts_with("Suite"),
-                Some(Ok(Kind::Map(_) | Kind::Struct(_))) => true,
+                Some(Ok(TypeKind::Slice(_))) => !is_spec && !name.starts_with("Suite"),
+                Some(Ok(TypeKind::Map(_) | TypeKind::Struct(_))) => true,
                 Some(Err(_)) => false,
             };
             self.key(std::mem::take(&mut is_first), name.as_bytes())?;
@@ -146,7 +161,7 @@ impl<'a> JsonWriter<'a> {
     }
 
     /// Chooses and orders the fields as `SpecReport.MarshalJSON` does. Returns whether the report is that of an `It`.
-    fn arrange_spec_report(&self, members: &mut Vec<(&Field, Option<Reader<'_>>)>) -> bool {
+    fn arrange_spec_report(&self, members: &mut Vec<(&Field, Option<GobReader<'_>>)>) -> bool {
         let position = |name: &str| members.iter().position(|(field, _)| field.name == name);
         let node_type = position("LeafNodeType").and_then(|index| members[index].1?.uint().ok());
         if let Some((state, start)) = position("State").zip(position("StartTime"))
@@ -177,7 +192,7 @@ impl<'a> JsonWriter<'a> {
             return self.raw(bytes).map(|()| self.chunk.push(b'"'));
         }
         for part in bytes.utf8_chunks() {
-            let (text, mut done) = (part.valid(), 0);
+            let (text, mut written) = (part.valid(), 0);
             for (index, character) in text.char_indices() {
                 let letter = match character {
                     '"' | '\\' => character,
@@ -189,14 +204,14 @@ impl<'a> JsonWriter<'a> {
                     '\0'..' ' | '<' | '>' | '&' | '\u{2028}' | '\u{2029}' => 'u',
                     _ => continue,
                 };
-                self.raw(&text.as_bytes()[done..index])?;
+                self.raw(&text.as_bytes()[written..index])?;
                 self.chunk.extend([b'\\', letter as u8]);
                 if letter == 'u' {
                     self.display(format_args!("{:04x}", u32::from(character)))?;
                 }
-                done = index + character.len_utf8();
+                written = index + character.len_utf8();
             }
-            self.raw(&text.as_bytes()[done..])?;
+            self.raw(&text.as_bytes()[written..])?;
             part.invalid().iter().try_for_each(|_| self.raw(br"\ufffd"))?;
         }
         self.raw(b"\"")

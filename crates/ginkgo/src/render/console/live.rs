@@ -2,7 +2,9 @@
 
 use std::borrow::Cow;
 
-use super::{Settings, Verbosity, print_end, print_header, print_spec, summary_line};
+use super::{
+    Settings, Verbosity, failure_summary_line, print_header, print_spec, print_suite_result,
+};
 use crate::render::printer::Printer;
 use crate::render::{Dialect, Palette, RenderError, ReportSource, progress};
 use crate::report::{ProgressReport, SpecReport, SuiteHeader, duration};
@@ -36,10 +38,10 @@ impl Console {
         settings: Settings,
         palette: Palette,
     ) -> Result<Self, RenderError> {
-        let mut out = Printer::new(Vec::new()).with(settings);
+        let mut out = Printer::new(Vec::new()).with_settings(settings);
         out.palette = palette;
         if settings.verbosity == Verbosity::Succinct {
-            out.run_on(0, succinct_header(suite, palette))?;
+            out.write_inline(0, succinct_header(suite, palette))?;
         } else {
             print_header(&mut out, suite, dialect)?;
         }
@@ -53,21 +55,23 @@ impl Console {
     pub fn spec(&mut self, json: &[u8]) -> Result<(), RenderError> {
         let spec =
             SpecReport::parse(json).map_err(|source| RenderError::Spec { index: 0, source })?;
-        self.failures.extend(summary_line(&spec, self.dialect, self.out.palette));
+        self.failures.extend(failure_summary_line(&spec, self.dialect, self.out.palette));
         print_spec(&mut self.out, &spec, self.dialect)
     }
 
     /// Adds the progress report of a spec that still runs. One that was dropped for its size shows nothing.
     #[doc(hidden)]
-    pub fn progress(&mut self, json: &[u8]) -> Result<(), RenderError> {
+    pub fn add_progress_report(&mut self, json: &[u8]) -> Result<(), RenderError> {
         #[derive(serde::Deserialize)]
-        struct Sent {
+        struct ProgressMessage {
             #[serde(rename = "ParallelProcess", default)]
             process: u32,
             #[serde(flatten)]
             report: ProgressReport,
         }
-        let Ok(Sent { process, report }) = serde_json::from_slice(json) else { return Ok(()) };
+        let Ok(ProgressMessage { process, report }) = serde_json::from_slice(json) else {
+            return Ok(());
+        };
         Ok(progress::print_live(&mut self.out, &report, process)?)
     }
 
@@ -79,20 +83,21 @@ impl Console {
         let suite = source.suite();
         if self.out.settings.verbosity == Verbosity::Succinct && suite.suite_succeeded {
             let success = self.out.palette.paint("green", "SUCCESS!");
-            self.out.run_on(0, format!(" {success} {} ", duration::display(suite.run_time)))?;
+            self.out
+                .write_inline(0, format!(" {success} {} ", duration::display(suite.run_time)))?;
         } else {
-            print_end(&mut self.out, &self.failures, source)?;
+            print_suite_result(&mut self.out, &self.failures, source)?;
         }
-        Ok(self.out.run_on(0, "\n")?)
+        Ok(self.out.write_inline(0, "\n")?)
     }
 
-    /// Takes what was added. All of it goes through `as_text`, except for Ginkgo's own commands to GitHub.
-    pub fn take(&mut self, as_text: impl Fn(&str) -> Cow<'_, str>) -> String {
-        let (bytes, commands) = self.out.take();
-        let (mut text, mut done) = (String::new(), 0);
+    /// Takes what was added. All of it goes through `escape`, except for Ginkgo's own commands to GitHub.
+    pub fn take(&mut self, escape: impl Fn(&str) -> Cow<'_, str>) -> String {
+        let (bytes, commands) = self.out.take_output();
+        let (mut text, mut copied) = (String::new(), 0);
         for command in commands.into_iter().chain(std::iter::once(bytes.len()..bytes.len())) {
-            text += &as_text(&String::from_utf8_lossy(&bytes[done..command.start]));
-            done = command.end;
+            text += &escape(&String::from_utf8_lossy(&bytes[copied..command.start]));
+            copied = command.end;
             text += &String::from_utf8_lossy(&bytes[command]);
         }
         text

@@ -30,7 +30,7 @@ fn every_field_can_be_the_large_one() {
     let step = json!({"SpecEventType": "By", "Message": "one of many steps"});
     let stack = json!([{"Stack": many(json!({"Function": "calls itself again"}))}]);
     for (key, value, named) in [
-        (WRITER, json!(long), "in the middle of CapturedGinkgoWriterOutput"),
+        (WRITER_OUTPUT_FIELD, json!(long), "in the middle of CapturedGinkgoWriterOutput"),
         ("CapturedStdOutErr", json!(long), "in the middle of CapturedStdOutErr"),
         ("Failure", json!({"Message": long}), "in the middle of Failure.Message"),
         ("Failure", json!({"ForwardedPanic": long}), "of Failure.ForwardedPanic"),
@@ -58,7 +58,7 @@ fn steps_stay_with_their_output() {
     let output = format!("one|two{middle}three|four");
     let step = |offset: usize| json!({"TimelineLocation": {"Offset": offset}});
     let steps = [step(4), step(middle.len() / 2), step(output.len() - 4)];
-    let spec = json!({WRITER: output, "SpecEvents": steps}).to_string();
+    let spec = json!({WRITER_OUTPUT_FIELD: output, "SpecEvents": steps}).to_string();
     let spec = spec.replace('<', "\\u003c").replace('ä', "\\u00e4");
     let spec = SpecReport::parse(&cut(Cutter::of_spec(LIMIT), spec.as_bytes(), 77)).unwrap();
     let around = |step: usize| {
@@ -98,11 +98,11 @@ fn the_report_of_a_suite_keeps_its_specs() {
 }
 
 #[test]
-fn what_is_no_report_does_not_grow_without_end() {
+fn memory_is_bounded_for_input_that_is_not_a_report() {
     for piece in ["1", "[", "\"key\":1,"] {
         let mut cutter = Cutter::of_spec(LIMIT);
         let bytes = format!("{{{}", piece.repeat(LIMIT));
-        assert_eq!(cutter.push(bytes.as_bytes()), Err(Uncuttable), "{piece}");
+        assert_eq!(cutter.push(bytes.as_bytes()), Err(TruncationError), "{piece}");
     }
 }
 

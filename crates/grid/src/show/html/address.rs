@@ -7,9 +7,9 @@ pub fn address(from: &str, to: &str) -> String {
         path.split('/').filter(|part| !part.is_empty()).map(str::to_owned).collect()
     };
     let (from, to) = (parts(from), parts(to));
-    let same = from.iter().zip(&to).take_while(|(a, b)| a == b).count();
-    let up = std::iter::repeat_n("..".to_owned(), from.len() - same);
-    up.chain(to[same..].iter().map(|part| encoded(part))).collect::<Vec<_>>().join("/")
+    let common_len = from.iter().zip(&to).take_while(|(a, b)| a == b).count();
+    let up = std::iter::repeat_n("..".to_owned(), from.len() - common_len);
+    up.chain(to[common_len..].iter().map(|part| encoded(part))).collect::<Vec<_>>().join("/")
 }
 
 /// A text as a part of an address.
@@ -23,7 +23,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pages_find_each_other() {
+    fn urls_between_pages_are_relative() {
         for (from, to, expected) in [
             ("/ci", "/ci/results/r 1/index.html", "results/r%201/index.html"),
             ("/ci/pages/", "/ci/results/r#1/index.html", "../results/r%231/index.html"),

@@ -1,19 +1,19 @@
 //! The HTML table of the history: a row for each test, and a column for each run.
 
 use super::*;
-use crate::digest::TestNews;
+use crate::digest::TestDigest;
 
 /// In so many of the newest runs, each result has a cell of its own.
-const SINGLE: usize = 30;
+const UNMERGED_RUNS: usize = 30;
 
 /// How many specs of a target get a row only because they have stopped running.
 const MAX_STOPPED_ROWS: usize = 100;
 
 /// The tests of all targets that did not always pass, and the durations of the others.
-pub(super) fn tests(grid: &Grid<'_>, all: &News, link: Link<'_>) -> Markup {
-    let mut targets = Vec::from_iter(grid.series.iter().zip(&all.digest.targets).enumerate());
+pub(super) fn render_test_tables(grid: &Grid<'_>, report: &GateReport, link: Link<'_>) -> Markup {
+    let mut targets = Vec::from_iter(grid.series.iter().zip(&report.digest.targets).enumerate());
     targets.sort_by_key(|(_, (series, _))| {
-        (all.objections_to(&series.name).next().is_none(), series.is_stale)
+        (report.blockers_for(&series.name).next().is_none(), series.is_stale)
     });
     html! {
         (filter("test", "Show only tests and targets with", ".tests .test"))
@@ -28,37 +28,36 @@ pub(super) fn tests(grid: &Grid<'_>, all: &News, link: Link<'_>) -> Markup {
                 }
             }
         }
-        @for (at, (series, news)) in targets {
-            @let stopped = all.gaps.stopped_in(&series.name).into_iter().map(|(_, name)| name);
-            (one_target(at, series, all, &news.tests, &stopped.take(MAX_STOPPED_ROWS).collect(), link))
+        @for (index, (series, digest)) in targets {
+            @let stopped = report.gaps.stopped_specs_in(&series.name).into_iter().map(|(_, name)| name);
+            (target_table(index, series, report, &digest.tests, &stopped.take(MAX_STOPPED_ROWS).collect(), link))
         }
     }
 }
 
-fn one_target(
-    at: usize,
+fn target_table(
+    index: usize,
     series: &Series<'_>,
-    all: &News,
-    news: &[TestNews],
+    report: &GateReport,
+    digests: &[TestDigest],
     stopped: &BTreeSet<&str>,
     link: Link<'_>,
 ) -> Markup {
-    let objections = || all.objections_to(&series.name);
-    let gating = BTreeSet::from_iter(
-        objections().flat_map(|objection| &objection.tests).map(String::as_str),
-    );
-    let is_unknown = objections().any(|objection| objection.verdict == Verdict::Unknown);
-    let kind = |row: &Row<'_>| news.iter().find(|entry| entry.test == row.name);
+    let blockers = || report.blockers_for(&series.name);
+    let tests_failing_gate =
+        BTreeSet::from_iter(blockers().flat_map(|blocker| &blocker.tests).map(String::as_str));
+    let is_unknown = blockers().any(|blocker| blocker.verdict == Verdict::Unknown);
+    let kind = |row: &Row<'_>| digests.iter().find(|entry| entry.test == row.name);
     // In a broken run almost every test fails, and none of that counts.
     let has_failed = |row: &&Row<'_>| {
-        let mut runs = series.runs.iter().enumerate().filter(|(_, run)| run.counts());
-        runs.any(|(at, _)| row.sign(at) > Sign::Passed)
+        let mut runs = series.runs.iter().enumerate().filter(|(_, run)| run.is_counted());
+        runs.any(|(index, _)| row.outcome_at(index) > CellOutcome::Passed)
     };
-    let (mut shown, steady): (Vec<&Row<'_>>, Vec<&Row<'_>>) =
+    let (mut shown, never_failed): (Vec<&Row<'_>>, Vec<&Row<'_>>) =
         series.tests.iter().partition(|row| has_failed(row) || stopped.contains(row.name));
     shown.sort_by_key(|row| {
         let kind = kind(row).map_or(u8::MAX, |entry| entry.kind as u8);
-        (!gating.contains(row.name), kind, std::cmp::Reverse(row.flakes), row.name)
+        (!tests_failing_gate.contains(row.name), kind, std::cmp::Reverse(row.flakes), row.name)
     });
     let runs = &series.runs[..series.runs.len().min(MAX_RUNS)];
     let dates: Vec<String> = runs.iter().map(|run| date(run.column.started)).collect();
@@ -68,24 +67,24 @@ fn one_target(
     let rows = html! {
         tr class=[is_unknown.then_some("gate")] {
             th scope="row" { "Whole run" }
-            td { (series.good()) " of " (series.ended()) " good" (gate_mark(is_unknown)) }
+            td { (series.good_run_count()) " of " (series.ended_run_count()) " good" (gate_mark(is_unknown)) }
             td {}
-            @for run in runs { (whole_run(run, link)) }
+            @for run in runs { (run_state_cell(run, link)) }
         }
-        @for row in &shown { (test(at, series, row, (kind(row), stopped.contains(row.name), gating.contains(row.name)), runs, link)) }
+        @for row in &shown { (test_row(index, series, row, (kind(row), stopped.contains(row.name), tests_failing_gate.contains(row.name)), runs, link)) }
     };
     let labels: Vec<String> =
         series.labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
-    let always = format!("{} never failed", count(steady.len(), "test"));
+    let summary = format!("{} never failed", count(never_failed.len(), "test"));
     html! {
         div.tests data-group={ (visible(&series.name)) " " (visible(&labels.join(" "))) } {
-            h3 id={ "target-" (at) } tabindex="-1" {
+            h3 id={ "target-" (index) } tabindex="-1" {
                 (visible(&series.name)) " " span.muted { (visible(&labels.join(" "))) }
-                @if all.retired.contains(&series.name) { " " (badge(Look::Missing, "retired")) }
+                @if report.retired_targets.contains(&series.name) { " " (badge(CellState::Missing, "retired")) }
             }
             (table(&format!("Tests of {} that did not always pass", series.name), &columns, &rows))
-            @if !steady.is_empty() {
-                (more(&always, &passing(series, &steady)))
+            @if !never_failed.is_empty() {
+                (more(&summary, &never_failed_table(series, &never_failed)))
             }
         }
     }
@@ -96,12 +95,12 @@ fn gate_mark(fails_gate: bool) -> Markup {
 }
 
 /// The tests that never failed. Their durations can still tell something.
-fn passing(series: &Series<'_>, tests: &[&Row<'_>]) -> Markup {
+fn never_failed_table(series: &Series<'_>, tests: &[&Row<'_>]) -> Markup {
     let rows = html! {
         @for row in tests {
             tr.test data-sig=(sig(row.name)) data-seconds=(newest_seconds(series, row)) {
                 th scope="row" data-find { (visible(row.name)) }
-                td { (durations(seconds(series, row).take(FEW_POINTS))) }
+                td { (duration_sparkline(seconds(series, row).take(SHORT_SPARKLINE_POINTS))) }
             }
         }
     };
@@ -118,89 +117,90 @@ fn newest_seconds(series: &Series<'_>, row: &Row<'_>) -> String {
     format!("{:.3}", seconds(series, row).flatten().next().unwrap_or_default())
 }
 
-fn whole_run(run: &Head<'_>, link: Link<'_>) -> Markup {
-    let look = match run.state {
-        RunState::Running => Look::Running,
-        RunState::Good => Look::Passed,
-        RunState::Failed => Look::Failed,
-        RunState::Incomplete(_) if run.ended_failed() => Look::Failed,
-        RunState::Incomplete(_) => Look::Interrupted,
-        RunState::Broken(_) => Look::Lost,
+fn run_state_cell(run: &ColumnHeader<'_>, link: Link<'_>) -> Markup {
+    let state = match run.state {
+        RunState::Running => CellState::Running,
+        RunState::Good => CellState::Passed,
+        RunState::Failed => CellState::Failed,
+        RunState::Incomplete(_) if run.ended_failed() => CellState::Failed,
+        RunState::Incomplete(_) => CellState::Interrupted,
+        RunState::Broken(_) => CellState::Lost,
     };
-    cell(look, link(run.column, None).as_deref())
+    cell(state, link(run.column, None).as_deref())
 }
 
-fn test(
+fn test_row(
     target: usize,
     series: &Series<'_>,
     row: &Row<'_>,
-    (news, has_stopped, fails_gate): (Option<&TestNews>, bool, bool),
-    runs: &[Head<'_>],
+    (digest, has_stopped, fails_gate): (Option<&TestDigest>, bool, bool),
+    runs: &[ColumnHeader<'_>],
     link: Link<'_>,
 ) -> Markup {
-    let failed = (0..series.runs.len()).filter(|at| row.sign(*at) == Sign::Failed);
-    let failed = failed.filter(|at| series.runs[*at].counts());
+    let failed =
+        (0..series.runs.len()).filter(|index| row.outcome_at(*index) == CellOutcome::Failed);
+    let failed = failed.filter(|index| series.runs[*index].is_counted());
     let message =
-        failed.clone().next().and_then(|run| row.kind_of_message(run)).unwrap_or_default();
-    let said = match news {
-        Some(news) if has_stopped => format!("{}; no longer runs", words::test(news)),
-        Some(news) => words::test(news),
+        failed.clone().next().and_then(|run| row.normalized_message(run)).unwrap_or_default();
+    let description = match digest {
+        Some(digest) if has_stopped => format!("{}; no longer runs", words::test(digest)),
+        Some(digest) => words::test(digest),
         None if has_stopped => "no longer runs".to_owned(),
         None if row.flakes == 0 => "failed in earlier runs".to_owned(),
         None => format!("failed {} of {} times", row.flakes, row.results),
     };
-    let share = 100.0 * row.flakes as f64 / row.results.max(1) as f64;
-    let look = match news.map(|entry| entry.kind) {
-        _ if fails_gate => Look::Failed,
-        Some(Kind::Failing) if !series.is_stale => Look::Failed,
-        Some(Kind::New | Kind::Flaky) => Look::Flaky,
-        Some(Kind::Mended) => Look::Passed,
-        Some(Kind::Failing | Kind::Old | Kind::Known) => Look::Skipped,
-        None => Look::Missing,
+    let flake_percent = 100.0 * row.flakes as f64 / row.results.max(1) as f64;
+    let state = match digest.map(|entry| entry.kind) {
+        _ if fails_gate => CellState::Failed,
+        Some(Kind::Failing) if !series.is_stale => CellState::Failed,
+        Some(Kind::New | Kind::Flaky) => CellState::Flaky,
+        Some(Kind::Mended) => CellState::Passed,
+        Some(Kind::Failing | Kind::Old | Kind::Known) => CellState::Skipped,
+        None => CellState::Missing,
     };
     html! {
-        tr.test.gate[fails_gate] id={ "test-" (target) "-" (place(series, row.name).unwrap_or_default()) }
+        tr.test.gate[fails_gate] id={ "test-" (target) "-" (row_index(series, row.name).unwrap_or_default()) }
             data-failures=(failed.clone().count()) data-sig=(sig(row.name)) data-message=(visible(message))
-            data-flakes=(format!("{share:.1}")) data-seconds=(newest_seconds(series, row))
+            data-flakes=(format!("{flake_percent:.1}")) data-seconds=(newest_seconds(series, row))
         {
             th scope="row" data-find { (visible(row.name)) }
-            td data-find { (badge(look, &said)) (gate_mark(fails_gate)) }
-            td { (durations(seconds(series, row))) }
-            (results(row, runs, link))
+            td data-find { (badge(state, &description)) (gate_mark(fails_gate)) }
+            td { (duration_sparkline(seconds(series, row))) }
+            (result_cells(row, runs, link))
         }
     }
 }
 
 /// The results of a test. In older runs, equal ones side by side are one wide cell, unless they have a link: that
 /// keeps the page of a long history small.
-fn results(row: &Row<'_>, runs: &[Head<'_>], link: Link<'_>) -> Markup {
-    let look = |sign| match sign {
-        Sign::Nothing => Look::Missing,
-        Sign::Skipped => Look::Skipped,
-        Sign::Interrupted => Look::Interrupted,
-        Sign::Passed => Look::Passed,
-        Sign::Retried => Look::Flaky,
-        Sign::Failed => Look::Failed,
+fn result_cells(row: &Row<'_>, runs: &[ColumnHeader<'_>], link: Link<'_>) -> Markup {
+    let state = |outcome| match outcome {
+        CellOutcome::Nothing => CellState::Missing,
+        CellOutcome::Skipped => CellState::Skipped,
+        CellOutcome::Interrupted => CellState::Interrupted,
+        CellOutcome::Passed => CellState::Passed,
+        CellOutcome::Retried => CellState::Flaky,
+        CellOutcome::Failed => CellState::Failed,
     };
-    let signs: Vec<Sign> = row.signs().take(runs.len()).collect();
-    let mut at = 0;
-    let (newest, older) = signs.split_at(signs.len().min(SINGLE));
-    let older = older.chunk_by(|a, b| a == b && *a != Sign::Failed);
+    let outcomes: Vec<CellOutcome> = row.outcomes().take(runs.len()).collect();
+    let mut index = 0;
+    let (newest, older) = outcomes.split_at(outcomes.len().min(UNMERGED_RUNS));
+    let older = older.chunk_by(|a, b| a == b && *a != CellOutcome::Failed);
     let parts = newest.chunks(1).chain(older).map(|part| {
-        let from = at;
-        at += part.len();
+        let from = index;
+        index += part.len();
         (from, part)
     });
     html! {
         @for (from, part) in parts {
             @match part {
-                [Sign::Failed] => {
-                    @let look = if runs[from].counts() { Look::Failed } else { Look::Lost };
-                    (cell(look, link(runs[from].column, Some(row.name)).as_deref()))
+                [CellOutcome::Failed] => {
+                    @let state = if runs[from].is_counted() { CellState::Failed } else { CellState::Lost };
+                    (cell(state, link(runs[from].column, Some(row.name)).as_deref()))
                 }
-                [sign] => (cell(look(*sign), None)),
-                _ => td class=(look(part[0]).class()) colspan=(part.len()) {
-                    i { (look(part[0]).word()) " " (words::times(part.len())) }
+                [outcome] => (cell(state(*outcome), None)),
+                _ => td class=(state(part[0]).class()) colspan=(part.len()) {
+                    i { (state(part[0]).word()) " " (words::times(part.len())) }
                 },
             }
         }

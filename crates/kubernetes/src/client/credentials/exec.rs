@@ -14,17 +14,17 @@ use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::process::{Child, Command};
 use tokio::time::{Instant, sleep_until};
 
-use super::prompt::Prompt;
-use super::{Credentials, Source};
+use super::prompt::LoginPrompt;
+use super::{CredentialSource, Credentials};
 use crate::client::error::ClusterError;
-use crate::client::input::ANSWER_BYTES;
+use crate::client::input::MAX_RESPONSE_BYTES;
 use crate::client::redact::redact;
-use crate::client::tls::Identity;
+use crate::client::tls::ClientIdentity;
 
-const GROUP: &str = "client.authentication.k8s.io/";
+const API_GROUP_PREFIX: &str = "client.authentication.k8s.io/";
 
 /// How many times as long as usual a plugin may take that has asked the user to open an address.
-const PROMPT_PATIENCE: u32 = 5;
+const LOGIN_TIMEOUT_FACTOR: u32 = 5;
 
 /// How long to wait for the rest of a failed plugin's message. A browser that it has started may keep the pipe open.
 const STDERR_TIMEOUT: Duration = Duration::from_secs(2);
@@ -37,7 +37,7 @@ enum PluginError {
     #[error("needs a terminal (`interactiveMode: Always`), but a worker has none")]
     Interactive,
     #[error(
-        "has an `apiVersion` that kubectl has refused since v1.24, expected {GROUP}v1 or v1beta1"
+        "has an `apiVersion` that kubectl has refused since v1.24, expected {API_GROUP_PREFIX}v1 or v1beta1"
     )]
     OldApiVersion,
     #[error("printed {0}")]
@@ -61,8 +61,8 @@ struct Status {
     client_key_data: Option<String>,
 }
 
-pub(super) async fn ask(
-    source: &Source<'_>,
+pub(super) async fn fetch(
+    source: &CredentialSource<'_>,
     exec: &ExecConfig,
 ) -> Result<Credentials, ClusterError> {
     let name = exec.command.clone().unwrap_or_default();
@@ -72,106 +72,108 @@ pub(super) async fn ask(
         reason,
         stderr,
     };
-    check(exec).map_err(|error| failed(error.to_string(), String::new()))?;
+    validate_config(exec).map_err(|error| failed(error.to_string(), String::new()))?;
     let child = command(source, exec)?.spawn().map_err(|error| {
         let hint = exec.install_hint.as_deref().unwrap_or_default();
         failed(format!("cannot be started ({error})"), redact(hint, []))
     })?;
     let label = format!("cluster {}: `{name}`", source.cluster);
-    let mut prompt = Prompt::new(label, secrets(exec), source.awaits_login);
-    let reason = match output(child, source.timeout, &mut prompt).await {
+    let mut prompt = LoginPrompt::new(label, secrets(exec), source.awaits_login);
+    let reason = match wait_with_output(child, source.timeout, &mut prompt).await {
         Ok((status, stdout)) if status.success() => {
-            let read =
-                read(source, &stdout).map_err(|error| failed(error.to_string(), String::new()));
-            return Ok(Credentials { needed_login: prompt.awaits_login(), ..read? });
+            let parsed = parse_credentials(source, &stdout)
+                .map_err(|error| failed(error.to_string(), String::new()));
+            return Ok(Credentials { needed_login: prompt.awaits_login(), ..parsed? });
         }
         Ok((status, _)) => format!("failed ({status})"),
         Err(error) if error.kind() == io::ErrorKind::TimedOut => error.to_string(),
         Err(error) => return Err(failed(format!("failed ({error})"), String::new())),
     };
-    Err(failed(reason, prompt.last_words()))
+    Err(failed(reason, prompt.stderr_tail()))
 }
 
 /// Waits for the end of a plugin, and returns its standard output. A plugin that prints too much is killed.
-async fn output(
+async fn wait_with_output(
     mut child: Child,
     timeout: Duration,
-    prompt: &mut Prompt<'_>,
+    prompt: &mut LoginPrompt<'_>,
 ) -> io::Result<(ExitStatus, Vec<u8>)> {
-    let (begun, stdout) = (Instant::now(), child.stdout.take());
-    let mut stderr = child.stderr.take().expect("it is piped").take(ANSWER_BYTES as u64 + 1);
-    let mut ended = std::pin::pin!(async {
-        let stdout = printed(stdout).await?;
+    let (started_at, stdout) = (Instant::now(), child.stdout.take());
+    let mut stderr = child.stderr.take().expect("it is piped").take(MAX_RESPONSE_BYTES as u64 + 1);
+    let mut exit = std::pin::pin!(async {
+        let stdout = read_limited(stdout).await?;
         io::Result::Ok((child.wait().await?, stdout))
     });
-    let mut is_open = true;
+    let mut stderr_is_open = true;
     loop {
-        let (limit, due) =
-            (if prompt.has_address() { timeout * PROMPT_PATIENCE } else { timeout }, prompt.due());
+        let (limit, prompt_deadline) = (
+            if prompt.has_login_url() { timeout * LOGIN_TIMEOUT_FACTOR } else { timeout },
+            prompt.next_deadline(),
+        );
         tokio::select! {
             biased;
-            () = sleep_until(due.unwrap_or(begun)), if due.is_some() => prompt.advance(),
-            read = stderr.read_buf(&mut prompt.bytes), if is_open => {
-                is_open = read? > 0;
-                check_size(&prompt.bytes)?;
+            () = sleep_until(prompt_deadline.unwrap_or(started_at)), if prompt_deadline.is_some() => prompt.advance(),
+            read = stderr.read_buf(&mut prompt.stderr), if stderr_is_open => {
+                stderr_is_open = read? > 0;
+                check_size(&prompt.stderr)?;
                 prompt.note_output();
             }
-            ended = &mut ended => {
-                let (status, stdout) = ended?;
+            exit = &mut exit => {
+                let (status, stdout) = exit?;
                 if !status.success() {
-                    let rest = async { while let Ok(1..) = stderr.read_buf(&mut prompt.bytes).await {} };
-                    let _ = tokio::time::timeout(STDERR_TIMEOUT, rest).await;
+                    let drain_stderr = async { while let Ok(1..) = stderr.read_buf(&mut prompt.stderr).await {} };
+                    let _ = tokio::time::timeout(STDERR_TIMEOUT, drain_stderr).await;
                 }
                 return Ok((status, stdout));
             }
-            () = sleep_until(begun + limit) => {
-                let what = format!("gave no credentials within {} s", limit.as_secs_f64());
-                return Err(io::Error::new(io::ErrorKind::TimedOut, what));
+            () = sleep_until(started_at + limit) => {
+                let message = format!("gave no credentials within {} s", limit.as_secs_f64());
+                return Err(io::Error::new(io::ErrorKind::TimedOut, message));
             }
         }
     }
 }
 
-async fn printed(pipe: Option<impl AsyncRead + Unpin>) -> io::Result<Vec<u8>> {
+async fn read_limited(pipe: Option<impl AsyncRead + Unpin>) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     if let Some(pipe) = pipe {
-        pipe.take(ANSWER_BYTES as u64 + 1).read_to_end(&mut bytes).await?;
+        pipe.take(MAX_RESPONSE_BYTES as u64 + 1).read_to_end(&mut bytes).await?;
     }
     check_size(&bytes).map(|()| bytes)
 }
 
 fn check_size(bytes: &[u8]) -> io::Result<()> {
-    if bytes.len() > ANSWER_BYTES {
-        let most = ANSWER_BYTES >> 20;
-        return Err(io::Error::other(format!("it printed more than the limit of {most} MiB")));
+    if bytes.len() > MAX_RESPONSE_BYTES {
+        let limit_mib = MAX_RESPONSE_BYTES >> 20;
+        return Err(io::Error::other(format!("it printed more than the limit of {limit_mib} MiB")));
     }
     Ok(())
 }
 
 /// Refuses what kubectl and the suite would refuse.
-fn check(exec: &ExecConfig) -> Result<(), PluginError> {
+fn validate_config(exec: &ExecConfig) -> Result<(), PluginError> {
     if exec.command.as_deref().unwrap_or_default().is_empty() {
         return Err(PluginError::NoCommand);
     }
     if exec.interactive_mode == Some(ExecInteractiveMode::Always) {
         return Err(PluginError::Interactive);
     }
-    match exec.api_version.as_deref().unwrap_or_default().strip_prefix(GROUP) {
+    match exec.api_version.as_deref().unwrap_or_default().strip_prefix(API_GROUP_PREFIX) {
         Some("v1" | "v1beta1") => Ok(()),
         _ => Err(PluginError::OldApiVersion),
     }
 }
 
-fn command(source: &Source<'_>, exec: &ExecConfig) -> Result<Command, ClusterError> {
+fn command(source: &CredentialSource<'_>, exec: &ExecConfig) -> Result<Command, ClusterError> {
     let mut spec = json!({"interactive": false});
     if exec.provide_cluster_info {
         let mut cluster = source.selected.cluster();
         // The library would read the file without a limit.
         cluster.certificate_authority_data =
-            source.authorities(&cluster)?.map(|pem| STANDARD.encode(pem));
+            source.ca_certificates(&cluster)?.map(|pem| STANDARD.encode(pem));
         cluster.certificate_authority = None;
         let cluster = ExecAuthCluster::try_from(&cluster)
-            .map_err(|_| source.unusable("the exec plugin needs `provideClusterInfo`, but the cluster's CA certificate cannot be read"))?;
+            .map_err(|_| source.unusable_error("the exec plugin needs `provideClusterInfo`, but the cluster's CA certificate cannot be read"))?;
         spec["cluster"] = json!(cluster);
     }
     let info = json!({"kind": "ExecCredential", "apiVersion": exec.api_version, "spec": spec});
@@ -188,28 +190,32 @@ fn command(source: &Source<'_>, exec: &ExecConfig) -> Result<Command, ClusterErr
 }
 
 /// Reads the credentials that a plugin has printed.
-fn read(source: &Source<'_>, printed: &[u8]) -> Result<Credentials, PluginError> {
+fn parse_credentials(
+    source: &CredentialSource<'_>,
+    stdout: &[u8],
+) -> Result<Credentials, PluginError> {
     use PluginError::{Credential, Output};
-    let text = str::from_utf8(printed).map_err(|_| Output("something that is not text"))?;
+    let text = str::from_utf8(stdout).map_err(|_| Output("something that is not text"))?;
     let credential: ExecCredential =
         serde_saphyr::from_str(text).map_err(|_| Output("no ExecCredential"))?;
     let status = credential.status.ok_or(Output("an ExecCredential without `status`"))?;
-    let filled = |value: Option<String>| value.filter(|value| !value.trim().is_empty());
-    let expires = filled(status.expiration_timestamp)
+    let non_empty = |value: Option<String>| value.filter(|value| !value.trim().is_empty());
+    let expires = non_empty(status.expiration_timestamp)
         .map(|time| time.parse::<Timestamp>())
         .transpose()
         .map_err(|_| Credential("a malformed `expirationTimestamp`, expected RFC 3339"))?;
-    let authorization = filled(status.token)
-        .map(|token| source.bearer(token.trim()))
+    let authorization = non_empty(status.token)
+        .map(|token| source.bearer_header(token.trim()))
         .transpose()
         .map_err(|_| Credential("a token that HTTP headers do not allow"))?;
-    let identity = match (filled(status.client_certificate_data), filled(status.client_key_data)) {
-        (Some(certificate), Some(key)) => {
-            Some(Identity { certificate: certificate.into(), key: key.into() })
-        }
-        (None, None) => None,
-        _ => return Err(Credential("only a certificate or only a key, expected both")),
-    };
+    let identity =
+        match (non_empty(status.client_certificate_data), non_empty(status.client_key_data)) {
+            (Some(certificate), Some(key)) => {
+                Some(ClientIdentity { certificate: certificate.into(), key: key.into() })
+            }
+            (None, None) => None,
+            _ => return Err(Credential("only a certificate or only a key, expected both")),
+        };
     if authorization.is_none() && identity.is_none() {
         return Err(Credential("neither a token nor a certificate"));
     }
@@ -217,7 +223,7 @@ fn read(source: &Source<'_>, printed: &[u8]) -> Result<Credentials, PluginError>
     Ok(Credentials {
         authorization,
         identity,
-        due: expires,
+        renew_at: expires,
         is_from_plugin: true,
         ..Credentials::default()
     })

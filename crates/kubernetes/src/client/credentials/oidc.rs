@@ -17,23 +17,23 @@ use serde::de::DeserializeOwned;
 use tower::{BoxError, ServiceExt};
 use tracing::warn;
 
-use super::{Credentials, Source};
+use super::{CredentialSource, Credentials};
 use crate::client::error::ClusterError;
-use crate::client::explain::words;
-use crate::client::input::{self, ANSWER_BYTES};
-use crate::client::kubeconfig::private::replace_texts;
+use crate::client::explain::short_cause;
+use crate::client::input::{self, MAX_RESPONSE_BYTES};
+use crate::client::kubeconfig::private::replace_in_kubeconfigs;
 use crate::client::proxy::{ProxyError, environment_proxy};
 use crate::client::redact::redact;
-use crate::client::tls::{self, TlsError, Trust};
-use crate::client::transport::{self, ConnectOptions, Http, basic};
+use crate::client::tls::{self, ServerTrust, TlsError};
+use crate::client::transport::{self, ConnectOptions, HttpClient, basic_auth_header};
 
 /// How long before their expiry tokens are renewed. Suites read them from a file once a minute.
-const MARGIN: SignedDuration = SignedDuration::from_secs(120);
+const RENEWAL_MARGIN: SignedDuration = SignedDuration::from_secs(120);
 
 /// Renewed tokens, and the refresh token in the kubeconfig that they came from. That one may work only once,
 /// and the kubeconfig may be read-only.
 #[derive(Default)]
-pub(crate) struct Renewed(Mutex<Option<(String, Tokens)>>);
+pub(crate) struct OidcTokenCache(Mutex<Option<(String, Tokens)>>);
 
 /// Why tokens cannot be renewed.
 #[derive(Debug, thiserror::Error)]
@@ -59,11 +59,11 @@ enum RenewError {
 enum ProviderError {
     #[error(transparent)]
     Request(#[from] http::Error),
-    #[error("cannot be reached: {}", words(.0.as_ref()))]
+    #[error("cannot be reached: {}", short_cause(.0.as_ref()))]
     Unreachable(#[from] BoxError),
     #[error("did not answer within {} s", .0.as_secs_f64())]
     Timeout(Duration),
-    #[error("answered more than the limit of {} MiB", ANSWER_BYTES >> 20)]
+    #[error("answered more than the limit of {} MiB", MAX_RESPONSE_BYTES >> 20)]
     TooLarge,
     #[error("answered {status} {reason}")]
     Refused { status: StatusCode, reason: String },
@@ -79,76 +79,77 @@ struct Tokens {
     refresh: String,
 }
 
-pub(super) async fn ask(
-    source: &Source<'_>,
+pub(super) async fn fetch(
+    source: &CredentialSource<'_>,
     provider: &AuthProviderConfig,
 ) -> Result<Credentials, ClusterError> {
     if provider.name != "oidc" {
-        return Err(source.unusable(foreign(&provider.name)));
+        return Err(source.unusable_error(unsupported_provider_message(&provider.name)));
     }
     let field = |name: &str| provider.config.get(name).cloned().unwrap_or_default();
-    let written = Tokens { id: field("id-token"), refresh: field("refresh-token") };
-    let known = source.renewed.get(&written.refresh).unwrap_or(written.clone());
-    let left = left(&known.id);
-    if left.is_some_and(|left| left > MARGIN) {
-        return credentials(source, &known.id);
+    let configured = Tokens { id: field("id-token"), refresh: field("refresh-token") };
+    let current = source.oidc_tokens.get(&configured.refresh).unwrap_or(configured.clone());
+    let remaining = remaining_lifetime(&current.id);
+    if remaining.is_some_and(|remaining| remaining > RENEWAL_MARGIN) {
+        return credentials(source, &current.id);
     }
-    match renew(source, &provider.config, &known).await {
+    match renew(source, &provider.config, &current).await {
         Ok(tokens) => {
             let changes = [
-                (known.id.as_str(), tokens.id.as_str()),
-                (known.refresh.as_str(), tokens.refresh.as_str()),
+                (current.id.as_str(), tokens.id.as_str()),
+                (current.refresh.as_str(), tokens.refresh.as_str()),
             ];
-            if let Err(why) = replace_texts(&source.selected.files, &changes) {
+            if let Err(error) = replace_in_kubeconfigs(&source.selected.files, &changes) {
                 warn!(
                     cluster = source.cluster,
-                    "cannot write the renewed tokens to the kubeconfig, so kubectl may need a new login: {why}"
+                    "cannot write the renewed tokens to the kubeconfig, so kubectl may need a new login: {error}"
                 );
             }
-            source.renewed.set(written.refresh, tokens.clone());
+            source.oidc_tokens.set(configured.refresh, tokens.clone());
             credentials(source, &tokens.id)
         }
         // The old token is still valid for a moment.
-        Err(_) if left.is_some_and(|left| left > SignedDuration::from_secs(10)) => {
-            credentials(source, &known.id)
+        Err(_) if remaining.is_some_and(|remaining| remaining > SignedDuration::from_secs(10)) => {
+            credentials(source, &current.id)
         }
-        Err(why) => Err(source.unusable(format!(
-            "the id-token has expired and cannot be renewed: {why} (hint: log in again)"
+        Err(error) => Err(source.unusable_error(format!(
+            "the id-token has expired and cannot be renewed: {error} (hint: log in again)"
         ))),
     }
 }
 
-impl Renewed {
+impl OidcTokenCache {
     fn get(&self, refresh: &str) -> Option<Tokens> {
         let renewed = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        renewed.as_ref().filter(|(from, _)| from == refresh).map(|(_, tokens)| tokens.clone())
+        renewed.as_ref().filter(|(key, _)| key == refresh).map(|(_, tokens)| tokens.clone())
     }
 
-    fn set(&self, from: String, tokens: Tokens) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some((from, tokens));
+    fn set(&self, refresh_token: String, tokens: Tokens) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some((refresh_token, tokens));
     }
 }
 
 /// Why a provider of another kind is refused.
-fn foreign(name: &str) -> String {
-    let instead = match name {
+fn unsupported_provider_message(name: &str) -> String {
+    let hint = match name {
         "gcp" => "install gke-gcloud-auth-plugin, then `gcloud container clusters get-credentials`",
         "azure" => "install kubelogin, then `kubelogin convert-kubeconfig`",
         _ => "use an exec plugin",
     };
     format!(
-        "kubectl and suites have not supported the authentication provider `{name}` since v1.26, expected `oidc` (hint: {instead})"
+        "kubectl and suites have not supported the authentication provider `{name}` since v1.26, expected `oidc` (hint: {hint})"
     )
 }
 
-fn credentials(source: &Source<'_>, id: &str) -> Result<Credentials, ClusterError> {
-    let due = left(id).map(|left| Timestamp::now() + (left - MARGIN).max(left / 2));
-    let authorization = Some(source.bearer(id)?);
-    Ok(Credentials { authorization, due, ..Credentials::default() })
+fn credentials(source: &CredentialSource<'_>, id_token: &str) -> Result<Credentials, ClusterError> {
+    let renew_at = remaining_lifetime(id_token)
+        .map(|remaining| Timestamp::now() + (remaining - RENEWAL_MARGIN).max(remaining / 2));
+    let authorization = Some(source.bearer_header(id_token)?);
+    Ok(Credentials { authorization, renew_at, ..Credentials::default() })
 }
 
 /// How long a token is still valid; `None` if it does not say.
-fn left(token: &str) -> Option<SignedDuration> {
+fn remaining_lifetime(token: &str) -> Option<SignedDuration> {
     #[derive(Deserialize)]
     struct Claims {
         exp: f64,
@@ -160,39 +161,39 @@ fn left(token: &str) -> Option<SignedDuration> {
 }
 
 async fn renew(
-    source: &Source<'_>,
+    source: &CredentialSource<'_>,
     config: &HashMap<String, String>,
-    known: &Tokens,
+    current: &Tokens,
 ) -> Result<Tokens, RenewError> {
     #[derive(Deserialize)]
     struct Provider {
         token_endpoint: String,
     }
     #[derive(Deserialize)]
-    struct Answer {
+    struct TokenResponse {
         id_token: Option<String>,
         refresh_token: Option<String>,
     }
     let field = |name: &str| config.get(name).map(String::as_str).filter(|text| !text.is_empty());
-    let wanted = |name| field(name).ok_or(RenewError::Missing(name));
-    let (issuer, client) = (wanted("idp-issuer-url")?, wanted("client-id")?);
-    if known.refresh.is_empty() {
+    let required = |name| field(name).ok_or(RenewError::Missing(name));
+    let (issuer, client) = (required("idp-issuer-url")?, required("client-id")?);
+    if current.refresh.is_empty() {
         return Err(RenewError::Missing("refresh-token"));
     }
     let trust = match (field("idp-certificate-authority-data"), field("idp-certificate-authority"))
     {
-        (Some(data), _) => {
-            Trust::Authorities(super::decode(data).ok_or(RenewError::AuthorityData)?)
-        }
-        (None, Some(file)) => Trust::Authorities(
+        (Some(data), _) => ServerTrust::Authorities(
+            super::decode_base64_field(data).ok_or(RenewError::AuthorityData)?,
+        ),
+        (None, Some(file)) => ServerTrust::Authorities(
             input::read(file)
                 .map_err(|source| RenewError::AuthorityFile { file: file.to_owned(), source })?,
         ),
-        (None, None) => Trust::System,
+        (None, None) => ServerTrust::System,
     };
     let discovery = format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'));
     let address: Uri = discovery.parse()?;
-    let http = transport::client(ConnectOptions {
+    let http = transport::http_client(ConnectOptions {
         tls: tls::config(&trust, None)?,
         server_name: None,
         proxy: environment_proxy(&address)?,
@@ -204,7 +205,7 @@ async fn renew(
         let form = |with_client: bool| {
             let mut form = form_urlencoded::Serializer::new(String::new());
             form.append_pair("grant_type", "refresh_token");
-            form.append_pair("refresh_token", &known.refresh);
+            form.append_pair("refresh_token", &current.refresh);
             if with_client {
                 form.append_pair("client_id", client);
                 if !secret.is_empty() {
@@ -225,32 +226,34 @@ async fn renew(
         let encode =
             |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
         if !secret.is_empty()
-            && let Ok(answer) =
-                send(&http, post(basic(&encode(client), &encode(secret)), form(false))?).await
+            && let Ok(response) =
+                send(&http, post(basic_auth_header(&encode(client), &encode(secret)), form(false))?)
+                    .await
         {
-            return Ok(answer);
+            return Ok(response);
         }
-        send::<Answer>(&http, post(None, form(true))?).await
+        send::<TokenResponse>(&http, post(None, form(true))?).await
     };
     let failed = |source| RenewError::Provider { issuer: issuer.to_owned(), source };
-    let answer = tokio::time::timeout(source.timeout, exchange).await;
-    let answer = answer.unwrap_or(Err(ProviderError::Timeout(source.timeout))).map_err(failed)?;
-    let id = answer.id_token.ok_or_else(|| failed(ProviderError::NoIdToken))?;
-    let refresh = answer.refresh_token.filter(|token| !token.is_empty());
-    Ok(Tokens { id, refresh: refresh.unwrap_or_else(|| known.refresh.clone()) })
+    let response = tokio::time::timeout(source.timeout, exchange).await;
+    let response =
+        response.unwrap_or(Err(ProviderError::Timeout(source.timeout))).map_err(failed)?;
+    let id = response.id_token.ok_or_else(|| failed(ProviderError::NoIdToken))?;
+    let refresh = response.refresh_token.filter(|token| !token.is_empty());
+    Ok(Tokens { id, refresh: refresh.unwrap_or_else(|| current.refresh.clone()) })
 }
 
 async fn send<T: DeserializeOwned>(
-    http: &Http,
+    http: &HttpClient,
     request: Request<Full<Bytes>>,
 ) -> Result<T, ProviderError> {
     #[derive(Deserialize)]
     struct Refusal {
         error: String,
     }
-    let answer = http.clone().oneshot(request).await?;
-    let status = answer.status();
-    let body = match Limited::new(answer.into_body(), ANSWER_BYTES).collect().await {
+    let response = http.clone().oneshot(request).await?;
+    let status = response.status();
+    let body = match Limited::new(response.into_body(), MAX_RESPONSE_BYTES).collect().await {
         Err(error) if error.is::<LengthLimitError>() => return Err(ProviderError::TooLarge),
         body => body?.to_bytes(),
     };

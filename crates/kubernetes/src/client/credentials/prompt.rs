@@ -23,23 +23,23 @@ const MAX_BYTES: usize = 16 << 10;
 /// How many different messages are remembered. Tools print the same warnings at every start.
 const MAX_MESSAGES: usize = 32;
 
-static SHOW: OnceLock<fn(&str)> = OnceLock::new();
-static SHOWN: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+static PROMPT_HANDLER: OnceLock<fn(&str)> = OnceLock::new();
+static SHOWN_MESSAGES: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 
 /// Sets the function that shows the prompts of exec plugins in this program. Without one, they go to the log.
-pub fn show_login_prompts(show: fn(&str)) {
+pub fn set_login_prompt_handler(show: fn(&str)) {
     // A second call changes nothing.
-    let _ = SHOW.set(show);
+    let _ = PROMPT_HANDLER.set(show);
 }
 
 /// The standard error of one start of a plugin.
-pub(super) struct Prompt<'a> {
+pub(super) struct LoginPrompt<'a> {
     /// Names the cluster and the plugin.
     label: String,
     secrets: Vec<String>,
     /// Is true while the plugin waits for its user.
     awaits_login: &'a watch::Sender<bool>,
-    pub(super) bytes: Vec<u8>,
+    pub(super) stderr: Vec<u8>,
     /// The text so far, without secrets.
     shown: String,
     /// Whether some of it was left out, because an earlier start had printed the same.
@@ -48,25 +48,25 @@ pub(super) struct Prompt<'a> {
     login_at: Option<Instant>,
 }
 
-impl<'a> Prompt<'a> {
+impl<'a> LoginPrompt<'a> {
     pub(super) fn new(
         label: String,
         secrets: Vec<String>,
         awaits_login: &'a watch::Sender<bool>,
     ) -> Self {
         let (bytes, shown, is_repeated, show_at, login_at) = Default::default();
-        Self { label, secrets, awaits_login, bytes, shown, is_repeated, show_at, login_at }
+        Self { label, secrets, awaits_login, stderr: bytes, shown, is_repeated, show_at, login_at }
     }
 
-    /// Notes that [`Self::bytes`] has grown.
+    /// Notes that [`Self::stderr`] has grown.
     pub(super) fn note_output(&mut self) {
-        if self.bytes.len() <= MAX_BYTES {
+        if self.stderr.len() <= MAX_BYTES {
             self.show_at.get_or_insert(Instant::now() + SHOW_DELAY);
         }
     }
 
     /// When [`Self::advance`] has to be called.
-    pub(super) fn due(&self) -> Option<Instant> {
+    pub(super) fn next_deadline(&self) -> Option<Instant> {
         self.show_at.or(self.login_at.filter(|_| !self.awaits_login()))
     }
 
@@ -80,20 +80,20 @@ impl<'a> Prompt<'a> {
             return;
         }
         // A secret may have begun in an earlier part.
-        let whole = without_secrets(&String::from_utf8_lossy(&self.bytes), &self.secrets);
-        let new = whole.strip_prefix(&self.shown).unwrap_or(&whole).trim();
-        if is_known(new) {
+        let full_text = without_secrets(&String::from_utf8_lossy(&self.stderr), &self.secrets);
+        let new_text = full_text.strip_prefix(&self.shown).unwrap_or(&full_text).trim();
+        if check_and_mark_shown(new_text) {
             self.is_repeated = true;
-        } else if !new.is_empty() {
-            self.show(new);
+        } else if !new_text.is_empty() {
+            self.show(new_text);
         }
-        if whole.split(' ').any(is_login_address) {
+        if full_text.split(' ').any(is_login_url) {
             self.login_at.get_or_insert(Instant::now() + LOGIN_DELAY);
         }
-        self.shown = whole;
+        self.shown = full_text;
     }
 
-    pub(super) fn has_address(&self) -> bool {
+    pub(super) fn has_login_url(&self) -> bool {
         self.login_at.is_some()
     }
 
@@ -102,28 +102,28 @@ impl<'a> Prompt<'a> {
     }
 
     /// The end of the text, for an error.
-    pub(super) fn last_words(&self) -> String {
-        redact(&String::from_utf8_lossy(&self.bytes), self.secrets.iter().map(String::as_str))
+    pub(super) fn stderr_tail(&self) -> String {
+        redact(&String::from_utf8_lossy(&self.stderr), self.secrets.iter().map(String::as_str))
     }
 
     fn show(&self, text: &str) {
         let line = format!("{} says: {text}", self.label);
-        match SHOW.get() {
+        match PROMPT_HANDLER.get() {
             Some(show) => show(&line),
             None => tracing::warn!("{line}"),
         }
     }
 }
 
-impl Drop for Prompt<'_> {
+impl Drop for LoginPrompt<'_> {
     fn drop(&mut self) {
         self.awaits_login.send_replace(false);
     }
 }
 
 /// Whether a text was shown before. From now on it was.
-fn is_known(text: &str) -> bool {
-    let mut shown = SHOWN.lock().unwrap_or_else(PoisonError::into_inner);
+fn check_and_mark_shown(text: &str) -> bool {
+    let mut shown = SHOWN_MESSAGES.lock().unwrap_or_else(PoisonError::into_inner);
     if shown.len() >= MAX_MESSAGES {
         shown.clear();
     }
@@ -134,17 +134,15 @@ fn is_known(text: &str) -> bool {
 fn without_secrets(text: &str, secrets: &[String]) -> String {
     let words = Vec::from_iter(text.split_inclusive(char::is_whitespace));
     let parts =
-        words.chunk_by(|a, b| !is_login_address(a) && !is_login_address(b)).map(
-            |part| match part {
-                [address] if is_login_address(address) => address.trim_end().to_owned(),
-                _ => redact(&part.concat(), secrets.iter().map(String::as_str)),
-            },
-        );
+        words.chunk_by(|a, b| !is_login_url(a) && !is_login_url(b)).map(|part| match part {
+            [address] if is_login_url(address) => address.trim_end().to_owned(),
+            _ => redact(&part.concat(), secrets.iter().map(String::as_str)),
+        });
     Vec::from_iter(parts.filter(|part| !part.is_empty())).join(" ")
 }
 
 /// Whether a word is an address for a browser: one without parameters, or the public request of an OAuth login.
-fn is_login_address(word: &str) -> bool {
+fn is_login_url(word: &str) -> bool {
     let has = |parts: &[&str]| parts.iter().any(|part| word.to_ascii_lowercase().contains(part));
     (word.starts_with("https://") || word.starts_with("http://"))
         && (!word.contains('=') || has(&["client_id=", "user_code="]))
@@ -166,7 +164,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_and_codes_stay_and_secrets_go() {
+    fn login_urls_and_codes_are_kept_and_secrets_are_redacted() {
         let secrets = ["eu-central-1".to_owned(), "hunter22".to_owned()];
         let state = "s".repeat(43);
         for prompt in [
@@ -188,17 +186,17 @@ mod tests {
     }
 
     #[test]
-    fn only_a_plugin_that_goes_on_after_an_address_waits_for_a_login() {
+    fn a_plugin_awaits_a_login_only_if_it_keeps_running_after_printing_a_url() {
         for (text, awaits_login) in
             [("an update is available", false), ("open https://id.example/", true)]
         {
             let flag = watch::Sender::new(false);
-            let mut prompt = Prompt::new(String::new(), Vec::new(), &flag);
-            prompt.bytes.extend(text.bytes());
+            let mut prompt = LoginPrompt::new(String::new(), Vec::new(), &flag);
+            prompt.stderr.extend(text.bytes());
             prompt.note_output();
             prompt.advance();
             assert!(!prompt.awaits_login());
-            while prompt.due().is_some() {
+            while prompt.next_deadline().is_some() {
                 prompt.advance();
             }
             assert_eq!(*flag.borrow(), awaits_login);

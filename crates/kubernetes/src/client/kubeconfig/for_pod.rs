@@ -13,11 +13,11 @@ use crate::client::error::ClusterError;
 use crate::client::input;
 
 /// What to do about credentials that expire, or only work on this host.
-pub const LASTING_TOKEN: &str = "use a long-lived service account token with cluster-admin rights; see \"Kubeconfigs\" in docs/services.md";
+pub const LONG_LIVED_TOKEN_HINT: &str = "use a long-lived service account token with cluster-admin rights; see \"Kubeconfigs\" in docs/services.md";
 
 /// Why a kubeconfig cannot be given to a pod.
 #[derive(Debug, thiserror::Error)]
-pub enum ForPodError {
+pub enum PodKubeconfigError {
     /// It cannot be used here either.
     #[error(transparent)]
     Cluster(#[from] ClusterError),
@@ -36,7 +36,7 @@ pub enum ForPodError {
 ///
 /// # Errors
 /// If the kubeconfig or one of its files cannot be read, or it needs this host.
-pub fn for_pod(access: &Access) -> Result<Vec<u8>, ForPodError> {
+pub fn kubeconfig_for_pod(access: &Access) -> Result<Vec<u8>, PodKubeconfigError> {
     let Kubeconfig {
         mut clusters,
         mut auth_infos,
@@ -45,21 +45,28 @@ pub fn for_pod(access: &Access) -> Result<Vec<u8>, ForPodError> {
         kind,
         api_version,
         ..
-    } = access.select()?.kubeconfig;
-    let local = |why| ForPodError::Local { cluster: access.cluster.clone(), why };
+    } = access.load_context()?.kubeconfig;
+    let local_error = |why| PodKubeconfigError::Local { cluster: access.cluster.clone(), why };
     for cluster in clusters.iter_mut().filter_map(|named| named.cluster.as_mut()) {
-        detach_cluster(cluster).map_err(local)?;
+        make_cluster_portable(cluster).map_err(local_error)?;
     }
     for user in auth_infos.iter_mut().filter_map(|named| named.auth_info.as_mut()) {
-        detach_user(user).map_err(local)?;
+        make_user_portable(user).map_err(local_error)?;
     }
-    let rest = Kubeconfig::default();
-    let copy =
-        Kubeconfig { clusters, auth_infos, contexts, current_context, kind, api_version, ..rest };
-    serde_json::to_vec_pretty(&copy).map_err(|error| local(error.to_string()))
+    let defaults = Kubeconfig::default();
+    let copy = Kubeconfig {
+        clusters,
+        auth_infos,
+        contexts,
+        current_context,
+        kind,
+        api_version,
+        ..defaults
+    };
+    serde_json::to_vec_pretty(&copy).map_err(|error| local_error(error.to_string()))
 }
 
-fn detach_cluster(cluster: &mut Cluster) -> Result<(), String> {
+fn make_cluster_portable(cluster: &mut Cluster) -> Result<(), String> {
     // Behind a proxy, a loopback address is one of the proxy's host.
     let (key, url) = match cluster.proxy_url.as_deref().filter(|url| !url.is_empty()) {
         Some(url) => ("proxy-url", url),
@@ -78,21 +85,21 @@ fn detach_cluster(cluster: &mut Cluster) -> Result<(), String> {
     inline(&mut cluster.certificate_authority, &mut cluster.certificate_authority_data)
 }
 
-fn detach_user(user: &mut AuthInfo) -> Result<(), String> {
+fn make_user_portable(user: &mut AuthInfo) -> Result<(), String> {
     if user.exec.is_some() {
         return Err(format!(
-            "it runs an exec plugin, which the pod does not have (hint: {LASTING_TOKEN})"
+            "it runs an exec plugin, which the pod does not have (hint: {LONG_LIVED_TOKEN_HINT})"
         ));
     }
     if user.auth_provider.is_some() {
         return Err(format!(
             "it has an `auth-provider`, whose renewed tokens a pod cannot keep \
-             (hint: {LASTING_TOKEN})"
+             (hint: {LONG_LIVED_TOKEN_HINT})"
         ));
     }
     // As for kubectl, the file counts before a token in the kubeconfig.
     if let Some(file) = user.token_file.take().filter(|file| !file.is_empty()) {
-        let token = input::read_text(&file).map_err(|error| unread(&file, &error))?;
+        let token = input::read_text(&file).map_err(|error| read_error_message(&file, &error))?;
         user.token = Some(token.trim().into());
     }
     inline(&mut user.client_certificate, &mut user.client_certificate_data)?;
@@ -102,19 +109,19 @@ fn detach_user(user: &mut AuthInfo) -> Result<(), String> {
 /// Replaces the name of a file with its content, unless that is there already.
 fn inline<T: From<String>>(file: &mut Option<String>, data: &mut Option<T>) -> Result<(), String> {
     if let Some(file) = file.take().filter(|file| !file.is_empty() && data.is_none()) {
-        let content = input::read(&file).map_err(|error| unread(&file, &error))?;
+        let content = input::read(&file).map_err(|error| read_error_message(&file, &error))?;
         *data = Some(STANDARD.encode(content).into());
     }
     Ok(())
 }
 
-fn unread(file: &str, error: &std::io::Error) -> String {
+fn read_error_message(file: &str, error: &std::io::Error) -> String {
     format!("it names {file}, which cannot be read ({error})")
 }
 
 fn is_this_host(host: &str) -> bool {
     let address = host.trim_matches(['[', ']']).parse::<IpAddr>().map(|ip| ip.to_canonical());
-    let last = host.trim_end_matches('.').rsplit('.').next().unwrap_or_default();
-    last.eq_ignore_ascii_case("localhost")
+    let last_label = host.trim_end_matches('.').rsplit('.').next().unwrap_or_default();
+    last_label.eq_ignore_ascii_case("localhost")
         || address.is_ok_and(|ip| ip.is_loopback() || ip.is_unspecified())
 }

@@ -18,10 +18,10 @@ use crate::client::error::ClusterError;
 /// # Errors
 /// If the user's kubeconfig cannot be read, lacks the context, or the copy cannot be written.
 pub fn write_private(access: &Access, dir: &Path) -> Result<PathBuf, ClusterError> {
-    write(&access.cluster, &access.select()?.kubeconfig, dir)
+    write_kubeconfig(&access.cluster, &access.load_context()?.kubeconfig, dir)
 }
 
-pub(crate) fn write(
+pub(crate) fn write_kubeconfig(
     cluster: &str,
     kubeconfig: &Kubeconfig,
     dir: &Path,
@@ -51,10 +51,13 @@ pub(crate) enum ReplaceError {
 
 /// Replaces texts in the user's kubeconfig files and leaves everything else as it is, including comments. It
 /// uses kubectl's lock file.
-pub(crate) fn replace_texts(files: &[PathBuf], texts: &[(&str, &str)]) -> Result<(), ReplaceError> {
-    let changes = texts.iter().filter(|(old, new)| !old.is_empty() && old != new);
+pub(crate) fn replace_in_kubeconfigs(
+    files: &[PathBuf],
+    replacements: &[(&str, &str)],
+) -> Result<(), ReplaceError> {
+    let changes = replacements.iter().filter(|(old, new)| !old.is_empty() && old != new);
     let changes: Vec<_> = changes.collect();
-    let mut found = changes.is_empty();
+    let mut is_replaced = changes.is_empty();
     for file in files {
         let failed = |source| ReplaceError::Io { file: file.clone(), source };
         let old = String::from_utf8(crate::client::input::read(file).map_err(failed)?);
@@ -63,15 +66,15 @@ pub(crate) fn replace_texts(files: &[PathBuf], texts: &[(&str, &str)]) -> Result
         if new == old {
             continue;
         }
-        found = true;
+        is_replaced = true;
         // A symbolic link stays: the file that it leads to is replaced.
         let target = fs::canonicalize(file).map_err(failed)?;
         let mode = fs::metadata(&target).map_err(failed)?.permissions().mode();
         let lock = target.with_added_extension("lock");
         OpenOptions::new().write(true).create_new(true).open(&lock).map_err(failed)?;
-        let written = replace_file(&target, new.as_bytes(), mode & 0o777);
-        let unlocked = fs::remove_file(&lock);
-        written.and(unlocked).map_err(failed)?;
+        let write_result = replace_file(&target, new.as_bytes(), mode & 0o777);
+        let unlock_result = fs::remove_file(&lock);
+        write_result.and(unlock_result).map_err(failed)?;
     }
-    if found { Ok(()) } else { Err(ReplaceError::NotFound) }
+    if is_replaced { Ok(()) } else { Err(ReplaceError::NotFound) }
 }

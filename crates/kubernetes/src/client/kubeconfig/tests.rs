@@ -2,7 +2,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use super::private::replace_texts;
+use super::private::replace_in_kubeconfigs;
 use super::*;
 
 const TWO: &str = "
@@ -34,7 +34,7 @@ fn access(dir: &Path, context: Option<&str>) -> Access {
 }
 
 fn refused(dir: &Path, context: &str) -> String {
-    match access(dir, Some(context)).select() {
+    match access(dir, Some(context)).load_context() {
         Ok(_) => panic!("{context} was accepted"),
         Err(error) => error.to_string(),
     }
@@ -75,7 +75,7 @@ fn the_private_copy_keeps_tokens_and_exec_plugins_and_is_written_again() {
 }
 
 #[test]
-fn a_missing_context_is_answered_with_the_known_ones() {
+fn the_error_for_a_missing_context_lists_the_available_ones() {
     let dir = tempfile::tempdir().unwrap();
     let text = refused(dir.path(), "three");
     assert!(text.contains("cluster `lab`") && text.contains("no context `three`"), "{text}");
@@ -83,7 +83,7 @@ fn a_missing_context_is_answered_with_the_known_ones() {
 }
 
 #[test]
-fn contexts_lead_to_servers_and_the_way_there_counts() {
+fn servers_are_compared_by_url_and_proxy_but_not_by_user() {
     let dir = tempfile::tempdir().unwrap();
     let server = |context| check(&access(dir.path(), Some(context))).unwrap();
     assert_eq!(server("one"), server("anonymous"), "who asks makes no difference");
@@ -105,7 +105,7 @@ fn incomplete_contexts_say_what_is_missing() {
     assert!(refused(dir.path(), "lost-cluster").contains("there is no cluster `nowhere`"));
     assert!(refused(dir.path(), "lost-user").contains("there is no user `nobody`"));
     assert!(refused(dir.path(), "no-server").contains("has no `server`"));
-    assert!(access(dir.path(), Some("anonymous")).select().is_ok());
+    assert!(access(dir.path(), Some("anonymous")).load_context().is_ok());
 }
 
 #[test]
@@ -113,22 +113,22 @@ fn unreadable_and_invalid_files_are_named_without_their_content() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("nothing-here");
     let access = Access { cluster: "lab".into(), kubeconfig: Some(file.clone()), context: None };
-    let error = access.select().err().unwrap();
+    let error = access.load_context().err().unwrap();
     assert!(matches!(error, ClusterError::UnreadableKubeconfig { .. }), "{error}");
     assert!(error.to_string().contains(file.to_str().unwrap()));
 
     fs::write(&file, "users:\n- name: u\n  user: {token: [top-secret-token}\n").unwrap();
-    let error = access.select().err().unwrap();
+    let error = access.load_context().err().unwrap();
     assert!(matches!(error, ClusterError::InvalidKubeconfig { line: Some(3), .. }), "{error:?}");
     assert!(!format!("{error} {error:?}").contains("top-secret"), "{error:?}");
 
     fs::write(&file, "").unwrap();
-    let error = access.select().err().unwrap();
+    let error = access.load_context().err().unwrap();
     assert!(matches!(error, ClusterError::NoCurrentContext { .. }), "{error}");
 }
 
 #[test]
-fn the_first_of_several_files_to_say_something_counts() {
+fn the_first_file_that_sets_a_value_wins_in_a_merge() {
     let dir = tempfile::tempdir().unwrap();
     let files = ["gone", "first", "second"].map(|name| dir.path().join(name));
     // `kubectl config unset current-context` leaves an empty one.
@@ -155,7 +155,7 @@ fn renewed_tokens_replace_old_ones_and_nothing_else() {
     fs::set_permissions(&file, fs::Permissions::from_mode(0o640)).unwrap();
     std::os::unix::fs::symlink(&file, &link).unwrap();
     let files = [link.clone()];
-    replace_texts(&files, &[("old-1", "new-1"), ("old-2", "old-2")]).unwrap();
+    replace_in_kubeconfigs(&files, &[("old-1", "new-1"), ("old-2", "old-2")]).unwrap();
     assert_eq!(fs::read_to_string(&file).unwrap(), "# mine\nid: new-1\nrefresh: old-2\n");
     assert!(link.is_symlink(), "the link itself was replaced");
     assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o640);
@@ -164,7 +164,10 @@ fn renewed_tokens_replace_old_ones_and_nothing_else() {
     // kubectl is writing to it.
     fs::write(dir.path().join("config.lock"), "").unwrap();
     assert!(
-        replace_texts(&files, &[("new-1", "new-3")]).unwrap_err().to_string().contains("exists")
+        replace_in_kubeconfigs(&files, &[("new-1", "new-3")])
+            .unwrap_err()
+            .to_string()
+            .contains("exists")
     );
-    assert!(replace_texts(&files, &[("elsewhere", "x")]).is_err());
+    assert!(replace_in_kubeconfigs(&files, &[("elsewhere", "x")]).is_err());
 }

@@ -6,107 +6,127 @@ mod servers;
 
 use multibeam_text::count;
 
-use super::look::Seen;
-use super::start::{OwnFlags, Start};
-use super::{Diagnosis, Facts, Finding, STARTING, Severity, Wanted};
+use super::collect::ObservedCluster;
+use super::start::{StartupState, UserWaitFlags};
+use super::{CLUSTER_STARTING_CHECK, Diagnosis, Facts, Finding, RunRequirements, Severity};
 
 /// How many objects a finding names.
 const MAX_NAMES: usize = 5;
 
 /// The checks that fail for a while on a healthy cluster that is starting.
-const FOLLOW_FROM_START: [&str; 5] =
+const STARTUP_SENSITIVE_CHECKS: [&str; 5] =
     ["dns", "api-services", "webhooks", "pending-pods", "system-pods"];
 
 /// What was seen, what it is for, and what was found so far.
-struct Report<'a> {
-    seen: &'a Seen,
-    wanted: &'a Wanted,
-    start: Start<'a>,
+struct ClusterChecker<'a> {
+    observed: &'a ObservedCluster,
+    requirements: &'a RunRequirements,
+    startup: StartupState<'a>,
     findings: Vec<Finding>,
 }
 
 /// The texts of a finding: what, why it matters, and what to do.
-type Texts = (String, &'static str, String);
+type FindingTexts = (String, &'static str, String);
 
 /// Runs all checks on what was read from a cluster.
-pub(super) fn examine(seen: &Seen, wanted: &Wanted) -> Diagnosis {
-    let nodes = seen.nodes.as_deref().unwrap_or_default();
-    let pods = seen.pods.as_deref().unwrap_or_default();
-    let start = Start { nodes, pods, now: seen.now, own: &OwnFlags::default(), progress: None };
-    let mut report = Report { seen, wanted, start, findings: Vec::new() };
-    report.rights();
-    report.release();
-    report.clock();
-    report.earlier_runs();
-    report.apis();
-    report.hooks();
-    report.dns();
-    report.nodes();
-    report.pods();
-    report.unseen();
-    report.starting();
-    let mut findings = report.findings;
+pub(super) fn run_all(observed: &ObservedCluster, requirements: &RunRequirements) -> Diagnosis {
+    let nodes = observed.nodes.as_deref().unwrap_or_default();
+    let pods = observed.pods.as_deref().unwrap_or_default();
+    let startup = StartupState {
+        nodes,
+        pods,
+        now: observed.now,
+        user_flags: &UserWaitFlags::default(),
+        last_progress: None,
+    };
+    let mut checker = ClusterChecker { observed, requirements, startup, findings: Vec::new() };
+    checker.check_permissions();
+    checker.check_release();
+    checker.check_clock();
+    checker.check_other_runs();
+    checker.check_api_services();
+    checker.check_webhooks();
+    checker.check_dns();
+    checker.check_nodes();
+    checker.check_pods();
+    checker.report_unreadable();
+    checker.allow_for_startup();
+    let mut findings = checker.findings;
     findings.sort_by_key(|finding| finding.severity);
     let usable = nodes.iter().filter(|node| node.is_usable());
     let facts = Facts {
-        git_version: seen.version.git_version().to_owned(),
-        nodes: seen.nodes.as_ref().map(Vec::len),
+        git_version: observed.version.git_version().to_owned(),
+        nodes: observed.nodes.as_ref().map(Vec::len),
         usable_nodes: usable.map(|node| node.name.clone()).collect(),
         platforms: nodes
             .iter()
             .filter(|node| !node.os.is_empty())
             .map(|node| format!("{}/{}", node.os, node.arch))
             .collect(),
-        ip_families: seen.ip_families.clone(),
-        clock_ahead: seen.clock_ahead,
-        in_use_by: seen.busy.first().cloned(),
+        ip_families: observed.ip_families.clone(),
+        clock_ahead: observed.clock_ahead,
+        in_use_by: observed.active_runs.first().cloned(),
     };
-    Diagnosis { findings, facts, suite_flags: start.flags() }
+    Diagnosis { findings, facts, suite_flags: startup.suite_flags() }
 }
 
-impl Report<'_> {
-    fn add(&mut self, check: &'static str, severity: Severity, (what, why, todo): Texts) {
+impl ClusterChecker<'_> {
+    fn add_finding(
+        &mut self,
+        check: &'static str,
+        severity: Severity,
+        (what, why, todo): FindingTexts,
+    ) {
         self.findings.push(Finding { check, severity, what, why: why.to_owned(), todo });
     }
 
     /// How bad something is that makes conformance specs fail.
-    fn fatal(&self) -> Severity {
-        if self.wanted.certified { Severity::Error } else { Severity::Warning }
+    fn spec_failure_severity(&self) -> Severity {
+        if self.requirements.certified { Severity::Error } else { Severity::Warning }
     }
 
     /// One look cannot tell a cluster that is starting from a broken one. So what may only follow from that is no error.
-    fn starting(&mut self) {
-        let Some(starting) = self.start.starting(self.seen.waited) else { return };
-        let coming = self.start.starting_nodes(self.seen.waited).len();
-        let has_enough_nodes = self.start.usable() + coming >= nodes::MIN_NODES;
+    fn allow_for_startup(&mut self) {
+        let Some(starting) = self.startup.pending(self.observed.waited) else { return };
+        let starting_nodes = self.startup.starting_nodes(self.observed.waited).len();
+        let has_enough_nodes =
+            self.startup.usable_node_count() + starting_nodes >= nodes::MIN_NODES;
         self.findings.retain(|finding| finding.check != "nodes" || !has_enough_nodes);
         for finding in &mut self.findings {
-            if FOLLOW_FROM_START.contains(&finding.check) {
+            if STARTUP_SENSITIVE_CHECKS.contains(&finding.check) {
                 finding.severity = finding.severity.max(Severity::Warning);
             }
         }
-        let what = format!("the cluster may still be starting: {}", starting.what);
+        let what = format!("the cluster may still be starting: {}", starting.description);
         let todo =
             "check again in a few minutes, or use `doctor --probe`, which waits too".to_owned();
         let why = "a run waits for that before its first spec".to_owned();
-        self.findings
-            .insert(0, Finding { check: STARTING, severity: Severity::Warning, what, why, todo });
+        self.findings.insert(
+            0,
+            Finding { check: CLUSTER_STARTING_CHECK, severity: Severity::Warning, what, why, todo },
+        );
     }
 
-    fn unseen(&mut self) {
-        let Some((_, first)) = self.seen.unseen.first() else { return };
+    fn report_unreadable(&mut self) {
+        let Some((_, first_error)) = self.observed.read_errors.first() else { return };
         let mut missing: Vec<String> =
-            self.seen.unseen.iter().map(|(what, _)| (*what).to_owned()).collect();
+            self.observed.read_errors.iter().map(|(what, _)| (*what).to_owned()).collect();
         missing.dedup();
-        let what =
-            format!("some checks were skipped, because these cannot be read: {}", some(&missing));
-        let todo = format!("use credentials that can read them; the first error is: {first}");
-        self.add("unseen", Severity::Warning, (what, "they may hide another problem", todo));
+        let what = format!(
+            "some checks were skipped, because these cannot be read: {}",
+            abbreviated_list(&missing)
+        );
+        let todo = format!("use credentials that can read them; the first error is: {first_error}");
+        self.add_finding(
+            "unseen",
+            Severity::Warning,
+            (what, "they may hide another problem", todo),
+        );
     }
 }
 
 /// A list of names, of which only the first ones are shown.
-pub(crate) fn some(names: &[String]) -> String {
+pub(crate) fn abbreviated_list(names: &[String]) -> String {
     let shown = names.iter().take(MAX_NAMES).cloned().collect::<Vec<_>>().join(", ");
     match names.len().saturating_sub(MAX_NAMES) {
         0 => shown,

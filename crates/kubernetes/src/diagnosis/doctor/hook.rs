@@ -14,7 +14,7 @@ pub(super) type Backend = (String, String);
 
 /// A webhook without which no spec can create its namespace or pods.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Hook {
+pub(super) struct BlockingWebhook {
     /// The name of its configuration.
     pub(super) configuration: String,
     /// The Service that answers; `None` if it is outside of the cluster.
@@ -22,7 +22,7 @@ pub(super) struct Hook {
 }
 
 /// The part that both kinds of webhooks have.
-struct Parts {
+struct WebhookFields {
     failure_policy: Option<String>,
     rules: Option<Vec<RuleWithOperations>>,
     namespaces: Option<LabelSelector>,
@@ -35,7 +35,7 @@ struct Parts {
 /// The parts of a webhook of either kind: the types differ, but not their fields.
 macro_rules! parts {
     ($hook:expr) => {
-        Parts {
+        WebhookFields {
             failure_policy: $hook.failure_policy,
             rules: $hook.rules,
             namespaces: $hook.namespace_selector,
@@ -46,48 +46,51 @@ macro_rules! parts {
     };
 }
 
-impl Hook {
+impl BlockingWebhook {
     /// The webhooks in a validating configuration that decide about the pods of specs.
     pub(super) fn from_validating(configuration: ValidatingWebhookConfiguration) -> Vec<Self> {
         let name = configuration.metadata.name.unwrap_or_default();
-        let all = configuration.webhooks.unwrap_or_default();
-        Self::from_parts(&name, all.into_iter().map(|hook| parts!(hook)))
+        let webhooks = configuration.webhooks.unwrap_or_default();
+        Self::from_fields(&name, webhooks.into_iter().map(|hook| parts!(hook)))
     }
 
     /// The webhooks in a mutating configuration that decide about the pods of specs.
     pub(super) fn from_mutating(configuration: MutatingWebhookConfiguration) -> Vec<Self> {
         let name = configuration.metadata.name.unwrap_or_default();
-        let all = configuration.webhooks.unwrap_or_default();
-        Self::from_parts(&name, all.into_iter().map(|hook| parts!(hook)))
+        let webhooks = configuration.webhooks.unwrap_or_default();
+        Self::from_fields(&name, webhooks.into_iter().map(|hook| parts!(hook)))
     }
 
-    fn from_parts(configuration: &str, all: impl Iterator<Item = Parts>) -> Vec<Self> {
-        let decisive = all.filter(Parts::is_decisive).map(|parts| Self {
+    fn from_fields(
+        configuration: &str,
+        webhooks: impl Iterator<Item = WebhookFields>,
+    ) -> Vec<Self> {
+        let blocking = webhooks.filter(WebhookFields::can_block_specs).map(|fields| Self {
             configuration: configuration.to_owned(),
-            backend: parts.client.service.map(|service| (service.namespace, service.name)),
+            backend: fields.client.service.map(|service| (service.namespace, service.name)),
         });
-        decisive.collect()
+        blocking.collect()
     }
 }
 
-impl Parts {
-    fn is_decisive(&self) -> bool {
+impl WebhookFields {
+    fn can_block_specs(&self) -> bool {
         let ignored = self.failure_policy.as_deref() == Some("Ignore");
-        let catches = self.rules.iter().flatten().any(catches_pods);
-        let labels = labels_of_a_spec();
+        let matches = self.rules.iter().flatten().any(matches_pod_or_namespace_creation);
+        let labels = test_namespace_labels();
         let selected = |selector: &Option<LabelSelector>, labels| {
-            selector.as_ref().is_none_or(|selector| selects(selector, labels))
+            selector.as_ref().is_none_or(|selector| selector_matches(selector, labels))
         };
         !ignored
             && !self.conditional
-            && catches
+            && matches
             && selected(&self.namespaces, &labels)
             && selected(&self.objects, &BTreeMap::new())
     }
 }
 
 /// The labels of a namespace that the e2e framework creates.
-pub(crate) fn labels_of_a_spec() -> BTreeMap<String, String> {
+pub(crate) fn test_namespace_labels() -> BTreeMap<String, String> {
     let labels = [
         ("e2e-framework", "pods"),
         ("e2e-run", "00000000-0000-0000-0000-000000000000"),
@@ -97,9 +100,9 @@ pub(crate) fn labels_of_a_spec() -> BTreeMap<String, String> {
     labels.map(|(key, value)| (key.to_owned(), value.to_owned())).into()
 }
 
-fn catches_pods(rule: &RuleWithOperations) -> bool {
-    let has = |list: &Option<Vec<String>>, wanted: &[&str]| {
-        list.iter().flatten().any(|item| wanted.contains(&item.as_str()))
+fn matches_pod_or_namespace_creation(rule: &RuleWithOperations) -> bool {
+    let has = |list: &Option<Vec<String>>, candidates: &[&str]| {
+        list.iter().flatten().any(|item| candidates.contains(&item.as_str()))
     };
     has(&rule.operations, &["*", "CREATE"])
         && has(&rule.api_groups, &["*", ""])
@@ -107,7 +110,10 @@ fn catches_pods(rule: &RuleWithOperations) -> bool {
 }
 
 /// Whether a selector selects something with these labels.
-pub(crate) fn selects(selector: &LabelSelector, labels: &BTreeMap<String, String>) -> bool {
+pub(crate) fn selector_matches(
+    selector: &LabelSelector,
+    labels: &BTreeMap<String, String>,
+) -> bool {
     Selector::try_from(selector.clone()).is_ok_and(|selector| selector.matches(labels))
 }
 
@@ -117,7 +123,7 @@ mod tests {
 
     use super::*;
 
-    fn decides(change: Value) -> bool {
+    fn is_blocking(change: Value) -> bool {
         let mut hook = json!({
             "name": "x.example.com", "admissionReviewVersions": ["v1"], "sideEffects": "None",
             "clientConfig": {"service": {"namespace": "policy", "name": "hook"}},
@@ -126,14 +132,17 @@ mod tests {
             hook[key] = value.clone();
         }
         let configuration = json!({"metadata": {"name": "policy"}, "webhooks": [hook]});
-        let found = Hook::from_validating(serde_json::from_value(configuration.clone()).unwrap());
-        let other = Hook::from_mutating(serde_json::from_value(configuration).unwrap());
-        assert_eq!(found, other);
-        !found.is_empty()
+        let validating = BlockingWebhook::from_validating(
+            serde_json::from_value(configuration.clone()).unwrap(),
+        );
+        let mutating =
+            BlockingWebhook::from_mutating(serde_json::from_value(configuration).unwrap());
+        assert_eq!(validating, mutating);
+        !validating.is_empty()
     }
 
     #[test]
-    fn only_webhooks_that_must_agree_to_the_pods_of_specs_count() {
+    fn only_webhooks_that_can_block_test_pods_are_reported() {
         let expression = |key: &str, operator: &str, values: &[&str]| json!({"namespaceSelector": {"matchExpressions": [{"key": key, "operator": operator, "values": values}]}});
         let rule = |group: &str, resource: &str, operation: &str| json!({"rules": [{"apiGroups": [group], "apiVersions": ["*"], "resources": [resource], "operations": [operation]}]});
         for (change, expected) in [
@@ -152,7 +161,7 @@ mod tests {
             (rule("apps", "deployments", "CREATE"), false),
             (rule("", "pods", "DELETE"), false),
         ] {
-            assert_eq!(decides(change.clone()), expected, "{change}");
+            assert_eq!(is_blocking(change.clone()), expected, "{change}");
         }
     }
 }

@@ -2,14 +2,15 @@
 
 use serde_json::Value;
 
-use crate::client::{Cluster, Patience};
+use crate::client::{Cluster, RetryBudget};
 
 /// The settings of the kubelet on a node; null if they cannot be read.
 async fn settings(cluster: &Cluster, node: &str) -> Value {
     let path = format!("/api/v1/nodes/{node}/proxy/configz");
-    let answer = cluster.connection.get(&path, Patience::None).await.ok();
-    let all = answer.and_then(|answer| serde_json::from_slice::<Value>(&answer.body).ok());
-    all.and_then(|all| all.get("kubeletconfig").cloned()).unwrap_or_default()
+    let response = cluster.connection.get(&path, RetryBudget::None).await.ok();
+    let configz =
+        response.and_then(|response| serde_json::from_slice::<Value>(&response.body).ok());
+    configz.and_then(|configz| configz.get("kubeletconfig").cloned()).unwrap_or_default()
 }
 
 /// The DNS domain of the pods on a node, if its kubelet tells.

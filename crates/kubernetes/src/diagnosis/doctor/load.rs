@@ -13,27 +13,29 @@ use multibeam_model::load::{Capacity, HostId};
 
 use super::node::NodeView;
 use super::pod::PodView;
-use super::quantity::number;
-use crate::client::{Cluster, ClusterError, Patience, each, read, server_now};
-use crate::pods::namespace::Purpose;
+use super::quantity::parse_quantity;
+use crate::client::{Cluster, ClusterError, RetryBudget, list_mapped, read, server_now};
+pub use crate::compat::doctor_load_names::*;
+use crate::pods::namespace::ScratchPurpose;
 
 /// The pods that have not started, from the API server's cache.
-const PENDING: &str = "/api/v1/pods?fieldSelector=status.phase%3DPending&resourceVersion=0";
+const PENDING_PODS_PATH: &str =
+    "/api/v1/pods?fieldSelector=status.phase%3DPending&resourceVersion=0";
 
 /// Some specs keep a pod from starting on purpose. So it takes this many to say anything, and none counts for longer
-/// than [`STUCK`].
-const FEWEST: usize = 3;
-const STUCK: Duration = Duration::from_secs(120);
+/// than [`MAX_PENDING_AGE`].
+const MIN_PENDING_PODS: usize = 3;
+const MAX_PENDING_AGE: Duration = Duration::from_secs(120);
 
 /// The CPUs that minikube gives a node by default.
 const MINIKUBE_CPUS: f64 = 2.0;
 
 /// What pods have requested of each node.
 #[derive(Clone, Debug, Default)]
-pub struct Requested(BTreeMap<String, Amounts>);
+pub struct NodeRequests(BTreeMap<String, ResourceAmounts>);
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Amounts {
+struct ResourceAmounts {
     cpu: f64,
     memory: f64,
     pods: f64,
@@ -50,12 +52,12 @@ impl Nodes {
     /// # Errors
     /// If the nodes cannot be read.
     pub async fn read(cluster: &Cluster) -> Result<Self, ClusterError> {
-        read::all(cluster, "nodes", Patience::None, NodeView::of).await.map(Self)
+        read::list_all(cluster, "nodes", RetryBudget::None, NodeView::from_node).await.map(Self)
     }
 
     /// The machine that has all nodes, if there is one.
     #[must_use]
-    pub fn host(&self) -> Option<HostId> {
+    pub fn shared_host(&self) -> Option<HostId> {
         let first = machine_of(self.0.first()?)?;
         self.0.iter().all(|node| machine_of(node) == Some(first)).then(|| HostId(first.to_owned()))
     }
@@ -74,7 +76,7 @@ fn machine_of(node: &NodeView) -> Option<&str> {
 
 /// The CPUs that this program may use, if it runs on a machine. Nodes that a CI job starts in its own container have the
 /// same quota, but report the whole machine.
-fn own_quota(machine: &str) -> f64 {
+fn local_cpu_quota(machine: &str) -> f64 {
     static BOOT_ID: LazyLock<String> = LazyLock::new(|| {
         std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default()
     });
@@ -83,19 +85,21 @@ fn own_quota(machine: &str) -> f64 {
     cpus.map_or(f64::INFINITY, |cpus| cpus.get() as f64)
 }
 
-impl Requested {
+impl NodeRequests {
     /// Reads what is requested now. Before a run, that is not there for its specs.
     ///
     /// # Errors
     /// If the pods cannot be read.
     pub async fn read(cluster: &Cluster) -> Result<Self, ClusterError> {
-        let api = Api::<Pod>::all(cluster.connection.client(Patience::None));
-        Ok(Self::from_pods(each(cluster, "pods", &api, ListParams::default(), PodView::new).await?))
+        let api = Api::<Pod>::all(cluster.connection.client(RetryBudget::None));
+        Ok(Self::from_pods(
+            list_mapped(cluster, "pods", &api, ListParams::default(), PodView::new).await?,
+        ))
     }
 
     pub(super) fn from_pods(pods: Vec<PodView>) -> Self {
-        let mut nodes: BTreeMap<String, Amounts> = BTreeMap::new();
-        for pod in pods.into_iter().filter(|pod| !pod.is_over()) {
+        let mut nodes: BTreeMap<String, ResourceAmounts> = BTreeMap::new();
+        for pod in pods.into_iter().filter(|pod| !pod.is_terminated()) {
             let Some(node) = pod.node else { continue };
             let sum = nodes.entry(node).or_default();
             sum.cpu += pod.cpu;
@@ -111,27 +115,28 @@ impl Requested {
     /// # Errors
     /// If the nodes cannot be read.
     pub async fn room(&self, cluster: &Cluster) -> Result<Option<Capacity>, ClusterError> {
-        Ok(self.room_on(&Nodes::read(cluster).await?))
+        Ok(self.free_capacity_on(&Nodes::read(cluster).await?))
     }
 
     /// [`Self::room`] on these nodes.
     #[doc(hidden)]
     #[must_use]
-    pub fn room_on(&self, nodes: &Nodes) -> Option<Capacity> {
-        self.left_of(&nodes.0)
+    pub fn free_capacity_on(&self, nodes: &Nodes) -> Option<Capacity> {
+        self.sum_free_capacity(&nodes.0)
     }
 
     /// Whether a node has these quantities of CPU and memory left.
-    pub(crate) fn has_room(&self, node: &NodeView, cpu: &str, memory: &str) -> bool {
+    pub(crate) fn has_capacity(&self, node: &NodeView, cpu: &str, memory: &str) -> bool {
         let taken = self.0.get(&node.name).copied().unwrap_or_default();
-        let fits = |wanted, free: f64| number(wanted).is_none_or(|wanted| wanted <= free);
+        let fits =
+            |quantity, free: f64| parse_quantity(quantity).is_none_or(|quantity| quantity <= free);
         fits(cpu, node.cpu - taken.cpu)
             && fits(memory, node.memory - taken.memory)
-            && self.free_places(node) != Some(0)
+            && self.free_pod_capacity(node) != Some(0)
     }
 
     /// How many more pods a node can have; `None` if it does not say.
-    pub(super) fn free_places(&self, node: &NodeView) -> Option<u32> {
+    pub(super) fn free_pod_capacity(&self, node: &NodeView) -> Option<u32> {
         let taken = self.0.get(&node.name).map_or(0.0, |requested| requested.pods);
         // The cast saturates.
         (node.pods > 0.0).then_some((node.pods - taken) as u32)
@@ -139,15 +144,15 @@ impl Requested {
 
     /// Adds up what is free. Nodes in containers, such as kind's, each report their whole host. So the processors and
     /// the memory of one machine count once.
-    fn left_of(&self, nodes: &[NodeView]) -> Option<Capacity> {
-        let is_fit = |node: &&NodeView| node.is_usable() && node.pressure.is_empty();
-        let mut usable = Vec::from_iter(nodes.iter().filter(is_fit));
+    fn sum_free_capacity(&self, nodes: &[NodeView]) -> Option<Capacity> {
+        let is_healthy = |node: &&NodeView| node.is_usable() && node.pressure.is_empty();
+        let mut usable = Vec::from_iter(nodes.iter().filter(is_healthy));
         // Specs run on Windows only if the Linux nodes are tainted.
         if usable.iter().any(|node| node.os != "windows") {
             usable.retain(|node| node.os != "windows");
         }
-        let (mut left, mut count) = (Amounts::default(), 0);
-        let mut machines: BTreeMap<&str, (Amounts, Amounts, f64)> = BTreeMap::new();
+        let (mut free, mut count) = (ResourceAmounts::default(), 0);
+        let mut machines: BTreeMap<&str, (ResourceAmounts, ResourceAmounts, f64)> = BTreeMap::new();
         for node in usable {
             let requested = self.0.get(&node.name).copied().unwrap_or_default();
             let machine = machine_of(node).unwrap_or(&node.name);
@@ -157,39 +162,41 @@ impl Requested {
             size.memory = size.memory.max(node.memory);
             taken.cpu += requested.cpu;
             taken.memory += requested.memory;
-            left.pods += (node.pods - requested.pods).max(0.0);
+            free.pods += (node.pods - requested.pods).max(0.0);
             count += 1;
         }
         for (machine, (size, taken, quota)) in machines {
-            left.cpu += (size.cpu - taken.cpu).min(quota).min(own_quota(machine)).max(0.0);
-            left.memory += (size.memory - taken.memory).max(0.0);
+            free.cpu += (size.cpu - taken.cpu).min(quota).min(local_cpu_quota(machine)).max(0.0);
+            free.memory += (size.memory - taken.memory).max(0.0);
         }
         // The casts saturate.
         (count > 0).then(|| Capacity {
             nodes: count,
-            millicores: (left.cpu * 1000.0).round() as u32,
-            memory: left.memory as u64,
-            pods: left.pods as u32,
+            millicores: (free.cpu * 1000.0).round() as u32,
+            memory: free.memory as u64,
+            pods: free.pods as u32,
         })
     }
 }
 
 /// The median age of the pods that wait for the scheduler or for their node. `None` if they cannot be read in time.
 pub async fn pod_wait(cluster: &Cluster, deadline: Duration) -> Option<Duration> {
-    let answer = cluster.connection.get_within(PENDING, Patience::None, deadline).await.ok()?;
-    let pods: List<Pod> = serde_json::from_slice(&answer.body).ok()?;
-    Some(median_wait(&pods.items, server_now(&answer.headers)))
+    let response =
+        cluster.connection.get_within(PENDING_PODS_PATH, RetryBudget::None, deadline).await.ok()?;
+    let pods: List<Pod> = serde_json::from_slice(&response.body).ok()?;
+    Some(median_wait(&pods.items, server_now(&response.headers)))
 }
 
 fn median_wait(pods: &[Pod], now: Timestamp) -> Duration {
     let age =
         |pod: &Pod| now.duration_since(pod.metadata.creation_timestamp.as_ref()?.0).try_into().ok();
     // The probe starts many pods at once, and some of them are slow on purpose.
-    let is_ours = |pod: &Pod| pod.metadata.namespace.as_deref().is_some_and(Purpose::has_named);
-    let ages = pods.iter().filter(|pod| is_starting(pod) && !is_ours(pod)).filter_map(age);
-    let mut ages: Vec<Duration> = ages.filter(|age| *age < STUCK).collect();
+    let is_probe_pod =
+        |pod: &Pod| pod.metadata.namespace.as_deref().is_some_and(ScratchPurpose::is_scratch_name);
+    let ages = pods.iter().filter(|pod| is_starting(pod) && !is_probe_pod(pod)).filter_map(age);
+    let mut ages: Vec<Duration> = ages.filter(|age| *age < MAX_PENDING_AGE).collect();
     ages.sort_unstable();
-    if ages.len() < FEWEST { Duration::ZERO } else { ages[(ages.len() - 1) / 2] }
+    if ages.len() < MIN_PENDING_PODS { Duration::ZERO } else { ages[(ages.len() - 1) / 2] }
 }
 
 /// Whether a pod only waits for its turn, and not for an init container, a missing image, or a node that fits.
@@ -213,7 +220,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_is_free_on_healthy_nodes_counts() {
+    fn only_free_capacity_on_healthy_nodes_counts() {
         let node = |name: &str| NodeView {
             name: name.to_owned(),
             ready: true,
@@ -229,12 +236,13 @@ mod tests {
             memory: 1e9,
             ..PodView::default()
         };
-        let requested = Requested::from_pods(vec![pod("Running"), pod("Succeeded")]);
-        let pressed = NodeView { pressure: vec!["MemoryPressure".to_owned()], ..node("c") };
-        let nodes = [node("a"), node("b"), pressed, NodeView { cordoned: true, ..node("d") }];
-        let room = Capacity { nodes: 2, millicores: 7500, memory: 15_000_000_000, pods: 219 };
-        assert_eq!(requested.left_of(&nodes), Some(room));
-        assert_eq!(requested.left_of(&nodes[2..]), None);
+        let requested = NodeRequests::from_pods(vec![pod("Running"), pod("Succeeded")]);
+        let under_pressure = NodeView { pressure: vec!["MemoryPressure".to_owned()], ..node("c") };
+        let nodes =
+            [node("a"), node("b"), under_pressure, NodeView { cordoned: true, ..node("d") }];
+        let capacity = Capacity { nodes: 2, millicores: 7500, memory: 15_000_000_000, pods: 219 };
+        assert_eq!(requested.sum_free_capacity(&nodes), Some(capacity));
+        assert_eq!(requested.sum_free_capacity(&nodes[2..]), None);
 
         let on = |os: &str, machine: &str, name| NodeView {
             os: os.to_owned(),
@@ -243,7 +251,7 @@ mod tests {
         };
         let size = |nodes: &[NodeView]| {
             requested
-                .left_of(nodes)
+                .sum_free_capacity(nodes)
                 .map(|left| (left.millicores, left.memory / 1_000_000_000, left.pods))
         };
         let kind = ["a", "b", "c"].map(|name| on("linux", "one", name));
@@ -251,7 +259,7 @@ mod tests {
         let mixed = [on("linux", "one", "a"), on("windows", "3", "b"), on("windows", "3", "c")];
         assert_eq!(size(&mixed), Some((3500, 7, 109)));
         assert_eq!(size(&mixed[1..]), Some((8000, 16, 220)));
-        let host = |nodes: &[NodeView]| Nodes(nodes.to_vec()).host();
+        let host = |nodes: &[NodeView]| Nodes(nodes.to_vec()).shared_host();
         assert_eq!(host(&kind), Some(HostId("one".to_owned())));
         assert_eq!([&mixed[..], &mixed[1..], &nodes, &[]].map(host), [None, None, None, None]);
     }

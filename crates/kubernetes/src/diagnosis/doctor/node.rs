@@ -5,11 +5,11 @@ use std::net::IpAddr;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, NodeCondition, NodeStatus};
 
-use super::quantity::number;
-use crate::leftovers::cleanup::last_write;
+use super::quantity::parse_quantity;
+use crate::leftovers::cleanup::field_last_written_at;
 
 /// A taint of control planes. The suite does not wait for nodes that have it.
-pub(super) const CONTROL_PLANE: &str = "node-role.kubernetes.io/control-plane";
+pub(super) const CONTROL_PLANE_TAINT: &str = "node-role.kubernetes.io/control-plane";
 
 /// What the checks need to know of a node.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -18,9 +18,9 @@ pub(crate) struct NodeView {
     /// Whether its kubelet says that it is ready and has a network, and no controller disagrees.
     pub(crate) ready: bool,
     /// Whether its kubelet has stopped reporting.
-    pub(super) is_silent: bool,
+    pub(super) has_stopped_reporting: bool,
     /// When its readiness or its taints last changed, at the latest.
-    pub(super) since: Option<Timestamp>,
+    pub(super) changed_at: Option<Timestamp>,
     pub(crate) cordoned: bool,
     /// Keys of the taints that keep pods away.
     pub(crate) taints: Vec<String>,
@@ -46,39 +46,42 @@ pub(crate) struct NodeView {
 }
 
 impl NodeView {
-    pub(crate) fn of(node: Node) -> Self {
+    pub(crate) fn from_node(node: Node) -> Self {
         let spec = node.spec.unwrap_or_default();
         let status = node.status.unwrap_or_default();
         let taints = spec.taints.unwrap_or_default();
-        let kept_away = taints.iter().filter(|taint| taint.effect != "PreferNoSchedule");
-        let given_up = taints.iter().any(|taint| {
+        let blocking_taints = taints.iter().filter(|taint| taint.effect != "PreferNoSchedule");
+        let is_evicting = taints.iter().any(|taint| {
             taint.effect == "NoExecute"
                 && ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"]
                     .contains(&taint.key.as_str())
         });
-        let is = |kind: &str| condition(&status, kind).map(|found| found.status == "True");
-        let amount = |of: &str| {
-            let quantity = status.allocatable.as_ref().and_then(|all| all.get(of));
-            quantity.and_then(|quantity| number(&quantity.0)).unwrap_or_default()
+        let is_true = |kind: &str| condition(&status, kind).map(|entry| entry.status == "True");
+        let allocatable = |resource: &str| {
+            let quantity = status.allocatable.as_ref().and_then(|entries| entries.get(resource));
+            quantity.and_then(|quantity| parse_quantity(&quantity.0)).unwrap_or_default()
         };
         let pressure = ["MemoryPressure", "DiskPressure", "PIDPressure"];
         let labels = node.metadata.labels.unwrap_or_default();
         let label = |key: &str| labels.get(key).cloned().unwrap_or_default();
         let addresses = |kind: &str| -> Vec<IpAddr> {
-            let all = status.addresses.iter().flatten().filter(|address| address.type_ == kind);
-            all.filter_map(|address| address.address.parse().ok()).collect()
+            let entries = status.addresses.iter().flatten().filter(|address| address.type_ == kind);
+            entries.filter_map(|address| address.address.parse().ok()).collect()
         };
         let (internal_ips, external_ips) = (addresses("InternalIP"), addresses("ExternalIP"));
         let changes = ["Ready", "NetworkUnavailable"]
             .map(|kind| Some(condition(&status, kind)?.last_transition_time.as_ref()?.0));
         let managed = node.metadata.managed_fields.unwrap_or_default();
-        let tainted = last_write(&managed, &["f:spec", "f:taints"]);
+        let tainted_at = field_last_written_at(&managed, &["f:spec", "f:taints"]);
         Self {
-            ready: is("Ready") == Some(true) && is("NetworkUnavailable") != Some(true) && !given_up,
-            is_silent: condition(&status, "Ready").is_some_and(|found| found.status == "Unknown"),
-            since: changes.into_iter().chain([tainted]).flatten().max(),
+            ready: is_true("Ready") == Some(true)
+                && is_true("NetworkUnavailable") != Some(true)
+                && !is_evicting,
+            has_stopped_reporting: condition(&status, "Ready")
+                .is_some_and(|entry| entry.status == "Unknown"),
+            changed_at: changes.into_iter().chain([tainted_at]).flatten().max(),
             cordoned: spec.unschedulable.unwrap_or(false),
-            taints: kept_away.map(|taint| taint.key.clone()).collect(),
+            taints: blocking_taints.map(|taint| taint.key.clone()).collect(),
             os: label("kubernetes.io/os"),
             arch: label("kubernetes.io/arch"),
             boot_id: status.node_info.as_ref().map(|info| info.boot_id.clone()).unwrap_or_default(),
@@ -86,18 +89,18 @@ impl NodeView {
             external_ips,
             pressure: pressure
                 .into_iter()
-                .filter(|kind| is(kind) == Some(true))
+                .filter(|kind| is_true(kind) == Some(true))
                 .map(str::to_owned)
                 .collect(),
-            pods: amount("pods"),
-            cpu: amount("cpu"),
+            pods: allocatable("pods"),
+            cpu: allocatable("cpu"),
             // Its virtual machines run Buildroot.
             has_hidden_quota: labels.contains_key("minikube.k8s.io/name")
                 && status
                     .node_info
                     .as_ref()
                     .is_some_and(|info| !info.os_image.starts_with("Buildroot")),
-            memory: amount("memory"),
+            memory: allocatable("memory"),
             name: node.metadata.name.unwrap_or_default(),
         }
     }
@@ -108,20 +111,20 @@ impl NodeView {
     }
 
     /// Why the pods of specs cannot run on the node; empty if they can.
-    pub(super) fn obstacles(&self) -> String {
-        let mut all = Vec::new();
+    pub(super) fn unusable_reasons(&self) -> String {
+        let mut reasons = Vec::new();
         if !self.ready {
-            all.push("not ready".to_owned());
+            reasons.push("not ready".to_owned());
         }
         if self.cordoned {
-            all.push("cordoned".to_owned());
+            reasons.push("cordoned".to_owned());
         }
         // Controllers repeat the two reasons above as taints.
         let is_repeated =
             |key: &str| (!self.ready || self.cordoned) && key.starts_with("node.kubernetes.io/");
-        let own = self.taints.iter().filter(|key| !is_repeated(key));
-        all.extend(own.map(|key| format!("tainted with {key}")));
-        all.join(", ")
+        let other_taints = self.taints.iter().filter(|key| !is_repeated(key));
+        reasons.extend(other_taints.map(|key| format!("tainted with {key}")));
+        reasons.join(", ")
     }
 }
 
@@ -142,14 +145,14 @@ mod tests {
             .collect();
         let node =
             json!({"metadata": {"name": "n1"}, "spec": spec, "status": {"conditions": conditions}});
-        NodeView::of(serde_json::from_value(node).unwrap())
+        NodeView::from_node(serde_json::from_value(node).unwrap())
     }
 
     #[test]
-    fn an_external_address_stands_in_for_an_internal_one() {
+    fn the_external_address_is_used_if_there_is_no_internal_one() {
         let ips = |addresses: Value| {
             let node = json!({"metadata": {}, "status": {"addresses": addresses}});
-            NodeView::of(serde_json::from_value(node).unwrap()).ips[0].to_string()
+            NodeView::from_node(serde_json::from_value(node).unwrap()).ips[0].to_string()
         };
         let external = json!({"type": "ExternalIP", "address": "192.0.2.1"});
         assert_eq!(ips(json!([external])), "192.0.2.1");
@@ -179,13 +182,13 @@ mod tests {
             (node(taint("PreferNoSchedule"), &ready), true, ""),
         ] {
             assert_eq!(
-                (node.is_usable(), node.obstacles().as_str()),
+                (node.is_usable(), node.unusable_reasons().as_str()),
                 (usable, obstacles),
                 "{node:?}"
             );
         }
         let given_up =
             json!({"taints": [{"key": "node.kubernetes.io/unreachable", "effect": "NoExecute"}]});
-        assert_eq!(node(given_up, &ready).obstacles(), "not ready");
+        assert_eq!(node(given_up, &ready).unusable_reasons(), "not ready");
     }
 }

@@ -2,10 +2,10 @@
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodCondition, PodSpec};
-use multibeam_probe::state::Wait;
+use multibeam_probe::state::ContainerWaitReason;
 
-use super::quantity::number;
-use crate::pods::state::waiting;
+use super::quantity::parse_quantity;
+use crate::pods::state::waiting_reason_and_message;
 
 /// What the checks need to know of a pod.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -18,13 +18,13 @@ pub(super) struct PodView {
     pub(super) phase: String,
     pub(super) ready: bool,
     /// When the pod's readiness last changed, or else when it was created.
-    pub(super) since: Option<Timestamp>,
+    pub(super) changed_at: Option<Timestamp>,
     /// When the pod was created, if it is not ready yet and none of its containers is failing.
     pub(super) starting_since: Option<Timestamp>,
     /// Whether a controller looks after it, and replaces it when it fails.
-    pub(super) controlled: bool,
+    pub(super) has_controller: bool,
     /// Why it was not assigned to a node, if the scheduler has said so.
-    pub(super) unscheduled: Option<String>,
+    pub(super) unscheduled_reason: Option<String>,
     /// CPUs that it requests.
     pub(super) cpu: f64,
     /// Bytes that it requests.
@@ -43,20 +43,22 @@ impl PodView {
         let owners = metadata.owner_references.unwrap_or_default();
         let ready = find("Ready").is_some_and(|condition| condition.status == "True");
         let containers = status.init_container_statuses.iter().chain(&status.container_statuses);
-        let mut waits = containers.flatten().filter_map(waiting);
+        let mut waits = containers.flatten().filter_map(waiting_reason_and_message);
         let is_unready =
             status.phase.as_deref() == Some("Pending") || !ready && find("Ready").is_some();
-        let is_starting =
-            is_unready && waits.all(|(reason, _)| Wait::from_reason(reason) == Wait::Starting);
+        let is_starting = is_unready
+            && waits.all(|(reason, _)| {
+                ContainerWaitReason::from_reason(reason) == ContainerWaitReason::Starting
+            });
         let created = metadata.creation_timestamp.as_ref().map(|time| time.0);
         Self {
             ready,
             starting_since: created.filter(|_| is_starting),
-            since: find("Ready").and_then(changed).or(created),
-            unscheduled: unscheduled.and_then(|condition| condition.message.clone()),
-            controlled: owners.iter().any(|owner| owner.controller == Some(true)),
-            cpu: requested(&spec, "cpu"),
-            memory: requested(&spec, "memory"),
+            changed_at: find("Ready").and_then(changed).or(created),
+            unscheduled_reason: unscheduled.and_then(|condition| condition.message.clone()),
+            has_controller: owners.iter().any(|owner| owner.controller == Some(true)),
+            cpu: total_request(&spec, "cpu"),
+            memory: total_request(&spec, "memory"),
             node: spec.node_name.filter(|name| !name.is_empty()),
             phase: status.phase.unwrap_or_default(),
             namespace: metadata.namespace.unwrap_or_default(),
@@ -65,8 +67,8 @@ impl PodView {
     }
 
     /// Whether the pod has ended, so that it needs no resources any more.
-    pub(super) fn is_over(&self) -> bool {
-        multibeam_probe::state::has_ended(&self.phase)
+    pub(super) fn is_terminated(&self) -> bool {
+        multibeam_probe::state::is_terminal_pod_phase(&self.phase)
     }
 
     /// The pod's name as `NAMESPACE/NAME`.
@@ -75,10 +77,10 @@ impl PodView {
     }
 }
 
-fn requested(spec: &PodSpec, what: &str) -> f64 {
-    let of_containers = spec.containers.iter().filter_map(|container| {
+fn total_request(spec: &PodSpec, resource: &str) -> f64 {
+    let per_container = spec.containers.iter().filter_map(|container| {
         let requests = container.resources.as_ref()?.requests.as_ref()?;
-        number(&requests.get(what)?.0)
+        parse_quantity(&requests.get(resource)?.0)
     });
-    of_containers.sum()
+    per_container.sum()
 }

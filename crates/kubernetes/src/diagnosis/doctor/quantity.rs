@@ -1,7 +1,7 @@
 //! Amounts as Kubernetes writes them: `1930m`, `2`, `3986004Ki`, `1e3`.
 
 /// The number that a quantity stands for; `None` if it is not one.
-pub(super) fn number(text: &str) -> Option<f64> {
+pub(super) fn parse_quantity(text: &str) -> Option<f64> {
     const UNITS: [(&str, f64); 16] = [
         ("Ki", 1024.0),
         ("Mi", 1_048_576.0),
@@ -21,9 +21,9 @@ pub(super) fn number(text: &str) -> Option<f64> {
         ("", 1.0),
     ];
     // `1E` is an exa, and `1E3` has an exponent.
-    let found = UNITS.iter().find(|(unit, _)| text.ends_with(unit))?;
-    let number: f64 = text[..text.len() - found.0.len()].parse().ok()?;
-    number.is_finite().then_some(number * found.1)
+    let suffix = UNITS.iter().find(|(unit, _)| text.ends_with(unit))?;
+    let number: f64 = text[..text.len() - suffix.0.len()].parse().ok()?;
+    number.is_finite().then_some(number * suffix.1)
 }
 
 #[cfg(test)]
@@ -45,7 +45,7 @@ mod tests {
             ("m", None),
             ("much", None),
         ] {
-            assert_eq!(number(text), expected, "{text}");
+            assert_eq!(parse_quantity(text), expected, "{text}");
         }
     }
 }

@@ -10,10 +10,10 @@ use std::time::Duration;
 use jiff::Timestamp;
 use multibeam_text::count;
 
-use super::node::{CONTROL_PLANE, NodeView};
+use super::node::{CONTROL_PLANE_TAINT, NodeView};
 use super::pod::PodView;
-use super::{NO_WAIT_FOR_PODS, some};
-use crate::leftovers::cleanup::{is_of_controllers, is_test_key};
+use super::{NO_WAIT_FOR_PODS, abbreviated_list};
+use crate::leftovers::cleanup::{has_e2e_key_prefix, is_controller_taint};
 
 /// How long nodes are waited for if none is usable. The suite waits as long.
 const WAIT_FOR_FIRST_NODE: Duration = Duration::from_mins(30);
@@ -22,20 +22,20 @@ const WAIT_FOR_FIRST_NODE: Duration = Duration::from_mins(30);
 const WAIT_FOR_SECOND_NODE: Duration = Duration::from_mins(10);
 
 /// How long further nodes, and the pods in kube-system, are waited for.
-const WAIT_FOR_REST: Duration = Duration::from_mins(5);
+const WAIT_FOR_OTHER_NODES_AND_PODS: Duration = Duration::from_mins(5);
 
 /// How long a node is waited for whose kubelet has stopped reporting, as during a reboot.
-const WAIT_FOR_SILENT_NODE: Duration = Duration::from_mins(2);
+const WAIT_FOR_UNRESPONSIVE_NODE: Duration = Duration::from_mins(2);
 
 /// How long a node with an unknown taint is waited for after another one has become usable during the wait.
-const WAIT_FOR_FOLLOWER: Duration = Duration::from_mins(1);
+const WAIT_FOR_UNKNOWN_TAINT: Duration = Duration::from_mins(1);
 
 /// After this long, a wait is no longer at its first look.
-const BEGUN: Duration = Duration::from_mins(1);
+const INITIAL_CHECK_PERIOD: Duration = Duration::from_mins(1);
 
 /// Words in the keys of taints that an agent or a controller removes once the node works, as those of Cilium, cloud
 /// controllers, Cluster API, Karpenter, and storage drivers.
-const START_UP_WORDS: [&str; 8] = [
+const STARTUP_TAINT_KEYWORDS: [&str; 8] = [
     "not-ready",
     "notready",
     "uninitialized",
@@ -48,7 +48,7 @@ const START_UP_WORDS: [&str; 8] = [
 
 /// What the user's own flags say about the suite's wait. They win over ours.
 #[derive(Clone, Debug, Default)]
-pub struct OwnFlags {
+pub struct UserWaitFlags {
     /// `--allowed-not-ready-nodes`.
     pub allowed_nodes: Option<i64>,
     /// `--non-blocking-taints`.
@@ -61,100 +61,116 @@ pub struct OwnFlags {
 
 /// Something that may still be starting.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Starting {
+pub(super) struct PendingStartup {
     /// Its names and states, for people.
-    pub(super) what: String,
+    pub(super) description: String,
     /// How long it is still waited for.
-    pub(super) left: Duration,
+    pub(super) remaining: Duration,
 }
 
-impl fmt::Display for Starting {
+impl fmt::Display for PendingStartup {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let minutes =
-            usize::try_from(self.left.as_secs().div_ceil(60).max(1)).unwrap_or(usize::MAX);
-        write!(f, "waiting up to {} for {}", count(minutes, "minute"), self.what)
+            usize::try_from(self.remaining.as_secs().div_ceil(60).max(1)).unwrap_or(usize::MAX);
+        write!(f, "waiting up to {} for {}", count(minutes, "minute"), self.description)
     }
 }
 
 /// What the suite looks at before its first spec.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Start<'a> {
+pub(super) struct StartupState<'a> {
     pub(super) nodes: &'a [NodeView],
     /// All pods, or only those in kube-system.
     pub(super) pods: &'a [PodView],
     /// The server's time.
     pub(super) now: Timestamp,
-    pub(super) own: &'a OwnFlags,
+    pub(super) user_flags: &'a UserWaitFlags,
     /// When a node last became usable during the wait.
-    pub(super) progress: Option<Timestamp>,
+    pub(super) last_progress: Option<Timestamp>,
 }
 
-impl<'a> Start<'a> {
+impl<'a> StartupState<'a> {
     /// What is worth waiting for, after this much time of waiting.
-    pub(super) fn starting(&self, waited: Duration) -> Option<Starting> {
+    pub(super) fn pending(&self, waited: Duration) -> Option<PendingStartup> {
         // A wait that has begun goes on, although its nodes get older meanwhile.
-        if self.hopeless().is_some() && (waited < BEGUN || self.awaited().is_empty()) {
+        if self.permanent_blocker().is_some()
+            && (waited < INITIAL_CHECK_PERIOD || self.blocking_nodes().is_empty())
+        {
             return None;
         }
         let nodes = self.starting_nodes(waited);
-        let names = nodes.iter().map(|(node, _)| format!("{} ({})", node.name, node.obstacles()));
+        let names =
+            nodes.iter().map(|(node, _)| format!("{} ({})", node.name, node.unusable_reasons()));
         let names: Vec<String> = names.collect();
-        match nodes.iter().map(|(_, left)| *left).max() {
-            Some(left) => Some(Starting { what: some(&names), left }),
+        match nodes.iter().map(|(_, remaining)| *remaining).max() {
+            Some(remaining) => {
+                Some(PendingStartup { description: abbreviated_list(&names), remaining })
+            }
             None => self.starting_pods(waited),
         }
     }
 
     /// The nodes that are worth waiting for, each with the time that it has left.
     pub(super) fn starting_nodes(&self, waited: Duration) -> Vec<(&'a NodeView, Duration)> {
-        let usable = self.usable();
-        let most = self.own.timeout.unwrap_or(WAIT_FOR_FIRST_NODE);
-        let left = |node: &NodeView| {
+        let usable = self.usable_node_count();
+        let max_wait = self.user_flags.timeout.unwrap_or(WAIT_FOR_FIRST_NODE);
+        let remaining = |node: &NodeView| {
             let limit = match usable {
-                _ if node.taints.iter().any(|key| is_test_key(key)) => return None,
-                0 => return most.checked_sub(waited),
-                _ if !self.may_recover(node) => self.progress.map(|_| WAIT_FOR_FOLLOWER)?,
-                _ if !node.ready && node.since.is_none() => return None,
-                _ if node.is_silent => WAIT_FOR_SILENT_NODE,
+                _ if node.taints.iter().any(|key| has_e2e_key_prefix(key)) => return None,
+                0 => return max_wait.checked_sub(waited),
+                _ if !self.may_recover(node) => {
+                    self.last_progress.map(|_| WAIT_FOR_UNKNOWN_TAINT)?
+                }
+                _ if !node.ready && node.changed_at.is_none() => return None,
+                _ if node.has_stopped_reporting => WAIT_FOR_UNRESPONSIVE_NODE,
                 1 => WAIT_FOR_SECOND_NODE,
-                _ => WAIT_FOR_REST,
+                _ => WAIT_FOR_OTHER_NODES_AND_PODS,
             };
             // The others get their time anew whenever a node becomes usable. A silent one is not about to follow.
-            let spent = self.age(node.since).max(waited);
-            let spent = if node.is_silent { spent } else { spent.min(self.since_progress()) };
-            Some(limit.checked_sub(spent)?.min(most.checked_sub(waited)?))
+            let spent = self.age(node.changed_at).max(waited);
+            let spent =
+                if node.has_stopped_reporting { spent } else { spent.min(self.since_progress()) };
+            Some(limit.checked_sub(spent)?.min(max_wait.checked_sub(waited)?))
         };
-        self.awaited().into_iter().filter_map(|node| Some((node, left(node)?))).collect()
+        self.blocking_nodes()
+            .into_iter()
+            .filter_map(|node| Some((node, remaining(node)?)))
+            .collect()
     }
 
-    fn starting_pods(&self, waited: Duration) -> Option<Starting> {
-        if self.own.min_pods == Some(-1) || self.usable() == 0 || self.has_stranded_pods() {
+    fn starting_pods(&self, waited: Duration) -> Option<PendingStartup> {
+        if self.user_flags.min_pods == Some(-1)
+            || self.usable_node_count() == 0
+            || self.has_stranded_pods()
+        {
             return None;
         }
-        let left = |pod: &'a PodView| {
-            let age = self.age(Some(pod.starting_since.filter(|_| !pod.is_over())?));
-            let spent =
-                age.max(waited).min(self.progress.map_or(Duration::MAX, |at| self.age(Some(at))));
-            Some((pod.full_name(), WAIT_FOR_REST.checked_sub(spent)?))
+        let remaining = |pod: &'a PodView| {
+            let age = self.age(Some(pod.starting_since.filter(|_| !pod.is_terminated())?));
+            let spent = age
+                .max(waited)
+                .min(self.last_progress.map_or(Duration::MAX, |at| self.age(Some(at))));
+            Some((pod.full_name(), WAIT_FOR_OTHER_NODES_AND_PODS.checked_sub(spent)?))
         };
         let (names, times): (Vec<String>, Vec<Duration>) =
-            self.system_pods().filter_map(left).unzip();
-        let left = times.into_iter().max().filter(|_| !self.is_allowed(names.len()))?;
-        Some(Starting { what: some(&names), left })
+            self.system_pods().filter_map(remaining).unzip();
+        let remaining = times.into_iter().max().filter(|_| !self.tolerates(names.len()))?;
+        Some(PendingStartup { description: abbreviated_list(&names), remaining })
     }
 
     /// Why the suite cannot start, however long it waits. A cluster without nodes may be meant so.
-    pub(super) fn hopeless(&self) -> Option<String> {
-        let awaited = self.awaited();
-        let is_left_tainted =
-            |node: &&NodeView| node.ready && node.taints.iter().any(|key| is_test_key(key));
-        let named = |nodes: Vec<&NodeView>| {
-            let names = nodes.iter().map(|node| format!("{} ({})", node.name, node.obstacles()));
-            some(&names.collect::<Vec<_>>())
+    pub(super) fn permanent_blocker(&self) -> Option<String> {
+        let blocking = self.blocking_nodes();
+        let has_leftover_taint =
+            |node: &&NodeView| node.ready && node.taints.iter().any(|key| has_e2e_key_prefix(key));
+        let describe = |nodes: Vec<&NodeView>| {
+            let names =
+                nodes.iter().map(|node| format!("{} ({})", node.name, node.unusable_reasons()));
+            abbreviated_list(&names.collect::<Vec<_>>())
         };
-        let tainted: Vec<&NodeView> = awaited.iter().copied().filter(is_left_tainted).collect();
+        let tainted: Vec<&NodeView> = blocking.iter().copied().filter(has_leftover_taint).collect();
         if !tainted.is_empty() {
-            let nodes = named(tainted);
+            let nodes = describe(tainted);
             return Some(format!(
                 "an earlier suite has left taints, for which the suite waits until it fails: {nodes} (hint: `multibeam clean` removes them)"
             ));
@@ -165,24 +181,25 @@ impl<'a> Start<'a> {
             .any(|pod| pod.starting_since.is_some() && !is_old(pod.starting_since));
         // A kubelet that has never reported is not about to.
         let is_settled =
-            |node: &&NodeView| is_old(node.since) || !node.ready && node.since.is_none();
-        let is_at_rest = awaited.is_empty() || !has_new_pods && awaited.iter().all(is_settled);
-        (self.usable() == 0 && is_at_rest && !self.nodes.is_empty()).then(|| {
-            let nodes = named(self.nodes.iter().collect());
+            |node: &&NodeView| is_old(node.changed_at) || !node.ready && node.changed_at.is_none();
+        let nothing_is_starting =
+            blocking.is_empty() || !has_new_pods && blocking.iter().all(is_settled);
+        (self.usable_node_count() == 0 && nothing_is_starting && !self.nodes.is_empty()).then(|| {
+            let nodes = describe(self.nodes.iter().collect());
             format!("no node can run test pods, and none is starting: {nodes} (hint: add a node, or make one usable)")
         })
     }
 
     /// The flags with which the suite continues without the nodes that are not usable now.
-    pub(super) fn flags(&self) -> Vec<String> {
-        if self.usable() == 0 {
+    pub(super) fn suite_flags(&self) -> Vec<String> {
+        if self.usable_node_count() == 0 {
             return Vec::new();
         }
-        let taints = self.non_blocking().filter(|_| self.own.taints.is_none());
+        let taints = self.non_blocking_taints_flag().filter(|_| self.user_flags.taints.is_none());
         let allowed = Some(self.allowed_not_ready())
-            .filter(|number| *number > 0 && self.own.allowed_nodes.is_none());
+            .filter(|number| *number > 0 && self.user_flags.allowed_nodes.is_none());
         let allowed = allowed.map(|number| format!("--allowed-not-ready-nodes={number}"));
-        let no_wait = self.own.min_pods.is_none() && self.has_stranded_pods();
+        let no_wait = self.user_flags.min_pods.is_none() && self.has_stranded_pods();
         taints
             .into_iter()
             .chain(allowed)
@@ -190,41 +207,47 @@ impl<'a> Start<'a> {
             .collect()
     }
 
-    pub(super) fn usable(&self) -> usize {
+    pub(super) fn usable_node_count(&self) -> usize {
         self.nodes.iter().filter(|node| node.is_usable()).count()
     }
 
     /// The nodes for which the suite would wait.
-    fn awaited(&self) -> Vec<&'a NodeView> {
-        let harmless = self.own.taints.as_deref().unwrap_or(CONTROL_PLANE);
-        let blocks = |key: &String| harmless.split(',').all(|other| other.trim() != key);
+    fn blocking_nodes(&self) -> Vec<&'a NodeView> {
+        let non_blocking_taints = self.user_flags.taints.as_deref().unwrap_or(CONTROL_PLANE_TAINT);
+        let blocks = |key: &String| non_blocking_taints.split(',').all(|other| other.trim() != key);
         let nodes = self.nodes.iter().filter(|node| !node.cordoned);
         let nodes: Vec<_> =
             nodes.filter(|node| !node.ready || node.taints.iter().any(blocks)).collect();
-        if self.is_allowed(nodes.len()) { Vec::new() } else { nodes }
+        if self.tolerates(nodes.len()) { Vec::new() } else { nodes }
     }
 
     /// Whether the user lets the suite start without so many nodes or pods.
-    fn is_allowed(&self, missing: usize) -> bool {
-        usize::try_from(self.own.allowed_nodes.unwrap_or(0)).ok().is_none_or(|most| missing <= most)
+    fn tolerates(&self, missing: usize) -> bool {
+        usize::try_from(self.user_flags.allowed_nodes.unwrap_or(0))
+            .ok()
+            .is_none_or(|allowed| missing <= allowed)
     }
 
     /// Whether what keeps specs from a node may end by itself. An unknown taint may, while the node's agents start.
     fn may_recover(&self, node: &NodeView) -> bool {
-        let is_passing = |key: &String| {
-            is_of_controllers(key)
-                || START_UP_WORDS.iter().any(|word| key.to_lowercase().contains(word))
+        let is_temporary = |key: &String| {
+            is_controller_taint(key)
+                || STARTUP_TAINT_KEYWORDS.iter().any(|word| key.to_lowercase().contains(word))
         };
-        let is_agent = |pod: &PodView| {
-            pod.node.as_ref() == Some(&node.name) && pod.starting_since.is_some() && !pod.is_over()
+        let is_starting_on_node = |pod: &PodView| {
+            pod.node.as_ref() == Some(&node.name)
+                && pod.starting_since.is_some()
+                && !pod.is_terminated()
         };
-        !node.ready || node.taints.iter().any(is_passing) || self.system_pods().any(is_agent)
+        !node.ready
+            || node.taints.iter().any(is_temporary)
+            || self.system_pods().any(is_starting_on_node)
     }
 
     /// How long ago a node last became usable.
     fn since_progress(&self) -> Duration {
         let usable = self.nodes.iter().filter(|node| node.is_usable());
-        let last = usable.filter_map(|node| node.since).chain(self.progress).max();
+        let last = usable.filter_map(|node| node.changed_at).chain(self.last_progress).max();
         last.map_or(Duration::MAX, |last| self.age(Some(last)))
     }
 
@@ -237,38 +260,38 @@ impl<'a> Start<'a> {
     }
 
     /// The names of the nodes that are not ready.
-    pub(super) fn lost_nodes(&self) -> BTreeSet<&'a str> {
+    pub(super) fn not_ready_nodes(&self) -> BTreeSet<&'a str> {
         self.nodes.iter().filter(|node| !node.ready).map(|node| node.name.as_str()).collect()
     }
 
     /// Whether a lost node keeps pods in kube-system from becoming ready: its own, or their replacements that fit nowhere
     /// else. The suite allows for them only after it has waited ten minutes.
     fn has_stranded_pods(&self) -> bool {
-        let lost = self.lost_nodes();
+        let not_ready = self.not_ready_nodes();
         let mut pods = self.system_pods().filter(|pod| pod.phase != "Succeeded");
-        !lost.is_empty()
-            && pods.any(|pod| pod.node.as_deref().is_none_or(|node| lost.contains(node)))
+        !not_ready.is_empty()
+            && pods.any(|pod| pod.node.as_deref().is_none_or(|node| not_ready.contains(node)))
     }
 
     /// The flag for the taints of ready nodes. It replaces the default, so it repeats that. Taints of suites have to be
     /// removed.
-    fn non_blocking(&self) -> Option<String> {
+    fn non_blocking_taints_flag(&self) -> Option<String> {
         let nodes = self.nodes.iter().filter(|node| node.ready && !node.cordoned);
         let keys = nodes.flat_map(|node| &node.taints).map(String::as_str);
         let keys: BTreeSet<&str> =
-            keys.filter(|key| !is_test_key(key) && *key != CONTROL_PLANE).collect();
+            keys.filter(|key| !has_e2e_key_prefix(key) && *key != CONTROL_PLANE_TAINT).collect();
         let keys: Vec<&str> = keys.into_iter().collect();
         (!keys.is_empty())
-            .then(|| format!("--non-blocking-taints={CONTROL_PLANE},{}", keys.join(",")))
+            .then(|| format!("--non-blocking-taints={CONTROL_PLANE_TAINT},{}", keys.join(",")))
     }
 
     /// The value for `--allowed-not-ready-nodes`. The suite compares it with its nodes that are not ready, also cordoned
     /// ones, and with the pods in kube-system that are not ready. A lost node has some such pods.
     fn allowed_not_ready(&self) -> usize {
-        let lost = self.lost_nodes();
+        let not_ready = self.not_ready_nodes();
         let is_stranded = |pod: &&PodView| {
-            !pod.is_over() && pod.node.as_deref().is_some_and(|node| lost.contains(node))
+            !pod.is_terminated() && pod.node.as_deref().is_some_and(|node| not_ready.contains(node))
         };
-        lost.len().max(self.system_pods().filter(is_stranded).count())
+        not_ready.len().max(self.system_pods().filter(is_stranded).count())
     }
 }

@@ -4,89 +4,94 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
 
-use super::look::nodes_and_system_pods;
-use super::start::{OwnFlags, Start};
+use super::collect::nodes_and_system_pods;
+use super::start::{StartupState, UserWaitFlags};
 use crate::client::Cluster;
 
 /// How long one look may take.
-const LOOK_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The pause between two looks.
-const INTERVAL: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// How many looks in a row may fail during a wait. The API server of a new cluster may restart.
-const MAX_FAILED_LOOKS: u32 = 30;
+const MAX_FAILED_POLLS: u32 = 30;
 
 /// How often the first look is repeated.
-const MAX_FAILED_FIRST_LOOKS: u32 = 3;
+const MAX_FIRST_POLL_RETRIES: u32 = 3;
 
 /// Keeps the suite from waiting for its nodes a second time.
 const NO_SECOND_WAIT: &str = "--node-schedulable-timeout=1s";
 
 /// How the suite has to start after the wait.
 #[derive(Clone, Debug, Default)]
-pub struct Awaited {
+pub struct StartupWaitResult {
     /// The flags with which it continues without some nodes.
     pub flags: Vec<String>,
     /// How many nodes can run test pods.
     pub usable_nodes: usize,
 }
 
-/// Waits until the suite can start, or until waiting no longer helps. `say` gets lines for people.
+/// Waits until the suite can start, or until waiting no longer helps. `notify` gets lines for people.
 /// A cluster that does not show its nodes is left to the suite.
-pub async fn await_start<Said: Future<Output = ()>>(
+pub async fn wait_for_cluster_startup<Notification: Future<Output = ()>>(
     cluster: &Cluster,
-    own: &OwnFlags,
-    say: impl Fn(String) -> Said,
-) -> Awaited {
-    let (began, name) = (Instant::now(), cluster.name());
+    user_flags: &UserWaitFlags,
+    notify: impl Fn(String) -> Notification,
+) -> StartupWaitResult {
+    let (started_at, name) = (Instant::now(), cluster.name());
     // The end of the wait that was announced last.
     let mut announced: Option<Instant> = None;
-    let (mut failed_looks, mut usable, mut progress) = (0, None, None);
+    let (mut failed_polls, mut usable, mut last_progress) = (0, None, None);
     loop {
-        let (nodes, pods, now) = match timeout(LOOK_TIMEOUT, nodes_and_system_pods(cluster)).await {
-            Ok(Ok(seen)) => seen,
-            Ok(Err(error)) if !error.is_transient() => return Awaited::default(),
-            _ if failed_looks
-                >= if announced.is_some() { MAX_FAILED_LOOKS } else { MAX_FAILED_FIRST_LOOKS } =>
+        let (nodes, pods, now) = match timeout(POLL_TIMEOUT, nodes_and_system_pods(cluster)).await {
+            Ok(Ok(snapshot)) => snapshot,
+            Ok(Err(error)) if !error.is_transient() => return StartupWaitResult::default(),
+            _ if failed_polls
+                >= if announced.is_some() { MAX_FAILED_POLLS } else { MAX_FIRST_POLL_RETRIES } =>
             {
-                return Awaited::default();
+                return StartupWaitResult::default();
             }
             _ => {
-                failed_looks += 1;
-                sleep(INTERVAL).await;
+                failed_polls += 1;
+                sleep(POLL_INTERVAL).await;
                 continue;
             }
         };
-        failed_looks = 0;
-        let mut start = Start { nodes: &nodes, pods: &pods, now, own, progress };
-        if usable.replace(start.usable()).is_some_and(|before| before < start.usable()) {
-            progress = Some(now);
-            start.progress = progress;
+        failed_polls = 0;
+        let mut startup =
+            StartupState { nodes: &nodes, pods: &pods, now, user_flags, last_progress };
+        if usable
+            .replace(startup.usable_node_count())
+            .is_some_and(|before| before < startup.usable_node_count())
+        {
+            last_progress = Some(now);
+            startup.last_progress = last_progress;
         }
-        if let Some(starting) = start.starting(began.elapsed()) {
-            let end = Instant::now() + starting.left;
-            if announced.is_none_or(|announced| end > announced + LOOK_TIMEOUT) {
-                announced = Some(end);
-                say(format!("cluster {name} may still be starting: {starting}")).await;
+        if let Some(starting) = startup.pending(started_at.elapsed()) {
+            let deadline = Instant::now() + starting.remaining;
+            if announced.is_none_or(|announced| deadline > announced + POLL_TIMEOUT) {
+                announced = Some(deadline);
+                notify(format!("cluster {name} may still be starting: {starting}")).await;
             }
-            sleep(INTERVAL).await;
+            sleep(POLL_INTERVAL).await;
             continue;
         }
-        let mut flags = start.flags();
-        let is_in_vain = announced.is_some() && start.usable() == 0;
-        flags.extend((is_in_vain && own.timeout.is_none()).then(|| NO_SECOND_WAIT.to_owned()));
-        if let Some(why) = start.hopeless() {
-            say(format!("cluster {name} is not ready: {why}")).await;
-        } else if is_in_vain {
-            say(format!("cluster {name} is not ready: no node has become usable")).await;
+        let mut flags = startup.suite_flags();
+        let timed_out = announced.is_some() && startup.usable_node_count() == 0;
+        flags
+            .extend((timed_out && user_flags.timeout.is_none()).then(|| NO_SECOND_WAIT.to_owned()));
+        if let Some(reason) = startup.permanent_blocker() {
+            notify(format!("cluster {name} is not ready: {reason}")).await;
+        } else if timed_out {
+            notify(format!("cluster {name} is not ready: no node has become usable")).await;
         } else if announced.is_some() && !flags.is_empty() {
-            say(format!(
+            notify(format!(
                 "cluster {name}: the suite continues without some nodes, with {}",
                 flags.join(" ")
             ))
             .await;
         }
-        return Awaited { flags, usable_nodes: start.usable() };
+        return StartupWaitResult { flags, usable_nodes: startup.usable_node_count() };
     }
 }

@@ -12,9 +12,10 @@ use std::ffi::OsStr;
 pub const KUBERC: &str = "apiVersion: kubectl.config.k8s.io/v1beta1\nkind: Preference\n";
 
 /// Feature gates and settings of kubectl and client-go, Gomega's default timeouts, and the language.
-const PREFIXES: [&str; 5] = ["KUBECTL_", "KUBE_FEATURE_", "KUBE_CLIENT_BACKOFF_", "GOMEGA_", "LC_"];
+const PERSONAL_PREFIXES: [&str; 5] =
+    ["KUBECTL_", "KUBE_FEATURE_", "KUBE_CLIENT_BACKOFF_", "GOMEGA_", "LC_"];
 
-const NAMES: [&str; 7] = [
+const PERSONAL_VARIABLES: [&str; 7] = [
     "KUBERC",
     "KUBERNETES_MASTER",
     "KUBE_CACHE_MUTATION_DETECTOR",
@@ -28,5 +29,6 @@ const NAMES: [&str; 7] = [
 #[must_use]
 pub fn is_personal(variable: &OsStr) -> bool {
     let name = variable.to_string_lossy();
-    NAMES.contains(&&*name) || PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+    PERSONAL_VARIABLES.contains(&&*name)
+        || PERSONAL_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// What the kernel has started. The link still works after the file was replaced by another version.
-const STARTED: &str = "/proc/self/exe";
+const PROC_SELF_EXE: &str = "/proc/self/exe";
 
 /// The name of the loader among the libraries.
 const LOADER: &str = "ld.so";
@@ -46,18 +46,18 @@ impl Executable {
     /// The running program. If a loader was told to start it, `/proc/self/exe` is that loader.
     #[must_use]
     pub fn running() -> Self {
-        Self::through_loader().unwrap_or_else(|| Self::at(STARTED))
+        Self::through_loader().unwrap_or_else(|| Self::at(PROC_SELF_EXE))
     }
 
     /// The running program, if a loader has started it. The loader hides its options from the arguments, but /proc has them.
     fn through_loader() -> Option<Self> {
-        let started = fs::read_link(STARTED).ok()?;
-        started.file_name().filter(|name| name.as_bytes().starts_with(b"ld"))?;
-        let line = fs::read("/proc/self/cmdline").ok()?;
-        let words: Vec<&[u8]> = line.strip_suffix(b"\0")?.split(|byte| *byte == 0).collect();
-        let hidden = words.len().checked_sub(std::env::args_os().len())?;
-        let (file, options) = words.get(1..=hidden)?.split_last()?;
-        let options = options.iter().map(|word| OsStr::from_bytes(word).to_owned()).collect();
+        let exe = fs::read_link(PROC_SELF_EXE).ok()?;
+        exe.file_name().filter(|name| name.as_bytes().starts_with(b"ld"))?;
+        let cmdline = fs::read("/proc/self/cmdline").ok()?;
+        let args: Vec<&[u8]> = cmdline.strip_suffix(b"\0")?.split(|byte| *byte == 0).collect();
+        let hidden = args.len().checked_sub(std::env::args_os().len())?;
+        let (file, options) = args.get(1..=hidden)?.split_last()?;
+        let options = options.iter().map(|arg| OsStr::from_bytes(arg).to_owned()).collect();
         let file = std::path::absolute(OsStr::from_bytes(file)).ok()?;
         Some(Self { file, loader_options: Some(options) })
     }
@@ -68,7 +68,7 @@ impl Executable {
         &self.file
     }
 
-    pub(super) fn has_own_loader(&self) -> bool {
+    pub(super) fn has_explicit_loader(&self) -> bool {
         self.loader_options.is_some()
     }
 
@@ -76,7 +76,7 @@ impl Executable {
     #[must_use]
     pub fn command(&self) -> Command {
         let Some(options) = &self.loader_options else { return Command::new(&self.file) };
-        let mut command = Command::new(STARTED);
+        let mut command = Command::new(PROC_SELF_EXE);
         command.args(options).arg(&self.file);
         command
     }
@@ -91,7 +91,7 @@ impl Executable {
         env: &BTreeMap<String, String>,
     ) -> Result<BTreeMap<String, PathBuf>, LoadError> {
         let loader = match &self.loader_options {
-            Some(_) => Some(PathBuf::from(STARTED)),
+            Some(_) => Some(PathBuf::from(PROC_SELF_EXE)),
             None => loader_of(&self.file),
         };
         let Some(loader) = loader else { return Ok(BTreeMap::new()) };
@@ -99,20 +99,21 @@ impl Executable {
         let file = fs::canonicalize(&self.file).unwrap_or_else(|_| self.file.clone());
         let mut list = Command::new(&loader);
         list.args(self.loader_options.iter().flatten()).arg("--list").arg(file);
-        let listed = list.envs(env).env_remove("LD_PRELOAD").output();
-        let listed = listed.map_err(|_| LoadError::NoLoader(loader.clone()))?;
-        let said =
-            String::from_utf8_lossy(&listed.stderr) + String::from_utf8_lossy(&listed.stdout);
+        let output = list.envs(env).env_remove("LD_PRELOAD").output();
+        let output = output.map_err(|_| LoadError::NoLoader(loader.clone()))?;
+        let text =
+            String::from_utf8_lossy(&output.stderr) + String::from_utf8_lossy(&output.stdout);
         let missing =
-            said.lines().find(|line| line.contains("not found") && !line.contains("weak"));
-        if missing.is_some() || !listed.status.success() {
-            let line = missing.or(said.lines().next()).unwrap_or_default();
+            text.lines().find(|line| line.contains("not found") && !line.contains("weak"));
+        if missing.is_some() || !output.status.success() {
+            let line = missing.or(text.lines().next()).unwrap_or_default();
             return Err(LoadError::Libraries(line.trim().to_owned()));
         }
-        let mut files: BTreeMap<String, PathBuf> = said.lines().filter_map(library).collect();
+        let mut files: BTreeMap<String, PathBuf> =
+            text.lines().filter_map(parse_library_line).collect();
         if let Some(libc) = files.get("libc.so.6").cloned() {
-            let beside = RESOLVERS.map(|name| (name.to_owned(), libc.with_file_name(name)));
-            files.extend(beside.into_iter().filter(|(_, file)| file.exists()));
+            let resolvers = RESOLVERS.map(|name| (name.to_owned(), libc.with_file_name(name)));
+            files.extend(resolvers.into_iter().filter(|(_, file)| file.exists()));
         }
         files.insert(LOADER.to_owned(), loader);
         Ok(files)
@@ -120,7 +121,7 @@ impl Executable {
 }
 
 /// Reads a line such as `libc.so.6 => /lib/libc.so.6 (0x7f00)`.
-fn library(line: &str) -> Option<(String, PathBuf)> {
+fn parse_library_line(line: &str) -> Option<(String, PathBuf)> {
     let (name, rest) = line.trim().split_once(" => ")?;
     let (file, _address) = rest.rsplit_once(" (")?;
     (!name.contains('/') && !file.is_empty()).then(|| (name.to_owned(), file.into()))
@@ -129,16 +130,16 @@ fn library(line: &str) -> Option<(String, PathBuf)> {
 /// The loader that a 64-bit, little-endian ELF file names in its program header `PT_INTERP`.
 fn loader_of(program: &Path) -> Option<PathBuf> {
     let file = File::open(program).ok()?;
-    let number = |at: u64, size: usize| {
+    let read_uint = |offset: u64, size: usize| {
         let mut bytes = [0; 8];
-        file.read_exact_at(&mut bytes[..size], at).ok().map(|()| u64::from_le_bytes(bytes))
+        file.read_exact_at(&mut bytes[..size], offset).ok().map(|()| u64::from_le_bytes(bytes))
     };
-    number(0, 6).filter(|start| start.to_le_bytes().starts_with(b"\x7fELF\x02\x01"))?;
-    let (first, size, count) = (number(32, 8)?, number(54, 2)?, number(56, 2)?);
-    let mut headers = (0..count).map(|index| first.saturating_add(index * size));
-    let header = headers.find(|at| number(*at, 4) == Some(3))?;
+    read_uint(0, 6).filter(|start| start.to_le_bytes().starts_with(b"\x7fELF\x02\x01"))?;
+    let (table_offset, size, count) = (read_uint(32, 8)?, read_uint(54, 2)?, read_uint(56, 2)?);
+    let mut headers = (0..count).map(|index| table_offset.saturating_add(index * size));
+    let header = headers.find(|offset| read_uint(*offset, 4) == Some(3))?;
     // No path is longer.
-    let mut path = vec![0; usize::try_from(number(header + 32, 8)?.min(4096)).ok()?];
-    file.read_exact_at(&mut path, number(header + 8, 8)?).ok()?;
+    let mut path = vec![0; usize::try_from(read_uint(header + 32, 8)?.min(4096)).ok()?];
+    file.read_exact_at(&mut path, read_uint(header + 8, 8)?).ok()?;
     Some(OsStr::from_bytes(path.split(|byte| *byte == 0).next()?).into())
 }

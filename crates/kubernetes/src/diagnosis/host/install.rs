@@ -11,13 +11,13 @@ use multibeam_files::AtomicFile;
 use super::Executable;
 
 /// The name of the program, or of the script that starts it.
-const PROGRAM: &str = "multibeam";
+const BINARY_NAME: &str = "multibeam";
 
-/// The directory beside the [`LAUNCHER`] with the program itself, the loader, and the libraries.
-pub(crate) const LIBRARIES: &str = "multibeam.lib";
+/// The directory beside the [`LAUNCHER_SCRIPT`] with the program itself, the loader, and the libraries.
+pub(crate) const LIBRARY_DIR: &str = "multibeam.lib";
 
 /// The script that starts the program with its own loader. Paths are absolute, as the program starts itself elsewhere too.
-pub(crate) const LAUNCHER: &str = r#"#!/bin/sh
+pub(crate) const LAUNCHER_SCRIPT: &str = r#"#!/bin/sh
 lib=${0%/*}/multibeam.lib
 case $lib in /*) ;; *) lib=$PWD/$lib ;; esac
 exec "$lib/ld.so" --library-path "$lib" "$lib/multibeam" "$@"
@@ -34,16 +34,20 @@ impl Executable {
             let from = File::open(from)?;
             replace(to, &from, from.metadata()?.permissions())
         };
-        if !self.has_own_loader() {
-            return copy(self.file(), &directory.join(PROGRAM));
+        if !self.has_explicit_loader() {
+            return copy(self.file(), &directory.join(BINARY_NAME));
         }
-        let lib = directory.join(LIBRARIES);
+        let lib = directory.join(LIBRARY_DIR);
         fs::create_dir_all(&lib)?;
         for (name, file) in self.libraries(&BTreeMap::new()).map_err(io::Error::other)? {
             copy(&file, &lib.join(name))?;
         }
-        copy(self.file(), &lib.join(PROGRAM))?;
-        replace(&directory.join(PROGRAM), LAUNCHER.as_bytes(), Permissions::from_mode(0o755))
+        copy(self.file(), &lib.join(BINARY_NAME))?;
+        replace(
+            &directory.join(BINARY_NAME),
+            LAUNCHER_SCRIPT.as_bytes(),
+            Permissions::from_mode(0o755),
+        )
     }
 }
 

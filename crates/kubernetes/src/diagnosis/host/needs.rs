@@ -14,14 +14,14 @@ use super::{Executable, LoadError};
 use crate::diagnosis::doctor::{Finding, Severity};
 
 /// The way out that works on every host.
-const IN_CLUSTER: &str = "or run the suite in pods with --in-cluster";
+const IN_CLUSTER_HINT: &str = "or run the suite in pods with --in-cluster";
 
 /// How long kubectl may take to print its version.
 const VERSION_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A suite, and how it is started.
 #[derive(Clone, Copy, Debug)]
-pub struct Needs<'a> {
+pub struct SuiteHostCheck<'a> {
     /// The suite's binary.
     pub binary: &'a Path,
     /// The suite's working directory.
@@ -32,39 +32,46 @@ pub struct Needs<'a> {
     pub env: &'a BTreeMap<String, String>,
 }
 
-impl<'a> Needs<'a> {
+impl<'a> SuiteHostCheck<'a> {
     /// A suite without any settings.
     #[must_use]
     pub fn of(binary: &'a Path) -> Self {
-        static NOTHING: BTreeMap<String, String> = BTreeMap::new();
-        Self { binary, directory: Path::new("."), args: &[], env: &NOTHING }
+        static EMPTY_ENV: BTreeMap<String, String> = BTreeMap::new();
+        Self { binary, directory: Path::new("."), args: &[], env: &EMPTY_ENV }
     }
 
     /// Why this host cannot start the binary, if its loader or libraries are the reason.
     #[must_use]
     pub fn unloadable(&self) -> Option<Finding> {
         let error = Executable::at(self.binary).libraries(self.env).err()?;
-        Some(unloadable(&self.binary.display().to_string(), &error, Severity::Error))
+        Some(load_error_finding(&self.binary.display().to_string(), &error, Severity::Error))
     }
 
     /// The programs that specs of Kubernetes' suite start, and that are missing. `is_selected` says whether the text
     /// of a spec that will run contains some words.
     pub fn missing_programs(&self, is_selected: impl Fn(&str) -> bool) -> Vec<Finding> {
-        let mut found = Vec::new();
+        let mut findings = Vec::new();
         let kubectl = self.kubectl();
-        if is_selected("Kubectl ") && self.find(kubectl).is_none() {
+        if is_selected("Kubectl ") && self.find_command(kubectl).is_none() {
             let todo = "install the kubectl of the suite's release, name it with --kubectl-path in suite.args";
-            found.push(missing(kubectl, "the specs that use kubectl fail", todo));
+            findings.push(missing_command_finding(
+                kubectl,
+                "the specs that use kubectl fail",
+                todo,
+            ));
         }
-        found.extend(self.missing_diff().filter(|_| is_selected("Kubectl diff")));
-        found
+        findings.extend(self.missing_diff().filter(|_| is_selected("Kubectl diff")));
+        findings
     }
 
     fn missing_diff(&self) -> Option<Finding> {
-        let own = self.env.get("KUBECTL_EXTERNAL_DIFF").and_then(|line| line.split(' ').next());
-        let diff = own.filter(|name| !name.is_empty()).unwrap_or("diff");
+        let external_diff =
+            self.env.get("KUBECTL_EXTERNAL_DIFF").and_then(|line| line.split(' ').next());
+        let diff = external_diff.filter(|name| !name.is_empty()).unwrap_or("diff");
         let why = "the conformance spec of `kubectl diff` fails";
-        self.find(diff).is_none().then(|| missing(diff, why, "install the package diffutils"))
+        self.find_command(diff)
+            .is_none()
+            .then(|| missing_command_finding(diff, why, "install the package diffutils"))
     }
 
     /// The last value of `--kubectl-path`, in any of Go's spellings.
@@ -82,22 +89,25 @@ impl<'a> Needs<'a> {
     pub async fn reads_personal_kuberc(&self) -> bool {
         let home = self.variable("HOME").map(PathBuf::from);
         let has_kuberc = home.is_some_and(|home| home.join(".kube/kuberc").exists());
-        let Some(kubectl) = self.find(self.kubectl()).filter(|_| has_kuberc) else { return false };
-        let mut ask = Command::new(kubectl);
-        ask.args(["version", "--client"]).envs(self.env).env("KUBERC", "off");
-        let said =
-            timeout(VERSION_TIMEOUT, ask.stdin(Stdio::null()).kill_on_drop(true).output()).await;
-        matches!(said, Ok(Ok(said)) if String::from_utf8_lossy(&said.stdout).contains(" v1.34."))
+        let Some(kubectl) = self.find_command(self.kubectl()).filter(|_| has_kuberc) else {
+            return false;
+        };
+        let mut command = Command::new(kubectl);
+        command.args(["version", "--client"]).envs(self.env).env("KUBERC", "off");
+        let output =
+            timeout(VERSION_TIMEOUT, command.stdin(Stdio::null()).kill_on_drop(true).output())
+                .await;
+        matches!(output, Ok(Ok(output)) if String::from_utf8_lossy(&output.stdout).contains(" v1.34."))
     }
 
     /// Where the suite finds a program.
-    fn find(&self, program: &str) -> Option<PathBuf> {
-        let folders = if program.contains('/') {
+    fn find_command(&self, program: &str) -> Option<PathBuf> {
+        let dirs = if program.contains('/') {
             vec![PathBuf::new()]
         } else {
             std::env::split_paths(&self.variable("PATH")?).collect()
         };
-        folders.iter().map(|folder| self.directory.join(folder).join(program)).find(|file| {
+        dirs.iter().map(|dir| self.directory.join(dir).join(program)).find(|file| {
             file.metadata()
                 .is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
         })
@@ -119,30 +129,30 @@ pub fn missing_for_official_suite(env: &BTreeMap<String, String>) -> Vec<Finding
     };
     let loader = loader.filter(|loader| !loader.exists()).map(|loader| {
         let error = LoadError::NoLoader(loader.to_owned());
-        unloadable("the official e2e.test", &error, Severity::Warning)
+        load_error_finding("the official e2e.test", &error, Severity::Warning)
     });
-    let diff = Needs { env, ..Needs::of(Path::new("e2e.test")) }.missing_diff();
+    let diff = SuiteHostCheck { env, ..SuiteHostCheck::of(Path::new("e2e.test")) }.missing_diff();
     loader.into_iter().chain(diff).collect()
 }
 
-fn unloadable(suite: &str, error: &LoadError, severity: Severity) -> Finding {
+fn load_error_finding(suite: &str, error: &LoadError, severity: Severity) -> Finding {
     Finding {
         check: "host",
         severity,
         what: format!("cannot start {suite}: {error}"),
         why: "no spec can run on this host".to_owned(),
         todo: format!(
-            "use a host or container that has the suite's glibc, such as debian:stable, build the suite with CGO_ENABLED=0, {IN_CLUSTER}"
+            "use a host or container that has the suite's glibc, such as debian:stable, build the suite with CGO_ENABLED=0, {IN_CLUSTER_HINT}"
         ),
     }
 }
 
-fn missing(program: &str, why: &str, todo: &str) -> Finding {
+fn missing_command_finding(program: &str, impact: &str, fix: &str) -> Finding {
     Finding {
         check: "host",
         severity: Severity::Warning,
         what: format!("command not found on this host: `{program}`"),
-        why: why.to_owned(),
-        todo: format!("{todo}, {IN_CLUSTER}"),
+        why: impact.to_owned(),
+        todo: format!("{fix}, {IN_CLUSTER_HINT}"),
     }
 }

@@ -1,28 +1,28 @@
-//! Carries out a probe's checks of pods, network, and controllers. The [`Board`] records the outcomes, and says when to end.
+//! Carries out a probe's checks of pods, network, and controllers. The [`CheckTracker`] records the outcomes, and says when to end.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use futures::future::{join, join_all, join4};
 use kube::Api;
 use kube::client::UpgradeConnectionError;
-use multibeam_probe::{Board, Check, Outcome, Path, Role, Site};
+use multibeam_probe::{Check, CheckTracker, Outcome, Path, ProbeTopology, Role};
 use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::ProbeSettings;
-use super::objects::{self, CONTAINER, CONTROLLERS, Controller, IDLE};
-use crate::checkup::dry_run;
+use super::objects::{self, CONTAINER_NAME, CONTROLLER_CHECKS, ControllerCheck, IDLE_OBJECT_NAME};
+use crate::checkup::detect_admission_mutations;
 use crate::client::redact::redact;
-use crate::client::{Cluster, ClusterError, Patience, message, said};
-use crate::diagnosis::doctor::room::Places;
-use crate::pods::exec::{self, Ended};
-use crate::pods::namespace::Scratch;
+use crate::client::{Cluster, ClusterError, RetryBudget, message_without_cluster, status_message};
+use crate::diagnosis::doctor::capacity::PodAllowance;
+use crate::pods::exec::{self, ExecOutcome};
+use crate::pods::namespace::ScratchNamespace;
 
 /// How much of a round's output is read. It has a short line for each of at most a hundred checks.
-const OUTPUT_BYTES: u64 = 64 << 10;
+const MAX_OUTPUT_BYTES: u64 = 64 << 10;
 
 /// Pods of healthy nodes start within this many polls. Only then are events and nodes read.
-const USUAL_POLLS: u32 = 6;
+const POD_START_POLLS: u32 = 6;
 
 /// Why an object cannot be read.
 enum ReadError {
@@ -33,28 +33,28 @@ enum ReadError {
 }
 
 /// What the checks share.
-pub(super) struct Checks<'a> {
+pub(super) struct ProbeRunner<'a> {
     pub(super) cluster: &'a Cluster,
-    pub(super) scratch: &'a Scratch,
+    pub(super) scratch: &'a ScratchNamespace,
     pub(super) settings: &'a ProbeSettings,
-    pub(super) places: &'a Places,
-    pub(super) site: &'a Site,
-    pub(super) board: &'a Mutex<Board>,
+    pub(super) capacity: &'a PodAllowance,
+    pub(super) topology: &'a ProbeTopology,
+    pub(super) tracker: &'a Mutex<CheckTracker>,
 }
 
-pub(super) fn lock(board: &Mutex<Board>) -> MutexGuard<'_, Board> {
-    board.lock().unwrap_or_else(PoisonError::into_inner)
+pub(super) fn lock_tracker(tracker: &Mutex<CheckTracker>) -> MutexGuard<'_, CheckTracker> {
+    tracker.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl Checks<'_> {
+impl ProbeRunner<'_> {
     /// Runs all checks, until each has an outcome.
     pub(super) async fn run(&self) {
-        for node in &self.site.nodes {
-            self.board().wait(Path::at(Check::Create, &node.name), "");
+        for node in &self.topology.nodes {
+            self.tracker().wait(Path::at(Check::Create, &node.name), "");
         }
-        let nodes = join_all((0..self.site.nodes.len()).map(|index| self.node(index)));
+        let nodes = join_all((0..self.topology.nodes.len()).map(|index| self.check_node(index)));
         let controllers =
-            join_all(CONTROLLERS.iter().map(|controller| self.controller(controller)));
+            join_all(CONTROLLER_CHECKS.iter().map(|controller| self.check_controller(controller)));
         let checks = async {
             join(nodes, controllers).await;
             std::future::pending().await
@@ -62,12 +62,12 @@ impl Checks<'_> {
         tokio::select! {
             biased;
             () = checks => {}
-            () = self.watch() => {}
+            () = self.poll_until_finished() => {}
         }
     }
 
-    fn board(&self) -> MutexGuard<'_, Board> {
-        lock(self.board)
+    fn tracker(&self) -> MutexGuard<'_, CheckTracker> {
+        lock_tracker(self.tracker)
     }
 
     async fn pause(&self) {
@@ -76,78 +76,86 @@ impl Checks<'_> {
 
     /// Reads an object or a list; null if there is none.
     async fn read(&self, path: &str) -> Result<Value, ReadError> {
-        let answer = self.cluster.connection.get(path, Patience::None).await;
-        let answer = answer.or(Err(ReadError::Unavailable))?;
-        match answer.status {
-            200 => serde_json::from_slice(&answer.body).or(Err(ReadError::Unavailable)),
+        let response = self.cluster.connection.get(path, RetryBudget::None).await;
+        let response = response.or(Err(ReadError::Unavailable))?;
+        match response.status {
+            200 => serde_json::from_slice(&response.body).or(Err(ReadError::Unavailable)),
             404 => Ok(Value::Null),
-            403 => Err(ReadError::Forbidden(redact(&message(&answer.body), []))),
+            403 => Err(ReadError::Forbidden(redact(&status_message(&response.body), []))),
             _ => Err(ReadError::Unavailable),
         }
     }
 
     /// Follows the pods and their endpoints. Time counts against a check only while this gets answers.
-    async fn watch(&self) {
-        let (mut last, mut polls) = (Instant::now(), 0);
-        while !self.board().is_settled() {
+    async fn poll_until_finished(&self) {
+        let (mut last_poll, mut polls) = (Instant::now(), 0);
+        while !self.tracker().is_settled() {
             self.pause().await;
             polls += 1;
-            let late = |check| {
+            let overdue_nodes = |check| {
                 let is_late = move |name: &&String| {
-                    polls > USUAL_POLLS
-                        && self.board().outcome(&Path::at(check, name)) != Outcome::Passed
+                    polls > POD_START_POLLS
+                        && self.tracker().outcome(&Path::at(check, name)) != Outcome::Passed
                 };
-                Vec::from_iter(self.site.nodes.iter().map(|node| &node.name).filter(is_late))
+                Vec::from_iter(self.topology.nodes.iter().map(|node| &node.name).filter(is_late))
             };
             let events = async {
-                let path = self.scratch.path("v1", "events");
-                if late(Check::Ready).is_empty() { None } else { self.read(&path).await.ok() }
+                let path = self.scratch.collection_path("v1", "events");
+                if overdue_nodes(Check::Ready).is_empty() {
+                    None
+                } else {
+                    self.read(&path).await.ok()
+                }
             };
             let node = |name| async move { self.read(&format!("/api/v1/nodes/{name}")).await };
             let (pods, slices, events, nodes) = join4(
-                self.read(&self.scratch.path("v1", "pods")),
-                self.read(&self.scratch.path("discovery.k8s.io/v1", "endpointslices")),
+                self.read(&self.scratch.collection_path("v1", "pods")),
+                self.read(&self.scratch.collection_path("discovery.k8s.io/v1", "endpointslices")),
                 events,
-                join_all(late(Check::Start).into_iter().map(node)),
+                join_all(overdue_nodes(Check::Start).into_iter().map(node)),
             )
             .await;
-            let since = std::mem::replace(&mut last, Instant::now()).elapsed();
+            let elapsed = std::mem::replace(&mut last_poll, Instant::now()).elapsed();
             let (pods, slices) = match pods.and_then(|pods| Ok((pods, slices?))) {
                 Ok(both) => both,
                 Err(ReadError::Forbidden(refusal)) => {
-                    return self.board().skip(Path::at(Check::Setup, ""), &refusal);
+                    return self.tracker().skip(Path::at(Check::Setup, ""), &refusal);
                 }
                 Err(ReadError::Unavailable) => continue,
             };
             let nodes = Vec::from_iter(nodes.into_iter().flatten());
-            let mut board = self.board();
-            board.tick(since);
-            board.see_pods(&pods, &events.unwrap_or_default(), &nodes);
-            board.see_scheduling(&pods, IDLE);
-            board.see_endpoints(&slices);
+            let mut tracker = self.tracker();
+            tracker.tick(elapsed);
+            tracker.see_pods(&pods, &events.unwrap_or_default(), &nodes);
+            tracker.see_scheduling(&pods, IDLE_OBJECT_NAME);
+            tracker.see_endpoints(&slices);
         }
     }
 
-    async fn controller(&self, controller: &Controller) {
+    async fn check_controller(&self, controller: &ControllerCheck) {
         let [version, plural, name] = controller.object;
-        let path = || Path::at(Check::Controller, controller.of);
-        self.board().wait(path(), "");
-        if name == IDLE {
+        let path = || Path::at(Check::Controller, controller.resource);
+        self.tracker().wait(path(), "");
+        if name == IDLE_OBJECT_NAME {
             let workload = objects::workload(self.scratch, self.settings, plural);
-            if let Err(error) = self.scratch.add(version, plural, &workload).await {
-                return self.board().skip(path(), &said(&error));
+            if let Err(error) = self.scratch.create_object(version, plural, &workload).await {
+                return self.tracker().skip(path(), &message_without_cluster(&error));
             }
         }
-        let object = format!("{}/{name}", self.scratch.path(version, plural));
+        let object = format!("{}/{name}", self.scratch.collection_path(version, plural));
         loop {
             match self.read(&object).await {
-                Ok(found) if found.pointer(controller.sign).is_some_and(|sign| !sign.is_null()) => {
-                    return self.board().pass(path());
+                Ok(current)
+                    if current
+                        .pointer(controller.expected_field)
+                        .is_some_and(|field| !field.is_null()) =>
+                {
+                    return self.tracker().pass(path());
                 }
-                Ok(_) => self.board().fail(path(), Some("nothing happens in a new namespace")),
-                Err(ReadError::Forbidden(refusal)) => return self.board().skip(path(), &refusal),
+                Ok(_) => self.tracker().fail(path(), Some("nothing happens in a new namespace")),
+                Err(ReadError::Forbidden(refusal)) => return self.tracker().skip(path(), &refusal),
                 Err(ReadError::Unavailable) => {
-                    self.board().wait(path(), "the API server does not show it")
+                    self.tracker().wait(path(), "the API server does not show it")
                 }
             }
             sleep(self.settings.poll * 2).await;
@@ -155,90 +163,92 @@ impl Checks<'_> {
     }
 
     /// All checks of one node.
-    async fn node(&self, index: usize) {
-        let name = &self.site.nodes[index].name;
+    async fn check_node(&self, index: usize) {
+        let name = &self.topology.nodes[index].name;
         if !self.create_pods(index).await {
             return;
         }
         let started = async {
-            while !self.board().is_running(index) {
+            while !self.tracker().is_running(index) {
                 self.pause().await;
             }
         };
         // The kubelet has to ask its runtime for this.
         let health = format!("/api/v1/nodes/{name}/proxy/runningpods/");
         let kubelet = async {
-            sleep(self.settings.poll * USUAL_POLLS).await;
-            self.request(Path::at(Check::Kubelet, name), &health, "").await;
+            sleep(self.settings.poll * POD_START_POLLS).await;
+            self.check_proxied_request(Path::at(Check::Kubelet, name), &health, "").await;
             std::future::pending().await
         };
         tokio::select! {
             () = started => {}
             () = kubelet => {}
         }
-        let (pods, client) = (self.scratch.path("v1", "pods"), Role::Client.pod(index));
-        let log = format!("{pods}/{client}/log?container={CONTAINER}&limitBytes=1024");
+        let (pods, client) = (self.scratch.collection_path("v1", "pods"), Role::Client.pod(index));
+        let log = format!("{pods}/{client}/log?container={CONTAINER_NAME}&limitBytes=1024");
         let proxy = format!("{pods}/{client}:{}/proxy/", Role::Client.port());
-        let logs = self.request(Path::at(Check::Logs, name), &log, "Started");
-        let proxy = self.request(Path::at(Check::Proxy, name), &proxy, &client);
-        join(self.rounds(index), join(logs, proxy)).await;
+        let logs = self.check_proxied_request(Path::at(Check::Logs, name), &log, "Started");
+        let proxy = self.check_proxied_request(Path::at(Check::Proxy, name), &proxy, &client);
+        join(self.run_rounds(index), join(logs, proxy)).await;
     }
 
     /// Creates the probe's pods on one node, and returns whether the cluster has accepted them.
     async fn create_pods(&self, index: usize) -> bool {
-        let name = &self.site.nodes[index].name;
+        let name = &self.topology.nodes[index].name;
         let pod = |role| objects::pod(self.scratch, self.settings, index, name, role);
         let idle = (index == 0).then(|| {
             let mut idle = objects::idle_pod(self.scratch, self.settings);
-            if self.places.least() == 0 {
-                objects::keep_on(&mut idle, name);
+            if self.capacity.minimum() == 0 {
+                objects::pin_to_node(&mut idle, name);
             }
             idle
         });
         let path = || Path::at(Check::Create, name);
         for pod in Role::ALL.map(pod).into_iter().chain(idle) {
-            while let Err(error) = self.scratch.add("v1", "pods", &pod).await {
-                let said = said(&error);
+            while let Err(error) = self.scratch.create_object("v1", "pods", &pod).await {
+                let detail = message_without_cluster(&error);
                 // A policy that admits the pods of specs, and refuses only ours, is no fault.
-                let is_policy = said.contains("webhook") || said.contains("AdmissionPolicy");
+                let is_policy = detail.contains("webhook") || detail.contains("AdmissionPolicy");
                 let (namespace, image) = (&self.scratch.name, &self.settings.image);
-                if is_policy && dry_run(self.cluster, namespace, image).await.is_none() {
-                    self.board().fail(path(), Some(&said));
+                if is_policy
+                    && detect_admission_mutations(self.cluster, namespace, image).await.is_none()
+                {
+                    self.tracker().fail(path(), Some(&detail));
                 } else if error.is_transient() {
-                    self.board().wait(path(), &said);
+                    self.tracker().wait(path(), &detail);
                 } else {
-                    self.board().skip(path(), &said);
+                    self.tracker().skip(path(), &detail);
                     return false;
                 }
                 sleep(self.settings.poll * 2).await;
             }
         }
-        let mut board = self.board();
-        board.pass(path());
-        board.wait(Path::at(Check::Start, name), "");
+        let mut tracker = self.tracker();
+        tracker.pass(path());
+        tracker.wait(Path::at(Check::Start, name), "");
         if index == 0 {
-            board.wait(Path::at(Check::Schedule, ""), "");
+            tracker.wait(Path::at(Check::Schedule, ""), "");
         }
         true
     }
 
     /// Repeats a request that the API server passes on, until the answer has the expected text.
-    async fn request(&self, path: Path, url: &str, expected: &str) {
-        self.board().fail(path.clone(), None);
+    async fn check_proxied_request(&self, path: Path, url: &str, expected: &str) {
+        self.tracker().fail(path.clone(), None);
         loop {
-            if let Ok(answer) = self.cluster.connection.get(url, Patience::None).await {
-                let text = message(&answer.body);
-                let said = format!("status {}: {}", answer.status, redact(&text, []));
+            if let Ok(response) = self.cluster.connection.get(url, RetryBudget::None).await {
+                let text = status_message(&response.body);
+                let detail = format!("status {}: {}", response.status, redact(&text, []));
                 // The API server passes on the refusals of kubelets, which are faults.
-                let is_own_refusal = text.contains(" is forbidden: ");
-                match answer.status {
-                    200 if text.contains(expected) => return self.board().pass(path),
-                    403 if is_own_refusal => return self.board().skip(path, &said),
+                let is_from_api_server = text.contains(" is forbidden: ");
+                match response.status {
+                    200 if text.contains(expected) => return self.tracker().pass(path),
+                    403 if is_from_api_server => return self.tracker().skip(path, &detail),
                     403..=405 if path.check == Check::Kubelet => {
-                        return self.board().skip(path, &said);
+                        return self.tracker().skip(path, &detail);
                     }
-                    429 => self.board().wait(path.clone(), &said),
-                    _ => self.board().fail(path.clone(), Some(&said)),
+                    429 => self.tracker().wait(path.clone(), &detail),
+                    _ => self.tracker().fail(path.clone(), Some(&detail)),
                 }
             }
             sleep(self.settings.poll * 2).await;
@@ -246,44 +256,49 @@ impl Checks<'_> {
     }
 
     /// Lets the client of a node make its checks, as long as there are any.
-    async fn rounds(&self, index: usize) {
-        let path = || Path::at(Check::Exec, &self.site.nodes[index].name);
+    async fn run_rounds(&self, index: usize) {
+        let path = || Path::at(Check::Exec, &self.topology.nodes[index].name);
         let pods =
-            Api::namespaced(self.cluster.connection.client(Patience::None), &self.scratch.name);
+            Api::namespaced(self.cluster.connection.client(RetryBudget::None), &self.scratch.name);
         let client = Role::Client.pod(index);
-        self.board().fail(path(), None);
+        self.tracker().fail(path(), None);
         loop {
-            let began = Instant::now();
+            let started_at = Instant::now();
             self.pause().await;
-            let Some(round) = self.board().round(index) else { continue };
+            let Some(round) = self.tracker().round(index) else { continue };
             let script = round.script();
             let command = ["/bin/sh", "-c", &script];
-            let run = exec::output(&pods, &client, CONTAINER, &command, OUTPUT_BYTES);
-            let said = match timeout(self.cluster.connection.timeouts.request, run).await {
-                Ok(Ok((Ended::Well, output))) => {
-                    let mut board = self.board();
-                    board.pass(path());
-                    board.heard(round, &String::from_utf8_lossy(&output), began.elapsed());
+            let run =
+                exec::capture_output(&pods, &client, CONTAINER_NAME, &command, MAX_OUTPUT_BYTES);
+            let detail = match timeout(self.cluster.connection.timeouts.request, run).await {
+                Ok(Ok((ExecOutcome::Succeeded, output))) => {
+                    let mut tracker = self.tracker();
+                    tracker.pass(path());
+                    tracker.record_round_output(
+                        round,
+                        &String::from_utf8_lossy(&output),
+                        started_at.elapsed(),
+                    );
                     continue;
                 }
-                Ok(Ok((Ended::Badly(said), _))) => redact(&said, []),
-                Ok(Ok((Ended::Unknown, _))) => "the connection breaks".to_owned(),
+                Ok(Ok((ExecOutcome::Failed(detail), _))) => redact(&detail, []),
+                Ok(Ok((ExecOutcome::Unknown, _))) => "the connection breaks".to_owned(),
                 Ok(Err(kube::Error::UpgradeConnection(
                     UpgradeConnectionError::ProtocolSwitch(status),
                 ))) => {
-                    let said = format!("the API server answers {status}");
+                    let detail = format!("the API server answers {status}");
                     if status == http::StatusCode::FORBIDDEN {
-                        return self.board().skip(path(), &said);
+                        return self.tracker().skip(path(), &detail);
                     }
-                    said
+                    detail
                 }
-                Ok(Err(error)) => match self.cluster.connection.facts.explain("exec", error) {
+                Ok(Err(error)) => match self.cluster.connection.info.explain("exec", error) {
                     ClusterError::Unreachable { .. } => continue,
-                    error => said(&error),
+                    error => message_without_cluster(&error),
                 },
                 Err(_) => continue,
             };
-            self.board().fail(path(), Some(&said));
+            self.tracker().fail(path(), Some(&detail));
         }
     }
 }

@@ -4,48 +4,68 @@ use multibeam_probe::{Role, Service};
 use serde_json::{Value, json};
 
 use super::ProbeSettings;
-use crate::pods::namespace::Scratch;
+use crate::pods::namespace::ScratchNamespace;
 
 /// The service account of the pods. The default one is missing if its controller does not act.
-pub(super) const ACCOUNT: &str = "probe";
+pub(super) const SERVICE_ACCOUNT_NAME: &str = "probe";
 
 /// The only container of each pod.
-pub(super) const CONTAINER: &str = "agnhost";
+pub(super) const CONTAINER_NAME: &str = "agnhost";
 
 /// The pod that is left to the scheduler, and the workloads.
-pub(super) const IDLE: &str = "idle";
+pub(super) const IDLE_OBJECT_NAME: &str = "idle";
 
 /// The label by which a Service finds the pods of its node.
-const SERVICE: &str = "multibeam.dev/service";
+const SERVICE_LABEL: &str = "multibeam.dev/service";
 
 /// A controller, and how to see that it acts.
-pub(super) struct Controller {
+pub(super) struct ControllerCheck {
     /// What the controller takes care of.
-    pub(super) of: &'static str,
+    pub(super) resource: &'static str,
     /// The version, plural, and name of an object.
     pub(super) object: [&'static str; 3],
     /// A JSON pointer to something that the controller writes into the object.
-    pub(super) sign: &'static str,
+    pub(super) expected_field: &'static str,
 }
 
-const OBSERVED: &str = "/status/observedGeneration";
+const OBSERVED_GENERATION: &str = "/status/observedGeneration";
 
-pub(super) const CONTROLLERS: [Controller; 6] = [
-    Controller { of: "ServiceAccounts", object: ["v1", "serviceaccounts", "default"], sign: "" },
-    Controller {
-        of: "kube-root-ca.crt",
-        object: ["v1", "configmaps", "kube-root-ca.crt"],
-        sign: "",
+pub(super) const CONTROLLER_CHECKS: [ControllerCheck; 6] = [
+    ControllerCheck {
+        resource: "ServiceAccounts",
+        object: ["v1", "serviceaccounts", "default"],
+        expected_field: "",
     },
-    Controller { of: "Deployments", object: ["apps/v1", "deployments", IDLE], sign: OBSERVED },
-    Controller { of: "StatefulSets", object: ["apps/v1", "statefulsets", IDLE], sign: OBSERVED },
-    Controller { of: "DaemonSets", object: ["apps/v1", "daemonsets", IDLE], sign: OBSERVED },
-    Controller { of: "Jobs", object: ["batch/v1", "jobs", IDLE], sign: "/status/conditions/0" },
+    ControllerCheck {
+        resource: "kube-root-ca.crt",
+        object: ["v1", "configmaps", "kube-root-ca.crt"],
+        expected_field: "",
+    },
+    ControllerCheck {
+        resource: "Deployments",
+        object: ["apps/v1", "deployments", IDLE_OBJECT_NAME],
+        expected_field: OBSERVED_GENERATION,
+    },
+    ControllerCheck {
+        resource: "StatefulSets",
+        object: ["apps/v1", "statefulsets", IDLE_OBJECT_NAME],
+        expected_field: OBSERVED_GENERATION,
+    },
+    ControllerCheck {
+        resource: "DaemonSets",
+        object: ["apps/v1", "daemonsets", IDLE_OBJECT_NAME],
+        expected_field: OBSERVED_GENERATION,
+    },
+    ControllerCheck {
+        resource: "Jobs",
+        object: ["batch/v1", "jobs", IDLE_OBJECT_NAME],
+        expected_field: "/status/conditions/0",
+    },
 ];
 
 /// A pod that answers every request with its name.
 pub(super) fn pod(
-    scratch: &Scratch,
+    scratch: &ScratchNamespace,
     settings: &ProbeSettings,
     index: usize,
     node: &str,
@@ -53,7 +73,7 @@ pub(super) fn pod(
 ) -> Value {
     let (name, port) = (role.name(), role.port());
     let container = json!({
-        "name": CONTAINER,
+        "name": CONTAINER_NAME,
         "image": settings.image,
         // Without the override, netexec runs commands for anybody who reaches it.
         "args": ["netexec", "--http-override=/hostname", format!("--http-port={port}"), format!("--udp-port={port}")],
@@ -61,29 +81,29 @@ pub(super) fn pod(
             {"name": name, "containerPort": port},
             {"name": format!("{name}-udp"), "containerPort": port, "protocol": "UDP"}],
         "readinessProbe": {"httpGet": {"port": port}, "periodSeconds": 1, "timeoutSeconds": 3}});
-    let mut pod = scratch.pod(&role.pod(index), Some(node), container, settings.deadline);
-    pod["metadata"]["labels"][SERVICE] = Service::name(index).into();
-    pod["spec"]["serviceAccountName"] = ACCOUNT.into();
+    let mut pod = scratch.pod_manifest(&role.pod(index), Some(node), container, settings.deadline);
+    pod["metadata"]["labels"][SERVICE_LABEL] = Service::name(index).into();
+    pod["spec"]["serviceAccountName"] = SERVICE_ACCOUNT_NAME.into();
     pod
 }
 
 /// A pod without a node, which shows whether the scheduler acts.
-pub(super) fn idle_pod(scratch: &Scratch, settings: &ProbeSettings) -> Value {
-    let container = json!({"name": CONTAINER, "image": settings.image, "args": ["pause"]});
-    let mut pod = scratch.pod(IDLE, None, container, settings.deadline);
-    pod["spec"]["serviceAccountName"] = ACCOUNT.into();
+pub(super) fn idle_pod(scratch: &ScratchNamespace, settings: &ProbeSettings) -> Value {
+    let container = json!({"name": CONTAINER_NAME, "image": settings.image, "args": ["pause"]});
+    let mut pod = scratch.pod_manifest(IDLE_OBJECT_NAME, None, container, settings.deadline);
+    pod["spec"]["serviceAccountName"] = SERVICE_ACCOUNT_NAME.into();
     pod
 }
 
 /// Lets the scheduler put a pod only on this node.
-pub(super) fn keep_on(pod: &mut Value, node: &str) {
+pub(super) fn pin_to_node(pod: &mut Value, node: &str) {
     let term =
         json!({"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]});
     pod["spec"]["affinity"] = json!({"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}});
 }
 
 /// The Service of a node. Its ports are found by their names, so each leads to one pod.
-pub(super) fn service(scratch: &Scratch, index: usize) -> Value {
+pub(super) fn service(scratch: &ScratchNamespace, index: usize) -> Value {
     let port = |name: &str, role: Role, protocol| json!({"name": name, "port": role.port(), "targetPort": name, "protocol": protocol});
     let name = Service::name(index);
     json!({"metadata": scratch.metadata(&name), "spec": {
@@ -91,7 +111,7 @@ pub(super) fn service(scratch: &Scratch, index: usize) -> Value {
         "ipFamilyPolicy": "PreferDualStack",
         // Readiness is a check of its own.
         "publishNotReadyAddresses": true,
-        "selector": {SERVICE: name},
+        "selector": {SERVICE_LABEL: name},
         "ports": [
             port("server", Role::Server, "TCP"),
             port("server-udp", Role::Server, "UDP"),
@@ -99,7 +119,11 @@ pub(super) fn service(scratch: &Scratch, index: usize) -> Value {
 }
 
 /// A workload that makes no pods.
-pub(super) fn workload(scratch: &Scratch, settings: &ProbeSettings, plural: &str) -> Value {
+pub(super) fn workload(
+    scratch: &ScratchNamespace,
+    settings: &ProbeSettings,
+    plural: &str,
+) -> Value {
     let labels = json!({"multibeam.dev/workload": plural});
     let mut pod = idle_pod(scratch, settings)["spec"].take();
     pod["activeDeadlineSeconds"] = Value::Null;
@@ -112,5 +136,5 @@ pub(super) fn workload(scratch: &Scratch, settings: &ProbeSettings, plural: &str
         _ => json!({"selector": {"matchLabels": labels}, "replicas": 0}),
     };
     spec["template"] = json!({"metadata": {"labels": labels}, "spec": pod});
-    json!({"metadata": scratch.metadata(IDLE), "spec": spec})
+    json!({"metadata": scratch.metadata(IDLE_OBJECT_NAME), "spec": spec})
 }

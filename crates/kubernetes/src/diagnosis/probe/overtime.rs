@@ -7,18 +7,18 @@ use multibeam_probe::suspicion::{Certainty, Problem, Suspicion, Suspicions};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
-use crate::diagnosis::doctor::{Finding, Severity, UNPROBED};
+use crate::diagnosis::doctor::{Finding, INCONCLUSIVE_PROBE_CHECK, Severity};
 use crate::diagnosis::unix_millis;
 
 /// When a probe that is still inconclusive ends.
-pub const LIMIT: Duration = Duration::from_secs(240);
+pub const EXTENDED_DEADLINE: Duration = Duration::from_secs(240);
 
 /// How often suspicions are published.
-const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
+const PUBLISH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What the two parts of one probe share. By default they get no extra time.
 #[derive(Debug, Default)]
-pub struct Overtime {
+pub struct DeadlineExtension {
     limit: Duration,
     suspicions: watch::Sender<Suspicions>,
     /// Whether the network checks have ended with a fault. That explains why other requirements cannot be checked.
@@ -26,17 +26,17 @@ pub struct Overtime {
 }
 
 /// How the checks of one part of the probe have ended.
-pub(crate) enum Ending<T> {
+pub(crate) enum ChecksOutcome<T> {
     Finished(T),
     TimedOut,
     Stopped,
 }
 
-impl Overtime {
-    /// Allows up to [`LIMIT`].
+impl DeadlineExtension {
+    /// Allows up to [`EXTENDED_DEADLINE`].
     #[must_use]
     pub fn new(suspicions: watch::Sender<Suspicions>) -> Self {
-        Self { limit: LIMIT, suspicions, has_network_fault: AtomicBool::new(false) }
+        Self { limit: EXTENDED_DEADLINE, suspicions, has_network_fault: AtomicBool::new(false) }
     }
 
     /// What is suspected now, as findings of a diagnosis that has proven no fault.
@@ -49,10 +49,10 @@ impl Overtime {
         let unmet = unmet.iter().filter_map(|Suspicion { problem, .. }| {
             problem.need().map(|need| (&need.fault, &problem.proof, &need.advice))
         });
-        let findings = faults.chain(unmet).map(|(what, proof, advice)| Finding {
-            check: UNPROBED,
+        let findings = faults.chain(unmet).map(|(summary, proof, advice)| Finding {
+            check: INCONCLUSIVE_PROBE_CHECK,
             severity: Severity::Warning,
-            what: format!("suspected: {what}"),
+            what: format!("suspected: {summary}"),
             why: format!(
                 "the check kept failing, but the cluster is too slow to be sure ({proof})"
             ),
@@ -62,53 +62,57 @@ impl Overtime {
     }
 
     /// How long checks with this usual time may take.
-    pub(crate) fn limit(&self, usual: Duration) -> Duration {
-        self.limit.max(usual)
+    pub(crate) fn extended_deadline(&self, base_deadline: Duration) -> Duration {
+        self.limit.max(base_deadline)
     }
 
     /// Runs `checks` until they finish, `stop` is ready, or they have had their time, and publishes what they suspect.
     /// `problems` returns what they have found so far.
-    pub(crate) async fn supervise<P: Problem, T>(
+    pub(crate) async fn run_with_deadline<P: Problem, T>(
         &self,
-        usual: Duration,
+        base_deadline: Duration,
         checks: impl Future<Output = T>,
         stop: impl Future<Output = ()>,
         problems: impl Fn(Certainty) -> Vec<P>,
-    ) -> Ending<T> {
+    ) -> ChecksOutcome<T> {
         // The suspicions of an earlier probe stand until this one has its own, or has had its time.
         let mut has_published = false;
         let mut publish = |suspected: Vec<P>, is_final: bool| {
             has_published |= is_final || !suspected.is_empty();
             if has_published {
-                self.suspicions.send_modify(|all| all.replace(suspected, unix_millis()));
+                self.suspicions
+                    .send_modify(|suspicions| suspicions.replace(suspected, unix_millis()));
             }
         };
         let out_of_time = async {
             let start = Instant::now();
             loop {
-                let left = self.limit(usual).saturating_sub(start.elapsed());
-                sleep(left.min(REVIEW_INTERVAL)).await;
+                let remaining =
+                    self.extended_deadline(base_deadline).saturating_sub(start.elapsed());
+                sleep(remaining.min(PUBLISH_INTERVAL)).await;
                 let (suspected, proven) =
                     (problems(Certainty::Suspected), problems(Certainty::Proven));
-                let has_answer = self.has_answer(&suspected, &proven);
+                let is_conclusive = self.is_conclusive(&suspected, &proven);
                 publish(suspected, false);
-                if has_answer && start.elapsed() >= usual || left <= REVIEW_INTERVAL {
+                if is_conclusive && start.elapsed() >= base_deadline
+                    || remaining <= PUBLISH_INTERVAL
+                {
                     return;
                 }
             }
         };
-        let ending = tokio::select! {
+        let outcome = tokio::select! {
             biased;
-            () = stop => Ending::Stopped,
-            result = checks => Ending::Finished(result),
-            () = out_of_time => Ending::TimedOut,
+            () = stop => ChecksOutcome::Stopped,
+            result = checks => ChecksOutcome::Finished(result),
+            () = out_of_time => ChecksOutcome::TimedOut,
         };
-        publish(problems(Certainty::Suspected), !matches!(ending, Ending::Stopped));
-        ending
+        publish(problems(Certainty::Suspected), !matches!(outcome, ChecksOutcome::Stopped));
+        outcome
     }
 
     /// Whether every suspicion is proven, and a fault explains the checks that are still inconclusive.
-    fn has_answer<P: Problem>(&self, suspected: &[P], proven: &[P]) -> bool {
+    fn is_conclusive<P: Problem>(&self, suspected: &[P], proven: &[P]) -> bool {
         let is_proven = |problem| proven.iter().any(|other| other.has_same_extent(problem));
         let has_fault = !proven.is_empty() || self.has_network_fault.load(Ordering::Relaxed);
         has_fault && suspected.iter().all(is_proven)
@@ -123,19 +127,21 @@ impl Overtime {
 mod tests {
     use std::future::pending;
 
-    use multibeam_probe::needs::Unmet;
+    use multibeam_probe::needs::UnmetNeed;
 
     use super::*;
 
     /// For how many seconds checks run whose problem is suspected and proven from these seconds on.
     async fn duration(has_network_fault: bool, suspected_from: u64, proven_from: u64) -> u64 {
-        let (overtime, start) = (Overtime::new(watch::Sender::default()), Instant::now());
-        overtime.set_network_fault(has_network_fault);
+        let (extension, start) = (DeadlineExtension::new(watch::Sender::default()), Instant::now());
+        extension.set_network_fault(has_network_fault);
         let problems = |certainty| {
             let from = if certainty == Certainty::Proven { proven_from } else { suspected_from };
-            Vec::from_iter((start.elapsed().as_secs() >= from).then(|| Unmet::new("a", "")))
+            Vec::from_iter((start.elapsed().as_secs() >= from).then(|| UnmetNeed::new("a", "")))
         };
-        overtime.supervise(Duration::from_secs(50), pending::<()>(), pending(), problems).await;
+        extension
+            .run_with_deadline(Duration::from_secs(50), pending::<()>(), pending(), problems)
+            .await;
         start.elapsed().as_secs()
     }
 
@@ -143,7 +149,7 @@ mod tests {
     async fn checks_continue_until_their_suspicions_are_proven() {
         assert_eq!(duration(false, 10, 20).await, 50);
         assert_eq!(duration(false, 40, 80).await, 80);
-        assert_eq!(duration(false, 999, 999).await, LIMIT.as_secs());
+        assert_eq!(duration(false, 999, 999).await, EXTENDED_DEADLINE.as_secs());
         assert_eq!(duration(true, 999, 999).await, 50, "the network explains them");
         assert_eq!(duration(true, 40, 80).await, 80, "this may be a second fault");
     }

@@ -5,21 +5,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::Namespace;
 
-use super::tool::{Tool, ToolNamespace, is_for, is_of_multibeam};
+use super::tool::{Tool, ToolNamespace, is_multibeam_run_object, role_belongs_to};
 use super::{Leftover, Survey};
-use crate::leftovers::cleanup::others::Other;
+use crate::leftovers::cleanup::others::OtherObject;
 use crate::leftovers::cleanup::{
-    Action, E2E_RUN, Entry, Kind, Lists, NodeState, Object, Snapshot, Step, Why, is_spec_key,
-    is_spec_namespace, is_suite, is_test_program, named,
+    Action, ClusterScopedObjects, E2E_RUN_LABEL, Entry, Kind, LeftoverEvidence, NodeState, Object,
+    Snapshot, Step, is_e2e_suite_manager, is_key_added_by_spec, is_spec_namespace, is_test_binary,
+    name_and_origin,
 };
 use crate::leftovers::mark::SuiteMark;
 
 /// Namespaces that are never removed, whatever their labels say.
-const PROTECTED: [&str; 4] = ["default", "kube-node-lease", "kube-public", "kube-system"];
+const PROTECTED_NAMESPACES: [&str; 4] =
+    ["default", "kube-node-lease", "kube-public", "kube-system"];
 
 /// Suites create a namespace for each spec, and few specs take longer than this. If the last namespace is older, the
 /// suite has probably ended.
-const RECENT: SignedDuration = SignedDuration::from_mins(60);
+const ACTIVE_SUITE_WINDOW: SignedDuration = SignedDuration::from_mins(60);
 
 /// A namespace that takes longer than this to go is probably stuck.
 const DELETION_TIMEOUT: SignedDuration = SignedDuration::from_mins(5);
@@ -28,53 +30,70 @@ const DELETION_TIMEOUT: SignedDuration = SignedDuration::from_mins(5);
 #[derive(Debug, Default)]
 pub(super) struct Inventory {
     state: Snapshot,
-    others: Vec<Other>,
+    others: Vec<OtherObject>,
     /// Namespaces in which programs run suites.
     tools: Vec<ToolNamespace>,
     /// When objects were made, by UID.
-    ages: BTreeMap<String, Timestamp>,
+    created_at: BTreeMap<String, Timestamp>,
     /// Who has written to objects besides suites and controllers, by UID.
     other_writers: BTreeMap<String, String>,
     /// The UIDs of the namespaces that were surely made for specs.
-    of_specs: BTreeSet<String>,
+    spec_namespaces: BTreeSet<String>,
     /// The UIDs of the namespaces whose deletion has just begun.
-    going: BTreeSet<String>,
+    terminating: BTreeSet<String>,
     /// Whether to believe that a suite is Kubernetes' own because of its name.
-    by_name: bool,
+    trusts_binary_name: bool,
     /// Suites that may still be running.
-    recent: Vec<String>,
+    active_suites: Vec<String>,
     now: Timestamp,
 }
 
 /// What becomes of something that a run may have left, and why.
-enum Verdict {
+enum RemovalDecision {
     Remove(String),
     Keep(String),
 }
 
 impl Inventory {
-    pub(super) fn new(lists: Lists, others: Vec<Other>, by_name: bool) -> Self {
-        let mut ages = lists.ages();
-        ages.extend(
+    pub(super) fn new(
+        lists: ClusterScopedObjects,
+        others: Vec<OtherObject>,
+        trusts_binary_name: bool,
+    ) -> Self {
+        let mut created_at = lists.creation_times();
+        created_at.extend(
             others
                 .iter()
-                .filter_map(|other| Some((other.object.uid.clone(), other.made.as_ref()?.0))),
+                .filter_map(|other| Some((other.object.uid.clone(), other.created_at.as_ref()?.0))),
         );
-        let other_writers = lists.other_writers();
+        let other_writers = lists.third_party_writers();
         let namespaces = || lists.namespaces.iter().filter(|namespace| !is_protected(namespace));
         let tools = namespaces().map(|namespace| ToolNamespace::new(&namespace.metadata, &others));
         let tools = tools.flatten().collect();
-        let of_specs = || namespaces().filter(|namespace| is_spec_namespace(&namespace.metadata));
-        let now = lists.taken.as_ref().map(|time| time.0).unwrap_or_default();
-        let recent = recent(of_specs(), now);
-        let of_specs = of_specs().filter_map(|namespace| namespace.metadata.uid.clone()).collect();
-        let going = lists.namespaces.iter().filter_map(|Namespace { metadata, .. }| {
+        let spec_namespaces =
+            || namespaces().filter(|namespace| is_spec_namespace(&namespace.metadata));
+        let now = lists.read_at.as_ref().map(|time| time.0).unwrap_or_default();
+        let active_suites = possibly_active_suites(spec_namespaces(), now);
+        let spec_namespaces =
+            spec_namespaces().filter_map(|namespace| namespace.metadata.uid.clone()).collect();
+        let terminating = lists.namespaces.iter().filter_map(|Namespace { metadata, .. }| {
             let since = metadata.deletion_timestamp.as_ref()?.0;
             metadata.uid.clone().filter(|_| now.duration_since(since) < DELETION_TIMEOUT)
         });
-        let going = going.collect();
+        let terminating = terminating.collect();
         let state = Snapshot::from_lists(lists);
-        Self { tools, others, ages, other_writers, of_specs, going, by_name, recent, now, state }
+        Self {
+            tools,
+            others,
+            created_at,
+            other_writers,
+            spec_namespaces,
+            terminating,
+            trusts_binary_name,
+            active_suites,
+            now,
+            state,
+        }
     }
 
     /// The programs that run suites in pods, each with its namespace.
@@ -83,13 +102,14 @@ impl Inventory {
         let tools = self
             .tools
             .iter()
-            .filter(|namespace| namespace.own || namespace.tool != Tool::Multibeam);
+            .filter(|namespace| namespace.is_created_by_tool || namespace.tool != Tool::Multibeam);
         tools.map(|namespace| (namespace.tool, namespace.name.as_str()))
     }
 
     /// Says what can go, and what may be in use.
     pub(super) fn plan(&self) -> Survey {
-        let mut survey = Survey { now: self.now, busy: self.recent.clone(), ..Survey::default() };
+        let mut survey =
+            Survey { now: self.now, busy: self.active_suites.clone(), ..Survey::default() };
         let kinds = [
             (Kind::ValidatingWebhook, &self.state.validating_webhooks),
             (Kind::MutatingWebhook, &self.state.mutating_webhooks),
@@ -98,96 +118,106 @@ impl Inventory {
         ];
         for (kind, objects) in kinds {
             for (name, object) in objects {
-                self.object(&mut survey, kind, name, object);
+                self.plan_object(&mut survey, kind, name, object);
             }
         }
         for (name, node) in &self.state.nodes {
-            self.node(&mut survey, name, node);
+            self.plan_node(&mut survey, name, node);
         }
         for other in &self.others {
-            let (place, name) = (other.place.clone(), other.name.clone());
-            let action = Action::DeleteOther { place, name, uid: other.object.uid.clone() };
-            self.apply(&mut survey, action, self.other(other));
+            let (collection, name) = (other.collection.clone(), other.name.clone());
+            let action =
+                Action::DeleteOther { place: collection, name, uid: other.object.uid.clone() };
+            self.record_decision(&mut survey, action, self.decide_other(other));
         }
         for (name, namespace) in &self.state.namespaces {
             let (uid, id) = (&namespace.object.uid, &namespace.e2e_run);
-            if self.of_specs.contains(uid) {
-                let why = format!("created for a spec, labelled e2e-run={id}");
-                self.delete(&mut survey, Kind::Namespace, name, uid, why);
+            if self.spec_namespaces.contains(uid) {
+                let reason = format!("created for a spec, labelled e2e-run={id}");
+                self.plan_deletion(&mut survey, Kind::Namespace, name, uid, reason);
             } else {
-                let why = format!("labelled e2e-run={id}, but not as Kubernetes' suite does it");
-                keep(&mut survey, Kind::Namespace, name, why);
+                let reason = format!("labelled e2e-run={id}, but not as Kubernetes' suite does it");
+                record_kept(&mut survey, Kind::Namespace, name, reason);
             }
         }
-        for ToolNamespace { tool, name, uid, own } in &self.tools {
-            if *own {
-                let why = format!("created by {tool}, which keeps results there");
-                self.delete(&mut survey, Kind::Namespace, name, uid, why);
+        for ToolNamespace { tool, name, uid, is_created_by_tool } in &self.tools {
+            if *is_created_by_tool {
+                let reason = format!("created by {tool}, which keeps results there");
+                self.plan_deletion(&mut survey, Kind::Namespace, name, uid, reason);
             } else {
-                let why = format!("{tool} has used it, but may not have created it");
-                keep(&mut survey, Kind::Namespace, name, why);
+                let reason = format!("{tool} has used it, but may not have created it");
+                record_kept(&mut survey, Kind::Namespace, name, reason);
             }
         }
         survey
     }
 
-    fn object(&self, survey: &mut Survey, kind: Kind, name: &str, object: &Object) {
+    fn plan_object(&self, survey: &mut Survey, kind: Kind, name: &str, object: &Object) {
         // With a definition all its objects go, so the name must be one of Kubernetes' own tests, too.
         let is_foreign = kind == Kind::CustomResource
             && object.marks.is_empty()
             && !name.ends_with(".example.com");
-        let verdict = match self.by_creator(object, self.other_writers.get(&object.uid)) {
-            Some(Verdict::Remove(why)) if is_foreign => Some(Verdict::Keep(perhaps(&why))),
-            verdict => verdict,
+        let decision = match self.decide_by_creator(object, self.other_writers.get(&object.uid)) {
+            Some(RemovalDecision::Remove(reason)) if is_foreign => {
+                Some(RemovalDecision::Keep(with_purpose_caveat(&reason)))
+            }
+            decision => decision,
         };
         let action = Action::Delete { kind, name: name.to_owned(), uid: object.uid.clone() };
-        self.apply(survey, action, verdict);
+        self.record_decision(survey, action, decision);
     }
 
-    fn other(&self, other: &Other) -> Option<Verdict> {
+    fn decide_other(&self, other: &OtherObject) -> Option<RemovalDecision> {
         let creator = other.object.creator.as_deref();
         let Some(tool) = Tool::from_object(other) else {
-            let verdict = self.by_creator(&other.object, other.other_writer.as_ref());
-            return verdict.filter(|_| !other.has_kubelet);
+            let decision = self.decide_by_creator(&other.object, other.other_writer.as_ref());
+            return decision.filter(|_| !other.has_kubelet);
         };
-        let is_own = match tool {
-            Tool::Multibeam => is_of_multibeam(&other.labels, &other.object),
+        let belongs_to_tool = match tool {
+            Tool::Multibeam => is_multibeam_run_object(&other.labels, &other.object),
             _ => {
                 creator.and_then(Tool::from_creator) == Some(tool)
-                    || self
-                        .tools
-                        .iter()
-                        .any(|namespace| namespace.own && is_for(other, &namespace.name))
+                    || self.tools.iter().any(|namespace| {
+                        namespace.is_created_by_tool && role_belongs_to(other, &namespace.name)
+                    })
             }
         };
-        Some(if is_own {
-            Verdict::Remove(format!("belongs to {tool}"))
+        Some(if belongs_to_tool {
+            RemovalDecision::Remove(format!("belongs to {tool}"))
         } else {
-            Verdict::Keep(format!("has labels of {tool}, which may not have created it"))
+            RemovalDecision::Keep(format!("has labels of {tool}, which may not have created it"))
         })
     }
 
     /// Decides about an object that a test program has made. Whoever else has written to it may need it.
-    fn by_creator(&self, object: &Object, other_writer: Option<&String>) -> Option<Verdict> {
-        let creator = object.creator.as_deref().filter(|creator| is_test_program(creator))?;
-        Some(match (self.by_client(creator), other_writer) {
-            (Verdict::Remove(why), Some(other)) => {
-                Verdict::Keep(format!("{why}, but {other} has written to it too"))
+    fn decide_by_creator(
+        &self,
+        object: &Object,
+        other_writer: Option<&String>,
+    ) -> Option<RemovalDecision> {
+        let creator = object.creator.as_deref().filter(|creator| is_test_binary(creator))?;
+        Some(match (self.decide_by_client(creator), other_writer) {
+            (RemovalDecision::Remove(reason), Some(other)) => {
+                RemovalDecision::Keep(format!("{reason}, but {other} has written to it too"))
             }
-            (verdict, _) => verdict,
+            (decision, _) => decision,
         })
     }
 
     /// Decides about the work of a test program.
-    fn by_client(&self, client: &str) -> Verdict {
-        let why = format!("made by {client}");
-        if self.is_proof(client) { Verdict::Remove(why) } else { Verdict::Keep(perhaps(&why)) }
+    fn decide_by_client(&self, client: &str) -> RemovalDecision {
+        let reason = format!("made by {client}");
+        if self.is_kubernetes_suite(client) {
+            RemovalDecision::Remove(reason)
+        } else {
+            RemovalDecision::Keep(with_purpose_caveat(&reason))
+        }
     }
 
-    fn node(&self, survey: &mut Survey, name: &str, node: &NodeState) {
+    fn plan_node(&self, survey: &mut Survey, name: &str, node: &NodeState) {
         let node_name = || name.to_owned();
         let by_owner = |owner: Option<&str>| {
-            owner.filter(|owner| is_test_program(owner)).map(|owner| self.by_client(owner))
+            owner.filter(|owner| is_test_binary(owner)).map(|owner| self.decide_by_client(owner))
         };
         for key in node.labels.keys() {
             let owner = node.label_owners.get(key).map(String::as_str);
@@ -195,96 +225,124 @@ impl Inventory {
             let is_standard = key.split('/').next().is_some_and(|domain| {
                 domain.ends_with("kubernetes.io") || domain.ends_with("k8s.io")
             });
-            let verdict = match (by_key(key, owner), by_owner(owner).filter(|_| !is_standard)) {
-                (Some(Verdict::Keep(_)) | None, Some(by_owner)) => Some(by_owner),
-                (by_key, _) => by_key,
-            };
+            let decision =
+                match (decide_by_key(key, owner), by_owner(owner).filter(|_| !is_standard)) {
+                    (Some(RemovalDecision::Keep(_)) | None, Some(by_owner)) => Some(by_owner),
+                    (by_key, _) => by_key,
+                };
             let action = Action::RestoreLabel { node: node_name(), key: key.clone(), value: None };
-            self.apply(survey, action, verdict);
+            self.record_decision(survey, action, decision);
         }
         for taint in &node.taints {
             let action = Action::RemoveTaint { node: node_name(), taint: taint.clone() };
-            self.apply(survey, action, by_key(&taint.key, node.taints_owner.as_deref()));
+            self.record_decision(
+                survey,
+                action,
+                decide_by_key(&taint.key, node.taints_owner.as_deref()),
+            );
         }
         for (key, owner) in &node.resources {
             let action = Action::RemoveResource { node: node_name(), key: key.clone() };
-            self.apply(survey, action, by_owner(Some(owner)));
+            self.record_decision(survey, action, by_owner(Some(owner)));
         }
         let owner = node.unschedulable_owner.as_deref().filter(|_| node.unschedulable);
-        self.apply(survey, Action::Uncordon { node: node_name() }, by_owner(owner));
+        self.record_decision(survey, Action::Uncordon { node: node_name() }, by_owner(owner));
     }
 
-    fn apply(&self, survey: &mut Survey, action: Action, verdict: Option<Verdict>) {
-        match verdict {
-            Some(Verdict::Remove(why)) => self.remove(survey, action, why),
-            Some(Verdict::Keep(why)) => keep(survey, action.kind(), &action.name(), why),
+    fn record_decision(
+        &self,
+        survey: &mut Survey,
+        action: Action,
+        decision: Option<RemovalDecision>,
+    ) {
+        match decision {
+            Some(RemovalDecision::Remove(reason)) => self.plan_removal(survey, action, reason),
+            Some(RemovalDecision::Keep(reason)) => {
+                record_kept(survey, action.kind(), &action.name(), reason)
+            }
             None => {}
         }
     }
 
     /// Whether a client is Kubernetes' suite. Multibeam marks its processes. Otherwise the tests of every Go package
     /// called `e2e` have the same name.
-    fn is_proof(&self, client: &str) -> bool {
-        SuiteMark::of_manager(client).is_some() || (self.by_name && is_suite(client))
+    fn is_kubernetes_suite(&self, client: &str) -> bool {
+        SuiteMark::of_manager(client).is_some()
+            || (self.trusts_binary_name && is_e2e_suite_manager(client))
     }
 
-    fn delete(&self, survey: &mut Survey, kind: Kind, name: &str, uid: &str, why: String) {
+    fn plan_deletion(
+        &self,
+        survey: &mut Survey,
+        kind: Kind,
+        name: &str,
+        uid: &str,
+        reason: String,
+    ) {
         let action = Action::Delete { kind, name: name.to_owned(), uid: uid.to_owned() };
-        self.remove(survey, action, why);
+        self.plan_removal(survey, action, reason);
     }
 
-    fn remove(&self, survey: &mut Survey, action: Action, why: String) {
-        let made = match &action {
-            Action::Delete { uid, .. } | Action::DeleteOther { uid, .. } => self.ages.get(uid),
+    fn plan_removal(&self, survey: &mut Survey, action: Action, reason: String) {
+        let created = match &action {
+            Action::Delete { uid, .. } | Action::DeleteOther { uid, .. } => {
+                self.created_at.get(uid)
+            }
             _ => None,
         };
-        let is_going = matches!(&action, Action::Delete { uid, .. } if self.going.contains(uid));
-        let step = Step { action, why: Why::Leftover(why) };
-        survey.leftovers.push(Leftover { made: made.copied(), is_going, step });
+        let is_terminating =
+            matches!(&action, Action::Delete { uid, .. } if self.terminating.contains(uid));
+        let step = Step { action, why: LeftoverEvidence::Leftover(reason) };
+        survey.leftovers.push(Leftover { made: created.copied(), is_terminating, step });
     }
 }
 
 /// Describes the suites that may still be running. Multibeam's own are left out, because the run lock shows them.
-fn recent<'a>(namespaces: impl Iterator<Item = &'a Namespace>, now: Timestamp) -> Vec<String> {
+fn possibly_active_suites<'a>(
+    namespaces: impl Iterator<Item = &'a Namespace>,
+    now: Timestamp,
+) -> Vec<String> {
     let mut newest: BTreeMap<&str, (Timestamp, &str)> = BTreeMap::new();
     for Namespace { metadata, .. } in namespaces {
-        let run = metadata.labels.as_ref().and_then(|labels| labels.get(E2E_RUN));
-        let (Some(run), Some(made), Some(name)) =
+        let run = metadata.labels.as_ref().and_then(|labels| labels.get(E2E_RUN_LABEL));
+        let (Some(run), Some(created), Some(name)) =
             (run, &metadata.creation_timestamp, &metadata.name)
         else {
             continue;
         };
         // A namespace that is stuck in its deletion is no sign of life.
-        if metadata.deletion_timestamp.is_none() && named(metadata).1.marks.is_empty() {
-            let newest = newest.entry(run).or_insert((made.0, name));
-            *newest = (*newest).max((made.0, name));
+        if metadata.deletion_timestamp.is_none() && name_and_origin(metadata).1.marks.is_empty() {
+            let newest = newest.entry(run).or_insert((created.0, name));
+            *newest = (*newest).max((created.0, name));
         }
     }
-    let recent = newest.into_values().filter_map(|(made, name)| {
-        let age = now.duration_since(made);
+    let recent = newest.into_values().filter_map(|(created, name)| {
+        let age = now.duration_since(created);
         let seconds = age.as_secs().max(0);
-        (age < RECENT).then(|| format!("a suite that created the namespace {name} {seconds} s ago"))
+        (age < ACTIVE_SUITE_WINDOW)
+            .then(|| format!("a suite that created the namespace {name} {seconds} s ago"))
     });
     recent.collect()
 }
 
 fn is_protected(namespace: &Namespace) -> bool {
-    namespace.metadata.name.as_deref().is_some_and(|name| PROTECTED.contains(&name))
+    namespace.metadata.name.as_deref().is_some_and(|name| PROTECTED_NAMESPACES.contains(&name))
 }
 
-fn keep(survey: &mut Survey, kind: Kind, name: &str, why: String) {
-    survey.kept.push(Entry { kind, name: name.to_owned(), why });
+fn record_kept(survey: &mut Survey, kind: Kind, name: &str, reason: String) {
+    survey.kept.push(Entry { kind, name: name.to_owned(), why: reason });
 }
 
-fn perhaps(why: &str) -> String {
-    format!("{why}, perhaps for another purpose")
+fn with_purpose_caveat(reason: &str) -> String {
+    format!("{reason}, perhaps for another purpose")
 }
 
 /// Decides about a node's label or taint by its key.
-fn by_key(key: &str, owner: Option<&str>) -> Option<Verdict> {
-    if is_spec_key(key, owner) {
-        return Some(Verdict::Remove("the key is one of Kubernetes' specs".to_owned()));
+fn decide_by_key(key: &str, owner: Option<&str>) -> Option<RemovalDecision> {
+    if is_key_added_by_spec(key, owner) {
+        return Some(RemovalDecision::Remove("the key is one of Kubernetes' specs".to_owned()));
     }
     let is_similar = key.rsplit('/').next().is_some_and(|name| name.starts_with("e2e-"));
-    is_similar.then(|| Verdict::Keep("the key may be yours; kubectl can remove it".to_owned()))
+    is_similar
+        .then(|| RemovalDecision::Keep("the key may be yours; kubectl can remove it".to_owned()))
 }

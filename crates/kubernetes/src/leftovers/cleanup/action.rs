@@ -54,7 +54,7 @@ impl fmt::Display for Kind {
 
 /// The proof that an object or a change of a node is a leftover.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Why {
+pub enum LeftoverEvidence {
     /// A dead process created it.
     MadeBy(SuiteMark),
     /// It carries the `e2e-run` id of a dead process.
@@ -65,7 +65,7 @@ pub enum Why {
     Leftover(String),
 }
 
-impl fmt::Display for Why {
+impl fmt::Display for LeftoverEvidence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::MadeBy(mark) => write!(f, "made by the killed process {mark}"),
@@ -149,7 +149,7 @@ impl Action {
             Self::RestoreLabel { node, key, .. } | Self::RemoveResource { node, key } => {
                 format!("{node} {key}")
             }
-            Self::DeleteOther { place, name, .. } => place.name(name),
+            Self::DeleteOther { place, name, .. } => place.object_display_name(name),
             Self::RemoveTaint { node, taint } => {
                 format!("{node} {}={}:{}", taint.key, taint.value, taint.effect)
             }
@@ -164,7 +164,7 @@ pub struct Step {
     /// What to do.
     pub action: Action,
     /// The reason for the action.
-    pub why: Why,
+    pub why: LeftoverEvidence,
 }
 
 /// A kind and, if it is namespaced, the namespace.
@@ -185,7 +185,7 @@ impl Collection {
     }
 
     /// The name of an object in this collection, for people.
-    pub(crate) fn name(&self, name: &str) -> String {
+    pub(crate) fn object_display_name(&self, name: &str) -> String {
         match self.namespace {
             Some(namespace) => format!("{} {namespace}/{name}", self.kind.kind),
             None => format!("{} {name}", self.kind.kind),

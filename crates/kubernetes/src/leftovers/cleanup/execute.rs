@@ -10,15 +10,15 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
 use super::action::{Action, Kind, Step};
-use super::lists::{Lists, custom_resources};
+use super::lists::{ClusterScopedObjects, list_crd_metadata};
 use super::others;
-use super::perform::perform;
+use super::perform::perform_action;
 use super::plan::{Scope, plan};
 use super::state::{Baseline, Snapshot};
-use crate::client::{Cluster, ClusterError, Patience, read};
+use crate::client::{Cluster, ClusterError, RetryBudget, read};
 
 /// How often deleted objects are checked until they are gone.
-const POLL: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// One line of a [`CleanupReport`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,7 +68,7 @@ impl Snapshot {
     /// # Errors
     /// If it cannot be read.
     pub async fn take(cluster: &Cluster) -> Result<Self, ClusterError> {
-        Lists::read(cluster).await.map(Self::from_lists)
+        ClusterScopedObjects::read(cluster).await.map(Self::from_lists)
     }
 }
 
@@ -100,73 +100,78 @@ pub async fn clean_up_checked(
     timeout: Duration,
     still_alone: impl Future<Output = bool>,
 ) -> Result<CleanupReport, ClusterError> {
-    let now = Snapshot::take(cluster).await?;
+    let current = Snapshot::take(cluster).await?;
     // Baselines of older versions do not say when they were taken.
-    let may_have_others = baseline.state().taken.is_some() && !scope.dead.is_empty();
-    let others = if may_have_others { Some(others::find(cluster).await?) } else { None };
+    let should_scan_other_kinds = baseline.state().taken.is_some() && !scope.dead.is_empty();
+    let other_objects = if should_scan_other_kinds {
+        Some(others::list_deletable_objects(cluster).await?)
+    } else {
+        None
+    };
     let scope = &Scope { alone: scope.alone && still_alone.await, ..scope.clone() };
-    let plan = plan(baseline, &now, scope);
+    let plan = plan(baseline, &current, scope);
     let mut report = CleanupReport::default();
     for kept in plan.kept {
         report.kept.push(Entry { kind: kept.kind, name: kept.name, why: kept.why });
     }
     let mut steps = plan.steps;
-    if let Some((found, unseen)) = others {
-        steps.extend(others::plan(found, baseline.state(), &now, scope));
-        for error in unseen {
+    if let Some((objects, list_errors)) = other_objects {
+        steps.extend(others::plan_removals(objects, baseline.state(), &current, scope));
+        for error in list_errors {
             report.is_cut_short |= error.is_transient();
             let name = "of some kind".to_owned();
             report.failed.push(Entry { kind: Kind::Other, name, why: error.to_string() });
         }
     }
-    carry_out(cluster, steps, timeout, &mut report).await;
+    execute_steps(cluster, steps, timeout, &mut report).await;
     Ok(report)
 }
 
 /// Carries out the steps of a plan, the namespaces last and all at once, and waits at most `timeout` for what has
 /// to disappear.
-pub(crate) async fn carry_out(
+pub(crate) async fn execute_steps(
     cluster: &Cluster,
     steps: Vec<Step>,
     timeout: Duration,
     report: &mut CleanupReport,
 ) {
-    let (namespaces, first): (Vec<Step>, Vec<Step>) =
+    let (namespaces, other_steps): (Vec<Step>, Vec<Step>) =
         steps.into_iter().partition(|step| step.action.kind() == Kind::Namespace);
     // In order, because a webhook without its backend can block everything after it.
-    let mut leaving = Vec::new();
-    for step in first {
-        match perform(cluster, &step.action).await {
-            Ok(()) if is_waited_for(&step.action) => leaving.push(step),
-            Ok(()) => report.note(&step, None),
-            Err(error) => report.fail(&step, &error),
+    let mut terminating = Vec::new();
+    for step in other_steps {
+        match perform_action(cluster, &step.action).await {
+            Ok(()) if may_delete_slowly(&step.action) => terminating.push(step),
+            Ok(()) => report.record(&step, None),
+            Err(error) => report.record_error(&step, &error),
         }
     }
-    let outcomes = join_all(namespaces.iter().map(|step| perform(cluster, &step.action))).await;
+    let outcomes =
+        join_all(namespaces.iter().map(|step| perform_action(cluster, &step.action))).await;
     for (step, outcome) in namespaces.into_iter().zip(outcomes) {
         match outcome {
-            Ok(()) => leaving.push(step),
-            Err(error) => report.fail(&step, &error),
+            Ok(()) => terminating.push(step),
+            Err(error) => report.record_error(&step, &error),
         }
     }
-    for step in &leaving {
+    for step in &terminating {
         if let Action::Delete { kind: Kind::Namespace, name, uid } = &step.action
-            && let Err(error) = super::finalizers::free(cluster, name, uid).await
+            && let Err(error) = super::finalizers::unblock_namespace(cluster, name, uid).await
         {
             // If it matters, the namespace stays, and the report says what holds it.
             tracing::debug!(%error, namespace = step.action.name(), "cannot look for finalizers");
         }
     }
-    wait_for_end(cluster, leaving, timeout, report).await;
+    wait_for_deletion(cluster, terminating, timeout, report).await;
 }
 
 /// Whether the deletion may take a while.
-fn is_waited_for(action: &Action) -> bool {
+fn may_delete_slowly(action: &Action) -> bool {
     matches!(action.kind(), Kind::CustomResource | Kind::Other)
 }
 
 impl CleanupReport {
-    fn note(&mut self, step: &Step, failure: Option<String>) {
+    fn record(&mut self, step: &Step, failure: Option<String>) {
         let entry = |why| Entry { kind: step.action.kind(), name: step.action.name(), why };
         match failure {
             None => self.removed.push(entry(step.why.to_string())),
@@ -174,82 +179,86 @@ impl CleanupReport {
         }
     }
 
-    fn fail(&mut self, step: &Step, error: &ClusterError) {
+    fn record_error(&mut self, step: &Step, error: &ClusterError) {
         self.is_cut_short |= error.is_transient();
-        self.note(step, Some(error.to_string()));
+        self.record(step, Some(error.to_string()));
     }
 }
 
-async fn wait_for_end(
+async fn wait_for_deletion(
     cluster: &Cluster,
-    mut leaving: Vec<Step>,
+    mut terminating: Vec<Step>,
     timeout: Duration,
     report: &mut CleanupReport,
 ) {
     let deadline = Instant::now() + timeout;
-    while !leaving.is_empty() {
-        let over = Instant::now() >= deadline;
-        match still_there(cluster, &leaving).await {
-            Ok(there) => {
-                leaving.retain(|step| {
+    while !terminating.is_empty() {
+        let timed_out = Instant::now() >= deadline;
+        match remaining_objects(cluster, &terminating).await {
+            Ok(remaining) => {
+                terminating.retain(|step| {
                     let (Action::Delete { uid, .. } | Action::DeleteOther { uid, .. }) =
                         &step.action
                     else {
                         return false;
                     };
-                    let held = there.get(uid);
-                    match held {
-                        None => report.note(step, None),
-                        Some(held_by) if over => report.note(step, Some(stuck(held_by, timeout))),
+                    let blockers = remaining.get(uid);
+                    match blockers {
+                        None => report.record(step, None),
+                        Some(reasons) if timed_out => {
+                            report.record(step, Some(stuck_message(reasons, timeout)))
+                        }
                         Some(_) => {}
                     }
-                    held.is_some() && !over
+                    blockers.is_some() && !timed_out
                 });
             }
-            Err(error) if over || !error.is_transient() => {
-                for step in leaving.drain(..) {
-                    report.fail(&step, &error);
+            Err(error) if timed_out || !error.is_transient() => {
+                for step in terminating.drain(..) {
+                    report.record_error(&step, &error);
                 }
             }
             Err(_) => {}
         }
-        if !leaving.is_empty() {
-            sleep(POLL).await;
+        if !terminating.is_empty() {
+            sleep(POLL_INTERVAL).await;
         }
     }
 }
 
 /// Which of the deleted objects still exist, by UID, and what holds them.
-async fn still_there(
+async fn remaining_objects(
     cluster: &Cluster,
-    leaving: &[Step],
+    terminating: &[Step],
 ) -> Result<BTreeMap<String, Vec<String>>, ClusterError> {
-    let namespaces = read::all(cluster, "namespaces", Patience::Full, |namespace: Namespace| {
-        let held_by = held_by(&namespace);
-        (namespace.metadata.uid.unwrap_or_default(), held_by)
-    });
-    let mut there = BTreeMap::from_iter(namespaces.await?);
+    let namespaces =
+        read::list_all(cluster, "namespaces", RetryBudget::Full, |namespace: Namespace| {
+            let blockers = deletion_blockers(&namespace);
+            (namespace.metadata.uid.unwrap_or_default(), blockers)
+        });
+    let mut remaining = BTreeMap::from_iter(namespaces.await?);
     let with_finalizers = |metadata: ObjectMeta| {
-        let held_by = Vec::from_iter(finalizers(&metadata));
-        (metadata.uid.unwrap_or_default(), held_by)
+        let blockers = Vec::from_iter(describe_finalizers(&metadata));
+        (metadata.uid.unwrap_or_default(), blockers)
     };
-    for step in leaving {
-        let Action::DeleteOther { place, name, .. } = &step.action else { continue };
-        let api = place.api(cluster.connection.client(Patience::Full));
-        let operation = format!("read a {}", place.kind.kind);
-        let found = cluster.connection.explained(&operation, api.get_metadata_opt(name)).await?;
-        there.extend(found.map(|object| with_finalizers(object.metadata)));
+    for step in terminating {
+        let Action::DeleteOther { place: collection, name, .. } = &step.action else { continue };
+        let api = collection.api(cluster.connection.client(RetryBudget::Full));
+        let operation = format!("read a {}", collection.kind.kind);
+        let existing =
+            cluster.connection.with_context(&operation, api.get_metadata_opt(name)).await?;
+        remaining.extend(existing.map(|object| with_finalizers(object.metadata)));
     }
-    if leaving.iter().any(|step| step.action.kind() == Kind::CustomResource) {
-        there.extend(custom_resources(cluster).await?.into_iter().map(with_finalizers));
+    if terminating.iter().any(|step| step.action.kind() == Kind::CustomResource) {
+        remaining.extend(list_crd_metadata(cluster).await?.into_iter().map(with_finalizers));
     }
-    Ok(there)
+    Ok(remaining)
 }
 
 /// What keeps a namespace from being deleted, in the words of the namespace controller.
-fn held_by(namespace: &Namespace) -> Vec<String> {
+fn deletion_blockers(namespace: &Namespace) -> Vec<String> {
     let conditions = namespace.status.iter().flat_map(|status| status.conditions.iter().flatten());
-    let mut held_by: Vec<String> = conditions
+    let mut blockers: Vec<String> = conditions
         .filter(|condition| condition.status == "True")
         .map(|condition| {
             let message = condition.message.as_deref().unwrap_or_default();
@@ -257,21 +266,21 @@ fn held_by(namespace: &Namespace) -> Vec<String> {
         })
         .collect();
     // Finalizers of the namespace object itself appear in no condition.
-    if held_by.is_empty() {
-        held_by.extend(finalizers(&namespace.metadata));
+    if blockers.is_empty() {
+        blockers.extend(describe_finalizers(&namespace.metadata));
     }
-    held_by
+    blockers
 }
 
-fn finalizers(metadata: &ObjectMeta) -> Option<String> {
-    let finalizers = metadata.finalizers.as_deref().filter(|all| !all.is_empty())?;
+fn describe_finalizers(metadata: &ObjectMeta) -> Option<String> {
+    let finalizers = metadata.finalizers.as_deref().filter(|names| !names.is_empty())?;
     Some(format!("finalizers {}", finalizers.join(", ")))
 }
 
-fn stuck(held_by: &[String], timeout: Duration) -> String {
-    let held_by = match held_by {
+fn stuck_message(blockers: &[String], timeout: Duration) -> String {
+    let blockers = match blockers {
         [] => "its controller gave no reason".to_owned(),
-        held_by => held_by.join("; "),
+        blockers => blockers.join("; "),
     };
-    format!("still there {} s after its deletion ({held_by})", timeout.as_secs_f64())
+    format!("still there {} s after its deletion ({blockers})", timeout.as_secs_f64())
 }

@@ -12,17 +12,17 @@ use kube::api::{DeleteParams, ListParams, Patch, PostParams};
 use kube::{Api, ResourceExt};
 use serde_json::json;
 
-use super::perform::by_us;
+use super::perform::patch_params;
 use super::upstream::is_spec_finalizer;
-use crate::client::{Cluster, ClusterError, Patience};
+use crate::client::{Cluster, ClusterError, RetryBudget};
 
 /// The finalizer of the job controller.
 const JOB_TRACKING: &str = "batch.kubernetes.io/job-tracking";
 
 /// The finalizers to keep; `None` if none has to be removed.
-fn others(finalizers: &[String]) -> Option<Vec<&String>> {
-    let others: Vec<&String> = finalizers.iter().filter(|name| !is_spec_finalizer(name)).collect();
-    (others.len() < finalizers.len()).then_some(others)
+fn finalizers_to_keep(finalizers: &[String]) -> Option<Vec<&String>> {
+    let kept: Vec<&String> = finalizers.iter().filter(|name| !is_spec_finalizer(name)).collect();
+    (kept.len() < finalizers.len()).then_some(kept)
 }
 
 /// Removes the finalizers of specs from a namespace and its pods, and deletes its jobs if they hold pods. Does nothing if the
@@ -30,34 +30,41 @@ fn others(finalizers: &[String]) -> Option<Vec<&String>> {
 ///
 /// # Errors
 /// If the server cannot be reached or refuses. The namespace may stay then.
-pub(super) async fn free(cluster: &Cluster, name: &str, uid: &str) -> Result<(), ClusterError> {
+pub(super) async fn unblock_namespace(
+    cluster: &Cluster,
+    name: &str,
+    uid: &str,
+) -> Result<(), ClusterError> {
     let connection = &cluster.connection;
-    let client = connection.client(Patience::Full);
+    let client = connection.client(RetryBudget::Full);
     let namespaces: Api<Namespace> = Api::all(client.clone());
-    let read = || connection.explained("read a namespace", namespaces.get(name));
+    let read = || connection.with_context("read a namespace", namespaces.get(name));
     if read().await?.uid().as_deref() != Some(uid) {
         return Ok(());
     }
     let pods: Api<Pod> = Api::namespaced(client, name);
-    let all = ListParams::default();
-    let found = connection.explained("list pods", pods.list_metadata(&all)).await?.items;
-    let has_jobs = found.iter().flat_map(ResourceExt::finalizers).any(|name| name == JOB_TRACKING);
+    let list_params = ListParams::default();
+    let pod_list =
+        connection.with_context("list pods", pods.list_metadata(&list_params)).await?.items;
+    let has_jobs =
+        pod_list.iter().flat_map(ResourceExt::finalizers).any(|name| name == JOB_TRACKING);
     let deleted = if has_jobs { delete_jobs(cluster, name).await } else { Ok(()) };
-    for pod in found {
-        let Some(others) = others(pod.finalizers()) else { continue };
+    for pod in pod_list {
+        let Some(kept) = finalizers_to_keep(pod.finalizers()) else { continue };
         let version = pod.resource_version();
-        let patch = json!({"metadata": {"finalizers": others, "resourceVersion": version}});
-        let (name, params, patch) = (pod.name_any(), by_us(), Patch::Merge(patch));
+        let patch = json!({"metadata": {"finalizers": kept, "resourceVersion": version}});
+        let (name, params, patch) = (pod.name_any(), patch_params(), Patch::Merge(patch));
         let patched = pods.patch_metadata(&name, &params, &patch);
-        connection.explained("patch a pod", patched).await?;
+        connection.with_context("patch a pod", patched).await?;
     }
     let mut namespace = read().await?;
-    let own = namespace.spec.as_ref().and_then(|spec| spec.finalizers.clone()).unwrap_or_default();
-    if let (Some(others), Some(spec)) = (others(&own), &mut namespace.spec) {
-        spec.finalizers = Some(others.into_iter().cloned().collect());
+    let current =
+        namespace.spec.as_ref().and_then(|spec| spec.finalizers.clone()).unwrap_or_default();
+    if let (Some(kept), Some(spec)) = (finalizers_to_keep(&current), &mut namespace.spec) {
+        spec.finalizers = Some(kept.into_iter().cloned().collect());
         let params = PostParams::default();
         let finalized = namespaces.replace_subresource("finalize", name, &params, &namespace);
-        connection.explained("finalize a namespace", finalized).await?;
+        connection.with_context("finalize a namespace", finalized).await?;
     }
     deleted
 }
@@ -65,13 +72,13 @@ pub(super) async fn free(cluster: &Cluster, name: &str, uid: &str) -> Result<(),
 /// Deletes all jobs of a namespace, also if one of them fails or has just gone.
 async fn delete_jobs(cluster: &Cluster, namespace: &str) -> Result<(), ClusterError> {
     let connection = &cluster.connection;
-    let jobs: Api<Job> = Api::namespaced(connection.client(Patience::Full), namespace);
-    let (all, params) = (ListParams::default(), DeleteParams::background());
+    let jobs: Api<Job> = Api::namespaced(connection.client(RetryBudget::Full), namespace);
+    let (list_params, params) = (ListParams::default(), DeleteParams::background());
     let mut deleted = Ok(());
-    for job in connection.explained("list jobs", jobs.list_metadata(&all)).await?.items {
+    for job in connection.with_context("list jobs", jobs.list_metadata(&list_params)).await?.items {
         let name = job.name_any();
-        let one = connection.explained("delete a job", jobs.delete(&name, &params)).await;
-        deleted = deleted.and(one.map(drop));
+        let result = connection.with_context("delete a job", jobs.delete(&name, &params)).await;
+        deleted = deleted.and(result.map(drop));
     }
     deleted
 }
@@ -83,7 +90,7 @@ mod tests {
     #[test]
     fn only_finalizers_of_specs_are_removed() {
         let own = ["kubernetes".to_owned(), "e2e.example.com/fakeFinalizer".to_owned()];
-        assert_eq!(others(&own), Some(vec![&own[0]]));
-        assert_eq!(others(&own[..1]), None);
+        assert_eq!(finalizers_to_keep(&own), Some(vec![&own[0]]));
+        assert_eq!(finalizers_to_keep(&own[..1]), None);
     }
 }

@@ -14,13 +14,13 @@ use k8s_openapi::kube_aggregator::pkg::apis::apiregistration::v1::APIService;
 use kube::Api;
 use kube::api::ListParams;
 
-use super::owner::other_writer;
-use crate::client::read::all;
-use crate::client::{Cluster, ClusterError, Patience, server_now};
+use super::owner::third_party_writer;
+use crate::client::read::list_all;
+use crate::client::{Cluster, ClusterError, RetryBudget, server_now};
 
 /// Objects as the server returns them.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Lists {
+pub(crate) struct ClusterScopedObjects {
     pub(crate) namespaces: Vec<Namespace>,
     pub(crate) validating_webhooks: Vec<ValidatingWebhookConfiguration>,
     pub(crate) mutating_webhooks: Vec<MutatingWebhookConfiguration>,
@@ -29,38 +29,40 @@ pub(crate) struct Lists {
     pub(crate) custom_resources: Vec<ObjectMeta>,
     pub(crate) nodes: Vec<Node>,
     /// When the lists were read, by the server's clock.
-    pub(crate) taken: Option<Time>,
+    pub(crate) read_at: Option<Time>,
 }
 
-impl Lists {
+impl ClusterScopedObjects {
     /// Reads all lists from the cluster.
     ///
     /// # Errors
     /// If a list cannot be read.
     pub(crate) async fn read(cluster: &Cluster) -> Result<Self, ClusterError> {
-        use Patience::Full;
-        let answer = cluster.connection.get("/version", Full).await?;
+        use RetryBudget::Full;
+        let response = cluster.connection.get("/version", Full).await?;
         Ok(Self {
-            taken: Some(Time(server_now(&answer.headers))),
-            namespaces: all(cluster, "namespaces", Full, identity).await?,
-            validating_webhooks: all(cluster, "validating webhooks", Full, identity).await?,
-            mutating_webhooks: all(cluster, "mutating webhooks", Full, identity).await?,
-            api_services: all(cluster, "API services", Full, identity).await?,
-            custom_resources: custom_resources(cluster).await?,
-            nodes: all(cluster, "nodes", Full, identity).await?,
+            read_at: Some(Time(server_now(&response.headers))),
+            namespaces: list_all(cluster, "namespaces", Full, identity).await?,
+            validating_webhooks: list_all(cluster, "validating webhooks", Full, identity).await?,
+            mutating_webhooks: list_all(cluster, "mutating webhooks", Full, identity).await?,
+            api_services: list_all(cluster, "API services", Full, identity).await?,
+            custom_resources: list_crd_metadata(cluster).await?,
+            nodes: list_all(cluster, "nodes", Full, identity).await?,
         })
     }
 
     /// When each object was made, by UID.
-    pub(crate) fn ages(&self) -> BTreeMap<String, Timestamp> {
+    pub(crate) fn creation_times(&self) -> BTreeMap<String, Timestamp> {
         self.metadata()
             .filter_map(|meta| Some((meta.uid.clone()?, meta.creation_timestamp.as_ref()?.0)))
             .collect()
     }
 
     /// For each object to which not only suites and controllers have written, by UID: who else has.
-    pub(crate) fn other_writers(&self) -> BTreeMap<String, String> {
-        self.metadata().filter_map(|meta| Some((meta.uid.clone()?, other_writer(meta)?))).collect()
+    pub(crate) fn third_party_writers(&self) -> BTreeMap<String, String> {
+        self.metadata()
+            .filter_map(|meta| Some((meta.uid.clone()?, third_party_writer(meta)?)))
+            .collect()
     }
 
     /// The metadata of all listed objects except nodes.
@@ -75,9 +77,10 @@ impl Lists {
 }
 
 /// The metadata of all CustomResourceDefinitions.
-pub(super) async fn custom_resources(cluster: &Cluster) -> Result<Vec<ObjectMeta>, ClusterError> {
-    let api: Api<CustomResourceDefinition> = Api::all(cluster.connection.client(Patience::Full));
-    let all = ListParams::default();
-    let listed = cluster.connection.explained("list custom resources", api.list_metadata(&all));
+pub(super) async fn list_crd_metadata(cluster: &Cluster) -> Result<Vec<ObjectMeta>, ClusterError> {
+    let api: Api<CustomResourceDefinition> = Api::all(cluster.connection.client(RetryBudget::Full));
+    let params = ListParams::default();
+    let listed =
+        cluster.connection.with_context("list custom resources", api.list_metadata(&params));
     Ok(listed.await?.items.into_iter().map(|definition| definition.metadata).collect())
 }

@@ -10,22 +10,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures::{StreamExt as _, stream};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use kube::api::ListParams;
-use kube::core::discovery::{Scope as Reach, verbs};
+use kube::core::discovery::{Scope as ApiScope, verbs};
 use kube::discovery::Discovery;
 
 pub use super::action::Collection;
-use super::action::{Action, Step, Why};
-use super::owner::other_writer;
+use super::action::{Action, LeftoverEvidence, Step};
+use super::owner::third_party_writer;
 use super::plan::Scope;
-use super::state::{Object, Snapshot, named};
-use crate::client::{Cluster, ClusterError, Patience};
+use super::state::{Object, Snapshot, name_and_origin};
+use crate::client::{Cluster, ClusterError, RetryBudget};
 use crate::leftovers::mark::SuiteMark;
 
 /// Namespaces that exist before any suite, and in which some specs create objects.
 const SHARED_NAMESPACES: [&str; 2] = ["default", "kube-system"];
 
 /// Kinds with rules of their own, and kinds of which thousands come and go by themselves.
-const LEFT_OUT: [&str; 8] = [
+const EXCLUDED_RESOURCES: [&str; 8] = [
     "apiservices",
     "customresourcedefinitions",
     "events",
@@ -37,16 +37,16 @@ const LEFT_OUT: [&str; 8] = [
 ];
 
 /// How many lists are requested at the same time.
-const AT_ONCE: usize = 8;
+const MAX_CONCURRENT_LISTS: usize = 8;
 
 /// An object outside of the suite's namespaces.
 #[derive(Clone, Debug)]
-pub(crate) struct Other {
-    pub(crate) place: Collection,
+pub(crate) struct OtherObject {
+    pub(crate) collection: Collection,
     pub(crate) name: String,
     pub(crate) labels: BTreeMap<String, String>,
     pub(crate) object: Object,
-    pub(crate) made: Option<Time>,
+    pub(crate) created_at: Option<Time>,
     /// Whether it is a real node, to which a kubelet writes.
     pub(crate) has_kubelet: bool,
     /// A client that has written to it, and is neither a suite nor a controller.
@@ -58,112 +58,126 @@ pub(crate) struct Other {
 ///
 /// # Errors
 /// If the server does not say which kinds it has.
-pub(crate) async fn find(
+pub(crate) async fn list_deletable_objects(
     cluster: &Cluster,
-) -> Result<(Vec<Other>, Vec<ClusterError>), ClusterError> {
-    let client = cluster.connection.client(Patience::Full);
+) -> Result<(Vec<OtherObject>, Vec<ClusterError>), ClusterError> {
+    let client = cluster.connection.client(RetryBudget::Full);
     let discovery = Discovery::new(client.clone()).run_aggregated();
     let discovery =
-        cluster.connection.explained("discover the kinds of objects", discovery).await?;
-    let mut places = Vec::new();
-    for group in discovery.groups().filter(|group| is_of_kubernetes(group.name())) {
-        for (kind, can) in group.recommended_resources() {
-            let deletable =
-                [verbs::LIST, verbs::DELETE].iter().all(|verb| can.supports_operation(verb));
-            if !deletable || LEFT_OUT.contains(&kind.plural.as_str()) {
+        cluster.connection.with_context("discover the kinds of objects", discovery).await?;
+    let mut collections = Vec::new();
+    for group in discovery.groups().filter(|group| is_builtin_group(group.name())) {
+        for (kind, capabilities) in group.recommended_resources() {
+            let deletable = [verbs::LIST, verbs::DELETE]
+                .iter()
+                .all(|verb| capabilities.supports_operation(verb));
+            if !deletable || EXCLUDED_RESOURCES.contains(&kind.plural.as_str()) {
                 continue;
             }
-            match can.scope {
-                Reach::Cluster => places.push(Collection { kind, namespace: None }),
-                Reach::Namespaced => places.extend(
+            match capabilities.scope {
+                ApiScope::Cluster => collections.push(Collection { kind, namespace: None }),
+                ApiScope::Namespaced => collections.extend(
                     SHARED_NAMESPACES
                         .map(|name| Collection { kind: kind.clone(), namespace: Some(name) }),
                 ),
             }
         }
     }
-    let look = |place: Collection| {
-        let api = place.api(client.clone());
+    let list = |collection: Collection| {
+        let api = collection.api(client.clone());
         async move {
-            let operation = format!("list {}", place.kind.plural);
-            let all = ListParams::default();
-            let listed = cluster.connection.explained(&operation, api.list_metadata(&all)).await;
-            (place, listed)
+            let operation = format!("list {}", collection.kind.plural);
+            let params = ListParams::default();
+            let listed =
+                cluster.connection.with_context(&operation, api.list_metadata(&params)).await;
+            (collection, listed)
         }
     };
-    let mut looks = stream::iter(places.into_iter().map(look)).buffer_unordered(AT_ONCE);
-    let (mut found, mut unseen) = (Vec::new(), Vec::new());
-    while let Some((place, listed)) = looks.next().await {
+    let mut responses =
+        stream::iter(collections.into_iter().map(list)).buffer_unordered(MAX_CONCURRENT_LISTS);
+    let (mut all_objects, mut list_errors) = (Vec::new(), Vec::new());
+    while let Some((collection, listed)) = responses.next().await {
         match listed {
             Ok(listed) => {
                 let objects = listed.items.into_iter().map(|item| item.metadata);
-                found.extend(objects.map(|metadata| Other::new(place.clone(), metadata)));
+                all_objects
+                    .extend(objects.map(|metadata| OtherObject::new(collection.clone(), metadata)));
             }
             Err(error) if error.is_not_found() => {}
-            Err(error) => unseen.push(error),
+            Err(error) => list_errors.push(error),
         }
     }
-    Ok((found, unseen))
+    Ok((all_objects, list_errors))
 }
 
-fn is_of_kubernetes(group: &str) -> bool {
+fn is_builtin_group(group: &str) -> bool {
     !group.contains('.') || group.ends_with(".k8s.io")
 }
 
-impl Other {
-    fn new(place: Collection, metadata: ObjectMeta) -> Self {
-        let (name, object) = named(&metadata);
+impl OtherObject {
+    fn new(collection: Collection, metadata: ObjectMeta) -> Self {
+        let (name, object) = name_and_origin(&metadata);
         let managed = metadata.managed_fields.as_deref().unwrap_or_default();
-        let has_kubelet = place.kind.kind == "Node"
+        let has_kubelet = collection.kind.kind == "Node"
             && managed.iter().any(|entry| entry.manager.as_deref() == Some("kubelet"));
-        let other_writer = other_writer(&metadata);
-        let (labels, made) = (metadata.labels.unwrap_or_default(), metadata.creation_timestamp);
-        Self { place, name, labels, object, made, has_kubelet, other_writer }
+        let other_writer = third_party_writer(&metadata);
+        let (labels, created_at) =
+            (metadata.labels.unwrap_or_default(), metadata.creation_timestamp);
+        Self { collection, name, labels, object, created_at, has_kubelet, other_writer }
     }
 }
 
-/// Plans the removal of what dead processes have created since the run began. `before` is the state at that
+/// Plans the removal of what dead processes have created since the run began. `baseline` is the state at that
 /// time.
-pub(super) fn plan(
-    found: Vec<Other>,
-    before: &Snapshot,
-    now: &Snapshot,
+pub(super) fn plan_removals(
+    objects: Vec<OtherObject>,
+    baseline: &Snapshot,
+    current: &Snapshot,
     scope: &Scope,
 ) -> Vec<Step> {
-    let nodes: BTreeSet<&str> = before.nodes.values().map(|node| node.uid.as_str()).collect();
-    let is_known = |other: &Other| nodes.contains(other.object.uid.as_str());
-    let found = found.into_iter().filter(|other| other.object.made_by_marked || !is_known(other));
-    let Some(began) = &before.taken else { return Vec::new() };
+    let nodes: BTreeSet<&str> = baseline.nodes.values().map(|node| node.uid.as_str()).collect();
+    let is_baseline_node = |other: &OtherObject| nodes.contains(other.object.uid.as_str());
+    let objects =
+        objects.into_iter().filter(|other| other.object.made_by_marked || !is_baseline_node(other));
+    let Some(start) = &baseline.taken else { return Vec::new() };
     // A spec first creates a namespace, so whatever is newer belongs to the latest spec.
-    let last = |maker: &SuiteMark| {
-        let made =
-            now.namespaces.values().filter(|namespace| namespace.object.marks.contains(maker));
-        made.filter_map(|namespace| namespace.made.as_ref()).max()
+    let latest_namespace_time = |creator: &SuiteMark| {
+        let created = current
+            .namespaces
+            .values()
+            .filter(|namespace| namespace.object.marks.contains(creator));
+        created.filter_map(|namespace| namespace.made.as_ref()).max()
     };
-    let is_new = |other: &Other, maker: &SuiteMark| {
-        let since = |began: &Time| other.made.as_ref().is_some_and(|made| made >= began);
-        if scope.shared.contains(maker) {
-            return last(maker).is_some_and(since);
+    let is_new = |other: &OtherObject, creator: &SuiteMark| {
+        let is_created_since =
+            |start: &Time| other.created_at.as_ref().is_some_and(|created| created >= start);
+        if scope.shared.contains(creator) {
+            return latest_namespace_time(creator).is_some_and(is_created_since);
         }
         // The baseline may have been read after the process died. See `cleanup::plan`.
-        other.object.made_by_marked || since(began)
+        other.object.made_by_marked || is_created_since(start)
     };
-    let mut steps: Vec<Step> = found.filter_map(|other| other.step(is_new, scope)).collect();
+    let mut steps: Vec<Step> =
+        objects.filter_map(|other| other.removal_step(is_new, scope)).collect();
     steps.sort_by_key(|step| step.action.name());
     steps
 }
 
-impl Other {
-    fn step(self, is_new: impl Fn(&Self, &SuiteMark) -> bool, scope: &Scope) -> Option<Step> {
-        let maker = self.object.creator.as_deref().and_then(SuiteMark::of_manager)?;
-        let of_the_dead = self.object.marks.iter().all(|mark| scope.dead.contains(mark));
-        (of_the_dead && is_new(&self, &maker) && !self.has_kubelet).then_some(Step {
+impl OtherObject {
+    fn removal_step(
+        self,
+        is_new: impl Fn(&Self, &SuiteMark) -> bool,
+        scope: &Scope,
+    ) -> Option<Step> {
+        let creator = self.object.creator.as_deref().and_then(SuiteMark::of_manager)?;
+        let all_writers_dead = self.object.marks.iter().all(|mark| scope.dead.contains(mark));
+        (all_writers_dead && is_new(&self, &creator) && !self.has_kubelet).then_some(Step {
             action: Action::DeleteOther {
-                place: self.place,
+                place: self.collection,
                 name: self.name,
                 uid: self.object.uid,
             },
-            why: Why::MadeBy(maker),
+            why: LeftoverEvidence::MadeBy(creator),
         })
     }
 }
@@ -180,12 +194,12 @@ mod tests {
         serde_json::from_value(json!(text)).unwrap()
     }
 
-    fn other(kind: &str, made: &str, managers: &[&str]) -> Other {
+    fn other_object(kind: &str, created_at: &str, managers: &[&str]) -> OtherObject {
         let managed = managers.iter().zip(1..).map(|(manager, second)| {
             json!({"manager": manager, "operation": "Update", "apiVersion": "v1", "fieldsType": "FieldsV1",
                    "time": format!("2026-01-02T00:00:0{second}Z"), "fieldsV1": {}})
         });
-        let metadata = json!({"name": "p1", "uid": "1", "creationTimestamp": made,
+        let metadata = json!({"name": "p1", "uid": "1", "creationTimestamp": created_at,
                               "managedFields": managed.collect::<Vec<Value>>()});
         let kind = ApiResource {
             group: String::new(),
@@ -194,43 +208,46 @@ mod tests {
             kind: kind.to_owned(),
             plural: String::new(),
         };
-        Other::new(Collection { kind, namespace: None }, serde_json::from_value(metadata).unwrap())
+        OtherObject::new(
+            Collection { kind, namespace: None },
+            serde_json::from_value(metadata).unwrap(),
+        )
     }
 
     #[test]
-    fn only_what_the_dead_have_made_since_the_run_began_goes() {
+    fn only_objects_created_by_dead_processes_during_the_run_are_removed() {
         let (new, old) = ("2026-01-02T00:00:00Z", "2025-12-31T00:00:00Z");
         let (dead, living) = ("e2e.test.mb-aaaa", "e2e.test.mb-bbbb");
         let scope =
             Scope { dead: BTreeSet::from([SuiteMark::new("aaaa").unwrap()]), ..Scope::default() };
-        let began = Some(time("2026-01-01T00:00:00Z"));
-        let before = Snapshot { taken: began, ..Snapshot::default() };
-        for (object, goes) in [
-            (other("PriorityClass", new, &[dead]), true),
-            (other("PersistentVolume", new, &[dead, "kube-controller-manager"]), true),
-            (other("PriorityClass", new, &[living]), false),
-            (other("PriorityClass", new, &[dead, living]), false),
-            (other("PriorityClass", new, &["helm", dead]), false),
-            (other("PriorityClass", new, &["e2e.test"]), false),
+        let started_at = Some(time("2026-01-01T00:00:00Z"));
+        let before = Snapshot { taken: started_at, ..Snapshot::default() };
+        for (object, is_removed) in [
+            (other_object("PriorityClass", new, &[dead]), true),
+            (other_object("PersistentVolume", new, &[dead, "kube-controller-manager"]), true),
+            (other_object("PriorityClass", new, &[living]), false),
+            (other_object("PriorityClass", new, &[dead, living]), false),
+            (other_object("PriorityClass", new, &["helm", dead]), false),
+            (other_object("PriorityClass", new, &["e2e.test"]), false),
             // A spec patched it, and its creator wrote to it again later.
-            (other("StorageClass", old, &[dead, "addon-manager"]), false),
-            (other("Node", new, &[dead, "kube-controller-manager"]), true),
-            (other("Node", new, &[dead, "kubelet"]), false),
+            (other_object("StorageClass", old, &[dead, "addon-manager"]), false),
+            (other_object("Node", new, &[dead, "kube-controller-manager"]), true),
+            (other_object("Node", new, &[dead, "kubelet"]), false),
             // The same, but it is as new as the run.
-            (other("StorageClass", new, &[dead, "helm"]), false),
+            (other_object("StorageClass", new, &[dead, "helm"]), false),
         ] {
-            let what = format!("{object:?}");
+            let description = format!("{object:?}");
             assert_eq!(
-                plan(vec![object], &before, &Snapshot::default(), &scope).len(),
-                usize::from(goes),
-                "{what}"
+                plan_removals(vec![object], &before, &Snapshot::default(), &scope).len(),
+                usize::from(is_removed),
+                "{description}"
             );
         }
     }
 
     /// The worker that would have cleaned up was replaced, and the new one has read the state after that.
     #[test]
-    fn what_the_dead_have_surely_made_goes_even_if_the_state_is_newer() {
+    fn objects_certainly_created_by_dead_processes_are_removed_despite_a_later_baseline() {
         let made = "2026-01-02T00:00:01Z";
         let (dead, helm) = ("e2e.test.mb-aaaa", "helm");
         let scope =
@@ -239,53 +256,57 @@ mod tests {
         let node = NodeState { uid: "1".to_owned(), ..NodeState::default() };
         let nodes = BTreeMap::from([("p1".to_owned(), node)]);
         let before = Snapshot { taken, nodes, ..Snapshot::default() };
-        let found = vec![
-            other("PriorityClass", made, &[dead]),
-            other("Node", made, &[dead]),
-            other("StorageClass", "2026-01-01T00:00:00Z", &[dead, helm]),
+        let objects = vec![
+            other_object("PriorityClass", made, &[dead]),
+            other_object("Node", made, &[dead]),
+            other_object("StorageClass", "2026-01-01T00:00:00Z", &[dead, helm]),
         ];
-        let steps = plan(found, &before, &Snapshot::default(), &scope);
+        let steps = plan_removals(objects, &before, &Snapshot::default(), &scope);
         let names: Vec<String> = steps.iter().map(|step| step.action.name()).collect();
         assert_eq!(names, ["Node p1", "PriorityClass p1"]);
     }
 
     #[test]
-    fn of_two_clients_in_one_second_neither_has_surely_made_an_object() {
+    fn the_creator_is_uncertain_if_two_clients_wrote_in_the_same_second() {
         let made = "2026-01-02T00:00:00Z";
         for (second, is_sure) in [("helm", false), ("kube-controller-manager", true)] {
             let managed = ["e2e.test.mb-aaaa", second]
                 .map(|manager| json!({"manager": manager, "time": made}));
             let metadata = json!({"creationTimestamp": made, "managedFields": managed});
-            let (_, object) = named(&serde_json::from_value(metadata).unwrap());
+            let (_, object) = name_and_origin(&serde_json::from_value(metadata).unwrap());
             assert_eq!(object.made_by_marked, is_sure, "{second}");
         }
     }
 
     #[test]
-    fn what_may_be_for_all_processes_stays_while_others_run() {
+    fn possibly_suite_wide_objects_are_kept_while_other_processes_run() {
         let mark = SuiteMark::new("aaaa").unwrap();
         let dead = BTreeSet::from([mark.clone()]);
         let scope = Scope { shared: dead.clone(), dead, ..Scope::default() };
         let before = Snapshot { taken: Some(time("2026-01-01T00:00:00Z")), ..Snapshot::default() };
-        let found = || {
+        let objects = || {
             let made = ["2026-01-01T00:01:00Z", "2026-01-01T00:03:00Z"];
-            made.map(|made| other("PriorityClass", made, &["e2e.test.mb-aaaa"])).to_vec()
+            made.map(|made| other_object("PriorityClass", made, &["e2e.test.mb-aaaa"])).to_vec()
         };
         let mut now = Snapshot::default();
-        assert_eq!(plan(found(), &before, &now, &scope).len(), 0, "it has not started a spec");
+        assert_eq!(
+            plan_removals(objects(), &before, &now, &scope).len(),
+            0,
+            "it has not started a spec"
+        );
         let object = Object { marks: BTreeSet::from([mark]), ..Object::default() };
         let made = Some(time("2026-01-01T00:02:00Z"));
         let namespace = SuiteNamespace { object, e2e_run: String::new(), made };
         now.namespaces.insert("pods-1".to_owned(), namespace);
-        assert_eq!(plan(found(), &before, &now, &scope).len(), 1);
+        assert_eq!(plan_removals(objects(), &before, &now, &scope).len(), 1);
     }
 
     #[test]
     fn custom_resources_are_left_to_their_definitions() {
-        for (group, ours) in
+        for (group, is_builtin) in
             [("", true), ("apps", true), ("scheduling.k8s.io", true), ("cilium.io", false)]
         {
-            assert_eq!(is_of_kubernetes(group), ours, "{group}");
+            assert_eq!(is_builtin_group(group), is_builtin, "{group}");
         }
     }
 }

@@ -36,9 +36,10 @@ pub(super) fn creator(metadata: &ObjectMeta) -> Option<String> {
     };
     let first = writers(metadata).min_by_key(rank)?;
     match first.manager.as_deref() {
-        Some(suite) if is_suite(suite) && !is_made_by_suite(metadata) => {
+        Some(suite) if is_e2e_suite_manager(suite) && !is_created_by_suite(metadata) => {
             let mut others = writers(metadata).filter_map(|entry| entry.manager.clone());
-            other_writer(metadata).or_else(|| others.find(|manager| !is_suite(manager)))
+            third_party_writer(metadata)
+                .or_else(|| others.find(|manager| !is_e2e_suite_manager(manager)))
         }
         _ => first.manager.clone(),
     }
@@ -60,38 +61,40 @@ fn only_annotates(entry: &ManagedFieldsEntry) -> bool {
 }
 
 /// A client that wrote to an object, and is neither a suite nor one of Kubernetes' controllers.
-pub(super) fn other_writer(metadata: &ObjectMeta) -> Option<String> {
+pub(super) fn third_party_writer(metadata: &ObjectMeta) -> Option<String> {
     let others = writers(metadata).filter(|entry| !is_controller(entry));
-    others.filter_map(|entry| entry.manager.clone()).find(|manager| !is_suite(manager))
+    others.filter_map(|entry| entry.manager.clone()).find(|manager| !is_e2e_suite_manager(manager))
 }
 
 /// Whether a suite has surely made an object. The time of a client is that of its last write, so the client that
 /// wrote first may only have changed it.
-fn is_made_by_suite(metadata: &ObjectMeta) -> bool {
-    let (suites, others): (Vec<_>, Vec<_>) =
-        writers(metadata).partition(|entry| entry.manager.as_deref().is_some_and(is_suite));
-    let made = metadata.creation_timestamp.as_ref();
-    let at_birth =
-        |entry: &&ManagedFieldsEntry| entry.time.as_ref().is_some_and(|at| Some(at) <= made);
+fn is_created_by_suite(metadata: &ObjectMeta) -> bool {
+    let (suites, others): (Vec<_>, Vec<_>) = writers(metadata)
+        .partition(|entry| entry.manager.as_deref().is_some_and(is_e2e_suite_manager));
+    let created_at = metadata.creation_timestamp.as_ref();
+    let at_creation =
+        |entry: &&ManagedFieldsEntry| entry.time.as_ref().is_some_and(|at| Some(at) <= created_at);
     // The other controllers have the name of their API server, which creates objects too.
     let creates_nothing =
         |entry: &ManagedFieldsEntry| entry.manager.as_deref() == Some(CONTROLLERS[0]);
-    suites.iter().any(at_birth) || (!suites.is_empty() && others.into_iter().all(creates_nothing))
+    suites.iter().any(at_creation)
+        || (!suites.is_empty() && others.into_iter().all(creates_nothing))
 }
 
 /// Whether the write that created an object is that of a marked suite process. This is proof even for objects from
 /// before the run. A later write of the same process hides it. So does another client that wrote in the same second:
 /// times are not more exact, so either may have been first.
-pub(super) fn is_made_by_marked(metadata: &ObjectMeta) -> bool {
+pub(super) fn is_created_by_marked_process(metadata: &ObjectMeta) -> bool {
     let is_marked = |entry: &&ManagedFieldsEntry| {
         entry.manager.as_deref().is_some_and(|manager| SuiteMark::of_manager(manager).is_some())
     };
     if let Some(creator) = namespace_creator(metadata) {
         return is_marked(&creator);
     }
-    let made = metadata.creation_timestamp.as_ref();
-    let at_birth = writers(metadata).filter(|entry| made.is_some() && entry.time.as_ref() == made);
-    let (marked, others): (Vec<_>, Vec<_>) = at_birth.partition(is_marked);
+    let created_at = metadata.creation_timestamp.as_ref();
+    let at_creation =
+        writers(metadata).filter(|entry| created_at.is_some() && entry.time.as_ref() == created_at);
+    let (marked, others): (Vec<_>, Vec<_>) = at_creation.partition(is_marked);
     !marked.is_empty() && others.into_iter().all(is_controller)
 }
 
@@ -100,7 +103,10 @@ fn is_controller(entry: &ManagedFieldsEntry) -> bool {
 }
 
 /// When a client last wrote that owns the field at `path`. The field has not changed since.
-pub(crate) fn last_write(managed: &[ManagedFieldsEntry], path: &[&str]) -> Option<Timestamp> {
+pub(crate) fn field_last_written_at(
+    managed: &[ManagedFieldsEntry],
+    path: &[&str],
+) -> Option<Timestamp> {
     let owners = managed.iter().filter(|entry| field(entry, path).is_some());
     owners.filter_map(|entry| Some(entry.time.as_ref()?.0)).max()
 }
@@ -112,7 +118,7 @@ fn writers(metadata: &ObjectMeta) -> impl Iterator<Item = &ManagedFieldsEntry> {
 }
 
 /// The client that owns the field at `path`, such as `f:spec`, `f:unschedulable`.
-pub(super) fn owner_of(managed: &[ManagedFieldsEntry], path: &[&str]) -> Option<String> {
+pub(super) fn field_owner(managed: &[ManagedFieldsEntry], path: &[&str]) -> Option<String> {
     // Several clients may own a field if they agree on it. The last one that wrote it counts.
     managed
         .iter()
@@ -131,19 +137,19 @@ pub(super) fn label_owners(managed: &[ManagedFieldsEntry]) -> BTreeMap<String, S
     }
     keys.into_iter()
         .filter_map(|key| {
-            let owner = owner_of(managed, &["f:metadata", "f:labels", &format!("f:{key}")])?;
+            let owner = field_owner(managed, &["f:metadata", "f:labels", &format!("f:{key}")])?;
             Some((key, owner))
         })
         .collect()
 }
 
 /// Whether a field manager is a process of Kubernetes' suite, whoever started it.
-pub(crate) fn is_suite(manager: &str) -> bool {
+pub(crate) fn is_e2e_suite_manager(manager: &str) -> bool {
     SuiteMark::of_manager(manager).is_some() || manager == "e2e.test"
 }
 
 /// Whether a field manager is a test program of any project.
-pub(crate) fn is_test_program(manager: &str) -> bool {
+pub(crate) fn is_test_binary(manager: &str) -> bool {
     SuiteMark::of_manager(manager).is_some() || manager.ends_with(".test")
 }
 
@@ -181,58 +187,61 @@ mod tests {
         assert_eq!(owners["kubernetes.io/os"], "kubelet");
         assert_eq!(owners["kubernetes.io/e2e-1"], "e2e.test.mb-aaaa-1");
         assert_eq!(owners.len(), 2);
-        assert_eq!(owner_of(&node, &["f:spec", "f:taints"]).as_deref(), Some("e2e.test.mb-aaaa-1"));
         assert_eq!(
-            owner_of(&node, &["f:spec", "f:unschedulable"]).as_deref(),
+            field_owner(&node, &["f:spec", "f:taints"]).as_deref(),
+            Some("e2e.test.mb-aaaa-1")
+        );
+        assert_eq!(
+            field_owner(&node, &["f:spec", "f:unschedulable"]).as_deref(),
             Some("kubectl-cordon")
         );
-        assert_eq!(owner_of(&node, &["f:spec", "f:podCIDR"]), None);
+        assert_eq!(field_owner(&node, &["f:spec", "f:podCIDR"]), None);
     }
 
     #[test]
-    fn the_creator_wrote_first_and_not_a_status() {
-        let of =
+    fn the_creator_is_the_first_writer_ignoring_status_updates() {
+        let creator_of =
             |managed| creator(&ObjectMeta { managed_fields: managed, ..ObjectMeta::default() });
-        assert_eq!(of(Some(node())).as_deref(), Some("kubelet"));
-        assert_eq!(of(None), None);
+        assert_eq!(creator_of(Some(node())).as_deref(), Some("kubelet"));
+        assert_eq!(creator_of(None), None);
         // Its creator has written to it again, after the suite.
-        assert_eq!(of(Some(node()[1..].to_vec())).as_deref(), Some("kubectl-cordon"));
+        assert_eq!(creator_of(Some(node()[1..].to_vec())).as_deref(), Some("kubectl-cordon"));
     }
 
     #[test]
-    fn what_a_suite_has_only_changed_is_not_its_own() {
-        let is_own = |made: &str, writes: &[(&str, &str)]| {
+    fn a_suite_that_only_modified_an_object_is_not_its_creator() {
+        let is_created = |created_at: &str, writes: &[(&str, &str)]| {
             let managed = writes.iter().map(|(manager, time)| {
                 json!({"manager": manager, "operation": "Update", "apiVersion": "v1", "time": time,
                        "fieldsType": "FieldsV1", "fieldsV1": {}})
             });
             let managed: Vec<Value> = managed.collect();
-            let metadata = json!({"creationTimestamp": made, "managedFields": managed});
-            is_made_by_suite(&serde_json::from_value(metadata).unwrap())
+            let metadata = json!({"creationTimestamp": created_at, "managedFields": managed});
+            is_created_by_suite(&serde_json::from_value(metadata).unwrap())
         };
         let (first, later, last) =
             ("2026-01-01T00:00:00Z", "2026-01-02T00:00:00Z", "2026-01-03T00:00:00Z");
-        assert!(is_own(first, &[("e2e.test", first), ("kubectl-edit", later)]));
-        assert!(is_own(first, &[("e2e.test", later), ("kube-controller-manager", first)]));
-        assert!(!is_own(first, &[("e2e.test", later), ("helm", last)]), "helm has made it");
-        assert!(!is_own(first, &[("helm", first)]));
-        assert!(!is_own(first, &[]));
+        assert!(is_created(first, &[("e2e.test", first), ("kubectl-edit", later)]));
+        assert!(is_created(first, &[("e2e.test", later), ("kube-controller-manager", first)]));
+        assert!(!is_created(first, &[("e2e.test", later), ("helm", last)]), "helm has made it");
+        assert!(!is_created(first, &[("helm", first)]));
+        assert!(!is_created(first, &[]));
     }
 
     #[test]
     fn an_object_that_a_process_may_only_have_changed_is_not_its_own() {
-        let is_own = |made: Value, wrote: &str| {
-            let managed = json!([{"manager": "e2e.test.mb-aaaa", "time": wrote}]);
-            let metadata = json!({"creationTimestamp": made, "managedFields": managed});
-            is_made_by_marked(&serde_json::from_value(metadata).unwrap())
+        let is_created = |created_at: Value, written_at: &str| {
+            let managed = json!([{"manager": "e2e.test.mb-aaaa", "time": written_at}]);
+            let metadata = json!({"creationTimestamp": created_at, "managedFields": managed});
+            is_created_by_marked_process(&serde_json::from_value(metadata).unwrap())
         };
-        assert!(is_own(json!("2026-01-01T00:00:00Z"), "2026-01-01T00:00:00Z"));
-        assert!(!is_own(json!("2025-01-01T00:00:00Z"), "2026-01-01T00:00:00Z"));
-        assert!(!is_own(Value::Null, "2026-01-01T00:00:00Z"), "its age is not known");
+        assert!(is_created(json!("2026-01-01T00:00:00Z"), "2026-01-01T00:00:00Z"));
+        assert!(!is_created(json!("2025-01-01T00:00:00Z"), "2026-01-01T00:00:00Z"));
+        assert!(!is_created(Value::Null, "2026-01-01T00:00:00Z"), "its age is not known");
     }
 
     /// An object that these clients have written in its first second, each with its fields.
-    fn written_at_birth(writes: &[(&str, Value)]) -> ObjectMeta {
+    fn written_at_creation(writes: &[(&str, Value)]) -> ObjectMeta {
         let time = "2026-01-01T00:00:00Z";
         let entry = |(manager, fields): &(&str, Value)| json!({"manager": manager, "time": time, "fieldsV1": fields});
         let managed: Vec<Value> = writes.iter().map(entry).collect();
@@ -245,21 +254,26 @@ mod tests {
         let annotation = json!({"f:metadata": {"f:annotations": {"f:range": {}}}});
         let name = json!({"f:metadata": {"f:labels": {"f:kubernetes.io/metadata.name": {}}}});
         let (suite, other) = ("e2e.test.mb-aaaa-1", "an-operator");
-        let namespace = written_at_birth(&[(other, annotation.clone()), (suite, name.clone())]);
-        assert!(creator(&namespace).as_deref() == Some(suite) && is_made_by_marked(&namespace));
-        let theirs = written_at_birth(&[(suite, annotation.clone()), (other, name)]);
-        assert!(creator(&theirs).as_deref() == Some(other) && !is_made_by_marked(&theirs));
-        let role = written_at_birth(&[(other, annotation), (suite, json!({"f:rules": {}}))]);
+        let namespace = written_at_creation(&[(other, annotation.clone()), (suite, name.clone())]);
+        assert!(
+            creator(&namespace).as_deref() == Some(suite)
+                && is_created_by_marked_process(&namespace)
+        );
+        let theirs = written_at_creation(&[(suite, annotation.clone()), (other, name)]);
+        assert!(
+            creator(&theirs).as_deref() == Some(other) && !is_created_by_marked_process(&theirs)
+        );
+        let role = written_at_creation(&[(other, annotation), (suite, json!({"f:rules": {}}))]);
         assert_eq!(creator(&role).as_deref(), Some(suite));
     }
 
     #[test]
-    fn the_controllers_of_k3s_are_no_strangers_but_what_k3s_has_made_is_not_a_suites() {
+    fn k3s_counts_as_a_controller_but_its_objects_are_not_attributed_to_a_suite() {
         let fields = || json!({"f:rules": {}});
-        let mut role = written_at_birth(&[("e2e.test.mb-aaaa-1", fields()), ("k3s", fields())]);
-        assert!(other_writer(&role).is_none() && is_made_by_suite(&role));
+        let mut role = written_at_creation(&[("e2e.test.mb-aaaa-1", fields()), ("k3s", fields())]);
+        assert!(third_party_writer(&role).is_none() && is_created_by_suite(&role));
         role.creation_timestamp = serde_json::from_value(json!("2025-01-01T00:00:00Z")).unwrap();
-        assert!(!is_made_by_suite(&role));
+        assert!(!is_created_by_suite(&role));
         assert_ne!(creator(&role).as_deref(), Some("e2e.test.mb-aaaa-1"));
     }
 

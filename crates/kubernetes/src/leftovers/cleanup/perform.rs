@@ -15,16 +15,16 @@ use serde_json::{Value, json};
 
 use super::action::{Action, Kind};
 use super::state::Taint;
-use crate::client::{Cluster, ClusterError, Patience};
+use crate::client::{Cluster, ClusterError, RetryBudget};
 
 /// How often a patch of a node is retried after a conflict.
 const MAX_CONFLICTS: u32 = 5;
 
 /// This program's name as a field manager.
-const MANAGER: &str = "multibeam";
+const FIELD_MANAGER: &str = "multibeam";
 
-pub(super) async fn perform(cluster: &Cluster, action: &Action) -> Result<(), ClusterError> {
-    let done = match action {
+pub(super) async fn perform_action(cluster: &Cluster, action: &Action) -> Result<(), ClusterError> {
+    let result = match action {
         Action::Delete { kind, name, uid } => match kind {
             Kind::ValidatingWebhook => {
                 delete::<ValidatingWebhookConfiguration>(cluster, name, uid).await
@@ -36,23 +36,23 @@ pub(super) async fn perform(cluster: &Cluster, action: &Action) -> Result<(), Cl
             Kind::CustomResource => delete::<CustomResourceDefinition>(cluster, name, uid).await,
             _ => delete::<Namespace>(cluster, name, uid).await,
         },
-        Action::DeleteOther { place, name, uid } => {
-            let api = place.api(cluster.connection.client(Patience::Full));
-            let operation = format!("delete {}", place.name(name));
+        Action::DeleteOther { place: collection, name, uid } => {
+            let api = collection.api(cluster.connection.client(RetryBudget::Full));
+            let operation = format!("delete {}", collection.object_display_name(name));
             cluster
                 .connection
-                .explained(&operation, api.delete(name, &only_this(uid)))
+                .with_context(&operation, api.delete(name, &uid_precondition(uid)))
                 .await
                 .map(drop)
         }
         Action::RemoveResource { node, key } => {
-            let none = json!({ key: null });
-            let patch = json!({"status": {"capacity": none, "allocatable": none}});
-            let api: Api<Node> = Api::all(cluster.connection.client(Patience::Full));
-            let (params, patch) = (by_us(), Patch::Merge(patch));
+            let removal = json!({ key: null });
+            let patch = json!({"status": {"capacity": removal, "allocatable": removal}});
+            let api: Api<Node> = Api::all(cluster.connection.client(RetryBudget::Full));
+            let (params, patch) = (patch_params(), Patch::Merge(patch));
             let patched = api.patch_status(node, &params, &patch);
             let operation = format!("patch the status of node {node}");
-            cluster.connection.explained(&operation, patched).await.map(drop)
+            cluster.connection.with_context(&operation, patched).await.map(drop)
         }
         Action::RestoreLabel { node, key, value } => {
             patch_node(cluster, node, json!({"metadata": {"labels": {key: value}}})).await
@@ -63,7 +63,7 @@ pub(super) async fn perform(cluster: &Cluster, action: &Action) -> Result<(), Cl
         Action::RemoveTaint { node, taint } => remove_taint(cluster, node, taint).await,
     };
     let is_deletion = matches!(action, Action::Delete { .. } | Action::DeleteOther { .. });
-    match done {
+    match result {
         // Already gone, or replaced by another one with the same name.
         Err(error) if error.is_not_found() || (is_deletion && error.is_conflict()) => Ok(()),
         other => other,
@@ -74,34 +74,36 @@ async fn delete<K>(cluster: &Cluster, name: &str, uid: &str) -> Result<(), Clust
 where
     K: Resource<DynamicType = ()> + Clone + DeserializeOwned + Debug,
 {
-    let api: Api<K> = Api::all(cluster.connection.client(Patience::Full));
+    let api: Api<K> = Api::all(cluster.connection.client(RetryBudget::Full));
     let operation = format!("delete {} {name}", K::kind(&()));
-    cluster.connection.explained(&operation, api.delete(name, &only_this(uid))).await?;
+    cluster.connection.with_context(&operation, api.delete(name, &uid_precondition(uid))).await?;
     Ok(())
 }
 
-fn only_this(uid: &str) -> DeleteParams {
+fn uid_precondition(uid: &str) -> DeleteParams {
     let preconditions = Preconditions { uid: Some(uid.to_owned()), resource_version: None };
     DeleteParams { preconditions: Some(preconditions), ..DeleteParams::default() }
 }
 
-pub(super) fn by_us() -> PatchParams {
-    PatchParams { field_manager: Some(MANAGER.to_owned()), ..PatchParams::default() }
+pub(super) fn patch_params() -> PatchParams {
+    PatchParams { field_manager: Some(FIELD_MANAGER.to_owned()), ..PatchParams::default() }
 }
 
 async fn remove_taint(cluster: &Cluster, node: &str, taint: &Taint) -> Result<(), ClusterError> {
-    let api: Api<Node> = Api::all(cluster.connection.client(Patience::Full));
+    let api: Api<Node> = Api::all(cluster.connection.client(RetryBudget::Full));
     let mut tries = 0;
     loop {
-        let current = cluster.connection.explained("read a node", api.get(node)).await?;
+        let current = cluster.connection.with_context("read a node", api.get(node)).await?;
         let version = current.resource_version();
         let taints = current.spec.and_then(|spec| spec.taints).unwrap_or_default();
-        let rest: Vec<_> = taints.iter().filter(|other| Taint::from_api(other) != *taint).collect();
-        if rest.len() == taints.len() {
+        let remaining_taints: Vec<_> =
+            taints.iter().filter(|other| Taint::from_api(other) != *taint).collect();
+        if remaining_taints.len() == taints.len() {
             return Ok(());
         }
         // With the version, the server refuses the list if somebody has changed it in the meantime.
-        let patch = json!({"metadata": {"resourceVersion": version}, "spec": {"taints": rest}});
+        let patch =
+            json!({"metadata": {"resourceVersion": version}, "spec": {"taints": remaining_taints}});
         tries += 1;
         match patch_node(cluster, node, patch).await {
             Err(error) if error.is_conflict() && tries < MAX_CONFLICTS => {}
@@ -111,8 +113,8 @@ async fn remove_taint(cluster: &Cluster, node: &str, taint: &Taint) -> Result<()
 }
 
 async fn patch_node(cluster: &Cluster, node: &str, patch: Value) -> Result<(), ClusterError> {
-    let api: Api<Node> = Api::all(cluster.connection.client(Patience::Full));
+    let api: Api<Node> = Api::all(cluster.connection.client(RetryBudget::Full));
     let operation = format!("patch the node {node}");
-    let (params, patch) = (by_us(), Patch::Merge(patch));
-    cluster.connection.explained(&operation, api.patch(node, &params, &patch)).await.map(drop)
+    let (params, patch) = (patch_params(), Patch::Merge(patch));
+    cluster.connection.with_context(&operation, api.patch(node, &params, &patch)).await.map(drop)
 }

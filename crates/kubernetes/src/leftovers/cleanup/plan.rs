@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::action::{Action, Kind, Step, Why};
-use super::owner::is_test_program;
+use super::action::{Action, Kind, LeftoverEvidence, Step};
+use super::owner::is_test_binary;
 use super::state::{Baseline, NodeState, Object, Snapshot};
-use super::upstream::{is_spec_key, is_test_key, is_uuid};
+use super::upstream::{has_e2e_key_prefix, is_key_added_by_spec, is_uuid};
 use crate::leftovers::mark::SuiteMark;
 
 /// Whose leftovers to remove.
@@ -25,7 +25,7 @@ pub struct Scope {
 
 /// Something new that is left alone, for the report.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Kept {
+pub struct KeptObject {
     /// What kind of thing.
     pub kind: Kind,
     /// The name of the object, or the node and the key.
@@ -41,7 +41,7 @@ pub struct Plan {
     /// deletion of namespaces.
     pub steps: Vec<Step>,
     /// New, but perhaps not the suite's.
-    pub kept: Vec<Kept>,
+    pub kept: Vec<KeptObject>,
 }
 
 /// Plans how to get from the state `now` back to `baseline`, within `scope`.
@@ -58,56 +58,58 @@ pub fn plan(baseline: &Baseline, now: &Snapshot, scope: &Scope) -> Plan {
         (Kind::CustomResource, &before.custom_resources, &now.custom_resources),
     ];
     for (kind, before, now) in kinds {
-        plan.objects(kind, before, now, scope);
+        plan.plan_objects(kind, before, now, scope);
     }
     for (name, node) in &now.nodes {
         // A node that joined later has no state to go back to.
         if let Some(before) = before.nodes.get(name).filter(|before| before.uid == node.uid) {
-            plan.node(name, before, node, scope);
+            plan.plan_node(name, before, node, scope);
         }
     }
-    plan.namespaces(before, now, scope);
+    plan.plan_namespaces(before, now, scope);
     plan
 }
 
 /// What to do with something new.
-enum Verdict {
-    Remove(Why),
+enum CleanupDecision {
+    Remove(LeftoverEvidence),
     /// The object may belong to a running process.
     Leave,
     /// Nobody knows who created it.
     Unknown,
 }
 
-/// Decides by the marks on an object or field. `of_spec`: whether only specs use its name.
-fn judge<'a>(
+/// Decides by the marks on an object or field. `has_spec_name`: whether only specs use its name.
+fn decide_by_marks<'a>(
     marks: impl IntoIterator<Item = &'a SuiteMark>,
-    of_spec: bool,
+    has_spec_name: bool,
     scope: &Scope,
-) -> Verdict {
+) -> CleanupDecision {
     let marks: Vec<&SuiteMark> = marks.into_iter().collect();
     let all_dead = marks.iter().all(|mark| scope.dead.contains(*mark));
     match marks.first() {
         // A running process that also wrote to it may be using it.
-        Some(mark) if all_dead => Verdict::Remove(Why::MadeBy((*mark).clone())),
-        Some(_) if !scope.alone => Verdict::Leave,
-        None if !scope.alone || !of_spec => Verdict::Unknown,
-        _ => Verdict::Remove(Why::NewAndAlone),
+        Some(mark) if all_dead => {
+            CleanupDecision::Remove(LeftoverEvidence::MadeBy((*mark).clone()))
+        }
+        Some(_) if !scope.alone => CleanupDecision::Leave,
+        None if !scope.alone || !has_spec_name => CleanupDecision::Unknown,
+        _ => CleanupDecision::Remove(LeftoverEvidence::NewAndAlone),
     }
 }
 
 impl Plan {
-    fn act(&mut self, action: Action, why: Why) {
+    fn add_step(&mut self, action: Action, why: LeftoverEvidence) {
         self.steps.push(Step { action, why });
     }
 
     fn keep(&mut self, kind: Kind, name: &str, owner: Option<&str>) {
         let owner = owner.unwrap_or("an unknown client");
         let why = format!("new since the run started, but created by {owner}");
-        self.kept.push(Kept { kind, name: name.to_owned(), why });
+        self.kept.push(KeptObject { kind, name: name.to_owned(), why });
     }
 
-    fn objects(
+    fn plan_objects(
         &mut self,
         kind: Kind,
         before: &BTreeMap<String, Object>,
@@ -119,29 +121,29 @@ impl Plan {
             if is_old && !object.is_left_by(scope) {
                 continue;
             }
-            let marks = object.marks.iter().filter(|_| object.maker().is_some());
-            match judge(marks, false, scope) {
-                Verdict::Remove(why) => {
+            let marks = object.marks.iter().filter(|_| object.creator_mark().is_some());
+            match decide_by_marks(marks, false, scope) {
+                CleanupDecision::Remove(why) => {
                     let action =
                         Action::Delete { kind, name: name.clone(), uid: object.uid.clone() };
-                    self.act(action, why);
+                    self.add_step(action, why);
                 }
-                Verdict::Leave => {}
-                Verdict::Unknown => self.keep(kind, name, object.creator.as_deref()),
+                CleanupDecision::Leave => {}
+                CleanupDecision::Unknown => self.keep(kind, name, object.creator.as_deref()),
             }
         }
     }
 
-    fn namespaces(&mut self, before: &Snapshot, now: &Snapshot, scope: &Scope) {
+    fn plan_namespaces(&mut self, before: &Snapshot, now: &Snapshot, scope: &Scope) {
         // Each process has one id, so a marked namespace identifies all others with the same id.
-        let mut dead: BTreeSet<&str> = scope.dead_e2e_runs.iter().map(String::as_str).collect();
-        let mut living: BTreeSet<&str> = BTreeSet::new();
+        let mut dead_ids: BTreeSet<&str> = scope.dead_e2e_runs.iter().map(String::as_str).collect();
+        let mut running_ids: BTreeSet<&str> = BTreeSet::new();
         for namespace in now.namespaces.values() {
             for mark in &namespace.object.marks {
                 if !scope.dead.contains(mark) {
-                    living.insert(&namespace.e2e_run);
-                } else if namespace.object.maker().is_some() {
-                    dead.insert(&namespace.e2e_run);
+                    running_ids.insert(&namespace.e2e_run);
+                } else if namespace.object.creator_mark().is_some() {
+                    dead_ids.insert(&namespace.e2e_run);
                 }
             }
         }
@@ -153,78 +155,89 @@ impl Plan {
             if old.is_some_and(|old| old.object.uid == object.uid) && !object.is_left_by(scope) {
                 continue;
             }
-            let by_tests = object.creator.as_deref().is_some_and(is_test_program);
-            let why = match object.maker() {
-                _ if living.contains(id) && !scope.alone => continue,
-                Some(mark) if scope.dead.contains(&mark) => Why::MadeBy(mark),
-                Some(_) if scope.alone => Why::NewAndAlone,
-                None if by_tests && is_uuid(id) && dead.contains(id) => Why::E2eRun(id.to_owned()),
+            let is_created_by_test_binary = object.creator.as_deref().is_some_and(is_test_binary);
+            let evidence = match object.creator_mark() {
+                _ if running_ids.contains(id) && !scope.alone => continue,
+                Some(mark) if scope.dead.contains(&mark) => LeftoverEvidence::MadeBy(mark),
+                Some(_) if scope.alone => LeftoverEvidence::NewAndAlone,
+                None if is_created_by_test_binary && is_uuid(id) && dead_ids.contains(id) => {
+                    LeftoverEvidence::E2eRun(id.to_owned())
+                }
                 _ => {
                     self.keep(Kind::Namespace, name, object.creator.as_deref());
                     continue;
                 }
             };
             let (name, uid) = (name.clone(), object.uid.clone());
-            self.act(Action::Delete { kind: Kind::Namespace, name, uid }, why);
+            self.add_step(Action::Delete { kind: Kind::Namespace, name, uid }, evidence);
         }
     }
 
-    fn node(&mut self, name: &str, before: &NodeState, now: &NodeState, scope: &Scope) {
+    fn plan_node(&mut self, name: &str, before: &NodeState, now: &NodeState, scope: &Scope) {
         for (key, value) in &now.labels {
             let owner = now.label_owners.get(key).map(String::as_str);
             let is_old = before.labels.get(key) == Some(value);
             // A process may also have put back the value from before the run. Then its owner is new.
-            let was_left = is_of_dead(owner, scope)
+            let is_leftover = is_dead_process(owner, scope)
                 && before.label_owners.get(key) == now.label_owners.get(key);
-            if is_old && !was_left {
+            if is_old && !is_leftover {
                 continue;
             }
             let value = before.labels.get(key).filter(|_| !is_old).cloned();
             let action = Action::RestoreLabel { node: name.to_owned(), key: key.clone(), value };
-            match judge_field(owner, is_spec_key(key, owner), scope) {
-                Verdict::Remove(why) => self.act(action, why),
+            match decide_by_owner(owner, is_key_added_by_spec(key, owner), scope) {
+                CleanupDecision::Remove(why) => self.add_step(action, why),
                 // Components relabel nodes all the time; that is not worth a line in the report.
-                Verdict::Unknown if is_test_key(key) || owner.is_some_and(may_be_of_spec) => {
+                CleanupDecision::Unknown
+                    if has_e2e_key_prefix(key) || owner.is_some_and(may_be_spec_client) =>
+                {
                     self.keep(Kind::NodeLabel, &action.name(), owner);
                 }
-                Verdict::Unknown | Verdict::Leave => {}
+                CleanupDecision::Unknown | CleanupDecision::Leave => {}
             }
         }
         let taints_owner = now.taints_owner.as_deref();
-        for taint in now.taints.iter().filter(|taint| !is_of_controllers(&taint.key)) {
+        for taint in now.taints.iter().filter(|taint| !is_controller_taint(&taint.key)) {
             // All taints of a node are one field, so its owner is only the last one that wrote the list.
             // That is proof enough only for a suite's own keys. Those taints must go, because a tainted node
             // keeps every suite from starting.
-            let of_spec = is_spec_key(&taint.key, taints_owner);
+            let has_spec_name = is_key_added_by_spec(&taint.key, taints_owner);
             let is_old = before.taints.contains(taint);
-            if is_old && !(of_spec && is_of_dead(taints_owner, scope)) {
+            if is_old && !(has_spec_name && is_dead_process(taints_owner, scope)) {
                 continue;
             }
             let action = Action::RemoveTaint { node: name.to_owned(), taint: taint.clone() };
-            match judge_field(taints_owner, true, scope) {
+            match decide_by_owner(taints_owner, true, scope) {
                 // The taint may belong to a running process.
-                _ if !of_spec && !scope.alone => {}
-                _ if !of_spec => self.keep(Kind::NodeTaint, &action.name(), None),
-                Verdict::Remove(why) => self.act(action, why),
-                Verdict::Leave => {}
-                Verdict::Unknown => self.keep(Kind::NodeTaint, &action.name(), taints_owner),
+                _ if !has_spec_name && !scope.alone => {}
+                _ if !has_spec_name => self.keep(Kind::NodeTaint, &action.name(), None),
+                CleanupDecision::Remove(why) => self.add_step(action, why),
+                CleanupDecision::Leave => {}
+                CleanupDecision::Unknown => {
+                    self.keep(Kind::NodeTaint, &action.name(), taints_owner)
+                }
             }
         }
         for (key, owner) in &now.resources {
             // A resource from a suite without a mark may have been there before the run.
             let Some(mark) = SuiteMark::of_manager(owner) else { continue };
-            if let Verdict::Remove(why) = judge([&mark], false, scope) {
-                self.act(Action::RemoveResource { node: name.to_owned(), key: key.clone() }, why);
+            if let CleanupDecision::Remove(why) = decide_by_marks([&mark], false, scope) {
+                self.add_step(
+                    Action::RemoveResource { node: name.to_owned(), key: key.clone() },
+                    why,
+                );
             }
         }
         let owner = now.unschedulable_owner.as_deref();
-        let was_left =
-            is_of_dead(owner, scope) && before.unschedulable_owner == now.unschedulable_owner;
-        if now.unschedulable && (!before.unschedulable || was_left) {
-            match judge_field(owner, false, scope) {
-                Verdict::Remove(why) => self.act(Action::Uncordon { node: name.to_owned() }, why),
-                Verdict::Leave => {}
-                Verdict::Unknown => self.keep(Kind::NodeCordon, name, owner),
+        let is_leftover =
+            is_dead_process(owner, scope) && before.unschedulable_owner == now.unschedulable_owner;
+        if now.unschedulable && (!before.unschedulable || is_leftover) {
+            match decide_by_owner(owner, false, scope) {
+                CleanupDecision::Remove(why) => {
+                    self.add_step(Action::Uncordon { node: name.to_owned() }, why)
+                }
+                CleanupDecision::Leave => {}
+                CleanupDecision::Unknown => self.keep(Kind::NodeCordon, name, owner),
             }
         }
     }
@@ -232,7 +245,7 @@ impl Plan {
 
 impl Object {
     /// The marked process that created the object.
-    fn maker(&self) -> Option<SuiteMark> {
+    fn creator_mark(&self) -> Option<SuiteMark> {
         self.creator.as_deref().and_then(SuiteMark::of_manager)
     }
 
@@ -243,21 +256,21 @@ impl Object {
 }
 
 /// Whether a dead process was the last to set a field.
-fn is_of_dead(owner: Option<&str>, scope: &Scope) -> bool {
+fn is_dead_process(owner: Option<&str>, scope: &Scope) -> bool {
     owner.and_then(SuiteMark::of_manager).is_some_and(|mark| scope.dead.contains(&mark))
 }
 
-fn judge_field(owner: Option<&str>, of_spec: bool, scope: &Scope) -> Verdict {
-    judge(&owner.and_then(SuiteMark::of_manager), of_spec, scope)
+fn decide_by_owner(owner: Option<&str>, has_spec_name: bool, scope: &Scope) -> CleanupDecision {
+    decide_by_marks(&owner.and_then(SuiteMark::of_manager), has_spec_name, scope)
 }
 
 /// Whether a client is a test program, or the kubectl of a person or a spec.
-fn may_be_of_spec(manager: &str) -> bool {
-    is_test_program(manager) || manager.starts_with("kubectl")
+fn may_be_spec_client(manager: &str) -> bool {
+    is_test_binary(manager) || manager.starts_with("kubectl")
 }
 
 /// Taints that controllers add and remove. The one for cordoned nodes goes with the cordon.
-pub(crate) fn is_of_controllers(key: &str) -> bool {
+pub(crate) fn is_controller_taint(key: &str) -> bool {
     key.starts_with("node.kubernetes.io/") || key.starts_with("node.cloudprovider.kubernetes.io/")
 }
 

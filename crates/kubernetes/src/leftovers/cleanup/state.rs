@@ -7,16 +7,16 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use k8s_openapi::kube_aggregator::pkg::apis::apiregistration::v1::APIService;
 use serde::{Deserialize, Serialize};
 
-use super::lists::Lists;
+use super::lists::ClusterScopedObjects;
 use super::owner;
 use crate::leftovers::mark::SuiteMark;
-use crate::pods::namespace::Purpose;
+use crate::pods::namespace::ScratchPurpose;
 
 /// The label that Kubernetes' e2e framework puts on every namespace: a UUID per suite process.
-pub(crate) const E2E_RUN: &str = "e2e-run";
+pub(crate) const E2E_RUN_LABEL: &str = "e2e-run";
 
 /// Set by the API server on the APIServices that it manages itself: built-in groups and those of CRDs.
-const AUTOMANAGED: &str = "kube-aggregator.kubernetes.io/automanaged";
+const AUTOMANAGED_LABEL: &str = "kube-aggregator.kubernetes.io/automanaged";
 
 /// A cluster's state at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -133,12 +133,12 @@ struct Stored {
     state: Snapshot,
 }
 
-const VERSION: u32 = 1;
+const FORMAT_VERSION: u32 = 1;
 
 /// A stored baseline of a format that this program does not know.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "the baseline has format version {0}, expected {VERSION} (hint: it was written by another version of multibeam)"
+    "the baseline has format version {0}, expected {FORMAT_VERSION} (hint: it was written by another version of multibeam)"
 )]
 pub struct UnknownFormat(u32);
 
@@ -146,7 +146,7 @@ impl TryFrom<Stored> for Baseline {
     type Error = UnknownFormat;
 
     fn try_from(stored: Stored) -> Result<Self, UnknownFormat> {
-        if stored.version == VERSION {
+        if stored.version == FORMAT_VERSION {
             Ok(Self(stored.state))
         } else {
             Err(UnknownFormat(stored.version))
@@ -156,71 +156,77 @@ impl TryFrom<Stored> for Baseline {
 
 impl From<Baseline> for Stored {
     fn from(baseline: Baseline) -> Self {
-        Self { version: VERSION, state: baseline.0 }
+        Self { version: FORMAT_VERSION, state: baseline.0 }
     }
 }
 
 impl Snapshot {
-    pub(crate) fn from_lists(lists: Lists) -> Self {
-        let objects = |all: Vec<ObjectMeta>| all.iter().map(named).collect();
+    pub(crate) fn from_lists(lists: ClusterScopedObjects) -> Self {
+        let objects = |items: Vec<ObjectMeta>| items.iter().map(name_and_origin).collect();
         let validating = lists.validating_webhooks.into_iter().map(|hook| hook.metadata);
         let mutating = lists.mutating_webhooks.into_iter().map(|hook| hook.metadata);
-        let services =
-            lists.api_services.into_iter().filter(served).map(|service| service.metadata);
+        let services = lists
+            .api_services
+            .into_iter()
+            .filter(is_aggregated_api)
+            .map(|service| service.metadata);
         Self {
             namespaces: lists.namespaces.into_iter().filter_map(suite_namespace).collect(),
             validating_webhooks: objects(validating.collect()),
             mutating_webhooks: objects(mutating.collect()),
             api_services: objects(services.collect()),
             custom_resources: objects(lists.custom_resources),
-            nodes: lists.nodes.into_iter().map(node).collect(),
-            taken: lists.taken,
+            nodes: lists.nodes.into_iter().map(node_state).collect(),
+            taken: lists.read_at,
         }
     }
 }
 
 fn suite_namespace(namespace: Namespace) -> Option<(String, SuiteNamespace)> {
-    let e2e_run = namespace.metadata.labels.as_ref()?.get(E2E_RUN)?.clone();
+    let e2e_run = namespace.metadata.labels.as_ref()?.get(E2E_RUN_LABEL)?.clone();
     // Those of probes only look like them.
-    if namespace.metadata.name.as_deref().is_some_and(Purpose::has_named) {
+    if namespace.metadata.name.as_deref().is_some_and(ScratchPurpose::is_scratch_name) {
         return None;
     }
     let made = namespace.metadata.creation_timestamp.clone();
-    let (name, object) = named(&namespace.metadata);
+    let (name, object) = name_and_origin(&namespace.metadata);
     Some((name, SuiteNamespace { object, e2e_run, made }))
 }
 
-fn served(service: &APIService) -> bool {
-    let kept_by_server =
-        service.metadata.labels.as_ref().is_some_and(|labels| labels.contains_key(AUTOMANAGED));
-    !kept_by_server && service.spec.as_ref().is_some_and(|spec| spec.service.is_some())
+fn is_aggregated_api(service: &APIService) -> bool {
+    let is_automanaged = service
+        .metadata
+        .labels
+        .as_ref()
+        .is_some_and(|labels| labels.contains_key(AUTOMANAGED_LABEL));
+    !is_automanaged && service.spec.as_ref().is_some_and(|spec| spec.service.is_some())
 }
 
 /// The name of an object, and what its metadata says about its origin.
-pub(crate) fn named(metadata: &ObjectMeta) -> (String, Object) {
+pub(crate) fn name_and_origin(metadata: &ObjectMeta) -> (String, Object) {
     let managed = metadata.managed_fields.as_deref().unwrap_or_default();
     let object = Object {
         uid: metadata.uid.clone().unwrap_or_default(),
         creator: owner::creator(metadata),
         marks: owner::marks(managed),
-        made_by_marked: owner::is_made_by_marked(metadata),
+        made_by_marked: owner::is_created_by_marked_process(metadata),
     };
     (metadata.name.clone().unwrap_or_default(), object)
 }
 
-fn node(node: Node) -> (String, NodeState) {
+fn node_state(node: Node) -> (String, NodeState) {
     let managed = node.metadata.managed_fields.as_deref().unwrap_or_default();
     let spec = node.spec.unwrap_or_default();
     let capacity = node.status.and_then(|status| status.capacity).unwrap_or_default();
     let by_suite = |key: &String| {
-        let owner = owner::owner_of(managed, &["f:status", "f:capacity", &format!("f:{key}")])?;
-        owner::is_suite(&owner).then(|| (key.clone(), owner))
+        let owner = owner::field_owner(managed, &["f:status", "f:capacity", &format!("f:{key}")])?;
+        owner::is_e2e_suite_manager(&owner).then(|| (key.clone(), owner))
     };
     let state = NodeState {
         uid: node.metadata.uid.clone().unwrap_or_default(),
         label_owners: owner::label_owners(managed),
-        taints_owner: owner::owner_of(managed, &["f:spec", "f:taints"]),
-        unschedulable_owner: owner::owner_of(managed, &["f:spec", "f:unschedulable"]),
+        taints_owner: owner::field_owner(managed, &["f:spec", "f:taints"]),
+        unschedulable_owner: owner::field_owner(managed, &["f:spec", "f:unschedulable"]),
         labels: node.metadata.labels.unwrap_or_default(),
         taints: spec.taints.iter().flatten().map(Taint::from_api).collect(),
         unschedulable: spec.unschedulable.unwrap_or(false),
@@ -250,7 +256,11 @@ mod tests {
              "spec": {"groupPriorityMinimum": 1, "versionPriority": 1, "service": {"name": "metrics"}}},
         ]))
         .unwrap();
-        let state = Snapshot::from_lists(Lists { namespaces, api_services, ..Lists::default() });
+        let state = Snapshot::from_lists(ClusterScopedObjects {
+            namespaces,
+            api_services,
+            ..ClusterScopedObjects::default()
+        });
         assert_eq!(state.namespaces.keys().collect::<Vec<_>>(), ["pods-1"]);
         assert_eq!(state.namespaces["pods-1"].e2e_run, "r");
         assert_eq!(state.api_services.keys().collect::<Vec<_>>(), ["v1beta1.metrics.k8s.io"]);

@@ -3,12 +3,12 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
-use super::owner::is_test_program;
-use super::state::{E2E_RUN, named};
+use super::owner::is_test_binary;
+use super::state::{E2E_RUN_LABEL, name_and_origin};
 use crate::leftovers::mark::SuiteMark;
 
 /// The label of a spec's first namespace. Its value is the beginning of the namespace's name.
-const E2E_FRAMEWORK: &str = "e2e-framework";
+const E2E_FRAMEWORK_LABEL: &str = "e2e-framework";
 
 /// How the keys of most labels and taints begin that specs give to nodes.
 const KEY_PREFIX: &str = "kubernetes.io/e2e-";
@@ -18,10 +18,11 @@ const FIXED_KEYS: [&str; 5] =
     ["evict-taint-key", "node-topologyKey", "pts-filter", "pts-preemption", "pts-score"];
 
 /// What follows [`KEY_PREFIX`] in the keys that end with a UUID.
-const BEFORE_UUID: [&str; 5] = ["", "label-key-", "taint-key-", "taint-key-001-", "taint-key-002-"];
+const UUID_KEY_INFIXES: [&str; 5] =
+    ["", "label-key-", "taint-key-", "taint-key-001-", "taint-key-002-"];
 
 /// The lengths of the parts of a UUID.
-const UUID: [usize; 5] = [8, 4, 4, 4, 12];
+const UUID_GROUP_LENGTHS: [usize; 5] = [8, 4, 4, 4, 12];
 
 /// Finalizers that specs add and remove themselves, besides those of the domain `e2e.example.com`.
 const FINALIZERS: [&str; 3] =
@@ -29,7 +30,7 @@ const FINALIZERS: [&str; 3] =
 
 /// Whether a text is a UUID as the framework writes them.
 pub(super) fn is_uuid(text: &str) -> bool {
-    is_hex(text, &UUID)
+    is_hex(text, &UUID_GROUP_LENGTHS)
 }
 
 fn is_hex(text: &str, lengths: &[usize]) -> bool {
@@ -40,30 +41,30 @@ fn is_hex(text: &str, lengths: &[usize]) -> bool {
 /// Whether a namespace was surely made for a spec. Anybody can use the label `e2e-run`, or copy it.
 pub(crate) fn is_spec_namespace(metadata: &ObjectMeta) -> bool {
     let label = |key: &str| metadata.labels.as_ref()?.get(key).map(String::as_str);
-    let Some(id) = label(E2E_RUN) else { return false };
-    let (name, object) = named(metadata);
+    let Some(id) = label(E2E_RUN_LABEL) else { return false };
+    let (name, object) = name_and_origin(metadata);
     let creator = object.creator.unwrap_or_default();
     let is_generated = name.rsplit_once('-').is_some_and(|(base, number)| {
-        label(E2E_FRAMEWORK) == Some(base) && number.parse::<u16>().is_ok()
+        label(E2E_FRAMEWORK_LABEL) == Some(base) && number.parse::<u16>().is_ok()
     });
     SuiteMark::of_manager(&creator).is_some()
-        || (is_uuid(id) && (is_generated || is_test_program(&creator)))
+        || (is_uuid(id) && (is_generated || is_test_binary(&creator)))
 }
 
 /// Whether the key of a node's label or taint looks like those of specs.
-pub(crate) fn is_test_key(key: &str) -> bool {
+pub(crate) fn has_e2e_key_prefix(key: &str) -> bool {
     key.starts_with(KEY_PREFIX)
 }
 
 /// Whether a spec has surely given this key to a node. Some do that with kubectl, so `owner`, the client that wrote
 /// it last, counts only for keys that are not known here.
-pub(crate) fn is_spec_key(key: &str, owner: Option<&str>) -> bool {
-    let Some(rest) = key.strip_prefix(KEY_PREFIX) else { return false };
-    let shortened = rest.strip_prefix("scheduling-priorities-");
-    FIXED_KEYS.contains(&rest)
-        || BEFORE_UUID.iter().any(|word| rest.strip_prefix(word).is_some_and(is_uuid))
-        || shortened.is_some_and(|id| is_hex(id, &UUID[..4]))
-        || owner.is_none_or(is_test_program)
+pub(crate) fn is_key_added_by_spec(key: &str, owner: Option<&str>) -> bool {
+    let Some(suffix) = key.strip_prefix(KEY_PREFIX) else { return false };
+    let shortened = suffix.strip_prefix("scheduling-priorities-");
+    FIXED_KEYS.contains(&suffix)
+        || UUID_KEY_INFIXES.iter().any(|infix| suffix.strip_prefix(infix).is_some_and(is_uuid))
+        || shortened.is_some_and(|id| is_hex(id, &UUID_GROUP_LENGTHS[..4]))
+        || owner.is_none_or(is_test_binary)
 }
 
 /// Whether a finalizer is one that only its spec would have removed.
@@ -86,12 +87,12 @@ mod tests {
             format!("scheduling-priorities-{}", &ID[..23]),
             "evict-taint-key".to_owned(),
         ] {
-            assert!(is_spec_key(&format!("kubernetes.io/e2e-{rest}"), kubectl), "{rest}");
+            assert!(is_key_added_by_spec(&format!("kubernetes.io/e2e-{rest}"), kubectl), "{rest}");
         }
         for key in ["e2e-only", "example.com/e2e-pool", "kubernetes.io/e2e-pool"] {
-            assert!(!is_spec_key(key, kubectl), "{key}");
+            assert!(!is_key_added_by_spec(key, kubectl), "{key}");
         }
-        assert!(is_spec_key("kubernetes.io/e2e-of-a-later-release", Some("e2e.test")));
+        assert!(is_key_added_by_spec("kubernetes.io/e2e-of-a-later-release", Some("e2e.test")));
     }
 
     #[test]

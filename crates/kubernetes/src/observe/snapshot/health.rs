@@ -32,9 +32,9 @@ impl Health {
     fn add(&mut self, object: &Value, is_healthy: bool, condition: &Value) {
         self.total_nodes += 1;
         self.healthy_nodes += usize::from(is_healthy);
-        let alike =
+        let count_in_category =
             if is_healthy { self.healthy_nodes } else { self.total_nodes - self.healthy_nodes };
-        if alike <= MAX_DETAILS {
+        if count_in_category <= MAX_DETAILS {
             let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
             self.details.push(json!({
                 "name": text(&object["metadata"]["name"]),

@@ -6,14 +6,14 @@ use std::time::Duration;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
-use multibeam_probe::state::Wait;
+use multibeam_probe::state::ContainerWaitReason;
 use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep};
 
-use crate::client::{Cluster, ClusterError, Patience};
+use crate::client::{Cluster, ClusterError, RetryBudget};
 use crate::observe::inspect::{LogOptions, pod_log};
-use crate::pods::namespace::{Purpose, Scratch};
+use crate::pods::namespace::{ScratchNamespace, ScratchPurpose};
 
 /// The name of the container.
 const CONTAINER: &str = "journal";
@@ -22,7 +22,7 @@ const CONTAINER: &str = "journal";
 const POD_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How often a pod's status is read.
-const POLL: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Why a pod has not read a journal.
 #[derive(Debug, thiserror::Error)]
@@ -34,23 +34,29 @@ pub(super) enum JournalError {
     #[error("its pod has failed: {0}")]
     Failed(String),
     #[error("its pod has not ended within {} s", POD_TIMEOUT.as_secs())]
-    Late,
+    Timeout,
 }
 
 /// The pods of one snapshot. Their namespace is made for the first one.
 pub(super) struct JournalPods<'a> {
     cluster: &'a Cluster,
     image: &'a str,
-    scratch: Scratch,
-    made: OnceCell<()>,
+    scratch: ScratchNamespace,
+    namespace_created: OnceCell<()>,
     /// Whether the namespace may exist.
     is_used: AtomicBool,
 }
 
 impl<'a> JournalPods<'a> {
     pub(super) fn new(cluster: &'a Cluster, image: &'a str) -> Self {
-        let scratch = Scratch::new(cluster, Purpose::Journal, None);
-        Self { cluster, image, scratch, made: OnceCell::new(), is_used: AtomicBool::new(false) }
+        let scratch = ScratchNamespace::new(cluster, ScratchPurpose::Journal, None);
+        Self {
+            cluster,
+            image,
+            scratch,
+            namespace_created: OnceCell::new(),
+            is_used: AtomicBool::new(false),
+        }
     }
 
     /// The journal of all services of a node.
@@ -61,22 +67,24 @@ impl<'a> JournalPods<'a> {
         options: LogOptions,
     ) -> Result<String, JournalError> {
         let (connection, namespace) = (&self.cluster.connection, &self.scratch.name);
-        let end = Instant::now() + POD_TIMEOUT;
+        let deadline = Instant::now() + POD_TIMEOUT;
         self.is_used.store(true, Ordering::Relaxed);
-        self.made.get_or_try_init(|| self.scratch.create()).await?;
+        self.namespace_created.get_or_try_init(|| self.scratch.create()).await?;
         // A user who may not read the account may still create pods.
-        let account = self.scratch.wait_for_account(end, POLL).await;
+        let account = self.scratch.wait_for_service_account(deadline, POLL_INTERVAL).await;
         account.or_else(|error| if error.is_transient() { Err(error) } else { Ok(()) })?;
-        self.scratch.add("v1", "pods", &self.pod(node, since, options.lines)).await?;
-        let pods: Api<Pod> = Api::namespaced(connection.client(Patience::Full), namespace);
+        self.scratch.create_object("v1", "pods", &self.pod(node, since, options.lines)).await?;
+        let pods: Api<Pod> = Api::namespaced(connection.client(RetryBudget::Full), namespace);
         let has_succeeded = loop {
-            if let Some(ended) = ended(&connection.explained("read a pod", pods.get(node)).await?) {
-                break ended?;
+            if let Some(result) =
+                pod_result(&connection.with_context("read a pod", pods.get(node)).await?)
+            {
+                break result?;
             }
-            if Instant::now() >= end {
-                return Err(JournalError::Late);
+            if Instant::now() >= deadline {
+                return Err(JournalError::Timeout);
             }
-            sleep(POLL).await;
+            sleep(POLL_INTERVAL).await;
         };
         let log = pod_log(self.cluster, namespace, node, CONTAINER, options).await?;
         // The kubelet has put the time of printing before each line.
@@ -90,7 +98,7 @@ impl<'a> JournalPods<'a> {
     }
 
     /// Deletes the namespace, with all pods.
-    pub(super) async fn remove(&self) {
+    pub(super) async fn delete_namespace(&self) {
         if self.is_used.load(Ordering::Relaxed) {
             self.scratch.delete().await;
         }
@@ -104,7 +112,7 @@ impl<'a> JournalPods<'a> {
             "image": self.image,
             "command": ["chroot", "/node", "journalctl", "--no-pager", "--output=short-iso-precise", since, lines],
             "volumeMounts": [{"name": "node", "mountPath": "/node", "readOnly": true}]});
-        let mut pod = self.scratch.pod(node, Some(node), container, POD_TIMEOUT);
+        let mut pod = self.scratch.pod_manifest(node, Some(node), container, POD_TIMEOUT);
         let spec = &mut pod["spec"];
         spec["securityContext"] = json!({"runAsUser": 0});
         spec["containers"][0]["securityContext"] = json!({"privileged": true});
@@ -116,19 +124,21 @@ impl<'a> JournalPods<'a> {
 }
 
 /// Whether a pod has succeeded, once that is known.
-fn ended(pod: &Pod) -> Option<Result<bool, JournalError>> {
+fn pod_result(pod: &Pod) -> Option<Result<bool, JournalError>> {
     let status = pod.status.as_ref()?;
     let state =
         status.container_statuses.iter().flatten().find_map(|container| container.state.as_ref());
-    let said = state.and_then(|state| state.terminated.as_ref()?.message.clone());
-    match (status.phase.as_deref(), said.or_else(|| status.message.clone())) {
+    let message = state.and_then(|state| state.terminated.as_ref()?.message.clone());
+    match (status.phase.as_deref(), message.or_else(|| status.message.clone())) {
         (Some("Succeeded"), _) => return Some(Ok(true)),
-        (Some("Failed"), Some(said)) => return Some(Err(JournalError::Failed(said))),
+        (Some("Failed"), Some(message)) => return Some(Err(JournalError::Failed(message))),
         (Some("Failed"), None) => return Some(Ok(false)),
         _ => {}
     }
     let waiting = state?.waiting.as_ref()?;
     let reason = waiting.reason.as_deref()?;
-    let said = waiting.message.as_deref().unwrap_or(reason).to_owned();
-    Wait::from_reason(reason).lacks_image().then_some(Err(JournalError::Image(said)))
+    let message = waiting.message.as_deref().unwrap_or(reason).to_owned();
+    ContainerWaitReason::from_reason(reason)
+        .lacks_image()
+        .then_some(Err(JournalError::Image(message)))
 }

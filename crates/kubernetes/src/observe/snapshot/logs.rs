@@ -6,16 +6,16 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::folder::Folder;
 use super::journal_pod::JournalPods;
-use crate::client::{Cluster, ClusterError, Patience};
-use crate::observe::inspect::{LogOptions, mask_object, node_log, pod_log, tail};
+use super::writer::SnapshotWriter;
+use crate::client::{Cluster, ClusterError, RetryBudget};
+use crate::observe::inspect::{LogOptions, mask_object, node_log, pod_log, read_response_tail};
 
 /// The file with the journal of a node, in `hosts/NODE`.
 pub const JOURNAL: &str = "journal.txt";
 
 /// How many logs are read at the same time.
-const AT_ONCE: usize = 4;
+const MAX_CONCURRENT_READS: usize = 4;
 
 /// How much is kept of the end of a container's log.
 const CONTAINER_LOG: LogOptions =
@@ -37,7 +37,7 @@ pub(super) struct Node {
 }
 
 /// One log of a container.
-pub(super) struct Container {
+pub(super) struct ContainerLog {
     namespace: String,
     pod: String,
     name: String,
@@ -58,7 +58,7 @@ impl Node {
     }
 }
 
-impl Container {
+impl ContainerLog {
     /// The logs that a pod has, if it is in a namespace such as kube-system, openshift-dns, or calico-system.
     pub(super) fn from_system_pod(pod: &Value) -> Vec<Self> {
         let namespace = text(&pod["metadata"]["namespace"]);
@@ -68,7 +68,7 @@ impl Container {
         }
         let lists = ["initContainerStatuses", "containerStatuses"].map(|key| &pod["status"][key]);
         let statuses = lists.into_iter().filter_map(Value::as_array).flatten();
-        let both =
+        let candidates =
             statuses.flat_map(|status| [(status, "state", false), (status, "lastState", true)]);
         let has_run = |state: &Value| state.get("running").or(state.get("terminated")).is_some();
         let log = |(status, _, previous): (&Value, &str, bool)| Self {
@@ -77,17 +77,17 @@ impl Container {
             name: text(&status["name"]),
             previous,
         };
-        both.filter(|(status, key, _)| has_run(&status[key])).map(log).collect()
+        candidates.filter(|(status, key, _)| has_run(&status[key])).map(log).collect()
     }
 
-    async fn save(&self, cluster: &Cluster, folder: &Folder) -> io::Result<()> {
+    async fn save(&self, cluster: &Cluster, writer: &SnapshotWriter) -> io::Result<()> {
         let Self { namespace, pod, name, previous } = self;
-        let end = if *previous { ".previous" } else { "" };
-        let path = format!("podlogs/{namespace}/{pod}/logs/{name}{end}.txt");
+        let suffix = if *previous { ".previous" } else { "" };
+        let path = format!("podlogs/{namespace}/{pod}/logs/{name}{suffix}.txt");
         let options = LogOptions { previous: *previous, ..CONTAINER_LOG };
         match pod_log(cluster, namespace, pod, name, options).await {
-            Ok(log) => return folder.write(&path, &log),
-            Err(error) => folder.lacks(path, error),
+            Ok(log) => return writer.write(&path, &log),
+            Err(error) => writer.record_gap(path, error),
         }
         Ok(())
     }
@@ -95,93 +95,97 @@ impl Container {
 
 pub(super) async fn save_pod_logs(
     cluster: &Cluster,
-    folder: &Folder,
-    containers: &[Container],
+    writer: &SnapshotWriter,
+    containers: &[ContainerLog],
 ) -> io::Result<()> {
-    let all = Vec::from_iter(containers.iter().map(|container| container.save(cluster, folder)));
-    stream::iter(all).buffer_unordered(AT_ONCE).try_collect().await
+    let tasks = Vec::from_iter(containers.iter().map(|container| container.save(cluster, writer)));
+    stream::iter(tasks).buffer_unordered(MAX_CONCURRENT_READS).try_collect().await
 }
 
 /// Saves the settings and journals of nodes. Returns the nodes whose journals only a pod could read.
 pub(super) async fn save_nodes(
     cluster: &Cluster,
-    folder: &Folder,
+    writer: &SnapshotWriter,
     nodes: &[Node],
     since: Timestamp,
     pods: Option<&JournalPods<'_>>,
 ) -> io::Result<Vec<String>> {
-    let all =
-        Vec::from_iter(nodes.iter().map(|node| save_node(cluster, folder, node, since, pods)));
-    let lacking: Vec<Option<String>> = stream::iter(all).buffered(AT_ONCE).try_collect().await?;
-    Ok(lacking.into_iter().flatten().collect())
+    let tasks =
+        Vec::from_iter(nodes.iter().map(|node| save_node(cluster, writer, node, since, pods)));
+    let without_journal: Vec<Option<String>> =
+        stream::iter(tasks).buffered(MAX_CONCURRENT_READS).try_collect().await?;
+    Ok(without_journal.into_iter().flatten().collect())
 }
 
 async fn save_node(
     cluster: &Cluster,
-    folder: &Folder,
+    writer: &SnapshotWriter,
     node: &Node,
     since: Timestamp,
     pods: Option<&JournalPods<'_>>,
 ) -> io::Result<Option<String>> {
-    let (name, here) = (&node.name, format!("hosts/{}", node.name));
-    let offered = match save_settings(cluster, folder, name).await? {
+    let (name, node_dir) = (&node.name, format!("hosts/{}", node.name));
+    let from_kubelet = match save_settings(cluster, writer, name).await? {
         Ok(()) => journal(cluster, node, since).await,
         Err(error) => Err(error),
     };
-    let offered = offered.inspect_err(|error| folder.lacks(&here, error));
-    let path = format!("{here}/{JOURNAL}");
-    match (offered, pods) {
-        (Ok(Some(journal)), _) => save_journal(folder, &path, &journal)?,
+    let from_kubelet = from_kubelet.inspect_err(|error| writer.record_gap(&node_dir, error));
+    let path = format!("{node_dir}/{JOURNAL}");
+    match (from_kubelet, pods) {
+        (Ok(Some(journal)), _) => save_journal(writer, &path, &journal)?,
         (Ok(None), None) => return Ok(Some(name.clone())),
         (Err(_), None) => {}
         (_, Some(pods)) => match pods.read(name, since, JOURNAL_LOG).await {
-            Ok(journal) => save_journal(folder, &path, &journal)?,
-            Err(error) => folder.lacks(path, error),
+            Ok(journal) => save_journal(writer, &path, &journal)?,
+            Err(error) => writer.record_gap(path, error),
         },
     }
     Ok(None)
 }
 
-fn save_journal(folder: &Folder, path: &str, journal: &str) -> io::Result<()> {
+fn save_journal(writer: &SnapshotWriter, path: &str, journal: &str) -> io::Result<()> {
     // The journal has lost some bytes since it was cut: secrets, and the kubelet's times.
     if journal.len() > JOURNAL_LOG.bytes / 3 * 2
         || journal.lines().count() >= JOURNAL_LOG.lines as usize
     {
-        folder.lacks(
+        writer.record_gap(
             format!("the beginning of {path}"),
             "it may be longer than the end that is kept",
         );
     }
-    folder.write(path, journal)
+    writer.write(path, journal)
 }
 
 /// Saves `configz` and `healthz`.
 async fn save_settings(
     cluster: &Cluster,
-    folder: &Folder,
+    writer: &SnapshotWriter,
     node: &str,
 ) -> io::Result<Result<(), ClusterError>> {
     let proxy = format!("/api/v1/nodes/{node}/proxy");
-    match cluster.connection.get(&format!("{proxy}/healthz"), Patience::None).await {
+    match cluster.connection.get(&format!("{proxy}/healthz"), RetryBudget::None).await {
         // A refusal is about the user, not about the node's health.
-        Ok(answer) if matches!(answer.status, 401 | 403) => {}
-        Ok(answer) => {
-            folder
-                .json(&format!("hosts/{node}/healthz.json"), &json!({"status": answer.status}))?;
+        Ok(response) if matches!(response.status, 401 | 403) => {}
+        Ok(response) => {
+            writer.write_json(
+                &format!("hosts/{node}/healthz.json"),
+                &json!({"status": response.status}),
+            )?;
         }
         Err(error) => return Ok(Err(error)),
     }
-    let settings = match tail(cluster, &format!("{proxy}/configz"), SETTINGS_BYTES).await {
-        Ok(settings) => settings,
-        Err(error) => return Ok(Err(error)),
-    };
+    let settings =
+        match read_response_tail(cluster, &format!("{proxy}/configz"), SETTINGS_BYTES).await {
+            Ok(settings) => settings,
+            Err(error) => return Ok(Err(error)),
+        };
     let path = format!("hosts/{node}/configz.json");
     match serde_json::from_str(&settings) {
         Ok(mut settings) => {
             mask_object(&mut settings);
-            folder.json(&path, &settings)?;
+            writer.write_json(&path, &settings)?;
         }
-        Err(error) => folder.lacks(path, error),
+        Err(error) => writer.record_gap(path, error),
     }
     Ok(Ok(()))
 }
@@ -193,13 +197,13 @@ async fn journal(
     since: Timestamp,
 ) -> Result<Option<String>, ClusterError> {
     let since = Some(Timestamp::now().duration_since(since).unsigned_abs());
-    let mut whole: Option<String> = None;
+    let mut combined: Option<String> = None;
     for service in ["kubelet", node.runtime.as_str()].into_iter().filter(|name| !name.is_empty()) {
         let options = LogOptions { since, ..JOURNAL_LOG };
         let Some(log) = node_log(cluster, &node.name, service, options).await? else { break };
         if !log.trim_start().starts_with(NO_SERVICE) {
-            whole.get_or_insert_default().push_str(&log);
+            combined.get_or_insert_default().push_str(&log);
         }
     }
-    Ok(whole)
+    Ok(combined)
 }

@@ -9,11 +9,11 @@ use kube::core::discovery::verbs;
 use kube::discovery::{ApiGroup, Discovery};
 use serde_json::{Value, json};
 
-use super::folder::Folder;
 use super::health::Health;
-use super::logs::{Container, Node};
+use super::logs::{ContainerLog, Node};
+use super::writer::SnapshotWriter;
 use crate::client::cluster::Readiness;
-use crate::client::{Cluster, ClusterError, Patience, read};
+use crate::client::{Cluster, ClusterError, RetryBudget, read};
 use crate::observe::inspect::mask_object;
 
 /// How many objects of one kind are saved.
@@ -27,65 +27,75 @@ const READINESS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What was seen among the objects.
 #[derive(Default)]
-pub(super) struct Found {
+pub(super) struct ResourceSummary {
     pub(super) nodes: Vec<Node>,
     /// The containers of system pods, whose logs are saved.
-    pub(super) containers: Vec<Container>,
+    pub(super) containers: Vec<ContainerLog>,
     node_health: Health,
     pod_health: Health,
 }
 
 /// Saves everything that can be listed. Gives `None` if the server does not answer.
-pub(super) async fn save(cluster: &Cluster, folder: &Folder) -> io::Result<Option<Found>> {
+pub(super) async fn save(
+    cluster: &Cluster,
+    writer: &SnapshotWriter,
+) -> io::Result<Option<ResourceSummary>> {
     let (version, discovery) = match discover(cluster).await {
-        Ok(found) => found,
+        Ok(summary) => summary,
         Err(error) => {
-            folder.lacks("everything", error);
+            writer.record_gap("everything", error);
             return Ok(None);
         }
     };
     let groups = discovery.groups_alphabetical();
-    folder.json("serverversion.json", &version)?;
-    folder.json("servergroups.json", &group_list(&groups))?;
-    let mut found = Found::default();
+    writer.write_json("serverversion.json", &version)?;
+    writer.write_json("servergroups.json", &group_list(&groups))?;
+    let mut summary = ResourceSummary::default();
     for group in groups {
         let kinds = group.resources_by_stability();
         if kinds.is_empty() {
-            folder.lacks(format!("the objects of {}", group.name()), "its server names no kinds");
+            writer.record_gap(
+                format!("the objects of {}", group.name()),
+                "its server names no kinds",
+            );
         }
-        for (kind, _) in kinds.iter().filter(|(_, can)| can.supports_operation(verbs::LIST)) {
-            if is_left_out(kind) {
+        for (kind, _) in
+            kinds.iter().filter(|(_, capabilities)| capabilities.supports_operation(verbs::LIST))
+        {
+            if is_excluded(kind) {
                 continue;
             }
-            let Err(error) = save_kind(cluster, folder, kind, &mut found).await? else { continue };
-            folder.lacks(format!("{} of {}", kind.plural, kind.api_version), &error);
+            let Err(error) = save_kind(cluster, writer, kind, &mut summary).await? else {
+                continue;
+            };
+            writer.record_gap(format!("{} of {}", kind.plural, kind.api_version), &error);
             if error.is_unreachable()
                 && let Readiness::Unreachable { reason } = cluster.ready(READINESS_TIMEOUT).await
             {
-                folder.lacks("the rest", reason);
+                writer.record_gap("the rest", reason);
                 return Ok(None);
             }
         }
     }
-    if found.containers.len() > MAX_LOGS {
-        found.containers.truncate(MAX_LOGS);
-        folder.lacks("some logs of system pods", format!("there are more than {MAX_LOGS}"));
+    if summary.containers.len() > MAX_LOGS {
+        summary.containers.truncate(MAX_LOGS);
+        writer.record_gap("some logs of system pods", format!("there are more than {MAX_LOGS}"));
     }
-    let health = json!({"node_health": found.node_health, "pod_health": found.pod_health,
+    let health = json!({"node_health": summary.node_health, "pod_health": summary.pod_health,
         "api_version": version["gitVersion"], "error_summary": {}});
-    folder.json("meta/clusterhealth.json", &health)?;
-    Ok(Some(found))
+    writer.write_json("meta/clusterhealth.json", &health)?;
+    Ok(Some(summary))
 }
 
 async fn discover(cluster: &Cluster) -> Result<(Value, Discovery), ClusterError> {
-    let (connection, what) = (&cluster.connection, "discover the kinds of objects");
-    let client = connection.client(Patience::Full);
-    let version = connection.explained("read /version", client.apiserver_version()).await?;
+    let (connection, operation) = (&cluster.connection, "discover the kinds of objects");
+    let client = connection.client(RetryBudget::Full);
+    let version = connection.with_context("read /version", client.apiserver_version()).await?;
     let discovery = Discovery::new(client.clone()).run_aggregated();
-    let discovery = match connection.explained(what, discovery).await {
+    let discovery = match connection.with_context(operation, discovery).await {
         Ok(discovery) if discovery.has_group(ApiGroup::CORE_GROUP) => discovery,
         // Servers before v1.27 have to be asked for each group.
-        _ => connection.explained(what, Discovery::new(client).run()).await?,
+        _ => connection.with_context(operation, Discovery::new(client).run()).await?,
     };
     Ok((json!(version), discovery))
 }
@@ -94,8 +104,8 @@ fn group_list(groups: &[&ApiGroup]) -> Value {
     let groups = groups.iter().map(|group| {
         let name = group.name();
         let version = |version: &str| {
-            let whole = format!("{name}/{version}");
-            json!({"groupVersion": whole.trim_start_matches('/'), "version": version})
+            let group_version = format!("{name}/{version}");
+            json!({"groupVersion": group_version.trim_start_matches('/'), "version": version})
         };
         json!({"name": name, "versions": Vec::from_iter(group.versions().map(version)),
             "preferredVersion": version(group.preferred_version_or_latest())})
@@ -104,48 +114,48 @@ fn group_list(groups: &[&ApiGroup]) -> Value {
 }
 
 /// Whether a kind is never saved: secrets and tokens of any group, and events under their second name.
-fn is_left_out(kind: &ApiResource) -> bool {
-    ["secrets", "tokens"].iter().any(|end| kind.plural.ends_with(end))
+fn is_excluded(kind: &ApiResource) -> bool {
+    ["secrets", "tokens"].iter().any(|suffix| kind.plural.ends_with(suffix))
         || kind.group == "events.k8s.io"
 }
 
 async fn save_kind(
     cluster: &Cluster,
-    folder: &Folder,
+    writer: &SnapshotWriter,
     kind: &ApiResource,
-    found: &mut Found,
+    summary: &mut ResourceSummary,
 ) -> io::Result<Result<(), ClusterError>> {
     let group = if kind.group.is_empty() { "core" } else { &kind.group };
     let file = format!("{group}_{}_{}.json", kind.version, kind.plural);
-    let (mut written, mut seen) = (Ok(()), 0);
-    let keep = |mut object: Value| {
-        seen += 1;
-        let Some(fields) = object.as_object_mut().filter(|_| written.is_ok()) else { return };
+    let (mut write_result, mut count) = (Ok(()), 0);
+    let save_object = |mut object: Value| {
+        count += 1;
+        let Some(fields) = object.as_object_mut().filter(|_| write_result.is_ok()) else { return };
         fields.insert("apiVersion".to_owned(), kind.api_version.clone().into());
         fields.insert("kind".to_owned(), kind.kind.clone().into());
         // Requests need the real names, which may look like tokens.
-        let is = |plural| kind.group.is_empty() && kind.plural == plural;
-        if is("nodes") {
-            found.nodes.push(Node::from_object(&object));
-        } else if is("pods") && found.containers.len() <= MAX_LOGS {
-            found.containers.extend(Container::from_system_pod(&object));
+        let is_core = |plural| kind.group.is_empty() && kind.plural == plural;
+        if is_core("nodes") {
+            summary.nodes.push(Node::from_object(&object));
+        } else if is_core("pods") && summary.containers.len() <= MAX_LOGS {
+            summary.containers.extend(ContainerLog::from_system_pod(&object));
         }
         let path = match object["metadata"]["namespace"].as_str() {
             None | Some("") => format!("resources/cluster/{file}"),
             Some(namespace) => format!("resources/ns/{namespace}/{file}"),
         };
         mask_object(&mut object);
-        if is("nodes") {
-            found.node_health.add_node(&object);
-        } else if is("pods") {
-            found.pod_health.add_pod(&object);
+        if is_core("nodes") {
+            summary.node_health.add_node(&object);
+        } else if is_core("pods") {
+            summary.pod_health.add_pod(&object);
         }
-        written = folder.append(&path, object);
+        write_result = writer.append(&path, object);
     };
     let path = DynamicObject::url_path(kind, None);
-    let listed = read::untyped(cluster, &path, MAX_OBJECTS, keep).await;
-    if seen == MAX_OBJECTS {
-        folder.lacks(format!("some {}", kind.plural), format!("there are more than {seen}"));
+    let list_result = read::list_untyped(cluster, &path, MAX_OBJECTS, save_object).await;
+    if count == MAX_OBJECTS {
+        writer.record_gap(format!("some {}", kind.plural), format!("there are more than {count}"));
     }
-    written.map(|()| listed.map(drop))
+    write_result.map(|()| list_result.map(drop))
 }

@@ -12,21 +12,21 @@ use kube::Api;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::manifest;
-use crate::client::{Cluster, ClusterError, Patience};
-use crate::leftovers::cleanup::E2E_RUN;
+use super::namespace_manifest;
+use crate::client::{Cluster, ClusterError, RetryBudget};
+use crate::leftovers::cleanup::E2E_RUN_LABEL;
 use crate::pods::objects::MANAGED_BY;
 use crate::pods::pull_secret::PullSecret;
 
 /// The name of the Secret with the logins.
-const SECRET: &str = "logins";
+const PULL_SECRET_NAME: &str = "logins";
 
 /// `nobody`, as numbers: clusters may refuse pods without them.
 const NOBODY: i64 = 65_534;
 
 /// What a namespace is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Purpose {
+pub(crate) enum ScratchPurpose {
     Pull,
     Probe,
     /// For privileged pods.
@@ -37,16 +37,16 @@ pub(crate) enum Purpose {
 
 /// A temporary namespace, which may not exist yet.
 #[derive(Debug)]
-pub(crate) struct Scratch {
+pub(crate) struct ScratchNamespace {
     cluster: Cluster,
     /// The name is chosen here, so that it is known even if the answer to the creation is lost.
     pub(crate) name: String,
-    purpose: Purpose,
+    purpose: ScratchPurpose,
     secret: Option<PullSecret>,
 }
 
-impl Purpose {
-    fn word(self) -> &'static str {
+impl ScratchPurpose {
+    fn as_str(self) -> &'static str {
         match self {
             Self::Pull => "pull",
             Self::Probe => "probe",
@@ -55,20 +55,20 @@ impl Purpose {
         }
     }
 
-    fn patience(self) -> Patience {
-        if self == Self::Pull { Patience::Full } else { Patience::Short }
+    fn retry_budget(self) -> RetryBudget {
+        if self == Self::Pull { RetryBudget::Full } else { RetryBudget::Short }
     }
 
     /// How the name of the namespace begins. Policies that exempt Multibeam's own pods must not exempt a checkup.
     fn prefix(self) -> String {
         let like_specs = if self == Self::Checkup { "e2e-" } else { "" };
-        format!("{like_specs}multibeam-{}-", self.word())
+        format!("{like_specs}multibeam-{}-", self.as_str())
     }
 
     /// Whether a namespace has the name of a scratch namespace, for any purpose.
-    pub(crate) fn has_named(namespace: &str) -> bool {
-        let all = [Self::Pull, Self::Probe, Self::Journal, Self::Checkup];
-        all.iter().any(|purpose| namespace.starts_with(&purpose.prefix()))
+    pub(crate) fn is_scratch_name(namespace: &str) -> bool {
+        let purposes = [Self::Pull, Self::Probe, Self::Journal, Self::Checkup];
+        purposes.iter().any(|purpose| namespace.starts_with(&purpose.prefix()))
     }
 }
 
@@ -85,15 +85,19 @@ pub(crate) fn restricted_pod_spec(mut container: Value) -> Value {
         "containers": [container]})
 }
 
-impl Scratch {
+impl ScratchNamespace {
     /// Names a namespace, and creates nothing yet. Its pods pull their images with `secret`.
-    pub(crate) fn new(cluster: &Cluster, purpose: Purpose, secret: Option<PullSecret>) -> Self {
+    pub(crate) fn new(
+        cluster: &Cluster,
+        purpose: ScratchPurpose,
+        secret: Option<PullSecret>,
+    ) -> Self {
         let name = format!("{}{:x}", purpose.prefix(), Timestamp::now().as_nanosecond());
         Self { cluster: cluster.clone(), name, purpose, secret }
     }
 
     fn labels(&self) -> BTreeMap<&str, &str> {
-        BTreeMap::from([MANAGED_BY, ("app.kubernetes.io/component", self.purpose.word())])
+        BTreeMap::from([MANAGED_BY, ("app.kubernetes.io/component", self.purpose.as_str())])
     }
 
     /// The metadata of an object.
@@ -102,53 +106,61 @@ impl Scratch {
     }
 
     /// The path of a collection in the namespace. `version` is such as `v1` or `apps/v1`.
-    pub(crate) fn path(&self, version: &str, plural: &str) -> String {
+    pub(crate) fn collection_path(&self, version: &str, plural: &str) -> String {
         let root = if version.contains('/') { "apis" } else { "api" };
         format!("/{root}/{version}/namespaces/{}/{plural}", self.name)
     }
 
     /// Creates the namespace, with the logins.
     pub(crate) async fn create(&self) -> Result<(), ClusterError> {
-        let mut namespace = manifest(&self.name, &self.labels());
+        let mut namespace = namespace_manifest(&self.name, &self.labels());
         // Policies know the namespaces of specs by these labels, and should treat ours alike.
-        let needs_host = matches!(self.purpose, Purpose::Journal | Purpose::Checkup);
+        let needs_host = matches!(self.purpose, ScratchPurpose::Journal | ScratchPurpose::Checkup);
         let labels = &mut namespace["metadata"]["labels"];
-        (labels["e2e-framework"], labels[E2E_RUN]) = (json!("multibeam"), json!("multibeam"));
+        (labels["e2e-framework"], labels[E2E_RUN_LABEL]) = (json!("multibeam"), json!("multibeam"));
         for mode in ["enforce", "warn", "audit"] {
             labels[format!("pod-security.kubernetes.io/{mode}")] =
                 json!(if needs_host { "privileged" } else { "baseline" });
         }
         self.post("namespaces", "/api/v1/namespaces", &namespace).await?;
         match &self.secret {
-            Some(secret) => self.add("v1", "secrets", &secret.object(&self.metadata(SECRET))).await,
+            Some(secret) => {
+                self.create_object(
+                    "v1",
+                    "secrets",
+                    &secret.manifest(&self.metadata(PULL_SECRET_NAME)),
+                )
+                .await
+            }
             None => Ok(()),
         }
     }
 
-    /// Waits until a controller has created the default service account, without which no pod is accepted, or until `end`.
-    pub(crate) async fn wait_for_account(
+    /// Waits until a controller has created the default service account, without which no pod is accepted, or until `deadline`.
+    pub(crate) async fn wait_for_service_account(
         &self,
-        end: Instant,
+        deadline: Instant,
         poll: Duration,
     ) -> Result<(), ClusterError> {
         let connection = &self.cluster.connection;
-        let client = connection.client(self.purpose.patience());
+        let client = connection.client(self.purpose.retry_budget());
         let accounts = Api::<ServiceAccount>::namespaced(client, &self.name);
-        let read = || connection.explained("read a service account", accounts.get_opt("default"));
-        while read().await?.is_none() && Instant::now() < end {
+        let read =
+            || connection.with_context("read a service account", accounts.get_opt("default"));
+        while read().await?.is_none() && Instant::now() < deadline {
             sleep(poll).await;
         }
         Ok(())
     }
 
     /// Creates an object in the namespace, unless it exists.
-    pub(crate) async fn add(
+    pub(crate) async fn create_object(
         &self,
         version: &str,
         plural: &str,
         object: &Value,
     ) -> Result<(), ClusterError> {
-        self.post(plural, &self.path(version, plural), object).await
+        self.post(plural, &self.collection_path(version, plural), object).await
     }
 
     async fn post(&self, plural: &str, path: &str, object: &Value) -> Result<(), ClusterError> {
@@ -156,7 +168,7 @@ impl Scratch {
         match self.send(&operation, Method::POST, path, object).await {
             // An earlier try has created it.
             Err(error) if error.is_conflict() => Ok(()),
-            done => done,
+            result => result,
         }
     }
 
@@ -168,70 +180,74 @@ impl Scratch {
         body: &Value,
     ) -> Result<(), ClusterError> {
         let connection = &self.cluster.connection;
-        let patience = self.purpose.patience();
+        let retry_budget = self.purpose.retry_budget();
         let request =
             Request::builder().method(method).uri(path).header(CONTENT_TYPE, "application/json");
         let sent = async {
             let request = request.body(body.to_string().into_bytes());
-            connection.client(patience).request_text(request.map_err(kube::Error::HttpError)?).await
+            connection
+                .client(retry_budget)
+                .request_text(request.map_err(kube::Error::HttpError)?)
+                .await
         };
-        connection.explained(operation, sent).await.map(drop)
+        connection.with_context(operation, sent).await.map(drop)
     }
 
-    /// A pod that fits the strictest level of Pod Security, and ends a minute after `needed`. Without a node it is
+    /// A pod that fits the strictest level of Pod Security, and ends a minute after `lifetime`. Without a node it is
     /// left to the scheduler.
-    pub(crate) fn pod(
+    pub(crate) fn pod_manifest(
         &self,
         name: &str,
         node: Option<&str>,
         container: Value,
-        needed: Duration,
+        lifetime: Duration,
     ) -> Value {
         let mut pod =
             json!({"metadata": self.metadata(name), "spec": restricted_pod_spec(container)});
         pod["spec"]["nodeName"] = json!(node);
         // The others go only to nodes without taints.
-        if self.purpose == Purpose::Journal {
+        if self.purpose == ScratchPurpose::Journal {
             pod["spec"]["tolerations"] = json!([{"operator": "Exists"}]);
         }
-        self.complete_pod(&mut pod, needed);
+        self.apply_pod_defaults(&mut pod, lifetime);
         pod
     }
 
-    /// Gives a pod the logins, and lets it end a minute after `needed`.
-    pub(crate) fn complete_pod(&self, pod: &mut Value, needed: Duration) {
+    /// Gives a pod the logins, and lets it end a minute after `lifetime`.
+    pub(crate) fn apply_pod_defaults(&self, pod: &mut Value, lifetime: Duration) {
         let spec = &mut pod["spec"];
         spec["restartPolicy"] = json!("Never");
-        spec["activeDeadlineSeconds"] = json!(needed.as_secs() + 60);
-        spec["imagePullSecrets"] = json!(self.secret.as_ref().map(|_| json!([{"name": SECRET}])));
+        spec["activeDeadlineSeconds"] = json!(lifetime.as_secs() + 60);
+        spec["imagePullSecrets"] =
+            json!(self.secret.as_ref().map(|_| json!([{"name": PULL_SECRET_NAME}])));
         spec["terminationGracePeriodSeconds"] = json!(0);
     }
 
-    /// Deletes the namespace. Whether that has worked shows in [`Self::goes`].
+    /// Deletes the namespace. Whether that has worked shows in [`Self::wait_until_deleted`].
     pub(crate) async fn delete(&self) {
-        let _ = super::delete(&self.cluster, &self.name, self.purpose.patience()).await;
+        let _ = super::delete(&self.cluster, &self.name, self.purpose.retry_budget()).await;
     }
 
     /// Deletes all objects of a core kind at once. The controller that does so takes its time, or is broken.
-    pub(crate) async fn empty(&self, plural: &str) {
-        let _ = self.remove(&self.path("v1", plural)).await;
+    pub(crate) async fn delete_all(&self, plural: &str) {
+        let _ = self.delete_at_path(&self.collection_path("v1", plural)).await;
     }
 
-    pub(crate) async fn remove(&self, path: &str) -> Result<(), ClusterError> {
+    pub(crate) async fn delete_at_path(&self, path: &str) -> Result<(), ClusterError> {
         let options = json!({"apiVersion": "v1", "kind": "DeleteOptions"});
         self.send("delete a namespace", Method::DELETE, path, &options).await
     }
 
     /// Whether the namespace is gone within some time.
-    pub(crate) async fn goes(&self, within: Duration, poll: Duration) -> bool {
+    pub(crate) async fn wait_until_deleted(&self, limit: Duration, poll: Duration) -> bool {
         let path = format!("/api/v1/namespaces/{}", self.name);
-        let get = || self.cluster.connection.get(&path, Patience::None);
-        let gone = async {
+        let get = || self.cluster.connection.get(&path, RetryBudget::None);
+        let deleted = async {
             // A user who may not read it could not create it either.
-            while !get().await.is_ok_and(|answer| matches!(answer.status, 403 | 404)) {
+            while !get().await.is_ok_and(|response| matches!(response.status, 403 | 404)) {
                 sleep(poll).await;
             }
         };
-        timeout(within, gone).await.is_ok()
+        timeout(limit, deleted).await.is_ok()
     }
 }

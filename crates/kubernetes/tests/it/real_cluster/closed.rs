@@ -5,7 +5,7 @@ use k8s_openapi::api::rbac::v1::{Role, RoleBinding};
 use kube::Api;
 use kube::api::PostParams;
 use multibeam_kubernetes::clean::{remove, survey};
-use multibeam_kubernetes::pods::{RunPods, Site};
+use multibeam_kubernetes::pods::{RunNamespace, RunPods};
 use multibeam_kubernetes::{LockError, LockSettings, Member, Policy, RunLock};
 use serde_json::json;
 
@@ -52,13 +52,13 @@ async fn clean_tells_namespaces_of_runs_from_those_of_people() {
     namespace(&kubectl, "shop", "nightly").await;
     namespace(&kubectl, "build-17", ID).await;
     namespace(&server.client("e2e.test").await, "pods-1", ID).await;
-    RunPods::new(cluster.clone(), Site::new("R1", None)).prepare().await.unwrap();
-    let found = survey(&cluster, false).await.unwrap();
-    let gone: Vec<String> = found.leftovers.iter().map(|leftover| leftover.name()).collect();
+    RunPods::new(cluster.clone(), RunNamespace::new("R1", None)).prepare().await.unwrap();
+    let scan = survey(&cluster, false).await.unwrap();
+    let gone: Vec<String> = scan.leftovers.iter().map(|leftover| leftover.name()).collect();
     assert_eq!(gone, ["ClusterRoleBinding multibeam-r1", "pods-1", "multibeam-r1"]);
-    assert!(remove(&cluster, &found.leftovers, "here", LIMIT, false).await.unwrap().is_clean());
-    assert_eq!(found.kept.len(), 2, "{:?}", found.kept);
-    for kept in found.kept {
+    assert!(remove(&cluster, &scan.leftovers, "here", LIMIT, false).await.unwrap().is_clean());
+    assert_eq!(scan.kept.len(), 2, "{:?}", scan.kept);
+    for kept in scan.kept {
         let there = Api::<Namespace>::all(kubectl.clone()).get(&kept.name).await.unwrap();
         assert_eq!(there.metadata.deletion_timestamp, None);
     }

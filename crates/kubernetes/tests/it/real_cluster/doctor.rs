@@ -8,7 +8,7 @@ use kube::Api;
 use kube::api::{Patch, PatchParams, PostParams};
 use multibeam_kubernetes::clean::{remove, survey};
 use multibeam_kubernetes::pull::{PullSettings, pull};
-use multibeam_kubernetes::{Wanted, diagnose};
+use multibeam_kubernetes::{RunRequirements, diagnose};
 use serde_json::json;
 
 use super::control_plane::{ControlPlane, USER_TOKEN};
@@ -29,11 +29,11 @@ async fn node(server: &ControlPlane, name: &str) {
 
 #[tokio::test]
 #[ignore = "needs KUBERNETES_BIN"]
-async fn problems_and_leftovers_are_found_and_leftovers_go() {
+async fn problems_are_found_and_leftovers_are_removed() {
     let server = ControlPlane::start().await;
     let cluster = server.cluster().await;
     let checks = async || {
-        let diagnosis = diagnose(&cluster, &Wanted::default()).await.unwrap();
+        let diagnosis = diagnose(&cluster, &RunRequirements::default()).await.unwrap();
         println!("{diagnosis:#?}");
         diagnosis.findings.iter().map(|finding| finding.check).collect::<Vec<_>>()
     };
@@ -48,8 +48,8 @@ async fn problems_and_leftovers_are_found_and_leftovers_go() {
     let class = object(json!({"metadata": {"name": "p1"}, "value": 1}));
     classes.create(&PostParams::default(), &class).await.unwrap();
     assert_eq!(checks().await, ["in-use"], "the suite may still be running");
-    let found = survey(&cluster, true).await.unwrap();
-    let report = remove(&cluster, &found.leftovers, "here", LIMIT, true).await.unwrap();
+    let scan = survey(&cluster, true).await.unwrap();
+    let report = remove(&cluster, &scan.leftovers, "here", LIMIT, true).await.unwrap();
     assert!(report.is_clean() && report.removed.len() == 2, "{report:?}");
     assert_eq!(checks().await, [""; 0]);
 
@@ -57,7 +57,7 @@ async fn problems_and_leftovers_are_found_and_leftovers_go() {
     std::fs::write(&user, server.kubeconfig(&format!("{{token: {USER_TOKEN}}}"))).unwrap();
     let access = ControlPlane::access(&user);
     let cluster = multibeam_kubernetes::Cluster::open(&access, Default::default()).await.unwrap();
-    let diagnosis = diagnose(&cluster, &Wanted::default()).await.unwrap();
+    let diagnosis = diagnose(&cluster, &RunRequirements::default()).await.unwrap();
     let checks: Vec<&str> = diagnosis.findings.iter().map(|finding| finding.check).collect();
     assert_eq!(checks, ["rights", "unseen"]);
 }

@@ -11,9 +11,9 @@ use multibeam_model::Moment;
 use multibeam_model::command::{Command, Reply};
 
 use self::disk::Disk;
-use crate::node::disk::{NodeId, Recovered};
-use crate::node::envelope::Received;
-use crate::node::io::{Answer, Input, Outgoing, OutgoingState, SnapshotOrder, Ticket};
+use crate::node::disk::{DiskContents, NodeId};
+use crate::node::envelope::ReceivedMessage;
+use crate::node::io::{Answer, Input, OutgoingMessage, OutgoingState, SnapshotOrder, Ticket};
 use crate::node::members::Member;
 use crate::node::{Compaction, Node, NodeConfig, NodeError, founding};
 
@@ -77,9 +77,9 @@ impl Group {
             .disks
             .entry(id)
             .or_insert_with(|| {
-                Disk::founded(Recovered {
+                Disk::founded(DiskContents {
                     start: crate::node::disk::Start { first: 1, before: 0 },
-                    ..Recovered::default()
+                    ..DiskContents::default()
                 })
             })
             .clone();
@@ -114,8 +114,8 @@ impl Group {
                 return;
             }
             self.messages += messages.len();
-            for (from, Outgoing { to, message }) in messages {
-                let received = Received::decode(&message).unwrap();
+            for (from, OutgoingMessage { to, message }) in messages {
+                let received = ReceivedMessage::decode(&message).unwrap();
                 assert_eq!((received.from(), received.to()), (from, to));
                 if !self.cut.contains(&from) && !self.cut.contains(&to) {
                     self.handle(to, Input::Message(received));
@@ -130,7 +130,7 @@ impl Group {
     fn perform(
         &mut self,
         id: NodeId,
-        messages: &mut Vec<(NodeId, Outgoing)>,
+        messages: &mut Vec<(NodeId, OutgoingMessage)>,
         snapshots: &mut Vec<(NodeId, SnapshotOrder)>,
     ) -> Result<(), NodeError> {
         let disk = self.disks[&id].clone();
@@ -183,7 +183,7 @@ impl Group {
             let has = disk.hard().commit;
             let payloads = payloads.iter().filter(|index| **index > has);
             disk.stage(payloads.map(|index| source.entry(*index).unwrap().unwrap()));
-            let message = Received::decode(&message).unwrap();
+            let message = ReceivedMessage::decode(&message).unwrap();
             self.handle(to, Input::Snapshot { message, state: state.to_vec() });
         }
         self.handle(from, Input::SnapshotSent { to: member, ok });

@@ -90,7 +90,7 @@ fn the_parts_of_a_secret_are_secrets() {
 }
 
 #[test]
-fn what_many_texts_share_with_a_secret_stays() {
+fn boilerplate_within_a_secret_is_not_redacted_elsewhere() {
     let text =
         "apiVersion: v1\nkind: Config\nclusters:\npreferences: {}\n<settings>\n-----END KEY-----\n";
     assert_eq!(redactor(&format!("{text}swordfish")).redact(text), text);
@@ -99,8 +99,9 @@ fn what_many_texts_share_with_a_secret_stays() {
 }
 
 #[test]
-fn only_ordinary_secrets_are_in_names_by_chance() {
-    let is_found = |secret: &str| !redactor(secret).find(secret.as_bytes(), Place::Name).is_empty();
+fn only_ordinary_secrets_are_ignored_in_names() {
+    let is_found =
+        |secret: &str| !redactor(secret).find(secret.as_bytes(), RedactionContext::Name).is_empty();
     for secret in
         ["postgres", "StartTime", "kube-system", "should run pods", "2026-12-27", "/var/lib/a1"]
     {

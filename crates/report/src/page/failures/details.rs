@@ -13,13 +13,13 @@ use crate::clusters::cluster_of;
 use crate::input::{Run, Target};
 use crate::log::{Event, Log};
 use crate::page::budget::Budget;
-use crate::page::words::{clock, list, span};
-use crate::reading::{Failure, How, Ran};
+use crate::page::formatting::{format_duration, format_time, list};
+use crate::reading::{ExecutionOutcome, Failure, SpecExecution};
 use crate::source;
 use multibeam_results::TargetJson;
 
 /// A failure with its details, as far as there is room. `told` is a message that stands above it already.
-pub(super) fn member(
+pub(super) fn render_failed_spec(
     run: &Run,
     shown_message: Option<&str>,
     member: &Member<'_>,
@@ -29,10 +29,15 @@ pub(super) fn member(
 ) -> Markup {
     let mut parts = Vec::new();
     for (index, failure) in &member.failures {
-        let Some(share) = budget.next() else { continue };
-        let part =
-            one(run, *index, failure, shown_message == Some(failure.message.as_str()), share);
-        budget.took(part.0.len());
+        let Some(max_bytes) = budget.next_share() else { continue };
+        let part = failure_in_target(
+            run,
+            *index,
+            failure,
+            shown_message == Some(failure.message.as_str()),
+            max_bytes,
+        );
+        budget.spend(part.0.len());
         parts.push((*index, part));
     }
     let state = badge(State::Failed, &member.failures[0].1.state);
@@ -40,50 +45,49 @@ pub(super) fn member(
         return html! { p.failure id=(id) { (state) " " span data-find="" { (visible(member.name)) } } };
     }
     let (index, _) = member.failures[0];
-    let before = html! {
-        (listed(&run.targets[index], member.name))
-        @if let Some((group, spec)) = comparison { (compared(run, group, spec)) }
+    let header = html! {
+        (conformance_requirement(&run.targets[index], member.name))
+        @if let Some((group, spec)) = comparison { (comparison_facts(run, group, spec)) }
     };
-    let after = commands(run, &run.targets[index], member.name);
-    budget.took(before.0.len() + after.0.len());
-    let with_names = run.targets.len() > 1;
+    let footer = render_commands(run, &run.targets[index], member.name);
+    budget.spend(header.0.len() + footer.0.len());
+    let has_several_targets = run.targets.len() > 1;
     html! {
         details.failure id=(id) open[is_open] {
             summary { (state) " " span data-find="" { (visible(member.name)) } }
             div {
-                (before)
+                (header)
                 @for (index, part) in &parts {
-                    @if with_names { h4 { (visible(&run.summary.targets[*index].name)) } }
+                    @if has_several_targets { h4 { (visible(&run.summary.targets[*index].name)) } }
                     (part)
                 }
-                (after)
+                (footer)
             }
         }
     }
 }
 
 /// What the list of conformance tests says about a spec.
-fn listed(target: &Target, name: &str) -> Markup {
-    let listed =
+fn conformance_requirement(target: &Target, name: &str) -> Markup {
+    let entry =
         target.certificate.as_ref().and_then(|certificate| certificate.listed.get(&squeeze(name)));
-    let Some(listed) = listed else { return html! {} };
+    let Some(entry) = entry else { return html! {} };
     facts(&[
-        ("Required since", html! { (visible(&listed.since)) }),
-        ("Requirement", html! { (visible(&listed.description)) }),
+        ("Required since", html! { (visible(&entry.since)) }),
+        ("Requirement", html! { (visible(&entry.description)) }),
     ])
 }
 
 /// How a failed spec did in the other targets and in earlier runs.
-fn compared(run: &Run, group: &Group, spec: &FailingSpec) -> Markup {
+fn comparison_facts(run: &Run, group: &Group, spec: &FailingSpec) -> Markup {
     let names = |names: &[String]| html! { (visible(&list(names))) };
-    let said = explanation(group);
-    let with_others = run.targets.len() > 1;
-    let explained =
-        html! { @if with_others { (visible(&said.headline)) ": " (visible(&said.support)) } };
+    let wording = explanation(group);
+    let has_several_targets = run.targets.len() > 1;
+    let explained = html! { @if has_several_targets { (visible(&wording.headline)) ": " (visible(&wording.support)) } };
     let earlier = html! { (visible(&history(spec).join("; "))) };
     let none: &[String] = &[];
     facts(&[
-        ("Fails in", names(if with_others { &group.failing } else { none })),
+        ("Fails in", names(if has_several_targets { &group.failing } else { none })),
         ("Passes in", names(&group.passing)),
         ("No result in", names(&group.undecided)),
         ("Explanation", explained),
@@ -92,60 +96,73 @@ fn compared(run: &Run, group: &Group, spec: &FailingSpec) -> Markup {
 }
 
 /// A failure in one target.
-fn one(run: &Run, index: usize, failure: &Failure, is_told: bool, share: usize) -> Markup {
+fn failure_in_target(
+    run: &Run,
+    index: usize,
+    failure: &Failure,
+    is_message_shown: bool,
+    max_bytes: usize,
+) -> Markup {
     let target = &run.targets[index];
-    let lasted = html! {
-        @if failure.at != 0 { (clock(failure.at)) " UTC" }
-        @if failure.took > 0 { ", after " (span(failure.took)) }
+    let timing = html! {
+        @if failure.at != 0 { (format_time(failure.at)) " UTC" }
+        @if failure.took > 0 { ", after " (format_duration(failure.took)) }
         @if failure.process > 0 { ", in process " (failure.process) }
     };
-    let about = facts(&[
-        ("Failed at", place(&failure.place, target)),
-        ("Described at", place(&failure.source, target)),
-        ("Cluster", html! { (visible(cluster(&run.summary.targets[index], target, failure))) }),
-        ("When", lasted),
-        ("Time spent", html! { (visible(&failure.stood_at().unwrap_or_default())) }),
+    let overview = facts(&[
+        ("Failed at", source_link(&failure.place, target)),
+        ("Described at", source_link(&failure.source, target)),
+        (
+            "Cluster",
+            html! { (visible(failure_cluster(&run.summary.targets[index], target, failure))) },
+        ),
+        ("When", timing),
+        ("Time spent", html! { (visible(&failure.describe_failed_step().unwrap_or_default())) }),
     ]);
     let directory = &run.summary.targets[index].dir;
-    let (kept, left) = failure.message.split_at(failure.message.floor_char_boundary(share / 3));
-    let message =
-        shown(&Log { after: kept.to_owned(), left_after: left.len(), ..Log::default() }, directory);
+    let (kept, omitted) =
+        failure.message.split_at(failure.message.floor_char_boundary(max_bytes / 3));
+    let message = format_log(
+        &Log { after: kept.to_owned(), left_after: omitted.len(), ..Log::default() },
+        directory,
+    );
     let mut log = failure.log.clone();
-    log.shrink(share / 4);
+    log.shrink(max_bytes / 4);
     html! {
-        (about)
-        @if !is_told && !message.is_empty() { (code("Message", &message)) }
-        @if let Some(found) = target.evidence.of(failure) { (evidence::summary(found, target.evidence.seen(failure), directory, share)) }
-        (steps(failure, share))
-        (events(&failure.events, failure.more_events, share))
-        @if !log.is_empty() { (code("Log", &shown(&log, directory))) }
+        (overview)
+        @if !is_message_shown && !message.is_empty() { (code("Message", &message)) }
+        @if let Some(failure_evidence) = target.evidence.of(failure) { (evidence::render_evidence(failure_evidence, target.evidence.observations(failure), directory, max_bytes)) }
+        (render_steps(failure, max_bytes))
+        (render_events(&failure.events, failure.more_events, max_bytes))
+        @if !log.is_empty() { (code("Log", &format_log(&log, directory))) }
     }
 }
 
 /// Where something failed, if its target has several clusters.
-fn cluster<'a>(summary: &'a TargetJson, target: &Target, failure: &Failure) -> &'a str {
-    let is_it = |ran: &&Ran| {
-        ran.how == How::Failed
-            && ran.name == failure.name
-            && (ran.from..=ran.to).contains(&failure.at)
+fn failure_cluster<'a>(summary: &'a TargetJson, target: &Target, failure: &Failure) -> &'a str {
+    let is_this_failure = |execution: &&SpecExecution| {
+        execution.how == ExecutionOutcome::Failed
+            && execution.name == failure.name
+            && (execution.from..=execution.to).contains(&failure.at)
     };
-    let ran = target.reported.ran.iter().find(is_it).filter(|_| summary.clusters.len() > 1);
-    ran.and_then(|ran| cluster_of(summary, ran)).unwrap_or_default()
+    let execution =
+        target.reported.ran.iter().find(is_this_failure).filter(|_| summary.clusters.len() > 1);
+    execution.and_then(|execution| cluster_of(summary, execution)).unwrap_or_default()
 }
 
 /// A file and line, with a link if it is in Kubernetes' source.
-fn place(place: &str, target: &Target) -> Markup {
-    match target.tag.as_deref().and_then(|tag| source::address(place, tag)) {
-        Some(address) => html! { a href=(address) { (visible(place)) } },
-        None => html! { (visible(place)) },
+fn source_link(location: &str, target: &Target) -> Markup {
+    match target.tag.as_deref().and_then(|tag| source::address(location, tag)) {
+        Some(url) => html! { a href=(url) { (visible(location)) } },
+        None => html! { (visible(location)) },
     }
 }
 
 /// The steps up to the failure, and what it did afterwards.
-fn steps(failure: &Failure, share: usize) -> Markup {
+fn render_steps(failure: &Failure, max_bytes: usize) -> Markup {
     // Without a log there is no room for steps, either.
-    let most = share / 300;
-    let from = failure.steps.len().saturating_sub(most);
+    let max_steps = max_bytes / 300;
+    let from = failure.steps.len().saturating_sub(max_steps);
     let steps = &failure.steps[from..];
     let Some(first) = failure.steps.first() else { return html! {} };
     let failed = failure.failed_step();
@@ -155,7 +172,7 @@ fn steps(failure: &Failure, share: usize) -> Markup {
             ol.steps start=(from + failure.more_steps + 1) {
                 @for (step, index) in steps.iter().zip(from..) {
                     li.at[failed == Some(index)] {
-                        time { "+" (span(step.at - first.at)) } " " (visible(&step.text))
+                        time { "+" (format_duration(step.at - first.at)) } " " (visible(&step.text))
                         @if failed == Some(index) { " ← failed here" }
                     }
                 }
@@ -164,25 +181,25 @@ fn steps(failure: &Failure, share: usize) -> Markup {
     }
 }
 
-fn events(events: &[Event], more: usize, share: usize) -> Markup {
-    let most = (share / 600).min(events.len());
-    if most == 0 {
+fn render_events(events: &[Event], omitted: usize, max_bytes: usize) -> Markup {
+    let max_events = (max_bytes / 600).min(events.len());
+    if max_events == 0 {
         return html! {};
     }
-    let lines = events[..most].iter().map(|event| {
+    let lines = events[..max_events].iter().map(|event| {
         let Event { at, object, source, reason, message } = event;
         format!("{at}  {object}  {reason}: {message} ({source})")
     });
     let mut text = lines.collect::<Vec<_>>().join("\n");
-    if more + events.len() > most {
-        text += &format!("\n… and {} more", more + events.len() - most);
+    if omitted + events.len() > max_events {
+        text += &format!("\n… and {} more", omitted + events.len() - max_events);
     }
     code("Namespace events", &text)
 }
 
 /// The log with what is left out, and where that is.
-fn shown(log: &Log, directory: &str) -> String {
-    let rest = |bytes: usize| match directory {
+fn format_log(log: &Log, directory: &str) -> String {
+    let truncation_note = |bytes: usize| match directory {
         "" => format!("[{} left out]", size(bytes as u64)),
         directory => {
             format!("[{} left out; all of it is in {directory}/e2e.log]", size(bytes as u64))
@@ -190,7 +207,7 @@ fn shown(log: &Log, directory: &str) -> String {
     };
     let mut text = String::with_capacity(log.len() + 200);
     if log.left_before > 0 {
-        text += &(rest(log.left_before) + "\n");
+        text += &(truncation_note(log.left_before) + "\n");
     }
     text += &log.before;
     if !log.before.is_empty() && !log.after.is_empty() {
@@ -200,12 +217,12 @@ fn shown(log: &Log, directory: &str) -> String {
     text += &log.after;
     if log.left_after > 0 {
         text += &(if log.after.ends_with('\n') { String::new() } else { "\n".to_owned() }
-            + &rest(log.left_after));
+            + &truncation_note(log.left_after));
     }
     text
 }
 
-fn commands(run: &Run, target: &Target, name: &str) -> Markup {
+fn render_commands(run: &Run, target: &Target, name: &str) -> Markup {
     let Some(commands) = run.commands.as_ref().filter(|commands| !commands.again.is_empty()) else {
         return html! {};
     };

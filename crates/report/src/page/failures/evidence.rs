@@ -1,29 +1,29 @@
 //! What the cluster has shown about one failure, with links to its files.
 
-use multibeam_evidence::cause::Seen;
-use multibeam_evidence::record::{FILE, Incident, Obstacle, Pod, Service};
+use multibeam_evidence::cause::FailureObservations;
+use multibeam_evidence::record::{EVIDENCE_FILE, Incident, Obstacle, Pod, Service};
 use multibeam_pages::{Markup, facts, html, visible};
 use multibeam_text::count;
 use multibeam_text::internal::percent_encode;
 
-use crate::evidence::Found;
-use crate::page::words::clock;
+use crate::evidence::FailureEvidence;
+use crate::page::formatting::format_time;
 
 /// How many lines of each kind are shown. The files have all.
 const MAX_LINES: usize = 8;
 
-/// `directory` is that of the target, and `share` about the bytes that the failure may take.
-pub(super) fn summary(
-    Found { folder, spec, cluster }: Found<'_>,
-    seen: Option<Seen<'_>>,
+/// `directory` is that of the target, and `max_bytes` about the bytes that the failure may take.
+pub(super) fn render_evidence(
+    FailureEvidence { folder, spec, cluster }: FailureEvidence<'_>,
+    observations: Option<FailureObservations<'_>>,
     directory: &str,
-    share: usize,
+    max_bytes: usize,
 ) -> Markup {
-    let most = (share / 4_000).clamp(1, MAX_LINES);
-    let lines = |all: Vec<String>| {
+    let max_lines = (max_bytes / 4_000).clamp(1, MAX_LINES);
+    let lines = |items: Vec<String>| {
         html! {
-            @for line in all.iter().take(most) { div { (visible(line)) } }
-            @if all.len() > most { div.muted { "and " (all.len() - most) " more" } }
+            @for line in items.iter().take(max_lines) { div { (visible(line)) } }
+            @if items.len() > max_lines { div.muted { "and " (items.len() - max_lines) " more" } }
         }
     };
     let pod = |Pod { name, node, state }: &Pod| match node.as_str() {
@@ -35,30 +35,34 @@ pub(super) fn summary(
         format!("{} ({}): {endpoints}", service.name, service.kind)
     };
     let incident =
-        |incident: &Incident| format!("{} UTC: {}", clock(incident.from.0), incident.text());
-    let meanwhile =
+        |incident: &Incident| format!("{} UTC: {}", format_time(incident.from.0), incident.text());
+    let concurrent_incidents =
         cluster.incidents.iter().filter(|incident| incident.is_during(spec.from, spec.to));
-    let files = spec.files.iter().map(String::as_str).take(most * 4).chain([FILE]);
+    let files = spec.files.iter().map(String::as_str).take(max_lines * 4).chain([EVIDENCE_FILE]);
     let links = html! {
-        @for file in files { a.file href=(address(&format!("{directory}/{folder}/{file}"))) { (visible(file)) } " " }
+        @for file in files { a.file href=(relative_url(&format!("{directory}/{folder}/{file}"))) { (visible(file)) } " " }
     };
     facts(&[
         ("Blocked", lines(spec.obstacles.iter().map(Obstacle::text).collect())),
         (
             "Objects",
             lines(
-                seen.iter().flat_map(|seen| seen.unmet).map(|unmet| unmet.proof.clone()).collect(),
+                observations
+                    .iter()
+                    .flat_map(|observations| observations.unmet)
+                    .map(|unmet| unmet.proof.clone())
+                    .collect(),
             ),
         ),
         ("Pods", lines(spec.pods.iter().map(pod).collect())),
         ("Services", lines(spec.services.iter().map(service).collect())),
-        ("Cluster incidents", lines(meanwhile.map(incident).collect())),
+        ("Cluster incidents", lines(concurrent_incidents.map(incident).collect())),
         ("Evidence", links),
         ("Not collected", lines(spec.gaps.clone())),
     ])
 }
 
 /// A relative address that leads to this path and nowhere else.
-fn address(path: &str) -> String {
+fn relative_url(path: &str) -> String {
     format!("./{}", percent_encode(path, b"/-._").replace("../", "_/"))
 }

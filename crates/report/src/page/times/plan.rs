@@ -8,28 +8,31 @@ use multibeam_model::timeline::PlannedSpan;
 use multibeam_pages::{Column, Markup, html, table, visible};
 use multibeam_results::run_json::timestamp;
 
-use super::{MAX_SPECS, One, linked};
+use super::{MAX_LISTED_SPECS, TargetSession, linked_name};
 use crate::input::Run;
 use crate::page::Links;
-use crate::page::words::span;
-use crate::reading::Ran;
+use crate::page::formatting::format_duration;
+use crate::reading::SpecExecution;
 
 const MILLISECOND: i64 = 1_000_000;
 
 /// A spec is late if it takes at least so much longer than planned.
-const LATE: i64 = 1000 * MILLISECOND;
+const MIN_OVERRUN: i64 = 1000 * MILLISECOND;
 
 /// When each process should have run a group, in nanoseconds since 1970.
 pub(super) type Plan = BTreeMap<u32, Vec<(i64, i64)>>;
 
 /// What was planned for the target of a session on its cluster.
-pub(super) fn for_session(run: &Run, one: &One<'_>) -> Plan {
+pub(super) fn for_session(run: &Run, entry: &TargetSession<'_>) -> Plan {
     let mut plan = Plan::new();
-    let Some(started) = one.target.started else { return plan };
-    let at = |ms: u32| timestamp(&started).0.saturating_add(i64::from(ms) * MILLISECOND);
-    for group in groups(run, &one.target.name).filter(|group| group.cluster == one.session.cluster)
+    let Some(started) = entry.target.started else { return plan };
+    let to_nanos = |ms: u32| timestamp(&started).0.saturating_add(i64::from(ms) * MILLISECOND);
+    for group in
+        groups(run, &entry.target.name).filter(|group| group.cluster == entry.session.cluster)
     {
-        plan.entry(group.process).or_default().push((at(group.from_ms), at(group.to_ms)));
+        plan.entry(group.process)
+            .or_default()
+            .push((to_nanos(group.from_ms), to_nanos(group.to_ms)));
     }
     plan
 }
@@ -42,33 +45,33 @@ fn groups<'a>(run: &'a Run, target: &'a str) -> impl Iterator<Item = &'a Planned
 }
 
 /// The specs that were furthest beyond their planned duration.
-pub(super) fn late(run: &Run, links: &Links<'_>) -> Markup {
+pub(super) fn late_specs_table(run: &Run, links: &Links<'_>) -> Markup {
     let mut late = Vec::new();
     for (summary, target) in run.summary.targets.iter().zip(&run.targets) {
-        let ran: BTreeMap<String, &Ran> =
+        let ran: BTreeMap<String, &SpecExecution> =
             target.reported.ran.iter().map(|ran| (squeeze(&ran.name), ran)).collect();
         for group in groups(run, &summary.name) {
             let specs = group.specs.iter().filter_map(|spec| ran.get(&squeeze(spec)).copied());
-            let specs: Vec<&Ran> = specs.collect();
-            let took: i64 = specs.iter().map(|ran| ran.to - ran.from).sum();
+            let specs: Vec<&SpecExecution> = specs.collect();
+            let actual: i64 = specs.iter().map(|ran| ran.to - ran.from).sum();
             let planned = i64::from(group.to_ms.saturating_sub(group.from_ms)) * MILLISECOND;
-            if took - planned >= LATE {
-                late.push((took, planned, specs, &summary.name));
+            if actual - planned >= MIN_OVERRUN {
+                late.push((actual, planned, specs, &summary.name));
             }
         }
     }
     if late.is_empty() {
         return html! {};
     }
-    late.sort_by_key(|(took, planned, ..)| Reverse(took - planned));
+    late.sort_by_key(|(actual, planned, ..)| Reverse(actual - planned));
     let rows = html! {
-        @for (took, planned, specs, target) in late.iter().take(MAX_SPECS) {
+        @for (actual, planned, specs, target) in late.iter().take(MAX_LISTED_SPECS) {
             tr {
                 th scope="row" {
-                    (linked(specs[0], links)) @if specs.len() > 1 { " (and " (specs.len() - 1) " more)" }
+                    (linked_name(specs[0], links)) @if specs.len() > 1 { " (and " (specs.len() - 1) " more)" }
                 }
-                td.number { (span(*took)) }
-                td.number { (span(*planned)) }
+                td.number { (format_duration(*actual)) }
+                td.number { (format_duration(*planned)) }
                 td { (visible(target)) }
             }
         }

@@ -12,50 +12,53 @@ use super::item::Item;
 use crate::error::ExportError;
 
 /// The longest text of a failure, in bytes. The rest is cut off.
-const MAX_TEXT: usize = 64 << 10;
+const MAX_FAILURE_BYTES: usize = 64 << 10;
 
 /// What JUnit files are sorted by.
 type SortKey = (String, GoTime);
 
 /// The tree for a report: file, suite, cases in the order of the JUnit file.
-pub(super) fn junit_file(report: &mut dyn Read, dialect: Dialect) -> Result<Item, ExportError> {
+pub(super) fn junit_file_item(
+    report: &mut dyn Read,
+    dialect: Dialect,
+) -> Result<Item, ExportError> {
     let mut cases: Vec<(SortKey, Item)> = Vec::new();
-    let mut wrong = None;
+    let mut last_error = None;
     let suites =
-        read_reports(BufReader::new(report), |spec: SpecReport| match item(&spec, dialect) {
+        read_reports(BufReader::new(report), |spec: SpecReport| match case_item(&spec, dialect) {
             Ok(item) => {
                 let texts = &spec.container_hierarchy_texts;
                 let text = full_text(texts, &spec.leaf_node_text, dialect.version());
                 cases.push(((text, spec.start_time), item));
             }
-            Err(error) => wrong = Some(error),
+            Err(error) => last_error = Some(error),
         })?;
-    if let Some(error) = wrong {
+    if let Some(error) = last_error {
         return Err(error);
     }
-    cases.sort_by(|((a, begun), _), ((b, begun_b), _)| {
-        a.cmp(b).then_with(|| begun.cmp_instant(begun_b))
+    cases.sort_by(|((a, start_a), _), ((b, start_b), _)| {
+        a.cmp(b).then_with(|| start_a.cmp_instant(start_b))
     });
     let name = suites.first().map(|suite| suite.suite_description.clone()).unwrap_or_default();
-    let suite = Item::over(name, cases.into_iter().map(|(_, item)| item).collect());
-    let file = Item::over("junit_01.xml", vec![suite]);
+    let suite = Item::with_children(name, cases.into_iter().map(|(_, item)| item).collect());
+    let file = Item::with_children("junit_01.xml", vec![suite]);
     Ok(file.with("file", "results/global/junit_01.xml").with("type", "file"))
 }
 
-fn item(spec: &SpecReport, dialect: Dialect) -> Result<Item, ExportError> {
+fn case_item(spec: &SpecReport, dialect: Dialect) -> Result<Item, ExportError> {
     let (name, outcome) = case(spec, dialect)?;
     Ok(match outcome {
         Outcome::Passed => Item::new(name, "passed"),
         Outcome::Skipped(_) => Item::new(name, "skipped"),
         Outcome::Failed { element, text, .. } => {
-            let details = [(element.to_owned(), cut(&text).into())].into();
+            let details = [(element.to_owned(), truncate(&text).into())].into();
             Item { details, ..Item::new(name, "failed") }
         }
     })
 }
 
-fn cut(text: &[u8]) -> String {
-    let whole = String::from_utf8_lossy(&text[..text.len().min(MAX_TEXT)]);
-    let rest = if text.len() > MAX_TEXT { " […]" } else { "" };
-    format!("{}{rest}", whole.trim())
+fn truncate(text: &[u8]) -> String {
+    let kept = String::from_utf8_lossy(&text[..text.len().min(MAX_FAILURE_BYTES)]);
+    let ellipsis = if text.len() > MAX_FAILURE_BYTES { " […]" } else { "" };
+    format!("{}{ellipsis}", kept.trim())
 }

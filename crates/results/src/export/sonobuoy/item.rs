@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 /// The states that Sonobuoy itself gives. Plugins may have others.
-const STATES: [&str; 6] = ["passed", "failed", "skipped", "timeout", "unknown", ""];
+const STANDARD_STATUSES: [&str; 6] = ["passed", "failed", "skipped", "timeout", "unknown", ""];
 
 /// A plugin, a node, a file, a suite, or a test (`results.Item` of vmware-tanzu/sonobuoy).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,12 +37,13 @@ impl Item {
     /// An item with others below it: failed if one of them is, unknown if one of them is or there are none. If tests
     /// have states of their own, it counts them instead.
     #[must_use]
-    pub fn over(name: impl Into<String>, items: Vec<Self>) -> Self {
+    #[doc(hidden)]
+    pub fn with_children(name: impl Into<String>, items: Vec<Self>) -> Self {
         let mut item = Self { name: name.into(), items, ..Self::default() };
         let counts = item.counts();
         let has = |status| counts.contains_key(status);
         item.status = match () {
-            () if counts.keys().any(|status| !STATES.contains(&status.as_str())) => {
+            () if counts.keys().any(|status| !STANDARD_STATUSES.contains(&status.as_str())) => {
                 Vec::from_iter(counts.iter().map(|(status, n)| format!("{status}: {n}"))).join(", ")
             }
             () if has("failed") || has("timeout") => "failed".to_owned(),

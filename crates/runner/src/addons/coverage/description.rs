@@ -18,7 +18,7 @@ use crate::support::files;
 use crate::support::notice::Notices;
 
 /// The largest description. That of Kubernetes has 5 MB, and thousands of custom resources make it ten times as large.
-const MAX_DESCRIPTION: usize = 128 << 20;
+const MAX_DESCRIPTION_BYTES: usize = 128 << 20;
 
 /// How long a cluster may take to tell its release.
 const VERSION_TIMEOUT: Duration = Duration::from_secs(5);
@@ -31,45 +31,50 @@ const OPENAPI_TIMEOUT: Duration = Duration::from_secs(60);
 /// # Errors
 /// When it cannot be read, or is none.
 pub fn read(file: &Path) -> Result<Description, Error> {
-    let bytes = files::read(file, MAX_DESCRIPTION)
-        .map_err(|error| files::unread(ErrorKind::Input, file, error))?;
+    let bytes = files::read(file, MAX_DESCRIPTION_BYTES)
+        .map_err(|error| files::read_error(ErrorKind::Input, file, error))?;
     let parsed = Description::parse(&bytes).or_fail(ErrorKind::Input);
     parsed.map_err(|error| error.within(format!("in {}", file.display())))
 }
 
 /// The descriptions of the releases that are not built in, from the clusters whose kubeconfigs are on this host.
-pub(super) async fn of_clusters(spec: &RunSpec, notices: &Notices) -> BTreeMap<Minor, Vec<u8>> {
-    let answers = futures::future::join_all(spec.clusters.iter().map(release)).await;
-    let (known, mut found) = (releases(), BTreeMap::new());
-    for (cluster, release) in spec.clusters.iter().zip(answers) {
-        let is_wanted = |minor: &Minor| !known.contains(minor) && !found.contains_key(minor);
-        let Some(release) = release.filter(is_wanted) else { continue };
-        match timeout(OPENAPI_TIMEOUT, ask(kubectl(spec), cluster)).await.ok().flatten() {
-            Some(bytes) => drop(found.insert(release, bytes)),
+pub(super) async fn fetch_missing_descriptions(
+    spec: &RunSpec,
+    notices: &Notices,
+) -> BTreeMap<Minor, Vec<u8>> {
+    let cluster_releases =
+        futures::future::join_all(spec.clusters.iter().map(cluster_release)).await;
+    let (built_in, mut descriptions) = (releases(), BTreeMap::new());
+    for (cluster, release) in spec.clusters.iter().zip(cluster_releases) {
+        let is_missing =
+            |minor: &Minor| !built_in.contains(minor) && !descriptions.contains_key(minor);
+        let Some(release) = release.filter(is_missing) else { continue };
+        match timeout(OPENAPI_TIMEOUT, fetch_openapi(kubectl_path(spec), cluster)).await.ok().flatten() {
+            Some(bytes) => drop(descriptions.insert(release, bytes)),
             None => notices.warn(format_args!(
                 "the operations of {release} are not built in, and `kubectl get --raw /openapi/v2` does not get them from cluster {}",
                 cluster.name
             )),
         }
     }
-    found
+    descriptions
 }
 
 /// Asks a cluster for its minor release. Errors are dropped, because the run reports them itself.
-async fn release(cluster: &ClusterSpec) -> Option<Minor> {
+async fn cluster_release(cluster: &ClusterSpec) -> Option<Minor> {
     cluster.kubeconfig.as_ref()?;
     let cluster = open_cluster(cluster).await.ok()?;
-    timeout(VERSION_TIMEOUT, cluster.version()).await.ok()?.ok()?.served()
+    timeout(VERSION_TIMEOUT, cluster.version()).await.ok()?.ok()?.served_release()
 }
 
 /// The kubectl that a suite of the run uses.
-fn kubectl(spec: &RunSpec) -> &str {
+fn kubectl_path(spec: &RunSpec) -> &str {
     let mut args = spec.targets.iter().flat_map(|target| &target.suite.args);
-    let named = args.find_map(|arg| arg.trim_start_matches('-').strip_prefix("kubectl-path="));
-    named.filter(|path| Path::new(path).is_file()).unwrap_or("kubectl")
+    let configured = args.find_map(|arg| arg.trim_start_matches('-').strip_prefix("kubectl-path="));
+    configured.filter(|path| Path::new(path).is_file()).unwrap_or("kubectl")
 }
 
-async fn ask(kubectl: &str, cluster: &ClusterSpec) -> Option<Vec<u8>> {
+async fn fetch_openapi(kubectl: &str, cluster: &ClusterSpec) -> Option<Vec<u8>> {
     let mut command = Command::new(kubectl);
     command.args(["get", "--raw", "/openapi/v2"]);
     command.arg(format!("--kubeconfig={}", cluster.kubeconfig.as_ref()?));
@@ -78,6 +83,6 @@ async fn ask(kubectl: &str, cluster: &ClusterSpec) -> Option<Vec<u8>> {
     command.stdin(Stdio::null()).stderr(Stdio::null()).stdout(Stdio::piped());
     let mut child = command.kill_on_drop(true).spawn().ok()?;
     let mut bytes = Vec::new();
-    child.stdout.take()?.take(MAX_DESCRIPTION as u64).read_to_end(&mut bytes).await.ok()?;
+    child.stdout.take()?.take(MAX_DESCRIPTION_BYTES as u64).read_to_end(&mut bytes).await.ok()?;
     Description::parse(&bytes).is_ok().then_some(bytes)
 }

@@ -12,24 +12,24 @@ use multibeam_runfile::{CLUSTER_NAME, Coverage};
 use multibeam_webhook::bind;
 use serde::{Deserialize, Serialize};
 
-use super::description::of_clusters;
-use crate::services::limits::Limit;
+use super::description::fetch_missing_descriptions;
+use crate::services::limits::ServiceLimitation;
 use crate::support::error::Error;
-use crate::support::files::{MAX_TEXT, read, unwritten, write_file, write_json};
+use crate::support::files::{MAX_TEXT, read, write_error, write_file, write_json};
 use crate::support::notice::Notices;
 
 /// The folder for coverage data in a run's directory. Runs of services have no `.multibeam` to put it into.
-const FOLDER: &str = ".coverage";
+const COVERAGE_DIR: &str = ".coverage";
 
-/// The file in [`FOLDER`] that stores the [`Sources`].
-const SAVED: &str = "sources.json";
+/// The file in [`COVERAGE_DIR`] that stores the [`AuditSources`].
+const SOURCES_FILE: &str = "sources.json";
 
-/// The suffix of OpenAPI descriptions in [`FOLDER`]. Their names begin with the release.
-const DESCRIPTION: &str = ".openapi.json";
+/// The suffix of OpenAPI descriptions in [`COVERAGE_DIR`]. Their names begin with the release.
+const OPENAPI_SUFFIX: &str = ".openapi.json";
 
 /// Where the audit events of a run's clusters come from.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Sources {
+pub(crate) struct AuditSources {
     /// The address of the webhook; `None` for files.
     pub(super) listen: Option<SocketAddr>,
     /// By cluster: the path of its log, or the one that it posts to.
@@ -39,23 +39,23 @@ pub(crate) struct Sources {
     descriptions: BTreeMap<Minor, Vec<u8>>,
 }
 
-impl Sources {
-    /// Checks the sources of a new run. `is_followed` says whether a program on this host waits for its end.
+impl AuditSources {
+    /// Checks the sources of a new run. `is_attached` says whether a program on this host waits for its end.
     ///
     /// # Errors
     /// When the webhook could not listen.
-    pub(crate) async fn checked(
+    pub(crate) async fn resolve(
         coverage: &Coverage,
         spec: &RunSpec,
-        is_followed: bool,
+        is_attached: bool,
         notices: &Notices,
     ) -> Result<Self, Error> {
         let path = |name: &String| (name.clone(), coverage.path.replace(CLUSTER_NAME, name));
         let paths: BTreeMap<String, String> =
             spec.clusters.iter().map(|cluster| path(&cluster.name)).collect();
         match coverage.listen {
-            Some(address) if is_followed => drop(bind(address).await?),
-            Some(_) => return Err(Limit::DetachedAudit.refusal()),
+            Some(address) if is_attached => drop(bind(address).await?),
+            Some(_) => return Err(ServiceLimitation::DetachedAudit.into_error()),
             // A log may still be fetched from its cluster later.
             None => {
                 for path in paths.values() {
@@ -66,36 +66,46 @@ impl Sources {
                 }
             }
         }
-        Ok(Self { listen: coverage.listen, paths, descriptions: of_clusters(spec, notices).await })
-    }
-
-    /// Saves the sources in the directory of a run.
-    pub(crate) fn save(&self, run: &Path) -> Result<(), Error> {
-        let folder = run.join(FOLDER);
-        fs::create_dir_all(&folder).map_err(|error| unwritten(&folder, error))?;
-        for (release, bytes) in &self.descriptions {
-            write_file(&folder.join(format!("{release}{DESCRIPTION}")), bytes)?;
-        }
-        write_json(&folder.join(SAVED), self)
-    }
-
-    /// Reads the sources that were saved in the directory of a run.
-    pub(super) fn load(run: &Path) -> Option<Self> {
-        serde_json::from_slice(&read(&run.join(FOLDER).join(SAVED), MAX_TEXT).ok()?).ok()
-    }
-
-    /// The descriptions that were saved in the directory of a run.
-    pub(super) fn described(run: &Path) -> impl Iterator<Item = (Minor, PathBuf)> {
-        fs::read_dir(run.join(FOLDER)).into_iter().flatten().flatten().filter_map(|file| {
-            let release = Minor::parse(file.file_name().to_str()?.strip_suffix(DESCRIPTION)?)?;
-            Some((release, file.path()))
+        Ok(Self {
+            listen: coverage.listen,
+            paths,
+            descriptions: fetch_missing_descriptions(spec, notices).await,
         })
     }
 
+    /// Saves the sources in the directory of a run.
+    pub(crate) fn save(&self, run_dir: &Path) -> Result<(), Error> {
+        let directory = run_dir.join(COVERAGE_DIR);
+        fs::create_dir_all(&directory).map_err(|error| write_error(&directory, error))?;
+        for (release, bytes) in &self.descriptions {
+            write_file(&directory.join(format!("{release}{OPENAPI_SUFFIX}")), bytes)?;
+        }
+        write_json(&directory.join(SOURCES_FILE), self)
+    }
+
+    /// Reads the sources that were saved in the directory of a run.
+    pub(super) fn load(run_dir: &Path) -> Option<Self> {
+        serde_json::from_slice(
+            &read(&run_dir.join(COVERAGE_DIR).join(SOURCES_FILE), MAX_TEXT).ok()?,
+        )
+        .ok()
+    }
+
+    /// The descriptions that were saved in the directory of a run.
+    pub(super) fn saved_descriptions(run_dir: &Path) -> impl Iterator<Item = (Minor, PathBuf)> {
+        fs::read_dir(run_dir.join(COVERAGE_DIR)).into_iter().flatten().flatten().filter_map(
+            |file| {
+                let release =
+                    Minor::parse(file.file_name().to_str()?.strip_suffix(OPENAPI_SUFFIX)?)?;
+                Some((release, file.path()))
+            },
+        )
+    }
+
     /// The log of one of the clusters. What the webhook gets is kept in the directory of the run.
-    pub(super) fn log(&self, run: &Path, cluster: &str) -> PathBuf {
+    pub(super) fn log_path(&self, run_dir: &Path, cluster: &str) -> PathBuf {
         match self.listen {
-            Some(_) => run.join(FOLDER).join(format!("{cluster}.jsonl")),
+            Some(_) => run_dir.join(COVERAGE_DIR).join(format!("{cluster}.jsonl")),
             None => PathBuf::from(&self.paths[cluster]),
         }
     }

@@ -13,47 +13,48 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use super::sources::Sources;
+use super::sources::AuditSources;
 use crate::support::error::Error;
 use crate::support::notice::Notices;
 
 /// API servers send a list when it has this many events, unless they are told otherwise. After a shorter one, they hold
 /// no events back.
-const FULL_LIST: usize = 400;
+const FULL_BATCH_SIZE: usize = 400;
 
 /// How long to wait for the last events. By default, API servers send what they have every 30 seconds.
-const LAST_LIST_TIMEOUT: Duration = Duration::from_secs(35);
+const LAST_BATCH_TIMEOUT: Duration = Duration::from_secs(35);
 
 /// A list that comes so soon after the end of a run may have been made before it.
-const ON_ITS_WAY: Duration = Duration::from_secs(1);
+const MAX_TRANSIT_TIME: Duration = Duration::from_secs(1);
 
 /// When each cluster last sent all that it had.
-type Emptied = BTreeMap<String, Instant>;
+type FlushTimes = BTreeMap<String, Instant>;
 
 /// Listens until it is dropped, if the run has a webhook.
 #[derive(Debug, Default)]
-pub(crate) struct Spool {
-    emptied: Option<watch::Receiver<Emptied>>,
+pub(crate) struct AuditSpool {
+    flush_times: Option<watch::Receiver<FlushTimes>>,
     writer: JoinSet<()>,
 }
 
-impl Spool {
+impl AuditSpool {
     /// Begins to listen for the run in a directory.
     ///
     /// # Errors
     /// When its address cannot be used.
-    pub(crate) async fn start(run: &Path, notices: &Notices) -> Result<Self, Error> {
+    pub(crate) async fn start(run_dir: &Path, notices: &Notices) -> Result<Self, Error> {
         let mut spool = Self::default();
-        if let Some(sources) = Sources::load(run)
+        if let Some(sources) = AuditSources::load(run_dir)
             && let Some(address) = sources.listen
         {
             let notices = notices.clone();
             let warn = move |text: &str| notices.warn(text);
             let webhook = Webhook::listen(address, &Security::Plaintext, warn).await?;
-            let begun = sources.paths.keys().map(|cluster| (cluster.clone(), Instant::now()));
-            let (tell, emptied) = watch::channel(begun.collect());
-            spool.writer.spawn(write(webhook, sources, run.to_owned(), tell));
-            spool.emptied = Some(emptied);
+            let initial_times =
+                sources.paths.keys().map(|cluster| (cluster.clone(), Instant::now()));
+            let (sender, flush_times) = watch::channel(initial_times.collect());
+            spool.writer.spawn(write_deliveries(webhook, sources, run_dir.to_owned(), sender));
+            spool.flush_times = Some(flush_times);
         }
         Ok(spool)
     }
@@ -66,42 +67,47 @@ impl Spool {
         interrupted: impl Future<Output = ()>,
         notices: &Notices,
     ) {
-        if let Some(emptied) = self.emptied.as_mut().filter(|_| has_ended) {
-            let end = Instant::now() + ON_ITS_WAY;
-            let all =
-                async { emptied.wait_for(|all| all.values().all(|at| *at > end)).await.is_ok() };
-            let waited = async {
+        if let Some(flush_times) = self.flush_times.as_mut().filter(|_| has_ended) {
+            let cutoff = Instant::now() + MAX_TRANSIT_TIME;
+            let flushes = async {
+                flush_times
+                    .wait_for(|flushes| flushes.values().all(|at| *at > cutoff))
+                    .await
+                    .is_ok()
+            };
+            let wait = async {
                 tokio::select! {
-                    _ = tokio::time::timeout(LAST_LIST_TIMEOUT, all) => {}
+                    _ = tokio::time::timeout(LAST_BATCH_TIMEOUT, flushes) => {}
                     () = interrupted => {}
                 }
             };
-            notices.while_waiting("waiting for the last audit events", waited).await;
+            notices.while_waiting("waiting for the last audit events", wait).await;
         }
         self.writer.shutdown().await;
     }
 }
 
-async fn write(
+async fn write_deliveries(
     mut webhook: Webhook,
-    sources: Sources,
-    run: PathBuf,
-    emptied: watch::Sender<Emptied>,
+    sources: AuditSources,
+    run_dir: PathBuf,
+    flush_times: watch::Sender<FlushTimes>,
 ) {
     while let Some(delivery) = webhook.next().await {
-        let fits = |path: &str| {
+        let matches_path = |path: &str| {
             sources.paths.len() == 1 || path.trim_matches('/') == delivery.path.trim_matches('/')
         };
-        let Some((cluster, _)) = sources.paths.iter().find(|(_, path)| fits(path)) else {
-            let why = "expected the path of coverage.audit, with the name of a cluster".to_owned();
-            delivery.answer(Err((StatusCode::NOT_FOUND, why)));
+        let Some((cluster, _)) = sources.paths.iter().find(|(_, path)| matches_path(path)) else {
+            let reason =
+                "expected the path of coverage.audit, with the name of a cluster".to_owned();
+            delivery.answer(Err((StatusCode::NOT_FOUND, reason)));
             continue;
         };
-        let written = append(&sources.log(&run, cluster), &delivery.lines).await;
-        if written.is_ok() && delivery.lines.lines().count() < FULL_LIST {
-            emptied.send_modify(|all| all.extend([(cluster.clone(), Instant::now())]));
+        let append_result = append(&sources.log_path(&run_dir, cluster), &delivery.lines).await;
+        if append_result.is_ok() && delivery.lines.lines().count() < FULL_BATCH_SIZE {
+            flush_times.send_modify(|times| times.extend([(cluster.clone(), Instant::now())]));
         }
-        delivery.answer(written.map_err(|error| {
+        delivery.answer(append_result.map_err(|error| {
             tracing::error!(%error, cluster, "cannot keep audit events");
             (StatusCode::INTERNAL_SERVER_ERROR, error.to_string())
         }));

@@ -11,27 +11,27 @@ use multibeam_results::layout::RunDirectory;
 use multibeam_results::plugins::ResultFormat;
 use serde::{Deserialize, Serialize};
 
-use super::wanted::Plugins;
-use crate::services::secrets::{decrypted_text, encrypted_text};
-use crate::setup::run_file::load::Loaded;
+use super::options::Plugins;
+use crate::services::secrets::{decrypt_text, encrypt_text};
+use crate::setup::run_file::load::LoadedRunFile;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::support::files::{read, read_text, unread, write_json};
+use crate::support::files::{read, read_error, read_text, write_json};
 use crate::support::notice::Notices;
 
 /// The file in the hidden directory of a run, its version, and its largest size.
-const SAVED: &str = "plugins.json";
-const FORMAT: u32 = 1;
-const MAX_SAVED: usize = 256 << 20;
+const PLAN_FILE: &str = "plugins.json";
+const PLAN_FORMAT: u32 = 1;
+const MAX_PLAN_BYTES: usize = 256 << 20;
 
 /// How long a plugin may take by default, as in Sonobuoy.
-const TIMEOUT: Duration = Duration::from_secs(6 * 60 * 60);
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(6 * 60 * 60);
 
 /// The most plugins of a run.
 const MAX_PLUGINS: usize = 100;
 
 /// The plugins of a run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Plan {
+pub(crate) struct PluginPlan {
     /// Whether a suite runs before them.
     pub(crate) has_suite: bool,
     /// How many pods a plugin gets on a node, if they are lost.
@@ -39,11 +39,11 @@ pub(crate) struct Plan {
     /// How long a plugin that is interrupted may take to clean up.
     pub(super) grace: Duration,
     /// The plugins of each target, in the order of the run's targets.
-    pub(super) targets: Vec<Target>,
+    pub(super) targets: Vec<TargetPlugins>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Target {
+pub(super) struct TargetPlugins {
     pub(super) name: String,
     pub(super) dir: String,
     /// The target's clusters that have a kubeconfig.
@@ -66,7 +66,7 @@ pub(super) struct Plugin {
 
 /// A plan on disk. Definitions and variables may have secrets.
 #[derive(Serialize, Deserialize)]
-struct Saved {
+struct EncryptedPlan {
     format: u32,
     encrypted: String,
 }
@@ -79,53 +79,60 @@ impl Plugin {
     }
 }
 
-impl Plan {
+impl PluginPlan {
     /// The redactors of all plugins.
     pub(crate) fn redactors(&self) -> impl Iterator<Item = Redactor> {
         self.targets.iter().flat_map(|target| &target.plugins).map(Plugin::redactor)
     }
 
-    /// Reads the plugins of a run `file`, and those that are `wanted` besides. `None` without any.
+    /// Reads the plugins of a run `file`, and those that are `options` besides. `None` without any.
     ///
     /// # Errors
     /// When one cannot be read, or cannot run.
     pub(crate) fn read(
         spec: &RunSpec,
-        file: Option<&Loaded>,
-        wanted: &Plugins,
+        file: Option<&LoadedRunFile>,
+        options: &Plugins,
         notices: &Notices,
     ) -> Result<Option<Self>, Error> {
-        let listed = file.map(|file| file.plugins.clone()).unwrap_or_default();
-        let of_file = listed.entries.iter().map(|entry| (Path::new(&entry.path), Some(entry)));
-        let mut all: Vec<(Definition, _)> = Vec::new();
-        for (path, entry) in of_file.chain(wanted.paths.iter().map(|path| (path.as_path(), None))) {
-            for file in files(path)? {
-                let found = definition(&file, notices)?;
-                let name = &found.config.plugin_name;
-                if all.iter().any(|(other, _)| other.config.plugin_name == *name) {
+        let run_file_plugins = file.map(|file| file.plugins.clone()).unwrap_or_default();
+        let from_run_file =
+            run_file_plugins.entries.iter().map(|entry| (Path::new(&entry.path), Some(entry)));
+        let mut definitions: Vec<(Definition, _)> = Vec::new();
+        for (path, entry) in
+            from_run_file.chain(options.paths.iter().map(|path| (path.as_path(), None)))
+        {
+            for file in definition_files(path)? {
+                let new_definition = read_definition(&file, notices)?;
+                let name = &new_definition.config.plugin_name;
+                if definitions.iter().any(|(other, _)| other.config.plugin_name == *name) {
                     return Err(Error::input(format!("two plugins are named {name}"))
                         .within(file.display().to_string()));
-                } else if all.len() == MAX_PLUGINS {
+                } else if definitions.len() == MAX_PLUGINS {
                     return Err(Error::input(format!("expected at most {MAX_PLUGINS} plugins")));
                 }
-                all.push((found, entry));
+                definitions.push((new_definition, entry));
             }
         }
-        let names =
-            Vec::from_iter(all.iter().map(|(plugin, _)| plugin.config.plugin_name.as_str()));
-        if let Some(stray) = wanted.env.iter().find(|var| !names.contains(&var.plugin.as_str())) {
-            let known = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
+        let names = Vec::from_iter(
+            definitions.iter().map(|(plugin, _)| plugin.config.plugin_name.as_str()),
+        );
+        if let Some(unmatched_variable) =
+            options.env.iter().find(|var| !names.contains(&var.plugin.as_str()))
+        {
+            let plugin_list = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
             return Err(Error::input(format!(
-                "{stray:?} is a variable for a plugin that is not in the run"
+                "{unmatched_variable:?} is a variable for a plugin that is not in the run"
             ))
-            .hint(format!("its plugins: {known}")));
-        } else if all.is_empty() {
+            .hint(format!("its plugins: {plugin_list}")));
+        } else if definitions.is_empty() {
             return Ok(None);
         }
-        all.sort_by_key(|(plugin, _)| plugin.config.order);
+        definitions.sort_by_key(|(plugin, _)| plugin.config.order);
         let mut targets = Vec::new();
         for (index, target) in spec.targets.iter().enumerate() {
-            let clusters = target.clusters.iter().map(|at| &spec.clusters[*at as usize]);
+            let clusters =
+                target.clusters.iter().map(|cluster_index| &spec.clusters[*cluster_index as usize]);
             let clusters =
                 Vec::from_iter(clusters.filter(|cluster| cluster.kubeconfig.is_some()).cloned());
             if clusters.is_empty() {
@@ -134,26 +141,26 @@ impl Plan {
                     target.name
                 )));
             }
-            let plugins = all.iter().map(|(definition, entry)| {
+            let plugins = definitions.iter().map(|(definition, entry)| {
                 let mut definition = definition.clone();
                 for (name, value) in entry.iter().flat_map(|entry| &entry.env[index]) {
                     definition.set_variable(name, value);
                 }
                 let name = definition.config.plugin_name.clone();
-                for variable in wanted.env.iter().filter(|variable| variable.plugin == name) {
+                for variable in options.env.iter().filter(|variable| variable.plugin == name) {
                     definition.set_variable(&variable.name, &variable.value);
                 }
                 let timeout = entry.and_then(|entry| entry.timeout).map(|timeout| timeout.0);
                 let sidecar_image = entry.and_then(|entry| entry.sidecar_image.clone());
                 Plugin {
                     definition,
-                    timeout: wanted.timeout.or(timeout).unwrap_or(TIMEOUT),
+                    timeout: options.timeout.or(timeout).unwrap_or(DEFAULT_TIMEOUT),
                     namespace: entry.and_then(|entry| entry.namespace.clone()),
-                    sidecar_image: wanted.sidecar_image.clone().or(sidecar_image),
+                    sidecar_image: options.sidecar_image.clone().or(sidecar_image),
                 }
             });
             let images = &target.suite.images;
-            targets.push(Target {
+            targets.push(TargetPlugins {
                 name: target.name.clone(),
                 dir: target.dir_name.clone(),
                 clusters,
@@ -163,31 +170,31 @@ impl Plan {
             });
         }
         let (attempts, grace) = (spec.limits.attempts, spec.limits.grace);
-        Ok(Some(Self { has_suite: !listed.is_alone, attempts, grace, targets }))
+        Ok(Some(Self { has_suite: !run_file_plugins.is_alone, attempts, grace, targets }))
     }
 
     /// Saves the plan, encrypted, in the directory of its run.
     pub(super) fn save(&self, directory: &RunDirectory, notices: &Notices) -> Result<(), Error> {
         let text = serde_json::to_string(self).or_fail(ErrorKind::Environment)?;
-        let saved = Saved { format: FORMAT, encrypted: encrypted_text(&text, notices) };
-        write_json(&path(directory), &saved)
+        let saved = EncryptedPlan { format: PLAN_FORMAT, encrypted: encrypt_text(&text, notices) };
+        write_json(&plugin_plan_path(directory), &saved)
     }
 
     /// Reads the plan that was saved in the directory of a run.
-    pub(super) fn saved(directory: &RunDirectory) -> Result<Option<Self>, Error> {
-        let path = path(directory);
+    pub(super) fn load(directory: &RunDirectory) -> Result<Option<Self>, Error> {
+        let path = plugin_plan_path(directory);
         if !path.exists() {
             return Ok(None);
         }
         let load = || {
-            let bytes = read(&path, MAX_SAVED).or_fail(ErrorKind::Input)?;
-            let Saved { format, encrypted } =
+            let bytes = read(&path, MAX_PLAN_BYTES).or_fail(ErrorKind::Input)?;
+            let EncryptedPlan { format, encrypted } =
                 serde_json::from_slice(&bytes).or_fail(ErrorKind::Input)?;
-            if format != FORMAT {
-                return Err(Error::input(format!("expected format {FORMAT}, found {format}"))
+            if format != PLAN_FORMAT {
+                return Err(Error::input(format!("expected format {PLAN_FORMAT}, found {format}"))
                     .hint("is it from another version of multibeam?"));
             }
-            serde_json::from_str(&decrypted_text(&encrypted)?).or_fail(ErrorKind::Input)
+            serde_json::from_str(&decrypt_text(&encrypted)?).or_fail(ErrorKind::Input)
         };
         load().map_err(|error| error.within(path.display().to_string()))
     }
@@ -197,26 +204,26 @@ impl Plan {
 ///
 /// # Errors
 /// When one cannot be read, or cannot run.
-pub fn check(file: &Loaded, notices: &Notices) -> Result<(), Error> {
-    Plan::read(&file.run, Some(file), &Plugins::default(), notices).map(drop)
+pub fn check(file: &LoadedRunFile, notices: &Notices) -> Result<(), Error> {
+    PluginPlan::read(&file.run, Some(file), &Plugins::default(), notices).map(drop)
 }
 
 /// The file of the saved plan. It exists only if the run has plugins.
-pub(crate) fn path(directory: &RunDirectory) -> PathBuf {
-    directory.hidden().join(SAVED)
+pub(crate) fn plugin_plan_path(directory: &RunDirectory) -> PathBuf {
+    directory.hidden().join(PLAN_FILE)
 }
 
 /// A file, or the definitions in a directory.
-fn files(path: &Path) -> Result<Vec<PathBuf>, Error> {
+fn definition_files(path: &Path) -> Result<Vec<PathBuf>, Error> {
     if path.to_string_lossy().contains("://") && !path.exists() {
         return Err(Error::input("expected a file or a directory as a plugin, got a URL")
             .hint("download it first"));
     } else if !path.is_dir() {
         return Ok(vec![path.to_owned()]);
     }
-    let unread = |error| unread(ErrorKind::Input, path, error);
-    let entries = fs::read_dir(path).map_err(unread)?.map(|entry| Ok(entry?.path()));
-    let mut files: Vec<PathBuf> = entries.collect::<std::io::Result<_>>().map_err(unread)?;
+    let to_error = |error| read_error(ErrorKind::Input, path, error);
+    let entries = fs::read_dir(path).map_err(to_error)?.map(|entry| Ok(entry?.path()));
+    let mut files: Vec<PathBuf> = entries.collect::<std::io::Result<_>>().map_err(to_error)?;
     files.retain(|file| file.extension().is_some_and(|ext| ext == "yaml") && !file.is_dir());
     files.sort();
     if files.is_empty() {
@@ -226,19 +233,19 @@ fn files(path: &Path) -> Result<Vec<PathBuf>, Error> {
     }
 }
 
-fn definition(file: &Path, notices: &Notices) -> Result<Definition, Error> {
-    let found = Definition::parse(&read_text(file)?).or_fail(ErrorKind::Input);
-    let found = found.map_err(|error| error.within(file.display().to_string()))?;
-    let (name, format) = (&found.config.plugin_name, &found.config.result_format);
+fn read_definition(file: &Path, notices: &Notices) -> Result<Definition, Error> {
+    let definition = Definition::parse(&read_text(file)?).or_fail(ErrorKind::Input);
+    let definition = definition.map_err(|error| error.within(file.display().to_string()))?;
+    let (name, format) = (&definition.config.plugin_name, &definition.config.result_format);
     if ResultFormat::named(format).is_none() {
         notices.warn(format_args!(
             "plugin {name}: its results are kept but not read, because {format:?} is not junit, gojson, manual, or raw"
         ));
     }
-    if found.config.skip_cleanup {
+    if definition.config.skip_cleanup {
         notices.note(format_args!(
             "plugin {name}: skip-cleanup is ignored; the logs of its pods are kept"
         ));
     }
-    Ok(found)
+    Ok(definition)
 }

@@ -17,41 +17,44 @@ use multibeam_results::run_json::TargetJson;
 use multibeam_state::{Owner, Phase, Step};
 use tokio::sync::{Mutex, watch};
 
-use super::plan::{self, Plan};
-use super::records::{all as records_of_run, write};
-use super::target::{self, Shared};
-use crate::results::runs::conclusion::written;
-use crate::results::runs::summary::update;
-use crate::services::directory::enter;
-use crate::support::clock::go_now;
+use super::plan::{self, PluginPlan};
+use super::records::{read_all as records_of_run, write_plugin_record};
+use super::target::{self, PluginContext};
+use crate::results::runs::conclusion::wait_until_written;
+use crate::results::runs::summary::update_run_json;
+use crate::services::directory::enter_phase;
+use crate::support::clock::now_as_go_time;
 use crate::support::error::Error;
 use crate::support::notice::Notices;
 
 /// The plugins of a run that this program has claimed.
 #[derive(Debug)]
-pub(crate) struct Stage {
-    plan: Plan,
+pub(crate) struct PluginStage {
+    plan: PluginPlan,
     owner: Owner,
 }
 
-/// Waits until another program has finished the plugins of a run. Returns `watched`, the last status of the suite,
+/// Waits until another program has finished the plugins of a run. Returns `suite_status`, the last status of the suite,
 /// with the verdict of the whole run.
 ///
 /// # Errors
 /// When its summary cannot be read.
 #[deprecated(note = "use `Outcome::conclusion`")]
-pub async fn last_status(directory: &RunDirectory, watched: RunStatus) -> Result<RunStatus, Error> {
-    if !plan::path(directory).exists() {
-        return Ok(watched);
+pub async fn last_status(
+    directory: &RunDirectory,
+    suite_status: RunStatus,
+) -> Result<RunStatus, Error> {
+    if !plan::plugin_plan_path(directory).exists() {
+        return Ok(suite_status);
     }
-    written(directory).await;
+    wait_until_written(directory).await;
     let verdict = RunResults::in_directory(directory.path().to_owned())?.summary.verdict;
-    Ok(RunStatus { verdict: verdict.or(Some(Verdict::Incomplete)), ..watched })
+    Ok(RunStatus { verdict: verdict.or(Some(Verdict::Incomplete)), ..suite_status })
 }
 
 /// Saves the plugins of a new run in its directory. From then on, the run has not ended before they have.
-pub(crate) fn save(
-    plan: Option<&Plan>,
+pub(crate) fn save_plugin_plan(
+    plan: Option<&PluginPlan>,
     spec: &RunSpec,
     owner: &Owner,
     notices: &Notices,
@@ -71,7 +74,7 @@ pub(crate) fn save(
                 image: definition.image().to_owned(),
                 ..PluginJson::default()
             };
-            write(&directory.path().join(&target.dir), &record)?;
+            write_plugin_record(&directory.path().join(&target.dir), &record)?;
         }
     }
     if plan.has_suite {
@@ -90,37 +93,40 @@ pub(crate) fn save(
         name: spec.name.clone(),
         not_certifiable: vec![ONLY_PLUGINS.to_owned()],
         targets: targets.collect(),
-        ..RunJson::new(directory.name(), go_now())
+        ..RunJson::new(directory.name(), now_as_go_time())
     };
-    Ok(update(owner, summary).map(drop)?)
+    Ok(update_run_json(owner, summary).map(drop)?)
 }
 
-impl Stage {
+impl PluginStage {
     /// Prepares the plugins of a run; `None` if it has none. A resumed run has no `new_plan`, and uses the saved one.
-    pub(crate) fn new(new_plan: Option<Plan>, owner: &Owner) -> Result<Option<Self>, Error> {
-        let plan = if new_plan.is_some() { new_plan } else { Plan::saved(owner.directory())? };
+    pub(crate) fn new(new_plan: Option<PluginPlan>, owner: &Owner) -> Result<Option<Self>, Error> {
+        let plan = if new_plan.is_some() { new_plan } else { PluginPlan::load(owner.directory())? };
         Ok(plan.map(|plan| Self { plan, owner: owner.clone() }))
     }
 
-    /// The summary of the run, if its plugins come next; `None` if its suite has to run first. `before` is the
+    /// The summary of the run, if its plugins come next; `None` if its suite has to run first. `previous_phase` is the
     /// phase in which this process has found the run.
     ///
     /// # Errors
     /// When the run has no suite, and all its plugins have their results.
-    pub(crate) fn after_suite(&self, before: &Phase) -> Result<Option<RunJson>, Error> {
-        let found = RunResults::in_directory(self.owner.path().to_owned());
-        if self.plan.has_suite && found.is_err() {
+    pub(crate) fn summary_if_plugins_are_next(
+        &self,
+        previous_phase: &Phase,
+    ) -> Result<Option<RunJson>, Error> {
+        let results = RunResults::in_directory(self.owner.path().to_owned());
+        if self.plan.has_suite && results.is_err() {
             return Ok(None);
         }
-        let mut summary = found?.summary;
-        if matches!(before, Phase::Cancelled { .. }) {
+        let mut summary = results?.summary;
+        if matches!(previous_phase, Phase::Cancelled { .. }) {
             summary.cancelled_by = None;
         }
         let plugins = records_of_run(&summary, self.owner.path());
-        let is_open = summary.ended.is_none()
+        let is_unfinished = summary.ended.is_none()
             || !plugins.iter().all(PluginJson::is_whole)
-            || *before != Phase::Ended;
-        if !self.plan.has_suite && !is_open {
+            || *previous_phase != Phase::Ended;
+        if !self.plan.has_suite && !is_unfinished {
             return Err(Error::input(format!("run {} has ended, and is complete", summary.run)));
         }
         let suite_is_complete = worst(summary.targets.iter().map(|target| target.verdict))
@@ -129,7 +135,7 @@ impl Stage {
         let has_pods = plugins.iter().any(|plugin| plugin.state == State::Running);
         let plugins_are_next = !self.plan.has_suite
             || has_pods
-            || suite_is_complete && is_open && summary.cancelled_by.is_none();
+            || suite_is_complete && is_unfinished && summary.cancelled_by.is_none();
         Ok(plugins_are_next.then_some(summary))
     }
 
@@ -145,11 +151,11 @@ impl Stage {
         let was_stopped =
             self.plan.has_suite && summary.targets.iter().any(|target| target.verdict.is_none());
         if !was_stopped && summary.cancelled_by.is_none() {
-            enter(&self.owner, Step::Plugins.into());
+            enter_phase(&self.owner, Step::Plugins.into());
             self.reset_unfinished()?;
             summary = self.write_summary(summary)?;
             self.run_targets(&summary.run, stopped, notices).await?;
-            enter(&self.owner, Step::Conclusion.into());
+            enter_phase(&self.owner, Step::Conclusion.into());
             summary = self.write_summary(summary)?;
         }
         let status =
@@ -163,8 +169,8 @@ impl Stage {
             let target = self.owner.path().join(&target.dir);
             for record in records(&target)? {
                 if !record.is_whole() && record.state != State::Running {
-                    let open = PluginJson { ended: None, verdict: None, cause: None, ..record };
-                    write(&target, &PluginJson { state: State::Waiting, ..open })?;
+                    let cleared = PluginJson { ended: None, verdict: None, cause: None, ..record };
+                    write_plugin_record(&target, &PluginJson { state: State::Waiting, ..cleared })?;
                 }
             }
         }
@@ -180,20 +186,23 @@ impl Stage {
     ) -> Result<(), Error> {
         let (request_stop, stop) = watch::channel(false);
         let clusters = self.plan.targets.iter().flat_map(|target| &target.clusters);
-        let turns = clusters.map(|cluster| (cluster.name.as_str(), Mutex::default())).collect();
+        let cluster_locks =
+            clusters.map(|cluster| (cluster.name.as_str(), Mutex::default())).collect();
         let (run, directory) = (run.to_owned(), self.owner.path().to_owned());
-        let shared = Shared { plan: &self.plan, run, directory, turns, stop, notices };
+        let context =
+            PluginContext { plan: &self.plan, run, directory, cluster_locks, stop, notices };
         let numbered = (1..).zip(&self.plan.targets);
-        let targets =
-            join_all(numbered.map(|(number, target)| target::run(&shared, number, target)));
+        let targets = join_all(
+            numbered.map(|(number, target)| target::run_target_plugins(&context, number, target)),
+        );
         let stopping = async {
             stopped.await;
             notices.info("stopping the plugins, and removing their pods");
             request_stop.send_replace(true);
             pending().await
         };
-        let ended = tokio::select! { ended = targets => ended, never = stopping => never };
-        ended.into_iter().collect()
+        let results = tokio::select! { results = targets => results, never = stopping => never };
+        results.into_iter().collect()
     }
 
     /// Brings `run.json` up to date.
@@ -201,15 +210,15 @@ impl Stage {
         let path = self.owner.path();
         summary.resumable = false;
         // Without a suite, the plugins give each target its verdict and its times.
-        let without_suite = if self.plan.has_suite { 0 } else { summary.targets.len() };
-        for at in 0..without_suite {
-            let plugins = records(&path.join(&summary.targets[at].dir))?;
+        let plugin_only_target_count = if self.plan.has_suite { 0 } else { summary.targets.len() };
+        for index in 0..plugin_only_target_count {
+            let plugins = records(&path.join(&summary.targets[index].dir))?;
             let verdict = worst(plugins.iter().map(|plugin| plugin.verdict_in(&summary)));
-            let target = &mut summary.targets[at];
-            target.started.get_or_insert_with(go_now);
+            let target = &mut summary.targets[index];
+            target.started.get_or_insert_with(now_as_go_time);
             (target.verdict, target.ended) =
                 (verdict, verdict.and(latest(plugins.iter().map(|plugin| plugin.ended))));
         }
-        Ok(update(&self.owner, summary)?)
+        Ok(update_run_json(&self.owner, summary)?)
     }
 }

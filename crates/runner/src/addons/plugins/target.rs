@@ -6,42 +6,42 @@ use std::time::Duration;
 
 use futures::future::{OptionFuture, join_all};
 use multibeam_images::release_of;
-use multibeam_kubernetes::plugins::{PluginPlace, Settings, Trouble, create_namespace};
-use multibeam_kubernetes::pods::{RunPods, Site};
+use multibeam_kubernetes::plugins::{PluginDeployment, PluginPodError, Settings, create_namespace};
+use multibeam_kubernetes::pods::{RunNamespace, RunPods};
 use multibeam_kubernetes::{Cluster, Identity, LockSettings, Member, Policy, RunLock};
 use multibeam_model::outcome::Verdict;
 use multibeam_reader::plugins::records;
 use multibeam_results::plugins::{PluginJson, State};
 use tokio::sync::{Mutex, watch};
 
-use super::one::PluginRun;
-use super::plan::{Plan, Target};
-use super::records::write;
+use super::execute::PluginRun;
+use super::plan::{PluginPlan, TargetPlugins};
+use super::records::write_plugin_record;
 use crate::services::server::host_name;
 use crate::setup::run_file::clusters::open_cluster;
 use crate::setup::suites::pulls;
-use crate::setup::suites::repo_list::busybox;
-use crate::support::clock::go_now;
+use crate::setup::suites::repo_list::busybox_image;
+use crate::support::clock::now_as_go_time;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::notice::Notices;
 
 /// How long to wait for a cluster that another run has.
-const WAIT_FOR_CLUSTER: Duration = Duration::from_secs(30 * 60);
+const RUN_LOCK_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
 /// What the targets of a run share.
-pub(super) struct Shared<'a> {
-    pub(super) plan: &'a Plan,
+pub(super) struct PluginContext<'a> {
+    pub(super) plan: &'a PluginPlan,
     pub(super) run: String,
     pub(super) directory: PathBuf,
     /// A lock for each cluster, by its name. Targets that share one take turns.
-    pub(super) turns: BTreeMap<&'a str, Mutex<()>>,
+    pub(super) cluster_locks: BTreeMap<&'a str, Mutex<()>>,
     /// Whether the run is to stop.
     pub(super) stop: watch::Receiver<bool>,
     pub(super) notices: &'a Notices,
 }
 
 /// What has become of the pods of a target's plugins.
-enum Pods {
+enum PodCleanup {
     Removed,
     /// The run was stopped before it had the cluster.
     Unknown,
@@ -51,194 +51,230 @@ enum Pods {
 ///
 /// # Errors
 /// When their summaries cannot be read or written.
-pub(super) async fn run(shared: &Shared<'_>, number: usize, target: &Target) -> Result<(), Error> {
-    let directory = shared.directory.join(&target.dir);
-    let mut found = records(&directory)?;
+pub(super) async fn run_target_plugins(
+    context: &PluginContext<'_>,
+    target_number: usize,
+    target: &TargetPlugins,
+) -> Result<(), Error> {
+    let directory = context.directory.join(&target.dir);
+    let mut stored_records = records(&directory)?;
     let names = target.plugins.iter().map(|plugin| &plugin.definition.config.plugin_name);
-    let ordered =
-        names.map(|name| Some(found.remove(found.iter().position(|record| record.name == *name)?)));
-    let mut all: Vec<PluginJson> = ordered.collect::<Option<_>>().ok_or_else(|| {
-        Error::input(format!("the directory of a plugin is missing in {}", directory.display()))
-    })?;
-    let ran = on_cluster(shared, number, target, &mut all).await;
-    for record in all.iter_mut().filter(|record| record.state != State::Ended) {
-        match &ran {
-            Ok(Pods::Unknown) if record.state == State::Running => {}
+    let ordered_records = names.map(|name| {
+        Some(stored_records.remove(stored_records.iter().position(|record| record.name == *name)?))
+    });
+    let mut plugin_records: Vec<PluginJson> =
+        ordered_records.collect::<Option<_>>().ok_or_else(|| {
+            Error::input(format!("the directory of a plugin is missing in {}", directory.display()))
+        })?;
+    let result = run_on_cluster(context, target_number, target, &mut plugin_records).await;
+    for record in plugin_records.iter_mut().filter(|record| record.state != State::Ended) {
+        match &result {
+            Ok(PodCleanup::Unknown) if record.state == State::Running => {}
             Ok(_) => (record.state, record.verdict) = (State::Stopped, None),
-            Err(error) => end(record, Some(error.message().to_owned())),
+            Err(error) => mark_ended(record, Some(error.message().to_owned())),
         }
-        write(&directory, record)?;
+        write_plugin_record(&directory, record)?;
     }
-    if let Err(error) = ran {
-        shared.notices.warn(format_args!("{}: its plugins cannot run: {error}", target.name));
+    if let Err(error) = result {
+        context.notices.warn(format_args!("{}: its plugins cannot run: {error}", target.name));
     }
     Ok(())
 }
 
-/// Ends a plugin. With a `cause`, its cluster has failed it.
-fn end(record: &mut PluginJson, cause: Option<String>) {
-    if cause.is_some() {
-        (record.verdict, record.cause) = (Some(Verdict::Environment), cause);
+/// Ends a plugin. With a `cluster_failure`, its cluster has failed it.
+fn mark_ended(record: &mut PluginJson, cluster_failure: Option<String>) {
+    if cluster_failure.is_some() {
+        (record.verdict, record.cause) = (Some(Verdict::Environment), cluster_failure);
     }
-    (record.state, record.ended) = (State::Ended, Some(go_now()));
+    (record.state, record.ended) = (State::Ended, Some(now_as_go_time()));
 }
 
-async fn on_cluster(
-    shared: &Shared<'_>,
-    number: usize,
-    target: &Target,
-    all: &mut [PluginJson],
-) -> Result<Pods, Error> {
-    let Shared { run, notices, .. } = shared;
+async fn run_on_cluster(
+    context: &PluginContext<'_>,
+    target_number: usize,
+    target: &TargetPlugins,
+    plugin_records: &mut [PluginJson],
+) -> Result<PodCleanup, Error> {
+    let PluginContext { run, notices, .. } = context;
     let reserve = async {
         let (cluster, identity) =
-            connect(target, all.iter().find_map(|record| record.cluster.as_deref())).await?;
-        let turn = shared.turns[cluster.name()].lock().await;
-        let me =
-            Member { run: run.clone(), host: host_name(), worker: format!("plugins-{number}") };
-        let (policy, mut has_told) = (Policy::Wait { at_most: Some(WAIT_FOR_CLUSTER) }, false);
-        let waiting = |holder: &str| {
-            if !std::mem::replace(&mut has_told, true) {
+            connect(target, plugin_records.iter().find_map(|record| record.cluster.as_deref()))
+                .await?;
+        let guard = context.cluster_locks[cluster.name()].lock().await;
+        let member = Member {
+            run: run.clone(),
+            host: host_name(),
+            worker: format!("plugins-{target_number}"),
+        };
+        let (policy, mut has_notified) = (Policy::Wait { at_most: Some(RUN_LOCK_TIMEOUT) }, false);
+        let on_wait = |holder: &str| {
+            if !std::mem::replace(&mut has_notified, true) {
                 notices.info(format_args!("{}: its plugins wait for {holder}", target.name));
             }
         };
-        let lock = RunLock::acquire(&cluster, LockSettings::default(), me, policy, waiting).await;
+        let lock =
+            RunLock::acquire(&cluster, LockSettings::default(), member, policy, on_wait).await;
         let lock = lock.map(Some).or_else(|error| {
             error.into_warning().map(|warning| {
                 notices.warn(warning);
                 None
             })
         });
-        Ok::<_, Error>((lock.or_fail(ErrorKind::Environment)?, turn, cluster, identity))
+        Ok::<_, Error>((lock.or_fail(ErrorKind::Environment)?, guard, cluster, identity))
     };
-    let Some(reserved) = shared.unless_stopped(reserve).await else { return Ok(Pods::Unknown) };
-    let (lock, _turn, cluster, identity) = reserved?;
-    let namespace = format!("multibeam-{run}-plugins-{number}").to_lowercase();
-    let own = RunPods::new(cluster.clone(), Site { run: run.clone(), namespace, own: true });
-    let has_own = target.plugins.iter().any(|plugin| plugin.namespace.is_none());
-    let (mut ran, mut removed) = (Ok(()), Vec::new());
-    match places(shared, target, &cluster, &identity, own.site()) {
-        Err(error) => ran = Err(error),
-        Ok(places) => {
+    let Some(reserved) = context.unless_stopped(reserve).await else {
+        return Ok(PodCleanup::Unknown);
+    };
+    let (lock, _guard, cluster, identity) = reserved?;
+    let namespace = format!("multibeam-{run}-plugins-{target_number}").to_lowercase();
+    let run_pods =
+        RunPods::new(cluster.clone(), RunNamespace { run: run.clone(), namespace, own: true });
+    let needs_namespace = target.plugins.iter().any(|plugin| plugin.namespace.is_none());
+    let (mut result, mut removal_results) = (Ok(()), Vec::new());
+    match prepare_plugin_runs(context, target, &cluster, &identity, run_pods.run_namespace()) {
+        Err(error) => result = Err(error),
+        Ok(plugin_runs) => {
             let work = async {
-                if has_own && all.iter().any(|record| record.state != State::Ended) {
-                    create_namespace(&own).await.or_fail(ErrorKind::Environment)?;
+                if needs_namespace
+                    && plugin_records.iter().any(|record| record.state != State::Ended)
+                {
+                    create_namespace(&run_pods).await.or_fail(ErrorKind::Environment)?;
                 }
-                let mut open = Vec::from_iter(places.iter().zip(all.iter_mut()));
-                let order = |one: &PluginRun<'_>| one.plugin.definition.config.order;
-                for group in open.chunk_by_mut(|a, b| order(a.0) == order(b.0)) {
-                    let runs =
-                        group.iter_mut().map(|(one, record)| run_one(one, record, cluster.name()));
+                let mut queue = Vec::from_iter(plugin_runs.iter().zip(plugin_records.iter_mut()));
+                let order = |plugin_run: &PluginRun<'_>| plugin_run.plugin.definition.config.order;
+                for group in queue.chunk_by_mut(|a, b| order(a.0) == order(b.0)) {
+                    let runs = group
+                        .iter_mut()
+                        .map(|(plugin_run, record)| run_plugin(plugin_run, record, cluster.name()));
                     join_all(runs).await.into_iter().collect::<Result<(), _>>()?;
                 }
                 Ok(())
             };
             tokio::select! {
-                worked = shared.unless_stopped(work) => ran = worked.unwrap_or(ran),
-                Some(lost) = OptionFuture::from(lock.as_ref().map(RunLock::hold)) => ran = Err(Error::from_source(ErrorKind::Environment, lost)),
+                outcome = context.unless_stopped(work) => result = outcome.unwrap_or(result),
+                Some(lock_error) = OptionFuture::from(lock.as_ref().map(RunLock::hold)) => result = Err(Error::from_source(ErrorKind::Environment, lock_error)),
             }
             // This also finds what a killed program has left.
             let removals = join_all(
-                places.iter().zip(all.iter()).map(|(one, record)| one.remove(&record.pods)),
+                plugin_runs
+                    .iter()
+                    .zip(plugin_records.iter())
+                    .map(|(plugin_run, record)| plugin_run.remove(&record.pods)),
             );
-            removed = removals.await;
+            removal_results = removals.await;
         }
     }
-    if has_own {
-        removed.push(own.remove(Duration::ZERO).await.map_err(Trouble::from));
+    if needs_namespace {
+        removal_results.push(run_pods.remove(Duration::ZERO).await.map_err(PluginPodError::from));
     }
-    if let Some(error) = removed.into_iter().find_map(Result::err) {
+    if let Some(error) = removal_results.into_iter().find_map(Result::err) {
         notices.warn(format_args!(
             "{error}; objects of the plugins may still be there (hint: `multibeam clean` removes their namespace)"
         ));
     }
     // If this fails, it expires by itself.
     let _ = OptionFuture::from(lock.map(RunLock::release)).await;
-    ran.map(|()| Pods::Removed)
+    result.map(|()| PodCleanup::Removed)
 }
 
 /// The cluster on which the plugins have begun, or else the first one that answers.
-async fn connect(target: &Target, earlier: Option<&str>) -> Result<(Cluster, Identity), Error> {
-    let mut first = None;
-    for spec in target.clusters.iter().filter(|spec| earlier.is_none_or(|name| spec.name == name)) {
-        let asked = async {
+async fn connect(
+    target: &TargetPlugins,
+    previous_cluster: Option<&str>,
+) -> Result<(Cluster, Identity), Error> {
+    let mut first_error = None;
+    for spec in
+        target.clusters.iter().filter(|spec| previous_cluster.is_none_or(|name| spec.name == name))
+    {
+        let attempt = async {
             let cluster = open_cluster(spec).await?;
             cluster.identify().await.map(|identity| (cluster, identity))
         };
-        match asked.await {
-            Ok(found) => return Ok(found),
+        match attempt.await {
+            Ok(connection) => return Ok(connection),
             Err(error) => {
-                _ = first.get_or_insert(Error::from_source(ErrorKind::Environment, error))
+                _ = first_error.get_or_insert(Error::from_source(ErrorKind::Environment, error))
             }
         }
     }
-    Err(first.unwrap_or_else(|| Error::input("the cluster where they started is not in the run")))
+    Err(first_error
+        .unwrap_or_else(|| Error::input("the cluster where they started is not in the run")))
 }
 
-fn places<'a>(
-    shared: &'a Shared<'_>,
-    target: &'a Target,
+fn prepare_plugin_runs<'a>(
+    context: &'a PluginContext<'_>,
+    target: &'a TargetPlugins,
     cluster: &Cluster,
     identity: &Identity,
-    own: &Site,
+    default_namespace: &RunNamespace,
 ) -> Result<Vec<PluginRun<'a>>, Error> {
     let secret = target.docker_config.as_deref().map(pulls::secret).transpose()?;
-    let busybox = busybox(identity.minor(), target.repo_list.as_deref());
-    let places = target.plugins.iter().enumerate().map(|(at, plugin)| {
+    let busybox = busybox_image(identity.minor(), target.repo_list.as_deref());
+    let plugin_runs = target.plugins.iter().enumerate().map(|(index, plugin)| {
         let config = &plugin.definition.config;
-        let earlier = target.plugins[..at].iter().map(|other| &other.definition);
-        let on_host =
-            earlier.filter(|other| other.config.order == config.order && other.has_host_network());
+        let preceding_plugins = target.plugins[..index].iter().map(|other| &other.definition);
+        let on_host_network = preceding_plugins
+            .filter(|other| other.config.order == config.order && other.has_host_network());
         let settings = Settings {
             target: target.name.clone(),
             release: release_of(&identity.git_version)
                 .unwrap_or_else(|| identity.git_version.clone()),
             sidecar_image: plugin.sidecar_image.clone().unwrap_or_else(|| busybox.clone()),
             timeout: plugin.timeout,
-            position: u16::try_from(on_host.count()).unwrap_or_default(),
+            position: u16::try_from(on_host_network.count()).unwrap_or_default(),
             secret: secret.clone(),
         };
-        let named = plugin.namespace.as_deref().map(|name| Site::new(&shared.run, Some(name)));
-        let site = named.unwrap_or_else(|| own.clone());
+        let configured_namespace =
+            plugin.namespace.as_deref().map(|name| RunNamespace::new(&context.run, Some(name)));
+        let namespace = configured_namespace.unwrap_or_else(|| default_namespace.clone());
         PluginRun {
-            plan: shared.plan,
+            plan: context.plan,
             plugin,
-            place: PluginPlace::new(cluster.clone(), site, plugin.definition.clone(), settings),
-            target: shared.directory.join(&target.dir),
+            deployment: PluginDeployment::new(
+                cluster.clone(),
+                namespace,
+                plugin.definition.clone(),
+                settings,
+            ),
+            target_dir: context.directory.join(&target.dir),
             title: format!("{}: plugin {}", target.name, config.plugin_name),
-            notices: shared.notices,
+            notices: context.notices,
         }
     });
-    Ok(places.collect())
+    Ok(plugin_runs.collect())
 }
 
-async fn run_one(one: &PluginRun<'_>, record: &mut PluginJson, cluster: &str) -> Result<(), Error> {
+async fn run_plugin(
+    plugin_run: &PluginRun<'_>,
+    record: &mut PluginJson,
+    cluster: &str,
+) -> Result<(), Error> {
     if record.state == State::Ended {
         return Ok(());
     }
-    let PluginRun { title, notices, .. } = one;
+    let PluginRun { title, notices, .. } = plugin_run;
     notices.info(format_args!("{title} starts on {cluster}"));
     (record.state, record.cluster) = (State::Running, Some(cluster.to_owned()));
-    record.started.get_or_insert_with(go_now);
-    let ran = async {
-        record.pods = one.pods(&record.pods).await?;
+    record.started.get_or_insert_with(now_as_go_time);
+    let execution = async {
+        record.pods = plugin_run.pods(&record.pods).await?;
         // Before any of them exists, so that a resumed run knows them.
-        write(&one.target, record).map_err(|error| error.source)?;
-        one.run(record).await
+        write_plugin_record(&plugin_run.target_dir, record).map_err(|error| error.source)?;
+        plugin_run.run(record).await
     };
-    let cause = ran.await.err().map(|trouble| one.without_secrets(trouble.to_string()));
+    let cause = execution.await.err().map(|failure| plugin_run.redact(failure.to_string()));
     // The next plugins must not meet its pods. What stays is named after the last one.
-    let _ = one.remove(&record.pods).await;
-    end(record, cause);
+    let _ = plugin_run.remove(&record.pods).await;
+    mark_ended(record, cause);
     let PluginJson { passed, failed, skipped, .. } = record;
     let verdict = record.verdict.unwrap_or(Verdict::Incomplete);
     notices.info(format_args!(
         "{title}: {verdict} ({passed} passed, {failed} failed, {skipped} skipped)"
     ));
-    Ok(write(&one.target, record)?)
+    Ok(write_plugin_record(&plugin_run.target_dir, record)?)
 }
 
-impl Shared<'_> {
+impl PluginContext<'_> {
     async fn unless_stopped<T>(&self, work: impl Future<Output = T>) -> Option<T> {
         let mut stop = self.stop.clone();
         tokio::select! {

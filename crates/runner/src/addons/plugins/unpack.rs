@@ -6,56 +6,60 @@ use std::path::Path;
 
 use flate2::read::GzDecoder;
 use multibeam_model::secrets::Redactor;
-use multibeam_redact::{Cleaner, LeftOut};
+use multibeam_redact::{Cleaner, RedactionError};
 
 use crate::support::files::{create_with_parents, each_in_archive};
 
-/// Unpacks a tar archive with gzip into the directory `to`, without secrets. It exists only when it is whole.
+/// Unpacks a tar archive with gzip into the directory `destination`, without secrets. It exists only when it is whole.
 /// Returns the binary files that are left out.
-pub(super) fn unpack(
-    mut packed: File,
-    to: &Path,
+pub(super) fn unpack_plugin_results(
+    mut archive: File,
+    destination: &Path,
     redactor: &Redactor,
-) -> io::Result<Vec<(String, LeftOut)>> {
-    let parent = to.parent().unwrap_or(Path::new("."));
-    let unfinished = parent.join(format!(".{}.part", to.file_name().unwrap_or_default().display()));
-    for earlier in [&unfinished, to].into_iter().filter(|path| path.exists()) {
-        fs::remove_dir_all(earlier)?;
+) -> io::Result<Vec<(String, RedactionError)>> {
+    let parent = destination.parent().unwrap_or(Path::new("."));
+    let staging_dir =
+        parent.join(format!(".{}.part", destination.file_name().unwrap_or_default().display()));
+    for stale in [&staging_dir, destination].into_iter().filter(|path| path.exists()) {
+        fs::remove_dir_all(stale)?;
     }
-    fs::create_dir_all(&unfinished)?;
-    packed.rewind()?;
+    fs::create_dir_all(&staging_dir)?;
+    archive.rewind()?;
     let cleaner = Cleaner::new(redactor).overwriting();
     // Decompressed here, because logs can exceed the archive reader's compression ratio. Its size limit still holds.
-    let unpacked = write_files(GzDecoder::new(BufReader::new(packed)), &unfinished, cleaner);
+    let unpacked = write_files(GzDecoder::new(BufReader::new(archive)), &staging_dir, cleaner);
     unpacked
-        .and_then(|left_out| fs::rename(&unfinished, to).map(|()| left_out))
-        .inspect_err(|_| drop(fs::remove_dir_all(&unfinished)))
+        .and_then(|omitted_files| fs::rename(&staging_dir, destination).map(|()| omitted_files))
+        .inspect_err(|_| drop(fs::remove_dir_all(&staging_dir)))
 }
 
 fn write_files(
     mut archive: impl Read,
-    to: &Path,
+    destination: &Path,
     cleaner: Cleaner<'_>,
-) -> io::Result<Vec<(String, LeftOut)>> {
-    let mut left_out = Vec::new();
+) -> io::Result<Vec<(String, RedactionError)>> {
+    let mut omitted_files = Vec::new();
     let write = |name: &str, content: &mut dyn Read| {
         // This file only signals that the plugin has ended.
         if name == "done" {
             return Ok(());
         }
-        let (name, mut copy) = place(to, name, cleaner)?;
+        let (name, mut copy) = create_with_redacted_name(destination, name, cleaner)?;
         if cleaner.is_idle() {
             return io::copy(content, &mut copy).map(drop);
         }
         // This file has no name, so no crash leaves it behind.
-        let mut original = tempfile::tempfile_in(to)?;
+        let mut original = tempfile::tempfile_in(destination)?;
         io::copy(content, &mut original)?;
         original.rewind()?;
         match cleaner.copy_file(&name, original, copy)? {
             Ok(()) => Ok(()),
             // This file may hold a failure, so it must not be left out.
-            Err(why @ LeftOut::Structure) => Err(io::Error::other(format!("{name}: {why}"))),
-            Err(why) => fs::remove_file(to.join(&name)).map(|()| left_out.push((name, why))),
+            Err(reason @ RedactionError::Structure) => {
+                Err(io::Error::other(format!("{name}: {reason}")))
+            }
+            Err(reason) => fs::remove_file(destination.join(&name))
+                .map(|()| omitted_files.push((name, reason))),
         }
     };
     if !each_in_archive(&mut archive, "its archive", write)? {
@@ -63,16 +67,20 @@ fn write_files(
     }
     // The checksum is at the end, behind some padding.
     io::copy(&mut archive.take(1 << 20), &mut io::sink())?;
-    Ok(left_out)
+    Ok(omitted_files)
 }
 
 /// Creates a file under a name without secrets. It never replaces one whose name differed only in a secret.
-fn place(to: &Path, original: &str, cleaner: Cleaner<'_>) -> io::Result<(String, File)> {
+fn create_with_redacted_name(
+    destination: &Path,
+    original: &str,
+    cleaner: Cleaner<'_>,
+) -> io::Result<(String, File)> {
     let name = cleaner.name(original);
-    if name != original && to.join(&name).exists() {
+    if name != original && destination.join(&name).exists() {
         return Err(io::Error::other(format!("two files are named {name} without their secrets")));
     }
-    create_with_parents(&to.join(&name)).map(|file| (name, file))
+    create_with_parents(&destination.join(&name)).map(|file| (name, file))
 }
 
 #[cfg(test)]
@@ -85,7 +93,7 @@ mod tests {
     use super::*;
 
     /// An archive with one entry, without its last `cut` bytes.
-    fn packed(name: &str, kind: tar::EntryType, cut: usize) -> File {
+    fn test_archive(name: &str, kind: tar::EntryType, cut: usize) -> File {
         let mut header = tar::Header::new_gnu();
         header.as_old_mut().name[..name.len()].copy_from_slice(name.as_bytes());
         header.set_entry_type(kind);
@@ -100,19 +108,19 @@ mod tests {
     }
 
     #[test]
-    fn results_are_whole_and_in_their_folder_or_not_there() {
+    fn results_are_unpacked_completely_into_their_directory_or_not_at_all() {
         let (home, redactor) = (tempfile::tempdir().unwrap(), Redactor::default());
-        let (to, file) = (home.path().join("results/node"), tar::EntryType::Regular);
-        unpack(packed("./a/b", file, 0), &to, &redactor).unwrap();
-        assert_eq!(fs::read(to.join("a/b")).unwrap(), b"hi");
+        let (destination, file) = (home.path().join("results/node"), tar::EntryType::Regular);
+        unpack_plugin_results(test_archive("./a/b", file, 0), &destination, &redactor).unwrap();
+        assert_eq!(fs::read(destination.join("a/b")).unwrap(), b"hi");
         let absolute = home.path().join("results/out");
         for refused in [
-            packed("../out", file, 0),
-            packed(absolute.to_str().unwrap(), file, 0),
-            packed("link", tar::EntryType::Symlink, 0),
-            packed("cut", file, 3),
+            test_archive("../out", file, 0),
+            test_archive(absolute.to_str().unwrap(), file, 0),
+            test_archive("link", tar::EntryType::Symlink, 0),
+            test_archive("cut", file, 3),
         ] {
-            unpack(refused, &to, &redactor).unwrap_err();
+            unpack_plugin_results(refused, &destination, &redactor).unwrap_err();
             assert_eq!(fs::read_dir(home.path().join("results")).unwrap().count(), 0);
         }
     }

@@ -10,7 +10,7 @@ use multibeam_reader::checksums::sha256;
 use multibeam_shards::command::CommandRecord;
 
 use crate::support::error::{Error, ErrorKind};
-use crate::support::files::{read, unread};
+use crate::support::files::{read, read_error};
 
 /// The profile of a job in one of its runs, and the sum of all jobs in the merged run.
 pub(super) const COVER_PROFILE: &str = "coverprofile.out";
@@ -22,32 +22,32 @@ const MAX_PROFILE_BYTES: usize = 256 << 20;
 ///
 /// # Errors
 /// When one cannot be read, or they do not fit together.
-pub fn merge_profiles(paths: &[PathBuf]) -> Result<Option<String>, Error> {
+pub fn merge_coverage_profiles(paths: &[PathBuf]) -> Result<Option<String>, Error> {
     let mut profiles = Vec::new();
     for path in paths.iter().filter(|path| path.symlink_metadata().is_ok_and(|file| file.is_file()))
     {
         let bytes = read(path, MAX_PROFILE_BYTES)
-            .map_err(|error| unread(ErrorKind::Environment, path, error))?;
+            .map_err(|error| read_error(ErrorKind::Environment, path, error))?;
         profiles.push(String::from_utf8_lossy(&bytes).into_owned());
     }
-    let sum = cover::merge(&Vec::from_iter(profiles.iter().map(String::as_str)))
+    let merged = cover::merge(&Vec::from_iter(profiles.iter().map(String::as_str)))
         .map_err(|error| Error::input("cannot merge coverage profiles").caused_by(error))?;
-    Ok((!profiles.is_empty()).then_some(sum))
+    Ok((!profiles.is_empty()).then_some(merged))
 }
 
-/// The profile of a command without a run, such as one with only plain Go tests. `record` is the file of its record.
-pub(super) fn profile_beside(record: &Path) -> PathBuf {
-    record.with_extension(COVER_PROFILE)
+/// The profile of a command without a run, such as one with only plain Go tests. `record_path` is the file of its record.
+pub(super) fn standalone_profile_path(record_path: &Path) -> PathBuf {
+    record_path.with_extension(COVER_PROFILE)
 }
 
 /// Collects the profiles that lie beside the records of commands.
 #[derive(Default)]
-pub(super) struct LooseProfiles(Vec<(CommandRecord, Option<PathBuf>)>);
+pub(super) struct StandaloneProfiles(Vec<(CommandRecord, Option<PathBuf>)>);
 
-impl LooseProfiles {
+impl StandaloneProfiles {
     /// Adds the record in the file `path`. It is an error if the profile that it names is missing or damaged.
     pub(super) fn add(&mut self, record: &CommandRecord, path: &Path) -> io::Result<()> {
-        let profile = record.profile.is_some().then(|| profile_beside(path));
+        let profile = record.profile.is_some().then(|| standalone_profile_path(path));
         let file = profile.as_ref().filter(|profile| profile.is_file());
         if file.map(|file| File::open(file).and_then(sha256)).transpose()? != record.profile {
             return Err(io::Error::other("its coverage profile is missing or damaged"));

@@ -5,21 +5,23 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use multibeam_model::outcome::Verdict;
-use multibeam_reader::checksums::{COMMAND, Checksums, ERROR_MARK, had_summary};
-use multibeam_reader::limits::{DEPTH, SUMMARY};
-use multibeam_reader::own::{self, Absence};
+use multibeam_reader::checksums::{
+    COMMAND_JOB_FILE, Checksums, ERROR_MARKER_FILE, checksums_list_run_json,
+};
+use multibeam_reader::limits::{MAX_SEARCH_DEPTH, MAX_SUMMARY_BYTES};
+use multibeam_reader::own::{self, NoResultsReason};
 use multibeam_reader::plugins::records;
-use multibeam_reader::unpack::{MAX_NESTED, Unpacker, is_archive};
+use multibeam_reader::unpack::{MAX_NESTED_ARCHIVES, Unpacker, has_archive_extension};
 use multibeam_reader::{ReadError, RunResults};
-use multibeam_results::expected::Scope;
+use multibeam_results::expected::MatrixScope;
 use multibeam_results::layout::{RUN_JSON, RunDirectory};
-use multibeam_shards::command::{FoundCommand, judge};
+use multibeam_shards::command::{LocatedCommandRecord, assess_commands};
 use multibeam_shards::merge::Job;
-use multibeam_shards::{MERGED_JSON, Merged, Record, SHARD_JSON};
+use multibeam_shards::{MERGED_JSON, MergeRecord, Record, SHARD_JSON};
 
-use super::command::{is_record, read_record};
+use super::command::{is_command_record_name, read_command_record};
 use super::compat::FAILED_MARK;
-use super::cover::LooseProfiles;
+use super::cover::StandaloneProfiles;
 use crate::results::runs::timeline;
 use crate::support::error::with_causes;
 use crate::support::files::read;
@@ -27,7 +29,7 @@ use crate::support::notice::Notices;
 
 /// The runs that were found.
 #[derive(Debug, Default)]
-pub(super) struct Found {
+pub(super) struct MergeInputs {
     pub(super) jobs: Vec<Job>,
     /// The directory of each job.
     pub(super) directories: Vec<PathBuf>,
@@ -35,113 +37,142 @@ pub(super) struct Found {
     /// failures of jobs that their runs do not show.
     pub(super) problems: Vec<String>,
     /// Failures of jobs that a later try replaces.
-    pub(super) repeats: Vec<String>,
+    pub(super) superseded_failures: Vec<String>,
     /// The coverage profiles of commands without a run.
     pub(super) profiles: Vec<PathBuf>,
 }
 
 /// A file or directory, and its name for the user: for a part of an archive, that begins with the archive's.
 #[derive(Clone)]
-struct Place {
+struct SearchEntry {
     path: PathBuf,
-    shown: PathBuf,
+    display_path: PathBuf,
     depth: usize,
-    nested: usize,
+    archive_depth: usize,
 }
 
 struct Search<'a> {
     scratch: &'a Path,
     unpacker: Unpacker,
-    archives: usize,
+    archive_count: usize,
     /// Each run with its directory and, if it is merged itself, the ids of its runs.
     runs: Vec<(Job, PathBuf, Vec<String>)>,
-    commands: Vec<FoundCommand>,
-    profiles: LooseProfiles,
+    commands: Vec<LocatedCommandRecord>,
+    profiles: StandaloneProfiles,
     problems: Vec<String>,
 }
 
 /// Looks through paths. Archives are unpacked below `scratch`.
-pub(super) fn find(paths: &[PathBuf], scratch: &Path, notices: &Notices) -> Found {
+pub(super) fn find_merge_inputs(
+    paths: &[PathBuf],
+    scratch: &Path,
+    notices: &Notices,
+) -> MergeInputs {
     let (unpacker, runs, commands, profiles, problems) = Default::default();
-    let mut search = Search { scratch, unpacker, archives: 0, runs, commands, profiles, problems };
+    let mut search =
+        Search { scratch, unpacker, archive_count: 0, runs, commands, profiles, problems };
     for path in paths {
-        let before = search.count();
-        search.visit(&Place { path: path.clone(), shown: path.clone(), depth: 0, nested: 0 });
-        if search.count() == before {
+        let count_before = search.found_count();
+        search.visit(&SearchEntry {
+            path: path.clone(),
+            display_path: path.clone(),
+            depth: 0,
+            archive_depth: 0,
+        });
+        if search.found_count() == count_before {
             notices.warn(format_args!("there is no run in {}", path.display()));
         }
     }
     let Search { runs, commands, profiles, mut problems, .. } = search;
-    let ids = Vec::from_iter(runs.iter().map(|(job, ..)| id(job).to_owned()));
-    let judged = judge(commands, &ids);
-    problems.extend(judged.problems);
+    let ids = Vec::from_iter(runs.iter().map(|(job, ..)| run_id(job).to_owned()));
+    let assessment = assess_commands(commands, &ids);
+    problems.extend(assessment.problems);
     problems.sort();
     problems.dedup();
     let profiles = profiles.into_latest();
-    let mut found = Found { problems, profiles, repeats: judged.repeats, ..Found::default() };
-    for (job, directory, made_of) in runs {
-        let left_out = match job.summary.as_ref().ok().and_then(|run| run.rerun_of.as_ref()) {
-            Some(first) => Some(format!("it only repeats the failures of run {first}")),
+    let mut inputs = MergeInputs {
+        problems,
+        profiles,
+        superseded_failures: assessment.superseded_failures,
+        ..MergeInputs::default()
+    };
+    for (job, directory, source_runs) in runs {
+        let skip_reason = match job.summary.as_ref().ok().and_then(|run| run.rerun_of.as_ref()) {
+            Some(original_run) => {
+                Some(format!("it only repeats the failures of run {original_run}"))
+            }
             None if job.summary.as_ref().is_ok_and(|run| run.is_repeated()) => {
                 Some("it is a run of --repeat".to_owned())
             }
-            None => made_of
+            None => source_runs
                 .iter()
                 .any(|run| ids.contains(run))
                 .then(|| "it is an earlier merge of these runs".to_owned()),
         };
-        if let Some(why) = left_out {
-            notices.note(format_args!("run {} is left out: {why}", id(&job)));
+        if let Some(reason) = skip_reason {
+            notices.note(format_args!("run {} is left out: {reason}", run_id(&job)));
         } else {
-            found.jobs.push(job);
-            found.directories.push(directory);
+            inputs.jobs.push(job);
+            inputs.directories.push(directory);
         }
     }
-    found
+    inputs
 }
 
-fn id(job: &Job) -> &str {
-    let of_summary = || Some(job.summary.as_ref().ok()?.run.as_str());
-    job.record.as_ref().map(|record| record.run.as_str()).or_else(of_summary).unwrap_or_default()
+fn run_id(job: &Job) -> &str {
+    let from_summary = || Some(job.summary.as_ref().ok()?.run.as_str());
+    job.record.as_ref().map(|record| record.run.as_str()).or_else(from_summary).unwrap_or_default()
 }
 
 impl Search<'_> {
-    fn count(&self) -> usize {
+    fn found_count(&self) -> usize {
         self.runs.len() + self.commands.len() + self.problems.len()
     }
 
-    fn visit(&mut self, place: &Place) {
-        if let Err(error) = self.look(place) {
-            self.problems.push(format!("cannot read {}: {error}", place.shown.display()));
+    fn visit(&mut self, current: &SearchEntry) {
+        if let Err(error) = self.try_visit(current) {
+            self.problems.push(format!("cannot read {}: {error}", current.display_path.display()));
         }
     }
 
-    fn look(&mut self, place: &Place) -> io::Result<()> {
-        let Place { path, shown, depth, nested } = place;
-        if *depth > DEPTH || *nested > MAX_NESTED {
+    fn try_visit(&mut self, current: &SearchEntry) -> io::Result<()> {
+        let SearchEntry { path, display_path, depth, archive_depth } = current;
+        if *depth > MAX_SEARCH_DEPTH || *archive_depth > MAX_NESTED_ARCHIVES {
             return Err(io::Error::other("it is nested too deeply in directories or archives"));
         }
-        if path.is_file() && is_record(&path.file_name().unwrap_or_default().to_string_lossy()) {
-            let (record, is_copy) = (read_record(path)?, path.ends_with(COMMAND));
+        if path.is_file()
+            && is_command_record_name(&path.file_name().unwrap_or_default().to_string_lossy())
+        {
+            let (record, is_copy) = (read_command_record(path)?, path.ends_with(COMMAND_JOB_FILE));
             self.profiles.add(&record, path)?;
-            self.commands.push(FoundCommand::new(record, shown.display().to_string(), is_copy));
+            self.commands.push(LocatedCommandRecord::new(
+                record,
+                display_path.display().to_string(),
+                is_copy,
+            ));
             return Ok(());
         }
         if !fs::metadata(path)?.is_dir() {
-            self.archives += 1;
-            let to = self.scratch.join(self.archives.to_string());
-            fs::create_dir(&to)?;
-            self.unpacker.unpack(path, &to)?;
-            return self.look(&Place { path: to, nested: nested + 1, ..place.clone() });
+            self.archive_count += 1;
+            let unpack_dir = self.scratch.join(self.archive_count.to_string());
+            fs::create_dir(&unpack_dir)?;
+            self.unpacker.unpack(path, &unpack_dir)?;
+            return self.try_visit(&SearchEntry {
+                path: unpack_dir,
+                archive_depth: archive_depth + 1,
+                ..current.clone()
+            });
         }
         // Runs of releases before 0.6 have no record of their own until they end.
-        let has_begun = path.join(SHARD_JSON).exists() || RunDirectory::at(path).ledger().exists();
-        if own::is_recorded(path) || has_begun {
-            let (copy, shown) = (path.join(COMMAND), shown.join(COMMAND));
+        let has_started =
+            path.join(SHARD_JSON).exists() || RunDirectory::at(path).ledger().exists();
+        if own::has_run_files(path) || has_started {
+            let (copy, display_path) =
+                (path.join(COMMAND_JOB_FILE), display_path.join(COMMAND_JOB_FILE));
             if copy.is_file() {
-                self.visit(&Place { path: copy, shown, ..place.clone() });
+                self.visit(&SearchEntry { path: copy, display_path, ..current.clone() });
             }
-            return self.read(path);
+            return self.read_run(path);
         }
         for entry in fs::read_dir(path)? {
             let entry = entry?;
@@ -149,85 +180,91 @@ impl Search<'_> {
             if name.ends_with(FAILED_MARK) {
                 self.problems.push(format!(
                     "{}: this package failed without a run",
-                    shown.join(&name).display()
+                    display_path.join(&name).display()
                 ));
             }
-            let is_read = is_archive(&name) || is_record(&name);
-            if !name.starts_with('.') && (path.is_dir() || is_read && path.is_file()) {
-                self.visit(&Place {
+            let is_candidate = has_archive_extension(&name) || is_command_record_name(&name);
+            if !name.starts_with('.') && (path.is_dir() || is_candidate && path.is_file()) {
+                self.visit(&SearchEntry {
                     path,
-                    shown: shown.join(name),
+                    display_path: display_path.join(name),
                     depth: depth + 1,
-                    nested: *nested,
+                    archive_depth: *archive_depth,
                 });
             }
         }
         Ok(())
     }
 
-    fn read(&mut self, directory: &Path) -> io::Result<()> {
-        let file = |name: &str| {
+    fn read_run(&mut self, directory: &Path) -> io::Result<()> {
+        let read_optional = |name: &str| {
             let path = directory.join(name);
-            path.exists().then(|| read(&path, SUMMARY as usize)).transpose()
+            path.exists().then(|| read(&path, MAX_SUMMARY_BYTES as usize)).transpose()
         };
         let damaged =
             |name: &str, error| io::Error::other(format!("its {name} is damaged: {error}"));
-        let record = file(SHARD_JSON)?.map(|bytes| Record::read(&bytes));
+        let record = read_optional(SHARD_JSON)?.map(|bytes| Record::read(&bytes));
         let record = record.transpose().map_err(|error| damaged(SHARD_JSON, error))?;
-        let merged = file(MERGED_JSON)?.map(|bytes| Merged::read(&bytes));
-        let merged = merged.transpose().map_err(|error| damaged(MERGED_JSON, error))?;
+        let merge_record = read_optional(MERGED_JSON)?.map(|bytes| MergeRecord::read(&bytes));
+        let merge_record = merge_record.transpose().map_err(|error| damaged(MERGED_JSON, error))?;
         let unreadable =
-            |error: ReadError| io::Error::other(without(directory, &with_causes(&error)));
+            |error: ReadError| io::Error::other(strip_directory(directory, &with_causes(&error)));
         // With a wrong record, the results could be taken for those of another shard, or of an earlier try.
         let checksums = Checksums::read(directory).map_err(unreadable)?;
         checksums.check(|name| [SHARD_JSON, MERGED_JSON].contains(&name)).map_err(unreadable)?;
-        let found = RunResults::in_directory(directory.to_owned());
-        let summary = match found.and_then(|found| checksums.check(|_| true).map(|()| found)) {
+        let results = RunResults::in_directory(directory.to_owned());
+        let summary = match results.and_then(|results| checksums.check(|_| true).map(|()| results))
+        {
             Ok(RunResults { mut summary, .. }) => {
-                if directory.join(ERROR_MARK).exists() {
+                if directory.join(ERROR_MARKER_FILE).exists() {
                     summary.verdict = summary.verdict.max(Some(Verdict::Environment));
                 }
                 Ok(summary)
             }
             Err(_) if !directory.join(RUN_JSON).exists() => {
                 let run = RunDirectory::at(directory);
-                let why = match own::absence(&run) {
-                    Some(why @ Absence::NotStarted(_)) => format!("it {why}"),
+                let reason = match own::no_results_reason(&run) {
+                    Some(reason @ NoResultsReason::NotStarted(_)) => format!("it {reason}"),
                     _ => format!("it has no {RUN_JSON} (hint: was its job killed?)"),
                 };
-                match own::expected(directory) {
-                    Ok(Some(expected)) if record.is_none() && !had_summary(directory) => {
-                        if expected.scope == Scope::Merged {
+                match own::read_expected_results(directory) {
+                    Ok(Some(expected))
+                        if record.is_none() && !checksums_list_run_json(directory) =>
+                    {
+                        if expected.scope == MatrixScope::Merged {
                             return Ok(());
                         }
-                        Ok(expected.summary(run.name(), &why))
+                        Ok(expected.placeholder_summary(run.name(), &reason))
                     }
-                    _ => Err(why),
+                    _ => Err(reason),
                 }
             }
-            Err(error) => Err(without(directory, &with_causes(&error))),
+            Err(error) => Err(strip_directory(directory, &with_causes(&error))),
         };
-        if let (None, Err(why)) = (&record, &summary) {
-            return Err(io::Error::other(why.clone()));
+        if let (None, Err(reason)) = (&record, &summary) {
+            return Err(io::Error::other(reason.clone()));
         }
         let targets = summary.iter().flat_map(|run| &run.targets);
         let plugins = targets.filter(|target| !target.dir.is_empty()).map(|target| {
-            let all = records(&directory.join(&target.dir)).map_err(io::Error::other)?;
-            Ok((target.name.clone(), all.into_iter().map(|plugin| plugin.name).collect()))
+            let plugin_records = records(&directory.join(&target.dir)).map_err(io::Error::other)?;
+            Ok((
+                target.name.clone(),
+                plugin_records.into_iter().map(|plugin| plugin.name).collect(),
+            ))
         });
         let plugins = plugins.collect::<io::Result<_>>()?;
         let mut job = Job { record, summary, timeline: Default::default(), plugins };
-        job.timeline = timeline::read(directory, id(&job));
+        job.timeline = timeline::read(directory, run_id(&job));
         self.runs.push((
             job,
             directory.to_owned(),
-            merged.map(|json| json.runs).unwrap_or_default(),
+            merge_record.map(|json| json.runs).unwrap_or_default(),
         ));
         Ok(())
     }
 }
 
 /// A message without the directory of the run in its paths, which may be a temporary one.
-pub(super) fn without(directory: &Path, message: &str) -> String {
+pub(super) fn strip_directory(directory: &Path, message: &str) -> String {
     message.replace(&*directory.join("").to_string_lossy(), "")
 }

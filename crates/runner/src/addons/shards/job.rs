@@ -10,41 +10,41 @@ use multibeam_coordinator::Narrow;
 use multibeam_ginkgo::admission::Admission;
 use multibeam_history::{History, file};
 use multibeam_model::TargetId;
-use multibeam_model::compat::is_for_worker;
+use multibeam_model::compat::is_worker_variable;
 use multibeam_model::run::RunSpec;
-use multibeam_reader::checksums::COMMAND;
-use multibeam_reader::limits::SUMMARY;
+use multibeam_reader::checksums::COMMAND_JOB_FILE;
+use multibeam_reader::limits::MAX_SUMMARY_BYTES;
 use multibeam_results::layout::RunDirectory;
 use multibeam_shards::merge::Invocation;
-use multibeam_shards::{Divided, FORMAT, LABEL, Record, SHARD_JSON, Shard, TargetRecord};
+use multibeam_shards::{DivisionRecord, FORMAT, LABEL, Record, SHARD_JSON, Shard, TargetRecord};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::command::read_record;
+use super::command::read_command_record;
 use super::names::ChangingNames;
 use super::settings::{Settings, read_durations};
-use crate::results::runs::expected::pipeline;
-use crate::run::request::Request;
+use crate::results::runs::expected::ci_pipeline_id;
+use crate::run::request::RunRequest;
 use crate::setup::suites::discovery::SEED;
-use crate::support::clock::go_now;
+use crate::support::clock::now_as_go_time;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::support::files::{read, write_file, write_whole};
+use crate::support::files::{read, write_creating_dirs, write_file};
 use crate::support::notice::Notices;
 
 /// A shard that is in progress.
 #[derive(Debug)]
-pub(crate) struct Job {
+pub(crate) struct ShardJob {
     settings: Settings,
-    changing: ChangingNames,
+    changing_names: ChangingNames,
     record: Mutex<Record>,
-    variables: BTreeMap<String, String>,
-    path: PathBuf,
+    env_digests: BTreeMap<String, String>,
+    record_path: PathBuf,
 }
 
 impl Settings {
     /// Labels the targets of a new run with their shard, if a shard is wanted.
-    pub(crate) fn apply(&self, spec: &mut RunSpec) {
-        keep_whole(spec);
+    pub(crate) fn label_targets(&self, spec: &mut RunSpec) {
+        remove_shard_label(spec);
         let Some(shard) = self.shard else { return };
         // A suite may look at the seed when it makes its specs.
         spec.seed.get_or_insert(SEED);
@@ -58,19 +58,19 @@ impl Settings {
         let mut csv = Vec::new();
         if !self.durations.is_empty() {
             file::write(&mut csv, &self.durations).or_fail(ErrorKind::Environment)?;
-            write_file(&durations_in(directory), &csv)?;
+            write_file(&durations_path(directory), &csv)?;
         }
         let Some(shard) = self.shard else { return Ok(()) };
-        let mut whole = spec.clone();
-        keep_whole(&mut whole);
-        let targets = whole.targets.into_iter();
+        let mut unsharded = spec.clone();
+        remove_shard_label(&mut unsharded);
+        let targets = unsharded.targets.into_iter();
         let record = Record {
             format: FORMAT,
             run: directory.name(),
-            name: whole.name,
-            started: go_now(),
+            name: unsharded.name,
+            started: now_as_go_time(),
             shard,
-            pipeline: pipeline(),
+            pipeline: ci_pipeline_id(),
             durations: (!csv.is_empty()).then(|| hex::encode(Sha256::digest(&csv))),
             targets: targets
                 .map(|target| TargetRecord {
@@ -80,27 +80,27 @@ impl Settings {
                 })
                 .collect(),
         };
-        write(&record, &variables(spec), &directory.path().join(SHARD_JSON))
+        write_shard_record(&record, &env_digests(spec), &directory.path().join(SHARD_JSON))
     }
 }
 
 /// Removes the shard label, which a run has if its settings were copied from a shard.
-fn keep_whole(spec: &mut RunSpec) {
+fn remove_shard_label(spec: &mut RunSpec) {
     spec.targets.iter_mut().for_each(|target| drop(target.labels.remove(LABEL)));
 }
 
 /// The settings with the file of durations that a run started with.
-pub(crate) fn shared_durations(
+pub(crate) fn load_saved_durations(
     directory: &RunDirectory,
     notices: &Notices,
 ) -> Result<Settings, Error> {
-    let path = durations_in(directory);
+    let path = durations_path(directory);
     let durations =
         if path.exists() { read_durations(&path, notices)? } else { History::default() };
     Ok(Settings { shard: None, durations })
 }
 
-impl Job {
+impl ShardJob {
     /// Loads what narrows a run to its shard; `None` if the run is not a shard.
     pub(crate) fn load(
         spec: &RunSpec,
@@ -110,9 +110,16 @@ impl Job {
         if spec.targets.iter().all(|target| Shard::of(&target.labels).is_none()) {
             return Ok(None);
         }
-        let record = Mutex::new(Self::record(directory)?);
-        let (changing, path) = (ChangingNames::load(directory)?, directory.path().join(SHARD_JSON));
-        Ok(Some(Arc::new(Self { settings, changing, record, variables: variables(spec), path })))
+        let record = Mutex::new(Self::read_shard_record(directory)?);
+        let (changing_names, path) =
+            (ChangingNames::load(directory)?, directory.path().join(SHARD_JSON));
+        Ok(Some(Arc::new(Self {
+            settings,
+            changing_names,
+            record,
+            env_digests: env_digests(spec),
+            record_path: path,
+        })))
     }
 
     /// Checks that a run which is resumed as a shard is that shard.
@@ -121,57 +128,64 @@ impl Job {
         directory: &RunDirectory,
     ) -> Result<(), Error> {
         let Some(shard) = shard else { return Ok(()) };
-        match Self::record(directory) {
+        match Self::read_shard_record(directory) {
             Ok(record) if record.shard == shard => Ok(()),
             _ => Err(Error::input(format!("run {} is not shard {shard}", directory.name()))
                 .hint("a resumed run keeps its original settings, so omit --shard")),
         }
     }
 
-    fn record(directory: &RunDirectory) -> Result<Record, Error> {
+    fn read_shard_record(directory: &RunDirectory) -> Result<Record, Error> {
         let path = directory.path().join(SHARD_JSON);
-        let record = read(&path, SUMMARY as usize).or_fail(ErrorKind::Input);
+        let record = read(&path, MAX_SUMMARY_BYTES as usize).or_fail(ErrorKind::Input);
         let record = record.and_then(|bytes| Record::read(&bytes).or_fail(ErrorKind::Input));
         record.map_err(|error| error.within(format!("in {}", path.display())))
     }
 }
 
-impl Narrow for Job {
+impl Narrow for ShardJob {
     fn narrow(
         &self,
         target: TargetId,
         cluster_version: Option<String>,
-        whole: &Admission,
+        full_admission: &Admission,
     ) -> Result<Vec<u8>, String> {
         let mut record = self.record.lock().unwrap_or_else(PoisonError::into_inner);
-        let division =
-            self.settings.divide_with(&whole.catalog, &self.changing, record.shard.count());
+        let division = self.settings.divide_with_changing_names(
+            &full_admission.catalog,
+            &self.changing_names,
+            record.shard.count(),
+        );
         let admission =
-            division.admission(whole, record.shard).map_err(|error| error.to_string())?;
-        let own = record
+            division.admission(full_admission, record.shard).map_err(|error| error.to_string())?;
+        let target_record = record
             .targets
             .get_mut(target.0 as usize)
             .ok_or(format!("{SHARD_JSON} lacks the target"))?;
-        own.divided =
-            Some(Divided { suite: whole.catalog.suite_digest.clone(), cluster_version, division });
+        target_record.divided = Some(DivisionRecord {
+            suite: full_admission.catalog.suite_digest.clone(),
+            cluster_version,
+            division,
+        });
         // Before the ledger has the catalog: after that, nobody asks again.
-        write(&record, &self.variables, &self.path).map_err(|error| error.message().to_owned())?;
+        write_shard_record(&record, &self.env_digests, &self.record_path)
+            .map_err(|error| error.message().to_owned())?;
         Ok(admission)
     }
 }
 
-fn durations_in(directory: &RunDirectory) -> PathBuf {
+fn durations_path(directory: &RunDirectory) -> PathBuf {
     directory.hidden().join("durations.csv")
 }
 
 /// The SHA-256 of the variables of each target. Secrets and directories are left out: they differ between the tries of a
 /// job.
-pub(crate) fn variables(spec: &RunSpec) -> BTreeMap<String, String> {
+pub(crate) fn env_digests(spec: &RunSpec) -> BTreeMap<String, String> {
     let digests = spec.targets.iter().map(|target| {
         let mut suite = target.suite.clone();
         suite.replace_secrets(|_, _| String::new());
         let mut digest = Sha256::new();
-        for (name, value) in suite.env.iter().filter(|(name, _)| !is_for_worker(name)) {
+        for (name, value) in suite.env.iter().filter(|(name, _)| !is_worker_variable(name)) {
             let file = value.rsplit('/').next().filter(|_| value.starts_with('/'));
             digest.update(format!("{name}={}\0", file.unwrap_or(value)));
         }
@@ -181,27 +195,32 @@ pub(crate) fn variables(spec: &RunSpec) -> BTreeMap<String, String> {
 }
 
 /// How the run in a directory was started, as far as its files say. Damaged ones are reported elsewhere.
-pub(super) fn invocation(directory: &Path) -> Invocation {
+pub(super) fn read_invocation(directory: &Path) -> Invocation {
     #[derive(Deserialize)]
-    struct Stored {
+    struct ShardFile {
         variables: BTreeMap<String, String>,
     }
-    let json = read(&directory.join(SHARD_JSON), SUMMARY as usize).unwrap_or_default();
-    let of_shard = serde_json::from_slice(&json).ok().map(|Stored { variables }| variables);
-    let variables =
-        of_shard.or_else(|| Some(Request::load(&RunDirectory::at(directory)).ok()??.variables));
-    let command = read_record(&directory.join(COMMAND)).ok().map(|record| record.key);
+    let json = read(&directory.join(SHARD_JSON), MAX_SUMMARY_BYTES as usize).unwrap_or_default();
+    let from_shard = serde_json::from_slice(&json).ok().map(|ShardFile { variables }| variables);
+    let variables = from_shard
+        .or_else(|| Some(RunRequest::load(&RunDirectory::at(directory)).ok()??.variables));
+    let command =
+        read_command_record(&directory.join(COMMAND_JOB_FILE)).ok().map(|record| record.key);
     Invocation { command, variables: variables.unwrap_or_default() }
 }
 
-fn write(record: &Record, variables: &BTreeMap<String, String>, path: &Path) -> Result<(), Error> {
+fn write_shard_record(
+    record: &Record,
+    variables: &BTreeMap<String, String>,
+    path: &Path,
+) -> Result<(), Error> {
     #[derive(Serialize)]
-    struct Stored<'a> {
+    struct ShardFile<'a> {
         #[serde(flatten)]
         record: &'a Record,
         variables: &'a BTreeMap<String, String>,
     }
-    let json = serde_json::to_string_pretty(&Stored { record, variables })
+    let json = serde_json::to_string_pretty(&ShardFile { record, variables })
         .or_fail(ErrorKind::Environment)?;
-    write_whole(path, |out| Ok(writeln!(out, "{json}")?))
+    write_creating_dirs(path, |out| Ok(writeln!(out, "{json}")?))
 }

@@ -8,43 +8,46 @@ use std::time::Duration;
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::run::RunSpec;
 use multibeam_results::layout::RunDirectory;
-use multibeam_shards::{Shard, changing_places};
+use multibeam_shards::{Shard, changing_name_locations};
 
 use crate::setup::run_file::origin::Origin;
-use crate::setup::suites::discovery::catalogs;
+use crate::setup::suites::discovery::discover_catalogs;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::{MAX_TEXT, read, write_file};
 use crate::support::notice::Notices;
 
 /// So many digits in a word may be a time.
-const DIGITS_OF_A_TIME: usize = 6;
+const MIN_TIMESTAMP_DIGITS: usize = 6;
 
 /// The lines of the source with specs whose names change.
 #[derive(Debug, Default)]
 pub(crate) struct ChangingNames(pub(super) BTreeSet<String>);
 
 impl ChangingNames {
-    /// Discovers the suites of a shard once more, and compares them with `known`. Kubernetes' suite has fixed names.
+    /// Discovers the suites of a shard once more, and compares them with `first_catalogs`. Kubernetes' suite has fixed names.
     pub(crate) async fn find(
         spec: &RunSpec,
-        known: &[(Vec<usize>, Catalog)],
+        first_catalogs: &[(Vec<usize>, Catalog)],
         notices: &Notices,
     ) -> Result<Self, Error> {
         let is_shard = spec.targets.iter().any(|target| Shard::of(&target.labels).is_some());
-        let first = || known.iter().map(|(_, catalog)| catalog);
-        let own_suite = first().find(|catalog| catalog.required_tests.is_empty());
-        let Some(Catalog { seed, .. }) = own_suite.filter(|_| is_shard) else {
+        let first = || first_catalogs.iter().map(|(_, catalog)| catalog);
+        let custom_suite = first().find(|catalog| catalog.required_tests.is_empty());
+        let Some(Catalog { seed, .. }) = custom_suite.filter(|_| is_shard) else {
             return Ok(Self::default());
         };
-        if first().flat_map(|catalog| &catalog.specs).any(|spec| may_have_time(&spec.match_text()))
+        if first()
+            .flat_map(|catalog| &catalog.specs)
+            .any(|spec| may_contain_timestamp(&spec.match_text()))
         {
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
         // The first discovery has reported what concerns the run file.
-        let again = catalogs(spec, *seed, Origin::EarlierRun, notices).await?;
-        let places =
-            first().zip(&again).flat_map(|(first, (_, second))| changing_places(first, second));
-        Ok(Self(places.collect()))
+        let second_catalogs = discover_catalogs(spec, *seed, Origin::EarlierRun, notices).await?;
+        let locations = first()
+            .zip(&second_catalogs)
+            .flat_map(|(first, (_, second))| changing_name_locations(first, second));
+        Ok(Self(locations.collect()))
     }
 
     /// Saves the source lines in the directory of a new run.
@@ -53,12 +56,12 @@ impl ChangingNames {
             return Ok(());
         }
         let lines = Vec::from_iter(self.0.iter().map(String::as_str));
-        write_file(&file_in(directory), lines.join("\n").as_bytes())
+        write_file(&saved_path(directory), lines.join("\n").as_bytes())
     }
 
     /// Reads the source lines that were saved with a run.
     pub(super) fn load(directory: &RunDirectory) -> Result<Self, Error> {
-        let path = file_in(directory);
+        let path = saved_path(directory);
         if !path.exists() {
             return Ok(Self::default());
         }
@@ -67,10 +70,11 @@ impl ChangingNames {
     }
 }
 
-fn may_have_time(name: &str) -> bool {
-    name.split(' ').any(|word| word.bytes().filter(u8::is_ascii_digit).count() >= DIGITS_OF_A_TIME)
+fn may_contain_timestamp(name: &str) -> bool {
+    name.split(' ')
+        .any(|word| word.bytes().filter(u8::is_ascii_digit).count() >= MIN_TIMESTAMP_DIGITS)
 }
 
-fn file_in(directory: &RunDirectory) -> PathBuf {
+fn saved_path(directory: &RunDirectory) -> PathBuf {
     directory.hidden().join("changing-names.txt")
 }

@@ -9,7 +9,7 @@ use multibeam_history::{Durations, History, Labels};
 use multibeam_shards::{Division, Shard};
 
 use super::names::ChangingNames;
-use crate::results::history::history_of;
+use crate::results::history::build_history;
 use crate::support::error::{Error, ErrorKind};
 use crate::support::files::read;
 use crate::support::notice::Notices;
@@ -18,7 +18,7 @@ const SHARD_VARIABLE: &str = "MULTIBEAM_SHARD";
 const DURATIONS_VARIABLE: &str = "MULTIBEAM_DURATIONS";
 
 /// The largest file of durations.
-const MAX_DURATIONS: usize = 256 << 20;
+const MAX_DURATIONS_BYTES: usize = 256 << 20;
 
 /// How a run is divided. What is `None` comes from `MULTIBEAM_SHARD` and `MULTIBEAM_DURATIONS`.
 #[derive(Clone, Debug, Default)]
@@ -42,7 +42,7 @@ impl Sharding {
     /// The part to run, if one is named. [`Self::read`] refuses a variable that is wrong.
     #[must_use]
     pub fn shard(&self) -> Option<Shard> {
-        self.shard.or_else(|| variable(SHARD_VARIABLE)?.to_str()?.parse().ok())
+        self.shard.or_else(|| non_empty_env(SHARD_VARIABLE)?.to_str()?.parse().ok())
     }
 
     /// Reads the variables and the file.
@@ -50,7 +50,7 @@ impl Sharding {
     /// # Errors
     /// When one of them is wrong. A job that went on without the file would get another division than the others.
     pub fn read(&self, notices: &Notices) -> Result<Settings, Error> {
-        let shard = match (self.shard, variable(SHARD_VARIABLE)) {
+        let shard = match (self.shard, non_empty_env(SHARD_VARIABLE)) {
             (None, Some(text)) => {
                 let shard = text.to_string_lossy().parse::<Shard>();
                 Some(shard.map_err(|error| Error::input(SHARD_VARIABLE).caused_by(error))?)
@@ -58,13 +58,13 @@ impl Sharding {
             (shard, _) => shard,
         };
         let file =
-            self.durations.clone().or_else(|| variable(DURATIONS_VARIABLE).map(PathBuf::from));
+            self.durations.clone().or_else(|| non_empty_env(DURATIONS_VARIABLE).map(PathBuf::from));
         let durations = file.map(|file| read_durations(&file, notices)).transpose()?;
         Ok(Settings { shard, durations: durations.unwrap_or_default() })
     }
 
     /// Reads only the file. The variables of a job are not meant for its rerun.
-    pub(crate) fn without_variables(&self, notices: &Notices) -> Result<Settings, Error> {
+    pub(crate) fn read_ignoring_env(&self, notices: &Notices) -> Result<Settings, Error> {
         let durations =
             self.durations.as_ref().map(|file| read_durations(file, notices)).transpose()?;
         Ok(Settings { shard: self.shard, durations: durations.unwrap_or_default() })
@@ -75,25 +75,27 @@ impl Settings {
     /// Divides the selected specs of a suite. This uses nothing of this machine, and not its history.
     #[must_use]
     pub fn divide(&self, catalog: &Catalog, count: u32) -> Division {
-        self.divide_with(catalog, &ChangingNames::default(), count)
+        self.divide_with_changing_names(catalog, &ChangingNames::default(), count)
     }
 
-    pub(super) fn divide_with(
+    pub(super) fn divide_with_changing_names(
         &self,
         catalog: &Catalog,
-        changing: &ChangingNames,
+        changing_names: &ChangingNames,
         count: u32,
     ) -> Division {
         let durations = Durations::of(&self.durations, &Labels::new());
-        Division::with_changing_names(catalog, &changing.0, count, |spec| durations.expect(spec))
+        Division::with_changing_names(catalog, &changing_names.0, count, |spec| {
+            durations.expected_duration(spec)
+        })
     }
 
     /// The catalog in which only the specs of this job are selected.
     #[must_use]
-    pub fn narrow(&self, whole: Catalog) -> Catalog {
+    pub fn narrow(&self, full_catalog: Catalog) -> Catalog {
         match self.shard {
-            Some(shard) => self.divide(&whole, shard.count()).catalog(&whole, shard),
-            None => whole,
+            Some(shard) => self.divide(&full_catalog, shard.count()).catalog(&full_catalog, shard),
+            None => full_catalog,
         }
     }
 
@@ -107,14 +109,14 @@ impl Settings {
     }
 }
 
-fn variable(name: &str) -> Option<OsString> {
+fn non_empty_env(name: &str) -> Option<OsString> {
     std::env::var_os(name).filter(|value| !value.is_empty())
 }
 
 /// Reads a file of durations. An empty file has none, as in the first night.
 pub(super) fn read_durations(path: &Path, notices: &Notices) -> Result<History, Error> {
     let name = path.display();
-    let bytes = read(path, MAX_DURATIONS).map_err(|error| {
+    let bytes = read(path, MAX_DURATIONS_BYTES).map_err(|error| {
         Error::input(format!("cannot read the durations in {name}"))
             .caused_by(error)
             .hint("until `multibeam merge --durations` has written the file, use an empty file")
@@ -122,12 +124,12 @@ pub(super) fn read_durations(path: &Path, notices: &Notices) -> Result<History, 
     if bytes.trim_ascii().is_empty() {
         return Ok(History::default());
     }
-    let learned = file::read(&bytes[..], &Origin::default()).map_err(|error| {
+    let parsed = file::read(&bytes[..], &Origin::default()).map_err(|error| {
         Error::from_source(ErrorKind::Input, error).within(format!("in {name}"))
     })?;
-    if let Some(first) = learned.problems.told.first() {
-        let lines = multibeam_text::count(learned.problems.count, "line");
-        notices.warn(format_args!("{name}: {lines} cannot be used; the first is {first}"));
+    if let Some(first_problem) = parsed.problems.told.first() {
+        let lines = multibeam_text::count(parsed.problems.count, "line");
+        notices.warn(format_args!("{name}: {lines} cannot be used; the first is {first_problem}"));
     }
-    Ok(history_of(&learned.lessons))
+    Ok(build_history(&parsed.lessons))
 }

@@ -6,160 +6,189 @@ use std::path::{Path, PathBuf};
 
 use multibeam_ginkgo::render::{Dialect, ReportSource, console};
 use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
-use multibeam_reader::checksums::{CHECKSUMS, COMMAND};
-use multibeam_results::context::SHARD_FOLDER;
+use multibeam_reader::checksums::{CHECKSUMS_FILE, COMMAND_JOB_FILE};
+use multibeam_results::context::SHARD_DIRECTORY_PREFIX;
 use multibeam_results::expected::EXPECTED_JSON;
 use multibeam_results::layout::{
     LOG, MATRIX_JUNIT, PAGE, REQUIRED_TESTS, RUN_JSON, TARGET_FILES, TIMELINE, is_plain_name,
 };
-use multibeam_results::problem::{Kind, Problem};
+use multibeam_results::problem::{Problem, ProblemKind};
 use multibeam_results::triage::{TRIAGE_JSON, Triage};
-use multibeam_shards::merge::{Entry, Job, Joined, Report, Target, join};
+use multibeam_shards::merge::{Entry, Job, JoinedReport, Report, Target, join};
 use multibeam_shards::{MERGED_JSON, SHARD_JSON};
 
-use super::find::without;
-use crate::addons::snapshot::SNAPSHOTS;
+use super::find::strip_directory;
+use crate::addons::snapshot::SNAPSHOTS_DIR;
 use crate::addons::triage;
 use crate::results::runs::report_file::{ReportFile, write_reports};
 use crate::support::error::Error;
-use crate::support::files::{unwritten, write_beside};
+use crate::support::files::{write_atomically, write_error};
 
 /// The durations of a merged run's specs.
-pub(super) const DURATIONS: &str = "durations.csv";
+pub(super) const DURATIONS_CSV: &str = "durations.csv";
 
 /// Where the other files of the jobs go. No target has such a name.
-const JOBS: &str = "_shards";
+const JOBS_DIR: &str = "_shards";
 
 /// The merged report of a target, read from the reports of its parts.
-struct Source<'a> {
+struct MergedReport<'a> {
     suite: &'a SuiteHeader,
     entries: &'a [Entry],
     summaries: Vec<SpecSummary>,
     files: &'a [Result<ReportFile, Error>],
 }
 
-/// Merges a target into the directory of a run. `directories` are those of the jobs.
-pub(super) fn target(
+/// Merges a target into the directory of a run. `job_dirs` are those of the jobs.
+pub(super) fn write_merged_target(
     target: &Target<'_>,
-    directories: &[PathBuf],
-    run: &Path,
-) -> Result<Joined, Error> {
+    job_dirs: &[PathBuf],
+    run_dir: &Path,
+) -> Result<JoinedReport, Error> {
     let files = Vec::from_iter(target.parts.iter().map(|part| {
-        let from = &directories[part.job];
+        let from = &job_dirs[part.job];
         ReportFile::of(from, part.target().ok_or_else(|| Error::input(""))?)
     }));
     let reports = files.iter().zip(&target.parts).map(|(file, part)| {
         let file =
-            file.as_ref().map_err(|error| without(&directories[part.job], error.message()))?;
-        let specs = (0..file.len()).map(|at| file.summary(at).clone()).collect();
+            file.as_ref().map_err(|error| strip_directory(&job_dirs[part.job], error.message()))?;
+        let specs = (0..file.len()).map(|index| file.summary(index).clone()).collect();
         Ok(Report { suite: file.suite.clone(), specs })
     });
     let joined = join(target, &Vec::from_iter(reports));
-    let to = run.join(&target.dir);
-    let first = joined.used.first().and_then(|at| files[*at].as_ref().ok());
-    if let Some((suite, first)) = joined.suite.as_ref().zip(first) {
+    let target_dir = run_dir.join(&target.dir);
+    let first_report = joined.used.first().and_then(|index| files[*index].as_ref().ok());
+    if let Some((suite, first_report)) = joined.suite.as_ref().zip(first_report) {
         let source =
-            Source { suite, entries: &joined.entries, summaries: Vec::new(), files: &files };
-        source.write(first.dialect, &to).map_err(|error| unwritten(&to, error))?;
+            MergedReport { suite, entries: &joined.entries, summaries: Vec::new(), files: &files };
+        source
+            .write(first_report.dialect, &target_dir)
+            .map_err(|error| write_error(&target_dir, error))?;
     }
-    for part in joined.used.iter().map(|at| &target.parts[*at]) {
-        let Some(own) = part.target() else { continue };
-        let from = directories[part.job].join(&own.dir);
-        let others = part
-            .shard
-            .map_or(to.clone(), |shard| to.join(format!("{SHARD_FOLDER}{}", shard.number())));
-        copy(&from, &to, &|name| name == REQUIRED_TESTS)
-            .and_then(|()| copy(&from, &others, &|name| !TARGET_FILES.contains(&name)))
-            .map_err(|error| unwritten(&others, error))?;
+    for part in joined.used.iter().map(|index| &target.parts[*index]) {
+        let Some(job_target) = part.target() else { continue };
+        let from = job_dirs[part.job].join(&job_target.dir);
+        let extras_dir = part.shard.map_or(target_dir.clone(), |shard| {
+            target_dir.join(format!("{SHARD_DIRECTORY_PREFIX}{}", shard.number()))
+        });
+        copy_tree(&from, &target_dir, &|name| name == REQUIRED_TESTS)
+            .and_then(|()| copy_tree(&from, &extras_dir, &|name| !TARGET_FILES.contains(&name)))
+            .map_err(|error| write_error(&extras_dir, error))?;
     }
     Ok(joined)
 }
 
 /// Copies what a job has beside its targets and the files that are merged.
-pub(super) fn other_files(job: &Job, from: &Path, run: &Path) -> Result<(), Error> {
+pub(super) fn copy_unmerged_files(job: &Job, from: &Path, run_dir: &Path) -> Result<(), Error> {
     let Ok(summary) = &job.summary else { return Ok(()) };
     if !is_plain_name(&summary.run) {
         return Ok(());
     }
-    let merged =
-        [RUN_JSON, TIMELINE, PAGE, MATRIX_JUNIT, SHARD_JSON, MERGED_JSON, DURATIONS, SNAPSHOTS];
-    let is_other = |name: &str| {
-        !merged.contains(&name)
-            && ![CHECKSUMS, COMMAND, EXPECTED_JSON, TRIAGE_JSON].contains(&name)
+    let merged_files = [
+        RUN_JSON,
+        TIMELINE,
+        PAGE,
+        MATRIX_JUNIT,
+        SHARD_JSON,
+        MERGED_JSON,
+        DURATIONS_CSV,
+        SNAPSHOTS_DIR,
+    ];
+    let is_unmerged = |name: &str| {
+        !merged_files.contains(&name)
+            && ![CHECKSUMS_FILE, COMMAND_JOB_FILE, EXPECTED_JSON, TRIAGE_JSON].contains(&name)
             && summary.targets.iter().all(|target| target.dir != name)
     };
-    let to = run.join(JOBS).join(&summary.run);
-    copy(from, &to, &is_other).map_err(|error| unwritten(&to, error))
+    let to = run_dir.join(JOBS_DIR).join(&summary.run);
+    copy_tree(from, &to, &is_unmerged).map_err(|error| write_error(&to, error))
 }
 
 /// Adds what the specs of a part have shown when they ran again, with the names and paths of the merged run.
-pub(super) fn add_findings(
+pub(super) fn merge_part_triage(
     merged: &mut Triage,
     target: &Target<'_>,
     part: usize,
-    directories: &[PathBuf],
+    job_dirs: &[PathBuf],
 ) -> Result<(), Error> {
     let part = &target.parts[part];
-    let Triage { mut alone, mut problems, notes, test_main_unchecked, skips_unchecked, .. } =
-        triage::read(&directories[part.job])?;
-    let is_own = |name: &str| part.target().is_some_and(|own| own.name == name);
+    let Triage {
+        alone: mut retry_tallies,
+        mut problems,
+        notes,
+        test_main_unchecked,
+        skips_unchecked,
+        ..
+    } = triage::read_triage(&job_dirs[part.job])?;
+    let is_this_target =
+        |name: &str| part.target().is_some_and(|job_target| job_target.name == name);
     // A job looks behind its failures only if it has the notes itself.
-    let has_not_looked =
-        notes.is_none() && part.target().is_some_and(|own| !own.failures.is_empty());
-    if has_not_looked || test_main_unchecked.iter().any(|name| is_own(name)) {
+    let is_unchecked =
+        notes.is_none() && part.target().is_some_and(|job_target| !job_target.failures.is_empty());
+    if is_unchecked || test_main_unchecked.iter().any(|name| is_this_target(name)) {
         merged.test_main_unchecked.insert(target.name.clone());
     }
     problems.retain(|problem| {
-        problem.kind == Kind::Unexamined
-            || matches!(problem.kind, Kind::Masked | Kind::MaskedByStop | Kind::Inseparable)
-                && is_own(&problem.target)
+        problem.kind == ProblemKind::Unexamined
+            || matches!(
+                problem.kind,
+                ProblemKind::Masked | ProblemKind::MaskedByStop | ProblemKind::Inseparable
+            ) && is_this_target(&problem.target)
     });
     merged.problems.extend(problems.into_iter().map(|problem| Problem {
         target: target.name.clone(),
         subject: format!("{} ({part})", problem.subject),
         ..problem
     }));
-    for mut skips in skips_unchecked.into_iter().filter(|skips| is_own(&skips.target)) {
+    for mut skips in skips_unchecked.into_iter().filter(|skips| is_this_target(&skips.target)) {
         skips.target.clone_from(&target.name);
-        let mut known = merged.skips_unchecked.iter_mut();
-        match known.find(|of| of.target == skips.target && of.cluster == skips.cluster) {
-            Some(known) => known.specs += skips.specs,
+        let mut existing = merged.skips_unchecked.iter_mut();
+        match existing.find(|entry| entry.target == skips.target && entry.cluster == skips.cluster)
+        {
+            Some(existing) => existing.specs += skips.specs,
             None => merged.skips_unchecked.push(skips),
         }
     }
-    alone.retain(|tally| is_own(&tally.target));
-    for tally in &mut alone {
+    retry_tallies.retain(|tally| is_this_target(&tally.target));
+    for tally in &mut retry_tallies {
         tally.target.clone_from(&target.name);
         for failure in &mut tally.failures {
-            failure.dir = format!("{JOBS}/{}/{}", part.run, failure.dir);
+            failure.dir = format!("{JOBS_DIR}/{}/{}", part.run, failure.dir);
         }
     }
-    merged.alone.extend(alone);
+    merged.alone.extend(retry_tallies);
     Ok(())
 }
 
 /// Copies the snapshot of a job's cluster, if there is one, and gives it the cluster's new name.
-pub(super) fn snapshot(job: &Path, name: &str, run: &Path, new: &str) -> Result<(), Error> {
-    let folder = job.join(SNAPSHOTS);
-    let (from, to) = (folder.join(name), run.join(SNAPSHOTS).join(new));
-    let is_no_link = |path: &Path| path.symlink_metadata().is_ok_and(|meta| meta.is_dir());
-    if is_plain_name(name) && is_plain_name(new) && is_no_link(&folder) && is_no_link(&from) {
-        copy(&from, &to, &|_| true).map_err(|error| unwritten(&to, error))
+pub(super) fn copy_snapshot(
+    job_dir: &Path,
+    name: &str,
+    run_dir: &Path,
+    new_name: &str,
+) -> Result<(), Error> {
+    let snapshots_dir = job_dir.join(SNAPSHOTS_DIR);
+    let (from, to) = (snapshots_dir.join(name), run_dir.join(SNAPSHOTS_DIR).join(new_name));
+    let is_real_dir = |path: &Path| path.symlink_metadata().is_ok_and(|meta| meta.is_dir());
+    if is_plain_name(name)
+        && is_plain_name(new_name)
+        && is_real_dir(&snapshots_dir)
+        && is_real_dir(&from)
+    {
+        copy_tree(&from, &to, &|_| true).map_err(|error| write_error(&to, error))
     } else {
         Ok(())
     }
 }
 
 /// Copies the wanted entries of a directory, with all below them. Hidden files and links are left out.
-fn copy(from: &Path, to: &Path, is_wanted: &dyn Fn(&str) -> bool) -> io::Result<()> {
+fn copy_tree(from: &Path, to: &Path, include: &dyn Fn(&str) -> bool) -> io::Result<()> {
     for entry in fs::read_dir(from)? {
         let entry = entry?;
         let (name, kind) = (entry.file_name(), entry.file_type()?);
-        if name.as_encoded_bytes().starts_with(b".") || !is_wanted(&name.to_string_lossy()) {
+        if name.as_encoded_bytes().starts_with(b".") || !include(&name.to_string_lossy()) {
             continue;
         }
         if kind.is_dir() {
-            copy(&entry.path(), &to.join(name), &|_| true)?;
+            copy_tree(&entry.path(), &to.join(name), &|_| true)?;
         } else if kind.is_file() {
             fs::create_dir_all(to)?;
             io::copy(&mut fs::File::open(entry.path())?, &mut fs::File::create(to.join(name))?)?;
@@ -168,18 +197,18 @@ fn copy(from: &Path, to: &Path, is_wanted: &dyn Fn(&str) -> bool) -> io::Result<
     Ok(())
 }
 
-impl Source<'_> {
+impl MergedReport<'_> {
     fn write(mut self, dialect: Dialect, to: &Path) -> io::Result<()> {
-        for (at, entry) in self.entries.iter().enumerate() {
+        for (index, entry) in self.entries.iter().enumerate() {
             let summary = match entry.substitute {
-                Some(_) => SpecSummary::parse(&self.load(at)?).map_err(io::Error::other)?,
+                Some(_) => SpecSummary::parse(&self.load(index)?).map_err(io::Error::other)?,
                 None => self.file(entry)?.summary(entry.position).clone(),
             };
             self.summaries.push(summary);
         }
         fs::create_dir_all(to)?;
         write_reports(&self, dialect, to)?;
-        write_beside(&to.join(LOG), |out| {
+        write_atomically(&to.join(LOG), |out| {
             console::write(&self, dialect, out).map_err(io::Error::other)
         })
     }
@@ -189,7 +218,7 @@ impl Source<'_> {
     }
 }
 
-impl ReportSource for Source<'_> {
+impl ReportSource for MergedReport<'_> {
     type Error = io::Error;
 
     fn suite(&self) -> &SuiteHeader {

@@ -4,48 +4,48 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_ginkgo::catalog::KUBERNETES_SUITE;
-use multibeam_ginkgo::compat::{Fate, is_own_reason};
+use multibeam_ginkgo::compat::{SpecDisposition, is_multibeam_reason};
 use multibeam_grid::{Note, Notes};
 use multibeam_model::compat::Round;
 use multibeam_model::known::KnownFailures;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::run::{RunSpec, TargetSpec};
-use multibeam_model::spec_id::{SpecList, Writer};
+use multibeam_model::spec_id::{NameSource, SpecList};
 use multibeam_model::spec_text::squeeze;
 use multibeam_reader::RunResults;
 use multibeam_reader::plugins::records;
-use multibeam_results::problem::{Kind, Problem};
-use multibeam_results::triage::{Noted, NotedSpec, Triage};
+use multibeam_results::problem::{Problem, ProblemKind};
+use multibeam_results::triage::{KnownFailureComparison, KnownFailureSpec, Triage};
 use multibeam_results::{RunJson, TargetJson};
-use multibeam_text::{clean, count};
+use multibeam_text::{count, sanitize_line};
 use serde::{Deserialize, Serialize};
 
 use super::repeat;
-use super::reported::Reported;
+use super::target_report::TargetSpecReport;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::notice::Notices;
 
 /// How many specs a message names.
-const MAX_NAMED: usize = 5;
+const MAX_SPECS_IN_MESSAGE: usize = 5;
 
 /// What the results of a run are compared with.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Criteria {
+pub(crate) struct TriageCriteria {
     /// The text of the user's notes.
     pub(crate) notes: Option<String>,
-    pub(crate) rerun: Option<Expected>,
+    pub(crate) rerun: Option<RerunExpectations>,
 }
 
 /// What a run of earlier failures has to show.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Expected {
+pub(crate) struct RerunExpectations {
     /// The specs of each target.
     pub(crate) specs: BTreeMap<String, BTreeSet<String>>,
     /// What was known to be wrong before it began.
     pub(crate) problems: Vec<Problem>,
 }
 
-impl Criteria {
+impl TriageCriteria {
     /// Whether the verdict alone decides.
     pub(crate) fn is_empty(&self) -> bool {
         self.notes.is_none() && self.rerun.is_none()
@@ -56,51 +56,57 @@ impl Criteria {
         let Some(notes) = &self.notes else { return Ok(KnownFailures::default()) };
         let notes = Notes::read(notes, i64::MAX).or_fail(ErrorKind::Input)?;
         let names = |target: &TargetSpec| {
-            let name = Round::read(spec.mode.as_ref(), &target.name).target;
-            let own = notes.known(&SpecList::default(), name, &target.labels);
-            own.into_iter().map(|(note, _)| note.source().1.to_owned()).collect()
+            let name = Round::parse(spec.mode.as_ref(), &target.name).target;
+            let target_notes =
+                notes.match_known_failures(&SpecList::default(), name, &target.labels);
+            target_notes.into_iter().map(|(note, _)| note.line_and_text().1.to_owned()).collect()
         };
         Ok(KnownFailures { by_target: spec.targets.iter().map(names).collect() })
     }
 }
 
 /// Whether a run has asked to be certified. This does not hold for a merged run of several kinds of jobs.
-pub(crate) fn is_certified(run: &RunJson) -> bool {
+pub(crate) fn requests_certification(run: &RunJson) -> bool {
     run.asks_for_certificate() && run.targets.iter().any(|target| target.suite.is_some())
 }
 
 /// Finds all that needs no further run of a spec.
-pub(crate) fn examine(
-    found: &RunResults,
-    criteria: &Criteria,
+pub(crate) fn triage_results(
+    results: &RunResults,
+    criteria: &TriageCriteria,
     notices: &Notices,
 ) -> Result<Triage, Error> {
-    let mut triage = Triage { repeated: repeat::rates(found)?, ..Triage::default() };
+    let mut triage = Triage { repeated: repeat::failure_rates(results)?, ..Triage::default() };
     if let Some(expected) =
-        criteria.rerun.as_ref().filter(|_| found.summary.verdict <= Some(Verdict::Failed))
+        criteria.rerun.as_ref().filter(|_| results.summary.verdict <= Some(Verdict::Failed))
     {
-        triage.problems = not_shown(found, expected, notices)?;
+        triage.problems = check_rerun(results, expected, notices)?;
     }
     if let Some(notes) = &criteria.notes {
         // Their dates were checked when the run began.
         let notes = Notes::read(notes, i64::MAX).or_fail(ErrorKind::Input)?;
-        let noted = compare(found, &notes, &mut triage.problems)?;
-        for NotedSpec { line, spec, .. } in &noted.unmatched {
+        let comparison = compare_with_notes(results, &notes, &mut triage.problems)?;
+        for KnownFailureSpec { line, spec, .. } in &comparison.unmatched {
             notices.warn(format_args!(
                 "line {line} of the known failures matches no spec: {}",
-                clean(spec)
+                sanitize_line(spec)
             ));
         }
-        triage.notes = Some(noted);
+        triage.notes = Some(comparison);
     }
     let has_notes = criteria.notes.is_some();
-    triage.test_main_unchecked =
-        own_suites(found, |target| may_hide_test_main(&found.summary, target, has_notes))?;
+    triage.test_main_unchecked = custom_suite_targets(results, |target| {
+        may_mask_test_main_failure(&results.summary, target, has_notes)
+    })?;
     Ok(triage)
 }
 
 /// Whether a job may pass although the exit status of one of a target's processes says nothing about its `TestMain`.
-pub(crate) fn may_hide_test_main(run: &RunJson, target: &TargetJson, has_notes: bool) -> bool {
+pub(crate) fn may_mask_test_main_failure(
+    run: &RunJson,
+    target: &TargetJson,
+    has_notes: bool,
+) -> bool {
     let may_pass =
         run.verdict == Some(Verdict::Passed) || has_notes && run.verdict == Some(Verdict::Failed);
     let is_undisturbed =
@@ -109,135 +115,159 @@ pub(crate) fn may_hide_test_main(run: &RunJson, target: &TargetJson, has_notes: 
 }
 
 /// The names of the wanted targets, except those with Kubernetes' suite. Its `TestMain` checks nothing.
-pub(crate) fn own_suites(
-    found: &RunResults,
-    is_wanted: impl Fn(&TargetJson) -> bool,
+pub(crate) fn custom_suite_targets(
+    results: &RunResults,
+    include: impl Fn(&TargetJson) -> bool,
 ) -> Result<BTreeSet<String>, Error> {
     let mut names = BTreeSet::new();
     for target in
-        found.summary.targets.iter().filter(|target| target.suite.is_some() && is_wanted(target))
+        results.summary.targets.iter().filter(|target| target.suite.is_some() && include(target))
     {
-        if Reported::read(found, target)?.suite.suite_description != KUBERNETES_SUITE {
-            names.insert(found.summary.round(target).target.to_owned());
+        if TargetSpecReport::read(results, target)?.suite.suite_description != KUBERNETES_SUITE {
+            names.insert(results.summary.round(target).target.to_owned());
         }
     }
     Ok(names)
 }
 
-fn compare(found: &RunResults, notes: &Notes, problems: &mut Vec<Problem>) -> Result<Noted, Error> {
-    let mut known = BTreeMap::new();
+fn compare_with_notes(
+    results: &RunResults,
+    notes: &Notes,
+    problems: &mut Vec<Problem>,
+) -> Result<KnownFailureComparison, Error> {
+    let mut known_failures = BTreeMap::new();
     let mut passing = BTreeMap::new();
     let mut unmatched = BTreeMap::new();
-    let mut matched = BTreeSet::new();
-    let mut needed = BTreeSet::new();
-    for target in &found.summary.targets {
-        let round = found.summary.round(target);
-        let reported = Reported::read(found, target)?;
-        let noted = |note: &Note, spec: &str| NotedSpec {
+    let mut matched_lines = BTreeSet::new();
+    let mut still_failing_lines = BTreeSet::new();
+    for target in &results.summary.targets {
+        let round = results.summary.round(target);
+        let report = TargetSpecReport::read(results, target)?;
+        let noted_spec = |note: &Note, spec: &str| KnownFailureSpec {
             target: round.target.to_owned(),
             spec: spec.to_owned(),
-            line: note.source().0,
+            line: note.line_and_text().0,
             reason: note.reason.clone(),
         };
-        let mut covered = BTreeSet::new();
-        for (note, specs) in notes.known(&reported.list(), round.target, &target.labels) {
-            let (line, text) = note.source();
-            if specs.is_empty() && !reported.specs.is_empty() {
-                unmatched.insert(line, NotedSpec { target: String::new(), ..noted(note, text) });
+        let mut noted_indexes = BTreeSet::new();
+        for (note, specs) in
+            notes.match_known_failures(&report.spec_list(), round.target, &target.labels)
+        {
+            let (line, text) = note.line_and_text();
+            if specs.is_empty() && !report.specs.is_empty() {
+                unmatched.insert(
+                    line,
+                    KnownFailureSpec { target: String::new(), ..noted_spec(note, text) },
+                );
             }
-            for at in specs {
-                let spec = &reported.specs[at];
-                let is_first = covered.insert(at);
-                matched.insert(line);
-                if spec.fate.is_failure() || spec.report.is_flaked() {
-                    needed.insert(line);
-                } else if spec.fate == Fate::Passed {
-                    passing.entry(line).or_insert_with(|| noted(note, spec.id.text()));
+            for index in specs {
+                let spec = &report.specs[index];
+                let is_first_note = noted_indexes.insert(index);
+                matched_lines.insert(line);
+                if spec.outcome.is_failure() || spec.report.is_flaked() {
+                    still_failing_lines.insert(line);
+                } else if spec.outcome == SpecDisposition::Passed {
+                    passing.entry(line).or_insert_with(|| noted_spec(note, spec.id.text()));
                 }
-                if spec.fate.is_failure() && is_first {
-                    known
-                        .insert((line, round.target, spec.id.clone()), noted(note, spec.id.text()));
+                if spec.outcome.is_failure() && is_first_note {
+                    known_failures.insert(
+                        (line, round.target, spec.id.clone()),
+                        noted_spec(note, spec.id.text()),
+                    );
                 }
             }
         }
-        let more = beyond_notes(found, target, &reported, &covered)?;
+        let unexcused = unexcused_problems(results, target, &report, &noted_indexes)?;
         problems.extend(
-            more.into_iter().map(|(kind, subject)| Problem::in_round(kind, round).about(subject)),
+            unexcused
+                .into_iter()
+                .map(|(kind, subject)| Problem::in_round(kind, round).with_subject(subject)),
         );
     }
-    Ok(Noted {
-        known: known.into_values().collect(),
-        passing: passing.into_values().filter(|note| !needed.contains(&note.line)).collect(),
-        unmatched: unmatched.into_values().filter(|note| !matched.contains(&note.line)).collect(),
-        ..Noted::default()
+    Ok(KnownFailureComparison {
+        known: known_failures.into_values().collect(),
+        passing: passing
+            .into_values()
+            .filter(|note| !still_failing_lines.contains(&note.line))
+            .collect(),
+        unmatched: unmatched
+            .into_values()
+            .filter(|note| !matched_lines.contains(&note.line))
+            .collect(),
+        ..KnownFailureComparison::default()
     })
 }
 
-/// What went wrong in a target, and is more than the failure of a spec that is `covered`.
-fn beyond_notes(
-    found: &RunResults,
+/// What went wrong in a target, and is more than the failure of a spec that is `noted_indexes`.
+fn unexcused_problems(
+    results: &RunResults,
     target: &TargetJson,
-    reported: &Reported<'_>,
-    covered: &BTreeSet<usize>,
-) -> Result<Vec<(Kind, String)>, Error> {
-    let plugins = records(&found.directory.join(&target.dir))?.into_iter();
+    report: &TargetSpecReport<'_>,
+    noted_indexes: &BTreeSet<usize>,
+) -> Result<Vec<(ProblemKind, String)>, Error> {
+    let plugins = records(&results.directory.join(&target.dir))?.into_iter();
     let plugins = plugins.filter(|plugin| plugin.verdict != Some(Verdict::Passed));
-    let mut problems: Vec<_> = plugins.map(|plugin| (Kind::Plugin, plugin.name)).collect();
+    let mut problems: Vec<_> = plugins.map(|plugin| (ProblemKind::Plugin, plugin.name)).collect();
     if target.verdict != Some(Verdict::Failed) {
         return Ok(problems);
     }
-    for (at, spec) in reported.specs.iter().enumerate() {
-        let kind = match spec.fate {
-            Fate::Crashed => Kind::Crash,
-            Fate::CutShort => Kind::CutShort,
-            Fate::Failed if !covered.contains(&at) => Kind::Failure,
-            Fate::HeldBack if !covered.contains(&at) => Kind::HeldBack,
+    for (index, spec) in report.specs.iter().enumerate() {
+        let kind = match spec.outcome {
+            SpecDisposition::Crashed => ProblemKind::Crash,
+            SpecDisposition::CutShort => ProblemKind::CutShort,
+            SpecDisposition::Failed if !noted_indexes.contains(&index) => ProblemKind::Failure,
+            SpecDisposition::HeldBack if !noted_indexes.contains(&index) => ProblemKind::HeldBack,
             _ => continue,
         };
         problems.push((kind, squeeze(spec.id.text())));
     }
     // After its timeout or an interrupt, a suite skips the remaining specs as if they were not selected.
-    let reached = reported
+    let reached_specs = report
         .specs
         .iter()
-        .filter(|spec| spec.fate != Fate::Unselected || spec.report.num_attempts > 0);
-    if reached.count() < target.specs.as_ref().map_or(0, |specs| specs.selected as usize) {
-        problems.push((Kind::NoResult, String::new()));
+        .filter(|spec| spec.outcome != SpecDisposition::Unselected || spec.report.num_attempts > 0);
+    if reached_specs.count() < target.specs.as_ref().map_or(0, |specs| specs.selected as usize) {
+        problems.push((ProblemKind::NoResult, String::new()));
     }
     // The summary has what Multibeam's own reasons say.
-    let reasons =
-        reported.suite.special_suite_failure_reasons.iter().filter(|why| !is_own_reason(why));
-    problems.extend(reasons.map(|why| (Kind::Suite, why.clone())));
+    let reasons = report
+        .suite
+        .special_suite_failure_reasons
+        .iter()
+        .filter(|reason| !is_multibeam_reason(reason));
+    problems.extend(reasons.map(|reason| (ProblemKind::Suite, reason.clone())));
     Ok(problems)
 }
 
 /// Checks that a rerun has each of its specs. The suites of pods and services are not known before.
-fn not_shown(
-    found: &RunResults,
-    expected: &Expected,
+fn check_rerun(
+    results: &RunResults,
+    expected: &RerunExpectations,
     notices: &Notices,
 ) -> Result<Vec<Problem>, Error> {
     let mut problems = expected.problems.clone();
     let mut skipped = BTreeSet::new();
     let mut has_result = false;
-    for target in &found.summary.targets {
-        let round = found.summary.round(target);
-        let reported = Reported::read(found, target)?;
-        let list = reported.list();
+    for target in &results.summary.targets {
+        let round = results.summary.round(target);
+        let report = TargetSpecReport::read(results, target)?;
+        let list = report.spec_list();
         for name in expected.specs.get(round.target).into_iter().flatten() {
             let specs: Vec<_> = list
-                .resolve(name, Writer::Tool)
+                .resolve(name, NameSource::Tool)
                 .into_iter()
-                .map(|at| &reported.specs[at])
+                .map(|index| &report.specs[index])
                 .collect();
-            if specs.iter().any(|spec| spec.fate == Fate::Passed || spec.fate.is_failure()) {
-                has_result = true;
-            } else if specs
+            if specs
                 .iter()
-                .all(|spec| spec.fate == Fate::Unselected && spec.report.num_attempts == 0)
+                .any(|spec| spec.outcome == SpecDisposition::Passed || spec.outcome.is_failure())
             {
-                problems.push(Problem::in_round(Kind::Missing, round).about(name));
-            } else if specs.iter().all(|spec| spec.fate != Fate::HeldBack) {
+                has_result = true;
+            } else if specs.iter().all(|spec| {
+                spec.outcome == SpecDisposition::Unselected && spec.report.num_attempts == 0
+            }) {
+                problems.push(Problem::in_round(ProblemKind::Missing, round).with_subject(name));
+            } else if specs.iter().all(|spec| spec.outcome != SpecDisposition::HeldBack) {
                 skipped.insert(name.as_str());
             }
         }
@@ -245,17 +275,20 @@ fn not_shown(
     if !skipped.is_empty() {
         notices.warn(format_args!(
             "this run has skipped {}",
-            named(&skipped.into_iter().collect::<Vec<_>>())
+            describe_failed_specs(&skipped.into_iter().collect::<Vec<_>>())
         ));
-        problems.extend((!has_result).then(|| Problem::new(Kind::AllSkipped)));
+        problems.extend((!has_result).then(|| Problem::new(ProblemKind::AllSkipped)));
     }
     Ok(problems)
 }
 
 /// The number of some failed specs, and the first of them.
-pub(crate) fn named(specs: &[&str]) -> String {
-    let names: Vec<_> =
-        specs.iter().take(MAX_NAMED).map(|spec| format!("\"{}\"", clean(spec))).collect();
-    let more = if specs.len() > MAX_NAMED { ", …" } else { "" };
+pub(crate) fn describe_failed_specs(specs: &[&str]) -> String {
+    let names: Vec<_> = specs
+        .iter()
+        .take(MAX_SPECS_IN_MESSAGE)
+        .map(|spec| format!("\"{}\"", sanitize_line(spec)))
+        .collect();
+    let more = if specs.len() > MAX_SPECS_IN_MESSAGE { ", …" } else { "" };
     format!("{}: {}{more}", count(specs.len(), "failed spec"), names.join(", "))
 }

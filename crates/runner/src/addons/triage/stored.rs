@@ -3,34 +3,36 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use multibeam_reader::checksums::{Checksums, ERROR_MARK};
-use multibeam_reader::limits::SUMMARY;
+use multibeam_reader::checksums::{Checksums, ERROR_MARKER_FILE};
+use multibeam_reader::limits::MAX_SUMMARY_BYTES;
 use multibeam_reader::read_small;
 use multibeam_results::layout::RunDirectory;
-use multibeam_results::problem::{Kind, Problem};
-use multibeam_results::triage::{Noted, TRIAGE_FORMAT, TRIAGE_JSON, Tally, Triage, UncheckedSkips};
+use multibeam_results::problem::{Problem, ProblemKind};
+use multibeam_results::triage::{
+    KnownFailureComparison, PassFailTally, TRIAGE_FORMAT, TRIAGE_JSON, Triage, UncheckedSkips,
+};
 use multibeam_results::{Conclusion, RunJson, compat};
-use multibeam_state::{Activity, Owner, Phase, Step, observe};
+use multibeam_state::{Activity, Owner, Phase, Step, observe_phase};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
-use crate::results::runs::checksums::write_listed;
+use crate::results::runs::checksums::write_with_checksum;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 
 /// It is read apart from the rest: `flatten` would keep all unknown keys in memory.
 #[derive(Deserialize)]
-struct Head {
+struct TriageHeader {
     format: u32,
     problems: Option<IgnoredAny>,
 }
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Stored {
+struct TriageFile {
     format: u32,
-    alone: Vec<Tally>,
-    repeated: Vec<Tally>,
-    notes: Option<Noted>,
+    alone: Vec<PassFailTally>,
+    repeated: Vec<PassFailTally>,
+    notes: Option<KnownFailureComparison>,
     /// Left out if the file means the same without it, so that it stays as scripts know it.
     #[serde(skip_serializing_if = "Option::is_none")]
     problems: Option<Vec<Problem>>,
@@ -44,30 +46,30 @@ struct Stored {
 ///
 /// # Errors
 /// When the file is damaged, or has another format.
-pub fn read(run: &Path) -> Result<Triage, Error> {
-    let mut triage = read_file(run)?;
+pub fn read_triage(run_dir: &Path) -> Result<Triage, Error> {
+    let mut triage = read_file(run_dir)?;
     // The job was killed after its reports, and before its conclusion.
-    let phase = observe(&RunDirectory::at(run));
+    let phase = observe_phase(&RunDirectory::at(run_dir));
     if matches!(phase, Phase::Died(Activity::Finishing(step)) if step != Step::Tries)
-        && !run.join(ERROR_MARK).exists()
-        && triage.problems.iter().all(|problem| problem.kind != Kind::Unexamined)
+        && !run_dir.join(ERROR_MARKER_FILE).exists()
+        && triage.problems.iter().all(|problem| problem.kind != ProblemKind::Unexamined)
     {
-        triage.problems.push(Problem::new(Kind::Unexamined));
+        triage.problems.push(Problem::new(ProblemKind::Unexamined));
     }
     Ok(triage)
 }
 
-fn read_file(run: &Path) -> Result<Triage, Error> {
-    let path = run.join(TRIAGE_JSON);
+fn read_file(run_dir: &Path) -> Result<Triage, Error> {
+    let path = run_dir.join(TRIAGE_JSON);
     if !path.is_file() {
         return Ok(Triage::default());
     }
-    let bytes = read_small(&path, SUMMARY)?;
-    Checksums::read(run)?.check(|name| name == TRIAGE_JSON)?;
+    let bytes = read_small(&path, MAX_SUMMARY_BYTES)?;
+    Checksums::read(run_dir)?.check(|name| name == TRIAGE_JSON)?;
     match (serde_json::from_slice(&bytes), serde_json::from_slice::<Triage>(&bytes)) {
-        (Ok(Head { format: TRIAGE_FORMAT, problems }), Ok(mut triage)) => {
+        (Ok(TriageHeader { format: TRIAGE_FORMAT, problems }), Ok(mut triage)) => {
             if problems.is_none() {
-                triage.problems = compat::stated_problems(triage.notes.as_ref());
+                triage.problems = compat::legacy_problems(triage.notes.as_ref());
             }
             Ok(triage)
         }
@@ -77,7 +79,7 @@ fn read_file(run: &Path) -> Result<Triage, Error> {
 }
 
 /// Replaces the triage of a run. A run that has nothing to say gets no file.
-pub(crate) fn write(owner: &Owner, run: &RunJson, mut triage: Triage) -> Result<(), Error> {
+pub(crate) fn write_triage(owner: &Owner, run: &RunJson, mut triage: Triage) -> Result<(), Error> {
     if triage == Triage::default() && !owner.path().join(TRIAGE_JSON).exists() {
         return Ok(());
     }
@@ -85,20 +87,24 @@ pub(crate) fn write(owner: &Owner, run: &RunJson, mut triage: Triage) -> Result<
     save(owner, triage)
 }
 
-/// Drops the triage of a run that begins or goes on. One that `needs_examination` cannot pass before that.
-pub(crate) fn reset(owner: &Owner, needs_examination: bool) -> Result<(), Error> {
-    if !needs_examination {
+/// Drops the triage of a run that begins or goes on. One that `requires_triage` cannot pass before that.
+pub(crate) fn reset_triage(owner: &Owner, requires_triage: bool) -> Result<(), Error> {
+    if !requires_triage {
         let _ = std::fs::remove_file(owner.path().join(TRIAGE_JSON));
         return Ok(());
     }
-    save(owner, Triage { problems: vec![Problem::new(Kind::Unexamined)], ..Triage::default() })
+    save(
+        owner,
+        Triage { problems: vec![Problem::new(ProblemKind::Unexamined)], ..Triage::default() },
+    )
 }
 
 fn save(owner: &Owner, triage: Triage) -> Result<(), Error> {
     let Triage { alone, repeated, notes, problems, test_main_unchecked, skips_unchecked } = triage;
-    let is_needed = !problems.is_empty() || !compat::stated_problems(notes.as_ref()).is_empty();
-    let problems = is_needed.then_some(problems);
-    let stored = Stored {
+    let needs_problems_key =
+        !problems.is_empty() || !compat::legacy_problems(notes.as_ref()).is_empty();
+    let problems = needs_problems_key.then_some(problems);
+    let triage_file = TriageFile {
         format: TRIAGE_FORMAT,
         alone,
         repeated,
@@ -107,6 +113,6 @@ fn save(owner: &Owner, triage: Triage) -> Result<(), Error> {
         test_main_unchecked,
         skips_unchecked,
     };
-    let json = serde_json::to_string_pretty(&stored).or_fail(ErrorKind::Environment)?;
-    write_listed(owner, TRIAGE_JSON, (json + "\n").as_bytes())
+    let json = serde_json::to_string_pretty(&triage_file).or_fail(ErrorKind::Environment)?;
+    write_with_checksum(owner, TRIAGE_JSON, (json + "\n").as_bytes())
 }

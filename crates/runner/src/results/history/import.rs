@@ -7,20 +7,22 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use multibeam_history::file::{self, FileError, Mistake, Origin, Problems};
-use multibeam_history::{History, Labels, is_worth_learning};
+use multibeam_history::{History, Labels, should_record_duration};
 use multibeam_model::Timestamp;
 use multibeam_model::idle_waits;
-use multibeam_model::measurement::{Measurement, Took};
+use multibeam_model::measurement::{Measurement, SpecTiming};
 use multibeam_model::outcome::SpecState;
 use multibeam_model::spec_text::squeeze;
-use multibeam_reader::{Outcome, Place, PlaceKind, ReadError, Role, RunResults, Test, Warning};
+use multibeam_reader::{
+    Outcome, ReadError, Role, RunLocation, RunLocationKind, RunResults, Test, Warning,
+};
 
-use super::local::history_of;
+use super::local::build_history;
 use crate::support::clock::now;
 
 /// What was found in the given files and directories.
 #[derive(Debug, Default)]
-pub struct Imported {
+pub struct DurationImport {
     measurements: Vec<Measurement>,
     /// The number of files that were read.
     pub files: usize,
@@ -46,38 +48,39 @@ pub enum ImportError {
     Results(#[from] ReadError),
 }
 
-// === impl Imported ===
+// === impl DurationImport ===
 
-impl Imported {
+impl DurationImport {
     /// All imported durations as a history.
     pub fn history(&self) -> History {
-        history_of(&self.measurements)
+        build_history(&self.measurements)
     }
 
     /// How many specs are beyond the limits of [its history](Self::history).
     pub fn left_out(&self, history: &History) -> usize {
-        let all = self.measurements.iter().flat_map(|measurement| &measurement.durations);
-        BTreeSet::from_iter(all.map(|took| squeeze(&took.spec)))
+        let durations = self.measurements.iter().flat_map(|measurement| &measurement.durations);
+        BTreeSet::from_iter(durations.map(|duration| squeeze(&duration.spec)))
             .len()
             .saturating_sub(history.specs())
     }
 
-    fn path(&mut self, path: &Path, labels: &Labels) -> Result<(), ImportError> {
-        let found = multibeam_reader::find(path)?;
-        self.warnings.extend(found.warnings);
-        let is_alone = found.places.len() == 1;
-        for place in &found.places {
-            let is_csv = place.path.extension().is_some_and(|ext| ext.eq_ignore_ascii_case("csv"));
-            let read = if is_csv && path.is_file() {
-                self.csv(path, place, labels)
+    fn import_path(&mut self, path: &Path, labels: &Labels) -> Result<(), ImportError> {
+        let search = multibeam_reader::find(path)?;
+        self.warnings.extend(search.warnings);
+        let is_only_input = search.places.len() == 1;
+        for location in &search.places {
+            let is_csv =
+                location.path.extension().is_some_and(|ext| ext.eq_ignore_ascii_case("csv"));
+            let result = if is_csv && path.is_file() {
+                self.import_csv(path, location, labels)
             } else {
-                self.run(place, labels)
+                self.import_run(location, labels)
             };
-            match read {
+            match result {
                 // A tree may have other archives, too.
                 Err(ImportError::Results(
                     error @ (ReadError::NoTests { .. } | ReadError::Archive(_)),
-                )) if !is_alone => {
+                )) if !is_only_input => {
                     self.warnings.push(Warning::Unreadable(error));
                 }
                 Err(error) => self.failed.push((path.to_owned(), error)),
@@ -87,57 +90,67 @@ impl Imported {
         Ok(())
     }
 
-    fn csv(&mut self, path: &Path, place: &Place, labels: &Labels) -> Result<(), ImportError> {
-        let at = place.written(now()).unwrap_or_default();
-        let origin = Origin { source: source(place)?, at, labels: labels.clone() };
-        let learned = file::read(BufReader::new(File::open(path)?), &origin)?;
-        self.add(path, learned.lessons, learned.problems);
+    fn import_csv(
+        &mut self,
+        path: &Path,
+        location: &RunLocation,
+        labels: &Labels,
+    ) -> Result<(), ImportError> {
+        let written_at = location.written(now()).unwrap_or_default();
+        let origin =
+            Origin { source: source_id(location)?, at: written_at, labels: labels.clone() };
+        let parsed = file::read(BufReader::new(File::open(path)?), &origin)?;
+        self.add(path, parsed.lessons, parsed.problems);
         Ok(())
     }
 
     /// Takes the durations of the tests that had one attempt. Runs of `--repeat` are left out.
-    fn run(&mut self, place: &Place, labels: &Labels) -> Result<(), ImportError> {
-        let summary = RunResults::of(&place.path).map(|found| found.summary);
+    fn import_run(&mut self, location: &RunLocation, labels: &Labels) -> Result<(), ImportError> {
+        let summary = RunResults::of(&location.path).map(|results| results.summary);
         if summary.as_ref().is_some_and(|run| run.is_repeated()) {
             return Ok(());
         }
         let skips_waits = summary.map(|run| run.skips_idle_waits());
-        let run = place.read(now())?;
+        let run = location.read(now())?;
         self.warnings.extend(run.warnings);
-        self.failed.extend(run.errors.into_iter().map(|error| (place.path.clone(), error.into())));
-        let is_own = place.kind == PlaceKind::Own;
-        let (source, is_alone) =
-            (if is_own { run.id } else { source(place)? }, run.targets.len() == 1);
+        self.failed
+            .extend(run.errors.into_iter().map(|error| (location.path.clone(), error.into())));
+        let is_multibeam_run = location.kind == RunLocationKind::Own;
+        let (source, has_one_target) =
+            (if is_multibeam_run { run.id } else { source_id(location)? }, run.targets.len() == 1);
         for target in run.targets.into_iter().filter(|target| !target.tests.is_empty()) {
             let mut problems = Problems::default();
             let tests = target.tests.iter().filter(|test| test.role == Role::Test);
-            let mut learned: Vec<_> = tests.filter(|test| teaches(test)).collect();
+            let mut usable_tests: Vec<_> = tests.filter(|test| has_usable_duration(test)).collect();
             // In a dry run, no test takes any time.
-            if learned.iter().all(|test| test.took == Some(Duration::ZERO)) {
-                learned.clear();
+            if usable_tests.iter().all(|test| test.took == Some(Duration::ZERO)) {
+                usable_tests.clear();
             }
-            learned.retain(|test| {
+            usable_tests.retain(|test| {
                 // Without a summary, only the time shows that an idle wait was skipped.
-                let is_shortened = skips_waits.unwrap_or(test.took < Some(idle_waits::WAIT));
-                !(is_shortened && idle_waits::has_wait(&test.name))
+                let is_shortened =
+                    skips_waits.unwrap_or(test.took < Some(idle_waits::IDLE_WAIT_TIME));
+                !(is_shortened && idle_waits::has_idle_wait(&test.name))
             });
-            learned.sort_by_key(|test| test.line);
-            let durations =
-                learned.into_iter().filter_map(|test| took(test, &mut problems)).collect();
-            let took =
+            usable_tests.sort_by_key(|test| test.line);
+            let durations = usable_tests
+                .into_iter()
+                .filter_map(|test| spec_duration(test, &mut problems))
+                .collect();
+            let elapsed_nanos =
                 i64::try_from(target.took.unwrap_or_default().as_nanos()).unwrap_or_default();
-            let ended = target.started.map(|time| Timestamp(time.0.saturating_add(took)));
+            let ended = target.started.map(|time| Timestamp(time.0.saturating_add(elapsed_nanos)));
             let measurement = Measurement {
-                source: if is_own || !is_alone {
+                source: if is_multibeam_run || !has_one_target {
                     format!("{source}/{}", target.name)
                 } else {
                     source.clone()
                 },
                 at: ended.or(run.written).unwrap_or_default(),
-                labels: if is_own { target.labels } else { labels.clone() },
+                labels: if is_multibeam_run { target.labels } else { labels.clone() },
                 durations,
             };
-            self.add(&place.path, vec![measurement], problems);
+            self.add(&location.path, vec![measurement], problems);
         }
         Ok(())
     }
@@ -152,40 +165,41 @@ impl Imported {
 }
 
 /// Reads files and directories. `labels` are used for targets whose labels are not in the file.
-pub fn import(paths: &[PathBuf], labels: &Labels) -> Imported {
-    let mut found = Imported::default();
+pub fn import(paths: &[PathBuf], labels: &Labels) -> DurationImport {
+    let mut imported = DurationImport::default();
     for path in paths {
-        if let Err(error) = found.path(path, labels) {
-            found.failed.push((path.clone(), error));
+        if let Err(error) = imported.import_path(path, labels) {
+            imported.failed.push((path.clone(), error));
         }
     }
-    found
+    imported
 }
 
 /// The source of a file is its digest, so the same content counts once, under any path.
-fn source(place: &Place) -> Result<String, ReadError> {
-    Ok(format!("import {}", &place.digest()?[..12]))
+fn source_id(location: &RunLocation) -> Result<String, ReadError> {
+    Ok(format!("import {}", &location.digest()?[..12]))
 }
 
-fn teaches(test: &Test) -> bool {
+fn has_usable_duration(test: &Test) -> bool {
     let state = match test.outcome {
         Outcome::Passed => SpecState::Passed,
         Outcome::Skipped => SpecState::Skipped,
         Outcome::Failed { state, .. } => state,
         Outcome::Flaked | Outcome::Interrupted => return false,
     };
-    test.attempts <= 1 && is_worth_learning(test.own_name(), state, test.took.unwrap_or_default())
+    test.attempts <= 1
+        && should_record_duration(test.own_name(), state, test.took.unwrap_or_default())
 }
 
-fn took(test: &Test, problems: &mut Problems) -> Option<Took> {
-    let seconds = test.took.map(|took| took.as_secs_f64());
+fn spec_duration(test: &Test, problems: &mut Problems) -> Option<SpecTiming> {
+    let seconds = test.took.map(|duration| duration.as_secs_f64());
     let millis = seconds.and_then(file::millis);
     if millis.is_none() {
         let text = seconds.map(|seconds| seconds.to_string());
         let text = text.as_deref().or(test.unread_time.as_deref()).unwrap_or_default();
         problems.push(test.line.unwrap_or_default(), Mistake::seconds(text));
     }
-    Some(Took { spec: test.own_name().to_owned(), millis: millis? })
+    Some(SpecTiming { spec: test.own_name().to_owned(), millis: millis? })
 }
 
 #[cfg(test)]
@@ -201,8 +215,8 @@ mod tests {
         path
     }
 
-    fn seen(found: &Imported) -> Vec<(String, u128)> {
-        let history = found.history();
+    fn millis_by_spec(imported: &DurationImport) -> Vec<(String, u128)> {
+        let history = imported.history();
         let rows = history.rows().map(|row| (row.spec.to_owned(), row.seen[0].took.as_millis()));
         rows.collect()
     }
@@ -223,7 +237,7 @@ mod tests {
         {"LeafNodeType":"It","LeafNodeText":"wrong","State":"passed","RunTime":-1}]}]"#;
 
     #[test]
-    fn specs_that_ran_teach_and_nonsense_is_named() {
+    fn specs_that_ran_are_imported_and_invalid_durations_are_reported() {
         let home = tempfile::tempdir().unwrap();
         let paths = [
             write(home.path(), "junit_01.xml", JUNIT),
@@ -233,7 +247,7 @@ mod tests {
             write(home.path(), "other.json", "{}"),
             home.path().join("absent.csv"),
         ];
-        let found = import(&paths, &Labels::new());
+        let imported = import(&paths, &Labels::new());
         let expected = [
             ("[sig-a] failed", 9000),
             ("[sig-a] x", 1500),
@@ -241,12 +255,12 @@ mod tests {
             ("[sig-c] z", 3000),
             ("late", 9000),
         ];
-        assert_eq!(seen(&found), expected.map(|(spec, ms)| (spec.to_owned(), ms)));
+        assert_eq!(millis_by_spec(&imported), expected.map(|(spec, ms)| (spec.to_owned(), ms)));
         let problems: Vec<usize> =
-            found.problems.iter().map(|(_, problem)| problem.count).collect();
-        assert_eq!((found.files, problems), (3, vec![2, 1, 1]));
-        assert_eq!(found.problems[0].1.told[0].line, 6);
-        let failed: Vec<&str> = found
+            imported.problems.iter().map(|(_, problem)| problem.count).collect();
+        assert_eq!((imported.files, problems), (3, vec![2, 1, 1]));
+        assert_eq!(imported.problems[0].1.told[0].line, 6);
+        let failed: Vec<&str> = imported
             .failed
             .iter()
             .map(|(path, _)| path.file_name().unwrap().to_str().unwrap())
@@ -255,23 +269,23 @@ mod tests {
     }
 
     #[test]
-    fn a_dry_run_teaches_nothing() {
+    fn a_dry_run_adds_no_durations() {
         let home = tempfile::tempdir().unwrap();
         let dry = REPORT.replace("2500000000", "0").replace("9000000000", "0").replace(":-1", ":0");
-        let found = import(&[write(home.path(), "report.json", &dry)], &Labels::new());
-        assert_eq!((found.files, seen(&found)), (1, Vec::new()));
+        let imported = import(&[write(home.path(), "report.json", &dry)], &Labels::new());
+        assert_eq!((imported.files, millis_by_spec(&imported)), (1, Vec::new()));
     }
 
     #[test]
-    fn a_directory_is_looked_through_and_a_file_counts_once() {
+    fn a_directory_is_searched_and_a_file_counts_once() {
         let home = tempfile::tempdir().unwrap();
         write(home.path(), "a/plugins/e2e/results/global/junit_01.xml", JUNIT);
         write(home.path(), "b/target/junit_01.xml", "no results: there is a report beside it");
         write(home.path(), "b/target/report.json", REPORT);
         write(home.path(), "copy/junit_01.xml", JUNIT);
-        let found = import(&[home.path().to_owned()], &Labels::new());
-        assert_eq!((found.files, found.failed.len()), (3, 0), "{found:?}");
-        assert_eq!(found.history().rows().map(|row| row.seen.len()).collect::<Vec<_>>(), [1; 4]);
+        let imported = import(&[home.path().to_owned()], &Labels::new());
+        assert_eq!((imported.files, imported.failed.len()), (3, 0), "{imported:?}");
+        assert_eq!(imported.history().rows().map(|row| row.seen.len()).collect::<Vec<_>>(), [1; 4]);
         let empty = home.path().join("empty");
         fs::create_dir(&empty).unwrap();
         assert!(matches!(

@@ -8,18 +8,18 @@ use std::io::{self, BufReader};
 use std::path::{Path, PathBuf};
 
 use multibeam_history::History;
-use multibeam_history::file::{self, FileError, Learned, Origin};
+use multibeam_history::file::{self, FileError, Origin, ParsedHistory};
 use multibeam_model::measurement::Measurement;
 
 use crate::support::error::with_causes;
-use crate::support::files::{WriteError, write_beside};
+use crate::support::files::{WriteError, write_atomically};
 use crate::support::notice::Notices;
 
 /// The file's name in a results directory.
-const FILE: &str = "history.csv";
+const HISTORY_FILE: &str = "history.csv";
 
 /// The file that is locked while the history is replaced.
-const LOCK: &str = ".history.lock";
+const LOCK_FILE: &str = ".history.lock";
 
 /// The history file of one results directory.
 #[derive(Clone, Debug)]
@@ -29,10 +29,10 @@ pub struct LocalHistory {
 
 /// Why durations cannot be saved.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum KeepError {
+pub(crate) enum SaveHistoryError {
     /// The file is something else than a history. It is not changed.
     #[error("{} is not a history file, so it is not changed (hint: move it away)", path.display())]
-    Other {
+    NotHistory {
         /// The file.
         path: PathBuf,
         /// What is wrong with it.
@@ -48,24 +48,24 @@ pub(crate) enum KeepError {
 
 impl LocalHistory {
     /// The file in a results directory.
-    pub(crate) fn new(results: &Path) -> Self {
-        Self { path: results.join(FILE) }
+    pub(crate) fn new(results_dir: &Path) -> Self {
+        Self { path: results_dir.join(HISTORY_FILE) }
     }
 
     /// Reads the file. Problems are sent as one warning and the rest is used: no run fails because of its
     /// history.
-    pub(crate) fn recall(&self, notices: &Notices) -> History {
+    pub(crate) fn load(&self, notices: &Notices) -> History {
         let path = self.path.display();
         match self.read() {
-            Ok(learned) => {
-                if let Some(first) = learned.problems.told.first() {
-                    let count = learned.problems.count;
+            Ok(parsed) => {
+                if let Some(first_problem) = parsed.problems.told.first() {
+                    let count = parsed.problems.count;
                     let lines = multibeam_text::plural(count, "line was", "lines were");
                     notices.warn(format_args!(
-                        "{path}: {count} {lines} ignored; the first is {first}"
+                        "{path}: {count} {lines} ignored; the first is {first_problem}"
                     ));
                 }
-                history_of(&learned.lessons)
+                build_history(&parsed.lessons)
             }
             Err(error) => {
                 notices.warn(format_args!("{path} is not used: {}", with_causes(&error)));
@@ -74,23 +74,23 @@ impl LocalHistory {
         }
     }
 
-    fn read(&self) -> Result<Learned, FileError> {
+    fn read(&self) -> Result<ParsedHistory, FileError> {
         match File::open(&self.path) {
             Ok(opened) => file::read(BufReader::new(opened), &Origin::default()),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Learned::default()),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(ParsedHistory::default()),
             Err(error) => Err(error.into()),
         }
     }
 
     /// Adds the durations of a run. A failure is only a warning, and none at all when
-    /// [`LocalHistory::recall`] has already warned that the file is not a history.
-    pub(crate) fn keep(&self, measurements: &[Measurement], notices: &Notices) {
-        match self.learn(measurements) {
-            Ok(()) | Err(KeepError::Other { .. }) => {}
+    /// [`LocalHistory::load`] has already warned that the file is not a history.
+    pub(crate) fn add_or_warn(&self, measurements: &[Measurement], notices: &Notices) {
+        match self.add_measurements(measurements) {
+            Ok(()) | Err(SaveHistoryError::NotHistory { .. }) => {}
             Err(error) => {
-                let why = with_causes(&error);
+                let reason = with_causes(&error);
                 notices.warn(format_args!(
-                    "cannot save the durations of this run for later runs: {why}"
+                    "cannot save the durations of this run for later runs: {reason}"
                 ));
             }
         }
@@ -100,22 +100,26 @@ impl LocalHistory {
     ///
     /// # Errors
     /// When the file cannot be written, or holds something else.
-    pub(crate) fn learn(&self, measurements: &[Measurement]) -> Result<(), KeepError> {
+    pub(crate) fn add_measurements(
+        &self,
+        measurements: &[Measurement],
+    ) -> Result<(), SaveHistoryError> {
         let path = || self.path.clone();
-        let write = |source: io::Error| KeepError::Write(WriteError { path: path(), source });
+        let to_error =
+            |source: io::Error| SaveHistoryError::Write(WriteError { path: path(), source });
         let directory = self.path.parent().unwrap_or(Path::new("."));
-        fs::create_dir_all(directory).map_err(write)?;
+        fs::create_dir_all(directory).map_err(to_error)?;
         // The lock is a separate file, because the history itself is replaced, and some file systems cannot
         // lock a directory.
         let mut options = File::options();
         let options = options.create(true).truncate(false).write(true);
-        let lock = options.open(directory.join(LOCK)).map_err(write)?;
-        lock.lock().map_err(write)?;
-        let known = self.read().map_err(|source| match source {
-            FileError::Columns { .. } => KeepError::Other { path: path(), source },
-            FileError::Io(source) => write(source),
+        let lock = options.open(directory.join(LOCK_FILE)).map_err(to_error)?;
+        lock.lock().map_err(to_error)?;
+        let stored = self.read().map_err(|source| match source {
+            FileError::Columns { .. } => SaveHistoryError::NotHistory { path: path(), source },
+            FileError::Io(source) => to_error(source),
         })?;
-        let mut history = history_of(&known.lessons);
+        let mut history = build_history(&stored.lessons);
         let mut changed = false;
         for measurement in measurements {
             changed |= history.learn(measurement);
@@ -123,12 +127,12 @@ impl LocalHistory {
         if !changed {
             return Ok(());
         }
-        write_beside(&self.path, |out| file::write(out, &history)).map_err(write)
+        write_atomically(&self.path, |out| file::write(out, &history)).map_err(to_error)
     }
 }
 
 /// A history of these measurements.
-pub(crate) fn history_of(measurements: &[Measurement]) -> History {
+pub(crate) fn build_history(measurements: &[Measurement]) -> History {
     let mut history = History::default();
     for measurement in measurements {
         history.learn(measurement);
@@ -139,12 +143,12 @@ pub(crate) fn history_of(measurements: &[Measurement]) -> History {
 #[cfg(test)]
 mod tests {
     use multibeam_model::Timestamp;
-    use multibeam_model::measurement::Took;
+    use multibeam_model::measurement::SpecTiming;
 
     use super::*;
 
     fn measurement(at: i64, millis: u32) -> Measurement {
-        let durations = vec![Took { spec: "[sig-x] a".to_owned(), millis }];
+        let durations = vec![SpecTiming { spec: "[sig-x] a".to_owned(), millis }];
         Measurement {
             source: format!("run-{at}/t"),
             at: Timestamp(at),
@@ -154,39 +158,39 @@ mod tests {
     }
 
     #[test]
-    fn what_runs_learn_comes_together() {
+    fn durations_of_several_runs_are_combined() {
         let results = tempfile::tempdir().unwrap();
         let history = LocalHistory::new(&results.path().join("new"));
-        assert_eq!(history.recall(&Default::default()), History::default());
-        history.learn(&[measurement(1, 10)]).unwrap();
-        history.learn(&[measurement(2, 20), measurement(1, 10)]).unwrap();
+        assert_eq!(history.load(&Default::default()), History::default());
+        history.add_measurements(&[measurement(1, 10)]).unwrap();
+        history.add_measurements(&[measurement(2, 20), measurement(1, 10)]).unwrap();
         assert_eq!(
-            history.recall(&Default::default()),
-            history_of(&[measurement(1, 10), measurement(2, 20)])
+            history.load(&Default::default()),
+            build_history(&[measurement(1, 10), measurement(2, 20)])
         );
         let before = fs::read(&history.path).unwrap();
-        history.learn(&[measurement(2, 20)]).unwrap();
+        history.add_measurements(&[measurement(2, 20)]).unwrap();
         assert_eq!(fs::read(&history.path).unwrap(), before);
     }
 
     #[test]
-    fn a_file_of_something_else_is_neither_used_nor_overwritten() {
+    fn an_unrelated_file_is_neither_used_nor_overwritten() {
         let results = tempfile::tempdir().unwrap();
         let history = LocalHistory::new(results.path());
         fs::write(&history.path, "my,own,table\n1,2,3\n").unwrap();
-        assert_eq!(history.recall(&Default::default()), History::default());
-        let refused = history.learn(&[measurement(1, 10)]).unwrap_err();
-        assert!(matches!(refused, KeepError::Other { .. }), "{refused}");
+        assert_eq!(history.load(&Default::default()), History::default());
+        let refused = history.add_measurements(&[measurement(1, 10)]).unwrap_err();
+        assert!(matches!(refused, SaveHistoryError::NotHistory { .. }), "{refused}");
         assert_eq!(fs::read(&history.path).unwrap(), b"my,own,table\n1,2,3\n");
     }
 
     #[test]
-    fn lines_that_cannot_be_meant_do_not_cost_the_others() {
+    fn invalid_lines_do_not_discard_valid_ones() {
         let results = tempfile::tempdir().unwrap();
         let history = LocalHistory::new(results.path());
         fs::write(&history.path, "spec,seconds\na,-1\n[sig-x] a,0.01\nb,NaN\nc,1e9\n").unwrap();
-        assert_eq!(history.recall(&Default::default()).specs(), 1);
-        history.learn(&[measurement(1, 20)]).unwrap();
-        assert_eq!(history.recall(&Default::default()).rows().next().unwrap().seen.len(), 2);
+        assert_eq!(history.load(&Default::default()).specs(), 1);
+        history.add_measurements(&[measurement(1, 20)]).unwrap();
+        assert_eq!(history.load(&Default::default()).rows().next().unwrap().seen.len(), 2);
     }
 }

@@ -5,41 +5,50 @@ use std::path::Path;
 
 use multibeam_conformance::catalog::Test;
 use multibeam_conformance::rules::{Level, Outcome, Rule, Status};
-use multibeam_conformance::{Checked, Evidence, Verdict, verify_with};
+use multibeam_conformance::{Evidence, Verdict, VerificationReport, verify_with};
 use multibeam_model::spec_text::squeeze;
-use multibeam_report::input::{Answer, Certificate, Listed, Problem};
+use multibeam_report::input::{Answer, Certificate, ConformanceListEntry, Problem};
 use multibeam_results::layout::{JUNIT, LOG};
 use multibeam_results::{RunJson, TargetJson};
 
-use crate::results::certification::{evidence, judge, plain_request};
-use crate::setup::suites::required::known;
+use crate::results::certification::{
+    default_verification_request, read_evidence, verify_certifiability,
+};
+use crate::setup::suites::required::required_test_lists;
 use crate::support::error::Error;
 
 /// What a target's results prove, for the page and in full; `None` if no conformance test ran.
-pub(super) fn certificate(
+pub(super) fn certification_section(
     run: &RunJson,
     target: &TargetJson,
     directory: &Path,
-) -> Result<Option<(Certificate, Checked)>, Error> {
-    let place = directory.join(&target.dir);
-    if !place.join(LOG).exists() || !place.join(JUNIT).exists() {
+) -> Result<Option<(Certificate, VerificationReport)>, Error> {
+    let target_dir = directory.join(&target.dir);
+    if !target_dir.join(LOG).exists() || !target_dir.join(JUNIT).exists() {
         return Ok(None);
     }
-    let evidence = Some(evidence(&place)?).filter(is_about_conformance);
+    let evidence = Some(read_evidence(&target_dir)?).filter(has_conformance_tests);
     Ok(evidence.map(|evidence| {
-        let checked = judge(run, target, &evidence, &plain_request(), &known());
-        (certificate_of(&evidence, &checked), checked)
+        let verification = verify_certifiability(
+            run,
+            target,
+            &evidence,
+            &default_verification_request(),
+            &required_test_lists(),
+        );
+        (build_certificate(&evidence, &verification), verification)
     }))
 }
 
 /// What the results of another tool prove, and the list of required tests for that.
-pub(super) fn verified(evidence: &Evidence) -> (Certificate, String) {
-    let checked = verify_with(evidence, &plain_request(), &known());
-    (certificate_of(evidence, &checked), checked.list().unwrap_or_default())
+pub(super) fn foreign_certification_section(evidence: &Evidence) -> (Certificate, String) {
+    let verification =
+        verify_with(evidence, &default_verification_request(), &required_test_lists());
+    (build_certificate(evidence, &verification), verification.describe_list().unwrap_or_default())
 }
 
 /// Whether a conformance test ran. A file that cannot be read could have some.
-fn is_about_conformance(evidence: &Evidence) -> bool {
+fn has_conformance_tests(evidence: &Evidence) -> bool {
     match &evidence.junit {
         Some((_, Ok(junit))) => {
             junit.cases.iter().any(|case| case.is_conformance() && case.state.ran())
@@ -49,41 +58,45 @@ fn is_about_conformance(evidence: &Evidence) -> bool {
     }
 }
 
-fn certificate_of(evidence: &Evidence, checked: &Checked) -> Certificate {
-    let mut problems: Vec<Problem> = checked.outcomes.iter().filter_map(problem).collect();
+fn build_certificate(evidence: &Evidence, verification: &VerificationReport) -> Certificate {
+    let mut problems: Vec<Problem> =
+        verification.outcomes.iter().filter_map(problem_from_outcome).collect();
     problems.sort_by_key(|problem| !problem.counts);
     Certificate {
-        answer: match checked.verdict {
+        answer: match verification.verdict {
             Verdict::Verified => Answer::Yes,
             Verdict::CouldNotTell => Answer::Unknown,
             Verdict::NotVerified => Answer::No,
         },
-        release: checked.claim.map(|claim| claim.minor.to_string()).unwrap_or_default(),
-        required: checked.required,
-        passed: checked.passed,
+        release: verification.claim.map(|claim| claim.minor.to_string()).unwrap_or_default(),
+        required: verification.required,
+        passed: verification.passed,
         problems,
-        listed: listed(evidence, checked),
+        listed: required_test_details(evidence, verification),
     }
 }
 
 /// What the list beside the results says about its tests, or else the known one of their release.
-fn listed(evidence: &Evidence, checked: &Checked) -> BTreeMap<String, Listed> {
-    let of_release = || known().get(checked.claim?.minor);
-    let Some(list) = evidence.read_required().cloned().or_else(of_release) else {
+fn required_test_details(
+    evidence: &Evidence,
+    verification: &VerificationReport,
+) -> BTreeMap<String, ConformanceListEntry> {
+    let release_list = || required_test_lists().get(verification.claim?.minor);
+    let Some(list) = evidence.parsed_required_tests().cloned().or_else(release_list) else {
         return BTreeMap::new();
     };
-    let entry = |test: &Test| Listed {
+    let entry = |test: &Test| ConformanceListEntry {
         since: test.promoted().map(|minor| minor.to_string()).unwrap_or_default(),
         description: list.description(test).to_owned(),
     };
     list.tests().map(|test| (squeeze(&test.text), entry(test))).collect()
 }
 
-fn problem(outcome: &Outcome) -> Option<Problem> {
+fn problem_from_outcome(outcome: &Outcome) -> Option<Problem> {
     let info = outcome.rule.info();
     let findings: Vec<String> = match &outcome.status {
-        Status::Broken(found) => {
-            found.iter().map(|finding| name(&finding.message).to_owned()).collect()
+        Status::Broken(violations) => {
+            violations.iter().map(|finding| test_name(&finding.message).to_owned()).collect()
         }
         Status::CouldNotTell(reason) => vec![reason.clone()],
         Status::Holds | Status::NotChecked(_) => return None,
@@ -108,9 +121,9 @@ fn problem(outcome: &Outcome) -> Option<Problem> {
 }
 
 /// The name of the test in a finding, which begins with what is wrong with it.
-fn name(finding: &str) -> &str {
-    let words = ["missing: ", "skipped: ", "failed: ", "error: "];
-    words.iter().find_map(|word| finding.strip_prefix(word)).unwrap_or(finding)
+fn test_name(finding: &str) -> &str {
+    let prefixes = ["missing: ", "skipped: ", "failed: ", "error: "];
+    prefixes.iter().find_map(|prefix| finding.strip_prefix(prefix)).unwrap_or(finding)
 }
 
 #[cfg(test)]
@@ -118,31 +131,32 @@ mod tests {
     use super::*;
 
     #[test]
-    fn findings_about_tests_are_their_names() {
-        assert_eq!(name("missing: [sig-a] b: c"), "[sig-a] b: c");
-        assert_eq!(name("DryRun is \"true\""), "DryRun is \"true\"");
+    fn findings_about_tests_are_reduced_to_test_names() {
+        assert_eq!(test_name("missing: [sig-a] b: c"), "[sig-a] b: c");
+        assert_eq!(test_name("DryRun is \"true\""), "DryRun is \"true\"");
     }
 
     #[test]
-    fn other_results_have_nothing_to_do_with_a_certificate() {
-        let place = tempfile::tempdir().unwrap();
+    fn results_without_conformance_tests_have_no_certificate() {
+        let temp_dir = tempfile::tempdir().unwrap();
         let certificate = |directory: &Path| {
-            let found = certificate(&RunJson::default(), &TargetJson::default(), directory);
-            found.map(|found| found.map(|(certificate, _)| certificate))
+            let section =
+                certification_section(&RunJson::default(), &TargetJson::default(), directory);
+            section.map(|section| section.map(|(certificate, _)| certificate))
         };
-        assert_eq!(certificate(&place.path().join("missing")).unwrap(), None);
-        std::fs::write(place.path().join("e2e.log"), "").unwrap();
+        assert_eq!(certificate(&temp_dir.path().join("missing")).unwrap(), None);
+        std::fs::write(temp_dir.path().join("e2e.log"), "").unwrap();
         let junit = r#"<testsuites tests="1"><testsuite tests="1"><testcase name="[It] a"/></testsuite></testsuites>"#;
-        std::fs::write(place.path().join("junit_01.xml"), junit).unwrap();
-        assert_eq!(certificate(place.path()).unwrap(), None);
+        std::fs::write(temp_dir.path().join("junit_01.xml"), junit).unwrap();
+        assert_eq!(certificate(temp_dir.path()).unwrap(), None);
         let junit = junit.replace("[It] a", "[It] [sig-a] b [Conformance]");
-        std::fs::write(place.path().join("junit_01.xml"), junit).unwrap();
-        let found = certificate(place.path()).unwrap().unwrap();
-        assert_ne!(found.answer, Answer::Yes);
+        std::fs::write(temp_dir.path().join("junit_01.xml"), junit).unwrap();
+        let section = certificate(temp_dir.path()).unwrap().unwrap();
+        assert_ne!(section.answer, Answer::Yes);
         let list = "- codename: '[sig-a]  b [Conformance]'\n  release: v1.9, v1.18\n  description: It MUST.";
-        std::fs::write(place.path().join("conformance.yaml"), list).unwrap();
-        let found = certificate(place.path()).unwrap().unwrap();
-        let listed = &found.listed["[sig-a] b [Conformance]"];
+        std::fs::write(temp_dir.path().join("conformance.yaml"), list).unwrap();
+        let section = certificate(temp_dir.path()).unwrap().unwrap();
+        let listed = &section.listed["[sig-a] b [Conformance]"];
         assert_eq!((&*listed.since, &*listed.description), ("v1.9", "It MUST."));
     }
 }

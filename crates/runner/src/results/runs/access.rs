@@ -4,16 +4,16 @@ use std::future::pending;
 use std::time::Duration;
 
 use multibeam_results::layout::RunDirectory;
-use multibeam_state::{Activity, Owner, Phase, Step, observe, writing_host};
-use multibeam_text::clean;
+use multibeam_state::{Activity, Owner, Phase, Step, observe_phase, other_writing_host};
+use multibeam_text::sanitize_line;
 use tokio::time::{Instant, sleep};
 
 use super::find::find;
-use super::paste::{RunAt, command};
+use super::paste::{RunAt, format_command};
 use super::process;
-use crate::services::served::Served;
+use crate::services::served::RunClient;
 use crate::support::error::{Error, ErrorKind};
-use crate::support::files::unread;
+use crate::support::files::read_error;
 use crate::support::location::Location;
 use crate::support::notice::Notices;
 
@@ -24,20 +24,20 @@ const POLL_INTERVAL: Duration = Duration::from_millis(25);
 const SOCKET_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A shorter wait for another command is not mentioned.
-const SHORT_WAIT: Duration = Duration::from_millis(500);
+const WAIT_NOTICE_DELAY: Duration = Duration::from_millis(500);
 
 /// A run, and what can be asked about it.
 #[derive(Clone, Debug)]
 pub enum RunAccess {
     /// A coordinator service has it.
-    Service(Box<Served>),
+    Service(Box<RunClient>),
     /// Its process has no coordinator yet. Its files, if any, are from before a resume.
     Starting(RunDirectory),
     /// The coordinator in its process answers.
-    Running(RunDirectory, Box<Served>),
+    Running(RunDirectory, Box<RunClient>),
     /// Its process has written the reports, and keeps the ledger to itself.
     Finishing(RunDirectory, Step),
-    /// No process works on it, so a command can [`own`] it.
+    /// No process works on it, so a command can [`claim_directory`] it.
     Idle(RunDirectory),
 }
 
@@ -53,9 +53,9 @@ impl RunAccess {
     ) -> Result<Self, Error> {
         match &location.endpoint {
             Some(urls) => Ok(Self::Service(Box::new(
-                Served::at(urls, &location.tls, run, false, notices).await?,
+                RunClient::connect(urls, &location.tls, run, false, notices).await?,
             ))),
-            None => Self::at(find(location.results(), run)?, notices).await,
+            None => Self::in_directory(find(location.results(), run)?, notices).await,
         }
     }
 
@@ -63,10 +63,10 @@ impl RunAccess {
     ///
     /// # Errors
     /// When its process does not answer.
-    pub async fn at(directory: RunDirectory, notices: &Notices) -> Result<Self, Error> {
-        let mut silent_since = None;
+    pub async fn in_directory(directory: RunDirectory, notices: &Notices) -> Result<Self, Error> {
+        let mut unreachable_since = None;
         loop {
-            let activity = match observe(&directory) {
+            let activity = match observe_phase(&directory) {
                 Phase::Active(activity) => activity,
                 Phase::Prepared
                 | Phase::Died(_)
@@ -78,7 +78,7 @@ impl RunAccess {
             };
             let channel = process::connect(&directory, notices).await?;
             if channel.is_none()
-                && silent_since.get_or_insert_with(Instant::now).elapsed() < SOCKET_TIMEOUT
+                && unreachable_since.get_or_insert_with(Instant::now).elapsed() < SOCKET_TIMEOUT
             {
                 sleep(POLL_INTERVAL).await;
                 continue;
@@ -86,9 +86,9 @@ impl RunAccess {
             return Ok(match activity {
                 Activity::Starting | Activity::Resuming => Self::Starting(directory),
                 Activity::Running | Activity::Finishing(Step::Reports) => {
-                    let channel = channel.ok_or_else(|| out_of_reach(&directory))?;
-                    let served = Served::over(channel.into(), directory.name());
-                    Self::Running(directory, Box::new(served))
+                    let channel = channel.ok_or_else(|| unreachable_error(&directory))?;
+                    let client = RunClient::over(channel.into(), directory.name());
+                    Self::Running(directory, Box::new(client))
                 }
                 Activity::Finishing(step) => Self::Finishing(directory, step),
             });
@@ -110,8 +110,8 @@ impl RunAccess {
     /// Does something with the run. If that fails because the run has moved on or died meanwhile, it is done again.
     ///
     /// # Errors
-    /// Those of `action`, and as for [`Self::at`].
-    pub async fn visit<T, E: From<Error>, F>(
+    /// Those of `action`, and as for [`Self::in_directory`].
+    pub async fn with_retry<T, E: From<Error>, F>(
         mut self,
         notices: &Notices,
         action: impl Fn(Self) -> F,
@@ -120,32 +120,32 @@ impl RunAccess {
         F: Future<Output = Result<T, E>>,
     {
         loop {
-            let error = match self.noting_suspension(notices, action(self.clone())).await {
-                Ok(done) => return Ok(done),
+            let error = match self.with_suspension_notice(notices, action(self.clone())).await {
+                Ok(value) => return Ok(value),
                 Err(error) => error,
             };
             let Some(directory) = self.directory() else { return Err(error) };
-            let now = Self::at(directory.clone(), notices).await?;
-            if std::mem::discriminant(&now) == std::mem::discriminant(&self) {
+            let current = Self::in_directory(directory.clone(), notices).await?;
+            if std::mem::discriminant(&current) == std::mem::discriminant(&self) {
                 return Err(error);
             }
-            self = now;
+            self = current;
         }
     }
 
     /// Waits for something that depends on the run's process, and says so if that gets suspended.
-    pub async fn noting_suspension<T>(
+    pub async fn with_suspension_notice<T>(
         &self,
         notices: &Notices,
         work: impl Future<Output = T>,
     ) -> T {
         let watch = async {
             if let Some(directory) = self.directory() {
-                notices.note(process::suspension(directory).await);
+                notices.note(process::wait_for_suspension(directory).await);
             }
             pending().await
         };
-        tokio::select! { done = work => done, never = watch => never }
+        tokio::select! { value = work => value, never = watch => never }
     }
 }
 
@@ -153,16 +153,16 @@ impl RunAccess {
 ///
 /// # Errors
 /// When its run is in progress, or may be on another host.
-pub async fn own(directory: &RunDirectory, notices: &Notices) -> Result<Owner, Error> {
-    require_this_host(directory)?;
-    own_to_read(directory, notices).await
+pub async fn claim_directory(directory: &RunDirectory, notices: &Notices) -> Result<Owner, Error> {
+    ensure_no_other_host_writes(directory)?;
+    claim_for_reading(directory, notices).await
 }
 
-/// Like [`own`], for a command that only reads. That also works for a run that may be in progress on another host.
+/// Like [`claim_directory`], for a command that only reads. That also works for a run that may be in progress on another host.
 ///
 /// # Errors
 /// When its run is in progress.
-pub(crate) async fn own_to_read(
+pub(crate) async fn claim_for_reading(
     directory: &RunDirectory,
     notices: &Notices,
 ) -> Result<Owner, Error> {
@@ -174,19 +174,23 @@ pub(crate) async fn own_to_read(
 /// # Errors
 /// Names that host.
 #[doc(hidden)]
-pub fn require_this_host(directory: &RunDirectory) -> Result<(), Error> {
-    let Some(host) = writing_host(directory) else {
+pub fn ensure_no_other_host_writes(directory: &RunDirectory) -> Result<(), Error> {
+    let Some(host) = other_writing_host(directory) else {
         return Ok(());
     };
-    let (run, host) = (directory.name(), clean(&host));
-    let resume = command(&["run", "--resume", &run, "--force"], RunAt::Here(directory.results()));
+    let (run, host) = (directory.name(), sanitize_line(&host));
+    let resume =
+        format_command(&["run", "--resume", &run, "--force"], RunAt::Here(directory.results()));
     Err(Error::input(format!("run {run} may be in progress on the host {host}")).hint(format!(
         "use this command there; if its process is gone, `{resume}` continues it here"
     )))
 }
 
-/// Like [`own`], whatever other hosts may be doing.
-pub(crate) async fn take_over(directory: &RunDirectory, notices: &Notices) -> Result<Owner, Error> {
+/// Like [`claim_directory`], whatever other hosts may be doing.
+pub(crate) async fn take_over_directory(
+    directory: &RunDirectory,
+    notices: &Notices,
+) -> Result<Owner, Error> {
     wait_for_claim(directory, Owner::try_take_over, notices).await
 }
 
@@ -196,41 +200,41 @@ async fn wait_for_claim(
     notices: &Notices,
 ) -> Result<Owner, Error> {
     let (path, run) = (directory.path(), directory.name());
-    let mut unmentioned = Some(Instant::now());
+    let mut notice_pending_since = Some(Instant::now());
     loop {
         if let Some(owner) =
-            try_claim(directory).map_err(|error| unread(ErrorKind::Input, path, error))?
+            try_claim(directory).map_err(|error| read_error(ErrorKind::Input, path, error))?
         {
             return Ok(owner);
         }
-        let under_way = || Error::input(format!("run {run} is in progress"));
-        match RunAccess::at(directory.clone(), notices).await {
+        let in_progress = || Error::input(format!("run {run} is in progress"));
+        match RunAccess::in_directory(directory.clone(), notices).await {
             Ok(RunAccess::Idle(_)) => {}
-            Ok(_) => return Err(under_way().hint(format!("`multibeam attach {run}` follows it"))),
-            Err(error) => return Err(under_way().and(error)),
+            Ok(_) => return Err(in_progress().hint(format!("`multibeam attach {run}` follows it"))),
+            Err(error) => return Err(in_progress().and(error)),
         }
-        if unmentioned.take_if(|since| since.elapsed() >= SHORT_WAIT).is_some() {
+        if notice_pending_since.take_if(|since| since.elapsed() >= WAIT_NOTICE_DELAY).is_some() {
             notices.info(format_args!("waiting while another command uses {}", path.display()));
         }
         sleep(POLL_INTERVAL).await;
     }
 }
 
-/// Waits until a run has left the phases for which `holds` is true.
-pub async fn wait_while(directory: &RunDirectory, mut holds: impl FnMut(&Phase) -> bool) {
-    while holds(&observe(directory)) {
+/// Waits until a run has left the phases for which `condition` is true.
+pub async fn wait_while_phase(directory: &RunDirectory, mut condition: impl FnMut(&Phase) -> bool) {
+    while condition(&observe_phase(directory)) {
         sleep(POLL_INTERVAL).await;
     }
 }
 
 /// The error for a question that a run cannot answer yet.
 #[must_use]
-pub fn still_starting(directory: &RunDirectory) -> Error {
+pub fn still_starting_error(directory: &RunDirectory) -> Error {
     Error::environment(format!("run {} is starting", directory.name()))
         .hint("try again in a moment")
 }
 
-pub(super) fn out_of_reach(directory: &RunDirectory) -> Error {
+pub(super) fn unreachable_error(directory: &RunDirectory) -> Error {
     Error::environment(format!("cannot reach the process of run {}", directory.name()))
         .hint("does it run on another host?")
 }

@@ -4,7 +4,9 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::Path;
 
-use multibeam_reader::checksums::{CHECKSUMS, COMMAND, Checksums, ERROR_MARK, is_needed, sha256};
+use multibeam_reader::checksums::{
+    CHECKSUMS_FILE, COMMAND_JOB_FILE, Checksums, ERROR_MARKER_FILE, is_essential_file, sha256,
+};
 use multibeam_reader::{ReadError, RunResults};
 use multibeam_results::expected::EXPECTED_JSON;
 use multibeam_results::layout::{MATRIX_JUNIT, RUN_JSON, TIMELINE};
@@ -12,12 +14,12 @@ use multibeam_results::triage::TRIAGE_JSON;
 use multibeam_shards::{MERGED_JSON, SHARD_JSON};
 use multibeam_state::Owner;
 
-use crate::addons::snapshot::SNAPSHOTS;
+use crate::addons::snapshot::SNAPSHOTS_DIR;
 use crate::support::error::Error;
-use crate::support::files::{unwritten, write_beside, write_file};
+use crate::support::files::{write_atomically, write_error, write_file};
 
 /// The files with checksums, besides those of targets. The page, exports, and coverage have none: they get rewritten.
-const LISTED: [&str; 10] = [
+const CHECKSUMMED_FILES: [&str; 10] = [
     EXPECTED_JSON,
     RUN_JSON,
     TRIAGE_JSON,
@@ -25,93 +27,95 @@ const LISTED: [&str; 10] = [
     MATRIX_JUNIT,
     SHARD_JSON,
     MERGED_JSON,
-    COMMAND,
-    ERROR_MARK,
-    SNAPSHOTS,
+    COMMAND_JOB_FILE,
+    ERROR_MARKER_FILE,
+    SNAPSHOTS_DIR,
 ];
 
 /// Files with these in their names get no checksum: they are renamed on their way into the artifacts of a CI job.
-const UNPORTABLE: [char; 8] = ['"', ':', '<', '>', '|', '*', '?', '\\'];
+const UNPORTABLE_CHARS: [char; 8] = ['"', ':', '<', '>', '|', '*', '?', '\\'];
 
 /// Whether the run in a directory has its checksums. Then its files must not change.
-pub(crate) fn is_sealed(run: &Path) -> bool {
-    Checksums::read(run).map_or(true, |checksums| checksums.files.contains_key(RUN_JSON))
+pub(crate) fn has_final_checksums(run_dir: &Path) -> bool {
+    Checksums::read(run_dir).map_or(true, |checksums| checksums.files.contains_key(RUN_JSON))
 }
 
 /// Compares the results of a run's plugins with their checksums. Its ledger knows nothing of them.
-pub(crate) fn check_plugins(run: &Path) -> Result<(), ReadError> {
+pub(crate) fn verify_plugin_checksums(run_dir: &Path) -> Result<(), ReadError> {
     // A damaged list is written anew with the other files.
-    let Ok(checksums) = Checksums::read(run) else { return Ok(()) };
-    checksums.check(|name| name.contains('/') && is_needed(name))
+    let Ok(checksums) = Checksums::read(run_dir) else { return Ok(()) };
+    checksums.check(|name| name.contains('/') && is_essential_file(name))
 }
 
 /// Gives a checksum to each file of a run that has none.
-pub(crate) fn seal(owner: &Owner, found: &RunResults) -> io::Result<()> {
-    let run = owner.path();
-    let mut checksums = Checksums::read(run).map_err(io::Error::other)?;
-    let targets = found.summary.targets.iter().map(|target| target.dir.as_str());
-    let mut open = Vec::from_iter(LISTED.into_iter().chain(targets).map(str::to_owned));
-    while let Some(name) = open.pop() {
-        let path = run.join(&name);
+pub(crate) fn add_missing_checksums(owner: &Owner, results: &RunResults) -> io::Result<()> {
+    let run_dir = owner.path();
+    let mut checksums = Checksums::read(run_dir).map_err(io::Error::other)?;
+    let targets = results.summary.targets.iter().map(|target| target.dir.as_str());
+    let mut pending =
+        Vec::from_iter(CHECKSUMMED_FILES.into_iter().chain(targets).map(str::to_owned));
+    while let Some(name) = pending.pop() {
+        let path = run_dir.join(&name);
         let Ok(metadata) = path.symlink_metadata() else { continue };
         if metadata.is_dir() {
             for entry in fs::read_dir(&path)? {
                 let entry = entry?.file_name();
                 let entry = entry.to_str().filter(|entry| !entry.starts_with('.'));
-                open.extend(entry.map(|entry| format!("{name}/{entry}")));
+                pending.extend(entry.map(|entry| format!("{name}/{entry}")));
             }
         } else if metadata.is_file() && is_portable(&name) && !checksums.files.contains_key(&name) {
             checksums.files.insert(name, sha256(File::open(path)?)?);
         }
     }
-    write(run, &checksums)
+    write_checksum_file(run_dir, &checksums)
 }
 
 fn is_portable(name: &str) -> bool {
-    !name.contains(|sign: char| sign.is_control() || UNPORTABLE.contains(&sign))
+    !name
+        .contains(|character: char| character.is_control() || UNPORTABLE_CHARS.contains(&character))
 }
 
 /// Takes back the checksums in a directory that is about to get the files of the run `id` from its ledger. The ledger
 /// has nothing of plugins, jobs, and snapshots, so damage to their files must still show afterwards.
-pub(crate) fn unseal(owner: &Owner, id: &str) -> io::Result<()> {
-    let run = owner.path();
-    match Checksums::read(run) {
-        Ok(mut checksums) if run.ends_with(id) && !checksums.files.is_empty() => {
-            let stays = |name: &str| {
-                is_needed(name)
+pub(crate) fn remove_regenerated_checksums(owner: &Owner, id: &str) -> io::Result<()> {
+    let run_dir = owner.path();
+    match Checksums::read(run_dir) {
+        Ok(mut checksums) if run_dir.ends_with(id) && !checksums.files.is_empty() => {
+            let keeps_checksum = |name: &str| {
+                is_essential_file(name)
                     || [EXPECTED_JSON, SHARD_JSON, TRIAGE_JSON].contains(&name)
-                    || name.starts_with(SNAPSHOTS)
+                    || name.starts_with(SNAPSHOTS_DIR)
             };
-            checksums.files.retain(|name, _| name != RUN_JSON && stays(name));
-            write(run, &checksums)
+            checksums.files.retain(|name, _| name != RUN_JSON && keeps_checksum(name));
+            write_checksum_file(run_dir, &checksums)
         }
-        _ if run.join(CHECKSUMS).exists() => fs::remove_file(run.join(CHECKSUMS)),
+        _ if run_dir.join(CHECKSUMS_FILE).exists() => fs::remove_file(run_dir.join(CHECKSUMS_FILE)),
         _ => Ok(()),
     }
 }
 
 /// Removes what says how a run has ended, because it goes on. If that fails, the run cannot write its results either.
-pub(crate) fn reopen(owner: &Owner) {
-    for name in [CHECKSUMS, ERROR_MARK] {
+pub(crate) fn clear_checksums_and_error_marker(owner: &Owner) {
+    for name in [CHECKSUMS_FILE, ERROR_MARKER_FILE] {
         let _ = fs::remove_file(owner.path().join(name));
     }
 }
 
 /// Writes a file of a run, and its checksum if the run has any.
-pub(crate) fn write_listed(owner: &Owner, name: &str, bytes: &[u8]) -> Result<(), Error> {
-    let run = owner.path();
-    let mut checksums = Checksums::read(run)?;
-    write_file(&run.join(name), bytes)?;
+pub(crate) fn write_with_checksum(owner: &Owner, name: &str, bytes: &[u8]) -> Result<(), Error> {
+    let run_dir = owner.path();
+    let mut checksums = Checksums::read(run_dir)?;
+    write_file(&run_dir.join(name), bytes)?;
     if checksums.files.is_empty() {
         return Ok(());
     }
-    let written = sha256(bytes).and_then(|sum| {
+    let write_result = sha256(bytes).and_then(|sum| {
         checksums.files.insert(name.to_owned(), sum);
-        write(run, &checksums)
+        write_checksum_file(run_dir, &checksums)
     });
-    written.map_err(|error| unwritten(&run.join(CHECKSUMS), error))
+    write_result.map_err(|error| write_error(&run_dir.join(CHECKSUMS_FILE), error))
 }
 
-fn write(run: &Path, checksums: &Checksums) -> io::Result<()> {
-    write_beside(&run.join(CHECKSUMS), |out| write!(out, "{checksums}"))
+fn write_checksum_file(run_dir: &Path, checksums: &Checksums) -> io::Result<()> {
+    write_atomically(&run_dir.join(CHECKSUMS_FILE), |out| write!(out, "{checksums}"))
 }

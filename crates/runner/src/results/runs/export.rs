@@ -8,39 +8,39 @@ use std::path::{Path, PathBuf};
 
 use multibeam_results::export::{Subject, testgrid};
 use multibeam_results::{ExportError, TargetJson};
-pub use sonobuoy::{sonobuoy_archive, sonobuoy_archive_with};
+pub use sonobuoy::{sonobuoy_archive, write_sonobuoy_archive};
 
 use super::read::RunResults;
 use crate::support::error::Error;
-use crate::support::files::write_whole;
+use crate::support::files::write_creating_dirs;
 use crate::support::notice::Notices;
 
-/// Writes the results of a target as a build for TestGrid and Prow below `to`, and gives its directory.
+/// Writes the results of a target as a build for TestGrid and Prow below `output_dir`, and gives its directory.
 ///
 /// # Errors
 /// When its files cannot be read or written.
 pub fn testgrid_build(
-    found: &RunResults,
+    results: &RunResults,
     target: &TargetJson,
-    subject: &Subject,
-    to: &Path,
+    metadata: &Subject,
+    output_dir: &Path,
     notices: &Notices,
 ) -> Result<PathBuf, Error> {
-    let directory = to.join(&target.dir).join(testgrid::build(subject));
-    let small = |name: &str, bytes: Vec<u8>| {
-        write_whole(&directory.join(name), |out| Ok(out.write_all(&bytes)?))
+    let directory = output_dir.join(&target.dir).join(testgrid::build(metadata));
+    let write_bytes = |name: &str, bytes: Vec<u8>| {
+        write_creating_dirs(&directory.join(name), |out| Ok(out.write_all(&bytes)?))
     };
-    small("started.json", testgrid::started(subject)?)?;
-    for (file, place) in testgrid::PLACES {
-        let (mut content, _) = found.file(target, file)?;
-        write_whole(&directory.join(place), |mut out| {
+    write_bytes("started.json", testgrid::started(metadata)?)?;
+    for (file, destination) in testgrid::PLACES {
+        let (mut content, _) = results.file(target, file)?;
+        write_creating_dirs(&directory.join(destination), |mut out| {
             io::copy(&mut content, &mut out)?;
             Ok(())
         })?;
     }
     // Written last: tools that import a build wait for this file.
-    match testgrid::finished(subject) {
-        Ok(bytes) => small("finished.json", bytes)?,
+    match testgrid::finished(metadata) {
+        Ok(bytes) => write_bytes("finished.json", bytes)?,
         Err(ExportError::NotEnded) => {
             notices.note(format_args!(
                 "target {} has not ended, so it has no finished.json",

@@ -20,10 +20,11 @@ use tokio::io::{AsyncWrite, AsyncWriteExt as _};
 use tokio::sync::mpsc;
 use tonic::{Code, Status, Streaming};
 
-use super::checksums::unseal;
+use super::checksums::remove_regenerated_checksums;
 use super::hidden_failures;
-use super::summary::{compose, write};
-use crate::services::served::Served;
+use super::summary::{compose_run_summary, write_run_json};
+pub use crate::compat::runs_fetch_names::*;
+use crate::services::served::RunClient;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::WriteError;
 
@@ -83,28 +84,29 @@ pub async fn fetch_all(
     directory: &Path,
 ) -> Result<RunJson, FetchError> {
     let (phase, owner) = (Phase::Active(Activity::Running), Owner::unlocked(directory));
-    Ok(write_all(results, run, &phase, &owner).await?.whole)
+    Ok(fetch_into_run_dir(results, run, &phase, &owner).await?.full)
 }
 
 /// The summary of a run.
-pub(crate) struct Summaries {
+pub(crate) struct RunSummaries {
     /// As the ledger has it.
     pub(crate) suite: RunJson,
     /// As in `run.json`.
-    pub(crate) whole: RunJson,
+    pub(crate) full: RunJson,
 }
 
 /// Like [`fetch_all`], for a run in this phase, and a directory that other processes know.
-pub(crate) async fn write_all(
+pub(crate) async fn fetch_into_run_dir(
     results: &ResultsClient<Endpoints>,
     run: &str,
     phase: &Phase,
     owner: &Owner,
-) -> Result<Summaries, FetchError> {
-    let (summary, directory) = (summary(results, run).await?, owner.path());
-    unseal(owner, run).map_err(|source| WriteError { path: directory.to_owned(), source })?;
+) -> Result<RunSummaries, FetchError> {
+    let (summary, directory) = (fetch_summary(results, run).await?, owner.path());
+    remove_regenerated_checksums(owner, run)
+        .map_err(|source| WriteError { path: directory.to_owned(), source })?;
     let mut first_error = None;
-    let mut keep = |result: Result<(), FetchError>| {
+    let mut record_error = |result: Result<(), FetchError>| {
         if let Err(error) = result {
             first_error.get_or_insert(error);
         }
@@ -113,60 +115,67 @@ pub(crate) async fn write_all(
         // The log comes last: when it is there, the other files are, too.
         for file in TARGET_FILES.into_iter().rev() {
             let path = directory.join(&target.dir).join(file);
-            match fetch(results, run, Some(index), file, &path).await {
+            match fetch_to_path(results, run, Some(index), file, &path).await {
                 Err(FetchError::Refused { status, .. }) if is_absent(&status) => {}
                 // An aggregator of an earlier version does not know the file.
                 Err(FetchError::Refused { status, .. })
                     if file == REQUIRED_TESTS && status.code() == Code::InvalidArgument => {}
-                result => keep(result),
+                result => record_error(result),
             }
         }
     }
     if summary.matrix_junit {
-        keep(fetch(results, run, None, MATRIX_JUNIT, &directory.join(MATRIX_JUNIT)).await);
+        record_error(
+            fetch_to_path(results, run, None, MATRIX_JUNIT, &directory.join(MATRIX_JUNIT)).await,
+        );
     }
-    let added = hidden_failures::add_to_reports(&summary, directory);
-    keep(added.map_err(|source| WriteError { path: directory.to_owned(), source }.into()));
+    let add_result = hidden_failures::add_to_reports(&summary, directory);
+    record_error(
+        add_result.map_err(|source| WriteError { path: directory.to_owned(), source }.into()),
+    );
     // Written last: when it is there, all other files are, too.
-    let whole = compose(summary.clone(), phase, directory);
-    keep(write(owner, &whole).map_err(FetchError::from));
-    first_error.map_or(Ok(Summaries { suite: summary, whole }), Err)
+    let full = compose_run_summary(summary.clone(), phase, directory);
+    record_error(write_run_json(owner, &full).map_err(FetchError::from));
+    first_error.map_or(Ok(RunSummaries { suite: summary, full }), Err)
 }
 
 /// The summary of a run.
 ///
 /// # Errors
 /// When it cannot be fetched or read.
-pub async fn summary(results: &ResultsClient<Endpoints>, run: &str) -> Result<RunJson, FetchError> {
-    Ok(RunJson::read(&read(results, run, RUN_JSON).await?)?)
+pub async fn fetch_summary(
+    results: &ResultsClient<Endpoints>,
+    run: &str,
+) -> Result<RunJson, FetchError> {
+    Ok(RunJson::read(&fetch_bytes(results, run, RUN_JSON).await?)?)
 }
 
 /// A run as it was submitted.
-pub(crate) async fn submitted(
+pub(crate) async fn submitted_spec(
     results: &ResultsClient<Endpoints>,
     run: &str,
 ) -> Result<RunSpec, FetchError> {
-    Ok(serde_json::from_slice(&read(results, run, SPEC_JSON).await?)?)
+    Ok(serde_json::from_slice(&fetch_bytes(results, run, SPEC_JSON).await?)?)
 }
 
 /// Whether a target with several clusters has skipped specs.
-pub(crate) fn has_offers(run: &RunJson) -> bool {
-    let shared = run.targets.iter().filter(|target| target.clusters.len() > 1);
-    shared
+pub(crate) fn has_multi_cluster_skips(run: &RunJson) -> bool {
+    let multi_cluster = run.targets.iter().filter(|target| target.clusters.len() > 1);
+    multi_cluster
         .flat_map(|target| &target.specs)
         .any(|specs| specs.states.contains_key(&SpecState::Skipped))
 }
 
 /// The skips that a cluster could not be asked about. An aggregator of an earlier release offers no skips, and cannot
 /// say that.
-pub(crate) async fn unchecked_skips(
+pub(crate) async fn fetch_unchecked_skips(
     results: &ResultsClient<Endpoints>,
     run: &RunJson,
 ) -> Result<Vec<UncheckedSkips>, Error> {
-    if !has_offers(run) {
+    if !has_multi_cluster_skips(run) {
         return Ok(Vec::new());
     }
-    match read(results, &run.run, UNCHECKED_SKIPS).await {
+    match fetch_bytes(results, &run.run, UNCHECKED_SKIPS).await {
         Err(FetchError::Refused { status, .. }) if status.code() == Code::InvalidArgument => {
             Ok(Vec::new())
         }
@@ -175,9 +184,12 @@ pub(crate) async fn unchecked_skips(
 }
 
 /// The specs of a target; `None` if it has none, or the aggregator is of an earlier release.
-pub(crate) async fn catalog(served: &Served, target: u32) -> Result<Option<Catalog>, Error> {
+pub(crate) async fn fetch_catalog(
+    client: &RunClient,
+    target: u32,
+) -> Result<Option<Catalog>, Error> {
     let read = |json| Catalog::from_json(&read_at_most(json, MAX_CATALOG_BYTES).ok()??).ok();
-    match parse(&served.results, &served.run, target, CATALOG, read).await {
+    match parse(&client.results, &client.run, target, CATALOG, read).await {
         Err(FetchError::Refused { status, .. })
             if is_absent(&status) || status.code() == Code::InvalidArgument =>
         {
@@ -196,49 +208,49 @@ pub async fn parse<T: Send + 'static>(
     run: &str,
     target: u32,
     file: &str,
-    parse: fn(BufReader<Arriving>) -> T,
+    parse: fn(BufReader<DownloadReader>) -> T,
 ) -> Result<T, FetchError> {
     let path = Path::new(file);
-    let mut incoming = Incoming::open(results, run, Some(target), file, path).await?;
+    let mut download = FileDownload::open(results, run, Some(target), file, path).await?;
     let (sender, chunks) = mpsc::channel(2);
-    let arriving = Arriving { chunks, rest: Chunk::default() };
-    let parsed = tokio::task::spawn_blocking(move || parse(BufReader::new(arriving)));
-    while let Some(chunk) = incoming.next.take() {
+    let reader = DownloadReader { chunks, unread: Chunk::default() };
+    let parsed = tokio::task::spawn_blocking(move || parse(BufReader::new(reader)));
+    while let Some(chunk) = download.next_chunk.take() {
         // It stops reading at the first mistake.
         if sender.send(chunk).await.is_ok() {
-            incoming.advance().await?;
+            download.advance().await?;
         }
     }
     drop(sender);
-    parsed.await.map_err(|error| unfetched(path, Status::internal(error.to_string())))
+    parsed.await.map_err(|error| fetch_error(path, Status::internal(error.to_string())))
 }
 
 /// A file that is being received, for a thread that may block.
 #[derive(Debug)]
-pub struct Arriving {
+pub struct DownloadReader {
     chunks: mpsc::Receiver<Chunk>,
-    rest: Chunk,
+    unread: Chunk,
 }
 
-impl Read for Arriving {
+impl Read for DownloadReader {
     fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
-        while self.rest.data.is_empty() {
+        while self.unread.data.is_empty() {
             let Some(next) = self.chunks.blocking_recv() else { return Ok(0) };
-            self.rest = next;
+            self.unread = next;
         }
-        let length = out.len().min(self.rest.data.len());
-        out[..length].copy_from_slice(&self.rest.data.split_to(length));
+        let length = out.len().min(self.unread.data.len());
+        out[..length].copy_from_slice(&self.unread.data.split_to(length));
         Ok(length)
     }
 }
 
-pub(crate) async fn read(
+pub(crate) async fn fetch_bytes(
     results: &ResultsClient<Endpoints>,
     run: &str,
     file: &str,
 ) -> Result<Vec<u8>, FetchError> {
     let mut bytes = Vec::new();
-    Incoming::open(results, run, None, file, Path::new(file)).await?.copy(&mut bytes).await?;
+    FileDownload::open(results, run, None, file, Path::new(file)).await?.copy(&mut bytes).await?;
     Ok(bytes)
 }
 
@@ -246,7 +258,7 @@ fn is_absent(status: &Status) -> bool {
     matches!(status.code(), Code::NotFound | Code::FailedPrecondition)
 }
 
-async fn fetch(
+async fn fetch_to_path(
     results: &ResultsClient<Endpoints>,
     run: &str,
     target: Option<u32>,
@@ -254,29 +266,30 @@ async fn fetch(
     path: &Path,
 ) -> Result<(), FetchError> {
     // Ask first: no directory is made for a file that does not exist.
-    let incoming = Incoming::open(results, run, target, file, path).await?;
-    let failed = |source| WriteError { path: path.to_owned(), source };
-    fs::create_dir_all(path.parent().unwrap_or(Path::new("."))).map_err(failed)?;
+    let download = FileDownload::open(results, run, target, file, path).await?;
+    let to_error = |source| WriteError { path: path.to_owned(), source };
+    fs::create_dir_all(path.parent().unwrap_or(Path::new("."))).map_err(to_error)?;
     // The next owner replaces what a killed one has left.
-    let mut pending = AtomicFile::new(path, path.with_extension("part")).begin().map_err(failed)?;
-    let out = tokio::fs::File::from_std(pending.file.try_clone().map_err(failed)?);
+    let mut pending =
+        AtomicFile::new(path, path.with_extension("part")).begin().map_err(to_error)?;
+    let out = tokio::fs::File::from_std(pending.file.try_clone().map_err(to_error)?);
     let mut out = tokio::io::BufWriter::new(out);
-    incoming.copy(&mut out).await?;
-    out.flush().await.map_err(failed)?;
-    Ok(pending.commit().map_err(failed)?)
+    download.copy(&mut out).await?;
+    out.flush().await.map_err(to_error)?;
+    Ok(pending.commit().map_err(to_error)?)
 }
 
 /// A file that is being received.
-struct Incoming<'a> {
+struct FileDownload<'a> {
     chunks: Streaming<Chunk>,
-    next: Option<Chunk>,
+    next_chunk: Option<Chunk>,
     /// The file's name or destination, for errors.
     path: &'a Path,
 }
 
-// === impl Incoming ===
+// === impl FileDownload ===
 
-impl<'a> Incoming<'a> {
+impl<'a> FileDownload<'a> {
     /// Requests a file and waits for the first part.
     async fn open(
         results: &ResultsClient<Endpoints>,
@@ -290,26 +303,27 @@ impl<'a> Incoming<'a> {
             let mut chunks = results.clone().fetch(request).await?.into_inner();
             Ok((chunks.message().await?, chunks))
         };
-        let (next, chunks) = opened.await.map_err(|status| unfetched(path, status))?;
-        Ok(Self { chunks, next, path })
+        let (next, chunks) = opened.await.map_err(|status| fetch_error(path, status))?;
+        Ok(Self { chunks, next_chunk: next, path })
     }
 
     async fn copy(mut self, out: &mut (impl AsyncWrite + Unpin)) -> Result<(), FetchError> {
-        while let Some(chunk) = self.next.take() {
-            let written = out.write_all(&chunk.data).await;
+        while let Some(chunk) = self.next_chunk.take() {
+            let write_result = out.write_all(&chunk.data).await;
             let path = self.path;
-            written.map_err(|source| WriteError { path: path.to_owned(), source })?;
+            write_result.map_err(|source| WriteError { path: path.to_owned(), source })?;
             self.advance().await?;
         }
         Ok(())
     }
 
     async fn advance(&mut self) -> Result<(), FetchError> {
-        self.next = self.chunks.message().await.map_err(|status| unfetched(self.path, status))?;
+        self.next_chunk =
+            self.chunks.message().await.map_err(|status| fetch_error(self.path, status))?;
         Ok(())
     }
 }
 
-fn unfetched(path: &Path, status: Status) -> FetchError {
+fn fetch_error(path: &Path, status: Status) -> FetchError {
     FetchError::Refused { file: path.display().to_string(), status: Box::new(status) }
 }

@@ -6,88 +6,96 @@ use std::fs;
 use std::path::Path;
 
 use multibeam_coordinator::files::folder::TargetFolder;
-use multibeam_model::attachment::{CLUSTER_JSON, LOST_JSON, LeftOut};
+use multibeam_model::attachment::{CLUSTER_JSON, LOST_FILES_JSON, OmittedFiles};
 use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::coordinator::v1::files_client::FilesClient;
 use multibeam_proto::coordinator::v1::{GetFilesRequest, TargetFile};
-use multibeam_report::evidence::lost_text;
+use multibeam_report::evidence::describe_lost_files;
 use multibeam_results::RunJson;
-use multibeam_results::context::{CONTEXT_JSON, Context, Facts, Skip};
+use multibeam_results::context::{CONTEXT_JSON, ClusterFacts, SkipWithReason, TargetContext};
 use tonic::{Code, Status, Streaming};
 
-use super::fetch::summary;
-use crate::run::request::Request;
-use crate::services::served::Served;
+use super::fetch::fetch_summary;
+use crate::run::request::RunRequest;
+use crate::services::served::RunClient;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
-use crate::support::files::{MAX_TEXT, read, unwritten, write_json};
+use crate::support::files::{MAX_TEXT, read, write_error, write_json};
 use crate::support::notice::Notices;
 
 /// Adds the files that the coordinator has to the directory of a run. Results are complete without them, so a failure
 /// is a warning.
-pub async fn fetch(served: &Served, summary: &RunJson, directory: &Path, notices: &Notices) {
-    let request = Request::fetch(served).await.unwrap_or_else(|why| {
-        notices.warn(format_args!("cannot get the reasons for skips: {why}"));
+pub async fn fetch(client: &RunClient, summary: &RunJson, directory: &Path, notices: &Notices) {
+    let request = RunRequest::fetch(client).await.unwrap_or_else(|error| {
+        notices.warn(format_args!("cannot get the reasons for skips: {error}"));
         None
     });
     for (index, target) in (0..).zip(&summary.targets) {
         let name = &target.name;
-        let place = directory.join(&target.dir);
-        let fetched = async {
-            let mut files = Sent::open(served, index, skips_of(request.as_ref(), name)).await?;
-            let _ = fs::remove_file(place.join(LOST_JSON));
-            let mut folder = TargetFolder::at(place.clone());
+        let target_dir = directory.join(&target.dir);
+        let download = async {
+            let mut files =
+                WorkerFileStream::open(client, index, target_skips(request.as_ref(), name)).await?;
+            let _ = fs::remove_file(target_dir.join(LOST_FILES_JSON));
+            let mut writer = TargetFolder::at(target_dir.clone());
             while let Some(file) = files.next().await? {
-                folder.add(&file.path, &file.data).or_fail(ErrorKind::Environment)?;
+                writer.add(&file.path, &file.data).or_fail(ErrorKind::Environment)?;
             }
             // No history has other runs.
-            if summary.is_extra() {
+            if summary.is_rerun_or_repeat() {
                 Ok(())
             } else {
-                write_context(&place, &files.described.context)
+                write_context(&target_dir, &files.collector.context)
             }
         };
-        if let Err(why) = fetched.await {
-            notices.warn(format_args!("cannot get the files that workers sent for {name}: {why}"));
+        if let Err(error) = download.await {
+            notices
+                .warn(format_args!("cannot get the files that workers sent for {name}: {error}"));
         }
-        if let Some(lost) = lost(&place) {
-            notices.warn(format_args!("{name}: {}", lost_text(&lost)));
+        if let Some(lost) = lost_files(&target_dir) {
+            notices.warn(format_args!("{name}: {}", describe_lost_files(&lost)));
         }
     }
 }
 
 /// The context of each target of a run.
-pub(super) async fn contexts(served: &Served, summary: &RunJson) -> Result<Vec<Context>, Error> {
-    let request = Request::fetch(served).await?;
+pub(super) async fn fetch_target_contexts(
+    client: &RunClient,
+    summary: &RunJson,
+) -> Result<Vec<TargetContext>, Error> {
+    let request = RunRequest::fetch(client).await?;
     let mut contexts = Vec::new();
     for (index, target) in (0..).zip(&summary.targets) {
-        let mut files = Sent::open(served, index, skips_of(request.as_ref(), &target.name)).await?;
+        let mut files =
+            WorkerFileStream::open(client, index, target_skips(request.as_ref(), &target.name))
+                .await?;
         // The facts come before the evidence, which can be large.
-        while files.described.names.len() < target.clusters.len() && files.next().await?.is_some() {
-        }
-        contexts.push(files.described.context);
+        while files.collector.cluster_names.len() < target.clusters.len()
+            && files.next().await?.is_some()
+        {}
+        contexts.push(files.collector.context);
     }
     Ok(contexts)
 }
 
 /// Writes the context of a target into its directory, unless it is empty.
-pub(crate) fn write_context(target: &Path, context: &Context) -> Result<(), Error> {
+pub(crate) fn write_context(target_dir: &Path, context: &TargetContext) -> Result<(), Error> {
     if context.is_empty() {
         return Ok(());
     }
-    fs::create_dir_all(target).map_err(|error| unwritten(target, error))?;
-    write_json(&target.join(CONTEXT_JSON), context)
+    fs::create_dir_all(target_dir).map_err(|error| write_error(target_dir, error))?;
+    write_json(&target_dir.join(CONTEXT_JSON), context)
 }
 
-fn skips_of(request: Option<&Request>, target: &str) -> Vec<Skip> {
+fn target_skips(request: Option<&RunRequest>, target: &str) -> Vec<SkipWithReason> {
     request.and_then(|request| request.skips.get(target)).cloned().unwrap_or_default()
 }
 
 /// One file, by the directory of its target and its path there.
 #[doc(hidden)]
-pub async fn fetch_one(served: &Served, dir: &str, path: &str) -> Option<TargetFile> {
-    let summary = summary(&served.results, &served.run).await.ok()?;
+pub async fn fetch_worker_file(client: &RunClient, dir: &str, path: &str) -> Option<TargetFile> {
+    let summary = fetch_summary(&client.results, &client.run).await.ok()?;
     let (index, _) = (0..).zip(&summary.targets).find(|(_, target)| target.dir == dir)?;
-    let mut files = Sent::open(served, index, Vec::new()).await.ok()?;
+    let mut files = WorkerFileStream::open(client, index, Vec::new()).await.ok()?;
     loop {
         let file = files.next().await.ok()??;
         if file.path == path {
@@ -97,42 +105,47 @@ pub async fn fetch_one(served: &Served, dir: &str, path: &str) -> Option<TargetF
 }
 
 /// The files that the directory of a target lacks. It may have them from an earlier fetch.
-pub(crate) fn lost(target: &Path) -> Option<LeftOut> {
-    let lost: LeftOut =
-        serde_json::from_slice(&read(&target.join(LOST_JSON), MAX_TEXT).ok()?).ok()?;
-    let is_here = |path: &&String| target.join(path).exists();
-    (lost.files > lost.paths.iter().filter(is_here).count() as u64).then_some(lost)
+pub(crate) fn lost_files(target_dir: &Path) -> Option<OmittedFiles> {
+    let lost: OmittedFiles =
+        serde_json::from_slice(&read(&target_dir.join(LOST_FILES_JSON), MAX_TEXT).ok()?).ok()?;
+    let exists = |path: &&String| target_dir.join(path).exists();
+    (lost.files > lost.paths.iter().filter(exists).count() as u64).then_some(lost)
 }
 
 /// What workers have sent for a target, while it arrives.
-struct Sent {
+struct WorkerFileStream {
     /// `None` if the coordinator is too old to have files.
     files: Option<Streaming<TargetFile>>,
     /// This is complete after the last file.
-    described: Described,
+    collector: FactsCollector,
 }
 
 /// The clusters of a target whose facts have come.
-struct Described {
-    names: BTreeSet<String>,
-    context: Context,
+struct FactsCollector {
+    cluster_names: BTreeSet<String>,
+    context: TargetContext,
 }
 
-impl Sent {
-    async fn open(served: &Served, target: u32, skips: Vec<Skip>) -> Result<Self, Status> {
-        let mut client =
-            FilesClient::new(served.endpoints.clone()).max_decoding_message_size(MAX_MESSAGE_BYTES);
-        let files = match client.get(GetFilesRequest { run: served.run.clone(), target }).await {
+impl WorkerFileStream {
+    async fn open(
+        run_client: &RunClient,
+        target: u32,
+        skips: Vec<SkipWithReason>,
+    ) -> Result<Self, Status> {
+        let mut client = FilesClient::new(run_client.endpoints.clone())
+            .max_decoding_message_size(MAX_MESSAGE_BYTES);
+        let files = match client.get(GetFilesRequest { run: run_client.run.clone(), target }).await
+        {
             Err(status) if status.code() == Code::Unimplemented => None,
-            answer => Some(answer?.into_inner()),
+            response => Some(response?.into_inner()),
         };
-        Ok(Self { files, described: Described::new(skips) })
+        Ok(Self { files, collector: FactsCollector::new(skips) })
     }
 
     async fn next(&mut self) -> Result<Option<TargetFile>, Status> {
         let Some(files) = &mut self.files else { return Ok(None) };
         while let Some(file) = files.message().await? {
-            if !self.described.take(&file) {
+            if !self.collector.record(&file) {
                 return Ok(Some(file));
             }
         }
@@ -140,22 +153,22 @@ impl Sent {
     }
 }
 
-impl Described {
-    fn new(skips: Vec<Skip>) -> Self {
-        Self { names: BTreeSet::new(), context: Context::new(skips) }
+impl FactsCollector {
+    fn new(skips: Vec<SkipWithReason>) -> Self {
+        Self { cluster_names: BTreeSet::new(), context: TargetContext::new(skips) }
     }
 
     /// Returns whether a file describes clusters. The first facts of each cluster count, because
     /// later ones are from the middle of the run.
-    fn take(&mut self, file: &TargetFile) -> bool {
+    fn record(&mut self, file: &TargetFile) -> bool {
         // Outside of the ledger, the second such file is `cluster.2.json`.
         if !file.path.starts_with(CLUSTER_JSON.trim_end_matches("json")) {
             return false;
         }
-        let clusters: BTreeMap<String, Facts> =
+        let clusters: BTreeMap<String, ClusterFacts> =
             serde_json::from_slice(&file.data).unwrap_or_default();
         for (name, facts) in clusters {
-            if !facts.is_empty() && self.names.insert(name) {
+            if !facts.is_empty() && self.cluster_names.insert(name) {
                 self.context.add_cluster(facts);
             }
         }
@@ -169,8 +182,8 @@ mod tests {
 
     #[test]
     fn the_first_facts_of_each_cluster_count() {
-        let mut described = Described::new(Vec::new());
-        for (path, json, is_taken) in [
+        let mut collector = FactsCollector::new(Vec::new());
+        for (path, json, is_facts_file) in [
             ("evidence/cluster.json", r#"{"east": {}}"#, true),
             ("evidence/cluster.2.json", r#"{"east": {"kernel": ["6.1"]}}"#, true),
             ("evidence/cluster.json", r#"{"east": {"kernel": ["6.2"]}}"#, true),
@@ -178,9 +191,9 @@ mod tests {
             ("evidence/cluster.json", r#"{"west": {"kernel": ["6.4"]}}"#, true),
         ] {
             let file = TargetFile { path: path.to_owned(), data: json.into() };
-            assert_eq!(described.take(&file), is_taken, "{path}");
+            assert_eq!(collector.record(&file), is_facts_file, "{path}");
         }
-        let kernels: Vec<&String> = described.context.cluster["kernel"].iter().collect();
+        let kernels: Vec<&String> = collector.context.cluster["kernel"].iter().collect();
         assert_eq!(kernels, ["6.1", "6.4"]);
     }
 }

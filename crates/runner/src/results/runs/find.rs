@@ -3,84 +3,100 @@
 use std::path::Path;
 use std::{fs, io};
 
-use multibeam_reader::own::Absence;
+use multibeam_reader::own::NoResultsReason;
 use multibeam_reader::{ReadError, RunResults, own};
 use multibeam_results::RunJson;
 use multibeam_results::layout::RunDirectory;
-use multibeam_state::{Owner, has_run_here, observe};
+use multibeam_state::{Owner, has_run_here, observe_phase};
 
 pub use super::compat::without_phase::{Found, look};
-use super::paste::{RunAt, command};
-use super::summarize::of_directory;
+use super::paste::{RunAt, format_command};
+use super::summarize::summarize_directory;
 use crate::services::directory;
 use crate::support::error::Error;
 use crate::support::location::Location;
 use crate::support::notice::Notices;
 
 /// The summary of a run, if this version can read it.
-pub(crate) fn summary(run: &RunDirectory) -> Option<RunJson> {
-    RunResults::of(run.path()).map(|found| found.summary)
+pub(crate) fn read_summary(run: &RunDirectory) -> Option<RunJson> {
+    RunResults::of(run.path()).map(|results| results.summary)
 }
 
 /// Finds a run by its id or the beginning of it; without one, the newest run.
 ///
 /// # Errors
 /// When there is no such run, or several ids begin like that.
-pub fn find(results: &Path, run: Option<&str>) -> Result<RunDirectory, Error> {
-    Ok(own::find(results, run)?)
+pub fn find(results_dir: &Path, run: Option<&str>) -> Result<RunDirectory, Error> {
+    Ok(own::find(results_dir, run)?)
 }
 
 /// The newest run that has not ended, or else the very newest if it has ended for lack of a usable cluster.
 ///
 /// # Errors
 /// When there is none, or a newer run has taken its place.
-pub(crate) fn newest_open(results: &Path) -> Result<RunDirectory, Error> {
-    let mut newer = own::records_in(results);
-    let is_open = |run: &RunDirectory| own::absence(run).is_none() && !observe(run).is_final();
-    let has_lost_cluster = || newer.last().is_some_and(|run| of_directory(run).has_lost_cluster());
-    let at =
-        newer.iter().rposition(is_open).or_else(|| has_lost_cluster().then(|| newer.len() - 1));
-    let at = at.ok_or_else(|| {
-        Error::input(format!("every run in {} has ended", results.display()))
+pub(crate) fn newest_unfinished(results_dir: &Path) -> Result<RunDirectory, Error> {
+    let mut newer = own::all_run_directories(results_dir);
+    let is_unfinished = |run: &RunDirectory| {
+        own::no_results_reason(run).is_none() && !observe_phase(run).is_final()
+    };
+    let has_lost_cluster =
+        || newer.last().is_some_and(|run| summarize_directory(run).has_lost_cluster());
+    let index = newer
+        .iter()
+        .rposition(is_unfinished)
+        .or_else(|| has_lost_cluster().then(|| newer.len() - 1));
+    let index = index.ok_or_else(|| {
+        Error::input(format!("every run in {} has ended", results_dir.display()))
             .hint("to resume an incomplete run, give its id; a cancelled run also needs --force")
     })?;
-    let open = newer.drain(..=at).next_back().expect("the range is not empty");
-    let expected = |run: &RunDirectory| own::expected(run.path()).ok().flatten();
-    let Some(own) = expected(&open) else { return Ok(open) };
-    match newer.iter().rfind(|run| expected(run).is_some_and(|other| other.is_like(&own))) {
+    let candidate = newer.drain(..=index).next_back().expect("the range is not empty");
+    let expected_results =
+        |run: &RunDirectory| own::read_expected_results(run.path()).ok().flatten();
+    let Some(record) = expected_results(&candidate) else { return Ok(candidate) };
+    match newer
+        .iter()
+        .rfind(|run| expected_results(run).is_some_and(|other| other.has_same_selection(&record)))
+    {
         Some(newer) => {
-            let (old, new) = (open.name(), newer.name());
-            let resume = command(&["run", "--resume", &old], RunAt::Here(results));
+            let (old, new) = (candidate.name(), newer.name());
+            let resume = format_command(&["run", "--resume", &old], RunAt::Here(results_dir));
             Err(Error::input(format!("run {new} has replaced the unfinished run {old}"))
                 .hint(format!("to finish the older run anyway, use `{resume}`")))
         }
-        None => Ok(open),
+        None => Ok(candidate),
     }
 }
 
 /// Says that the newest run of a results directory did not start, for a command that takes an earlier one.
 #[doc(hidden)]
-pub fn note_failed_start(results: &Path, notices: &Notices) {
-    if let Some(run) = own::records_in(results).last()
-        && let Some(why @ Absence::NotStarted(_)) = own::absence(run)
+pub fn note_failed_start(results_dir: &Path, notices: &Notices) {
+    if let Some(run) = own::all_run_directories(results_dir).last()
+        && let Some(reason @ NoResultsReason::NotStarted(_)) = own::no_results_reason(run)
     {
-        notices.note(format_args!("run {} is passed over, because it {why}", run.name()));
+        notices.note(format_args!("run {} is passed over, because it {reason}", run.name()));
     }
 }
 
 /// Leaves only the record of a run that was saved for a process in the background, which could not start it.
 #[doc(hidden)]
-pub fn give_up(directory: &RunDirectory) {
+pub fn mark_not_started(directory: &RunDirectory) {
     if let Ok(Some(owner)) = Owner::try_claim(directory) {
-        directory::give_up(&owner, &Error::environment("its process in the background has exited"));
+        directory::record_failed_start(
+            &owner,
+            &Error::environment("its process in the background has exited"),
+        );
     }
 }
 
 /// The run to resume; without an id, the newest one that has not ended.
-pub(crate) fn resumable(results: &Path, run: Option<&str>) -> Result<RunDirectory, Error> {
-    let directory = run.map_or_else(|| newest_open(results), |run| find(results, Some(run)))?;
-    if let Some(why) = own::absence(&directory) {
-        return Err(ReadError::NoResults { run: directory.name(), why }.into());
+pub(crate) fn find_resumable_run(
+    results_dir: &Path,
+    run: Option<&str>,
+) -> Result<RunDirectory, Error> {
+    let directory =
+        run.map_or_else(|| newest_unfinished(results_dir), |run| find(results_dir, Some(run)))?;
+    if let Some(reason) = own::no_results_reason(&directory) {
+        return Err(ReadError::NoResults { run: directory.name(), why: reason }.into());
     } else if !has_run_here(&directory) {
         require_ledger(&directory)?;
     }
@@ -93,22 +109,22 @@ pub(crate) fn resumable(results: &Path, run: Option<&str>) -> Result<RunDirector
 /// When it has none, or this user cannot read it.
 pub(crate) fn require_ledger(directory: &RunDirectory) -> Result<(), Error> {
     let path = directory.path().display();
-    let written = "`multibeam results` and `multibeam status` show what was written here";
+    let hint = "`multibeam results` and `multibeam status` show what was written here";
     match fs::metadata(directory.ledger()) {
         Ok(_) => Ok(()),
-        Err(error) if is_refusal(&error) => {
-            Err(Error::input(format!("only the owner of {path} can read its ledger")).hint(written))
+        Err(error) if is_access_denied(&error) => {
+            Err(Error::input(format!("only the owner of {path} can read its ledger")).hint(hint))
         }
         Err(_) if directory.path().join(multibeam_shards::MERGED_JSON).exists() => {
             Err(Error::input(format!("{path} was merged from other runs, and has no ledger"))
                 .hint("the output of its specs is in its e2e.log, and that of failed ones in its index.html"))
         }
-        Err(_) if crate::addons::plugins::plan::path(directory).exists() => {
+        Err(_) if crate::addons::plugins::plan::plugin_plan_path(directory).exists() => {
             Err(Error::input(format!("{path} has no ledger, because only plugins ran"))
-                .hint(written))
+                .hint(hint))
         }
         Err(_) => Err(Error::input(format!("{path} has results, but no ledger"))
-            .hint(format!("this run was executed on services, so use --endpoint; {written}"))),
+            .hint(format!("this run was executed on services, so use --endpoint; {hint}"))),
     }
 }
 
@@ -116,7 +132,7 @@ pub(crate) fn require_ledger(directory: &RunDirectory) -> Result<(), Error> {
 /// of another tool.
 #[doc(hidden)]
 #[must_use]
-pub fn has_only_files(location: &Location, run: Option<&str>) -> bool {
+pub fn has_results_without_ledger(location: &Location, run: Option<&str>) -> bool {
     let is_path = run.is_some_and(|run| Path::new(run).exists());
     match find(location.results(), run) {
         _ if location.endpoint.is_some() => is_path,
@@ -126,7 +142,7 @@ pub fn has_only_files(location: &Location, run: Option<&str>) -> bool {
 }
 
 /// Whether this user may not change a file, or nobody may.
-pub(super) fn is_refusal(error: &io::Error) -> bool {
+pub(super) fn is_access_denied(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem)
 }
 
@@ -136,7 +152,7 @@ mod tests {
     use crate::support::error::ErrorKind;
 
     #[test]
-    fn a_run_is_found_by_the_beginning_of_its_name() {
+    fn a_run_is_found_by_a_prefix_of_its_name() {
         let results = tempfile::tempdir().unwrap();
         for run in ["20260101-000000-aaaa", "20260101-000000-bbbb", "20260102-000000-cccc"] {
             std::fs::create_dir_all(results.path().join(run).join(".multibeam/ledger")).unwrap();
@@ -154,7 +170,7 @@ mod tests {
     #[test]
     fn the_newest_run_that_has_not_ended_is_to_be_resumed() {
         let results = tempfile::tempdir().unwrap();
-        let newest = || newest_open(results.path()).map(|run| run.name());
+        let newest = || newest_unfinished(results.path()).map(|run| run.name());
         assert_eq!(newest().unwrap_err().kind(), ErrorKind::Input);
         for run in ["1", "2", "3"] {
             std::fs::create_dir_all(results.path().join(run).join(".multibeam/ledger")).unwrap();

@@ -12,30 +12,32 @@ use multibeam_results::problem::Problem;
 use multibeam_results::run_json::FailedProcessJson;
 use multibeam_results::{RunJson, TargetJson};
 
-use super::report_file::{ReportFile, write_matrix, write_reports};
+use super::report_file::{ReportFile, write_matrix_junit, write_reports};
 use crate::addons::triage::stored;
 
 /// The reasons of these failures, each with the index of its target.
-fn read(run: &RunJson, directory: &Path) -> Vec<(usize, String)> {
+fn read_masked_failures(run: &RunJson, directory: &Path) -> Vec<(usize, String)> {
     // A damaged file fails the conclusion.
-    let problems = stored::read(directory).unwrap_or_default().problems;
+    let problems = stored::read_triage(directory).unwrap_or_default().problems;
     let locate = |problem: Problem| {
-        let is_own = |target: &TargetJson| run.round(target).target == problem.target;
-        let index = run.targets.iter().position(is_own)?;
+        let is_affected = |target: &TargetJson| run.round(target).target == problem.target;
+        let index = run.targets.iter().position(is_affected)?;
         Some((index, Problem { target: String::new(), ..problem }.to_string()))
     };
-    problems.into_iter().filter(Problem::is_hidden_failure).filter_map(locate).collect()
+    problems.into_iter().filter(Problem::is_masked_failure).filter_map(locate).collect()
 }
 
 /// Adds them to a summary as failed processes.
 pub(super) fn add_to_summary(run: &mut RunJson, directory: &Path) {
-    let failed = |verdict: Option<Verdict>| verdict.map(|own| own.max(Verdict::Failed));
-    for (index, reason) in read(run, directory) {
+    let at_least_failed =
+        |verdict: Option<Verdict>| verdict.map(|current| current.max(Verdict::Failed));
+    for (index, reason) in read_masked_failures(run, directory) {
         let target = &mut run.targets[index];
         if target.verdict == Some(Verdict::Passed) {
             run.not_certifiable.push(format!("{}: {}", target.name, Verdict::Failed));
         }
-        (target.verdict, run.verdict) = (failed(target.verdict), failed(run.verdict));
+        (target.verdict, run.verdict) =
+            (at_least_failed(target.verdict), at_least_failed(run.verdict));
         let (process, output) = Default::default();
         let cluster = target.clusters.first().cloned().unwrap_or_default();
         let failure = FailedProcessJson { process, cluster, reason, output };
@@ -47,20 +49,21 @@ pub(super) fn add_to_summary(run: &mut RunJson, directory: &Path) {
 
 /// Adds them to reports that were just made from the ledger.
 pub(super) fn add_to_reports(run: &RunJson, directory: &Path) -> io::Result<()> {
-    let failures = read(run, directory);
+    let failures = read_masked_failures(run, directory);
     for (index, reason) in &failures {
         let target = &run.targets[*index];
-        let (to, ended) = (directory.join(&target.dir), target.ended.unwrap_or(run.started));
+        let (target_dir, ended) =
+            (directory.join(&target.dir), target.ended.unwrap_or(run.started));
         let failure =
             FailedProcess { reason: reason.clone(), output: String::new(), process: 1, ended };
         let mut report = ReportFile::of(directory, target).map_err(io::Error::other)?;
         report.add_failure(&failure.report())?;
-        write_reports(&report, report.dialect, &to)?;
+        write_reports(&report, report.dialect, &target_dir)?;
         // As under `go test`, this follows Ginkgo's final summary.
-        writeln!(OpenOptions::new().append(true).open(to.join(LOG))?, "FAIL: {reason}")?;
+        writeln!(OpenOptions::new().append(true).open(target_dir.join(LOG))?, "FAIL: {reason}")?;
     }
     if run.matrix_junit && !failures.is_empty() {
-        write_matrix(run, directory).map_err(io::Error::other)?;
+        write_matrix_junit(run, directory).map_err(io::Error::other)?;
     }
     Ok(())
 }

@@ -5,13 +5,13 @@ use multibeam_model::status::RunStatus;
 use multibeam_proto::aggregator::v1::{RunRow, RunState as StateCode, Verdict as VerdictCode};
 use multibeam_proto::coordinator::v1::ListRunsRequest;
 use multibeam_proto::coordinator::v1::coordinator_client::CoordinatorClient;
-use multibeam_reader::own::records_in;
+use multibeam_reader::own::all_run_directories;
 use multibeam_results::layout::RunDirectory;
 use multibeam_results::summary::{RunState, Summary};
 use multibeam_rt::endpoints::Endpoints;
 use serde::{Serialize, Serializer};
 
-use super::summarize::of_directory;
+use super::summarize::summarize_directory;
 use crate::services::connect;
 use crate::support::error::Error;
 use crate::support::location::Location;
@@ -27,7 +27,7 @@ pub struct Row {
     /// `queued`, `running`, `cancelling`, `ended`, `left`, or `unknown`.
     pub state: &'static str,
     /// How the run ended.
-    #[serde(serialize_with = "in_words")]
+    #[serde(serialize_with = "serialize_verdict")]
     pub verdict: Option<Verdict>,
     /// The run that it waits for.
     #[serde(rename = "waitsFor")]
@@ -44,25 +44,28 @@ impl Row {
     }
 }
 
-fn in_words<S: Serializer>(verdict: &Option<Verdict>, to: S) -> Result<S::Ok, S::Error> {
-    verdict.map(|verdict| verdict.to_string()).serialize(to)
+fn serialize_verdict<S: Serializer>(
+    verdict: &Option<Verdict>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    verdict.map(|verdict| verdict.to_string()).serialize(serializer)
 }
 
 /// A run in the list.
 #[doc(hidden)]
 #[derive(Debug)]
-pub struct Listed {
+pub struct RunListEntry {
     /// Its summary. That of a run on services has only the state and the verdict.
     pub summary: Summary<'static>,
     /// The run that it waits for.
     pub waits_for: Option<String>,
 }
 
-impl From<Listed> for Row {
-    fn from(Listed { summary, waits_for }: Listed) -> Self {
+impl From<RunListEntry> for Row {
+    fn from(RunListEntry { summary, waits_for }: RunListEntry) -> Self {
         let (state, verdict) = (summary.listed_state(), summary.verdict);
         let (run, name) = (summary.status.run.clone(), summary.status.name.clone());
-        let has_ended = state == RunState::Ended.word() && !summary.targets.is_empty();
+        let has_ended = state == RunState::Ended.as_str() && !summary.targets.is_empty();
         let status = has_ended.then(|| summary.status.into_owned());
         Self { run, name, state, verdict, waits_for, status }
     }
@@ -73,7 +76,7 @@ impl From<Listed> for Row {
 /// # Errors
 /// When the coordinator refuses.
 pub async fn list(location: &Location, notices: &Notices) -> Result<Vec<Row>, Error> {
-    Ok(summaries(location, notices).await?.into_iter().map(Row::from).collect())
+    Ok(list_run_summaries(location, notices).await?.into_iter().map(Row::from).collect())
 }
 
 /// All runs of a coordinator, the oldest first.
@@ -81,7 +84,7 @@ pub async fn list(location: &Location, notices: &Notices) -> Result<Vec<Row>, Er
 /// # Errors
 /// When it refuses.
 pub async fn list_served(channel: Endpoints) -> Result<Vec<Row>, Error> {
-    Ok(served_summaries(channel).await?.into_iter().map(Row::from).collect())
+    Ok(list_remote_run_summaries(channel).await?.into_iter().map(Row::from).collect())
 }
 
 /// Like [`list`].
@@ -89,11 +92,14 @@ pub async fn list_served(channel: Endpoints) -> Result<Vec<Row>, Error> {
 /// # Errors
 /// The same.
 #[doc(hidden)]
-pub async fn summaries(location: &Location, notices: &Notices) -> Result<Vec<Listed>, Error> {
+pub async fn list_run_summaries(
+    location: &Location,
+    notices: &Notices,
+) -> Result<Vec<RunListEntry>, Error> {
     let Some(endpoint) = &location.endpoint else {
-        return Ok(records_in(location.results()).iter().map(local).collect());
+        return Ok(all_run_directories(location.results()).iter().map(local_entry).collect());
     };
-    served_summaries(connect::coordinators(endpoint, &location.tls, notices).await?).await
+    list_remote_run_summaries(connect::coordinators(endpoint, &location.tls, notices).await?).await
 }
 
 /// Like [`list_served`].
@@ -101,12 +107,12 @@ pub async fn summaries(location: &Location, notices: &Notices) -> Result<Vec<Lis
 /// # Errors
 /// The same.
 #[doc(hidden)]
-pub async fn served_summaries(channel: Endpoints) -> Result<Vec<Listed>, Error> {
+pub async fn list_remote_run_summaries(channel: Endpoints) -> Result<Vec<RunListEntry>, Error> {
     let runs = CoordinatorClient::new(channel).list_runs(ListRunsRequest {}).await?;
-    Ok(runs.into_inner().runs.into_iter().map(remote).collect())
+    Ok(runs.into_inner().runs.into_iter().map(remote_entry).collect())
 }
 
-fn remote(run: RunRow) -> Listed {
+fn remote_entry(run: RunRow) -> RunListEntry {
     let state = match run.state() {
         StateCode::Queued => RunState::Queued,
         StateCode::Running => RunState::Running,
@@ -119,11 +125,11 @@ fn remote(run: RunRow) -> Listed {
         Verdict::try_from(code).ok()
     });
     let status = RunStatus { run: run.run, name: run.name, verdict, ..RunStatus::default() };
-    Listed { summary: Summary::without_results(state, status), waits_for: run.waits_for }
+    RunListEntry { summary: Summary::without_results(state, status), waits_for: run.waits_for }
 }
 
-fn local(directory: &RunDirectory) -> Listed {
-    Listed { summary: of_directory(directory), waits_for: None }
+fn local_entry(directory: &RunDirectory) -> RunListEntry {
+    RunListEntry { summary: summarize_directory(directory), waits_for: None }
 }
 
 #[cfg(test)]
@@ -136,10 +142,10 @@ mod tests {
         let directory = RunDirectory::new(results.path(), "20260101-000000-aaaa");
         std::fs::create_dir_all(directory.ledger()).unwrap();
         std::fs::write(directory.title(), "nightly / cilium").unwrap();
-        let row = Row::from(local(&directory));
+        let row = Row::from(local_entry(&directory));
         assert_eq!((row.name.as_str(), row.state, row.verdict), ("nightly / cilium", "left", None));
         // The file may be missing.
         std::fs::remove_file(directory.title()).unwrap();
-        assert_eq!(Row::from(local(&directory)).name, "");
+        assert_eq!(Row::from(local_entry(&directory)).name, "");
     }
 }

@@ -13,7 +13,7 @@ use multibeam_reader::{Outcome, RunResults, TargetRun, Test, read_observed};
 use multibeam_results::layout::REPORT;
 use serde_json::value::RawValue;
 
-use super::read::read;
+use super::read::read_named_run;
 use crate::support::clock::now;
 use crate::support::error::Error;
 use crate::support::notice::Notices;
@@ -23,44 +23,45 @@ pub const INDENT: &str = "  ";
 
 /// The state of a spec, if this is its first line and it belongs to this target.
 pub fn state_of(line: &str, target: &str) -> Option<SpecState> {
-    let rest = line.strip_prefix('[')?.strip_prefix(target)?.strip_prefix("] ")?;
-    SpecState::from_word(rest.split(' ').next()?)
+    let after_target = line.strip_prefix('[')?.strip_prefix(target)?.strip_prefix("] ")?;
+    SpecState::from_word(after_target.split(' ').next()?)
 }
 
 /// Which specs of a log are wanted.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
-pub struct Filter<'a> {
+pub struct SpecLogFilter<'a> {
     /// Only the specs of this target.
     pub target: Option<&'a str>,
     /// Only the specs that this name, or part of a name, means.
     pub spec: Option<&'a str>,
 }
 
-/// Makes the log of results that have no ledger. `each` gets the name of a target, and the lines of one of its specs.
+/// Makes the log of results that have no ledger. `emit` gets the name of a target, and the lines of one of its specs.
 ///
 /// # Errors
 /// When the results cannot be read, or lack the target.
 #[doc(hidden)]
-pub fn from_files(
-    results: &Path,
+pub fn rebuild_from_files(
+    results_dir: &Path,
     run: Option<&str>,
-    filter: Filter<'_>,
+    filter: SpecLogFilter<'_>,
     notices: &Notices,
-    each: &mut dyn FnMut(&str, Vec<String>),
+    emit: &mut dyn FnMut(&str, Vec<String>),
 ) -> Result<(), Error> {
-    let mut targets = read(results, run, notices)?.targets;
+    let mut targets = read_named_run(results_dir, run, notices)?.targets;
     if let Some(name) = filter.target {
-        let known = Vec::from_iter(targets.iter().map(|target| target.name.as_str())).join(", ");
+        let target_names =
+            Vec::from_iter(targets.iter().map(|target| target.name.as_str())).join(", ");
         targets.retain(|target| target.name == name);
         if targets.is_empty() {
-            return Err(Error::input(format!("no target {name}, expected one of {known}")));
+            return Err(Error::input(format!("no target {name}, expected one of {target_names}")));
         }
     }
-    let named = match filter.spec {
+    let selected = match filter.spec {
         Some(name) => {
             let mut specs = BTreeSet::new();
-            each_report(results, run, &targets, &mut |_, spec, _| {
+            for_each_report(results_dir, run, &targets, &mut |_, spec, _| {
                 specs.extend(spec.is_spec().then(|| spec.id()))
             })?;
             let texts: BTreeSet<String> = specs.iter().map(|spec| spec.text().to_owned()).collect();
@@ -69,58 +70,59 @@ pub fn from_files(
                 .flat_map(|target| &target.tests)
                 .filter(|test| !texts.contains(&test.name));
             specs.extend(tests.map(|test| SpecId::new(&test.name, &[])));
-            Some(specs.into_iter().collect::<SpecList>().named(name))
+            Some(specs.into_iter().collect::<SpecList>().find_by_name(name))
         }
         None => None,
     };
-    let mut reported = BTreeSet::new();
-    let mut show = |directory: &str, spec: &SpecSummary, raw: &RawValue| {
-        let is_own = |target: &&TargetRun| target.directories.iter().any(|own| own == directory);
-        let Some(target) = targets.iter().find(is_own) else { return };
-        reported.insert(&target.name);
+    let mut targets_with_report = BTreeSet::new();
+    let mut emit_report = |directory: &str, spec: &SpecSummary, raw: &RawValue| {
+        let has_directory =
+            |target: &&TargetRun| target.directories.iter().any(|candidate| candidate == directory);
+        let Some(target) = targets.iter().find(has_directory) else { return };
+        targets_with_report.insert(&target.name);
         let text = match_text(&spec.container_texts, &spec.leaf_text);
         if spec.is_spec()
             && !spec.is_unselected()
-            && named.as_ref().is_none_or(|named| named.contains(&spec.id()))
+            && selected.as_ref().is_none_or(|selected| selected.contains(&spec.id()))
         {
             match SpecReport::parse(raw.get().as_bytes()) {
-                Ok(report) => each(&target.name, log_lines(&target.name, &text, &report)),
+                Ok(report) => emit(&target.name, log_lines(&target.name, &text, &report)),
                 Err(error) => {
                     notices.warn(format_args!("cannot read the report of {text}: {error}"))
                 }
             }
         }
     };
-    each_report(results, run, &targets, &mut show)?;
-    let is_wanted = |text: &str| {
-        named.as_ref().is_none_or(|named| named.iter().any(|spec| spec.text() == text))
+    for_each_report(results_dir, run, &targets, &mut emit_report)?;
+    let is_selected = |text: &str| {
+        selected.as_ref().is_none_or(|selected| selected.iter().any(|spec| spec.text() == text))
     };
-    for target in targets.iter().filter(|target| !reported.contains(&target.name)) {
-        for test in target.tests.iter().filter(|test| is_wanted(&test.name)) {
-            each(&target.name, test_lines(&target.name, test));
+    for target in targets.iter().filter(|target| !targets_with_report.contains(&target.name)) {
+        for test in target.tests.iter().filter(|test| is_selected(&test.name)) {
+            emit(&target.name, test_lines(&target.name, test));
         }
     }
     Ok(())
 }
 
 /// Shows each of Ginkgo's reports in some results, with its directory.
-fn each_report(
-    results: &Path,
+fn for_each_report(
+    results_dir: &Path,
     run: Option<&str>,
     targets: &[TargetRun],
-    show: &mut dyn FnMut(&str, &SpecSummary, &RawValue),
+    visit: &mut dyn FnMut(&str, &SpecSummary, &RawValue),
 ) -> Result<(), Error> {
-    if let Some(path) = run.map(Path::new).filter(|path| is_foreign(results, path)) {
-        read_observed(path, now(), Some(show))?;
+    if let Some(path) = run.map(Path::new).filter(|path| is_foreign(results_dir, path)) {
+        read_observed(path, now(), Some(visit))?;
     } else {
-        let found = RunResults::open(results, run)?;
+        let run_results = RunResults::open(results_dir, run)?;
         for directory in targets.iter().flat_map(|target| &target.directories) {
-            let report = found.directory.join(directory).join(REPORT);
+            let report = run_results.directory.join(directory).join(REPORT);
             if report.is_file() {
                 read_observed(
                     &report,
                     now(),
-                    Some(&mut |_, spec, raw| show(directory, spec, raw)),
+                    Some(&mut |_, spec, raw| visit(directory, spec, raw)),
                 )?;
             }
         }
@@ -142,6 +144,6 @@ fn test_lines(target: &str, test: &Test) -> Vec<String> {
         }
     }
     let seconds = test.took.unwrap_or_default().as_secs_f64();
-    let head = format!("[{target}] {state} {} [{seconds:.3} seconds]", test.name);
-    std::iter::once(head).chain(text.lines().map(|line| format!("{INDENT}{line}"))).collect()
+    let header = format!("[{target}] {state} {} [{seconds:.3} seconds]", test.name);
+    std::iter::once(header).chain(text.lines().map(|line| format!("{INDENT}{line}"))).collect()
 }

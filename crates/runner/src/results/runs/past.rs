@@ -1,21 +1,21 @@
 //! Reading the results of many runs, of any tool, for their history.
 
 mod cache;
-mod pages;
+mod grid_support;
+mod report_links;
 mod served;
-mod shown;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
+pub(crate) use grid_support::read_notes_text;
+pub use grid_support::{check, link, notes, warn_of_unused};
 use multibeam_grid::Results;
 use multibeam_model::Timestamp;
-pub use pages::Pages;
+pub use report_links::Pages;
 pub use served::read_served;
-pub(crate) use shown::notes_text;
-pub use shown::{check, link, notes, warn_of_unused};
 
-use super::read::warn_of;
+use super::read::send_reader_warnings;
 use crate::support::clock::now;
 use crate::support::error::Error;
 use crate::support::notice::Notices;
@@ -32,21 +32,22 @@ pub fn read(paths: &[PathBuf], cache: &Path, notices: &Notices) -> Result<Result
 /// Does the work of [`read`], with `time` as the current time.
 fn read_at(
     paths: &[PathBuf],
-    cache: &Path,
+    cache_dir: &Path,
     time: Timestamp,
     notices: &Notices,
 ) -> Result<Results, Error> {
-    let file = file_of(paths, cache);
-    let loaded =
-        multibeam_grid::load(paths, &cache::load(&file), time, |new| cache::keep(&file, new))?;
-    warn_of(&loaded.warnings, notices);
-    Ok(loaded.results)
+    let file = cache_file(paths, cache_dir);
+    let parsed = multibeam_grid::load(paths, &cache::load(&file), time, |new_cache| {
+        cache::save(&file, new_cache)
+    })?;
+    send_reader_warnings(&parsed.warnings, notices);
+    Ok(parsed.results)
 }
 
 /// The file with the stored results of these directories.
-fn file_of(paths: &[PathBuf], cache: &Path) -> PathBuf {
-    let real = paths.iter().map(|path| fs::canonicalize(path).unwrap_or_default());
-    cache::file(cache, real.map(|path| path.into_os_string().into_encoded_bytes()))
+fn cache_file(paths: &[PathBuf], cache: &Path) -> PathBuf {
+    let canonical = paths.iter().map(|path| fs::canonicalize(path).unwrap_or_default());
+    cache::file_path(cache, canonical.map(|path| path.into_os_string().into_encoded_bytes()))
 }
 
 #[cfg(test)]
@@ -69,7 +70,7 @@ mod tests {
         write("1", &["a"]);
         write("2", &["a"]);
         let paths = [results.clone()];
-        let stored = file_of(&paths, &cache);
+        let stored = cache_file(&paths, &cache);
         let inode = || fs::metadata(&stored).unwrap().ino();
         let later = Timestamp(now().0 + 3_600_000_000_000);
         let first = read_at(&paths, &cache, later, &Default::default()).unwrap();

@@ -4,8 +4,9 @@ use std::path::{Path, PathBuf};
 
 use multibeam_results::RunJson;
 use multibeam_runfile::DEFAULT_RESULTS_DIR;
-use multibeam_text::shell::{with_value, word};
+use multibeam_text::shell::{quote_word, with_value};
 
+pub use crate::compat::runs_paste_names::*;
 use crate::support::location::Location;
 
 /// Where a command finds a run.
@@ -29,34 +30,39 @@ impl<'a> RunAt<'a> {
 }
 
 /// A `multibeam` command about a run. It says where the run is, unless the command would look there anyway.
-pub fn command(words: &[&str], place: RunAt<'_>) -> String {
-    let variable = |name: &str| std::env::var_os(name).map(PathBuf::from);
-    let flags = match place {
+pub fn format_command(args: &[&str], run_at: RunAt<'_>) -> String {
+    let env_var = |name: &str| std::env::var_os(name).map(PathBuf::from);
+    let flags = match run_at {
         RunAt::Here(results) => {
-            let usual = variable("MULTIBEAM_RESULTS").unwrap_or_else(|| DEFAULT_RESULTS_DIR.into());
-            let here = std::env::current_dir().unwrap_or_default();
-            Vec::from_iter(directory(&here.join(results), &here.join(usual), &here))
+            let default_dir =
+                env_var("MULTIBEAM_RESULTS").unwrap_or_else(|| DEFAULT_RESULTS_DIR.into());
+            let current_dir = std::env::current_dir().unwrap_or_default();
+            Vec::from_iter(results_flag(
+                &current_dir.join(results),
+                &current_dir.join(default_dir),
+                &current_dir,
+            ))
         }
-        RunAt::There(location) => coordinator(location, variable),
+        RunAt::There(location) => coordinator_flags(location, env_var),
     };
     let flags = flags.iter().map(|(flag, value)| match value.as_str() {
         "" => format!(" {flag}"),
         value => format!(" {}", with_value(flag, value)),
     });
-    shell(words) + &flags.collect::<String>()
+    shell_command(args) + &flags.collect::<String>()
 }
 
 /// A flag and its value. The value of a switch is empty.
 type Flag = (&'static str, String);
 
-fn directory(results: &Path, usual: &Path, here: &Path) -> Option<Flag> {
-    let shown = results.strip_prefix(here).unwrap_or(results);
-    let shown = if shown.as_os_str().is_empty() { Path::new(".") } else { shown };
-    (results != usual).then(|| ("--results", shown.to_string_lossy().into_owned()))
+fn results_flag(results: &Path, default_dir: &Path, current_dir: &Path) -> Option<Flag> {
+    let relative = results.strip_prefix(current_dir).unwrap_or(results);
+    let relative = if relative.as_os_str().is_empty() { Path::new(".") } else { relative };
+    (results != default_dir).then(|| ("--results", relative.to_string_lossy().into_owned()))
 }
 
 /// The flags that reach a coordinator, except for those that the environment sets already.
-fn coordinator(location: &Location, variable: impl Fn(&str) -> Option<PathBuf>) -> Vec<Flag> {
+fn coordinator_flags(location: &Location, env_var: impl Fn(&str) -> Option<PathBuf>) -> Vec<Flag> {
     let urls = location.endpoint.as_ref().map(|urls| urls.join(",").into());
     let tls = &location.tls;
     let mut flags = Vec::new();
@@ -66,7 +72,7 @@ fn coordinator(location: &Location, variable: impl Fn(&str) -> Option<PathBuf>) 
         ("--cert", &tls.cert, "MULTIBEAM_CERT"),
         ("--key", &tls.key, "MULTIBEAM_KEY"),
     ] {
-        if let Some(value) = value.as_ref().filter(|value| variable(name).as_ref() != Some(value)) {
+        if let Some(value) = value.as_ref().filter(|value| env_var(name).as_ref() != Some(value)) {
             flags.push((flag, value.to_string_lossy().into_owned()));
         }
     }
@@ -77,15 +83,15 @@ fn coordinator(location: &Location, variable: impl Fn(&str) -> Option<PathBuf>) 
 }
 
 /// Flags whose values are names that users choose, and so may begin with a dash.
-const NAMED: [&str; 4] = ["--spec", "--run", "--resume", "--rerun-failed"];
+const NAME_FLAGS: [&str; 4] = ["--spec", "--run", "--resume", "--rerun-failed"];
 
 /// The program and its words as a shell reads them.
-fn shell(words: &[&str]) -> String {
-    let (mut text, mut words) = ("multibeam".to_owned(), words.iter());
-    while let Some(first) = words.next() {
-        let value = NAMED.contains(first).then(|| words.next()).flatten();
+fn shell_command(args: &[&str]) -> String {
+    let (mut text, mut args) = ("multibeam".to_owned(), args.iter());
+    while let Some(arg) = args.next() {
+        let value = NAME_FLAGS.contains(arg).then(|| args.next()).flatten();
         text +=
-            &format!(" {}", value.map_or_else(|| word(first), |value| with_value(first, value)));
+            &format!(" {}", value.map_or_else(|| quote_word(arg), |value| with_value(arg, value)));
     }
     text
 }
@@ -94,17 +100,17 @@ fn shell(words: &[&str]) -> String {
 /// the user has to fill in a cluster for Kubernetes' suite, or else a run file.
 #[doc(hidden)]
 #[must_use]
-pub fn rerun_words<'a>(run: &'a RunJson, directory: &Path) -> Vec<&'a str> {
-    let mut words = vec!["run", "--rerun-failed", &run.run];
+pub fn rerun_args<'a>(run: &'a RunJson, directory: &Path) -> Vec<&'a str> {
+    let mut args = vec!["run", "--rerun-failed", &run.run];
     if directory.join(multibeam_shards::MERGED_JSON).exists() {
         let is_kubernetes = run
             .targets
             .iter()
             .flat_map(|target| &target.suite)
             .any(|suite| suite.version.is_some());
-        words.extend([if is_kubernetes { "--kubeconfig" } else { "--file" }, "FILE"]);
+        args.extend([if is_kubernetes { "--kubeconfig" } else { "--file" }, "FILE"]);
     }
-    words
+    args
 }
 
 #[cfg(test)]
@@ -113,24 +119,24 @@ mod tests {
     use crate::support::location::Tls;
 
     #[test]
-    fn the_directory_is_named_where_it_matters() {
-        let of = |results: &str| {
-            let (usual, here) = (Path::new("/here/results"), Path::new("/here"));
-            directory(Path::new(results), usual, here).map(|(_, value)| value)
+    fn the_results_flag_is_added_only_for_a_non_default_directory() {
+        let flag_for = |results: &str| {
+            let (default_dir, current_dir) = (Path::new("/here/results"), Path::new("/here"));
+            results_flag(Path::new(results), default_dir, current_dir).map(|(_, value)| value)
         };
-        assert_eq!(of("/here/results"), None);
-        assert_eq!(of("/here/demo/my results").as_deref(), Some("demo/my results"));
-        assert_eq!(of("/data").as_deref(), Some("/data"));
-        assert_eq!(of("/here").as_deref(), Some("."));
+        assert_eq!(flag_for("/here/results"), None);
+        assert_eq!(flag_for("/here/demo/my results").as_deref(), Some("demo/my results"));
+        assert_eq!(flag_for("/data").as_deref(), Some("/data"));
+        assert_eq!(flag_for("/here").as_deref(), Some("."));
     }
 
     #[test]
-    fn a_coordinator_is_reached_in_the_same_way() {
+    fn commands_repeat_the_coordinator_connection_flags() {
         let urls = vec!["https://a:1".to_owned(), "https://b:1".to_owned()];
         let tls = Tls { ca: Some("ca.pem".into()), plaintext: true, ..Tls::default() };
         let location = Location { results: None, endpoint: Some(urls), tls };
-        let set = |name: &str| (name == "MULTIBEAM_CA").then(|| "ca.pem".into());
-        let flags = coordinator(&location, set);
+        let variable = |name: &str| (name == "MULTIBEAM_CA").then(|| "ca.pem".into());
+        let flags = coordinator_flags(&location, variable);
         let urls = "https://a:1,https://b:1".to_owned();
         assert_eq!(flags, [("--endpoint", urls), ("--plaintext", String::new())]);
     }

@@ -15,16 +15,16 @@ use crate::support::error::Error;
 use crate::support::notice::Notices;
 
 /// After this time without an answer, the user is told.
-const SLOW_ANSWER: Duration = Duration::from_secs(4);
+const SLOW_RESPONSE_DELAY: Duration = Duration::from_secs(4);
 
 /// How much longer an answer is waited for. A frozen container looks like a busy one.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How often to look whether the process is suspended.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Makes a call. Returns `false` if the process has no control service, as those of earlier releases do.
-pub(super) async fn call<T, F>(
+pub(super) async fn call_control_service<T, F>(
     directory: &RunDirectory,
     call: impl FnOnce(ControlClient<Channel>) -> F,
 ) -> Result<bool, Status>
@@ -34,7 +34,7 @@ where
     let Ok(channel) = uds::connect(&directory.socket()).await else { return Ok(false) };
     match call(ControlClient::new(channel)).await {
         Err(status) if status.code() == Code::Unimplemented => Ok(false),
-        answer => answer.map(|_| true),
+        response => response.map(|_| true),
     }
 }
 
@@ -44,25 +44,25 @@ pub(super) async fn connect(
     notices: &Notices,
 ) -> Result<Option<Channel>, Error> {
     let Ok(channel) = uds::connect(&directory.socket()).await else { return Ok(None) };
-    let silence = async {
-        let what = format!("run {} does not answer, and may be suspended", directory.name());
-        sleep(SLOW_ANSWER).await;
-        notices.note(format_args!("{what}; waiting for it"));
-        sleep(ANSWER_TIMEOUT).await;
-        Error::environment(what)
+    let timeout = async {
+        let message = format!("run {} does not answer, and may be suspended", directory.name());
+        sleep(SLOW_RESPONSE_DELAY).await;
+        notices.note(format_args!("{message}; waiting for it"));
+        sleep(RESPONSE_TIMEOUT).await;
+        Error::environment(message)
     };
     let mut client = ControlClient::new(channel.clone());
     tokio::select! {
-        answer = client.ping(Empty {}) => {
-            Ok(answer.err().is_none_or(|status| status.code() == Code::Unimplemented).then_some(channel))
+        response = client.ping(Empty {}) => {
+            Ok(response.err().is_none_or(|status| status.code() == Code::Unimplemented).then_some(channel))
         }
-        error = suspension(directory) => Err(error),
-        error = silence => Err(error),
+        error = wait_for_suspension(directory) => Err(error),
+        error = timeout => Err(error),
     }
 }
 
 /// Waits until the process is suspended, as by Ctrl-Z.
-pub(super) async fn suspension(directory: &RunDirectory) -> Error {
+pub(super) async fn wait_for_suspension(directory: &RunDirectory) -> Error {
     sleep(POLL_INTERVAL).await;
     let Ok(Some(pid)) = uds::process_at(&directory.socket()).await else { return pending().await };
     let status = || std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();

@@ -8,6 +8,7 @@ pub use multibeam_reader::checksums::Checksums;
 use multibeam_reader::own::is_foreign;
 use multibeam_reader::{End, Run, Warning};
 
+pub use crate::compat::runs_read_names::*;
 use crate::support::clock::now;
 use crate::support::error::{Error, with_causes};
 use crate::support::notice::Notices;
@@ -19,12 +20,16 @@ const MAX_WARNINGS: usize = 20;
 ///
 /// # Errors
 /// When there is none, or one of its files cannot be read.
-pub fn read(results: &Path, run: Option<&str>, notices: &Notices) -> Result<Run, Error> {
-    let Some(path) = run.map(Path::new).filter(|path| is_foreign(results, path)) else {
-        return Ok(RunResults::open(results, run)?.read().whole()?);
+pub fn read_named_run(
+    results_dir: &Path,
+    run: Option<&str>,
+    notices: &Notices,
+) -> Result<Run, Error> {
+    let Some(path) = run.map(Path::new).filter(|path| is_foreign(results_dir, path)) else {
+        return Ok(RunResults::open(results_dir, run)?.read().require_readable()?);
     };
-    let run = multibeam_reader::read(path, now())?.whole()?;
-    warn_of(&run.warnings, notices);
+    let run = multibeam_reader::read(path, now())?.require_readable()?;
+    send_reader_warnings(&run.warnings, notices);
     for target in &run.targets {
         match &target.end {
             End::Incomplete(reason) => {
@@ -38,7 +43,7 @@ pub fn read(results: &Path, run: Option<&str>, notices: &Notices) -> Result<Run,
 }
 
 /// Sends the warnings of the reader as notices. Files that cannot be read come first.
-pub fn warn_of(warnings: &[Warning], notices: &Notices) {
+pub fn send_reader_warnings(warnings: &[Warning], notices: &Notices) {
     let mut sorted = Vec::from_iter(warnings);
     sorted.sort_by_key(|warning| !matches!(warning, Warning::Unreadable(_)));
     for warning in sorted.iter().take(MAX_WARNINGS) {

@@ -13,7 +13,7 @@ use multibeam_results::run_json::{RunJson, TargetJson};
 use serde_json::value::RawValue;
 
 use crate::support::error::{Error, ErrorKind};
-use crate::support::files::{unread, write_beside, write_with};
+use crate::support::files::{read_error, write_atomically, write_file_with};
 
 /// The merged report of a target.
 #[derive(Debug)]
@@ -24,7 +24,7 @@ pub struct ReportFile {
     pub suite: SuiteHeader,
     /// Each spec report, with its offset and length in `copy`.
     specs: Vec<(SpecSummary, u64, usize)>,
-    copy: File,
+    spool: File,
 }
 
 impl ReportFile {
@@ -32,17 +32,17 @@ impl ReportFile {
     ///
     /// # Errors
     /// When it cannot be read.
-    pub fn of(run: &Path, target: &TargetJson) -> Result<Self, Error> {
+    pub fn of(run_dir: &Path, target: &TargetJson) -> Result<Self, Error> {
         let ginkgo = target.suite.as_ref().and_then(|suite| suite.ginkgo.split(' ').next());
         let dialect = Dialect::new(ginkgo.and_then(Version::parse).unwrap_or(Version::NEWEST));
-        let path = run.join(&target.dir).join(REPORT);
-        Self::read(&path, dialect).map_err(|error| unread(ErrorKind::Environment, &path, error))
+        let path = run_dir.join(&target.dir).join(REPORT);
+        Self::read(&path, dialect).map_err(|error| read_error(ErrorKind::Environment, &path, error))
     }
 
     /// Appends the report of a failure. The file stays as it is.
     pub(super) fn add_failure(&mut self, report: &[u8]) -> io::Result<()> {
-        let offset = self.copy.metadata()?.len();
-        self.copy.write_all_at(report, offset)?;
+        let offset = self.spool.metadata()?.len();
+        self.spool.write_all_at(report, offset)?;
         self.specs.push((
             SpecSummary::parse(report).map_err(io::Error::other)?,
             offset,
@@ -54,19 +54,19 @@ impl ReportFile {
 
     fn read(path: &Path, dialect: Dialect) -> io::Result<Self> {
         // The results may be read-only.
-        let beside = tempfile::tempfile_in(path.parent().unwrap_or(path));
-        let mut copy = BufWriter::new(beside.or_else(|_| tempfile::tempfile())?);
+        let sibling = tempfile::tempfile_in(path.parent().unwrap_or(path));
+        let mut spool = BufWriter::new(sibling.or_else(|_| tempfile::tempfile())?);
         let (mut specs, mut offset) = (Vec::new(), 0);
         let suites = read_reports(BufReader::new(File::open(path)?), |raw: Box<RawValue>| {
             let raw = raw.get().as_bytes();
-            let summary = copy.write_all(raw).map(|()| SpecSummary::parse(raw));
+            let summary = spool.write_all(raw).map(|()| SpecSummary::parse(raw));
             let summary = summary.and_then(|summary| summary.map_err(io::Error::other));
             specs.push(summary.map(|summary| (summary, offset, raw.len())));
             offset += raw.len() as u64;
         });
         let suite = suites.map_err(io::Error::other)?.pop().unwrap_or_default();
         let specs = specs.into_iter().collect::<Result<_, _>>()?;
-        Ok(Self { dialect, suite, specs, copy: copy.into_inner()? })
+        Ok(Self { dialect, suite, specs, spool: spool.into_inner()? })
     }
 }
 
@@ -88,7 +88,7 @@ impl ReportSource for ReportFile {
     fn load(&self, index: usize) -> io::Result<Vec<u8>> {
         let (_, offset, length) = self.specs[index];
         let mut bytes = vec![0; length];
-        self.copy.read_exact_at(&mut bytes, offset).map(|()| bytes)
+        self.spool.read_exact_at(&mut bytes, offset).map(|()| bytes)
     }
 }
 
@@ -96,24 +96,28 @@ impl ReportSource for ReportFile {
 pub(crate) fn write_reports(
     source: &impl ReportSource<Error = io::Error>,
     dialect: Dialect,
-    to: &Path,
+    target_dir: &Path,
 ) -> io::Result<()> {
-    write_beside(&to.join(REPORT), |out| json::write(source, out).map_err(io::Error::other))?;
-    write_beside(&to.join(JUNIT), |out| {
+    write_atomically(&target_dir.join(REPORT), |out| {
+        json::write(source, out).map_err(io::Error::other)
+    })?;
+    write_atomically(&target_dir.join(JUNIT), |out| {
         junit::write(source, dialect, out).map_err(io::Error::other)
     })
 }
 
 /// Writes the JUnit file with all targets of a run.
-pub(crate) fn write_matrix(summary: &RunJson, run: &Path) -> Result<(), Error> {
+pub(crate) fn write_matrix_junit(summary: &RunJson, run_dir: &Path) -> Result<(), Error> {
     let targets = || summary.targets.iter().filter(|target| target.suite.is_some());
     let files =
-        targets().map(|target| ReportFile::of(run, target)).collect::<Result<Vec<_>, _>>()?;
-    let all = targets().zip(&files).map(|(target, source)| MatrixTarget {
+        targets().map(|target| ReportFile::of(run_dir, target)).collect::<Result<Vec<_>, _>>()?;
+    let matrix_targets = targets().zip(&files).map(|(target, source)| MatrixTarget {
         name: &target.name,
         source,
         dialect: source.dialect,
     });
-    let all = Vec::from_iter(all);
-    write_with(&run.join(MATRIX_JUNIT), |out| matrix_junit(&all, out).map_err(io::Error::other))
+    let matrix_targets = Vec::from_iter(matrix_targets);
+    write_file_with(&run_dir.join(MATRIX_JUNIT), |out| {
+        matrix_junit(&matrix_targets, out).map_err(io::Error::other)
+    })
 }

@@ -3,21 +3,21 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use multibeam_model::spec_id::{SpecList, Writer};
+use multibeam_model::spec_id::{NameSource, SpecList};
 use multibeam_model::status::{RunStatus, RunningSpec, SessionStatus};
-use multibeam_pages::short;
+use multibeam_pages::short_duration;
 use multibeam_proto::progress::progress_client::ProgressClient;
 use multibeam_proto::progress::{AskRequest, Report};
 use multibeam_rt::clock::wall_ns;
 use tonic::{Code, Status};
 
-use super::log::{Filter, INDENT};
-use super::status::current;
-use crate::services::served::Served;
+use super::log::{INDENT, SpecLogFilter};
+use super::status::fetch_current_status;
+use crate::services::served::RunClient;
 use crate::support::error::Error;
 
 /// How many specs are asked for their progress. Further ones are only named.
-const MAX_ASKED: usize = 16;
+const MAX_PROGRESS_REQUESTS: usize = 16;
 
 /// The running specs that a filter selects.
 #[derive(Debug)]
@@ -31,8 +31,8 @@ impl RunningSpecs {
     ///
     /// # Errors
     /// When it does not answer.
-    pub async fn find(served: &Served, filter: Filter<'_>) -> Result<Self, Error> {
-        let status = current(served).await?;
+    pub async fn find(client: &RunClient, filter: SpecLogFilter<'_>) -> Result<Self, Error> {
+        let status = fetch_current_status(client).await?;
         let sessions = status.sessions.values().filter(|session| {
             filter.target.is_none_or(|name| status.target_name(session.target) == name)
         });
@@ -41,8 +41,8 @@ impl RunningSpecs {
         }));
         if let Some(name) = filter.spec {
             let list = SpecList::from_iter(specs.iter().map(|(_, running)| running.spec.as_str()));
-            let named = list.resolve(name, Writer::Person);
-            specs = named.into_iter().map(|index| specs[index].clone()).collect();
+            let matching = list.resolve(name, NameSource::Person);
+            specs = matching.into_iter().map(|index| specs[index].clone()).collect();
         }
         Ok(Self { specs, status })
     }
@@ -54,20 +54,24 @@ impl RunningSpecs {
     }
 
     /// Asks each for its progress, and returns lines in the form of the run's log.
-    pub async fn lines(&self, served: &Served) -> Vec<String> {
+    pub async fn fetch_log_lines(&self, client: &RunClient) -> Vec<String> {
         let blocks = self.specs.iter().enumerate().map(|(index, (session, spec))| async move {
-            let (run, process) = (served.run.clone(), spec.process.to_string());
+            let (run, process) = (client.run.clone(), spec.process.to_string());
             let request = AskRequest { run, target: session.target.0, process };
             let report = match index {
-                ..MAX_ASKED => ProgressClient::new(served.endpoints.clone()).ask(request).await,
-                _ => Err(Status::aborted(format!("only {MAX_ASKED} specs are asked at once"))),
+                ..MAX_PROGRESS_REQUESTS => {
+                    ProgressClient::new(client.endpoints.clone()).ask(request).await
+                }
+                _ => Err(Status::aborted(format!(
+                    "only {MAX_PROGRESS_REQUESTS} specs are asked at once"
+                ))),
             };
-            self.block(session, spec, report.map(tonic::Response::into_inner))
+            self.spec_lines(session, spec, report.map(tonic::Response::into_inner))
         });
         join_all(blocks).await.concat()
     }
 
-    fn block(
+    fn spec_lines(
         &self,
         session: &SessionStatus,
         spec: &RunningSpec,
@@ -77,7 +81,7 @@ impl RunningSpecs {
         let mut body =
             Vec::from_iter(cluster.map(|cluster| format!("on cluster {}", cluster.name)));
         match report {
-            Ok(report) => body.extend(describe(&report)),
+            Ok(report) => body.extend(progress_report_lines(&report)),
             Err(error) if matches!(error.code(), Code::Unimplemented | Code::PermissionDenied) => {
                 body.push(
                     "no step or output: the coordinator is too old to ask for them".to_owned(),
@@ -89,19 +93,19 @@ impl RunningSpecs {
         body.extend(note.map(|note| format!("waiting: {note}")));
         let age = Duration::from_nanos(u64::try_from(wall_ns() - spec.since.0).unwrap_or_default());
         let target = self.status.target_name(session.target);
-        let head = format!("[{target}] running {} [{}]", spec.spec, short(age));
+        let header = format!("[{target}] running {} [{}]", spec.spec, short_duration(age));
         let body = body.iter().flat_map(|text| text.lines()).map(|line| format!("{INDENT}{line}"));
-        std::iter::once(head).chain(body).collect()
+        std::iter::once(header).chain(body).collect()
     }
 }
 
 /// The output comes first, so that the current step stays on the screen.
-fn describe(report: &Report) -> Vec<String> {
+fn progress_report_lines(report: &Report) -> Vec<String> {
     let Report { node, step, step_millis, location, details, output, is_output_cut } = report;
     let mut lines =
         Vec::from_iter(is_output_cut.then(|| "[earlier output is left out]".to_owned()));
     lines.push(output.clone());
-    let time = short(Duration::from_millis(*step_millis));
+    let time = short_duration(Duration::from_millis(*step_millis));
     lines.extend((!step.is_empty()).then(|| format!("current step, for {time}: {step}")));
     let at = if location.is_empty() { String::new() } else { format!(" at {location}") };
     lines.push(format!("in [{node}]{at}"));

@@ -4,46 +4,47 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use multibeam_model::secrets::redact_arguments;
-use multibeam_reader::limits::SUMMARY;
+use multibeam_reader::limits::MAX_SUMMARY_BYTES;
 use multibeam_reader::own::{is_run, runs_in};
 use multibeam_results::RunJson;
 use multibeam_results::layout::{PAGE, RUN_JSON, RunDirectory};
 use multibeam_state::Owner;
 
-use super::checksums::write_listed;
-use super::find::summary;
+use super::checksums::write_with_checksum;
+use super::find::read_summary;
 use crate::services::directory::make_private;
 use crate::support::error::Error;
 use crate::support::files::{read, write_file};
 use crate::support::notice::Notices;
 
 /// The copies of credentials in the directory of a worker.
-const COPIES: [&str; 4] = ["kubeconfig", "kubeconfig.partial", "token", "token.partial"];
+const CREDENTIAL_FILES: [&str; 4] = ["kubeconfig", "kubeconfig.partial", "token", "token.partial"];
 
 /// How many levels of directories are searched for runs.
-const DEPTH: usize = 24;
+const MAX_DEPTH: usize = 24;
 
 /// The largest page that is cleaned.
-const MAX_PAGE: usize = 256 << 20;
+const MAX_HTML_BYTES: usize = 256 << 20;
 
 /// What was found in one run.
 #[derive(Debug, Default)]
-struct Found {
-    removed: Vec<PathBuf>,
+struct ScrubOutcome {
+    cleaned: Vec<PathBuf>,
     /// What cannot be changed, because it is read-only for example.
-    left: Vec<PathBuf>,
+    failed: Vec<PathBuf>,
 }
 
 /// Cleans the runs at a path and says so. It may be a results directory, a run, or something within a run.
 pub fn scrub(path: &Path, notices: &Notices) {
-    let own = path.ancestors().take(3).map(RunDirectory::at).find(|run| run.hidden().is_dir());
-    for run in own.map_or_else(|| runs_in(path), |own| vec![own]) {
-        let Found { removed, left } = scrub_run(&run);
-        for (files, done) in [(removed, "removed"), (left, "cannot remove")] {
+    let enclosing_run =
+        path.ancestors().take(3).map(RunDirectory::at).find(|run| run.hidden().is_dir());
+    for run in enclosing_run.map_or_else(|| runs_in(path), |enclosing_run| vec![enclosing_run]) {
+        let ScrubOutcome { cleaned, failed } = scrub_run(&run);
+        for (files, action) in [(cleaned, "removed"), (failed, "cannot remove")] {
             let files: Vec<String> = files.iter().map(|file| file.display().to_string()).collect();
             if !files.is_empty() {
                 notices.warn(format_args!(
-                    "{done} credentials that an earlier version has left in {} (hint: if you shared these \
+                    "{action} credentials that an earlier version has left in {} (hint: if you shared these \
                      results, rotate the credentials)",
                     files.join(", ")
                 ));
@@ -55,85 +56,92 @@ pub fn scrub(path: &Path, notices: &Notices) {
 /// Cleans all runs in a tree, such as the artifacts of many CI jobs.
 pub fn scrub_tree(path: &Path, notices: &Notices) {
     scrub(path, notices);
-    let mut open = vec![(path.to_owned(), 0)];
-    while let Some((directory, depth)) = open.pop() {
+    let mut pending = vec![(path.to_owned(), 0)];
+    while let Some((directory, depth)) = pending.pop() {
         if depth > 1 && is_run(&directory) {
             scrub(&directory, notices);
-        } else if depth < DEPTH && !is_run(&directory) {
+        } else if depth < MAX_DEPTH && !is_run(&directory) {
             let entries = fs::read_dir(directory).into_iter().flatten().flatten();
-            let below = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
-            open.extend(below.map(|entry| (entry.path(), depth + 1)));
+            let subdirs = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
+            pending.extend(subdirs.map(|entry| (entry.path(), depth + 1)));
         }
     }
 }
 
-fn scrub_run(run: &RunDirectory) -> Found {
-    let mut found = Found::default();
+fn scrub_run(run: &RunDirectory) -> ScrubOutcome {
+    let mut outcome = ScrubOutcome::default();
     make_private(run);
     // Results can come from anywhere, so no link is followed to what is removed.
-    let is_real = |path: &Path| fs::symlink_metadata(path).is_ok_and(|meta| meta.is_dir());
-    let workers = [run.hidden(), run.workers()].iter().all(|path| is_real(path));
+    let is_real_dir = |path: &Path| fs::symlink_metadata(path).is_ok_and(|meta| meta.is_dir());
+    let workers = [run.hidden(), run.workers()].iter().all(|path| is_real_dir(path));
     let workers = workers.then(|| fs::read_dir(run.workers()).ok()).flatten();
     let workers = workers.into_iter().flatten().flatten().map(|worker| worker.path());
-    let copies =
-        workers.filter(|path| is_real(path)).flat_map(|dir| COPIES.map(|name| dir.join(name)));
+    let copies = workers
+        .filter(|path| is_real_dir(path))
+        .flat_map(|dir| CREDENTIAL_FILES.map(|name| dir.join(name)));
     let copies: Vec<PathBuf> = copies.filter(|copy| copy.is_file()).collect();
     // A run that goes on still needs them.
     if !copies.is_empty()
         && let Ok(Some(_owner)) = Owner::try_claim(run)
     {
         for copy in copies {
-            found.note(fs::remove_file(&copy).is_ok(), copy);
+            outcome.record(fs::remove_file(&copy).is_ok(), copy);
         }
     }
-    redact_summary(run, &mut found);
-    found
+    redact_summary(run, &mut outcome);
+    outcome
 }
 
 /// Takes secret arguments out of the summary, and out of the page, which shows them as one line.
-fn redact_summary(run: &RunDirectory, found: &mut Found) {
+fn redact_summary(run: &RunDirectory, outcome: &mut ScrubOutcome) {
     // Secrets also go from a summary that does not match its checksum, but it gets no new one.
-    let checked = summary(run);
-    let write = if checked.is_some() { write_listed } else { write_unlisted };
-    let unchecked = || RunJson::read(&read(&run.summary(), SUMMARY as usize).ok()?).ok();
-    let Some(mut summary) = checked.or_else(unchecked) else { return };
-    let mut lines = Vec::new();
+    let verified_summary = read_summary(run);
+    let write =
+        if verified_summary.is_some() { write_with_checksum } else { write_without_checksum };
+    let read_unverified =
+        || RunJson::read(&read(&run.summary(), MAX_SUMMARY_BYTES as usize).ok()?).ok();
+    let Some(mut summary) = verified_summary.or_else(read_unverified) else { return };
+    let mut replacements = Vec::new();
     for suite in summary.targets.iter_mut().filter_map(|target| target.suite.as_mut()) {
         let redacted = redact_arguments(&suite.arguments);
         if redacted != suite.arguments {
             let line = |arguments: &[String]| maud::html! { (arguments.join(" ")) }.into_string();
-            lines.push((line(&suite.arguments), line(&redacted)));
+            replacements.push((line(&suite.arguments), line(&redacted)));
             suite.arguments = redacted;
         }
     }
-    if lines.is_empty() {
+    if replacements.is_empty() {
         return;
     }
-    let Ok(Some(owner)) = Owner::try_claim(run) else { return found.note(false, run.summary()) };
+    let Ok(Some(owner)) = Owner::try_claim(run) else {
+        return outcome.record(false, run.summary());
+    };
     let page = run.path().join(PAGE);
-    match read(&page, MAX_PAGE).map(String::from_utf8) {
+    match read(&page, MAX_HTML_BYTES).map(String::from_utf8) {
         Ok(Ok(old)) => {
-            let new = lines.iter().fold(old.clone(), |text, (old, new)| text.replace(old, new));
+            let new =
+                replacements.iter().fold(old.clone(), |text, (old, new)| text.replace(old, new));
             if new != old {
-                found.note(!page.is_symlink() && write_file(&page, new.as_bytes()).is_ok(), page);
+                outcome
+                    .record(!page.is_symlink() && write_file(&page, new.as_bytes()).is_ok(), page);
             }
         }
-        _ if page.exists() => found.note(false, page),
+        _ if page.exists() => outcome.record(false, page),
         _ => {}
     }
     let (file, mut json) = (run.summary(), Vec::new());
-    let written = !file.is_symlink()
+    let is_written = !file.is_symlink()
         && summary.write(&mut json).is_ok()
         && write(&owner, RUN_JSON, &json).is_ok();
-    found.note(written, file);
+    outcome.record(is_written, file);
 }
 
-fn write_unlisted(owner: &Owner, name: &str, bytes: &[u8]) -> Result<(), Error> {
+fn write_without_checksum(owner: &Owner, name: &str, bytes: &[u8]) -> Result<(), Error> {
     write_file(&owner.path().join(name), bytes)
 }
 
-impl Found {
-    fn note(&mut self, is_removed: bool, file: PathBuf) {
-        if is_removed { &mut self.removed } else { &mut self.left }.push(file);
+impl ScrubOutcome {
+    fn record(&mut self, is_cleaned: bool, file: PathBuf) {
+        if is_cleaned { &mut self.cleaned } else { &mut self.failed }.push(file);
     }
 }

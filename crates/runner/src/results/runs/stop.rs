@@ -3,10 +3,10 @@
 use multibeam_proto::control::{CancelRequest, Empty};
 use multibeam_results::layout::RunDirectory;
 
-use super::access::{RunAccess, require_this_host};
+use super::access::{RunAccess, ensure_no_other_host_writes};
 use super::compat::old_process;
-use super::process::call;
-use crate::services::limits::Limit;
+use super::process::call_control_service;
+use crate::services::limits::ServiceLimitation;
 use crate::support::error::Error;
 use crate::support::location::Location;
 use crate::support::notice::Notices;
@@ -15,68 +15,82 @@ use crate::support::notice::Notices;
 ///
 /// # Errors
 /// When the run is not running, belongs to a coordinator service, or its program cannot be reached.
-pub async fn stop(at: &Location, run: Option<&str>, notices: &Notices) -> Result<String, Error> {
+pub async fn stop(
+    location: &Location,
+    run: Option<&str>,
+    notices: &Notices,
+) -> Result<String, Error> {
     let stop = |access| async move {
         match access {
-            RunAccess::Service(_) => Err(Limit::Stop.refusal()),
+            RunAccess::Service(_) => Err(ServiceLimitation::Stop.into_error()),
             RunAccess::Starting(run)
             | RunAccess::Running(run, _)
             | RunAccess::Finishing(run, _) => {
-                if !call(&run, |mut process| async move { process.stop(Empty {}).await }).await? {
+                if !call_control_service(
+                    &run,
+                    |mut process| async move { process.stop(Empty {}).await },
+                )
+                .await?
+                {
                     old_process::stop(&run).await?;
                 }
                 Ok(run.name())
             }
-            RunAccess::Idle(run) => Err(not_under_way(&run)),
+            RunAccess::Idle(run) => Err(not_running_error(&run)),
         }
     };
-    RunAccess::find(at, run, notices).await?.visit(notices, stop).await
+    RunAccess::find(location, run, notices).await?.with_retry(notices, stop).await
 }
 
 /// The answer to a cancel.
 #[doc(hidden)]
 #[derive(Debug)]
-pub struct Cancelled {
+pub struct CancelOutcome {
     /// The id of the run.
     pub run: String,
     /// Whether it had ended before.
     pub has_ended: bool,
 }
 
-/// Cancels a run for good, in the name of `by`. `force` kills running specs.
+/// Cancels a run for good, in the name of `requester`. `force` kills running specs.
 ///
 /// # Errors
 /// When the run is not running, or cannot be reached.
 #[doc(hidden)]
 pub async fn cancel(
     access: RunAccess,
-    by: &str,
+    requester: &str,
     force: bool,
     notices: &Notices,
-) -> Result<Cancelled, Error> {
+) -> Result<CancelOutcome, Error> {
     let cancel = |access: RunAccess| async move {
-        let mut served = match &access {
-            RunAccess::Service(served) => served.clone(),
+        let mut client = match &access {
+            RunAccess::Service(client) => client.clone(),
             RunAccess::Starting(run)
             | RunAccess::Running(run, _)
             | RunAccess::Finishing(run, _) => {
-                let request = CancelRequest { by: by.to_owned(), force };
-                if call(run, |mut process| async move { process.cancel(request).await }).await? {
-                    return Ok(Cancelled { run: run.name(), has_ended: false });
+                let request = CancelRequest { by: requester.to_owned(), force };
+                if call_control_service(
+                    run,
+                    |mut process| async move { process.cancel(request).await },
+                )
+                .await?
+                {
+                    return Ok(CancelOutcome { run: run.name(), has_ended: false });
                 }
                 old_process::coordinator(access)?
             }
-            RunAccess::Idle(run) => return Err(not_under_way(run)),
+            RunAccess::Idle(run) => return Err(not_running_error(run)),
         };
-        let has_ended = served.cancel_as(by.to_owned(), force).await?.has_ended;
-        Ok(Cancelled { run: served.run, has_ended })
+        let has_ended = client.cancel_as(requester.to_owned(), force).await?.has_ended;
+        Ok(CancelOutcome { run: client.run, has_ended })
     };
-    access.visit(notices, cancel).await
+    access.with_retry(notices, cancel).await
 }
 
-fn not_under_way(run: &RunDirectory) -> Error {
-    if let Err(elsewhere) = require_this_host(run) {
-        return elsewhere;
+fn not_running_error(run: &RunDirectory) -> Error {
+    if let Err(other_host_error) = ensure_no_other_host_writes(run) {
+        return other_host_error;
     }
     Error::input("the run is not running")
         .hint("a stopped run locks no cluster, so it needs no cancel; `multibeam status` shows whether it can be resumed")

@@ -12,7 +12,7 @@ use multibeam_aggregator::services::results_server;
 use multibeam_model::RunId;
 use multibeam_model::record::RunRecord;
 use multibeam_proto::aggregator::v1::results_client::ResultsClient;
-use multibeam_reader::checksums::{COMMAND, ERROR_MARK};
+use multibeam_reader::checksums::{COMMAND_JOB_FILE, ERROR_MARKER_FILE};
 use multibeam_results::RunJson;
 use multibeam_results::layout::RunDirectory;
 use multibeam_results::plugins::PLUGINS;
@@ -23,24 +23,25 @@ use multibeam_state::Owner;
 use nix::unistd::{AccessFlags, access};
 use tempfile::TempDir;
 
-use super::access::own_to_read;
-use super::checksums::{check_plugins, unseal};
-use super::fetch::{self, FetchError, write_all};
+use super::access::claim_for_reading;
+use super::checksums::{remove_regenerated_checksums, verify_plugin_checksums};
+use super::fetch::{self, FetchError, fetch_into_run_dir};
 use super::find::require_ledger;
-use super::summary::compose;
+use super::summary::compose_run_summary;
 use crate::addons::triage;
+pub use crate::compat::runs_stored_names::*;
 use crate::services::disk::DiskWatch;
 use crate::services::roles;
 use crate::support::error::Error;
 use crate::support::files::WriteError;
 use crate::support::notice::Notices;
 
-/// How long [`Stored::open`] waits for another command.
+/// How long [`OfflineLedger::open`] waits for another command.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The ledger of one run, open.
 #[derive(Debug)]
-pub struct Stored {
+pub struct OfflineLedger {
     tasks: TaskGroup,
     ledger: Handle,
     /// The run's record.
@@ -53,17 +54,18 @@ pub struct Stored {
     _disk: DiskWatch,
 }
 
-impl Stored {
+impl OfflineLedger {
     /// Opens the ledger of a run.
     ///
     /// # Errors
     /// When it is in use, damaged, or lacks the run.
     pub async fn open(directory: &RunDirectory) -> Result<Self, Error> {
         let notices = Notices::default();
-        let owner = tokio::time::timeout(OPEN_TIMEOUT, own_to_read(directory, &notices)).await;
+        let owner =
+            tokio::time::timeout(OPEN_TIMEOUT, claim_for_reading(directory, &notices)).await;
         let in_use =
             |_| Error::environment(format!("another command uses {}", directory.path().display()));
-        Self::of(&owner.map_err(in_use)??, &notices).await
+        Self::open_with_owner(&owner.map_err(in_use)??, &notices).await
     }
 
     /// Like [`Self::open`], but waits for as long as another command uses the run.
@@ -72,7 +74,7 @@ impl Stored {
     /// When the run is in progress, or its ledger is damaged or lacks it.
     #[doc(hidden)]
     pub async fn wait_and_open(directory: &RunDirectory, notices: &Notices) -> Result<Self, Error> {
-        Self::of(&own_to_read(directory, notices).await?, notices).await
+        Self::open_with_owner(&claim_for_reading(directory, notices).await?, notices).await
     }
 
     /// Opens the ledger of a run that the caller owns.
@@ -80,16 +82,16 @@ impl Stored {
     /// # Errors
     /// When it is damaged, or lacks the run.
     #[doc(hidden)]
-    pub async fn of(owner: &Owner, notices: &Notices) -> Result<Self, Error> {
+    pub async fn open_with_owner(owner: &Owner, notices: &Notices) -> Result<Self, Error> {
         let directory = owner.directory();
         require_ledger(directory)?;
         let (path, disk) = (directory.ledger(), DiskWatch::start(directory.path(), notices));
         // The storage engine writes even to read.
         let copy =
             (!owner.has_lock() || !is_writable(&path)).then(|| copy_ledger(&path)).transpose()?;
-        let ledger = disk.open(copy.as_ref().map_or(&*path, TempDir::path)).await?;
+        let ledger = disk.open_ledger(copy.as_ref().map_or(&*path, TempDir::path)).await?;
         let Some(record) = ledger.record(&RunId(directory.name())) else {
-            close(ledger).await;
+            close_ledger(ledger).await;
             let directory = directory.path().display();
             return Err(Error::input(format!(
                 "the ledger in {directory} has no run with this name"
@@ -114,8 +116,8 @@ impl Stored {
     /// # Errors
     /// When it cannot be made.
     pub async fn summary(&self) -> Result<RunJson, FetchError> {
-        let summary = fetch::summary(&self.results, &self.record.run.0).await?;
-        Ok(compose(summary, &self.owner.phase(), self.owner.path()))
+        let summary = fetch::fetch_summary(&self.results, &self.record.run.0).await?;
+        Ok(compose_run_summary(summary, &self.owner.phase(), self.owner.path()))
     }
 
     /// Writes all files of the run into a directory, and gives its summary.
@@ -126,18 +128,20 @@ impl Stored {
         self.write(&Owner::unlocked(directory)).await
     }
 
-    pub(crate) async fn write(&self, to: &Owner) -> Result<RunJson, FetchError> {
-        if to.path().canonicalize().ok() != self.owner.path().canonicalize().ok() {
-            copy_records(self.owner.path(), &self.summary().await?, to)
-                .map_err(|source| WriteError { path: to.path().to_owned(), source })?;
+    pub(crate) async fn write(&self, destination: &Owner) -> Result<RunJson, FetchError> {
+        if destination.path().canonicalize().ok() != self.owner.path().canonicalize().ok() {
+            copy_non_ledger_files(self.owner.path(), &self.summary().await?, destination)
+                .map_err(|source| WriteError { path: destination.path().to_owned(), source })?;
         }
-        Ok(write_all(&self.results, &self.record.run.0, &self.owner.phase(), to).await?.whole)
+        Ok(fetch_into_run_dir(&self.results, &self.record.run.0, &self.owner.phase(), destination)
+            .await?
+            .full)
     }
 
     /// Closes the ledger.
     pub async fn close(self) {
         let _ = self.tasks.shutdown(Duration::from_secs(5)).await;
-        close(self.ledger).await;
+        close_ledger(self.ledger).await;
     }
 }
 
@@ -145,8 +149,8 @@ impl Stored {
 fn copy_ledger(ledger: &Path) -> Result<TempDir, Error> {
     let copy = tempfile::Builder::new().permissions(Permissions::from_mode(0o700)).tempdir();
     copy.and_then(|copy| copy_tree(ledger, copy.path()).map(|()| copy)).map_err(|error| {
-        let what = format!("cannot copy the read-only ledger {}", ledger.display());
-        Error::environment(what)
+        let message = format!("cannot copy the read-only ledger {}", ledger.display());
+        Error::environment(message)
             .caused_by(error)
             .hint("set TMPDIR to a directory with enough space")
     })
@@ -158,23 +162,28 @@ pub fn is_writable(path: &Path) -> bool {
 }
 
 /// Copies what the ledger of a run does not have: the plugins of each target, and the records of its job.
-fn copy_records(run: &Path, summary: &RunJson, owner: &Owner) -> io::Result<()> {
+fn copy_non_ledger_files(run_dir: &Path, summary: &RunJson, owner: &Owner) -> io::Result<()> {
     let to = owner.path();
     fs::create_dir_all(to)?;
-    unseal(owner, &summary.run)?;
-    let copied = match triage::stored::read(run) {
-        Ok(own) => triage::stored::write(owner, summary, own),
+    remove_regenerated_checksums(owner, &summary.run)?;
+    let copy_result = match triage::stored::read_triage(run_dir) {
+        Ok(original) => triage::stored::write_triage(owner, summary, original),
         // The reports can still be made, but nothing says that the job has passed.
-        Err(_) => triage::stored::reset(owner, true),
+        Err(_) => triage::stored::reset_triage(owner, true),
     };
-    copied.map_err(io::Error::other)?;
+    copy_result.map_err(io::Error::other)?;
     // The copies get new checksums.
-    check_plugins(run).map_err(io::Error::other)?;
+    verify_plugin_checksums(run_dir).map_err(io::Error::other)?;
     // Without these, `merge` would not know that the job of the run has failed.
-    for name in [COMMAND, ERROR_MARK].into_iter().filter(|name| run.join(name).is_file()) {
-        fs::copy(run.join(name), to.join(name))?;
+    for name in [COMMAND_JOB_FILE, ERROR_MARKER_FILE]
+        .into_iter()
+        .filter(|name| run_dir.join(name).is_file())
+    {
+        fs::copy(run_dir.join(name), to.join(name))?;
     }
-    for target in fs::read_dir(run)?.flatten().filter(|entry| entry.path().join(PLUGINS).is_dir()) {
+    for target in
+        fs::read_dir(run_dir)?.flatten().filter(|entry| entry.path().join(PLUGINS).is_dir())
+    {
         let to = to.join(target.file_name()).join(PLUGINS);
         fs::create_dir_all(&to)?;
         copy_tree(&target.path().join(PLUGINS), &to)?;
@@ -201,7 +210,7 @@ fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {
 
 /// Closes the ledger. This must happen before the runtime ends, even after an error, because the ledger would
 /// panic.
-async fn close(ledger: Handle) {
+async fn close_ledger(ledger: Handle) {
     if let Err(error) = ledger.shutdown().await {
         tracing::warn!(%error, "the ledger was not closed cleanly");
     }

@@ -5,25 +5,25 @@ use std::path::{Path, PathBuf};
 
 use multibeam_proto::control::Empty;
 use multibeam_reader::RunResults;
-use multibeam_reader::checksums::CHECKSUMS;
-use multibeam_reader::own::{is_foreign, state};
+use multibeam_reader::checksums::CHECKSUMS_FILE;
+use multibeam_reader::own::{determine_run_state, is_foreign};
 use multibeam_results::layout::{PAGE, RunDirectory};
 use multibeam_results::summary::RunState;
 use multibeam_rt::walk::files_below;
 use multibeam_state::{Activity, Owner, Phase};
 
-use super::access::{RunAccess, own, own_to_read, still_starting};
-use super::checksums::reopen;
+use super::access::{RunAccess, claim_directory, claim_for_reading, still_starting_error};
+use super::checksums::clear_checksums_and_error_marker;
 use super::compat::old_process;
-use super::conclusion::add_findings;
-use super::fetch::{self, write_all};
+use super::conclusion::add_triage;
+use super::fetch::{self, fetch_into_run_dir};
 use super::paste::RunAt;
-use super::process::call;
-use super::stored::{Stored, is_writable};
+use super::process::call_control_service;
+use super::stored::{OfflineLedger, is_writable};
 use super::{files, timeline};
 use crate::addons::coverage::collect::collect;
-use crate::results::page::{self, Written};
-use crate::services::served::Served;
+use crate::results::page::{self, HtmlReport};
+use crate::services::served::RunClient;
 use crate::support::error::Error;
 use crate::support::files::copy_file;
 use crate::support::location::Location;
@@ -31,73 +31,87 @@ use crate::support::notice::Notices;
 
 /// The files of a run, as they were just written.
 #[derive(Debug)]
-pub struct Files {
+pub struct ResultFiles {
     /// The directory and the summary.
-    pub found: RunResults,
+    pub results: RunResults,
     /// The HTML report, and why specs failed.
-    pub page: Written,
+    pub report: HtmlReport,
     /// The state of the run.
     pub state: RunState,
 }
 
 /// Writes result files, findings, API coverage, and the HTML report.
 #[derive(Clone, Copy, Debug)]
-pub struct Writer<'a> {
+pub struct ResultsWriter<'a> {
     /// Where commands find the run.
     pub location: &'a Location,
     /// Takes the warnings.
     pub notices: &'a Notices,
 }
 
-impl Writer<'_> {
-    /// Writes the files of a run into its own directory, unless `to` names another.
+impl ResultsWriter<'_> {
+    /// Writes the files of a run into its own directory, unless `destination` names another.
     ///
     /// # Errors
     /// When there is no such run, or the files cannot be made or written.
-    pub async fn results(self, run: Option<&str>, to: Option<&Path>) -> Result<Files, Error> {
+    pub async fn write_results(
+        self,
+        run: Option<&str>,
+        destination: Option<&Path>,
+    ) -> Result<ResultFiles, Error> {
         let Self { location, notices } = self;
         let access = RunAccess::find(location, run, notices).await?;
-        let usual = access.directory().and_then(|run| run.path().canonicalize().ok());
-        let to = to.filter(|to| usual.is_none() || to.canonicalize().ok() != usual);
+        let default_dir = access.directory().and_then(|run| run.path().canonicalize().ok());
+        let destination = destination.filter(|destination| {
+            default_dir.is_none() || destination.canonicalize().ok() != default_dir
+        });
         let write = |access| async move {
-            match (access, to) {
-                (RunAccess::Starting(run), _) => Err(still_starting(&run)),
-                (RunAccess::Service(served), to)
-                | (RunAccess::Running(_, served), to @ Some(_)) => {
+            match (access, destination) {
+                (RunAccess::Starting(run), _) => Err(still_starting_error(&run)),
+                (RunAccess::Service(client), destination)
+                | (RunAccess::Running(_, client), destination @ Some(_)) => {
                     // An unknown run gets no directory.
-                    fetch::summary(&served.results, &served.run).await?;
-                    let usual = location.results().join(&served.run);
-                    self.fetch(&served, &own_copy(to.unwrap_or(&usual), notices).await?).await
+                    fetch::fetch_summary(&client.results, &client.run).await?;
+                    let default_dir = location.results().join(&client.run);
+                    self.fetch_result_files(
+                        &client,
+                        &claim_output_dir(destination.unwrap_or(&default_dir), notices).await?,
+                    )
+                    .await
                 }
-                (RunAccess::Running(run, served), None) => {
-                    if self.ask(&run).await? {
-                        read(&run)
+                (RunAccess::Running(run, client), None) => {
+                    if self.request_write(&run).await? {
+                        read_result_files(&run)
                     } else {
-                        self.fetch(&served, &old_process::beside(&run)?).await
+                        self.fetch_result_files(&client, &old_process::unlocked_owner(&run)?).await
                     }
                 }
                 (RunAccess::Finishing(run, _), None) => {
-                    self.ask(&run).await.and_then(|_| read(&run))
+                    self.request_write(&run).await.and_then(|_| read_result_files(&run))
                 }
-                (RunAccess::Finishing(run, _), Some(to)) => {
-                    self.copy(&run, &own_copy(to, notices).await?).await
+                (RunAccess::Finishing(run, _), Some(destination)) => {
+                    self.copy(&run, &claim_output_dir(destination, notices).await?).await
                 }
                 (RunAccess::Idle(run), None) => {
-                    self.restore(&own(&run, notices).await?, None).await
+                    self.regenerate(&claim_directory(&run, notices).await?, None).await
                 }
-                (RunAccess::Idle(run), to) => {
-                    self.restore(&own_to_read(&run, notices).await?, to).await
+                (RunAccess::Idle(run), destination) => {
+                    self.regenerate(&claim_for_reading(&run, notices).await?, destination).await
                 }
             }
         };
-        access.visit(notices, write).await
+        access.with_retry(notices, write).await
     }
 
-    /// Like [`page::write`], but only the owner of a run writes into its directory.
+    /// Like [`page::write_run_json`], but only the owner of a run writes into its directory.
     ///
     /// # Errors
     /// As for that function.
-    pub async fn page(self, run: Option<&str>, output: Option<&Path>) -> Result<PathBuf, Error> {
+    pub async fn write_html_report(
+        self,
+        run: Option<&str>,
+        output: Option<&Path>,
+    ) -> Result<PathBuf, Error> {
         let (results, notices) = (self.location.results(), self.notices);
         if output.is_some() || run.is_some_and(|run| is_foreign(results, Path::new(run))) {
             return page::write(results, run, output, notices);
@@ -105,108 +119,149 @@ impl Writer<'_> {
         let run = &RunDirectory::at(&RunResults::open(results, run)?.directory);
         let write = |access| async move {
             match access {
-                RunAccess::Starting(_) => Err(still_starting(run)),
-                RunAccess::Running(..) | RunAccess::Finishing(..) if self.ask(run).await? => Ok(()),
+                RunAccess::Starting(_) => Err(still_starting_error(run)),
+                RunAccess::Running(..) | RunAccess::Finishing(..)
+                    if self.request_write(run).await? =>
+                {
+                    Ok(())
+                }
                 RunAccess::Running(..) | RunAccess::Finishing(..) => {
-                    page::refresh(&old_process::beside(run)?)
+                    page::rewrite_html_report(&old_process::unlocked_owner(run)?)
                 }
                 RunAccess::Service(_) | RunAccess::Idle(_) => {
-                    page::refresh(&own(run, notices).await?)
+                    page::rewrite_html_report(&claim_directory(run, notices).await?)
                 }
             }
         };
-        RunAccess::at(run.clone(), notices).await?.visit(notices, write).await?;
+        RunAccess::in_directory(run.clone(), notices).await?.with_retry(notices, write).await?;
         Ok(run.path().join(PAGE))
     }
 
     /// Asks the process of a run to write. Returns whether it has.
-    async fn ask(self, run: &RunDirectory) -> Result<bool, Error> {
-        let written = call(run, |mut process| async move { process.write(Empty {}).await });
-        Ok(self.notices.while_waiting("waiting for the run to write its files", written).await?)
+    async fn request_write(self, run: &RunDirectory) -> Result<bool, Error> {
+        let response =
+            call_control_service(run, |mut process| async move { process.write(Empty {}).await });
+        Ok(self.notices.while_waiting("waiting for the run to write its files", response).await?)
     }
 
     /// Gets the files from a coordinator.
-    pub(crate) async fn fetch(self, served: &Served, to: &Owner) -> Result<Files, Error> {
-        timeline::fetch(served, to.path()).await;
-        let summary =
-            write_all(&served.results, &served.run, &Phase::Active(Activity::Running), to)
-                .await?
-                .whole;
-        files::fetch(served, &summary, to.path(), self.notices).await;
+    pub(crate) async fn fetch_result_files(
+        self,
+        client: &RunClient,
+        destination: &Owner,
+    ) -> Result<ResultFiles, Error> {
+        timeline::fetch(client, destination.path()).await;
+        let summary = fetch_into_run_dir(
+            &client.results,
+            &client.run,
+            &Phase::Active(Activity::Running),
+            destination,
+        )
+        .await?
+        .full;
+        files::fetch(client, &summary, destination.path(), self.notices).await;
         Ok(self
-            .complete(RunResults { directory: to.path().to_owned(), summary }, Some(served), to)
+            .add_derived_files(
+                RunResults { directory: destination.path().to_owned(), summary },
+                Some(client),
+                destination,
+            )
             .await)
     }
 
     /// Makes the files from the ledger of a run. Without one, the files that are there stay. A read-only run is only
     /// summed up.
-    async fn restore(self, run: &Owner, to: Option<&Path>) -> Result<Files, Error> {
-        if to.is_none() && !run.directory().ledger().is_dir() {
+    async fn regenerate(
+        self,
+        run_owner: &Owner,
+        destination: Option<&Path>,
+    ) -> Result<ResultFiles, Error> {
+        if destination.is_none() && !run_owner.directory().ledger().is_dir() {
             return Ok(self
-                .complete(RunResults::in_directory(run.path().to_owned())?, None, run)
+                .add_derived_files(
+                    RunResults::in_directory(run_owner.path().to_owned())?,
+                    None,
+                    run_owner,
+                )
                 .await);
         }
-        let stored = Stored::of(run, self.notices).await?;
-        let written = async {
-            let owner = match to {
-                Some(to) => own_copy(to, self.notices).await?,
-                None if is_writable(run.path()) => run.clone(),
-                None => return Ok((stored.summary().await?, run.clone())),
+        let ledger = OfflineLedger::open_with_owner(run_owner, self.notices).await?;
+        let write_outcome = async {
+            let owner = match destination {
+                Some(destination) => claim_output_dir(destination, self.notices).await?,
+                None if is_writable(run_owner.path()) => run_owner.clone(),
+                None => return Ok((ledger.summary().await?, run_owner.clone())),
             };
-            Ok::<_, Error>((stored.write(&owner).await?, owner))
+            Ok::<_, Error>((ledger.write(&owner).await?, owner))
         };
-        let written = written.await;
-        stored.close().await;
-        let (summary, to) = written?;
-        let state = state(run.directory(), Some(&summary));
-        let found = RunResults { directory: to.path().to_owned(), summary };
-        Ok(Files { state, ..self.complete(found, None, &to).await })
+        let write_outcome = write_outcome.await;
+        ledger.close().await;
+        let (summary, destination) = write_outcome?;
+        let state = determine_run_state(run_owner.directory(), Some(&summary));
+        let results = RunResults { directory: destination.path().to_owned(), summary };
+        Ok(ResultFiles { state, ..self.add_derived_files(results, None, &destination).await })
     }
 
     /// Copies the files of a run whose process keeps the ledger. The summary is read first, so it is never ahead of them.
-    async fn copy(self, run: &RunDirectory, to: &Owner) -> Result<Files, Error> {
+    async fn copy(self, run: &RunDirectory, destination: &Owner) -> Result<ResultFiles, Error> {
         let summary = RunResults::in_directory(run.path().to_owned())?.summary;
-        reopen(to);
+        clear_checksums_and_error_marker(destination);
         let is_visible =
             |name: &PathBuf| !name.iter().any(|part| part.as_encoded_bytes().starts_with(b"."));
         for name in Vec::from_iter(files_below(run.path()).filter(is_visible)) {
-            if name != Path::new(CHECKSUMS) {
-                copy_file(&run.path().join(&name), &to.path().join(&name))?;
+            if name != Path::new(CHECKSUMS_FILE) {
+                copy_file(&run.path().join(&name), &destination.path().join(&name))?;
             }
         }
-        super::summary::write(to, &summary)?;
-        Ok(self.complete(RunResults { directory: to.path().to_owned(), summary }, None, to).await)
+        super::summary::write_run_json(destination, &summary)?;
+        Ok(self
+            .add_derived_files(
+                RunResults { directory: destination.path().to_owned(), summary },
+                None,
+                destination,
+            )
+            .await)
     }
 
-    async fn complete(self, found: RunResults, served: Option<&Served>, owner: &Owner) -> Files {
+    async fn add_derived_files(
+        self,
+        results: RunResults,
+        client: Option<&RunClient>,
+        owner: &Owner,
+    ) -> ResultFiles {
         let Self { location, notices } = self;
         if let Err(error) =
-            add_findings(owner, &found, served.filter(|served| served.is_service())).await
+            add_triage(owner, &results, client.filter(|client| client.is_service())).await
         {
             notices.warn(error);
         }
-        let is_running = served.is_some() && found.summary.ended.is_none();
+        let is_running = client.is_some() && results.summary.ended.is_none();
         // API coverage counts a request once, so not while the spec that sent it may still be running.
         if !is_running {
             collect(owner.path(), notices);
         }
-        Files {
-            state: if is_running { RunState::Running } else { found.state() },
-            found,
-            page: page::finish(owner, location.results(), RunAt::of(location), notices),
+        ResultFiles {
+            state: if is_running { RunState::Running } else { results.state() },
+            results,
+            report: page::write_report_and_checksums(
+                owner,
+                location.results(),
+                RunAt::of(location),
+                notices,
+            ),
         }
     }
 }
 
 /// Makes and owns a directory for the files of a run whose ledger is elsewhere.
-pub(crate) async fn own_copy(path: &Path, notices: &Notices) -> Result<Owner, Error> {
+pub(crate) async fn claim_output_dir(path: &Path, notices: &Notices) -> Result<Owner, Error> {
     // Writing the files shows why it cannot be made.
     let _ = fs::create_dir_all(path);
-    own(&RunDirectory::at(path), notices).await
+    claim_directory(&RunDirectory::at(path), notices).await
 }
 
-fn read(run: &RunDirectory) -> Result<Files, Error> {
-    let found = RunResults::in_directory(run.path().to_owned())?;
-    let page = page::written(&found.clone().with_plugins());
-    Ok(Files { state: found.state(), found, page })
+fn read_result_files(run: &RunDirectory) -> Result<ResultFiles, Error> {
+    let results = RunResults::in_directory(run.path().to_owned())?;
+    let report = page::read_report(&results.clone().with_plugins());
+    Ok(ResultFiles { state: results.state(), results, report })
 }

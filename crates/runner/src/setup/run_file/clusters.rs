@@ -9,12 +9,13 @@ use multibeam_kubernetes::{Access, Cluster, ClusterError, Timeouts};
 use multibeam_model::run::ClusterSpec;
 use multibeam_runfile::MAX_PLAIN_NAME;
 
-use super::load::Loaded;
+use super::load::LoadedRunFile;
+pub use crate::compat::run_file_clusters_names::*;
 use crate::support::error::Error;
 
 /// Clusters by their kubeconfigs and contexts. Without any, it is the current context of the usual kubeconfig.
 #[derive(Clone, Debug, Default)]
-pub struct Clusters {
+pub struct ClusterSelection {
     /// A kubeconfig for each cluster, or one for all.
     pub kubeconfig: Vec<PathBuf>,
     /// A context for each cluster, or one for all.
@@ -23,7 +24,7 @@ pub struct Clusters {
 
 /// A cluster that the user has chosen.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Chosen {
+pub struct ChosenCluster {
     /// The name of the cluster, unique among the chosen ones.
     pub name: String,
     /// The absolute path of the kubeconfig. `None` if the context is spread over the files of $KUBECONFIG.
@@ -32,7 +33,7 @@ pub struct Chosen {
     pub context: String,
 }
 
-impl Chosen {
+impl ChosenCluster {
     /// Where its credentials are.
     pub fn access(&self) -> Access {
         Access {
@@ -44,17 +45,20 @@ impl Chosen {
 }
 
 /// A kubeconfig and a context as the user gave them.
-type Given<'a> = (Option<&'a Path>, Option<&'a str>);
+type KubeconfigAndContext<'a> = (Option<&'a Path>, Option<&'a str>);
 
 /// Where the clusters of a command are: those of its run file, or else those of its flags.
 ///
 /// # Errors
-/// As [`choose`].
-pub fn accesses(loaded: Option<&Loaded>, args: &Clusters) -> Result<Vec<Access>, Error> {
-    let Some(loaded) = loaded else {
-        return Ok(choose(args)?.iter().map(Chosen::access).collect());
+/// As [`resolve_cluster_flags`].
+pub fn connection_settings(
+    run_file: Option<&LoadedRunFile>,
+    args: &ClusterSelection,
+) -> Result<Vec<Access>, Error> {
+    let Some(run_file) = run_file else {
+        return Ok(resolve_cluster_flags(args)?.iter().map(ChosenCluster::access).collect());
     };
-    Ok(loaded.run.clusters.iter().map(Access::from).collect())
+    Ok(run_file.run.clusters.iter().map(Access::from).collect())
 }
 
 /// Opens a cluster of a run with the usual time limits, which leave time for a login that asks the user.
@@ -63,7 +67,7 @@ pub(crate) async fn open_cluster(cluster: &ClusterSpec) -> Result<Cluster, Clust
 }
 
 /// An error of a cluster without the cluster's name, for places that show it anyway.
-pub fn without_cluster(error: &dyn StdError, cluster: &str) -> String {
+pub fn strip_cluster_prefix(error: &dyn StdError, cluster: &str) -> String {
     let text = error.to_string();
     text.strip_prefix(&format!("cluster `{cluster}`: ")).unwrap_or(&text).to_owned()
 }
@@ -73,8 +77,9 @@ pub fn without_cluster(error: &dyn StdError, cluster: &str) -> String {
 ///
 /// # Errors
 /// If a kubeconfig cannot be used, or two of them lead to the same cluster.
-pub(crate) fn choose(args: &Clusters) -> Result<Vec<Chosen>, Error> {
-    let entries = given(args)?.into_iter().map(find).collect::<Result<Vec<Entry>, _>>()?;
+pub(crate) fn resolve_cluster_flags(args: &ClusterSelection) -> Result<Vec<ChosenCluster>, Error> {
+    let entries =
+        pair_flags(args)?.into_iter().map(find_entry).collect::<Result<Vec<Entry>, _>>()?;
     for (index, entry) in entries.iter().enumerate() {
         if let Some(other) = entries[..index].iter().find(|other| other.server == entry.server) {
             return Err(Error::input(format!(
@@ -83,19 +88,19 @@ pub(crate) fn choose(args: &Clusters) -> Result<Vec<Chosen>, Error> {
             )));
         }
     }
-    let named = names(&entries).into_iter().zip(entries);
+    let named = unique_names(&entries).into_iter().zip(entries);
     let chosen = named.map(|(name, Entry { files, context, server, .. })| {
         // All of these files were read, but usually one of them has the whole context.
         let kubeconfig = files.into_iter().find(|file| {
-            let alone = find((Some(file), Some(&context)));
-            alone.is_ok_and(|alone| alone.server == server)
+            let entry_in_file = find_entry((Some(file), Some(&context)));
+            entry_in_file.is_ok_and(|entry_in_file| entry_in_file.server == server)
         });
-        Chosen { name, kubeconfig, context }
+        ChosenCluster { name, kubeconfig, context }
     });
     Ok(chosen.collect())
 }
 
-fn given(args: &Clusters) -> Result<Vec<Given<'_>>, Error> {
+fn pair_flags(args: &ClusterSelection) -> Result<Vec<KubeconfigAndContext<'_>>, Error> {
     let files: Vec<&Path> = args.kubeconfig.iter().map(PathBuf::as_path).collect();
     let contexts: Vec<&str> = args.context.iter().map(String::as_str).collect();
     Ok(match (files.as_slice(), contexts.as_slice()) {
@@ -108,64 +113,66 @@ fn given(args: &Clusters) -> Result<Vec<Given<'_>>, Error> {
             files.iter().zip(contexts).map(|(file, name)| (Some(*file), Some(*name))).collect()
         }
         (files, contexts) => {
-            let (files, found) = (files.len(), contexts.len());
-            let what =
-                format!("expected a context for each of the {files} kubeconfigs, got {found}");
+            let (files, context_count) = (files.len(), contexts.len());
+            let message = format!(
+                "expected a context for each of the {files} kubeconfigs, got {context_count}"
+            );
             let hint = "the first context belongs to the first kubeconfig, and so on";
-            return Err(Error::input(what).hint(hint));
+            return Err(Error::input(message).hint(hint));
         }
     })
 }
 
-fn find((kubeconfig, context): Given<'_>) -> Result<Entry, Error> {
+fn find_entry((kubeconfig, context): KubeconfigAndContext<'_>) -> Result<Entry, Error> {
     let access = Access {
         // The cluster gets its name later.
         cluster: String::new(),
         kubeconfig: kubeconfig.map(Path::to_owned),
         context: context.map(str::to_owned),
     };
-    look_up(&access).map_err(|error| Error::input(without_cluster(&error, "")))
+    look_up(&access).map_err(|error| Error::input(strip_cluster_prefix(&error, "")))
 }
 
 /// Names for clusters: those that their contexts use, or if some of these are equal (kubeadm calls every
 /// cluster `kubernetes`), those of their files, or else of their contexts.
-fn names(entries: &[Entry]) -> Vec<String> {
-    let by_cluster: Vec<String> = entries.iter().map(|entry| plain(&entry.cluster)).collect();
-    let of_file = |entry: &Entry| {
+fn unique_names(entries: &[Entry]) -> Vec<String> {
+    let by_cluster: Vec<String> =
+        entries.iter().map(|entry| sanitize_name(&entry.cluster)).collect();
+    let file_name = |entry: &Entry| {
         let stem = entry.files.first().and_then(|file| file.file_stem());
-        plain(&stem.map(|stem| stem.to_string_lossy()).unwrap_or_default())
+        sanitize_name(&stem.map(|stem| stem.to_string_lossy()).unwrap_or_default())
     };
-    let by_file = entries.iter().map(of_file).collect();
-    let by_context = entries.iter().map(|entry| plain(&entry.context)).collect();
-    let all = [by_cluster.clone(), by_file, by_context];
-    let different =
+    let by_file = entries.iter().map(file_name).collect();
+    let by_context = entries.iter().map(|entry| sanitize_name(&entry.context)).collect();
+    let candidates = [by_cluster.clone(), by_file, by_context];
+    let are_unique =
         |names: &Vec<String>| names.iter().collect::<BTreeSet<_>>().len() == names.len();
-    all.into_iter().find(different).unwrap_or_else(|| numbered(by_cluster))
+    candidates.into_iter().find(are_unique).unwrap_or_else(|| number_duplicates(by_cluster))
 }
 
 /// Gives equal names a number: `kubernetes`, `kubernetes-2`.
-fn numbered(names: Vec<String>) -> Vec<String> {
+fn number_duplicates(names: Vec<String>) -> Vec<String> {
     let mut taken = BTreeSet::new();
-    let free = |name: String| {
-        let others = (2_u32..).map(|number| {
-            let end = format!("-{number}");
-            format!("{}{end}", &name[..name.len().min(MAX_PLAIN_NAME - end.len())])
+    let make_unique = |name: String| {
+        let numbered_names = (2_u32..).map(|number| {
+            let suffix = format!("-{number}");
+            format!("{}{suffix}", &name[..name.len().min(MAX_PLAIN_NAME - suffix.len())])
         });
-        let mut all = std::iter::once(name.clone()).chain(others);
-        all.find(|name| taken.insert(name.clone())).unwrap_or(name)
+        let mut candidates = std::iter::once(name.clone()).chain(numbered_names);
+        candidates.find(|name| taken.insert(name.clone())).unwrap_or(name)
     };
-    names.into_iter().map(free).collect()
+    names.into_iter().map(make_unique).collect()
 }
 
 /// The text as a name for a run file. Of an ARN such as `arn:aws:eks:eu-west-1:1234:cluster/east`, only the
 /// last part is used.
-fn plain(text: &str) -> String {
-    let last = text.trim_end_matches('/').rsplit('/').next().unwrap_or_default();
-    let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
-    let name: String = last.chars().map(|c| if allowed(c) { c } else { '-' }).collect();
-    let edge = |c: char| !c.is_ascii_alphanumeric();
-    let name = name.trim_matches(edge);
-    let name = name[..name.len().min(MAX_PLAIN_NAME)].trim_end_matches(edge);
+fn sanitize_name(text: &str) -> String {
+    let last_segment = text.trim_end_matches('/').rsplit('/').next().unwrap_or_default();
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
+    let name: String = last_segment.chars().map(|c| if is_allowed(c) { c } else { '-' }).collect();
+    let is_punctuation = |c: char| !c.is_ascii_alphanumeric();
+    let name = name.trim_matches(is_punctuation);
+    let name = name[..name.len().min(MAX_PLAIN_NAME)].trim_end_matches(is_punctuation);
     if name.is_empty() { "cluster".to_owned() } else { name.to_owned() }
 }
 

@@ -4,18 +4,19 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use multibeam_runfile::{Code, Diagnostic, Mention, Mentioned, Place, Severity};
+use multibeam_runfile::{Code, Diagnostic, Mention, MentionedResource, Place, Severity};
 use multibeam_worker::agent::{Server, check_binary, check_kubeconfig};
 use multibeam_worker::discover::inspect_blocking;
 
 use super::findings::finding;
-use super::paths::absolute;
+use super::paths::resolve_path;
+pub use crate::compat::run_file_disk_names::*;
 use crate::support::error::Error;
 use crate::support::files::{MAX_TEXT, read};
 
 /// What to check on this host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Extent {
+pub struct PathChecks {
     /// Suites and their working directories.
     pub suites: bool,
     /// Kubeconfigs.
@@ -24,7 +25,7 @@ pub struct Extent {
     pub results: bool,
 }
 
-impl Extent {
+impl PathChecks {
     /// Nothing: only the run file itself.
     pub const NOTHING: Self = Self { suites: false, kubeconfigs: false, results: false };
     /// Only suites, for commands that run nothing.
@@ -32,65 +33,65 @@ impl Extent {
     /// Everything.
     pub const EVERYTHING: Self = Self { suites: true, kubeconfigs: true, results: true };
 
-    fn covers(self, what: &Mentioned) -> bool {
-        match what {
-            Mentioned::Binary { .. }
-            | Mentioned::Digest { .. }
-            | Mentioned::WorkDir { .. }
-            | Mentioned::DockerConfig { .. } => self.suites,
-            Mentioned::Kubeconfig { .. } => self.kubeconfigs,
-            Mentioned::Results { .. } => self.results,
+    fn covers(self, kind: &MentionedResource) -> bool {
+        match kind {
+            MentionedResource::Binary { .. }
+            | MentionedResource::Digest { .. }
+            | MentionedResource::WorkDir { .. }
+            | MentionedResource::DockerConfig { .. } => self.suites,
+            MentionedResource::Kubeconfig { .. } => self.kubeconfigs,
+            MentionedResource::Results { .. } => self.results,
             // Its suite is fetched later.
-            Mentioned::Release { .. } => false,
+            MentionedResource::Release { .. } => false,
         }
     }
 }
 
 /// Checks what a run file names. Its relative paths begin at `directory`.
-pub fn check(mentions: &[Mention], directory: &Path, extent: Extent) -> Vec<Diagnostic> {
-    let mut servers = Servers::default();
-    let wanted = mentions.iter().filter(|mention| extent.covers(&mention.what));
-    let wrong = wanted.filter_map(|mention| {
-        let (place, code, error) = mistake(mention, directory, &mut servers).err()?;
-        Some(finding(place, Severity::Error, code, &error.to_string()))
+pub fn check(mentions: &[Mention], directory: &Path, path_checks: PathChecks) -> Vec<Diagnostic> {
+    let mut servers = SeenApiServers::default();
+    let selected = mentions.iter().filter(|mention| path_checks.covers(&mention.what));
+    let errors = selected.filter_map(|mention| {
+        let (position, code, error) = check_mention(mention, directory, &mut servers).err()?;
+        Some(finding(position, Severity::Error, code, &error.to_string()))
     });
-    wrong.collect()
+    errors.collect()
 }
 
-fn mistake<'a>(
+fn check_mention<'a>(
     mention: &'a Mention,
     directory: &Path,
-    servers: &mut Servers,
+    servers: &mut SeenApiServers,
 ) -> Result<(), (&'a Place, Code, Error)> {
-    let Mention { what, place, context: at_context } = mention;
-    let here = |code| move |error| (place, code, error);
-    match what {
-        Mentioned::Binary { path, .. } => check_binary(&absolute(directory, path))
+    let Mention { what: kind, place: position, context: context_position } = mention;
+    let with_code = |code| move |error| (position, code, error);
+    match kind {
+        MentionedResource::Binary { path, .. } => check_binary(&resolve_path(directory, path))
             .map_err(Error::input)
-            .map_err(here(Code::BadSuite)),
-        Mentioned::Digest { path, sha256 } => {
-            check_digest(&absolute(directory, path), sha256).map_err(here(Code::BadSuite))
+            .map_err(with_code(Code::BadSuite)),
+        MentionedResource::Digest { path, sha256 } => {
+            check_digest(&resolve_path(directory, path), sha256).map_err(with_code(Code::BadSuite))
         }
-        Mentioned::WorkDir { path } => {
-            check_work_dir(&absolute(directory, path)).map_err(here(Code::BadSuite))
+        MentionedResource::WorkDir { path } => {
+            check_work_dir(&resolve_path(directory, path)).map_err(with_code(Code::BadSuite))
         }
-        Mentioned::DockerConfig { path } => {
-            check_logins(&absolute(directory, path)).map_err(here(Code::BadValue))
+        MentionedResource::DockerConfig { path } => {
+            check_docker_config(&resolve_path(directory, path)).map_err(with_code(Code::BadValue))
         }
-        Mentioned::Results { path } => {
-            check_results(&absolute(directory, path)).map_err(here(Code::BadValue))
+        MentionedResource::Results { path } => {
+            check_results(&resolve_path(directory, path)).map_err(with_code(Code::BadValue))
         }
-        Mentioned::Release { .. } => Ok(()),
-        Mentioned::Kubeconfig { cluster, path, context } => {
-            let at_context = at_context.as_ref().unwrap_or(place);
-            let path = absolute(directory, path);
+        MentionedResource::Release { .. } => Ok(()),
+        MentionedResource::Kubeconfig { cluster, path, context } => {
+            let context_position = context_position.as_ref().unwrap_or(position);
+            let path = resolve_path(directory, path);
             let server =
                 check_kubeconfig(cluster, &path, context.as_deref()).map_err(|mistake| {
-                    let place = if mistake.in_context { at_context } else { place };
-                    (place, Code::BadKubeconfig, Error::input(mistake.message))
+                    let position = if mistake.in_context { context_position } else { position };
+                    (position, Code::BadKubeconfig, Error::input(mistake.message))
                 })?;
-            let added = servers.add(server, cluster, at_context.line);
-            added.map_err(|error| (at_context, Code::Duplicate, error))
+            let added = servers.add(server, cluster, context_position.line);
+            added.map_err(|error| (context_position, Code::Duplicate, error))
         }
     }
 }
@@ -98,9 +99,9 @@ fn mistake<'a>(
 /// Compares digests. A binary that cannot be read is reported elsewhere.
 fn check_digest(path: &Path, expected: &str) -> Result<(), Error> {
     match inspect_blocking(path) {
-        Ok(found) if found.digest != expected => {
-            let (path, found) = (path.display(), found.digest);
-            Err(Error::input(format!("expected {path} to have this SHA-256, but it has {found}"))
+        Ok(actual) if actual.digest != expected => {
+            let (path, actual) = (path.display(), actual.digest);
+            Err(Error::input(format!("expected {path} to have this SHA-256, but it has {actual}"))
                 .hint("is one of them from another release?"))
         }
         _ => Ok(()),
@@ -110,7 +111,7 @@ fn check_digest(path: &Path, expected: &str) -> Result<(), Error> {
 fn check_work_dir(path: &Path) -> Result<(), Error> {
     let expected = || format!("expected a directory at {}", path.display());
     match fs::metadata(path) {
-        Ok(found) if found.is_dir() => Ok(()),
+        Ok(metadata) if metadata.is_dir() => Ok(()),
         Ok(_) => Err(Error::input(expected() + ", but that is a file")),
         Err(error) => Err(Error::input(expected())
             .caused_by(error)
@@ -119,7 +120,7 @@ fn check_work_dir(path: &Path) -> Result<(), Error> {
 }
 
 /// The suite makes a secret of the file in every namespace. A cluster refuses one without `auths`.
-fn check_logins(path: &Path) -> Result<(), Error> {
+fn check_docker_config(path: &Path) -> Result<(), Error> {
     let expected =
         || format!("expected a Docker config file with registry credentials at {}", path.display());
     let text = read(path, MAX_TEXT).map_err(|error| Error::input(expected()).caused_by(error))?;
@@ -131,11 +132,11 @@ fn check_logins(path: &Path) -> Result<(), Error> {
 
 /// The results directory may be missing, because it is created, but there must not be a file in its place.
 fn check_results(path: &Path) -> Result<(), Error> {
-    let there = path.ancestors().find_map(|part| Some((part, fs::metadata(part).ok()?)));
-    match there {
-        Some((part, found)) if !found.is_dir() => {
-            let what = format!("expected a directory or nothing at {}", part.display());
-            Err(Error::input(what + ", but that is a file")
+    let nearest_existing = path.ancestors().find_map(|part| Some((part, fs::metadata(part).ok()?)));
+    match nearest_existing {
+        Some((part, metadata)) if !metadata.is_dir() => {
+            let message = format!("expected a directory or nothing at {}", part.display());
+            Err(Error::input(message + ", but that is a file")
                 .hint("each run gets its own directory in results.dir"))
         }
         _ => Ok(()),
@@ -144,23 +145,24 @@ fn check_results(path: &Path) -> Result<(), Error> {
 
 /// The API servers of the kubeconfigs so far, each with the name and line of its first cluster.
 #[derive(Debug, Default)]
-struct Servers(BTreeMap<Server, (String, usize)>);
+struct SeenApiServers(BTreeMap<Server, (String, usize)>);
 
-impl Servers {
+impl SeenApiServers {
     /// Refuses a cluster that has two names, because two sessions would use it at once. Two addresses of the
     /// same cluster are found only when workers ask for its identity.
     fn add(&mut self, server: Server, cluster: &str, line: usize) -> Result<(), Error> {
-        let Some((first, of_first)) = self.0.get(&server) else {
+        let Some((first, first_line)) = self.0.get(&server) else {
             self.0.insert(server, (cluster.to_owned(), line));
             return Ok(());
         };
-        let hint = if *of_first == line {
+        let hint = if *first_line == line {
             "each name needs its own cluster".to_owned()
         } else {
-            format!("the other one is on line {of_first}")
+            format!("the other one is on line {first_line}")
         };
-        let what = format!("{first:?} and {cluster:?} are the same cluster: both are at {server}");
-        Err(Error::input(what).hint(hint))
+        let message =
+            format!("{first:?} and {cluster:?} are the same cluster: both are at {server}");
+        Err(Error::input(message).hint(hint))
     }
 }
 
@@ -184,7 +186,11 @@ users:
 
     /// What is found in a run file with these results and clusters of its only target: line, column,
     /// code, and text.
-    fn found(results: &str, clusters: &[&str], extent: Extent) -> Vec<(usize, usize, String)> {
+    fn check_run_file(
+        results: &str,
+        clusters: &[&str],
+        path_checks: PathChecks,
+    ) -> Vec<(usize, usize, String)> {
         let scratch = tempfile::tempdir().unwrap();
         fs::write(scratch.path().join("kube"), KUBECONFIG).unwrap();
         fs::create_dir(scratch.path().join("runs")).unwrap();
@@ -196,50 +202,60 @@ users:
         );
         let file = multibeam_runfile::examine("run.yaml", text.as_bytes(), None);
         assert!(file.run.is_some(), "{}", file.found);
-        let found = check(&file.mentions, scratch.path(), extent).into_iter();
-        let here = scratch.path().to_string_lossy().into_owned();
-        let shown = found.map(|finding| {
+        let findings = check(&file.mentions, scratch.path(), path_checks).into_iter();
+        let directory = scratch.path().to_string_lossy().into_owned();
+        let rows = findings.map(|finding| {
             let text = format!(
                 "{:?} {} {}",
                 finding.code,
                 finding.message,
                 finding.hint.unwrap_or_default()
             );
-            (finding.line, finding.column, text.replace(&here, "HERE"))
+            (finding.line, finding.column, text.replace(&directory, "HERE"))
         });
-        shown.collect()
+        rows.collect()
     }
 
-    const CLUSTERS: Extent = Extent { kubeconfigs: true, ..Extent::NOTHING };
+    const KUBECONFIGS_ONLY: PathChecks = PathChecks { kubeconfigs: true, ..PathChecks::NOTHING };
 
     #[test]
-    fn results_need_a_directory_or_nothing_in_their_way() {
-        let of = |results| found(results, &["{name: a}"], Extent { results: true, ..CLUSTERS });
+    fn the_results_path_must_be_a_directory_or_absent() {
+        let findings_for = |results| {
+            check_run_file(
+                results,
+                &["{name: a}"],
+                PathChecks { results: true, ..KUBECONFIGS_ONLY },
+            )
+        };
         for good in ["runs", "runs/more/and/more", "new", "."] {
-            assert_eq!(of(good), [], "{good}");
+            assert_eq!(findings_for(good), [], "{good}");
         }
         for bad in ["kube", "./kube/runs"] {
-            let found = of(bad);
-            let [(3, 16, text)] = &found[..] else { panic!("{bad}: {found:?}") };
+            let findings = findings_for(bad);
+            let [(3, 16, text)] = &findings[..] else { panic!("{bad}: {findings:?}") };
             assert!(
                 text.starts_with("BadValue expected a directory or nothing at HERE/"),
                 "{text}"
             );
         }
-        assert_eq!(found("kube", &["{name: a}"], CLUSTERS), [], "they go elsewhere");
+        assert_eq!(
+            check_run_file("kube", &["{name: a}"], KUBECONFIGS_ONLY),
+            [],
+            "they go elsewhere"
+        );
     }
 
     #[test]
-    fn a_context_is_wrong_where_it_stands() {
+    fn a_bad_context_is_reported_at_its_position() {
         let clusters = [
             "{name: a, kubeconfig: kube, context: three}",
             "{name: b, kubeconfig: kube, context: half}",
             "{name: c, kubeconfig: nothing, context: one}",
             "{name: d, kubeconfig: kube, context: two}",
         ];
-        let found = found("runs", &clusters, CLUSTERS);
-        let [(8, 42, unknown), (9, 42, incomplete), (10, 27, unreadable)] = &found[..] else {
-            panic!("{found:?}")
+        let findings = check_run_file("runs", &clusters, KUBECONFIGS_ONLY);
+        let [(8, 42, unknown), (9, 42, incomplete), (10, 27, unreadable)] = &findings[..] else {
+            panic!("{findings:?}")
         };
         assert!(unknown.contains("no context `three`"), "{unknown}");
         assert!(incomplete.contains("no cluster `nowhere`"), "{incomplete}");
@@ -247,14 +263,14 @@ users:
     }
 
     #[test]
-    fn one_cluster_under_two_names_shows_in_its_address() {
+    fn a_cluster_with_two_names_is_detected_by_its_address() {
         let clusters = [
             "{name: a, kubeconfig: kube}",
             "{name: b, kubeconfig: kube, context: two}",
             "{name: c, kubeconfig: ./kube, context: admin}",
         ];
-        let found = found("runs", &clusters, CLUSTERS);
-        let twin = "Duplicate \"a\" and \"c\" are the same cluster: both are at https://one:6443 the other one is on line 8";
-        assert_eq!(found, [(10, 44, twin.to_owned())]);
+        let findings = check_run_file("runs", &clusters, KUBECONFIGS_ONLY);
+        let duplicate = "Duplicate \"a\" and \"c\" are the same cluster: both are at https://one:6443 the other one is on line 8";
+        assert_eq!(findings, [(10, 44, duplicate.to_owned())]);
     }
 }

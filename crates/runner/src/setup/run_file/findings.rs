@@ -1,8 +1,9 @@
 //! Findings about run files and product files.
 
 use multibeam_runfile::{Code, Diagnostic, Diagnostics, Place, Severity};
-use multibeam_text::clean;
+use multibeam_text::sanitize_line;
 
+pub use crate::compat::run_file_findings_names::*;
 use crate::support::error::{Error, Findings};
 use crate::support::notice::{Notice, Notices};
 
@@ -10,29 +11,33 @@ use crate::support::notice::{Notice, Notices};
 ///
 /// # Errors
 /// When there is no content: the error has all findings.
-pub fn usable<T>(content: Option<T>, found: Diagnostics, notices: &Notices) -> Result<T, Error> {
-    usable_with(content, found.into(), notices)
-}
-
-/// Like [`usable`], for findings that need not be in a file.
-pub(crate) fn usable_with<T>(
+pub fn require_valid<T>(
     content: Option<T>,
-    found: Findings,
+    diagnostics: Diagnostics,
     notices: &Notices,
 ) -> Result<T, Error> {
-    let Some(content) = content else { return Err(found.into()) };
-    notices.send(Notice::Findings(&found));
+    require_valid_with_findings(content, diagnostics.into(), notices)
+}
+
+/// Like [`require_valid`], for findings that need not be in a file.
+pub(crate) fn require_valid_with_findings<T>(
+    content: Option<T>,
+    diagnostics: Findings,
+    notices: &Notices,
+) -> Result<T, Error> {
+    let Some(content) = content else { return Err(diagnostics.into()) };
+    notices.send(Notice::Findings(&diagnostics));
     Ok(content)
 }
 
 /// Makes a finding of a text. The first line may end with a hint; the other lines are foreign output.
-pub fn finding(place: &Place, severity: Severity, code: Code, text: &str) -> Diagnostic {
+pub fn finding(position: &Place, severity: Severity, code: Code, text: &str) -> Diagnostic {
     let mut lines = text.lines();
-    let first = lines.next().unwrap_or_default();
-    let hint = first.strip_suffix(')').and_then(|line| line.split_once(" (hint: "));
-    let (message, hint) = hint.map_or((first, None), |(message, hint)| (message, Some(hint)));
-    let detail = lines.map(clean).collect();
-    Diagnostic { detail, ..place.finding(severity, code, message, hint) }
+    let first_line = lines.next().unwrap_or_default();
+    let hint = first_line.strip_suffix(')').and_then(|line| line.split_once(" (hint: "));
+    let (message, hint) = hint.map_or((first_line, None), |(message, hint)| (message, Some(hint)));
+    let detail = lines.map(sanitize_line).collect();
+    Diagnostic { detail, ..position.finding(severity, code, message, hint) }
 }
 
 #[cfg(test)]
@@ -40,11 +45,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_text_falls_into_message_hint_and_detail() {
-        let place = Place { line: 3, column: 5, length: 1, source: "    x".to_owned() };
+    fn a_text_is_split_into_message_hint_and_detail() {
+        let position = Place { line: 3, column: 5, length: 1, source: "    x".to_owned() };
         let split = |text| {
-            let found = finding(&place, Severity::Error, Code::BadSuite, text);
-            (found.message, found.hint, found.detail)
+            let diagnostic = finding(&position, Severity::Error, Code::BadSuite, text);
+            (diagnostic.message, diagnostic.hint, diagnostic.detail)
         };
         let hint = Some("chmod +x it".to_owned());
         assert_eq!(split("no (hint: chmod +x it)"), ("no".to_owned(), hint, vec![]));

@@ -4,17 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use multibeam_model::run::RunSpec;
-use multibeam_results::context::Skip;
+use multibeam_results::context::SkipWithReason;
 use multibeam_runfile::bounds::MAX_FILE_BYTES;
 use multibeam_runfile::{
-    Code, Contents, Coverage, Diagnostic, Diagnostics, Mention, Mode, PluginList, RunFile, Severity,
+    Code, Coverage, Diagnostic, Diagnostics, Mention, Mode, PluginList, RunFile, RunFileContents,
+    Severity,
 };
 
-use super::cell::Cell;
-use super::disk::{self, Extent};
-use super::findings::usable;
-use super::paths::absolute;
+use super::cell::MatrixCell;
+use super::disk::{self, PathChecks};
+use super::findings::require_valid;
+use super::paths::resolve_path;
 use super::spec::run_spec;
+pub use crate::compat::run_file_load_names::*;
 use crate::run::options::Options;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::read_start;
@@ -23,11 +25,11 @@ use crate::support::notice::{Notice, Notices};
 
 /// A run file that has been read.
 #[derive(Clone, Debug)]
-pub struct Loaded {
+pub struct LoadedRunFile {
     /// The run that it describes. Paths are absolute.
     pub run: RunSpec,
     /// The targets whose suite is that of a release, which has to be fetched before the run can start.
-    pub releases: Vec<OfRelease>,
+    pub releases: Vec<TargetRelease>,
     /// The registry from which the specs get their images, if it is not the official one.
     pub mirror: Option<String>,
     /// Where the audit events of its clusters are. The path of a log is absolute.
@@ -35,7 +37,7 @@ pub struct Loaded {
     /// The plugins of the run. Their paths are absolute.
     pub plugins: PluginList,
     /// `results.dir` of the run file, absolute.
-    results: PathBuf,
+    results_dir: PathBuf,
     /// The name of the file, for findings about it.
     pub name: String,
     /// The files and directories that it names, with their positions.
@@ -46,18 +48,18 @@ pub struct Loaded {
     /// Whether a suite has `release` or `registry`.
     pub(crate) names_release: bool,
     /// The skips with reasons, by the name of their target.
-    pub(crate) skips: BTreeMap<String, Vec<Skip>>,
+    pub(crate) skips: BTreeMap<String, Vec<SkipWithReason>>,
     /// The names of the targets whose suites were fetched from Kubernetes' own registry.
     pub(crate) official_suites: BTreeSet<String>,
     /// The flags that select its specs, if flags stand for the file.
     pub(crate) filter_flags: Vec<String>,
     /// The warning that a certified run selects all specs. It waits until they are counted.
-    whole_suite: Option<Diagnostic>,
+    whole_suite_warning: Option<Diagnostic>,
 }
 
 /// A target with the suite of a release.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct OfRelease {
+pub struct TargetRelease {
     /// The index of the target.
     pub target: usize,
     /// The release, such as `v1.36.2`.
@@ -66,17 +68,17 @@ pub struct OfRelease {
     pub registry: Option<String>,
 }
 
-// === impl Loaded ===
+// === impl LoadedRunFile ===
 
-impl Loaded {
+impl LoadedRunFile {
     /// The results directory: that of the location, or else from the run file.
     pub fn results_at<'a>(&'a self, location: &'a Location) -> &'a Path {
-        location.results.as_deref().unwrap_or(&self.results)
+        location.results.as_deref().unwrap_or(&self.results_dir)
     }
 
-    /// Sends the warning that [`usable_for_discovery`] has held back, with `counts` after its message.
+    /// Sends the warning that [`require_valid_run_file`] has held back, with `counts` after its message.
     pub(crate) fn warn_of_whole_suite(&self, counts: &str, notices: &Notices) {
-        if let Some(mut warning) = self.whole_suite.clone() {
+        if let Some(mut warning) = self.whole_suite_warning.clone() {
             warning.message += counts;
             notices.send(Notice::Findings(&Diagnostics::new(&self.name, vec![warning]).into()));
         }
@@ -101,10 +103,10 @@ pub struct Source {
 pub fn load(
     path: &Path,
     mode: Option<Mode>,
-    extent: Extent,
+    path_checks: PathChecks,
     notices: &Notices,
-) -> Result<Loaded, Error> {
-    load_source(Source::read(path)?, mode, extent, notices)
+) -> Result<LoadedRunFile, Error> {
+    load_source(Source::read(path)?, mode, path_checks, notices)
 }
 
 /// Checks a run file that was already read, and sends its warnings.
@@ -114,41 +116,46 @@ pub fn load(
 pub fn load_source(
     source: Source,
     mode: Option<Mode>,
-    extent: Extent,
+    path_checks: PathChecks,
     notices: &Notices,
-) -> Result<Loaded, Error> {
-    let (loaded, found) = examine(source, mode, extent);
-    usable(loaded, found, notices)
+) -> Result<LoadedRunFile, Error> {
+    let (run_file, diagnostics) = examine(source, mode, path_checks);
+    require_valid(run_file, diagnostics, notices)
 }
 
 /// Like [`load`], but the run has only one of the file's targets.
-pub(crate) fn load_cell(
+pub(crate) fn load_single_target(
     path: &Path,
-    cell: &Cell,
+    cell: &MatrixCell,
     mode: Option<Mode>,
-    extent: Extent,
+    path_checks: PathChecks,
     notices: &Notices,
-) -> Result<Loaded, Error> {
+) -> Result<LoadedRunFile, Error> {
     let Source { name, bytes, directory } = Source::read(path)?;
-    let mut contents = read(&name, &bytes, mode, extent);
-    let all_targets = contents.examined.run.iter().flat_map(target_names).collect();
-    cell.narrow(&mut contents)?;
-    let (loaded, found) = examine_contents(contents, name, &directory, extent);
-    Ok(Loaded { all_targets, ..usable_for_discovery(loaded, found, extent, notices)? })
+    let mut contents = parse_contents(&name, &bytes, mode, path_checks);
+    let all_targets = contents.analysis.run.iter().flat_map(target_names).collect();
+    cell.retain_only_target(&mut contents)?;
+    let (run_file, diagnostics) = examine_contents(contents, name, &directory, path_checks);
+    Ok(LoadedRunFile {
+        all_targets,
+        ..require_valid_run_file(run_file, diagnostics, path_checks, notices)?
+    })
 }
 
-/// Like [`usable`], for a command that goes on to read the specs if the suites are on this host.
-pub(crate) fn usable_for_discovery(
-    mut loaded: Option<Loaded>,
-    mut found: Diagnostics,
-    extent: Extent,
+/// Like [`require_valid`], for a command that goes on to read the specs if the suites are on this host.
+pub(crate) fn require_valid_run_file(
+    mut run_file: Option<LoadedRunFile>,
+    mut diagnostics: Diagnostics,
+    path_checks: PathChecks,
     notices: &Notices,
-) -> Result<Loaded, Error> {
-    if let Some(loaded) = loaded.as_mut().filter(|file| extent.suites && file.run.pods.is_none()) {
-        let at = found.items.iter().position(|item| item.code == Code::WholeSuite);
-        loaded.whole_suite = at.map(|at| found.items.remove(at));
+) -> Result<LoadedRunFile, Error> {
+    if let Some(run_file) =
+        run_file.as_mut().filter(|file| path_checks.suites && file.run.pods.is_none())
+    {
+        let index = diagnostics.items.iter().position(|item| item.code == Code::WholeSuite);
+        run_file.whole_suite_warning = index.map(|index| diagnostics.items.remove(index));
     }
-    usable(loaded, found, notices)
+    require_valid(run_file, diagnostics, notices)
 }
 
 fn target_names(file: &RunFile) -> BTreeSet<String> {
@@ -159,14 +166,24 @@ fn target_names(file: &RunFile) -> BTreeSet<String> {
 pub fn examine(
     source: Source,
     mode: Option<Mode>,
-    extent: Extent,
-) -> (Option<Loaded>, Diagnostics) {
+    path_checks: PathChecks,
+) -> (Option<LoadedRunFile>, Diagnostics) {
     let Source { name, bytes, directory } = source;
-    examine_contents(read(&name, &bytes, mode, extent), name, &directory, extent)
+    examine_contents(
+        parse_contents(&name, &bytes, mode, path_checks),
+        name,
+        &directory,
+        path_checks,
+    )
 }
 
-fn read(name: &str, bytes: &[u8], mode: Option<Mode>, extent: Extent) -> Contents {
-    if extent.suites || extent.kubeconfigs {
+fn parse_contents(
+    name: &str,
+    bytes: &[u8],
+    mode: Option<Mode>,
+    path_checks: PathChecks,
+) -> RunFileContents {
+    if path_checks.suites || path_checks.kubeconfigs {
         multibeam_runfile::read(name, bytes, mode)
     } else {
         multibeam_runfile::read_for_services(name, bytes, mode)
@@ -174,33 +191,39 @@ fn read(name: &str, bytes: &[u8], mode: Option<Mode>, extent: Extent) -> Content
 }
 
 fn examine_contents(
-    contents: Contents,
+    contents: RunFileContents,
     name: String,
     directory: &Path,
-    extent: Extent,
-) -> (Option<Loaded>, Diagnostics) {
-    let Contents { examined, mut plugins, skips, scalars } = contents;
-    let explained = |skips: Vec<[String; 2]>| {
-        skips.into_iter().map(|[pattern, reason]| Skip { pattern, reason }).collect()
+    path_checks: PathChecks,
+) -> (Option<LoadedRunFile>, Diagnostics) {
+    let RunFileContents { analysis, mut plugins, skips, scalars } = contents;
+    let to_skips = |skips: Vec<[String; 2]>| {
+        skips.into_iter().map(|[pattern, reason]| SkipWithReason { pattern, reason }).collect()
     };
     for entry in &mut plugins.entries {
-        entry.path = absolute(directory, &entry.path).to_string_lossy().into_owned();
+        entry.path = resolve_path(directory, &entry.path).to_string_lossy().into_owned();
     }
-    let mentions = examined.mentions;
+    let mentions = analysis.mentions;
     // Pods have the suite in their image.
-    let in_pods = examined.run.as_ref().is_some_and(|file| file.pods.is_some());
-    let extent = Extent { suites: extent.suites && !in_pods, ..extent };
+    let in_pods = analysis.run.as_ref().is_some_and(|file| file.pods.is_some());
+    let path_checks = PathChecks { suites: path_checks.suites && !in_pods, ..path_checks };
     // The table of keys knows only the types of values.
-    let wrong =
-        scalars.iter().filter(|_| examined.run.is_some()).filter_map(|(key, value, place)| {
-            let error = Options::from_keys([(key.clone(), value.clone())]).err()?;
-            Some(place.finding(Severity::Error, Code::BadValue, &format!("{key}: {error}"), None))
+    let invalid_options =
+        scalars.iter().filter(|_| analysis.run.is_some()).filter_map(|(key, value, position)| {
+            let error = Options::from_entries([(key.clone(), value.clone())]).err()?;
+            Some(position.finding(
+                Severity::Error,
+                Code::BadValue,
+                &format!("{key}: {error}"),
+                None,
+            ))
         });
-    let found =
-        examined.found.and(wrong.chain(disk::check(&mentions, directory, extent)).collect());
-    let options = Options::from_keys(scalars.into_iter().map(|(key, value, _)| (key, value)));
-    let good = examined.run.filter(|_| !found.has_errors());
-    let loaded = good.map(|file| Loaded {
+    let diagnostics = analysis
+        .found
+        .and(invalid_options.chain(disk::check(&mentions, directory, path_checks)).collect());
+    let options = Options::from_entries(scalars.into_iter().map(|(key, value, _)| (key, value)));
+    let valid = analysis.run.filter(|_| !diagnostics.has_errors());
+    let run_file = valid.map(|file| LoadedRunFile {
         run: run_spec(&file, directory),
         releases: releases(&file, directory),
         names_release: (file.targets.iter())
@@ -208,40 +231,40 @@ fn examine_contents(
         mirror: file.images.mirror.clone(),
         coverage: coverage(&file, directory),
         plugins,
-        results: absolute(directory, &file.results.dir),
+        results_dir: resolve_path(directory, &file.results.dir),
         name,
         mentions,
         all_targets: target_names(&file),
         official_suites: BTreeSet::new(),
         filter_flags: Vec::new(),
-        whole_suite: None,
-        options: options.unwrap_or_default().anchored(directory),
-        skips: skips.into_iter().map(|(target, skips)| (target, explained(skips))).collect(),
+        whole_suite_warning: None,
+        options: options.unwrap_or_default().resolve_paths(directory),
+        skips: skips.into_iter().map(|(target, skips)| (target, to_skips(skips))).collect(),
     });
-    (loaded, found)
+    (run_file, diagnostics)
 }
 
 fn coverage(file: &RunFile, directory: &Path) -> Option<Coverage> {
     let mut coverage = file.coverage.clone()?;
     if coverage.listen.is_none() {
-        coverage.path = absolute(directory, &coverage.path).to_string_lossy().into_owned();
+        coverage.path = resolve_path(directory, &coverage.path).to_string_lossy().into_owned();
     }
     Some(coverage)
 }
 
-fn releases(file: &RunFile, directory: &Path) -> Vec<OfRelease> {
+fn releases(file: &RunFile, directory: &Path) -> Vec<TargetRelease> {
     let targets = file.targets.iter().enumerate();
-    let found = targets.filter_map(|(index, target)| {
+    let target_releases = targets.filter_map(|(index, target)| {
         // A mirror also has the conformance image.
         let registry = target.suite.registry.as_ref().or(file.images.mirror.as_ref());
         let registry = registry.map(|text| {
-            let path = absolute(directory, text);
+            let path = resolve_path(directory, text);
             let is_path = text.starts_with(['/', '.']) || path.exists();
             if is_path { path.to_string_lossy().into_owned() } else { text.clone() }
         });
-        Some(OfRelease { target: index, release: target.suite.release.clone()?, registry })
+        Some(TargetRelease { target: index, release: target.suite.release.clone()?, registry })
     });
-    found.collect()
+    target_releases.collect()
 }
 
 // === impl Source ===
@@ -251,7 +274,7 @@ impl Source {
     ///
     /// # Errors
     /// When the working directory cannot be found.
-    pub fn written(name: String, text: String) -> Result<Self, Error> {
+    pub fn generated(name: String, text: String) -> Result<Self, Error> {
         let path = std::path::absolute(&name).or_fail(ErrorKind::Environment)?;
         let directory = path.parent().unwrap_or(Path::new("/")).to_owned();
         Ok(Self { name, bytes: text.into_bytes(), directory })

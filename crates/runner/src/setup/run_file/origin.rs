@@ -1,10 +1,10 @@
 //! Where a run comes from. If that is a run file, findings about the suites and kubeconfigs that it names are
 //! shown with their lines.
 
-use multibeam_runfile::{Code, Diagnostic, Diagnostics, Mentioned, Place, Severity};
+use multibeam_runfile::{Code, Diagnostic, Diagnostics, MentionedResource, Place, Severity};
 
 use super::findings::finding;
-use super::load::Loaded;
+use super::load::LoadedRunFile;
 use crate::support::error::{Error, Findings};
 use crate::support::notice::{Notice, Notices};
 
@@ -12,7 +12,7 @@ use crate::support::notice::{Notice, Notices};
 #[derive(Clone, Copy, Debug)]
 pub enum Origin<'a> {
     /// A run file that was just read.
-    RunFile(&'a Loaded),
+    RunFile(&'a LoadedRunFile),
     /// An earlier run, whose run file may be gone, or code.
     EarlierRun,
 }
@@ -24,25 +24,24 @@ type Finding<'a> = (Option<&'a Place>, String);
 
 impl<'a> Origin<'a> {
     /// The position of a cluster's kubeconfig.
-    pub fn kubeconfig(self, wanted: &str) -> Option<&'a Place> {
-        self.place(
-            |what| matches!(what, Mentioned::Kubeconfig { cluster, .. } if cluster == wanted),
+    pub fn kubeconfig(self, name: &str) -> Option<&'a Place> {
+        self.find_position(
+            |kind| matches!(kind, MentionedResource::Kubeconfig { cluster, .. } if cluster == name),
         )
     }
 
     /// The position of a target's suite.
-    pub fn binary(self, wanted: &str) -> Option<&'a Place> {
-        self.place(|what| match what {
-            Mentioned::Binary { target, .. } | Mentioned::Release { target, .. } => {
-                target == wanted
-            }
+    pub fn binary(self, name: &str) -> Option<&'a Place> {
+        self.find_position(|kind| match kind {
+            MentionedResource::Binary { target, .. }
+            | MentionedResource::Release { target, .. } => target == name,
             _ => false,
         })
     }
 
-    fn place(self, is_wanted: impl Fn(&Mentioned) -> bool) -> Option<&'a Place> {
-        let Self::RunFile(loaded) = self else { return None };
-        let mention = loaded.mentions.iter().find(|mention| is_wanted(&mention.what));
+    fn find_position(self, predicate: impl Fn(&MentionedResource) -> bool) -> Option<&'a Place> {
+        let Self::RunFile(run_file) = self else { return None };
+        let mention = run_file.mentions.iter().find(|mention| predicate(&mention.what));
         mention.map(|mention| &mention.place)
     }
 
@@ -50,16 +49,16 @@ impl<'a> Origin<'a> {
     ///
     /// # Errors
     /// With all mistakes.
-    pub(crate) fn refuse(
+    pub(crate) fn fail_if_any(
         self,
         code: Code,
-        mistakes: impl IntoIterator<Item = Finding<'a>>,
+        errors: impl IntoIterator<Item = Finding<'a>>,
     ) -> Result<(), Error> {
-        let mistakes = Vec::from_iter(mistakes);
-        if mistakes.is_empty() {
+        let errors = Vec::from_iter(errors);
+        if errors.is_empty() {
             return Ok(());
         }
-        Err(self.findings(Severity::Error, code, mistakes).into())
+        Err(self.findings(Severity::Error, code, errors).into())
     }
 
     /// Sends warnings.
@@ -79,18 +78,19 @@ impl<'a> Origin<'a> {
         code: Code,
         findings: impl IntoIterator<Item = Finding<'a>>,
     ) -> Findings {
-        let (mut placed, mut unplaced): (Vec<Diagnostic>, Vec<_>) = Default::default();
-        for (place, text) in findings {
-            match place {
-                Some(place) => placed.push(finding(place, severity, code, &text)),
-                None if unplaced.iter().any(|(_, known)| *known == text) => {}
-                None => unplaced.push((severity, text)),
+        let (mut with_position, mut without_position): (Vec<Diagnostic>, Vec<_>) =
+            Default::default();
+        for (position, text) in findings {
+            match position {
+                Some(position) => with_position.push(finding(position, severity, code, &text)),
+                None if without_position.iter().any(|(_, existing)| *existing == text) => {}
+                None => without_position.push((severity, text)),
             }
         }
         let in_file = match self {
-            Self::RunFile(loaded) => Some(Diagnostics::new(&loaded.name, placed)),
+            Self::RunFile(run_file) => Some(Diagnostics::new(&run_file.name, with_position)),
             Self::EarlierRun => None,
         };
-        Findings { unplaced, in_file }
+        Findings { unplaced: without_position, in_file }
     }
 }

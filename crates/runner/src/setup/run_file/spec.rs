@@ -11,17 +11,17 @@ use multibeam_model::run::{
 };
 use multibeam_runfile::{Cleanup, Cluster, HumanDuration, Images, Pods, RunFile, Suite};
 
-use super::paths::absolute;
+use super::paths::resolve_path;
 
 /// The path of the suite in the official conformance image.
-pub(crate) const IN_IMAGE: &str = "/usr/local/bin/e2e.test";
+pub(crate) const IMAGE_SUITE_PATH: &str = "/usr/local/bin/e2e.test";
 
 /// The limit for rules that say `off`. The model always needs a limit, so this is one that no spec reaches.
 const NO_LIMIT: Duration = Duration::from_secs(100 * 365 * 86_400);
 
 /// The run that a run file describes. Its relative paths begin at `directory`, which is absolute.
 pub(super) fn run_spec(file: &RunFile, directory: &Path) -> RunSpec {
-    let mut clusters = Clusters::default();
+    let mut clusters = ClusterTable::default();
     let mut targets = Vec::with_capacity(file.targets.len());
     for target in &file.targets {
         let indices = target.clusters.iter().map(|cluster| clusters.add(cluster, directory));
@@ -29,7 +29,7 @@ pub(super) fn run_spec(file: &RunFile, directory: &Path) -> RunSpec {
             name: target.name.clone(),
             dir_name: target.dir_name.clone(),
             labels: target.labels.clone(),
-            suite: suite(&target.suite, &file.images, directory),
+            suite: suite_spec(&target.suite, &file.images, directory),
             suite_digest: target.suite.sha256.clone(),
             clusters: indices.collect(),
         });
@@ -52,20 +52,20 @@ pub(super) fn run_spec(file: &RunFile, directory: &Path) -> RunSpec {
     }
 }
 
-fn text(directory: &Path, path: &str) -> String {
-    absolute(directory, path).to_string_lossy().into_owned()
+fn absolute_string(directory: &Path, path: &str) -> String {
+    resolve_path(directory, path).to_string_lossy().into_owned()
 }
 
-fn suite(suite: &Suite, images: &Images, directory: &Path) -> SuiteSpec {
+fn suite_spec(suite: &Suite, images: &Images, directory: &Path) -> SuiteSpec {
     SuiteSpec {
         binary: match suite.binary.as_str() {
             // The path in the official image, where workers have it. A release that is fetched replaces it.
-            "" => IN_IMAGE.to_owned(),
-            path => text(directory, path),
+            "" => IMAGE_SUITE_PATH.to_owned(),
+            path => absolute_string(directory, path),
         },
         args: suite.args.clone(),
         env: suite.env.clone(),
-        working_dir: suite.workdir.as_ref().map(|path| text(directory, path)),
+        working_dir: suite.workdir.as_ref().map(|path| absolute_string(directory, path)),
         focus: suite.focus.clone(),
         skip: suite.skip.clone(),
         label_filter: suite.label_filter.clone(),
@@ -74,30 +74,33 @@ fn suite(suite: &Suite, images: &Images, directory: &Path) -> SuiteSpec {
         flake_attempts: 1,
         images: ImageSource {
             repo_list: images.mirror.as_deref().map(repo_list),
-            docker_config: images.docker_config.as_ref().map(|path| text(directory, path)),
+            docker_config: images
+                .docker_config
+                .as_ref()
+                .map(|path| absolute_string(directory, path)),
         },
     }
 }
 
 fn pod_spec(pods: &Pods, directory: &Path) -> PodSpec {
     let default = PodSpec::default();
-    let or = |value: &Option<String>, default| value.clone().unwrap_or(default);
+    let or_default = |value: &Option<String>, default| value.clone().unwrap_or(default);
     PodSpec {
-        image: or(&pods.image, default.image),
-        suite: or(&pods.suite, default.suite),
+        image: or_default(&pods.image, default.image),
+        suite: or_default(&pods.suite, default.suite),
         namespace: pods.namespace.clone(),
         node_selector: pods.node_selector.clone(),
         pull_secrets: pods.pull_secrets.clone(),
-        cpu: or(&pods.cpu, default.cpu),
-        memory: or(&pods.memory, default.memory),
-        program: pods.program.as_ref().map(|path| text(directory, path)),
+        cpu: or_default(&pods.cpu, default.cpu),
+        memory: or_default(&pods.memory, default.memory),
+        program: pods.program.as_ref().map(|path| absolute_string(directory, path)),
         patience: pods.patience.map_or(default.patience, duration),
         ..default
     }
 }
 
 fn limits(file: &RunFile) -> Limits {
-    let own = &file.limits;
+    let configured = &file.limits;
     let by_tag = file.concurrency.by_tag.iter();
     let by_tag = by_tag.map(|rule| TagLimit { tag: rule.matches.clone(), at_once: rule.at_once });
     let rules = file.spec_timeouts.by_tag.iter().map(|rule| SpecTimeout {
@@ -107,14 +110,14 @@ fn limits(file: &RunFile) -> Limits {
     let default =
         file.spec_timeouts.default.map(|limit| SpecTimeout { tag: None, limit: duration(limit) });
     Limits {
-        attempts: own.attempts,
-        lease: duration(own.lease),
-        heartbeat: duration(own.heartbeat),
-        no_worker: duration(own.no_worker_give_up),
-        cluster_unready: duration(own.cluster_unready_give_up),
-        grace: duration(own.grace),
+        attempts: configured.attempts,
+        lease: duration(configured.lease),
+        heartbeat: duration(configured.heartbeat),
+        no_worker: duration(configured.no_worker_give_up),
+        cluster_unready: duration(configured.cluster_unready_give_up),
+        grace: duration(configured.grace),
         spec_timeouts: rules.chain(default).collect(),
-        spool: own.spool_limit.0,
+        spool: configured.spool_limit.0,
         cleanup: file.cleanup == Cleanup::Auto,
         concurrency: Concurrency {
             per_cluster: file.concurrency.per_cluster,
@@ -131,27 +134,27 @@ fn duration(human: HumanDuration) -> Duration {
 /// The table of clusters: each name once, in the order of the file. (The reader of run files makes sure that
 /// a name always means the same cluster.)
 #[derive(Default)]
-struct Clusters {
+struct ClusterTable {
     table: Vec<ClusterSpec>,
     /// Index in the table.
-    known: BTreeMap<String, u32>,
+    index_by_name: BTreeMap<String, u32>,
 }
 
-impl Clusters {
+impl ClusterTable {
     fn add(&mut self, cluster: &Cluster, directory: &Path) -> u32 {
-        if let Some(index) = self.known.get(&cluster.name) {
+        if let Some(index) = self.index_by_name.get(&cluster.name) {
             return *index;
         }
         let index =
             u32::try_from(self.table.len()).expect("a run file has a bounded number of clusters");
         self.table.push(ClusterSpec {
             name: cluster.name.clone(),
-            kubeconfig: cluster.kubeconfig.as_ref().map(|path| text(directory, path)),
+            kubeconfig: cluster.kubeconfig.as_ref().map(|path| absolute_string(directory, path)),
             context: cluster.context.clone(),
             workers: cluster.workers,
             processes: cluster.processes,
         });
-        self.known.insert(cluster.name.clone(), index);
+        self.index_by_name.insert(cluster.name.clone(), index);
         index
     }
 }

@@ -46,12 +46,15 @@ impl Arguments {
         // Suite processes never use colours, and run once.
         take_switch(&mut rest, &["ginkgo.no-color", "ginkgo.noColor"]);
         rest.retain(|arg| arg.trim_start_matches('-') != "test.count=1");
-        let own = last(&mut rest, "ginkgo.timeout", "a duration such as 90m", duration)?;
-        let of_go = last(&mut rest, "test.timeout", "a duration such as 90m", duration)?;
-        let shortest = [own, of_go].into_iter().flatten().filter(|time| !time.is_zero()).min();
+        let ginkgo_timeout =
+            take_last_value(&mut rest, "ginkgo.timeout", "a duration such as 90m", duration)?;
+        let go_timeout =
+            take_last_value(&mut rest, "test.timeout", "a duration such as 90m", duration)?;
+        let shortest =
+            [ginkgo_timeout, go_timeout].into_iter().flatten().filter(|time| !time.is_zero()).min();
         Ok(Self {
-            timeout: shortest.or(own),
-            seed: last(&mut rest, "ginkgo.seed", "a number", |text| text.parse().ok())?,
+            timeout: shortest.or(ginkgo_timeout),
+            seed: take_last_value(&mut rest, "ginkgo.seed", "a number", |text| text.parse().ok())?,
             focus: take(&mut rest, &["ginkgo.focus"]),
             skip: take(&mut rest, &["ginkgo.skip"]),
             label_filter: take(&mut rest, &["ginkgo.label-filter"]).pop(),
@@ -61,32 +64,32 @@ impl Arguments {
     }
 }
 
-fn last<T>(
+fn take_last_value<T>(
     args: &mut Vec<String>,
     name: &str,
     expected: &str,
-    read: fn(&str) -> Option<T>,
+    parse: fn(&str) -> Option<T>,
 ) -> Result<Option<T>, Error> {
-    let wrong = |text| Error::input(format!("expected {expected} for --{name}, got {text:?}"));
-    take(args, &[name]).pop().map(|text| read(&text).ok_or_else(|| wrong(text))).transpose()
+    let invalid = |text| Error::input(format!("expected {expected} for --{name}, got {text:?}"));
+    take(args, &[name]).pop().map(|text| parse(&text).ok_or_else(|| invalid(text))).transpose()
 }
 
 /// Offers `replace` each value that names a file or directory, and its absolute path. Relative ones begin at `base`.
-pub(crate) fn replace_paths(
+pub(crate) fn replace_path_arguments(
     args: &mut [String],
     base: &Path,
     mut replace: impl FnMut(&Path, String) -> Option<String>,
 ) {
     replace_values(args, |name, value| {
         // The files of Ginkgo and Go are patterns or outputs. A plain word is a file only by chance.
-        let may_be = !name.starts_with("ginkgo.") && !name.starts_with("test.");
-        let path = (may_be && value.contains(['/', '.'])).then(|| base.join(value))?;
-        replace(Path::new(value), existing(&path)?)
+        let may_be_input = !name.starts_with("ginkgo.") && !name.starts_with("test.");
+        let path = (may_be_input && value.contains(['/', '.'])).then(|| base.join(value))?;
+        replace(Path::new(value), resolve_existing(&path)?)
     });
 }
 
 /// The absolute path of something that exists, without `..` and with its own name.
-pub(crate) fn existing(path: &Path) -> Option<String> {
+pub(crate) fn resolve_existing(path: &Path) -> Option<String> {
     let path = std::path::absolute(path).ok().filter(|path| path.exists())?;
     let resolved = match (path.parent(), path.file_name()) {
         (Some(parent), Some(name)) => parent.canonicalize().ok()?.join(name),
@@ -100,10 +103,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn settings_leave_the_arguments() {
+    fn run_settings_are_extracted_from_the_arguments() {
         let line = "--ginkgo.focus=a -ginkgo.focus b --ginkgo.skip= --node-os  --ginkgo.timeout=24h \
                     -test.timeout=60m --ginkgo.no-color --ginkgo.label-filter=x --ginkgo.label-filter=";
-        let found = Arguments::of(&Vec::from_iter(line.split(' ').map(str::to_owned))).unwrap();
+        let parsed = Arguments::of(&Vec::from_iter(line.split(' ').map(str::to_owned))).unwrap();
         let expected = Arguments {
             focus: vec!["a".into(), "b".into()],
             skip: vec![String::new()],
@@ -112,7 +115,7 @@ mod tests {
             rest: vec!["--node-os=".into()],
             ..Arguments::default()
         };
-        assert_eq!(found, expected);
+        assert_eq!(parsed, expected);
         let wrong = Arguments::of(&["--ginkgo.timeout=5".into()]).unwrap_err();
         assert!(wrong.message().contains("--ginkgo.timeout"), "{wrong}");
     }

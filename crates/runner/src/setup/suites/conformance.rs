@@ -2,13 +2,13 @@
 
 use std::path::Path;
 
-use multibeam_text::clean;
+use multibeam_text::sanitize_line;
 
-use super::images::needed;
+use super::images::list_suite_images;
 use crate::support::error::Error;
 
 /// The short names of the conformance images: `registry.k8s.io/e2e-test-images/agnhost:2.66.1` is `agnhost`.
-const CONFORMANCE: [&str; 14] = [
+const CONFORMANCE_IMAGE_NAMES: [&str; 14] = [
     "agnhost",
     "busybox",
     "etcd",
@@ -30,12 +30,12 @@ const CONFORMANCE: [&str; 14] = [
 /// # Errors
 /// If the suite prints no list of images.
 pub(crate) async fn conformance_images(suite: &Path) -> Result<Vec<String>, Error> {
-    let mut images = needed(suite).await?.images;
+    let mut images = list_suite_images(suite).await?.images;
     images.retain(|image| is_of_conformance(image));
     if images.is_empty() {
-        let suite = clean(&suite.to_string_lossy());
-        let what = format!("{suite} lists no images of conformance specs");
-        return Err(Error::input(what).hint("name other images with --image"));
+        let suite = sanitize_line(&suite.to_string_lossy());
+        let message = format!("{suite} lists no images of conformance specs");
+        return Err(Error::input(message).hint("name other images with --image"));
     }
     Ok(images)
 }
@@ -43,7 +43,7 @@ pub(crate) async fn conformance_images(suite: &Path) -> Result<Vec<String>, Erro
 /// Whether conformance specs use an image.
 pub fn is_of_conformance(image: &str) -> bool {
     let name = image.rsplit('/').next().unwrap_or_default();
-    CONFORMANCE.contains(&name.split([':', '@']).next().unwrap_or_default())
+    CONFORMANCE_IMAGE_NAMES.contains(&name.split([':', '@']).next().unwrap_or_default())
 }
 
 #[cfg(test)]

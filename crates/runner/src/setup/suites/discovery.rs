@@ -7,12 +7,13 @@ use futures::stream::{self, StreamExt as _};
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::run::{RunSpec, SuiteSpec};
 use multibeam_runfile::Code;
-use multibeam_text::{clean, count, plural};
+use multibeam_text::{count, plural, sanitize_line};
 use multibeam_worker::agent::{UnusableSuite, has_no_specs, try_discover_suite};
 use multibeam_worker::discover::Discovery;
 use multibeam_worker::suite::process::GuardProgram;
 
 use super::cache;
+pub use crate::compat::suites_discovery_names::*;
 use crate::setup::run_file::origin::Origin;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::notice::Notices;
@@ -22,22 +23,25 @@ use crate::support::shown_path::shown_path;
 pub const SEED: i64 = 1;
 
 /// How many targets are named in a message.
-const NAMED: usize = 5;
+const MAX_NAMED_TARGETS: usize = 5;
 
 /// A suite, and the indices of the targets that use it.
-pub type Shared<'a> = (&'a SuiteSpec, Vec<usize>);
+pub type SuiteWithTargets<'a> = (&'a SuiteSpec, Vec<usize>);
 
 /// Each different suite once, with its targets.
-pub fn distinct<'a>(run: &'a RunSpec, targets: &[usize]) -> Vec<Shared<'a>> {
-    let mut out: Vec<Shared<'_>> = Vec::new();
+pub fn group_targets_by_suite<'a>(
+    run: &'a RunSpec,
+    targets: &[usize],
+) -> Vec<SuiteWithTargets<'a>> {
+    let mut groups: Vec<SuiteWithTargets<'_>> = Vec::new();
     for index in targets {
         let suite = &run.targets[*index].suite;
-        match out.iter_mut().find(|(known, _)| *known == suite) {
-            Some((_, users)) => users.push(*index),
-            None => out.push((suite, vec![*index])),
+        match groups.iter_mut().find(|(existing, _)| *existing == suite) {
+            Some((_, target_indexes)) => target_indexes.push(*index),
+            None => groups.push((suite, vec![*index])),
         }
     }
-    out
+    groups
 }
 
 /// Discovers every suite, several at once, and gives the results in the same order.
@@ -46,7 +50,7 @@ pub fn distinct<'a>(run: &'a RunSpec, targets: &[usize]) -> Vec<Shared<'a>> {
 /// When suites cannot be used. The error names all of them.
 pub async fn discover_all(
     run: &RunSpec,
-    suites: &[Shared<'_>],
+    suites: &[SuiteWithTargets<'_>],
     seed: i64,
     origin: Origin<'_>,
     notices: &Notices,
@@ -56,68 +60,78 @@ pub async fn discover_all(
     let discover = |suite| {
         let (guard, cache) = (&guard, &cache);
         async move {
-            let name = name_of(suite);
-            let begun = Instant::now();
+            let name = display_name(suite);
+            let started = Instant::now();
             notices.step(format_args!("reading the specs of {name}"));
             let result = try_discover_suite(guard, suite, None, cache, seed, run.certified).await;
             if let Ok(discovery) = &result {
-                notices.step(looked_into(&name, discovery, begun.elapsed()));
+                notices.step(discovery_message(&name, discovery, started.elapsed()));
             }
             result
         }
     };
     // A suite keeps one core busy while it lists its specs.
-    let at_once = std::thread::available_parallelism().map_or(1, usize::from);
-    let each = Vec::from_iter(suites.iter().map(|(suite, _)| discover(suite)));
-    let work = stream::iter(each).buffered(at_once).collect();
-    let what = match suites {
-        [(suite, _)] => format!("reading the specs of {}", name_of(suite)),
+    let concurrency = std::thread::available_parallelism().map_or(1, usize::from);
+    let tasks = Vec::from_iter(suites.iter().map(|(suite, _)| discover(suite)));
+    let work = stream::iter(tasks).buffered(concurrency).collect();
+    let activity = match suites {
+        [(suite, _)] => format!("reading the specs of {}", display_name(suite)),
         many => format!("reading the specs of {} suites", many.len()),
     };
-    let results: Vec<Result<Discovery, UnusableSuite>> = notices.while_waiting(&what, work).await;
-    let (mut found, mut wrong) = (Vec::new(), Vec::new());
+    let results: Vec<Result<Discovery, UnusableSuite>> =
+        notices.while_waiting(&activity, work).await;
+    let (mut discoveries, mut errors) = (Vec::new(), Vec::new());
     let file = if let Origin::RunFile(file) = origin { Some(file) } else { None };
     let filter_flags = file.map_or(&[][..], |file| &file.filter_flags);
     for (result, (_, targets)) in results.into_iter().zip(suites) {
         match result {
-            Ok(discovery) => found.push(discovery),
+            Ok(discovery) => discoveries.push(discovery),
             Err(error) if error.selects_nothing && !filter_flags.is_empty() => {
-                wrong.push((None, format!("{}: {}", filter_flags.join(" "), error.message)));
+                errors.push((None, format!("{}: {}", filter_flags.join(" "), error.message)));
             }
             Err(UnusableSuite { message: error, .. }) => {
                 let names: Vec<&str> =
                     targets.iter().map(|index| run.targets[*index].name.as_str()).collect();
-                let place = names.first().and_then(|first| origin.binary(first));
+                let position = names.first().and_then(|first| origin.binary(first));
                 let hint = match run.pods {
                     Some(_) => {
                         "; this command does not use pods, so it needs suite.release or suite.binary"
                     }
                     None => "",
                 };
-                wrong.push((place, format!("{}: {error}{hint}", naming(&names))));
+                errors.push((position, format!("{}: {error}{hint}", describe_targets(&names))));
             }
         }
     }
-    origin.refuse(Code::BadSuite, wrong)?;
+    origin.fail_if_any(Code::BadSuite, errors)?;
     if let Some(file) = file.filter(|_| run.certified) {
-        file.warn_of_whole_suite(&beyond_conformance(run, suites, &found), notices);
+        file.warn_of_whole_suite(&non_conformance_counts(run, suites, &discoveries), notices);
     }
-    Ok(found)
+    Ok(discoveries)
 }
 
 /// Says how many specs of the suites without a filter are not conformance tests, for the end of a message.
-fn beyond_conformance(run: &RunSpec, suites: &[Shared<'_>], found: &[Discovery]) -> String {
-    let unfiltered = suites.iter().zip(found).filter(|((suite, _), _)| {
+fn non_conformance_counts(
+    run: &RunSpec,
+    suites: &[SuiteWithTargets<'_>],
+    discoveries: &[Discovery],
+) -> String {
+    let unfiltered = suites.iter().zip(discoveries).filter(|((suite, _), _)| {
         suite.focus.is_empty()
             && suite.label_filter.as_ref().is_none_or(|text| text.trim().is_empty())
     });
     let counts = unfiltered.map(|((_, targets), Discovery { catalog, .. })| {
         let selected = catalog.specs.iter().filter(|spec| spec.is_selected());
-        let others = selected.filter(|spec| !spec.match_text().contains("[Conformance]")).count();
+        let non_conformance_count =
+            selected.filter(|spec| !spec.match_text().contains("[Conformance]")).count();
         let names = Vec::from_iter(targets.iter().map(|index| run.targets[*index].name.as_str()));
-        let all = count(catalog.selected_specs(), "spec");
-        let are_not = plural(others, "is not a conformance test", "are not conformance tests");
-        format!("; {others} of the {all} of {} {are_not}", naming(&names))
+        let total = count(catalog.selected_specs(), "spec");
+        let are_not =
+            plural(non_conformance_count, "is not a conformance test", "are not conformance tests");
+        format!(
+            "; {non_conformance_count} of the {total} of {} {are_not}",
+            describe_targets(&names)
+        )
     });
     counts.collect()
 }
@@ -126,17 +140,17 @@ fn beyond_conformance(run: &RunSpec, suites: &[Shared<'_>], found: &[Discovery])
 ///
 /// # Errors
 /// As [`discover_all`].
-pub async fn catalogs(
+pub async fn discover_catalogs(
     run: &RunSpec,
     seed: i64,
     origin: Origin<'_>,
     notices: &Notices,
 ) -> Result<Vec<(Vec<usize>, Catalog)>, Error> {
-    let all: Vec<usize> = (0..run.targets.len()).collect();
-    let suites = distinct(run, &all);
-    let found = discover_all(run, &suites, seed, origin, notices).await?;
+    let all_targets: Vec<usize> = (0..run.targets.len()).collect();
+    let suites = group_targets_by_suite(run, &all_targets);
+    let discovered = discover_all(run, &suites, seed, origin, notices).await?;
     let targets = suites.into_iter().map(|(_, targets)| targets);
-    Ok(targets.zip(found.into_iter().map(|found| found.catalog)).collect())
+    Ok(targets.zip(discovered.into_iter().map(|discovered| discovered.catalog)).collect())
 }
 
 /// Whether a suite cannot be run only because it has no specs, or none that its filters select.
@@ -146,39 +160,43 @@ pub async fn has_nothing_to_run(suite: &SuiteSpec, notices: &Notices) -> bool {
 }
 
 /// A suite in a message.
-fn name_of(suite: &SuiteSpec) -> String {
-    clean(&shown_path(&suite.binary))
+fn display_name(suite: &SuiteSpec) -> String {
+    sanitize_line(&shown_path(&suite.binary))
 }
 
 /// Targets in a message.
-fn naming(targets: &[&str]) -> String {
+fn describe_targets(targets: &[&str]) -> String {
     match targets {
-        [one] => format!("target {one}"),
-        few if few.len() <= NAMED => format!("targets {}", few.join(", ")),
-        many => format!("targets {} and {} more", many[..NAMED].join(", "), many.len() - NAMED),
+        [name] => format!("target {name}"),
+        few if few.len() <= MAX_NAMED_TARGETS => format!("targets {}", few.join(", ")),
+        many => format!(
+            "targets {} and {} more",
+            many[..MAX_NAMED_TARGETS].join(", "),
+            many.len() - MAX_NAMED_TARGETS
+        ),
     }
 }
 
 /// A line about a finished discovery.
-fn looked_into(suite: &str, found: &Discovery, took: Duration) -> String {
-    let (selected, total) = (found.catalog.selected_specs(), found.catalog.specs.len());
-    let how = if found.cached {
+fn discovery_message(suite: &str, discovery: &Discovery, elapsed: Duration) -> String {
+    let (selected, total) = (discovery.catalog.selected_specs(), discovery.catalog.specs.len());
+    let timing = if discovery.cached {
         "from the cache".to_owned()
     } else {
-        format!("in {}", multibeam_pages::exact(took))
+        format!("in {}", multibeam_pages::precise_duration(elapsed))
     };
-    format!("read the specs of {suite} {how}: {selected} of {} selected", count(total, "spec"))
+    format!("read the specs of {suite} {timing}: {selected} of {} selected", count(total, "spec"))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::naming;
+    use super::describe_targets;
 
     #[test]
     fn many_targets_are_counted() {
-        assert_eq!(naming(&["a"]), "target a");
-        assert_eq!(naming(&["a", "b"]), "targets a, b");
+        assert_eq!(describe_targets(&["a"]), "target a");
+        assert_eq!(describe_targets(&["a", "b"]), "targets a, b");
         let many = ["a", "b", "c", "d", "e", "f", "g"];
-        assert_eq!(naming(&many), "targets a, b, c, d, e and 2 more");
+        assert_eq!(describe_targets(&many), "targets a, b, c, d, e and 2 more");
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use multibeam_images::SuiteSource;
-use multibeam_images::internal::substitute_patch;
+use multibeam_images::internal::fallback_patch_release;
 use multibeam_text::version::ClusterVersion;
 
 use super::cache;
@@ -17,27 +17,28 @@ const FIRST_VENDOR_PATCH: u16 = 100;
 
 /// The cluster's own release if the source has its suite, or else the newest patch of the release that it serves.
 /// `None` if its version names no release.
-pub(crate) async fn release_for(
+pub(crate) async fn choose_suite_release(
     version: &ClusterVersion,
     source: &SuiteSource,
     notices: &Notices,
 ) -> Option<String> {
-    let own = version.suite_release()?;
+    let exact = version.suite_release()?;
     let cache = cache::directory(notices);
-    let lookup = tokio::time::timeout(LOOKUP_TIMEOUT, substitute_patch(source, version, &cache));
+    let lookup =
+        tokio::time::timeout(LOOKUP_TIMEOUT, fallback_patch_release(source, version, &cache));
     let substitute = lookup.await.ok().and_then(Result::ok).flatten().map(|tag| tag.to_string());
-    let (built, taken) = (version.git_version(), substitute.as_deref().unwrap_or(&own));
+    let (build, chosen) = (version.git_version(), substitute.as_deref().unwrap_or(&exact));
     match version.emulated() {
-        Some(minor) => notices.note(format_args!("{built} emulates {minor}, so it gets the suite of {taken}")),
+        Some(minor) => notices.note(format_args!("{build} emulates {minor}, so it gets the suite of {chosen}")),
         None if substitute.is_some() => notices.note(format_args!(
-            "found no suite of {own}, so {built} gets that of {taken}, the newest patch of its release"
+            "found no suite of {exact}, so {build} gets that of {chosen}, the newest patch of its release"
         )),
         None => {}
     }
-    substitute.or(Some(own))
+    substitute.or(Some(exact))
 }
 
 /// Whether Kubernetes may have published a suite for exactly this version.
-pub(crate) fn may_have_own_suite(version: &ClusterVersion) -> bool {
+pub(crate) fn may_have_exact_suite(version: &ClusterVersion) -> bool {
     version.tag().is_some_and(|tag| tag.release.patch < Some(FIRST_VENDOR_PATCH))
 }

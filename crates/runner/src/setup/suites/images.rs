@@ -4,18 +4,23 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use multibeam_conformance::Minor;
-use multibeam_images::internal::{OFFICIAL, binaries, suite_image, suite_name, suite_tag};
-use multibeam_images::{ImageError, Progress, SuiteFiles, SuiteSource, release_of, stays, suite};
-use multibeam_text::clean;
+use multibeam_images::internal::{
+    OFFICIAL_REGISTRY, binaries_dir, conformance_image_name, suite_image, suite_tag,
+};
+use multibeam_images::{
+    ImageError, Progress, SuiteFiles, SuiteSource, must_not_be_mirrored, release_of, suite,
+};
+use multibeam_text::sanitize_line;
 use multibeam_text::size;
 
-use super::questions::ask;
+use super::query::query_suite;
 use super::{cache, required};
+pub use crate::compat::suites_images_names::*;
 use crate::support::error::Error;
 use crate::support::notice::{Notice, Notices};
 
 /// The images that a suite uses.
-pub struct Needed {
+pub struct SuiteImageList {
     /// The images that the specs pull, in order.
     pub images: Vec<String>,
     /// The images that the suite expects to be missing or private.
@@ -31,8 +36,8 @@ pub(super) fn registry_variable() -> Option<String> {
 ///
 /// # Errors
 /// When that is neither a registry nor a path.
-pub fn source(named: Option<&str>) -> Result<SuiteSource, ImageError> {
-    SuiteSource::parse(named.or(registry_variable().as_deref()).unwrap_or(OFFICIAL))
+pub fn suite_source(registry: Option<&str>) -> Result<SuiteSource, ImageError> {
+    SuiteSource::parse(registry.or(registry_variable().as_deref()).unwrap_or(OFFICIAL_REGISTRY))
 }
 
 /// Gets the suite of a release, and shows how far it is.
@@ -44,19 +49,19 @@ pub async fn download(
     release: &str,
     notices: &Notices,
 ) -> Result<SuiteFiles, Error> {
-    get(source, release, notices).await.map_err(with_hint)
+    fetch_suite(source, release, notices).await.map_err(with_hint)
 }
 
 /// Gets the suite of a release. Unlike [`download`], its errors have no advice about `--registry`.
 ///
 /// # Errors
 /// When the suite cannot be downloaded or unpacked.
-pub async fn get(
+pub async fn fetch_suite(
     source: &SuiteSource,
     release: &str,
     notices: &Notices,
 ) -> Result<SuiteFiles, ImageError> {
-    let shown = |step| {
+    let on_progress = |step| {
         notices.send(Notice::Progress(&match step {
             Progress::Looking => format!("looking for the suite of {release}"),
             Progress::Downloading { done, total } => {
@@ -65,43 +70,50 @@ pub async fn get(
             Progress::Unpacking => format!("unpacking the suite of {release}"),
         }));
     };
-    let found = suite(source, release, &cache::directory(notices), shown).await;
+    let files = suite(source, release, &cache::directory(notices), on_progress).await;
     notices.send(Notice::ProgressEnded);
-    let found = found?;
-    if !found.cached {
-        notices.info(format_args!("got the suite of {release} from {}", clean(&found.image)));
+    let files = files?;
+    if !files.cached {
+        notices
+            .info(format_args!("got the suite of {release} from {}", sanitize_line(&files.image)));
     }
-    if suite_tag(&found.image).is_none_or(|tag| tag == release) {
+    if suite_tag(&files.image).is_none_or(|tag| tag == release) {
         // Binaries in a user's folder can change at any time.
-        let was_seen = found.cached && binaries(source).is_none();
-        required::keep(&found.e2e_test, release, is_official(&found, release), was_seen, notices)
-            .await;
+        let is_unchanged = files.cached && binaries_dir(source).is_none();
+        required::cache_list(
+            &files.e2e_test,
+            release,
+            is_official_suite(&files, release),
+            is_unchanged,
+            notices,
+        )
+        .await;
     }
-    Ok(found)
+    Ok(files)
 }
 
 /// Whether a suite is from Kubernetes' own registry. What any other place has may be a vendor's build.
-pub(crate) fn is_official(files: &SuiteFiles, release: &str) -> bool {
-    files.image == suite_name(OFFICIAL, release)
+pub(crate) fn is_official_suite(files: &SuiteFiles, release: &str) -> bool {
+    files.image == conformance_image_name(OFFICIAL_REGISTRY, release)
 }
 
 /// A suite whose images are listed or copied.
 #[doc(hidden)]
 #[derive(Debug)]
-pub struct ImagesSuite {
+pub struct SuiteWithOrigin {
     /// Its binary.
     pub binary: PathBuf,
     /// Where its conformance image is, and the tag of that. `None` if its release is unknown.
     pub origin: Option<(SuiteSource, String)>,
 }
 
-impl ImagesSuite {
+impl SuiteWithOrigin {
     /// A suite on this host.
     ///
     /// # Errors
     /// When it cannot be started, or `registry` is neither a registry nor a path.
     pub async fn local(binary: &Path, registry: &str) -> Result<Self, Error> {
-        let origin = match release(binary).await? {
+        let origin = match query_suite_release(binary).await? {
             Some(tag) => Some((SuiteSource::parse(registry)?, tag)),
             None => None,
         };
@@ -118,29 +130,29 @@ impl ImagesSuite {
         from: Option<&Path>,
         notices: &Notices,
     ) -> Result<Self, Error> {
-        let near = from.filter(|path| registry == OFFICIAL && path.exists());
-        let near = near.and_then(|path| SuiteSource::parse(path.to_str()?).ok());
-        let found = match near {
-            Some(near) => match get(&near, tag, notices).await {
-                Ok(files) => Some((near, files)),
+        let local = from.filter(|path| registry == OFFICIAL_REGISTRY && path.exists());
+        let local = local.and_then(|path| SuiteSource::parse(path.to_str()?).ok());
+        let local_suite = match local {
+            Some(local) => match fetch_suite(&local, tag, notices).await {
+                Ok(files) => Some((local, files)),
                 Err(ImageError::Missing { .. } | ImageError::NoSuite(_)) => None,
                 Err(error) => return Err(with_hint(error)),
             },
             None => None,
         };
-        let (source, files) = if let Some(found) = found {
-            found
+        let (source, files) = if let Some(local_suite) = local_suite {
+            local_suite
         } else {
             let source = SuiteSource::parse(registry)?;
             let files = download(&source, tag, notices).await?;
             (source, files)
         };
         // A tag can be wrong, and a folder with binaries or a single image without a tag is taken for any release.
-        let own = release(&files.e2e_test).await?;
-        if let Some(own) = own.filter(|own| Minor::parse(own) != Minor::parse(tag)) {
-            let place = clean(&files.image);
+        let actual = query_suite_release(&files.e2e_test).await?;
+        if let Some(actual) = actual.filter(|actual| Minor::parse(actual) != Minor::parse(tag)) {
+            let image = sanitize_line(&files.image);
             return Err(Error::input(format!(
-                "expected the suite of {tag}, but {place} has that of {own}"
+                "expected the suite of {tag}, but {image} has that of {actual}"
             )));
         }
         let tag = suite_tag(&files.image).unwrap_or(tag).to_owned();
@@ -174,30 +186,30 @@ fn with_hint(error: ImageError) -> Error {
 ///
 /// # Errors
 /// When it does not tell.
-pub async fn needed(suite: &Path) -> Result<Needed, Error> {
-    let output = ask(suite, "--list-images").await?;
+pub async fn list_suite_images(suite: &Path) -> Result<SuiteImageList, Error> {
+    let output = query_suite(suite, "--list-images").await?;
     let text = String::from_utf8_lossy(&output.bytes);
     let is_image = |line: &&str| line.contains('/') && !line.contains(char::is_whitespace);
     let mut images: Vec<String> = text.lines().filter(is_image).map(str::to_owned).collect();
     if images.is_empty() || !output.is_success {
-        let what = format!("{} does not list images", clean(&suite.to_string_lossy()));
-        return Err(Error::input(what).hint("only Kubernetes' e2e.test does"));
+        let message = format!("{} does not list images", sanitize_line(&suite.to_string_lossy()));
+        return Err(Error::input(message).hint("only Kubernetes' e2e.test does"));
     }
     images.sort();
     images.dedup();
-    let (untouched, images) = images.into_iter().partition(|image| stays(image));
-    Ok(Needed { images, untouched })
+    let (untouched, images) = images.into_iter().partition(|image| must_not_be_mirrored(image));
+    Ok(SuiteImageList { images, untouched })
 }
 
 /// The release that a suite is from, if it knows.
 ///
 /// # Errors
 /// When it cannot be started.
-pub async fn release(suite: &Path) -> Result<Option<String>, Error> {
-    if !multibeam_worker::discover::may_be_asked(suite).await {
+pub async fn query_suite_release(suite: &Path) -> Result<Option<String>, Error> {
+    if !multibeam_worker::discover::tolerates_unknown_flags(suite).await {
         return Ok(None);
     }
-    let output = ask(suite, "--version").await?;
+    let output = query_suite(suite, "--version").await?;
     Ok(String::from_utf8_lossy(&output.bytes).lines().find_map(release_of))
 }
 
@@ -208,7 +220,7 @@ mod tests {
     #[test]
     fn a_registry_that_cannot_be_reached_gets_a_hint() {
         let (registry, why) = ("lab".to_owned(), "Connection refused".to_owned());
-        let told = format!("{:?}", with_hint(ImageError::Unreachable { registry, why }));
-        assert!(told.contains("an image archive with --registry"), "{told}");
+        let message = format!("{:?}", with_hint(ImageError::Unreachable { registry, why }));
+        assert!(message.contains("an image archive with --registry"), "{message}");
     }
 }

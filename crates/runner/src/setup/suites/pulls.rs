@@ -8,10 +8,11 @@ use multibeam_kubernetes::PullSecret;
 use multibeam_text::version::ClusterVersion;
 
 use super::conformance::conformance_images;
-use super::for_cluster::release_for;
-use super::images::{download, source};
+use super::for_cluster::choose_suite_release;
+use super::images::{download, suite_source};
 use super::releases::fetch;
-use crate::setup::run_file::load::Loaded;
+pub use crate::compat::suites_pulls_names::*;
+use crate::setup::run_file::load::LoadedRunFile;
 use crate::support::error::Error;
 use crate::support::files::read_text;
 use crate::support::notice::Notices;
@@ -23,7 +24,7 @@ const MAX_IMAGES: usize = 1000;
 ///
 /// # Errors
 /// When a suite does not list its images, or a file has none.
-pub async fn named(
+pub async fn images_from_flags(
     images: &[String],
     suite: Option<&Path>,
     list: Option<&Path>,
@@ -39,8 +40,8 @@ pub async fn named(
             lines.filter(|line| !line.is_empty() && !line.starts_with('#')).map(str::to_owned),
         );
         if images.is_empty() || images.len() > MAX_IMAGES {
-            let (file, found) = (file.display(), if images.is_empty() { "none" } else { "more" });
-            return Err(Error::input(format!("expected images to pull in {file}, got {found}"))
+            let (file, actual) = (file.display(), if images.is_empty() { "none" } else { "more" });
+            return Err(Error::input(format!("expected images to pull in {file}, got {actual}"))
                 .hint(format!("one in each line, at most {MAX_IMAGES}")));
         }
     }
@@ -52,33 +53,41 @@ pub async fn named(
 ///
 /// # Errors
 /// When a suite cannot be had, or does not list its images.
-pub async fn of_clusters(
+pub async fn images_by_cluster(
     release: Option<&str>,
     registry: Option<&str>,
-    mut loaded: Option<&mut Loaded>,
+    mut run_file: Option<&mut LoadedRunFile>,
     versions: &[Option<&str>],
     notices: &Notices,
 ) -> Result<Vec<Vec<String>>, Error> {
-    if let Some(loaded) = &mut loaded {
-        fetch(loaded, notices).await?;
+    if let Some(run_file) = &mut run_file {
+        fetch(run_file, notices).await?;
     }
     // Only a release with a patch number has an image.
-    let named = release.filter(|release| release.split('.').count() > 2);
+    let explicit = release.filter(|release| release.split('.').count() > 2);
     let mut images = Vec::new();
     for (index, version) in (0..).zip(versions) {
-        images.push(match (*version, &loaded) {
+        images.push(match (*version, &run_file) {
             (None, _) => Vec::new(),
-            (Some(_), Some(loaded)) => of_run(loaded, index).await?,
+            (Some(_), Some(run_file)) => run_file_images(run_file, index).await?,
             (Some(version), None) => {
-                let release = match named {
-                    Some(named) => release_of(named),
+                let release = match explicit {
+                    Some(explicit) => release_of(explicit),
                     None => {
-                        release_for(&ClusterVersion::parse(version), &source(registry)?, notices)
-                            .await
+                        choose_suite_release(
+                            &ClusterVersion::parse(version),
+                            &suite_source(registry)?,
+                            notices,
+                        )
+                        .await
                     }
                 };
-                of_release(release.as_deref().or(named).unwrap_or(version), registry, notices)
-                    .await?
+                release_images(
+                    release.as_deref().or(explicit).unwrap_or(version),
+                    registry,
+                    notices,
+                )
+                .await?
             }
         });
     }
@@ -89,26 +98,26 @@ pub async fn of_clusters(
 ///
 /// # Errors
 /// When a suite does not list its images.
-async fn of_run(loaded: &Loaded, cluster: u32) -> Result<Vec<String>, Error> {
-    let targets = loaded.run.targets.iter().filter(|target| target.clusters.contains(&cluster));
+async fn run_file_images(run_file: &LoadedRunFile, cluster: u32) -> Result<Vec<String>, Error> {
+    let targets = run_file.run.targets.iter().filter(|target| target.clusters.contains(&cluster));
     let suites: BTreeSet<&str> = targets.map(|target| target.suite.binary.as_str()).collect();
     let mut images = BTreeSet::new();
     for suite in suites {
         images.extend(conformance_images(Path::new(suite)).await?);
     }
-    mirrored(images.into_iter().collect(), loaded.mirror.as_deref())
+    mirrored(images.into_iter().collect(), run_file.mirror.as_deref())
 }
 
 /// The images for a release of Kubernetes. `registry` has its suite, and if it is no file, the images as well.
 ///
 /// # Errors
 /// When the suite cannot be had.
-async fn of_release(
+async fn release_images(
     release: &str,
     registry: Option<&str>,
     notices: &Notices,
 ) -> Result<Vec<String>, Error> {
-    let source = source(registry)?;
+    let source = suite_source(registry)?;
     let files = download(&source, release, notices).await?;
     let mirror = registry.filter(|_| matches!(source, SuiteSource::Registry(_)));
     mirrored(conformance_images(&files.e2e_test).await?, mirror)
@@ -125,8 +134,8 @@ fn mirrored(images: Vec<String>, mirror: Option<&str>) -> Result<Vec<String>, Er
 ///
 /// # Errors
 /// When their file cannot be used.
-pub fn secret_of(loaded: Option<&Loaded>) -> Result<Option<PullSecret>, Error> {
-    let mut targets = loaded.iter().flat_map(|loaded| &loaded.run.targets);
+pub fn secret_of(run_file: Option<&LoadedRunFile>) -> Result<Option<PullSecret>, Error> {
+    let mut targets = run_file.iter().flat_map(|run_file| &run_file.run.targets);
     let config = targets.find_map(|target| target.suite.images.docker_config.as_deref());
     config.map(secret).transpose()
 }

@@ -7,96 +7,111 @@ use futures::future::join_all;
 use multibeam_images::{SuiteFiles, SuiteSource};
 use multibeam_model::run::{PodSpec, RunSpec, SuiteSpec};
 
-use super::images::{download, is_official, registry_variable, release, source};
+use super::images::{
+    download, is_official_suite, query_suite_release, registry_variable, suite_source,
+};
 pub use crate::compat::of_suites;
-use crate::setup::run_file::load::{Loaded, OfRelease};
+pub use crate::compat::suites_releases_names::*;
+use crate::setup::run_file::load::{LoadedRunFile, TargetRelease};
 use crate::support::error::Error;
 use crate::support::notice::Notices;
 
 /// The flag that tells `e2e.test` which `kubectl` to use.
-const KUBECTL: &str = "--kubectl-path";
+const KUBECTL_PATH_FLAG: &str = "--kubectl-path";
 
 /// Fetches the suites of releases that a run needs, and puts their paths into its targets.
 ///
 /// # Errors
 /// When a suite cannot be fetched.
-pub async fn fetch(loaded: &mut Loaded, notices: &Notices) -> Result<(), Error> {
-    if loaded.plugins.is_alone {
-        return Err(Error::input(format!("{} has only plugins, and no suite", loaded.name)));
+pub async fn fetch(run_file: &mut LoadedRunFile, notices: &Notices) -> Result<(), Error> {
+    if run_file.plugins.is_alone {
+        return Err(Error::input(format!("{} has only plugins, and no suite", run_file.name)));
     }
-    let wanted = std::mem::take(&mut loaded.releases);
-    let mut known: Vec<(&OfRelease, SuiteFiles)> = Vec::new();
-    for one in &wanted {
-        let is_same = |(other, _): &&(&OfRelease, SuiteFiles)| {
-            (&other.release, &other.registry) == (&one.release, &one.registry)
+    let requests = std::mem::take(&mut run_file.releases);
+    let mut fetched: Vec<(&TargetRelease, SuiteFiles)> = Vec::new();
+    for request in &requests {
+        let is_same = |(other, _): &&(&TargetRelease, SuiteFiles)| {
+            (&other.release, &other.registry) == (&request.release, &request.registry)
         };
-        let files = match known.iter().find(is_same) {
+        let files = match fetched.iter().find(is_same) {
             Some((_, files)) => files.clone(),
             None => {
-                let files =
-                    download(&source(one.registry.as_deref())?, &one.release, notices).await?;
-                known.push((one, files.clone()));
+                let files = download(
+                    &suite_source(request.registry.as_deref())?,
+                    &request.release,
+                    notices,
+                )
+                .await?;
+                fetched.push((request, files.clone()));
                 files
             }
         };
-        let target = &mut loaded.run.targets[one.target];
-        if is_official(&files, &one.release) {
-            loaded.official_suites.insert(target.name.clone());
+        let target = &mut run_file.run.targets[request.target];
+        if is_official_suite(&files, &request.release) {
+            run_file.official_suites.insert(target.name.clone());
         }
-        use_files(&mut target.suite, files);
+        set_suite_paths(&mut target.suite, files);
     }
     Ok(())
 }
 
 /// Puts the paths of a release's programs into the settings of a suite.
-pub(crate) fn use_files(suite: &mut SuiteSpec, files: SuiteFiles) {
+pub(crate) fn set_suite_paths(suite: &mut SuiteSpec, files: SuiteFiles) {
     suite.binary = files.e2e_test.to_string_lossy().into_owned();
-    let is_named = |arg: &String| arg.trim_start_matches('-').starts_with(&KUBECTL[2..]);
-    if let Some(kubectl) = files.kubectl.filter(|_| !suite.args.iter().any(is_named)) {
-        suite.args.push(format!("{KUBECTL}={}", kubectl.display()));
+    let is_kubectl_flag =
+        |arg: &String| arg.trim_start_matches('-').starts_with(&KUBECTL_PATH_FLAG[2..]);
+    if let Some(kubectl) = files.kubectl.filter(|_| !suite.args.iter().any(is_kubectl_flag)) {
+        suite.args.push(format!("{KUBECTL_PATH_FLAG}={}", kubectl.display()));
     }
 }
 
 /// The release of each target's suite, if it is on this host and knows one. A suite that cannot be started is
 /// reported by its discovery.
-pub(crate) async fn of_targets(run: &RunSpec) -> Vec<Option<String>> {
+pub(crate) async fn target_releases(run: &RunSpec) -> Vec<Option<String>> {
     let binaries = || run.targets.iter().map(|target| target.suite.binary.as_str());
-    let asked = binaries()
-        .collect::<BTreeSet<_>>()
-        .into_iter()
-        .map(|binary| async move { (binary, release(Path::new(binary)).await.ok().flatten()) });
-    let known: BTreeMap<_, _> = join_all(asked).await.into_iter().collect();
-    binaries().map(|binary| known[binary].clone()).collect()
+    let queries = binaries().collect::<BTreeSet<_>>().into_iter().map(|binary| async move {
+        (binary, query_suite_release(Path::new(binary)).await.ok().flatten())
+    });
+    let by_binary: BTreeMap<_, _> = join_all(queries).await.into_iter().collect();
+    binaries().map(|binary| by_binary[binary].clone()).collect()
 }
 
 /// The release of the first suite that runs on a cluster. `releases` are those of the targets.
-pub fn of_cluster(run: &RunSpec, releases: &[Option<String>], cluster: u32) -> Option<String> {
+pub fn suite_release_for_cluster(
+    run: &RunSpec,
+    releases: &[Option<String>],
+    cluster: u32,
+) -> Option<String> {
     let target = run.targets.iter().position(|target| target.clusters.contains(&cluster))?;
     releases[target].clone()
 }
 
-/// Makes worker pods use the images of the run's releases. `is_named` says that the command line names an image.
+/// Makes worker pods use the images of the run's releases. `has_explicit_image` says that the command line names an image.
 ///
 /// # Errors
 /// When a cluster would need two images, or the suite is where nodes cannot get it.
-pub(crate) fn leave_to_pods(loaded: &mut Loaded, is_named: bool) -> Result<(), Error> {
-    let wanted = std::mem::take(&mut loaded.releases);
-    let run = &mut loaded.run;
+pub(crate) fn use_pod_images(
+    run_file: &mut LoadedRunFile,
+    has_explicit_image: bool,
+) -> Result<(), Error> {
+    let requests = std::mem::take(&mut run_file.releases);
+    let run = &mut run_file.run;
     let pods = run.pods.get_or_insert_default();
-    for OfRelease { target, release, .. } in &wanted {
+    for TargetRelease { target, release, .. } in &requests {
         for cluster in &run.targets[*target].clusters {
             let name = &run.clusters[*cluster as usize].name;
             let other = pods.releases.insert(name.clone(), release.clone());
             if let Some(other) = other.filter(|other| other != release) {
-                let what =
+                let message =
                     format!("the worker pods of {name} cannot run both {other} and {release}");
-                return Err(Error::input(what).hint("use one run per release"));
+                return Err(Error::input(message).hint("use one run per release"));
             }
         }
     }
     let registry =
-        wanted.first().and_then(|first| first.registry.clone().or_else(registry_variable));
-    if let Some(registry) = registry.filter(|_| !is_named && pods.image == PodSpec::default().image)
+        requests.first().and_then(|first| first.registry.clone().or_else(registry_variable));
+    if let Some(registry) =
+        registry.filter(|_| !has_explicit_image && pods.image == PodSpec::default().image)
     {
         if !matches!(SuiteSource::parse(&registry)?, SuiteSource::Registry(_)) {
             return Err(Error::input(format!("nodes cannot pull the suite from {registry}"))

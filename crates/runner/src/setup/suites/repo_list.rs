@@ -8,7 +8,7 @@ use multibeam_images::{PlannedCopy, in_repo_list};
 use multibeam_model::run::RunSpec;
 use multibeam_text::count;
 
-use super::questions::ask_with;
+use super::query::query_suite_with_env;
 use crate::support::error::Error;
 use crate::support::files::read_text;
 use crate::support::notice::Notices;
@@ -20,10 +20,10 @@ pub const LIST: &str = "KUBE_TEST_REPO_LIST";
 pub const REPO: &str = "KUBE_TEST_REPO";
 
 /// How much of an image's name the suite keeps in its tag in the one repository.
-const NAME_IN_TAG: usize = 95;
+const TAG_NAME_LENGTH: usize = 95;
 
 /// The length of the hash at the end of such a tag, with the dash before it.
-const HASH_IN_TAG: usize = 17;
+const TAG_HASH_LENGTH: usize = 17;
 
 /// Where the suite looks for its images.
 #[derive(Debug)]
@@ -40,7 +40,7 @@ impl Registries {
     /// # Errors
     /// Unless exactly one of the variables is set, and can be used.
     pub fn of_environment() -> Result<Self, Error> {
-        match (inherited(LIST), inherited(REPO)) {
+        match (non_empty_env(LIST), non_empty_env(REPO)) {
             (Some(file), None) => {
                 let list = serde_saphyr::from_str(&read_text(Path::new(&file))?);
                 list.map(Self::List).map_err(|_| {
@@ -48,7 +48,9 @@ impl Registries {
                         .hint("each line is like `gcRegistry: registry.example.com/k8s`")
                 })
             }
-            (None, Some(repository)) => check(&repository).map(|()| Self::Repository(repository)),
+            (None, Some(repository)) => {
+                check_repository(&repository).map(|()| Self::Repository(repository))
+            }
             (Some(_), Some(_)) => Err(Error::input(format!("expected {LIST} or {REPO}, not both"))),
             (None, None) => Err(Error::input("expected a destination for the images")
                 .hint(format!("name a registry, a directory, or an archive, or set {LIST}"))),
@@ -72,15 +74,16 @@ impl Registries {
                 let suite = suite.ok_or_else(|| {
                     Error::input(format!("{REPO} needs the suite")).hint("use --release or --suite")
                 })?;
-                let answer = ask_with(suite, "--list-images", &[(REPO, repository)]).await?;
-                let listed = String::from_utf8_lossy(&answer.bytes);
-                images.iter().map(|image| tagged(image, &listed).to_owned()).collect()
+                let output =
+                    query_suite_with_env(suite, "--list-images", &[(REPO, repository)]).await?;
+                let listed = String::from_utf8_lossy(&output.bytes);
+                images.iter().map(|image| name_in_repository(image, &listed).to_owned()).collect()
             }
         };
-        let all = images.iter().cloned().zip(names).map(|(image, to)| PlannedCopy { image, to });
-        let (stay, moved): (Vec<_>, Vec<_>) = all.partition(|copy| copy.image == copy.to);
-        if let Some(PlannedCopy { image, .. }) = stay.first() {
-            let number = count(stay.len(), "image");
+        let copies = images.iter().cloned().zip(names).map(|(image, to)| PlannedCopy { image, to });
+        let (unchanged, moved): (Vec<_>, Vec<_>) = copies.partition(|copy| copy.image == copy.to);
+        if let Some(PlannedCopy { image, .. }) = unchanged.first() {
+            let number = count(unchanged.len(), "image");
             notices.note(format_args!(
                 "not copied, because they have no destination: {number}, such as {image}"
             ));
@@ -91,17 +94,17 @@ impl Registries {
 
 /// Puts the user's registries into a run of this host, so that they also hold in worker pods, in the working
 /// directory of the suite, and after a resume.
-pub(crate) fn adopt(run: &mut RunSpec, notices: &Notices) -> Result<(), Error> {
+pub(crate) fn apply_environment(run: &mut RunSpec, notices: &Notices) -> Result<(), Error> {
     for suite in run.targets.iter_mut().map(|target| &mut target.suite) {
         // A mirror in the run file goes before the environment.
         let has_mirror = suite.images.repo_list.is_some();
         for name in [LIST, REPO].into_iter().filter(|name| *name == REPO || !has_mirror) {
-            if let Some(value) = inherited(name) {
+            if let Some(value) = non_empty_env(name) {
                 suite.env.entry(name.to_owned()).or_insert(value);
             }
         }
         if let Some(repository) = suite.env.get(REPO).filter(|value| !value.is_empty()) {
-            check(repository)?;
+            check_repository(repository)?;
         }
         // The suite downloads a URL itself.
         let file =
@@ -128,23 +131,23 @@ pub(crate) fn adopt(run: &mut RunSpec, notices: &Notices) -> Result<(), Error> {
 }
 
 /// The busybox that the suite of a minor release uses, so that a mirror has it. `list` is the text of a list.
-pub(crate) fn busybox(minor: Option<(u32, u32)>, list: Option<&str>) -> String {
+pub(crate) fn busybox_image(minor: Option<(u32, u32)>, list: Option<&str>) -> String {
     let tag = if minor.is_some_and(|minor| minor < (1, 34)) { "1.36.1-1" } else { "1.37.0-1" };
     let list = list.and_then(|list| serde_saphyr::from_str(list).ok()).unwrap_or_default();
     in_repo_list(&format!("registry.k8s.io/e2e-test-images/busybox:{tag}"), &list)
 }
 
 /// Whether the environment names registries.
-pub(crate) fn is_inherited() -> bool {
-    inherited(LIST).or_else(|| inherited(REPO)).is_some()
+pub(crate) fn is_set_in_environment() -> bool {
+    non_empty_env(LIST).or_else(|| non_empty_env(REPO)).is_some()
 }
 
-fn inherited(name: &str) -> Option<String> {
+fn non_empty_env(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
 /// Refuses a repository without a path, at which the suite would panic.
-fn check(repository: &str) -> Result<(), Error> {
+fn check_repository(repository: &str) -> Result<(), Error> {
     repository.contains('/').then_some(()).ok_or_else(|| {
         Error::input(format!("expected a repository in {REPO}, got {repository:?}"))
             .hint(format!("add a path, such as {repository}/e2e"))
@@ -152,13 +155,13 @@ fn check(repository: &str) -> Result<(), Error> {
 }
 
 /// The line of `listed` that stands for an image, or else its own name. A tag is `e2e-NUMBER-NAME-HASH`.
-fn tagged<'a>(image: &'a str, listed: &'a str) -> &'a str {
+fn name_in_repository<'a>(image: &'a str, listed: &'a str) -> &'a str {
     let words = image.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     let name = Vec::from_iter(words.filter(|word| !word.is_empty())).join("-");
-    let name = &name[name.len().saturating_sub(NAME_IN_TAG)..];
+    let name = &name[name.len().saturating_sub(TAG_NAME_LENGTH)..];
     let name_in = |line: &'a str| {
-        let (_, rest) = line.rsplit_once(":e2e-")?.1.split_once('-')?;
-        rest.get(..rest.len().checked_sub(HASH_IN_TAG)?)
+        let (_, name_and_hash) = line.rsplit_once(":e2e-")?.1.split_once('-')?;
+        name_and_hash.get(..name_and_hash.len().checked_sub(TAG_HASH_LENGTH)?)
     };
     listed.lines().find(|line| name_in(line) == Some(name)).unwrap_or(image)
 }
@@ -172,8 +175,8 @@ mod tests {
         let listed = "r.example/all:e2e-27-registry-k8s-io-pause-3-10-1-a6__nK-VRxiifU0Z\n\
                       r.example/all:e2e-28-registry-k8s-io-pause-3-10-b3MYAwZ_MelO9baY\n";
         let lines: Vec<&str> = listed.lines().collect();
-        assert_eq!(tagged("registry.k8s.io/pause:3.10.1", listed), lines[0]);
-        assert_eq!(tagged("registry.k8s.io/pause:3.10", listed), lines[1]);
-        assert_eq!(tagged("k8s.io/pause:3.10", listed), "k8s.io/pause:3.10");
+        assert_eq!(name_in_repository("registry.k8s.io/pause:3.10.1", listed), lines[0]);
+        assert_eq!(name_in_repository("registry.k8s.io/pause:3.10", listed), lines[1]);
+        assert_eq!(name_in_repository("k8s.io/pause:3.10", listed), "k8s.io/pause:3.10");
     }
 }

@@ -11,58 +11,62 @@ use multibeam_kubernetes::{Finding, Severity};
 use multibeam_text::count;
 
 use super::cache;
-use super::questions::ask;
-use crate::support::files::write_whole;
+use super::query::query_suite;
+pub use crate::compat::suites_required_names::*;
+use crate::support::files::write_creating_dirs;
 use crate::support::notice::Notices;
 
 /// The lists that are known on this machine.
-pub fn known() -> Lists {
-    cache::for_reading().map(|cache| Lists::in_cache(&cache)).unwrap_or_default()
+pub fn required_test_lists() -> Lists {
+    cache::directory_for_reading().map(|cache| Lists::in_cache(&cache)).unwrap_or_default()
 }
 
 /// Keeps the list of a suite that was fetched as that of a release, if it is of exactly that release. Whatever fails
 /// here is reported by those who need the list.
 ///
-/// A vendor's build can call itself that too. So a list never replaces one with other tests. A suite that `was_seen`
+/// A vendor's build can call itself that too. So a list never replaces one with other tests. A suite that `is_unchanged`
 /// before is only asked if no list is kept, because each question takes seconds.
-pub(super) async fn keep(
+pub(super) async fn cache_list(
     suite: &Path,
     release: &str,
     is_official: bool,
-    was_seen: bool,
+    is_unchanged: bool,
     notices: &Notices,
 ) -> Option<()> {
-    known().slot(release, is_official).filter(|(_, kept)| kept.is_none() || !was_seen)?;
-    let printed = async |flag| ask(suite, flag).await.ok().filter(|answer| answer.is_success);
-    let version = printed("--version").await?;
+    required_test_lists()
+        .cache_entry(release, is_official)
+        .filter(|(_, cached)| cached.is_none() || !is_unchanged)?;
+    let query = async |flag| query_suite(suite, flag).await.ok().filter(|output| output.is_success);
+    let version = query("--version").await?;
     lossy(&version.bytes).lines().find(|line| line.trim() == release)?;
-    let bytes = printed("--list-conformance-tests").await?.bytes;
+    let bytes = query("--list-conformance-tests").await?.bytes;
     let list = Catalog::parse(Origin::Binary(release.to_owned()), &lossy(&bytes)).ok()?;
-    let (place, kept) = Lists::in_cache(&cache::directory(notices)).slot(release, is_official)?;
+    let (path, cached) =
+        Lists::in_cache(&cache::directory(notices)).cache_entry(release, is_official)?;
     let texts = BTreeSet::from_iter(list.tests().map(|test| &test.text));
-    let lacking = kept.iter().flat_map(Catalog::tests).filter(|test| !texts.contains(&test.text));
-    match lacking.count() {
-        _ if kept.as_ref() == Some(&list) => None,
-        lacking @ 1.. => {
-            let (tests, place) = (count(lacking, "test"), place.display());
+    let missing = cached.iter().flat_map(Catalog::tests).filter(|test| !texts.contains(&test.text));
+    match missing.count() {
+        _ if cached.as_ref() == Some(&list) => None,
+        missing @ 1.. => {
+            let (tests, path) = (count(missing, "test"), path.display());
             notices.warn(format_args!(
-                "this suite of {release} lacks {tests} of the list that an earlier one had, which still counts (hint: if that was a vendor's build, delete {place})"
+                "this suite of {release} lacks {tests} of the list that an earlier one had, which still counts (hint: if that was a vendor's build, delete {path})"
             ));
             None
         }
-        _ => write_whole(&place, |file| Ok(file.write_all(&bytes)?)).ok(),
+        _ => write_creating_dirs(&path, |file| Ok(file.write_all(&bytes)?)).ok(),
     }
 }
 
 /// What a diagnosis says of a cluster whose release can no longer be certified. The newest known release
 /// decides: if there is a newer one by now, a release can only be too old, not young enough.
-pub fn too_old(version: &str, certified: bool) -> Option<Finding> {
-    let qualifying = qualifying_with(known().newest());
-    let (own, oldest) = (Minor::parse(version)?, qualifying.first()?);
-    (own < *oldest).then(|| Finding {
+pub fn release_too_old_finding(version: &str, certified: bool) -> Option<Finding> {
+    let qualifying = qualifying_with(required_test_lists().newest());
+    let (minor, oldest) = (Minor::parse(version)?, qualifying.first()?);
+    (minor < *oldest).then(|| Finding {
         check: "certificate",
         severity: if certified { Severity::Error } else { Severity::Info },
-        what: format!("{own} can no longer be certified"),
+        what: format!("{minor} can no longer be certified"),
         why: format!(
             "the CNCF accepts only the newest three releases, currently {oldest} or later"
         ),
@@ -76,20 +80,20 @@ mod tests {
 
     #[test]
     fn only_old_releases_cannot_be_certified() {
-        let newest = known().newest();
+        let newest = required_test_lists().newest();
         for (release, old) in [
             (newest.next(), false),
             (newest, false),
             (newest.back(2), false),
             (newest.back(3), true),
         ] {
-            let found = too_old(&format!("{release}.1-gke.5"), true);
+            let result = release_too_old_finding(&format!("{release}.1-gke.5"), true);
             assert_eq!(
-                found.map(|finding| finding.severity),
+                result.map(|finding| finding.severity),
                 old.then_some(Severity::Error),
                 "{release}"
             );
         }
-        assert_eq!(too_old("", true), None);
+        assert_eq!(release_too_old_finding("", true), None);
     }
 }

@@ -16,25 +16,26 @@ use multibeam_runfile::{AUTO_PROCESSES, HumanDuration, Mode};
 use multibeam_text::count;
 use multibeam_worker::agent::check_binary;
 
-use super::arguments::{Arguments, replace_paths};
-use super::for_cluster::{may_have_own_suite, release_for};
-use super::images::{release, source};
+use super::arguments::{Arguments, replace_path_arguments};
+use super::for_cluster::{choose_suite_release, may_have_exact_suite};
+use super::images::{query_suite_release, suite_source};
+pub use crate::compat::suites_selection_names::*;
 use crate::run::options::Options;
-use crate::setup::run_file::clusters::{Chosen, Clusters, choose};
-use crate::setup::run_file::disk::Extent;
-use crate::setup::run_file::findings::usable_with;
-use crate::setup::run_file::load::{Loaded, Source, examine, usable_for_discovery};
-use crate::setup::run_file::written::{Described, Known, Settings, Suite};
+use crate::setup::run_file::clusters::{ChosenCluster, ClusterSelection, resolve_cluster_flags};
+use crate::setup::run_file::disk::PathChecks;
+use crate::setup::run_file::findings::require_valid_with_findings;
+use crate::setup::run_file::generated::{ClusterEntry, RunFromFlags, Suite, VerbatimSettings};
+use crate::setup::run_file::load::{LoadedRunFile, Source, examine, require_valid_run_file};
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::{read, write_new};
 use crate::support::notice::Notices;
 
 /// The name of the text in messages about it, if it is not saved.
-const NAME: &str = "flags";
+const GENERATED_FILE_NAME: &str = "flags";
 
 /// What a run is described for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Purpose {
+pub(crate) enum RunFilePurpose {
     Run,
     /// Earlier failures will select the specs.
     Rerun,
@@ -49,7 +50,7 @@ const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Clone, Debug, Default)]
 pub struct Selection {
     /// The clusters. A suite other than Kubernetes' needs none.
-    pub clusters: Clusters,
+    pub clusters: ClusterSelection,
     /// The path of a Ginkgo test binary, or a release of Kubernetes such as `v1.36.2`.
     pub suite: Option<String>,
     /// A mirror of Kubernetes' images, or an image archive or directory with the suite.
@@ -94,52 +95,58 @@ pub async fn load(
     file: Option<&Path>,
     selection: &Selection,
     mode: Option<Mode>,
-    extent: Extent,
+    path_checks: PathChecks,
     notices: &Notices,
-) -> Result<Loaded, Error> {
+) -> Result<LoadedRunFile, Error> {
     let mut options = Options::default();
     options.mode = mode;
-    let loaded = read_run(file, selection, &options, Purpose::Run, extent, notices).await?;
-    loaded.warn_of_whole_suite("", notices);
-    Ok(loaded)
+    let run_file =
+        load_or_generate(file, selection, &options, RunFilePurpose::Run, path_checks, notices)
+            .await?;
+    run_file.warn_of_whole_suite("", notices);
+    Ok(run_file)
 }
 
 /// Does the work of [`load`]. A file that is saved gets the options too.
-pub(crate) async fn read_run(
+pub(crate) async fn load_or_generate(
     file: Option<&Path>,
     selection: &Selection,
     options: &Options,
-    purpose: Purpose,
-    extent: Extent,
+    purpose: RunFilePurpose,
+    path_checks: PathChecks,
     notices: &Notices,
-) -> Result<Loaded, Error> {
+) -> Result<LoadedRunFile, Error> {
     let Some(file) = file else {
-        let described = describe(selection, options, purpose, extent, notices).await?;
+        let run = interpret_flags(selection, options, purpose, path_checks, notices).await?;
         let name = selection.save.as_ref().map(|path| path.display().to_string());
-        let (file, name) = (described.file(), name.unwrap_or_else(|| NAME.to_owned()));
+        let (file, name) = (run.generate(), name.unwrap_or_else(|| GENERATED_FILE_NAME.to_owned()));
         let text = file.text();
-        let (loaded, found) = examine(Source::written(name, text.clone())?, described.mode, extent);
-        let mut loaded = usable_with(loaded, file.blame_flags(&found), notices)?;
+        let (run_file, diagnostics) =
+            examine(Source::generated(name, text.clone())?, run.mode, path_checks);
+        let mut run_file =
+            require_valid_with_findings(run_file, file.attribute_to_flags(&diagnostics), notices)?;
         // Later findings get no position either.
-        loaded.mentions.clear();
-        loaded.filter_flags = described.filters();
-        loaded.filter_flags.extend(options.mode.map(|mode| format!("--mode {mode}")));
+        run_file.mentions.clear();
+        run_file.filter_flags = run.filter_flags();
+        run_file.filter_flags.extend(options.mode.map(|mode| format!("--mode {mode}")));
         if let Some(path) = &selection.save {
-            save(path, &(text + &options.lines()?))?;
+            save(path, &(text + &options.to_run_file_lines()?))?;
             notices.info(format_args!("saved as {}", path.display()));
         }
-        return Ok(loaded);
+        return Ok(run_file);
     };
-    let (loaded, found) = examine(Source::read(file)?, options.mode, extent);
-    usable_for_discovery(loaded, found, extent, notices)
+    let (run_file, diagnostics) = examine(Source::read(file)?, options.mode, path_checks);
+    require_valid_run_file(run_file, diagnostics, path_checks, notices)
 }
 
 /// The error of `multibeam run` without a run file or flags. A conformance suite disrupts its cluster, so it does
 /// not start on whatever cluster is the current one.
-pub fn nothing_named() -> Error {
-    let current = choose(&Clusters::default()).ok().and_then(|found| found.into_iter().next());
+pub fn nothing_to_run_error() -> Error {
+    let current = resolve_cluster_flags(&ClusterSelection::default())
+        .ok()
+        .and_then(|clusters| clusters.into_iter().next());
     let hint = match current {
-        Some(Chosen { name, context, .. }) => format!(
+        Some(ChosenCluster { name, context, .. }) => format!(
             "`{}` certifies {name}, the current cluster of your kubeconfig; for a run file, use -f",
             multibeam_text::shell::with_value("multibeam run --context", &context)
         ),
@@ -155,39 +162,40 @@ pub fn nothing_named() -> Error {
 ///
 /// # Errors
 /// When a flag is wrong, or a cluster cannot be asked for its release.
-async fn describe(
+async fn interpret_flags(
     args: &Selection,
     options: &Options,
-    purpose: Purpose,
-    extent: Extent,
+    purpose: RunFilePurpose,
+    path_checks: PathChecks,
     notices: &Notices,
-) -> Result<Described, Error> {
-    let (args, settings) = &settled(args)?;
-    let suite = args.suite.as_deref().map(suite).transpose()?;
+) -> Result<RunFromFlags, Error> {
+    let (args, settings) = &extract_settings(args)?;
+    let suite = args.suite.as_deref().map(parse_suite).transpose()?;
     // Other suites than Kubernetes' need no cluster, unless the user names one.
-    let foreign = match &suite {
+    let is_custom_suite = match &suite {
         // Only `e2e.test` knows its release.
-        Some(Suite::Binary(path)) => release(Path::new(path)).await?.is_none(),
+        Some(Suite::Binary(path)) => query_suite_release(Path::new(path)).await?.is_none(),
         _ => false,
     };
-    let only_lists = purpose == Purpose::List && suite.is_some() && args.save.is_none();
-    let mut clusters = if (foreign || only_lists) && !args.names_clusters() {
-        vec![Known { name: "local".to_owned(), ..Known::default() }]
+    let only_lists = purpose == RunFilePurpose::List && suite.is_some() && args.save.is_none();
+    let mut clusters = if (is_custom_suite || only_lists) && !args.names_clusters() {
+        vec![ClusterEntry { name: "local".to_owned(), ..ClusterEntry::default() }]
     } else {
-        known(args, choose(&args.clusters)?, notices).await?
+        identify_clusters(args, resolve_cluster_flags(&args.clusters)?, notices).await?
     };
     let mode = options.mode;
-    let is_rerun = purpose == Purpose::Rerun;
+    let is_rerun = purpose == RunFilePurpose::Rerun;
     let names_specs = is_rerun || !args.focus.is_empty() || settings.label_filter.is_some();
-    let selects = names_specs || !args.skip.is_empty();
-    if let Some(mode) = mode.filter(|_| selects) {
+    let has_filters = names_specs || !args.skip.is_empty();
+    if let Some(mode) = mode.filter(|_| has_filters) {
         return Err(Error::input(format!("mode {mode} selects the specs, so it takes no filter")));
     }
     let has_only_plugins =
-        !args.plugins.is_empty() && suite.is_none() && mode.is_none() && !selects;
-    let may_certify = !foreign && !options.skip_idle_waits && !idle_waits::is_among(&args.env);
+        !args.plugins.is_empty() && suite.is_none() && mode.is_none() && !has_filters;
+    let may_certify =
+        !is_custom_suite && !options.skip_idle_waits && !idle_waits::is_enabled_in(&args.env);
     let mode = mode.or_else(|| {
-        (may_certify && !selects && !has_only_plugins).then_some(Mode::CertifiedConformance)
+        (may_certify && !has_filters && !has_only_plugins).then_some(Mode::CertifiedConformance)
     });
     let plugins = args
         .plugins
@@ -198,9 +206,9 @@ async fn describe(
         notices.note("no suite runs, so its variables, arguments, and time limit have no effect");
     }
     // Leaving some specs out of the conformance suite does not add the others.
-    let only_skips = !names_specs && !foreign && mode.is_none();
+    let only_skips = !names_specs && !is_custom_suite && mode.is_none();
     let focus = if only_skips { Mode::CertifiedConformance.focus() } else { args.focus.clone() };
-    let (registry, has_suites_only) =
+    let (registry, is_registry_local) =
         match args.registry.as_deref().map(SuiteSource::parse).transpose()? {
             Some(SuiteSource::Registry(registry)) => (Some(registry), false),
             // The run file may be saved elsewhere.
@@ -211,82 +219,88 @@ async fn describe(
             None => (None, false),
         };
     if suite.is_none() && !has_only_plugins {
-        choose_releases(&mut clusters, args.registry.as_deref(), extent.suites, notices).await;
+        choose_releases(&mut clusters, args.registry.as_deref(), path_checks.suites, notices).await;
     }
-    let described = Described {
+    let run = RunFromFlags {
         suite,
         registry,
-        has_suites_only,
+        is_registry_local,
         mode,
         focus,
-        has_own_focus: !only_skips,
+        has_explicit_focus: !only_skips,
         skip: args.skip.clone(),
-        settings: Settings { seed: options.seed.or(settings.seed), ..settings.clone() },
+        settings: VerbatimSettings { seed: options.seed.or(settings.seed), ..settings.clone() },
         is_rerun,
-        processes: args.processes.or((!foreign).then_some(AUTO_PROCESSES)),
+        processes: args.processes.or((!is_custom_suite).then_some(AUTO_PROCESSES)),
         plugins: plugins.collect::<io::Result<_>>().or_fail(ErrorKind::Input)?,
         plugin_timeout: args.plugin_timeout.map(HumanDuration),
         has_only_plugins,
         clusters,
     };
-    for (target, clusters) in described.targets() {
-        notices.info(understood(&described, &target, &clusters));
+    for (target, clusters) in run.targets() {
+        notices.info(describe_target(&run, &target, &clusters));
     }
-    described.note_on_builds().filter(|_| !has_only_plugins).inspect(|note| notices.note(note));
-    Ok(described)
+    run.note_on_differing_builds().filter(|_| !has_only_plugins).inspect(|note| notices.note(note));
+    Ok(run)
 }
 
-/// Gives clusters whose own release has no suite the newest patch of that release. Unless this host `fetches` the
+/// Gives clusters whose own release has no suite the newest patch of that release. Unless this host `downloads_suites` the
 /// suites, the registry may be out of its reach, and is asked only if there is no other way.
 async fn choose_releases(
-    clusters: &mut [Known],
+    clusters: &mut [ClusterEntry],
     registry: Option<&str>,
-    fetches: bool,
+    downloads_suites: bool,
     notices: &Notices,
 ) {
     // What is wrong with it is reported when a suite is needed.
-    let Ok(source) = source(registry) else { return };
+    let Ok(source) = suite_source(registry) else { return };
     let versions =
         BTreeSet::from_iter(clusters.iter().filter_map(|cluster| cluster.version.clone()));
-    for version in versions.into_iter().filter(|version| fetches || !may_have_own_suite(version)) {
-        let release = release_for(&version, &source, notices).await;
-        let same = clusters.iter_mut().filter(|cluster| cluster.version.as_ref() == Some(&version));
-        same.for_each(|cluster| cluster.release.clone_from(&release));
+    for version in
+        versions.into_iter().filter(|version| downloads_suites || !may_have_exact_suite(version))
+    {
+        let release = choose_suite_release(&version, &source, notices).await;
+        let matching =
+            clusters.iter_mut().filter(|cluster| cluster.version.as_ref() == Some(&version));
+        matching.for_each(|cluster| cluster.release.clone_from(&release));
     }
 }
 
 /// Moves arguments of the suite to the settings that they stand for. As for Ginkgo, they come after the flags.
-fn settled(given: &Selection) -> Result<(Selection, Settings), Error> {
-    let Arguments { focus, skip, label_filter, timeout, seed, fail_fast, mut rest } =
+fn extract_settings(given: &Selection) -> Result<(Selection, VerbatimSettings), Error> {
+    let Arguments { focus, skip, label_filter, timeout, seed, fail_fast, rest: mut suite_args } =
         Arguments::of(&given.args)?;
     let mut selection = given.clone();
-    let filled = |values: Vec<String>| values.into_iter().filter(|value| !value.is_empty());
-    selection.focus.extend(filled(focus));
-    selection.skip.extend(filled(skip));
-    let Clusters { kubeconfig, context } = &mut selection.clusters;
-    kubeconfig.extend(filled(take(&mut rest, &["kubeconfig"])).next_back().map(PathBuf::from));
-    context.extend(filled(take(&mut rest, &["context", "kube-context"])).next_back());
-    take(&mut rest, &["report-dir"]);
+    let non_empty = |values: Vec<String>| values.into_iter().filter(|value| !value.is_empty());
+    selection.focus.extend(non_empty(focus));
+    selection.skip.extend(non_empty(skip));
+    let ClusterSelection { kubeconfig, context } = &mut selection.clusters;
+    kubeconfig
+        .extend(non_empty(take(&mut suite_args, &["kubeconfig"])).next_back().map(PathBuf::from));
+    context.extend(non_empty(take(&mut suite_args, &["context", "kube-context"])).next_back());
+    take(&mut suite_args, &["report-dir"]);
     // The suite has another working directory.
-    replace_paths(&mut rest, Path::new("."), |given, path| given.is_relative().then_some(path));
+    replace_path_arguments(&mut suite_args, Path::new("."), |given, path| {
+        given.is_relative().then_some(path)
+    });
     let attempts = given.flake_attempts.filter(|attempts| *attempts > 1);
     let attempts = attempts.map(|attempts| format!("--ginkgo.flake-attempts={attempts}"));
-    let settings = Settings {
+    let settings = VerbatimSettings {
         name: given.name.clone(),
         labels: given.labels.iter().cloned().collect(),
-        label_filter: filled(given.label_filter.iter().cloned().chain(label_filter).collect())
+        label_filter: non_empty(given.label_filter.iter().cloned().chain(label_filter).collect())
             .next_back(),
         timeout: timeout.or(given.timeout).filter(|timeout| !timeout.is_zero()),
         seed,
         fail_fast: fail_fast.unwrap_or(given.fail_fast),
         env: given.env.iter().cloned().collect(),
-        args: attempts.into_iter().chain(rest).collect(),
+        args: attempts.into_iter().chain(suite_args).collect(),
     };
     Ok((selection, settings))
 }
 
 /// Reads the value of `--suite`: a path such as `./my.test`, or a release such as `v1.36.2`.
-fn suite(text: &str) -> Result<Suite, Error> {
+fn parse_suite(text: &str) -> Result<Suite, Error> {
     let numbers = text.strip_prefix('v').unwrap_or(text);
     let is_number = numbers.starts_with(|c: char| c.is_ascii_digit()) && !text.contains('/');
     if is_number && !Path::new(text).exists() {
@@ -300,118 +314,118 @@ fn suite(text: &str) -> Result<Suite, Error> {
 }
 
 /// Asks the clusters which release they have.
-async fn known(
+async fn identify_clusters(
     args: &Selection,
-    chosen: Vec<Chosen>,
+    chosen: Vec<ChosenCluster>,
     notices: &Notices,
-) -> Result<Vec<Known>, Error> {
+) -> Result<Vec<ClusterEntry>, Error> {
     // The timeout is short, because the user is waiting.
     let timeouts = Timeouts { request: VERSION_TIMEOUT, ..Timeouts::default() };
-    let ask = |access: Access| async move {
+    let identify = |access: Access| async move {
         Cluster::open(&access, timeouts).await?.identify_with_version().await
     };
-    let work = join_all(chosen.iter().map(Chosen::access).map(ask));
-    let what = format!("asking {} for the release", count(chosen.len(), "cluster"));
-    let answers = notices.while_waiting(&what, work).await;
+    let work = join_all(chosen.iter().map(ChosenCluster::access).map(identify));
+    let message = format!("asking {} for the release", count(chosen.len(), "cluster"));
+    let responses = notices.while_waiting(&message, work).await;
     let mut seen: Vec<(String, String)> = Vec::new();
-    let mut known = Vec::new();
-    for (one, answer) in chosen.into_iter().zip(answers) {
+    let mut identified = Vec::new();
+    for (cluster, response) in chosen.into_iter().zip(responses) {
         let (Identity { uid, git_version, .. }, version) =
-            answer.or_fail(ErrorKind::Environment)?;
-        if let Some((_, other)) = seen.iter().find(|(known, _)| *known == uid) {
+            response.or_fail(ErrorKind::Environment)?;
+        if let Some((_, other)) = seen.iter().find(|(identified, _)| *identified == uid) {
             return Err(Error::input(format!(
                 "expected different clusters, but {other} and {} are the same one",
-                one.name
+                cluster.name
             )));
         }
-        seen.push((uid, one.name.clone()));
-        let found = version.suite_release().ok_or_else(|| {
-            let what = format!("cannot tell the release of {}: it is {git_version:?}", one.name);
-            Error::input(what).hint("name the suite with --suite, such as --suite v1.36.2")
+        seen.push((uid, cluster.name.clone()));
+        let suite_release = version.suite_release().ok_or_else(|| {
+            let message =
+                format!("cannot tell the release of {}: it is {git_version:?}", cluster.name);
+            Error::input(message).hint("name the suite with --suite, such as --suite v1.36.2")
         });
         // With a suite from the user, the release only names the target.
-        let release = if args.suite.is_some() { found.ok() } else { Some(found?) };
-        known.push(Known {
-            kubeconfig: Some(path_of(&one, args.save.as_deref())?),
-            context: Some(one.context),
-            name: one.name,
+        let release = if args.suite.is_some() { suite_release.ok() } else { Some(suite_release?) };
+        identified.push(ClusterEntry {
+            kubeconfig: Some(kubeconfig_path(&cluster, args.save.as_deref())?),
+            context: Some(cluster.context),
+            name: cluster.name,
             version: Some(version),
             release,
         });
     }
-    Ok(known)
+    Ok(identified)
 }
 
 /// The path of a kubeconfig as a run file names it: relative if both are in the same directory.
-pub(crate) fn path_of(one: &Chosen, saved: Option<&Path>) -> Result<String, Error> {
-    let Some(path) = &one.kubeconfig else {
-        let what =
-            format!("the context {} is spread over several files in $KUBECONFIG", one.context);
-        return Err(Error::input(what).hint(
+pub(crate) fn kubeconfig_path(
+    cluster: &ChosenCluster,
+    run_file_path: Option<&Path>,
+) -> Result<String, Error> {
+    let Some(path) = &cluster.kubeconfig else {
+        let message =
+            format!("the context {} is spread over several files in $KUBECONFIG", cluster.context);
+        return Err(Error::input(message).hint(
             "merge them with `kubectl config view --flatten > kubeconfig`, then use --kubeconfig kubeconfig",
         ));
     };
-    let directory = saved.and_then(|saved| std::path::absolute(saved).ok());
-    let beside =
+    let directory = run_file_path.and_then(|run_file_path| std::path::absolute(run_file_path).ok());
+    let relative =
         directory.as_deref().and_then(Path::parent).and_then(|dir| path.strip_prefix(dir).ok());
-    Ok(match beside {
+    Ok(match relative {
         Some(name) => format!("./{}", name.display()),
         None => path.to_string_lossy().into_owned(),
     })
 }
 
 /// Tells the user what a target will run, such as `v1.36.2: mode quick, on east and west`.
-fn understood(described: &Described, target: &str, clusters: &[&Known]) -> String {
-    let suite = match &described.suite {
+fn describe_target(run: &RunFromFlags, target: &str, clusters: &[&ClusterEntry]) -> String {
+    let suite = match &run.suite {
         Some(Suite::Binary(path)) => format!(" of {path}"),
         Some(Suite::Release(release)) if release != target => format!(" of {release}"),
         _ => String::new(),
     };
-    let what = match described.mode {
-        _ if described.has_only_plugins => {
-            "only plugins (--mode or --focus adds the suite)".to_owned()
-        }
+    let specs = match run.mode {
+        _ if run.has_only_plugins => "only plugins (--mode or --focus adds the suite)".to_owned(),
         Some(Mode::CertifiedConformance) => {
             format!("all conformance tests{suite}, for certification")
         }
         Some(mode) => format!("mode {mode}{suite}"),
-        None if described.is_rerun => format!("the failed specs{suite}"),
-        None if described.settings.label_filter.is_some() => {
+        None if run.is_rerun => format!("the failed specs{suite}"),
+        None if run.settings.label_filter.is_some() => {
             format!("specs{suite} matching the filters")
         }
-        None if described.focus.is_empty() && described.skip.is_empty() => {
+        None if run.focus.is_empty() && run.skip.is_empty() => {
             format!("all specs{suite}")
         }
-        None if described.focus.is_empty() => format!("all specs{suite} not excluded by --skip"),
-        None if described.focus == Mode::CertifiedConformance.focus()
-            && described.skip.is_empty() =>
-        {
+        None if run.focus.is_empty() => format!("all specs{suite} not excluded by --skip"),
+        None if run.focus == Mode::CertifiedConformance.focus() && run.skip.is_empty() => {
             format!("all conformance tests{suite}")
         }
         None => format!("specs{suite} matching the filters"),
     };
     let names: Vec<&str> = clusters.iter().map(|cluster| cluster.name.as_str()).collect();
-    let places = match names.split_last() {
+    let cluster_list = match names.split_last() {
         _ if clusters.iter().all(|cluster| cluster.kubeconfig.is_none()) => "no cluster".to_owned(),
         Some((last, [])) => (*last).to_owned(),
         Some((last, others)) => format!("{} and {last}", others.join(", ")),
         None => String::new(),
     };
-    format!("{target}: {what}, on {places}")
+    format!("{target}: {specs}, on {cluster_list}")
 }
 
 /// Writes the run file. One with other content is not replaced.
 fn save(path: &Path, text: &str) -> Result<(), Error> {
-    if path.is_file() && read(path, text.len()).is_ok_and(|there| there == text.as_bytes()) {
+    if path.is_file() && read(path, text.len()).is_ok_and(|existing| existing == text.as_bytes()) {
         return Ok(());
     }
     write_new(path, text.as_bytes()).map_err(|error| {
-        let what = format!("cannot write {}", path.display());
+        let message = format!("cannot write {}", path.display());
         match error.kind() {
-            io::ErrorKind::AlreadyExists => {
-                Error::input(what).caused_by(error).hint("use it with -f, or save to another name")
-            }
-            _ => Error::environment(what).caused_by(error),
+            io::ErrorKind::AlreadyExists => Error::input(message)
+                .caused_by(error)
+                .hint("use it with -f, or save to another name"),
+            _ => Error::environment(message).caused_by(error),
         }
     })
 }

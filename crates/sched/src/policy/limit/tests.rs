@@ -6,23 +6,23 @@ fn s(seconds: u64) -> Moment {
     Moment::default() + Duration::from_secs(seconds)
 }
 
-fn group(since: Moment, timed_out: bool) -> Running {
+fn group(since: Moment, timed_out: bool) -> RunningAttempt {
     let attempt = AttemptId { target: TargetId(0), group: GroupId(0), number: 1 };
     let expected = Duration::from_secs(10);
-    Running { attempt, since, last_report: since, expected, limit: None, timed_out }
+    RunningAttempt { attempt, since, last_report: since, expected, limit: None, timed_out }
 }
 
 /// The limit after groups that took this many seconds, one after the other.
-fn after(limit: &mut Limit, from: u64, takes: &[u64]) -> u32 {
+fn after(limit: &mut AdaptiveLimit, from: u64, takes: &[u64]) -> u32 {
     for secs in takes {
         let _ = limit.adapt_to_group(s(from + secs), &group(s(from), false), 4);
     }
-    limit.current(Bounds::all(4))
+    limit.current(Bounds::fixed(4))
 }
 
 #[test]
 fn late_groups_lower_the_limit_down_to_one_process_and_timely_ones_raise_it() {
-    let mut limit = Limit::default();
+    let mut limit = AdaptiveLimit::default();
     assert_eq!(after(&mut limit, 0, &[30; 7]), 4, "too few to tell");
     assert_eq!(after(&mut limit, 0, &[30]), 3);
     assert_eq!(after(&mut limit, 0, &[30; 9]), 3, "they began before the change");
@@ -37,14 +37,14 @@ fn late_groups_lower_the_limit_down_to_one_process_and_timely_ones_raise_it() {
 
 #[test]
 fn groups_that_time_out_lower_the_limit_however_fast_they_are() {
-    let mut limit = Limit::default();
+    let mut limit = AdaptiveLimit::default();
     let said: Vec<String> =
         (0..8).filter_map(|n| limit.adapt_to_group(s(5), &group(s(0), n % 4 == 0), 4)).collect();
     assert_eq!(said, ["2 of its last 8 groups timed out: 3 of 4 processes get specs"]);
 }
 
 #[test]
-fn the_limit_begins_with_what_the_cluster_has_free() {
+fn the_initial_limit_follows_the_free_capacity() {
     let of = |millicores, gib: u64, pods| {
         let room = Capacity { nodes: 2, millicores, memory: gib << 30, pods };
         let Bounds { first, most, specs } = Bounds::of(Some(room));
@@ -59,20 +59,20 @@ fn the_limit_begins_with_what_the_cluster_has_free() {
 }
 
 #[test]
-fn a_host_is_limited_by_its_processors_and_its_memory_alone() {
+fn a_host_is_limited_only_by_its_cpus_and_memory() {
     let of = |millicores, gib: u64| {
         let Bounds { first, most, .. } =
-            Bounds::of_host(Some(Capacity { nodes: 2, millicores, memory: gib << 30, pods: 220 }));
+            Bounds::for_host(Some(Capacity { nodes: 2, millicores, memory: gib << 30, pods: 220 }));
         (first, most)
     };
     assert_eq!([of(8000, 16), of(96_000, 384), of(96_000, 16)], [(12, 32), (144, 384), (64, 64)]);
 }
 
 #[test]
-fn specs_of_unknown_load_begin_as_in_kubernetes_own_jobs_if_there_is_room() {
+fn specs_of_unknown_load_start_at_upstream_concurrency_if_capacity_allows() {
     let at_once = |millicores, pods, limits: [u32; 3]| {
         let room = Capacity { nodes: 2, millicores, memory: 64 << 30, pods };
-        let weight = |limit| unknown_weight(limit, Bounds::of(Some(room)), Some(room));
+        let weight = |limit| weight_for_unknown_load(limit, Bounds::of(Some(room)), Some(room));
         limits.map(|limit| (f64::from(limit) / weight(limit)).round() as u32)
     };
     assert_eq!(at_once(2000, 220, [4, 5, 2]), [16, 17, 8], "few processors");
@@ -83,12 +83,12 @@ fn specs_of_unknown_load_begin_as_in_kubernetes_own_jobs_if_there_is_room() {
 }
 
 #[test]
-fn readings_lower_the_limit_step_by_step_and_it_comes_back() {
-    let (mut limit, bounds) = (Limit::default(), Bounds::of(Load::ASSUMED.room));
+fn overload_lowers_the_limit_step_by_step_and_it_recovers() {
+    let (mut limit, bounds) = (AdaptiveLimit::default(), Bounds::of(Load::ASSUMED.room));
     let mut said = Vec::new();
     let mut read = |at: u64, pod_wait: u64, used: u32| {
         let load = Load { pod_wait: Duration::from_secs(pod_wait), ..Load::default() };
-        let state = State::from_loads([load].iter(), 1.0);
+        let state = LoadLevel::from_loads([load].iter(), 1.0);
         said.extend(limit.adapt_to_load(s(at), &state, used, bounds).map(|_| at));
         limit.current(bounds)
     };

@@ -1,9 +1,9 @@
 //! What others may know of a process.
 
-use multibeam_model::link::StopHow;
+use multibeam_model::link::StopMode;
 use multibeam_model::{AttemptId, GroupId, Moment};
 
-use super::{Mode, Next, Process, Progress, Running, Stage, Stop, StopReason};
+use super::{Mode, NextGroup, Process, Progress, RunningAttempt, Stage, StopOrder, StopReason};
 
 impl Process {
     /// Whether an earlier coordinator started it and its worker has not sent its inventory yet.
@@ -12,8 +12,8 @@ impl Process {
     }
 
     /// Whether the process has asked for a group: its before-suite is over.
-    pub(crate) fn has_asked(&self) -> bool {
-        self.progress >= Progress::Asked
+    pub(crate) fn has_requested_group(&self) -> bool {
+        self.progress >= Progress::RequestedGroup
     }
 
     /// Whether an attempt came to its end on it.
@@ -23,13 +23,13 @@ impl Process {
 
     /// Whether the process waits for a group, with or without another one that it runs.
     pub(crate) fn wants_group(&self) -> bool {
-        matches!(self.stage, Stage::Parallel { next: Next::Wanted, .. })
+        matches!(self.stage, Stage::Parallel { next: NextGroup::Requested, .. })
     }
 
     /// The parallel group that it was assigned and has not begun.
     pub(crate) fn queued(&self) -> Option<AttemptId> {
         match self.stage {
-            Stage::Parallel { next: Next::Queued(attempt), .. } => Some(attempt),
+            Stage::Parallel { next: NextGroup::Queued(attempt), .. } => Some(attempt),
             _ => None,
         }
     }
@@ -40,24 +40,24 @@ impl Process {
     }
 
     /// When the process was asked to give an attempt back, if it was.
-    pub(crate) fn asked_back(&self, attempt: AttemptId) -> Option<Moment> {
-        self.asked_back.filter(|(asked, _)| *asked == attempt).map(|(_, at)| at)
+    pub(crate) fn return_requested_at(&self, attempt: AttemptId) -> Option<Moment> {
+        self.return_request.filter(|(requested, _)| *requested == attempt).map(|(_, at)| at)
     }
 
     /// What the process runs: normally one attempt. Two when it goes past groups that it skips, or when it died before
     /// its worker could say in order what it did.
-    pub(crate) fn running(&self) -> &[Running] {
+    pub(crate) fn running(&self) -> &[RunningAttempt] {
         match &self.stage {
             Stage::Parallel { running, .. } | Stage::Serial { running, .. } => running,
             Stage::AwaitingInventory { .. } | Stage::Released => &[],
         }
     }
 
-    pub(crate) fn runs(&self, group: GroupId) -> bool {
+    pub(crate) fn is_running_group(&self, group: GroupId) -> bool {
         self.running().iter().any(|running| running.attempt.group == group)
     }
 
-    pub(crate) fn running_mut(&mut self, attempt: AttemptId) -> Option<&mut Running> {
+    pub(crate) fn running_mut(&mut self, attempt: AttemptId) -> Option<&mut RunningAttempt> {
         match &mut self.stage {
             Stage::Parallel { running, .. } | Stage::Serial { running, .. } => {
                 running.iter_mut().find(|running| running.attempt == attempt)
@@ -76,7 +76,7 @@ impl Process {
     }
 
     /// What the process was assigned and has not begun, as far as is known.
-    pub(crate) fn not_begun(&self) -> impl Iterator<Item = AttemptId> {
+    pub(crate) fn unstarted_attempts(&self) -> impl Iterator<Item = AttemptId> {
         self.queued().into_iter().chain(self.waiting_serial())
     }
 
@@ -92,15 +92,15 @@ impl Process {
     /// Everything that the process was assigned and that has not ended.
     pub(crate) fn attempts(&self) -> Vec<AttemptId> {
         let running = self.running().iter().map(|running| running.attempt);
-        running.chain(self.not_begun()).chain(self.inherited_attempts()).collect()
+        running.chain(self.unstarted_attempts()).chain(self.inherited_attempts()).collect()
     }
 
     /// Whether the process has no attempt at all.
-    pub(crate) fn is_empty(&self) -> bool {
+    pub(crate) fn has_no_attempts(&self) -> bool {
         match &self.stage {
             Stage::AwaitingInventory { assigned } => assigned.is_empty(),
             Stage::Parallel { next, running } => {
-                running.is_empty() && !matches!(next, Next::Queued(_))
+                running.is_empty() && !matches!(next, NextGroup::Queued(_))
             }
             Stage::Released => true,
             Stage::Serial { waiting, running } => waiting.is_empty() && running.is_empty(),
@@ -113,20 +113,21 @@ impl Process {
     }
 
     /// Whether the process was told that all others of its session have ended.
-    pub(crate) fn is_told_alone(&self) -> bool {
+    pub(crate) fn knows_others_ended(&self) -> bool {
         matches!(self.stage, Stage::Serial { .. })
-            || self.stopping().is_some_and(|stop| stop.others_ended)
+            || self.stop_order().is_some_and(|stop| stop.others_ended)
     }
 
     /// Since when only the end of the suite is left for a process that nobody stops.
-    pub(crate) fn ending_since(&self) -> Option<Moment> {
+    pub(crate) fn teardown_since(&self) -> Option<Moment> {
         let is_free =
-            if self.id.number.is_first() { self.is_told_alone() } else { self.is_released() };
-        (is_free && self.is_empty() && self.stopping().is_none()).then_some(self.idle_since)
+            if self.id.number.is_first() { self.knows_others_ended() } else { self.is_released() };
+        (is_free && self.has_no_attempts() && self.stop_order().is_none())
+            .then_some(self.idle_since)
     }
 
     /// How the process is being stopped, if it is.
-    pub(crate) fn stopping(&self) -> Option<Stop> {
+    pub(crate) fn stop_order(&self) -> Option<StopOrder> {
         match self.mode {
             Mode::Stopping(stop) => Some(stop),
             Mode::Normal | Mode::Skipping => None,
@@ -140,33 +141,33 @@ impl Process {
 
     /// Whether the process is being stopped because this attempt hung.
     pub(crate) fn is_hung(&self, attempt: AttemptId) -> bool {
-        self.stopping().is_some_and(|stop| stop.why == StopReason::Hung(attempt))
+        self.stop_order().is_some_and(|stop| stop.reason == StopReason::Hung(attempt))
     }
 
     /// Whether the process begins no further group so that its serial share can be divided again.
     pub(crate) fn is_recalled(&self) -> bool {
-        self.stopping().is_some_and(|stop| stop.how == StopHow::Recall)
+        self.stop_order().is_some_and(|stop| stop.mode == StopMode::Recall)
     }
 
     /// Whether the process may be assigned parallel groups, now or later.
-    pub(crate) fn serves(&self) -> bool {
+    pub(crate) fn accepts_groups(&self) -> bool {
         !self.is_released() && matches!(self.mode, Mode::Normal)
     }
 
     /// Whether the process waits for a group and has nothing to do.
     pub(crate) fn is_idle(&self) -> bool {
-        self.serves() && self.wants_group() && self.is_empty()
+        self.accepts_groups() && self.wants_group() && self.has_no_attempts()
     }
 
     /// Whether the process has no attempt, and is not starting either.
     pub(crate) fn has_nothing_to_do(&self) -> bool {
-        self.is_empty() && (self.wants_group() || self.is_released())
+        self.has_no_attempts() && (self.wants_group() || self.is_released())
     }
 
     /// Whether the process takes a slot of its worker. A process 1 that only waits for the others does not, so that it
     /// can take turns with another process on a worker with one slot.
     pub(crate) fn takes_slot(&self) -> bool {
-        let waits = matches!(self.stage, Stage::Released) && !self.is_told_alone();
+        let waits = matches!(self.stage, Stage::Released) && !self.knows_others_ended();
         !(self.id.number.is_first() && waits)
     }
 }

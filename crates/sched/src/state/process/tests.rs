@@ -13,78 +13,88 @@ fn attempt(group: u32) -> AttemptId {
     AttemptId { target: TargetId(0), group: GroupId(group), number: 1 }
 }
 
-fn running(group: u32) -> Running {
+fn running(group: u32) -> RunningAttempt {
     let (attempt, expected) = (attempt(group), Duration::ZERO);
-    Running { attempt, since: NOW, last_report: NOW, expected, limit: None, timed_out: false }
+    RunningAttempt {
+        attempt,
+        since: NOW,
+        last_report: NOW,
+        expected,
+        limit: None,
+        timed_out: false,
+    }
 }
 
 #[test]
 fn process_1_goes_from_its_groups_to_its_serial_share() {
     let mut process = first();
-    assert!(process.serves() && !process.is_idle() && !process.has_asked());
-    process.ask();
+    assert!(process.accepts_groups() && !process.is_idle() && !process.has_requested_group());
+    process.request_group();
     assert!(process.is_idle());
     process.queue(attempt(0));
-    process.ask();
+    process.request_group();
     assert_eq!((process.queued(), process.wants_group()), (Some(attempt(0)), false));
-    process.begin(running(0));
-    process.ask();
+    process.start_attempt(running(0));
+    process.request_group();
     process.queue(attempt(1));
     assert_eq!(process.prefetched(), Some(attempt(1)));
     process.drop_attempt(attempt(1), false, NOW);
     process.drop_attempt(attempt(0), true, NOW);
-    assert!(process.is_empty() && process.is_productive() && !process.wants_group());
+    assert!(process.has_no_attempts() && process.is_productive() && !process.wants_group());
     process.release(Moment::default());
-    assert!(process.is_released() && !process.takes_slot() && !process.serves());
-    process.go_serial(vec![attempt(2), attempt(3)], Moment::default());
-    assert!(process.is_told_alone() && process.takes_slot());
-    process.begin(running(2));
+    assert!(process.is_released() && !process.takes_slot() && !process.accepts_groups());
+    process.enter_serial_phase(vec![attempt(2), attempt(3)], Moment::default());
+    assert!(process.knows_others_ended() && process.takes_slot());
+    process.start_attempt(running(2));
     assert_eq!(process.attempts(), [attempt(2), attempt(3)]);
 }
 
 #[test]
-fn only_attempts_that_it_has_begin_and_only_once() {
+fn only_assigned_attempts_start_and_only_once() {
     let mut process = first();
-    process.ask();
+    process.request_group();
     process.queue(attempt(0));
     for group in [1, 0, 0] {
-        process.begin(running(group));
+        process.start_attempt(running(group));
     }
     assert_eq!(process.attempts(), [attempt(0)]);
 }
 
 #[test]
-fn only_a_harder_stop_replaces_another_and_what_hung_stays_the_reason() {
+fn only_a_harder_stop_replaces_another_and_a_hang_stays_the_reason() {
     let mut process = first();
     let hung = StopReason::Hung(attempt(0));
-    assert!(process.stop(StopHow::Hung, hung, NOW));
-    assert!(!process.stop(StopHow::Interrupt, StopReason::TargetStops, NOW));
-    assert!(process.stop(StopHow::Kill, StopReason::TargetStops, NOW));
+    assert!(process.stop(StopMode::Hung, hung, NOW));
+    assert!(!process.stop(StopMode::Interrupt, StopReason::TargetStops, NOW));
+    assert!(process.stop(StopMode::Kill, StopReason::TargetStops, NOW));
     assert!(process.is_hung(attempt(0)));
 }
 
 #[test]
 fn a_stopped_process_1_keeps_its_groups_when_it_is_told_that_it_is_alone() {
     let mut process = first();
-    process.ask();
+    process.request_group();
     process.queue(attempt(0));
-    process.stop(StopHow::Interrupt, StopReason::TargetStops, NOW);
-    process.go_serial(Vec::new(), Moment::default());
-    assert!(process.is_told_alone() && !process.is_released());
+    process.stop(StopMode::Interrupt, StopReason::TargetStops, NOW);
+    process.enter_serial_phase(Vec::new(), Moment::default());
+    assert!(process.knows_others_ended() && !process.is_released());
     assert_eq!(process.queued(), Some(attempt(0)));
 }
 
 #[test]
-fn an_inherited_process_goes_on_from_where_the_inventory_says_it_is() {
+fn an_inherited_process_continues_from_its_inventory_state() {
     let id = first().id;
     let mut process = Process::inherited(id, WorkerId::from("w"), NOW);
-    assert!(process.inherit(attempt(0)) && process.inherit(attempt(1)));
-    assert!(!process.stop(StopHow::Kill, StopReason::Useless, NOW), "its state is not known");
+    assert!(process.inherit_attempt(attempt(0)) && process.inherit_attempt(attempt(1)));
+    assert!(
+        !process.stop(StopMode::Kill, StopReason::SessionUnusable, NOW),
+        "its state is not known"
+    );
     // It has begun the first one, and the order with the second one has not arrived.
     let mut listed = ListedProcess::new(id);
     (listed.asked, listed.wants) = (true, true);
     let assigned = process.adopt(&listed, vec![running(0), running(2)], NOW);
     assert_eq!(assigned, [attempt(0), attempt(1)]);
     assert_eq!(process.attempts(), [attempt(0)]);
-    assert!(process.wants_group() && !process.inherit(attempt(3)));
+    assert!(process.wants_group() && !process.inherit_attempt(attempt(3)));
 }

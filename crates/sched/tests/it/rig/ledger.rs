@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_model::command::Decision;
-use multibeam_model::link::ProcessNews;
+use multibeam_model::link::ProcessEvent;
 use multibeam_model::record::ProcessRecord;
 use multibeam_model::{AttemptId, ProcessId, SessionId};
 use multibeam_sched::{
-    Recovered, RecoveredGroup, RecoveredSession, RecoveredTarget, RunShape, Takeover,
+    RecoveredGroup, RecoveredRun, RecoveredSession, RecoveredTarget, RunShape, Takeover,
 };
 
 #[derive(Clone, Debug, Default)]
@@ -67,14 +67,14 @@ impl Ledger {
         }
     }
 
-    pub(crate) fn news(&mut self, session: SessionId, news: &ProcessNews) {
+    pub(crate) fn news(&mut self, session: SessionId, news: &ProcessEvent) {
         match news {
-            ProcessNews::Sealed { attempt, failed } => {
+            ProcessEvent::Sealed { attempt, failed } => {
                 let group = self.group(*attempt);
                 group.live = None;
                 group.sealed = Some(*failed);
             }
-            ProcessNews::Fact(fact) => {
+            ProcessEvent::Fact(fact) => {
                 if let Some(session) = self.sessions.get_mut(&session) {
                     session.facts.push(fact.clone());
                 }
@@ -89,16 +89,16 @@ impl Ledger {
             .is_some_and(|open| open.processes.get(&process).is_some_and(|p| p.worker.0 == worker))
     }
 
-    pub(crate) fn recover(&self, shape: &RunShape, cancelled: Option<bool>) -> Recovered {
+    pub(crate) fn recover(&self, shape: &RunShape, cancelled: Option<bool>) -> RecoveredRun {
         let takeover = Takeover {
-            patience: shape.limits.patience(),
+            patience: shape.limits.worker_loss_timeout(),
             sessions: self.sessions.clone(),
             served: BTreeMap::new(),
             queued: self.queued.clone(),
             cancelled,
             resumed: self.resumed,
         };
-        Recovered {
+        RecoveredRun {
             next_session: self.last_session + 1,
             targets: self.targets.clone(),
             uncleaned: BTreeMap::new(),

@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use multibeam_model::command::{Decision, Refusal};
 use multibeam_model::link::SessionFact;
 use multibeam_model::record::{
-    AttemptRecord, AttemptState, Cancelled, GroupRecord, PayloadRef, ProcessRecord, ReportRecord,
-    Reports, RunRecord, SessionRecord, TargetEnd,
+    AttemptRecord, AttemptState, CancellationRecord, GroupRecord, PayloadRef, ProcessRecord,
+    ReportRecord, Reports, RunRecord, SessionRecord, TargetEnd,
 };
 use multibeam_model::{
     AttemptId, ClusterId, Epoch, GroupId, LossCause, ProcessId, ProcessNumber, RunId, SessionId,
     SpecIndex, SpecState, TargetId, Timestamp, WorkerId,
 };
-use multibeam_sched::Recovered;
+use multibeam_sched::RecoveredRun;
 
 /// The spec of the last report of each attempt. Only that may fail or skip itself.
 pub(crate) const LAST_SPEC: SpecIndex = SpecIndex(99);
@@ -223,7 +223,7 @@ impl Ledger {
     pub(crate) fn recover(
         &mut self,
         ended: &BTreeMap<TargetId, multibeam_model::outcome::Verdict>,
-    ) -> Recovered {
+    ) -> RecoveredRun {
         self.resumed = true;
         self.open.clear();
         for process in self.processes.values_mut() {
@@ -235,7 +235,7 @@ impl Ledger {
         for state in self.groups.values_mut().flatten().filter(|state| **state == State::Live) {
             *state = State::Lost(LossCause::WorkerLost { worker: "gone".to_owned() });
         }
-        Recovered::from_record(&self.record(ended))
+        RecoveredRun::from_record(&self.record(ended))
     }
 
     /// What a coordinator that takes over finds.
@@ -248,7 +248,7 @@ impl Ledger {
             spec: Vec::new(),
             seed: 1,
             created: Timestamp(0),
-            cancelled: self.cancelled.map(|force| Cancelled {
+            cancelled: self.cancelled.map(|force| CancellationRecord {
                 by: String::new(),
                 force,
                 at: Timestamp(0),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use multibeam_model::command::{Decision, Refusal};
-use multibeam_model::event::What;
+use multibeam_model::event::EventKind;
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::{AttemptId, LossCause, ProcessId, SessionId, WorkerId};
 use multibeam_sched::{Input, Order, Output};
@@ -36,14 +36,14 @@ impl World {
                 let input = Input::CleanedUp { process };
                 self.at(Duration::from_secs(after), Event::News(self.epoch, worker, input));
             }
-            Output::Event(What::ClusterGivenUp { .. }) => self.saw("cluster given up"),
-            Output::Event(What::SessionClosed { lost: true, .. }) => self.saw("session lost"),
-            Output::Event(What::ProcessEnded { end: ProcessEnd::NotStarted, .. })
+            Output::Event(EventKind::ClusterGivenUp { .. }) => self.saw("cluster given up"),
+            Output::Event(EventKind::SessionClosed { lost: true, .. }) => self.saw("session lost"),
+            Output::Event(EventKind::ProcessEnded { end: ProcessEnd::NotStarted, .. })
                 if self.adopting =>
             {
                 self.saw("takeover: a process never started");
             }
-            Output::Event(What::Warning { message }) if message.contains("get specs") => {
+            Output::Event(EventKind::Warning { message }) if message.contains("get specs") => {
                 self.saw("concurrency adapted");
             }
             Output::Event(_) => {}

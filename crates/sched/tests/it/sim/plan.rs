@@ -12,7 +12,7 @@ use multibeam_sched::{RunShape, TargetShape};
 
 /// What a group does when it runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Nature {
+pub(crate) enum GroupBehavior {
     Pass,
     Fail,
     /// `Skip()`.
@@ -34,7 +34,7 @@ pub(crate) enum Nature {
 #[derive(Clone, Debug)]
 pub(crate) struct SimGroup {
     pub(crate) plan: GroupPlan,
-    pub(crate) nature: Nature,
+    pub(crate) nature: GroupBehavior,
     pub(crate) takes: Duration,
 }
 
@@ -219,13 +219,13 @@ fn random_groups(rng: &mut Rng, wild: bool) -> BTreeMap<GroupId, SimGroup> {
     for n in 0..(parallel + serial).max(1) {
         let is_serial = n >= parallel;
         let nature = match rng.range(0, 99) {
-            0..3 if wild => Nature::Poison,
-            3..5 if wild && limit.is_some() => Nature::Hang,
-            5..7 if wild && limit.is_some() => Nature::HardHang,
-            7 if spoiler => Nature::Mismatch,
-            8 if spoiler => Nature::Abort,
-            9..14 => Nature::Fail,
-            _ => Nature::Pass,
+            0..3 if wild => GroupBehavior::Poison,
+            3..5 if wild && limit.is_some() => GroupBehavior::Hang,
+            5..7 if wild && limit.is_some() => GroupBehavior::HardHang,
+            7 if spoiler => GroupBehavior::Mismatch,
+            8 if spoiler => GroupBehavior::Abort,
+            9..14 => GroupBehavior::Fail,
+            _ => GroupBehavior::Pass,
         };
         let longest = if rng.chance(20) { 150_000 } else { 15_000 };
         let takes = Duration::from_millis(rng.range(5, longest));

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use multibeam_forecast::{Next, Orders};
-use multibeam_model::link::{ProcessNews, ProcessOrder, SessionFact, StartProcess, StopHow};
+use multibeam_model::link::{ProcessEvent, ProcessOrder, SessionFact, StartProcess, StopMode};
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::{
     AttemptId, GroupId, LossCause, ProcessId, SessionId, SpecIndex, SpecState, TargetId, WorkerId,
 };
 
 use super::ledger::{LAST_SPEC, State};
-use super::plan::{Nature, SimGroup};
+use super::plan::{GroupBehavior, SimGroup};
 use super::sickness::{STALL, Symptom};
 use super::world::{Event, World};
 
@@ -64,7 +64,7 @@ impl World {
         self.processes.get_mut(&id).expect("the caller has looked")
     }
 
-    fn send_news(&mut self, id: ProcessId, news: ProcessNews) {
+    fn send_news(&mut self, id: ProcessId, news: ProcessEvent) {
         let worker = self.p(id).worker.clone();
         self.news(id, &worker, news);
     }
@@ -131,8 +131,8 @@ impl World {
         self.poke(id);
     }
 
-    fn stop(&mut self, id: ProcessId, how: StopHow) {
-        if how == StopHow::Recall {
+    fn stop(&mut self, id: ProcessId, how: StopMode) {
+        if how == StopMode::Recall {
             self.saw("recalled");
             let orders = &self.p(id).orders;
             // If the ledger has refused its serial groups it still waits for them, and is killed as soon as the
@@ -141,19 +141,19 @@ impl World {
             assert!(serial, "only a process 1 at its serial groups is recalled");
         }
         self.p(id).orders.take(ProcessOrder::Stop(how));
-        if how == StopHow::Recall {
+        if how == StopMode::Recall {
             return;
         }
-        if how == StopHow::Kill {
+        if how == StopMode::Kill {
             return self.die(id, ProcessEnd::Signal(9), false);
         }
         match self.p(id).stage {
             Stage::Running { attempt, .. } => {
                 let nature = self.group(id).nature;
-                if nature != Nature::HardHang {
+                if nature != GroupBehavior::HardHang {
                     let time = Duration::from_millis(self.rng.range(1, 9_000));
                     self.wait(id, Stage::Running { attempt, left: 0 }, time);
-                } else if how == StopHow::Hung {
+                } else if how == StopMode::Hung {
                     let grace = self.setting.shape.limits.grace;
                     self.wait(id, Stage::Running { attempt, left: 0 }, grace);
                 }
@@ -203,24 +203,24 @@ impl World {
             Next::Begin { attempt, asks } => {
                 // The scheduler has to manage without news of the beginning of a serial group.
                 if !serial {
-                    self.send_news(id, ProcessNews::Started { attempt });
+                    self.send_news(id, ProcessEvent::Started { attempt });
                 }
                 if asks {
-                    self.send_news(id, ProcessNews::WantsGroup);
+                    self.send_news(id, ProcessEvent::WantsGroup);
                 }
                 self.begin(id, attempt);
             }
             Next::Skip { attempt, asks } => {
-                self.send_news(id, ProcessNews::NotRun { attempt });
+                self.send_news(id, ProcessEvent::NotRun { attempt });
                 if asks {
-                    self.send_news(id, ProcessNews::WantsGroup);
+                    self.send_news(id, ProcessEvent::WantsGroup);
                 }
                 // In the parallel part, it waits for what the scheduler makes of that.
                 if serial {
                     self.poke(id);
                 }
             }
-            Next::Ask => self.send_news(id, ProcessNews::WantsGroup),
+            Next::Ask => self.send_news(id, ProcessEvent::WantsGroup),
             Next::Wait => {}
             Next::Finish => {
                 let time = self.startup();
@@ -235,7 +235,7 @@ impl World {
         self.p(id).group = Some(group.clone());
         let reports = group.plan.reports;
         let stage = Stage::Running { attempt, left: reports };
-        if matches!(group.nature, Nature::Hang | Nature::HardHang) {
+        if matches!(group.nature, GroupBehavior::Hang | GroupBehavior::HardHang) {
             let process = self.p(id);
             process.stage = stage;
             process.generation += 1;
@@ -251,7 +251,7 @@ impl World {
         }
         match process.stage {
             Stage::Booting => {
-                self.send_news(id, ProcessNews::Up);
+                self.send_news(id, ProcessEvent::Up);
                 if id.number.is_first() {
                     let stalls = self.symptom(id, None) == Symptom::Stalls;
                     let time = if stalls { STALL } else { self.startup() };
@@ -280,7 +280,7 @@ impl World {
         let state = if failed { SpecState::Failed } else { SpecState::Passed };
         let fact = SessionFact::BeforeSuite { state, data: None };
         self.ledger.state_fact(id.session, fact.clone());
-        self.send_news(id, ProcessNews::Fact(fact));
+        self.send_news(id, ProcessEvent::Fact(fact));
         let worker = self.p(id).worker.clone();
         if let Some(worker) = self.workers.get_mut(&worker) {
             worker.facts.entry(id.session).or_insert(!failed);
@@ -295,21 +295,23 @@ impl World {
         let group = self.group(id);
         let orders = &self.p(id).orders;
         let stopped = orders.stop.filter(|_| orders.is_interrupted());
-        if group.nature == Nature::HardHang || group.nature == Nature::Poison && stopped.is_none() {
+        if group.nature == GroupBehavior::HardHang
+            || group.nature == GroupBehavior::Poison && stopped.is_none()
+        {
             let end = if stopped.is_some() { ProcessEnd::Signal(9) } else { ProcessEnd::Exit(1) };
             return self.die(id, end, false);
         }
-        if group.nature == Nature::Killed {
+        if group.nature == GroupBehavior::Killed {
             return self.die(id, ProcessEnd::Signal(9), false);
         }
         if stopped.is_none() && self.rng.chance(self.setting.faults.spec_death) {
             return self.die(id, ProcessEnd::Signal(11), false);
         }
         match group.nature {
-            Nature::Mismatch if stopped.is_none() => {
-                self.send_news(id, ProcessNews::Mismatch { message: "another spec".to_owned() });
+            GroupBehavior::Mismatch if stopped.is_none() => {
+                self.send_news(id, ProcessEvent::Mismatch { message: "another spec".to_owned() });
             }
-            Nature::Abort if stopped.is_none() => self.send_news(id, ProcessNews::Aborted),
+            GroupBehavior::Abort if stopped.is_none() => self.send_news(id, ProcessEvent::Aborted),
             _ => {}
         }
         if left > 1 {
@@ -318,7 +320,7 @@ impl World {
             let spec = SpecIndex(group.plan.reports - left);
             self.send_news(
                 id,
-                ProcessNews::SpecDone {
+                ProcessEvent::SpecDone {
                     attempt,
                     spec,
                     state,
@@ -339,28 +341,29 @@ impl World {
         if not_run {
             self.p(id).orders.skips = true;
             self.ledger.let_go.insert(attempt);
-            self.send_news(id, ProcessNews::NotRun { attempt });
+            self.send_news(id, ProcessEvent::NotRun { attempt });
         } else if self.unready.contains(&cluster) {
             let cause = LossCause::ClusterLost { cluster: "c".to_owned() };
             self.ledger.reported.insert(attempt);
             self.ledger.let_go.insert(attempt);
-            self.send_news(id, ProcessNews::Lost { attempt, cause });
+            self.send_news(id, ProcessEvent::Lost { attempt, cause });
         } else {
-            let failed = !matches!(group.nature, Nature::Pass | Nature::Skip) || stopped.is_some();
+            let failed = !matches!(group.nature, GroupBehavior::Pass | GroupBehavior::Skip)
+                || stopped.is_some();
             let mut state = if failed { SpecState::Failed } else { SpecState::Passed };
-            if group.nature == Nature::Skip && !failed {
+            if group.nature == GroupBehavior::Skip && !failed {
                 self.ledger.skipped.insert(attempt);
                 state = SpecState::Skipped;
             }
             if self.sickness.is_some() {
                 let (spec, message) = (LAST_SPEC, String::new());
-                let done = ProcessNews::SpecDone { attempt, spec, state, run_time_us: 1, message };
+                let done = ProcessEvent::SpecDone { attempt, spec, state, run_time_us: 1, message };
                 self.send_news(id, done);
             }
             let state = self.ledger.state(attempt).expect("handed out");
             assert_eq!(*state, State::Live, "{attempt} runs although it is over");
             *state = State::Sealed { failed };
-            self.send_news(id, ProcessNews::Sealed { attempt, failed });
+            self.send_news(id, ProcessEvent::Sealed { attempt, failed });
             let worker = self.p(id).worker.clone();
             self.notice_unheard(attempt, &worker);
             // The ledger has it, but the news may be lost together with the worker.
@@ -375,7 +378,7 @@ impl World {
 
     pub(crate) fn die(&mut self, id: ProcessId, end: ProcessEnd, complete: bool) {
         let last_output = if complete { String::new() } else { "boom".to_owned() };
-        self.send_news(id, ProcessNews::Ended { end, complete, last_output });
+        self.send_news(id, ProcessEvent::Ended { end, complete, last_output });
         self.leave_behind(id);
         self.processes.remove(&id);
     }

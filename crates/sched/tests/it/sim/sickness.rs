@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use multibeam_fixtures::Rng;
 use multibeam_model::{AttemptId, ClusterId, GroupId, Moment, ProcessId};
-use multibeam_sched::Notice;
+use multibeam_sched::SchedulerNotice;
 
-use super::plan::{Nature, SimGroup};
+use super::plan::{GroupBehavior, SimGroup};
 use super::world::World;
 
 pub(crate) const STALL: Duration = Duration::from_secs(3 * 3600);
@@ -61,10 +61,10 @@ impl World {
         let group = self.setting.groups[&attempt.target][&attempt.group].clone();
         let at_once = Duration::from_millis(3);
         let (nature, takes) = match self.symptom(process, Some(attempt.group)) {
-            Symptom::Skips => (Nature::Skip, at_once),
-            Symptom::Fails => (Nature::Fail, at_once),
-            Symptom::Loses => (Nature::Killed, at_once),
-            Symptom::Hangs if group.plan.limit.is_some() => (Nature::HardHang, group.takes),
+            Symptom::Skips => (GroupBehavior::Skip, at_once),
+            Symptom::Fails => (GroupBehavior::Fail, at_once),
+            Symptom::Loses => (GroupBehavior::Killed, at_once),
+            Symptom::Hangs if group.plan.limit.is_some() => (GroupBehavior::HardHang, group.takes),
             Symptom::Crawls => (group.nature, group.takes * 6),
             Symptom::Hangs | Symptom::Stalls | Symptom::None => return group,
         };
@@ -78,11 +78,11 @@ impl World {
             }
             self.trace.push(format!("{} {notice:?}", self.now.0));
             match notice {
-                Notice::OfferEnded { .. } => self.saw("an offer ended"),
-                Notice::Restored { .. } => self.saw("a cluster restored"),
-                Notice::SetAside { .. } => self.saw("a cluster set aside"),
+                SchedulerNotice::SkipRetriesEnded { .. } => self.saw("an offer ended"),
+                SchedulerNotice::QuarantineLifted { .. } => self.saw("a cluster restored"),
+                SchedulerNotice::SetAside { .. } => self.saw("a cluster set aside"),
                 // Here a refusal can overtake the seal that explains it.
-                Notice::OfferRefused => {}
+                SchedulerNotice::SkipRetryRefused => {}
             }
         }
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::{TargetId, WorkerId};
-use multibeam_sched::{Input, Recovered};
+use multibeam_sched::{Input, RecoveredRun};
 
 use super::world::{Event, World};
 
@@ -122,15 +122,15 @@ impl World {
     pub(crate) fn become_active(&mut self, epoch: u64) {
         let ended = self.ended.iter().map(|(&id, (verdict, _))| (id, *verdict)).collect();
         let record = self.ledger.record(&ended);
-        let patience = self.setting.shape.limits.patience();
-        let recovered = Recovered::take_over(&record, patience);
+        let patience = self.setting.shape.limits.worker_loss_timeout();
+        let recovered = RecoveredRun::take_over(&record, patience);
         self.record = Some(record);
         // Meanwhile the workers go on.
         let after = Duration::from_millis(self.rng.range(0, 2_000));
         self.at(after, Event::Serve(epoch, Box::new(recovered)));
     }
 
-    pub(crate) fn serve(&mut self, epoch: u64, recovered: Recovered) {
+    pub(crate) fn serve(&mut self, epoch: u64, recovered: RecoveredRun) {
         assert_eq!(epoch, self.epoch, "one coordinator after the other");
         self.trace.push(format!("{} a coordinator takes over", self.now.0));
         self.down = false;

@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use multibeam_fixtures::Rng;
 use multibeam_model::inventory::ProcessInventory;
-use multibeam_model::link::{ProcessNews, ProcessOrder};
+use multibeam_model::link::{ProcessEvent, ProcessOrder};
 use multibeam_model::load::Load;
 use multibeam_model::outcome::{SpecState, Verdict};
 use multibeam_model::record::RunRecord;
-use multibeam_model::remark::Finding;
+use multibeam_model::remark::ClusterFinding;
 use multibeam_model::{
     AttemptId, Cause, ClusterId, Moment, ProcessId, RunId, SessionId, TargetId, WorkerId,
 };
-use multibeam_sched::{Input, Order, Recovered, Scheduler};
+use multibeam_sched::{Input, Order, RecoveredRun, Scheduler};
 
 use super::ledger::{Ledger, State};
 use super::plan::Setting;
@@ -46,7 +46,7 @@ pub(crate) enum Event {
     /// A coordinator becomes the active one and reads the ledger.
     BecomeActive(u64),
     /// It begins to serve with what it has read.
-    Serve(u64, Box<Recovered>),
+    Serve(u64, Box<RecoveredRun>),
     /// A worker comes to the coordinator of an epoch.
     Connect(u64, WorkerId),
     /// A worker has lost its lease, unless it has come to a coordinator after this epoch.
@@ -77,7 +77,7 @@ pub(crate) struct World {
     /// Whether workers have `processes: auto`, and send random readings.
     is_auto: bool,
     /// What workers tell each coordinator about their clusters.
-    pub(crate) findings: Vec<(ClusterId, Finding)>,
+    pub(crate) findings: Vec<(ClusterId, ClusterFinding)>,
     pub(crate) ledger: Ledger,
     pub(crate) workers: BTreeMap<WorkerId, SimWorker>,
     pub(crate) processes: BTreeMap<ProcessId, SimProcess>,
@@ -124,11 +124,11 @@ impl World {
     }
 
     /// A new scheduler, of this run.
-    pub(crate) fn begin_scheduler(&mut self, past: Option<Recovered>) {
+    pub(crate) fn begin_scheduler(&mut self, past: Option<RecoveredRun>) {
         self.sched = Scheduler::new(self.setting.shape.clone(), past);
         if self.sickness.is_some() {
             for target in self.setting.groups.keys() {
-                self.sched.watch(*target, BTreeSet::new(), self.record.as_ref());
+                self.sched.track_clusters(*target, BTreeSet::new(), self.record.as_ref());
             }
         }
         for (cluster, finding) in self.findings.clone() {
@@ -363,7 +363,7 @@ impl World {
     // === messages ===
 
     /// A worker's message: they arrive in order.
-    pub(crate) fn news(&mut self, process: ProcessId, worker: &WorkerId, news: ProcessNews) {
+    pub(crate) fn news(&mut self, process: ProcessId, worker: &WorkerId, news: ProcessEvent) {
         let now = self.now;
         if let Some(worker) = self.workers.get_mut(worker) {
             worker.inventory.note_news(&RunId::from("r"), process, &news, now);
@@ -397,7 +397,7 @@ impl World {
         if let Input::CleanedUp { process } = &input {
             self.leftovers.remove(process);
         }
-        if let Input::Process { news: ProcessNews::SpecDone { attempt, spec, state, .. }, .. } =
+        if let Input::Process { news: ProcessEvent::SpecDone { attempt, spec, state, .. }, .. } =
             &input
             && *state == SpecState::Skipped
         {
@@ -405,13 +405,13 @@ impl World {
         }
         if let Input::LossVoided { attempt, failed } = input {
             let record = self.ledger.attempt_record(attempt, &State::Sealed { failed });
-            self.sched.note_record(attempt, &record);
+            self.sched.note_attempt_record(attempt, &record);
         }
         self.adopting = matches!(input, Input::Adopt { .. });
         let mut out = Vec::new();
         // Only clusters with `processes: auto` share a host.
         if let Input::WorkerJoined { worker, slots, .. } = &input
-            && self.findings.iter().any(|(_, finding)| matches!(finding, Finding::Host(_)))
+            && self.findings.iter().any(|(_, finding)| matches!(finding, ClusterFinding::Host(_)))
         {
             let load = Load { processes: *slots, ..Load::default() };
             self.sched.observe(self.now, worker.clone(), load, &mut out);

@@ -4,44 +4,52 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use multibeam_evidence::cause::tests_admission;
-use multibeam_kubernetes::checkup::{dry_run, name_mutators};
+use multibeam_evidence::cause::is_admission_spec;
+use multibeam_kubernetes::checkup::{attribute_mutations, detect_admission_mutations};
 use tokio::sync::watch::Receiver;
 use tokio::time::timeout;
 
-use super::{Context, Running};
-use crate::agent::probe::warn_of;
+use super::{ObserverContext, RunningSpec};
+use crate::agent::probe::warn_of_unmet_requirement;
 
 /// How long a spec runs before it gets its dry run. Most specs have passed by then.
-const DELAY: Duration = Duration::from_secs(15);
+const DRY_RUN_DELAY: Duration = Duration::from_secs(15);
 
 /// Makes one dry run for each spec that takes a while, if this worker probes the cluster.
-pub(super) async fn try_dry_runs(context: Arc<Context>, mut running: Receiver<Running>) {
-    let Context { watcher, target, owner, remarks, .. } = &*context;
+pub(super) async fn check_slow_specs(
+    context: Arc<ObserverContext>,
+    mut running: Receiver<RunningSpec>,
+) {
+    let ObserverContext { watcher, target, process_mark, remarks, .. } = &*context;
     loop {
-        match timeout(DELAY, running.changed()).await {
+        match timeout(DRY_RUN_DELAY, running.changed()).await {
             Ok(Ok(())) => continue,
             Ok(Err(_)) => return,
             Err(_) => {}
         }
-        let Running { attempt, since, admission, .. } = running.borrow().clone();
-        let spec = attempt.map_or("", |attempt| target.first_spec(attempt.group));
+        let RunningSpec { attempt, since, admission_problems: admission, .. } =
+            running.borrow().clone();
+        let spec = attempt.map_or("", |attempt| target.first_spec_name(attempt.group));
         // Other specs than these may count the requests in their namespace, or set up admission themselves.
         if admission.get().is_some()
             || !spec.contains("[Conformance]")
-            || tests_admission(spec)
+            || is_admission_spec(spec)
             || spec.contains("LimitRange")
         {
             continue;
         }
-        let Some(image) = target.agnhost.get() else { continue };
-        let Some(namespace) = watcher.store().namespaces_of(owner, since).pop() else { continue };
-        let mut found = dry_run(&watcher.cluster, &namespace, image).await.unwrap_or_default();
-        let _ = admission.set(found.clone());
-        name_mutators(&watcher.cluster, &mut found).await;
-        for mut unmet in found {
-            unmet.proof = context.masked(&unmet.proof);
-            warn_of(&unmet, target, watcher.cluster.name(), remarks).await;
+        let Some(image) = target.agnhost_image.get() else { continue };
+        let Some(namespace) = watcher.store().namespaces_of(process_mark, since).pop() else {
+            continue;
+        };
+        let mut problems = detect_admission_mutations(&watcher.cluster, &namespace, image)
+            .await
+            .unwrap_or_default();
+        let _ = admission.set(problems.clone());
+        attribute_mutations(&watcher.cluster, &mut problems).await;
+        for mut problem in problems {
+            problem.proof = context.redact_secrets(&problem.proof);
+            warn_of_unmet_requirement(&problem, target, watcher.cluster.name(), remarks).await;
         }
     }
 }

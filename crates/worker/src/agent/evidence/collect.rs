@@ -8,66 +8,74 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use futures::future::join_all;
-use multibeam_evidence::objects::{SETTLED_SECONDS, unmet_in, unmet_in_output, unmet_in_pods};
+use multibeam_evidence::objects::{
+    MAX_RECONCILE_SECONDS, unmet_requirement_in_object, unmet_requirement_in_output,
+    unmet_requirements_in_pods,
+};
 use multibeam_evidence::obstacle::obstacles;
-use multibeam_evidence::record::{Evidence, FILE, IncidentKind, Record, Spec};
+use multibeam_evidence::record::{EVIDENCE_FILE, Evidence, EvidenceFile, IncidentKind, Spec};
 use multibeam_evidence::snapshot::{LogSource, Snapshot};
-use multibeam_evidence::store::SYSTEM;
+use multibeam_evidence::store::SYSTEM_NAMESPACE;
 use multibeam_kubernetes::ClusterError;
-use multibeam_kubernetes::checkup::{name_mutators, objects_in, seconds_ago};
+use multibeam_kubernetes::checkup::{
+    attribute_mutations, read_namespace_objects, timestamp_seconds_ago,
+};
 use multibeam_kubernetes::inspect::{LogOptions, mask_object, mask_text, node_log, pod_log};
-use multibeam_probe::needs::{OWN_PODS, Unmet};
+use multibeam_probe::needs::{OWN_PODS_NEED_ID, UnmetNeed};
 use serde_json::{Value, json};
 use tokio::sync::watch::Receiver;
 use tokio::time::timeout;
 
-use super::{Context, Running, now};
+use super::{ObserverContext, RunningSpec, now};
 
 /// How many failures of a run on one cluster get logs and objects. Later ones get only their summary.
-const MAX_FAILURES: usize = 200;
+const MAX_FAILURES_WITH_FILES: usize = 200;
 
 /// The most namespaces of a spec whose objects are read.
 const MAX_NAMESPACES: usize = 3;
 
 /// The most logs of a spec's own containers.
-const OWN_LOGS: usize = 12;
+const MAX_SPEC_LOGS: usize = 12;
 
 /// The most logs of system containers for one failure.
-const SYSTEM_LOGS: usize = 6;
+const MAX_SYSTEM_LOGS: usize = 6;
 
 /// The most logs of kubelets for one failure.
-const NODE_LOGS: usize = 3;
+const MAX_KUBELET_LOGS: usize = 3;
 
 /// The most bytes of each log.
-const LOG_BYTES: usize = 128 << 10;
+const MAX_LOG_BYTES: usize = 128 << 10;
 
 /// How long one log may take.
-const LOG_TIME: Duration = Duration::from_secs(10);
+const LOG_READ_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How often the logs of a spec that goes on are read, because it may delete its pods before it fails.
-const READ_AHEAD_INTERVAL: Duration = Duration::from_secs(30);
+const PREFETCH_INTERVAL: Duration = Duration::from_secs(30);
 
-const WHOLE: LogOptions =
-    LogOptions { previous: false, since: None, lines: 1_000, bytes: LOG_BYTES };
+const DEFAULT_LOG_OPTIONS: LogOptions =
+    LogOptions { previous: false, since: None, lines: 1_000, bytes: MAX_LOG_BYTES };
 
 /// Logs that were read before a failure.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Logs(Arc<Mutex<BTreeMap<LogSource, String>>>);
+pub(super) struct PrefetchedLogs(Arc<Mutex<BTreeMap<LogSource, String>>>);
 
 /// Keeps the ends of the logs of a spec that takes long.
-pub(super) async fn read_ahead(context: Arc<Context>, mut running: Receiver<Running>) {
+pub(super) async fn prefetch_logs(
+    context: Arc<ObserverContext>,
+    mut running: Receiver<RunningSpec>,
+) {
     loop {
-        match timeout(READ_AHEAD_INTERVAL, running.changed()).await {
+        match timeout(PREFETCH_INTERVAL, running.changed()).await {
             Ok(Ok(())) => continue,
             Ok(Err(_)) => return,
             Err(_) => {}
         }
-        let Running { since, logs, .. } = running.borrow().clone();
+        let RunningSpec { since, logs, .. } = running.borrow().clone();
         let sources = context.snapshot(since, now()).logs();
-        for source in sources.into_iter().take(OWN_LOGS) {
-            if let Ok(text) = read(&context, &source, WHOLE).await {
+        for source in sources.into_iter().take(MAX_SPEC_LOGS) {
+            if let Ok(text) = read_pod_log(&context, &source, DEFAULT_LOG_OPTIONS).await {
                 let mut logs = logs.0.lock().unwrap_or_else(PoisonError::into_inner);
-                if logs.len() < OWN_LOGS || logs.contains_key(&source) {
+                if logs.len() < MAX_SPEC_LOGS || logs.contains_key(&source) {
                     logs.insert(source, text);
                 }
             }
@@ -75,47 +83,54 @@ pub(super) async fn read_ahead(context: Arc<Context>, mut running: Receiver<Runn
     }
 }
 
-/// Completes and sends the evidence of a failure. `shared_room` says that a probe had pods while the spec ran.
-pub(super) async fn collect(
-    context: &Context,
-    folder: &str,
+/// Completes and sends the evidence of a failure. `overlapped_probe_pods` says that a probe had pods while the spec ran.
+pub(super) async fn collect_failure_evidence(
+    context: &ObserverContext,
+    directory: &str,
     mut spec: Spec,
     snapshot: Snapshot,
-    ended: Running,
-    shared_room: bool,
+    finished_spec: RunningSpec,
+    overlapped_probe_pods: bool,
 ) {
-    let Record { mut evidence, mut needs } = context.cluster();
+    let EvidenceFile { mut evidence, needs: mut requirements } = context.cluster_record();
     evidence.incidents.retain(|incident| incident.is_during(spec.from, spec.to));
     if snapshot.namespaces.is_empty()
         && evidence.incidents.is_empty()
         && evidence.probes.is_empty()
-        && needs.checkups.is_empty()
-        && needs.suspicions.is_none()
+        && requirements.checkups.is_empty()
+        && requirements.suspicions.is_none()
     {
         return;
     }
     (spec.pods, spec.services, spec.obstacles) =
         (snapshot.pods(), snapshot.services(), obstacles(&snapshot));
     for obstacle in &mut spec.obstacles {
-        obstacle.detail = context.masked(&obstacle.detail);
+        obstacle.detail = context.redact_secrets(&obstacle.detail);
     }
     spec.namespaces.clone_from(&snapshot.namespaces);
-    spec.gaps.extend(context.watcher.gap());
+    spec.gaps.extend(context.watcher.watch_error());
     spec.gaps.extend(snapshot.is_cut.then(|| "it had more objects than are kept".to_owned()));
-    needs.unmet = unmet_in_pods(&snapshot);
-    needs.unmet.extend(shared_room.then(|| Unmet::new(OWN_PODS, "")));
-    needs.unmet.extend(ended.admission.get().into_iter().flatten().cloned());
-    if context.watcher.count_collected(&context.run) > MAX_FAILURES {
-        spec.gaps.push(format!("only the first {MAX_FAILURES} failures on a cluster get files"));
+    requirements.unmet = unmet_requirements_in_pods(&snapshot);
+    requirements.unmet.extend(overlapped_probe_pods.then(|| UnmetNeed::new(OWN_PODS_NEED_ID, "")));
+    requirements
+        .unmet
+        .extend(finished_spec.admission_problems.get().into_iter().flatten().cloned());
+    if context.watcher.count_collected(&context.run) > MAX_FAILURES_WITH_FILES {
+        spec.gaps.push(format!(
+            "only the first {MAX_FAILURES_WITH_FILES} failures on a cluster get files"
+        ));
     } else {
         let (logs, objects) = tokio::join!(
-            logs(context, &mut spec, &snapshot, &evidence, ended.logs),
-            timeout(LOG_TIME, objects(context, &snapshot.namespaces, &mut needs.unmet)),
+            collect_logs(context, &mut spec, &snapshot, &evidence, finished_spec.logs),
+            timeout(
+                LOG_READ_TIMEOUT,
+                collect_objects(context, &snapshot.namespaces, &mut requirements.unmet)
+            ),
         );
-        needs.unmet.extend(logs.iter().filter_map(|(file, text)| {
+        requirements.unmet.extend(logs.iter().filter_map(|(file, text)| {
             let pod =
                 spec.pods.iter().find(|pod| file.starts_with(&format!("logs/{}.", pod.name)))?;
-            unmet_in_output(pod, &context.masked(text))
+            unmet_requirement_in_output(pod, &context.redact_secrets(text))
         }));
         let objects = objects.ok().filter(|_| !snapshot.namespaces.is_empty());
         let objects = objects.map(|list| ("objects.json", list));
@@ -126,7 +141,7 @@ pub(super) async fn collect(
         let files =
             lists.chain([("events.txt".to_owned(), mask_text(&snapshot.events()))]).chain(logs);
         for (file, text) in files.filter(|(_, text)| !text.is_empty()) {
-            if !context.send(folder, &file, &text).await {
+            if !context.upload_file(directory, &file, &text).await {
                 spec.gaps.push(format!("{file} and the files after it could not be sent"));
                 break;
             }
@@ -136,100 +151,120 @@ pub(super) async fn collect(
     evidence.spec = Some(spec);
     // One proof of each need is enough.
     let mut kinds = BTreeSet::new();
-    needs.unmet.retain(|unmet| kinds.insert(unmet.kind.clone()));
-    needs.unmet.iter_mut().for_each(|unmet| unmet.proof = context.masked(&unmet.proof));
-    let json = serde_json::to_string_pretty(&Record { evidence, needs }).unwrap_or_default();
-    context.send(folder, FILE, &json).await;
+    requirements.unmet.retain(|unmet| kinds.insert(unmet.kind.clone()));
+    requirements
+        .unmet
+        .iter_mut()
+        .for_each(|unmet| unmet.proof = context.redact_secrets(&unmet.proof));
+    let json = serde_json::to_string_pretty(&EvidenceFile { evidence, needs: requirements })
+        .unwrap_or_default();
+    context.upload_file(directory, EVIDENCE_FILE, &json).await;
 }
 
 /// Reads the objects in a spec's namespaces, and adds what they show to `unmet`. Returns a list of those that no other
 /// file has.
-async fn objects(context: &Context, namespaces: &[String], unmet: &mut Vec<Unmet>) -> Value {
+async fn collect_objects(
+    context: &ObserverContext,
+    namespaces: &[String],
+    unmet: &mut Vec<UnmetNeed>,
+) -> Value {
     let cluster = &context.watcher.cluster;
     let reads = Vec::from_iter(
-        namespaces.iter().take(MAX_NAMESPACES).map(|name| objects_in(cluster, name)),
+        namespaces.iter().take(MAX_NAMESPACES).map(|name| read_namespace_objects(cluster, name)),
     );
-    let (objects, settled) = tokio::join!(join_all(reads), seconds_ago(cluster, SETTLED_SECONDS));
+    let (objects, reconcile_cutoff) =
+        tokio::join!(join_all(reads), timestamp_seconds_ago(cluster, MAX_RECONCILE_SECONDS));
     let mut objects = objects.concat();
-    unmet.extend(objects.iter().filter_map(|object| unmet_in(object, &settled, &context.owner)));
-    name_mutators(cluster, unmet).await;
+    unmet.extend(objects.iter().filter_map(|object| {
+        unmet_requirement_in_object(object, &reconcile_cutoff, &context.process_mark)
+    }));
+    attribute_mutations(cluster, unmet).await;
     objects.retain(|object| object["kind"] != "Pod" && object["kind"] != "Service");
     json!({"apiVersion": "v1", "kind": "List", "items": objects})
 }
 
 /// The logs of a spec's pods, of system pods that were in trouble, and of kubelets, by the names of their files.
-async fn logs(
-    context: &Context,
+async fn collect_logs(
+    context: &ObserverContext,
     spec: &mut Spec,
     snapshot: &Snapshot,
-    seen: &Evidence,
-    ahead: Logs,
+    evidence: &Evidence,
+    prefetched: PrefetchedLogs,
 ) -> Vec<(String, String)> {
-    let took = Duration::from_nanos(spec.to.0.abs_diff(spec.from.0));
-    let meanwhile = LogOptions { since: Some(took + Duration::from_secs(60)), ..WHOLE };
-    let mut own = snapshot.logs();
-    if own.len() > OWN_LOGS {
-        spec.gaps.push(format!("only {OWN_LOGS} of its {} logs are kept", own.len()));
+    let duration = Duration::from_nanos(spec.to.0.abs_diff(spec.from.0));
+    let during_spec =
+        LogOptions { since: Some(duration + Duration::from_secs(60)), ..DEFAULT_LOG_OPTIONS };
+    let mut spec_sources = snapshot.logs();
+    if spec_sources.len() > MAX_SPEC_LOGS {
+        spec.gaps.push(format!("only {MAX_SPEC_LOGS} of its {} logs are kept", spec_sources.len()));
     }
-    own.truncate(OWN_LOGS);
-    let system = system_logs(context, seen).into_iter().map(|log| (log, meanwhile));
-    let sources = own.into_iter().map(|log| (log, WHOLE)).chain(system);
-    let of_pods = join_all(
-        sources.map(async |(source, options)| (read(context, &source, options).await, source)),
-    );
-    let held = spec.obstacles.iter().map(|obstacle| &obstacle.node).filter(|node| !node.is_empty());
+    spec_sources.truncate(MAX_SPEC_LOGS);
+    let system = system_logs(context, evidence).into_iter().map(|log| (log, during_spec));
+    let sources = spec_sources.into_iter().map(|log| (log, DEFAULT_LOG_OPTIONS)).chain(system);
+    let pod_logs =
+        join_all(sources.map(async |(source, options)| {
+            (read_pod_log(context, &source, options).await, source)
+        }));
+    let blocked_nodes =
+        spec.obstacles.iter().map(|obstacle| &obstacle.node).filter(|node| !node.is_empty());
     let mut nodes = Vec::new();
-    for node in held.chain(snapshot.nodes.keys()) {
-        nodes.extend((nodes.len() < NODE_LOGS && !nodes.contains(node)).then(|| node.clone()));
+    for node in blocked_nodes.chain(snapshot.nodes.keys()) {
+        nodes.extend(
+            (nodes.len() < MAX_KUBELET_LOGS && !nodes.contains(node)).then(|| node.clone()),
+        );
     }
     let cluster = &context.watcher.cluster;
-    let of_nodes = nodes
-        .iter()
-        .map(|node| limited(context, "kubelets", node_log(cluster, node, "kubelet", meanwhile)));
-    let (of_pods, of_nodes) = tokio::join!(of_pods, join_all(of_nodes));
+    let kubelet_logs = nodes.iter().map(|node| {
+        read_with_timeout(context, "kubelets", node_log(cluster, node, "kubelet", during_spec))
+    });
+    let (pod_logs, kubelet_logs) = tokio::join!(pod_logs, join_all(kubelet_logs));
 
-    let mut ahead = std::mem::take(&mut *ahead.0.lock().unwrap_or_else(PoisonError::into_inner));
+    let mut prefetched =
+        std::mem::take(&mut *prefetched.0.lock().unwrap_or_else(PoisonError::into_inner));
     let mut files = Vec::new();
-    for (read, source) in of_pods {
-        let within = if source.namespace == SYSTEM { "kube-system/" } else { "" };
+    for (result, source) in pod_logs {
+        let subdirectory = if source.namespace == SYSTEM_NAMESPACE { "kube-system/" } else { "" };
         let previous = if source.previous { ".previous" } else { "" };
-        let file = format!("logs/{within}{}.{}{previous}.log", source.pod, source.container);
-        let earlier = ahead.remove(&source).map(|text| match text.as_str() {
+        let file = format!("logs/{subdirectory}{}.{}{previous}.log", source.pod, source.container);
+        let earlier = prefetched.remove(&source).map(|text| match text.as_str() {
             "" => "[this log was empty when it was last read, before the spec failed]\n".to_owned(),
             _ => text + "[this log was read before the spec failed, and may lack its end]\n",
         });
-        match read.or_else(|why| earlier.ok_or(why)) {
+        match result.or_else(|error| earlier.ok_or(error)) {
             Ok(text) => files.push((file, text)),
-            Err(why) => spec.gaps.push(format!("no {file}: {why}")),
+            Err(error) => spec.gaps.push(format!("no {file}: {error}")),
         }
     }
-    for (node, read) in nodes.iter().zip(of_nodes) {
-        match read {
+    for (node, result) in nodes.iter().zip(kubelet_logs) {
+        match result {
             Ok(text) => files.extend(text.map(|text| (format!("logs/kubelet/{node}.log"), text))),
-            Err(why) => spec.gaps.push(format!("no log of the kubelet on {node}: {why}")),
+            Err(error) => spec.gaps.push(format!("no log of the kubelet on {node}: {error}")),
         }
     }
     files
 }
 
 /// The logs of the system pods that have restarted or were not ready, the latest first.
-fn system_logs(context: &Context, seen: &Evidence) -> Vec<LogSource> {
+fn system_logs(context: &ObserverContext, evidence: &Evidence) -> Vec<LogSource> {
     let (store, mut pods) = (context.watcher.store(), BTreeSet::new());
-    let incidents =
-        seen.incidents.iter().rev().filter(|incident| incident.kind != IncidentKind::NodeNotReady);
+    let incidents = evidence
+        .incidents
+        .iter()
+        .rev()
+        .filter(|incident| incident.kind != IncidentKind::NodeNotReady);
     let mut sources = Vec::new();
     for pod in incidents.map(|incident| &incident.pod).filter(|pod| pods.insert(*pod)) {
         for (container, has_restarted) in store.system_containers(pod) {
             let kinds = [false].into_iter().chain(has_restarted.then_some(true));
             sources.extend(kinds.map(|previous| LogSource {
-                namespace: SYSTEM.to_owned(),
+                namespace: SYSTEM_NAMESPACE.to_owned(),
                 pod: pod.clone(),
                 container: container.to_owned(),
                 previous,
             }));
         }
     }
-    sources.truncate(SYSTEM_LOGS);
+    sources.truncate(MAX_SYSTEM_LOGS);
     sources
 }
 
@@ -238,42 +273,48 @@ fn system_logs(context: &Context, seen: &Evidence) -> Vec<LogSource> {
 enum LogError {
     #[error("the user may not read the logs of {0}")]
     Forbidden(&'static str),
-    #[error("no answer within {} s", LOG_TIME.as_secs())]
+    #[error("no answer within {} s", LOG_READ_TIMEOUT.as_secs())]
     Timeout,
     #[error("it had been deleted")]
-    Gone,
+    Deleted,
     #[error("{0}")]
     Api(String),
     #[error(transparent)]
     Cluster(ClusterError),
 }
 
-async fn read(
-    context: &Context,
+async fn read_pod_log(
+    context: &ObserverContext,
     source: &LogSource,
     options: LogOptions,
 ) -> Result<String, LogError> {
     let LogSource { namespace, pod, container, previous } = source;
     let options = LogOptions { previous: *previous, ..options };
-    limited(context, "pods", pod_log(&context.watcher.cluster, namespace, pod, container, options))
-        .await
+    read_with_timeout(
+        context,
+        "pods",
+        pod_log(&context.watcher.cluster, namespace, pod, container, options),
+    )
+    .await
 }
 
-/// Limits the time for a log of `whom`, and says in short why there is none.
-async fn limited<T>(
-    context: &Context,
-    whom: &'static str,
+/// Limits the time for a log of `source_kind`, and says in short why there is none.
+async fn read_with_timeout<T>(
+    context: &ObserverContext,
+    source_kind: &'static str,
     log: impl Future<Output = Result<T, ClusterError>>,
 ) -> Result<T, LogError> {
-    match timeout(LOG_TIME, log).await {
+    match timeout(LOG_READ_TIMEOUT, log).await {
         Ok(Ok(log)) => Ok(log),
         Ok(Err(ClusterError::Forbidden { cluster, .. })) => {
-            let why = LogError::Forbidden(whom);
-            context.warn_of_gap(&cluster, &why.to_string()).await;
-            Err(why)
+            let error = LogError::Forbidden(source_kind);
+            context.warn_unreadable(&cluster, &error.to_string()).await;
+            Err(error)
         }
-        Ok(Err(ClusterError::Api { status: 404, .. })) => Err(LogError::Gone),
-        Ok(Err(ClusterError::Api { message, .. })) => Err(LogError::Api(context.masked(&message))),
+        Ok(Err(ClusterError::Api { status: 404, .. })) => Err(LogError::Deleted),
+        Ok(Err(ClusterError::Api { message, .. })) => {
+            Err(LogError::Api(context.redact_secrets(&message)))
+        }
         Ok(Err(other)) => Err(LogError::Cluster(other)),
         Err(_) => Err(LogError::Timeout),
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use multibeam_evidence::SECOND;
-use multibeam_evidence::record::Record;
+use multibeam_evidence::record::EvidenceFile;
 use multibeam_evidence::store::{Resource, Store};
 use multibeam_evidence::titles::Title;
 use multibeam_kubernetes::watch::{Change, Kind, watch};
@@ -16,7 +16,7 @@ use tokio::sync::watch::Sender;
 use tokio::task::JoinSet;
 
 /// What is watched.
-const KINDS: [(Resource, Kind); 6] = [
+const WATCHED_KINDS: [(Resource, Kind); 6] = [
     (Resource::Namespaces, Kind { group: "/api/v1", plural: "namespaces" }),
     (Resource::Nodes, Kind { group: "/api/v1", plural: "nodes" }),
     (Resource::Pods, Kind { group: "/api/v1", plural: "pods" }),
@@ -39,27 +39,27 @@ const MIN_WAITING_SPECS: usize = 3;
 pub(in crate::agent) struct Watchers(Arc<Mutex<BTreeMap<[String; 2], Weak<Watcher>>>>);
 
 /// For each kind whose watch has begun or failed, by its name: why it has failed.
-type Outcomes = BTreeMap<&'static str, Option<String>>;
+type WatchOutcomes = BTreeMap<&'static str, Option<String>>;
 
 /// Watches a cluster until it is dropped.
 #[derive(Debug)]
 pub(super) struct Watcher {
     pub(super) cluster: Cluster,
     store: Arc<Mutex<Store>>,
-    outcomes: Sender<Outcomes>,
-    tally: Mutex<Tally>,
+    outcomes: Sender<WatchOutcomes>,
+    tally: Mutex<ClusterTally>,
     _tasks: JoinSet<()>,
 }
 
 /// What the processes on a cluster have met.
 #[derive(Debug, Default)]
-struct Tally {
+struct ClusterTally {
     last_failure: Option<Timestamp>,
     /// What the spec of each process waits for, by its mark.
     waits: BTreeMap<String, Title>,
-    warned: BTreeSet<(RunId, Title)>,
-    collected: BTreeMap<RunId, usize>,
-    sent: BTreeMap<(RunId, TargetId), Record>,
+    warned_faults: BTreeSet<(RunId, Title)>,
+    collected_failures: BTreeMap<RunId, usize>,
+    uploaded_records: BTreeMap<(RunId, TargetId), EvidenceFile>,
 }
 
 // === impl Watchers ===
@@ -67,12 +67,13 @@ struct Tally {
 impl Watchers {
     /// The watcher of a cluster. It is started if there is none.
     pub(super) fn get_or_start(&self, cluster: &Cluster) -> Arc<Watcher> {
-        let mut all = lock(&self.0);
-        let known = all.entry([cluster.name(), cluster.server()].map(str::to_owned)).or_default();
-        known.upgrade().unwrap_or_else(|| {
-            let new = Arc::new(Watcher::start(cluster));
-            *known = Arc::downgrade(&new);
-            new
+        let mut watchers = lock(&self.0);
+        let slot =
+            watchers.entry([cluster.name(), cluster.server()].map(str::to_owned)).or_default();
+        slot.upgrade().unwrap_or_else(|| {
+            let watcher = Arc::new(Watcher::start(cluster));
+            *slot = Arc::downgrade(&watcher);
+            watcher
         })
     }
 }
@@ -84,8 +85,8 @@ impl Watcher {
         let store = Arc::default();
         let outcomes = Sender::default();
         let mut tasks = JoinSet::new();
-        for (resource, kind) in KINDS {
-            tasks.spawn(follow(
+        for (resource, kind) in WATCHED_KINDS {
+            tasks.spawn(watch_into_store(
                 cluster.clone(),
                 resource,
                 kind,
@@ -101,21 +102,21 @@ impl Watcher {
     }
 
     /// What cannot be watched, and why; `None` if everything can, or if that is not known yet.
-    pub(super) fn gap(&self) -> Option<String> {
+    pub(super) fn watch_error(&self) -> Option<String> {
         let outcomes = self.outcomes.borrow();
         let failed: Vec<_> =
-            outcomes.iter().filter_map(|(kind, why)| Some((*kind, why.as_ref()?))).collect();
-        let (_, why) = failed.first().filter(|_| outcomes.len() == KINDS.len())?;
+            outcomes.iter().filter_map(|(kind, reason)| Some((*kind, reason.as_ref()?))).collect();
+        let (_, reason) = failed.first().filter(|_| outcomes.len() == WATCHED_KINDS.len())?;
         let kinds: Vec<_> = failed.iter().map(|(kind, _)| kind).collect();
-        Some(format!("cannot watch {}: {why}", multibeam_text::list(&kinds)))
+        Some(format!("cannot watch {}: {reason}", multibeam_text::list(&kinds)))
     }
 
     /// Waits until there is such a gap.
-    pub(super) async fn first_gap(&self) -> String {
+    pub(super) async fn wait_for_watch_error(&self) -> String {
         let mut changes = self.outcomes.subscribe();
         loop {
-            if let Some(gap) = self.gap() {
-                return gap;
+            if let Some(error) = self.watch_error() {
+                return error;
             }
             // This cannot fail, because `self` holds the sender.
             let _ = changes.changed().await;
@@ -123,7 +124,7 @@ impl Watcher {
     }
 
     /// Records a failure, and returns whether failures pile up.
-    pub(super) fn count_failure(&self, now: Timestamp) -> bool {
+    pub(super) fn record_failure_and_check_burst(&self, now: Timestamp) -> bool {
         lock(&self.tally)
             .last_failure
             .replace(now)
@@ -133,68 +134,78 @@ impl Watcher {
     /// Counts the failures of a run whose files are collected.
     pub(super) fn count_collected(&self, run: &RunId) -> usize {
         let mut tally = lock(&self.tally);
-        let count = tally.collected.entry(run.clone()).or_default();
+        let count = tally.collected_failures.entry(run.clone()).or_default();
         *count += 1;
         *count
     }
 
     /// Records what the spec of a process waits for. If several specs wait for that, it returns
     /// their number, once in a run.
-    pub(super) fn share_wait(
+    pub(super) fn record_wait(
         &self,
         run: &RunId,
-        owner: &str,
-        wait: Option<Title>,
+        process_mark: &str,
+        fault: Option<Title>,
     ) -> Option<usize> {
         let mut tally = lock(&self.tally);
-        tally.waits.remove(owner);
-        let wait = wait?;
-        tally.waits.insert(owner.to_owned(), wait);
-        let specs = tally.waits.values().filter(|other| **other == wait).count();
-        (specs >= MIN_WAITING_SPECS && tally.warned.insert((run.clone(), wait))).then_some(specs)
+        tally.waits.remove(process_mark);
+        let fault = fault?;
+        tally.waits.insert(process_mark.to_owned(), fault);
+        let specs = tally.waits.values().filter(|other| **other == fault).count();
+        (specs >= MIN_WAITING_SPECS && tally.warned_faults.insert((run.clone(), fault)))
+            .then_some(specs)
     }
 
-    /// Records `seen` as sent to a target's results. Returns whether it differs from the last one.
-    pub(super) fn mark_sent(&self, target: (RunId, TargetId), seen: &Record) -> bool {
-        lock(&self.tally).sent.insert(target, seen.clone()).as_ref() != Some(seen)
+    /// Records `record` as sent to a target's results. Returns whether it differs from the last one.
+    pub(super) fn mark_sent(&self, target: (RunId, TargetId), record: &EvidenceFile) -> bool {
+        lock(&self.tally).uploaded_records.insert(target, record.clone()).as_ref() != Some(record)
     }
 }
 
-async fn follow(
+async fn watch_into_store(
     cluster: Cluster,
     resource: Resource,
     kind: Kind,
     store: Arc<Mutex<Store>>,
-    outcomes: Sender<Outcomes>,
+    outcomes: Sender<WatchOutcomes>,
 ) {
-    let conclude = |why| outcomes.send_modify(|all| drop(all.insert(kind.plural, why)));
-    let take = |change| {
+    let set_outcome =
+        |error| outcomes.send_modify(|by_kind| drop(by_kind.insert(kind.plural, error)));
+    let apply_change = |change| {
         let mut store = lock(&store);
         let now = Timestamp(wall_ns());
         match change {
             Change::Put(object) if resource == Resource::Namespaces => {
-                store.put_namespace(&object, mark(&object).as_ref().map(SuiteMark::as_str), now);
+                store.put_namespace(
+                    &object,
+                    creator_mark(&object).as_ref().map(SuiteMark::as_str),
+                    now,
+                );
             }
             Change::Put(object) => store.put(resource, object, now),
             Change::Deleted(object) => store.delete(resource, &object, now),
-            Change::Listing => store.listing(resource),
+            Change::Listing => store.start_relist(resource),
             Change::Listed => {
-                store.listed(resource, now);
-                conclude(None);
+                store.finish_relist(resource, now);
+                set_outcome(None);
             }
         }
     };
-    conclude(Some(match watch(&cluster, kind, || lock(&store).wanted(resource), take).await {
-        ClusterError::Forbidden { .. } => {
-            "the user may not list and watch them in all namespaces".to_owned()
-        }
-        ClusterError::NotKubernetes { .. } => "the API server offers no watch".to_owned(),
-        other => other.to_string(),
-    }));
+    set_outcome(Some(
+        match watch(&cluster, kind, || lock(&store).watched_namespaces(resource), apply_change)
+            .await
+        {
+            ClusterError::Forbidden { .. } => {
+                "the user may not list and watch them in all namespaces".to_owned()
+            }
+            ClusterError::NotKubernetes { .. } => "the API server offers no watch".to_owned(),
+            other => other.to_string(),
+        },
+    ));
 }
 
 /// The mark of the suite process that has made a namespace.
-fn mark(namespace: &Value) -> Option<SuiteMark> {
+fn creator_mark(namespace: &Value) -> Option<SuiteMark> {
     let managers = namespace["metadata"]["managedFields"].as_array()?.iter();
     managers.filter_map(|entry| entry["manager"].as_str()).find_map(SuiteMark::of_manager)
 }

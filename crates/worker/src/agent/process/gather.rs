@@ -5,35 +5,35 @@ use std::sync::Arc;
 use multibeam_ginkgo::protocol::Answer;
 use tokio::sync::oneshot;
 
-use super::extra::marker_groups;
-use super::{Done, Shell};
-use crate::agent::end_reports::Question;
+use super::extra_groups::marker_groups;
+use super::{ProcessSupervisor, TaskOutcome};
+use crate::agent::end_reports::EndReportRequest;
 use crate::driver::Ticket;
 
-impl Shell {
+impl ProcessSupervisor {
     pub(super) fn gather_reports(&mut self, ticket: Ticket) {
         let Some(reply) = self.replies.remove(&ticket) else { return };
         let catalog = &self.context.target.catalog;
         // Kubernetes' suite needs only its marker, and a cluster that waits could take no serial specs from another.
-        let waits = !self.interrupted && !catalog.is_kubernetes();
-        let question = Question {
+        let waits_for_other_clusters = !self.interrupted && !catalog.is_kubernetes();
+        let request = EndReportRequest {
             run: self.context.run.clone(),
             process: self.context.process,
-            waits,
+            waits_for_other_clusters,
             has_marker: !marker_groups(catalog).is_empty(),
         };
-        let (patience, interrupted) = oneshot::channel();
-        self.patience = Some(patience);
+        let (cancel_wait, interrupted) = oneshot::channel();
+        self.cancel_report_wait = Some(cancel_wait);
         let reports = Arc::clone(&self.context.reports);
-        self.waits.spawn(async move {
+        self.cancellable_tasks.spawn(async move {
             let answer = tokio::select! {
-                answer = reports.answer(question) => answer,
+                answer = reports.merged_report_for(request) => answer,
                 // The process asks again.
-                _ = interrupted, if waits => Answer::TooEarly,
+                _ = interrupted, if waits_for_other_clusters => Answer::TooEarly,
             };
             // If the process has ended meanwhile, nobody listens.
             let _ = reply.send(answer);
-            Done::Answered
+            TaskOutcome::Completed
         });
     }
 }

@@ -10,17 +10,17 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use multibeam_ginkgo::protocol::Request;
-use multibeam_model::link::{ProcessOrder, StopHow};
+use multibeam_model::link::{ProcessOrder, StopMode};
 use multibeam_rt::clock::Stopwatch;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, sleep_until};
 
-use super::Shell;
-use crate::driver::{Driver, Input, Ticket, is_own_failure};
+use super::ProcessSupervisor;
+use crate::driver::{Driver, Input, Ticket, is_non_interrupt_failure};
 use crate::guard::wire::Signal;
-use crate::suite::server::Incoming;
+use crate::suite::server::IncomingRequest;
 
 /// How often the time of the running spec is looked at.
-const TICK: Duration = Duration::from_millis(500);
+const HANG_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// How long before the interrupt of a hung spec a progress report is requested.
 const PROGRESS_REPORT_TIME: Duration = Duration::from_secs(2);
@@ -33,20 +33,20 @@ const LAST_REPORT_TIME: Duration = Duration::from_secs(5);
 
 /// The time of the spec that a process runs.
 #[derive(Debug)]
-pub(super) struct HungWatch {
+pub(super) struct HangDetector {
     running_for: Stopwatch,
     /// The request with which the process waits between two specs.
-    waits_with: Option<Ticket>,
-    stage: Stage,
+    blocked_on: Option<Ticket>,
+    stage: HangStage,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
+enum HangStage {
     Normal,
     /// The coordinator says that a spec hangs.
     Suspected,
     /// The spec was asked for its progress after it had run for this long.
-    Asked(Duration),
+    ProgressRequested(Duration),
     Interrupted(Instant),
     /// The spec has ended within its grace period.
     Ended,
@@ -55,107 +55,114 @@ enum Stage {
 }
 
 /// When to look at the running spec. All processes tick at the same moments, so the worker wakes up only once for them.
-pub(super) fn ticks() -> Interval {
+pub(super) fn hang_check_timer() -> Interval {
     static FIRST: LazyLock<Instant> = LazyLock::new(Instant::now);
-    let mut ticks = interval_at(*FIRST, TICK);
+    let mut ticks = interval_at(*FIRST, HANG_CHECK_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
     ticks
 }
 
-impl HungWatch {
+impl HangDetector {
     pub(super) fn new() -> Self {
-        Self { running_for: Stopwatch::start(), waits_with: None, stage: Stage::Normal }
+        Self { running_for: Stopwatch::start(), blocked_on: None, stage: HangStage::Normal }
     }
 
-    pub(super) fn suspect(&mut self) {
-        if self.stage == Stage::Normal {
-            self.stage = Stage::Suspected;
+    pub(super) fn suspect_hang(&mut self) {
+        if self.stage == HangStage::Normal {
+            self.stage = HangStage::Suspected;
         }
     }
 
     /// Notes a request of the process.
-    pub(super) async fn asked(&mut self, ticket: Ticket, request: &Request) {
+    pub(super) async fn on_request(&mut self, ticket: Ticket, request: &Request) {
         use Request::{Counter, DidRun, HaveNonprimaryProcsFinished};
 
         if matches!(request, Counter | DidRun(_) | HaveNonprimaryProcsFinished) {
-            self.waits_with = Some(ticket);
+            self.blocked_on = Some(ticket);
             match self.stage {
-                Stage::Asked(_) => self.stage = Stage::Suspected,
-                Stage::Interrupted(at) => {
+                HangStage::ProgressRequested(_) => self.stage = HangStage::Suspected,
+                HangStage::Interrupted(at) => {
                     sleep_until(at + SIGNAL_TIME).await;
-                    self.stage = Stage::Ended;
+                    self.stage = HangStage::Ended;
                 }
-                Stage::Normal | Stage::Suspected | Stage::Ended | Stage::Forced => {}
+                HangStage::Normal | HangStage::Suspected | HangStage::Ended | HangStage::Forced => {
+                }
             }
         }
     }
 
     /// The request with which the process waits for its next spec, if it does.
     pub(super) fn request_between_specs(&self) -> Option<Ticket> {
-        self.waits_with
+        self.blocked_on
     }
 
     /// How long the spec has run; `None` between two specs.
     pub(super) fn running_for(&mut self) -> Option<Duration> {
-        self.waits_with.is_none().then(|| self.running_for.read())
+        self.blocked_on.is_none().then(|| self.running_for.read())
     }
 
     /// Notes that a request was answered.
-    pub(super) fn answered(&mut self, ticket: Ticket) {
-        if self.waits_with.take_if(|waiting| *waiting == ticket).is_some() {
+    pub(super) fn on_answer(&mut self, ticket: Ticket) {
+        if self.blocked_on.take_if(|waiting| *waiting == ticket).is_some() {
             self.running_for = Stopwatch::start();
         }
     }
 
     /// The signal that is due for the running spec. `limit` is only called when the coordinator has ordered a stop.
-    fn due(&mut self, limit: impl FnOnce() -> Option<Duration>) -> Option<Signal> {
-        let time = self.running_for.read();
+    fn due_signal(&mut self, limit: impl FnOnce() -> Option<Duration>) -> Option<Signal> {
+        let elapsed = self.running_for.read();
         match self.stage {
-            Stage::Suspected if self.waits_with.is_none() && time >= limit()? => {
-                self.stage = Stage::Asked(time);
+            HangStage::Suspected if self.blocked_on.is_none() && elapsed >= limit()? => {
+                self.stage = HangStage::ProgressRequested(elapsed);
                 Some(Signal::Progress)
             }
-            Stage::Asked(since) if time >= since + PROGRESS_REPORT_TIME => {
-                self.stage = Stage::Interrupted(Instant::now());
+            HangStage::ProgressRequested(since) if elapsed >= since + PROGRESS_REPORT_TIME => {
+                self.stage = HangStage::Interrupted(Instant::now());
                 Some(Signal::Interrupt)
             }
-            Stage::Forced => Some(Signal::Interrupt),
+            HangStage::Forced => Some(Signal::Interrupt),
             _ => None,
         }
     }
 }
 
-impl Shell {
+impl ProcessSupervisor {
     /// Sends the signal that is due. When that is the first interrupt, the driver has to know.
     pub(super) async fn stop_if_hung(&mut self, driver: &Driver) -> Option<Input> {
         let target = &self.context.target;
-        let signal = self.hung.due(|| target.limit_of(driver.running_spec()?))?;
-        if signal == Signal::Progress || self.hung.stage == Stage::Forced {
-            self.control.signal(signal).await;
+        let signal =
+            self.hang_detector.due_signal(|| target.timeout_for(driver.running_spec()?))?;
+        if signal == Signal::Progress || self.hang_detector.stage == HangStage::Forced {
+            self.guard_control.signal(signal).await;
             return None;
         }
         self.interrupt();
         self.kill_after(self.context.target.limits.grace);
-        Some(Input::Order(ProcessOrder::Stop(StopHow::Hung)))
+        Some(Input::Order(ProcessOrder::Stop(StopMode::Hung)))
     }
 
     /// Kills a process whose grace period is over, unless its hung spec still has to be reported.
-    pub(super) async fn end_grace(&mut self) {
-        if let Stage::Interrupted(_) = self.hung.stage {
-            self.hung.stage = Stage::Forced;
+    pub(super) async fn on_grace_period_end(&mut self) {
+        if let HangStage::Interrupted(_) = self.hang_detector.stage {
+            self.hang_detector.stage = HangStage::Forced;
             self.kill_after(LAST_REPORT_TIME);
         } else {
-            self.control.kill().await;
+            self.guard_control.kill().await;
         }
     }
 
     /// Kills a process that was forced to report its spec. Returns the request, unless the spec has only hung.
-    pub(super) async fn take_forced_report(&mut self, incoming: Incoming) -> Option<Incoming> {
-        if let (Stage::Forced, Request::DidRun(report)) = (self.hung.stage, &incoming.request) {
-            self.control.kill().await;
-            if !is_own_failure(&report.header) {
+    pub(super) async fn take_forced_report(
+        &mut self,
+        incoming: IncomingRequest,
+    ) -> Option<IncomingRequest> {
+        if let (HangStage::Forced, Request::DidRun(report)) =
+            (self.hang_detector.stage, &incoming.request)
+        {
+            self.guard_control.kill().await;
+            if !is_non_interrupt_failure(&report.header) {
                 // Without an answer, the process cannot go on before it dies.
-                let ticket = self.ticket();
+                let ticket = self.next_ticket();
                 self.replies.insert(ticket, incoming.reply);
                 return None;
             }
@@ -169,25 +176,30 @@ mod tests {
     use super::*;
 
     /// The signals for a spec with a limit of 5 s within so many seconds, each with its second.
-    async fn signals(watch: &mut HungWatch, seconds: u32) -> Vec<(u32, Signal)> {
+    async fn signals(detector: &mut HangDetector, seconds: u32) -> Vec<(u32, Signal)> {
         let mut sent = Vec::new();
         for second in 1..=seconds {
             tokio::time::advance(Duration::from_secs(1)).await;
-            sent.extend(watch.due(|| Some(Duration::from_secs(5))).map(|signal| (second, signal)));
+            sent.extend(
+                detector.due_signal(|| Some(Duration::from_secs(5))).map(|signal| (second, signal)),
+            );
         }
         sent
     }
 
     #[tokio::test(start_paused = true)]
-    async fn only_a_spec_that_is_late_by_itself_is_interrupted() {
-        let mut watch = HungWatch::new();
-        assert_eq!(signals(&mut watch, 9).await, [], "nobody has ordered it");
-        watch.suspect();
-        assert_eq!(signals(&mut watch, 1).await, [(1, Signal::Progress)]);
-        watch.asked(Ticket(1), &Request::Counter).await;
-        assert_eq!(signals(&mut watch, 9).await, [], "it waits between two specs");
-        watch.answered(Ticket(1));
+    async fn a_spec_is_interrupted_only_if_the_worker_sees_it_exceed_its_limit() {
+        let mut detector = HangDetector::new();
+        assert_eq!(signals(&mut detector, 9).await, [], "nobody has ordered it");
+        detector.suspect_hang();
+        assert_eq!(signals(&mut detector, 1).await, [(1, Signal::Progress)]);
+        detector.on_request(Ticket(1), &Request::Counter).await;
+        assert_eq!(signals(&mut detector, 9).await, [], "it waits between two specs");
+        detector.on_answer(Ticket(1));
         tokio::time::advance(Duration::from_secs(600)).await;
-        assert_eq!(signals(&mut watch, 9).await, [(4, Signal::Progress), (6, Signal::Interrupt)]);
+        assert_eq!(
+            signals(&mut detector, 9).await,
+            [(4, Signal::Progress), (6, Signal::Interrupt)]
+        );
     }
 }

@@ -8,17 +8,17 @@ use std::time::Duration;
 
 use multibeam_ginkgo::protocol::Answer;
 use multibeam_kubernetes::ClusterError;
-use multibeam_kubernetes::pods::placeholders::Placeholders;
-use multibeam_model::idle_waits::{WAIT, are_skipped, has_wait};
+use multibeam_kubernetes::pods::placeholders::PlaceholderPods;
+use multibeam_model::idle_waits::{IDLE_WAIT_TIME, are_skipped, has_idle_wait};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::timeout;
 
-use super::{Done, Shell};
-use crate::agent::probe::Job;
+use super::{ProcessSupervisor, TaskOutcome};
+use crate::agent::probe::ProbeJob;
 use crate::driver::{Driver, Output, Ticket};
 
 /// How long placeholders may take to start. A node may still be busy with a hundred pods of the last spec.
-const START_TIMEOUT: Duration = WAIT;
+const START_TIMEOUT: Duration = IDLE_WAIT_TIME;
 
 /// How long the end of a process waits for their removal.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -27,8 +27,8 @@ const REMOVAL_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Debug, Default)]
 pub(in crate::agent) struct IdleWaits {
     /// Gives access to the cluster and the suite. `None` if the option is off.
-    job: Option<Job>,
-    placeholders: Option<Placeholders>,
+    job: Option<ProbeJob>,
+    placeholders: Option<PlaceholderPods>,
     /// The request that is held, and the task that it waits for.
     held: Option<(Ticket, AbortHandle)>,
     removals: JoinSet<()>,
@@ -36,20 +36,20 @@ pub(in crate::agent) struct IdleWaits {
 
 /// Why waits cannot be skipped.
 #[derive(Debug, thiserror::Error)]
-enum Obstacle {
+enum PlaceholderError {
     #[error("the suite lists no pause image")]
     NoImage,
     #[error("the specs need all pod capacity")]
-    NoRoom,
+    NoCapacity,
     #[error("the placeholder pods did not start within {} s", START_TIMEOUT.as_secs())]
-    Late,
+    StartTimeout,
     #[error(transparent)]
     Cluster(#[from] ClusterError),
 }
 
 impl IdleWaits {
     /// Creates nothing yet. There is no job without a cluster.
-    pub(in crate::agent) fn new(job: Option<Job>) -> Self {
+    pub(in crate::agent) fn new(job: Option<ProbeJob>) -> Self {
         Self { job: job.filter(|job| are_skipped(&job.target.suite)), ..Self::default() }
     }
 
@@ -61,67 +61,73 @@ impl IdleWaits {
     }
 
     /// Removes the placeholders of a process that has ended.
-    pub(super) async fn end(&mut self) {
+    pub(super) async fn finish(&mut self) {
         self.release();
-        self.remove();
+        self.remove_placeholders();
         let _ = timeout(REMOVAL_TIMEOUT, std::mem::take(&mut self.removals).join_all()).await;
     }
 
-    fn remove(&mut self) {
+    fn remove_placeholders(&mut self) {
         if let Some(placeholders) = self.placeholders.take() {
             self.removals.spawn(placeholders.remove());
         }
     }
 }
 
-impl Shell {
+impl ProcessSupervisor {
     /// Takes the answer out of `out` with which the process would begin a spec that has an idle wait.
     pub(super) fn hold_before_idle_wait(&mut self, driver: &Driver, out: &mut Vec<Output>) {
         let waits = &mut self.context.idle_waits;
         let Some(job) = waits.job.clone() else { return };
-        let Some(ticket) = self.hung.request_between_specs() else { return };
-        let Some(at) = out.iter().position(|output| *output == Output::Answer(ticket, Answer::Ok))
+        let Some(ticket) = self.hang_detector.request_between_specs() else { return };
+        let Some(index) =
+            out.iter().position(|output| *output == Output::Answer(ticket, Answer::Ok))
         else {
             return;
         };
-        waits.remove();
-        let is_next = driver.running_serial_spec().is_some_and(|spec| has_wait(&spec.key.text));
-        if !is_next || self.interrupted || job.target.lacks_placeholders.load(Relaxed) {
+        waits.remove_placeholders();
+        let next_has_wait =
+            driver.running_serial_spec().is_some_and(|spec| has_idle_wait(&spec.key.text));
+        if !next_has_wait || self.interrupted || job.target.placeholders_failed.load(Relaxed) {
             return;
         }
-        out.remove(at);
-        let placeholders = waits.placeholders.insert(Placeholders::new(&job.cluster)).clone();
-        let task = self.waits.spawn(async move {
-            if let Err(obstacle) = prepare(&job, &placeholders).await {
+        out.remove(index);
+        let placeholders = waits.placeholders.insert(PlaceholderPods::new(&job.cluster)).clone();
+        let task = self.cancellable_tasks.spawn(async move {
+            if let Err(error) = start_placeholders(&job, &placeholders).await {
                 // Pods that start late would end the wait although the spec was not held.
                 placeholders.remove().await;
-                job.target.lacks_placeholders.store(true, Relaxed);
+                job.target.placeholders_failed.store(true, Relaxed);
                 job.remarks
-                    .warn(format!(
-                        "idle waits are not skipped on {}: {obstacle}",
-                        job.cluster.name()
-                    ))
+                    .warn(format!("idle waits are not skipped on {}: {error}", job.cluster.name()))
                     .await;
             }
-            Done::HoldOver
+            TaskOutcome::PauseEnded
         });
         waits.held = Some((ticket, task));
     }
 }
 
 /// Starts the placeholders, and waits for the pods of earlier specs, but no longer than the spec would have waited.
-async fn prepare(job: &Job, placeholders: &Placeholders) -> Result<(), Obstacle> {
+async fn start_placeholders(
+    job: &ProbeJob,
+    placeholders: &PlaceholderPods,
+) -> Result<(), PlaceholderError> {
     let images = job.images().await.unwrap_or_default();
     let image = images.lines().find(|line| line.contains("pause") && !line.contains(' '));
-    let image = image.ok_or(Obstacle::NoImage)?;
-    if !placeholders.have_room().await {
+    let image = image.ok_or(PlaceholderError::NoImage)?;
+    if !placeholders.has_capacity().await {
         // The pods of the last spec may be all that is in the way.
-        timeout(WAIT, placeholders.await_earlier_pods()).await.unwrap_or(Ok(()))?;
-        if !placeholders.have_room().await {
-            return Err(Obstacle::NoRoom);
+        timeout(IDLE_WAIT_TIME, placeholders.wait_for_earlier_pods_to_terminate())
+            .await
+            .unwrap_or(Ok(()))?;
+        if !placeholders.has_capacity().await {
+            return Err(PlaceholderError::NoCapacity);
         }
     }
-    let earlier_pods = timeout(WAIT, placeholders.await_earlier_pods());
-    timeout(START_TIMEOUT, placeholders.start(image)).await.map_err(|_| Obstacle::Late)??;
+    let earlier_pods = timeout(IDLE_WAIT_TIME, placeholders.wait_for_earlier_pods_to_terminate());
+    timeout(START_TIMEOUT, placeholders.start(image))
+        .await
+        .map_err(|_| PlaceholderError::StartTimeout)??;
     Ok(earlier_pods.await.unwrap_or(Ok(()))?)
 }

@@ -9,12 +9,12 @@ use multibeam_ginkgo::protocol::{Answer, Request};
 use multibeam_ginkgo::report::ProgressReport;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{Done, Inbox, Shell};
+use super::{Inbox, ProcessSupervisor, TaskOutcome};
 use crate::driver::{Driver, Output, Ticket};
 use crate::guard::wire::Signal;
 
 /// How long a signal to all processes may take to reach the guard after the worker.
-const SPREAD_TIME: Duration = Duration::from_millis(300);
+const SIGNAL_PROPAGATION_TIME: Duration = Duration::from_millis(300);
 
 /// How long the worker's own signal may take to arrive.
 const DELIVERY_TIME: Duration = Duration::from_millis(200);
@@ -27,11 +27,11 @@ const WORKER_SIGNAL_TIMEOUT: Duration = Duration::from_secs(6);
 const REACTION_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A part of Ginkgo's progress report for the first signal.
-const FIRST_INTERRUPT: &str = "First interrupt received";
+const FIRST_INTERRUPT_MESSAGE: &str = "First interrupt received";
 
 /// How far the interrupt of a process is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Stage {
+enum InterruptStage {
     #[default]
     NotDue,
     /// It is due, unless somebody else sends it.
@@ -44,17 +44,17 @@ enum Stage {
 
 /// The interrupt of one process.
 #[derive(Debug, Default)]
-pub(super) struct Interrupt {
-    stage: Stage,
+pub(super) struct InterruptState {
+    stage: InterruptStage,
     /// Whether the process has left its before-suite behind, so that it may be cleaning up.
     is_past_set_up: bool,
     /// Answers that would let the process begin a clean-up node, which the signal would then hit.
     held: Vec<Output>,
 }
 
-impl Interrupt {
-    pub(super) fn is_on_its_way(&self) -> bool {
-        matches!(self.stage, Stage::Due | Stage::Sent)
+impl InterruptState {
+    pub(super) fn is_pending(&self) -> bool {
+        matches!(self.stage, InterruptStage::Due | InterruptStage::Sent)
     }
 
     /// Keeps an answer until the signal has arrived.
@@ -63,45 +63,50 @@ impl Interrupt {
     }
 }
 
-impl Shell {
+impl ProcessSupervisor {
     /// Interrupts the process, unless that was done.
     pub(super) fn interrupt(&mut self) {
         self.interrupted = true;
         // Before the suite has begun, a signal would end the process in the middle of its `TestMain`.
-        if self.has_begun && !self.aborts && self.signal.stage == Stage::NotDue {
-            self.enter_for(Stage::Due, SPREAD_TIME);
+        if self.suite_started
+            && !self.is_aborting
+            && self.interrupt_state.stage == InterruptStage::NotDue
+        {
+            self.enter_timed_stage(InterruptStage::Due, SIGNAL_PROPAGATION_TIME);
         }
     }
 
     async fn send_interrupt(&mut self) {
-        self.control.signal(Signal::Interrupt).await;
-        self.enter_for(Stage::Sent, DELIVERY_TIME);
+        self.guard_control.signal(Signal::Interrupt).await;
+        self.enter_timed_stage(InterruptStage::Sent, DELIVERY_TIME);
     }
 
-    fn enter_for(&mut self, stage: Stage, time: Duration) {
-        self.signal.stage = stage;
-        self.waits.spawn(async move {
-            sleep(time).await;
-            Done::InterruptTimer
+    fn enter_timed_stage(&mut self, stage: InterruptStage, duration: Duration) {
+        self.interrupt_state.stage = stage;
+        self.cancellable_tasks.spawn(async move {
+            sleep(duration).await;
+            TaskOutcome::InterruptTimer
         });
     }
 
     /// Takes the next step when the time of a stage is over.
     pub(super) async fn advance_interrupt(&mut self) {
-        self.signal.stage = match self.signal.stage {
-            Stage::Due if self.control.is_guard_interrupted() => Stage::Assumed(Instant::now()),
-            Stage::Due => return self.send_interrupt().await,
-            _ => Stage::Received,
+        self.interrupt_state.stage = match self.interrupt_state.stage {
+            InterruptStage::Due if self.guard_control.is_guard_interrupted() => {
+                InterruptStage::Assumed(Instant::now())
+            }
+            InterruptStage::Due => return self.send_interrupt().await,
+            _ => InterruptStage::Received,
         };
-        let mut held = std::mem::take(&mut self.signal.held);
-        self.perform(&mut held).await;
+        let mut held = std::mem::take(&mut self.interrupt_state.held);
+        self.perform_outputs(&mut held).await;
     }
 
     /// Sends the signal after all, if the process shows that it has had none.
     pub(super) async fn check_assumed_interrupt(&mut self, driver: &Driver) {
-        if let Stage::Assumed(since) = self.signal.stage
+        if let InterruptStage::Assumed(since) = self.interrupt_state.stage
             && since.elapsed() >= REACTION_TIMEOUT
-            && (driver.is_at_specs() || !self.signal.is_past_set_up)
+            && (driver.is_running_specs() || !self.interrupt_state.is_past_set_up)
         {
             self.send_interrupt().await;
         }
@@ -114,30 +119,33 @@ impl Shell {
         driver: &mut Driver,
         inbox: &mut Inbox,
     ) -> bool {
-        self.signal.is_past_set_up |= match request {
+        self.interrupt_state.is_past_set_up |= match request {
             Request::DidRun(report) => report.header.leaf_node_type != "ReportBeforeSuite",
             request => matches!(request, Request::Counter),
         };
-        match (request, &mut self.signal.stage) {
-            (Request::HaveNonprimaryProcsFinished, Stage::Assumed(since)) => {
+        match (request, &mut self.interrupt_state.stage) {
+            (Request::HaveNonprimaryProcsFinished, InterruptStage::Assumed(since)) => {
                 *since = Instant::now()
             }
-            (Request::DidRun(report), Stage::Assumed(since)) if report.header.was_passed_over() => {
+            (Request::DidRun(report), InterruptStage::Assumed(since))
+                if report.header.was_passed_over() =>
+            {
                 *since = Instant::now();
             }
-            (Request::DidRun(report), stage @ Stage::NotDue)
+            (Request::DidRun(report), stage @ InterruptStage::NotDue)
                 if driver.is_skipped_by_signal(&report.header) =>
             {
-                *stage = Stage::Received;
-                return self.worker_follows(inbox).await;
+                *stage = InterruptStage::Received;
+                return self.signal_reaches_worker(inbox).await;
             }
             (Request::ProgressReport(json), stage) => {
                 let report = serde_json::from_slice::<ProgressReport>(json).ok();
                 if let Some(report) =
-                    report.filter(|report| report.message.contains(FIRST_INTERRUPT))
+                    report.filter(|report| report.message.contains(FIRST_INTERRUPT_MESSAGE))
                 {
-                    (*stage, driver.progress_at_interrupt) = (Stage::Received, Some(report));
-                    return self.worker_follows(inbox).await;
+                    (*stage, driver.progress_at_interrupt) =
+                        (InterruptStage::Received, Some(report));
+                    return self.signal_reaches_worker(inbox).await;
                 }
             }
             _ => {}
@@ -146,17 +154,18 @@ impl Shell {
     }
 
     /// Whether the signal reaches the worker too. If not, what it has interrupted has failed for good.
-    async fn worker_follows(&mut self, inbox: &mut Inbox) -> bool {
-        !self.interrupted && timeout(WORKER_SIGNAL_TIMEOUT, self.worker_leaves(inbox)).await.is_ok()
+    async fn signal_reaches_worker(&mut self, inbox: &mut Inbox) -> bool {
+        !self.interrupted
+            && timeout(WORKER_SIGNAL_TIMEOUT, self.wait_for_worker_shutdown(inbox)).await.is_ok()
     }
 
-    async fn worker_leaves(&mut self, inbox: &mut Inbox) {
+    async fn wait_for_worker_shutdown(&mut self, inbox: &mut Inbox) {
         loop {
             tokio::select! {
-                () = inbox.leave() => return,
+                () = inbox.wait_for_shutdown() => return,
                 Ok(()) = self.context.lease.changed() => {
                     let lease = *self.context.lease.borrow();
-                    self.control.renew(lease).await;
+                    self.guard_control.renew(lease).await;
                 }
             }
         }

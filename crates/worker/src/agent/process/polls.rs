@@ -7,21 +7,24 @@ use multibeam_ginkgo::protocol::{Answer, Request};
 use tokio::sync::oneshot;
 
 use crate::driver::Ticket;
-use crate::suite::server::Incoming;
+use crate::suite::server::IncomingRequest;
 
 /// The open questions of a process that waits for a group.
 #[derive(Debug, Default)]
 pub(super) struct IdlePolls {
     /// The request for a group, until it is answered.
-    counter: Option<Ticket>,
+    group_request: Option<Ticket>,
     held: Vec<oneshot::Sender<Answer>>,
 }
 
 impl IdlePolls {
     /// Keeps the poll of an idle process, and returns any other request.
-    pub(super) fn filter(&mut self, incoming: Incoming) -> Option<Incoming> {
+    pub(super) fn hold_if_idle_poll(
+        &mut self,
+        incoming: IncomingRequest,
+    ) -> Option<IncomingRequest> {
         match incoming.request {
-            Request::ShouldAbort if self.counter.is_some() => {
+            Request::ShouldAbort if self.group_request.is_some() => {
                 self.held.push(incoming.reply);
                 return None;
             }
@@ -33,21 +36,21 @@ impl IdlePolls {
     }
 
     /// Notes a request that the driver gets.
-    pub(super) fn asked(&mut self, ticket: Ticket, request: &Request) {
+    pub(super) fn on_request(&mut self, ticket: Ticket, request: &Request) {
         if matches!(request, Request::Counter) {
-            self.counter = Some(ticket);
+            self.group_request = Some(ticket);
         }
     }
 
     /// Notes an answer of the driver.
-    pub(super) fn answered(&mut self, ticket: Ticket) {
-        if self.counter == Some(ticket) {
+    pub(super) fn on_answer(&mut self, ticket: Ticket) {
+        if self.group_request == Some(ticket) {
             self.release();
         }
     }
 
     fn release(&mut self) {
-        self.counter = None;
+        self.group_request = None;
         for reply in self.held.drain(..) {
             // The process may be gone.
             let _ = reply.send(Answer::Ok);
@@ -62,22 +65,22 @@ mod tests {
     /// Polls, and returns where the answer arrives if the poll is held.
     fn poll(polls: &mut IdlePolls) -> Option<oneshot::Receiver<Answer>> {
         let (reply, answer) = oneshot::channel();
-        let incoming = Incoming { process: 1, request: Request::ShouldAbort, reply };
-        polls.filter(incoming).is_none().then_some(answer)
+        let incoming = IncomingRequest { process: 1, request: Request::ShouldAbort, reply };
+        polls.hold_if_idle_poll(incoming).is_none().then_some(answer)
     }
 
     #[test]
     fn a_poll_is_held_only_while_the_process_waits_for_a_group() {
         let mut polls = IdlePolls::default();
-        polls.asked(Ticket(1), &Request::HaveNonprimaryProcsFinished);
+        polls.on_request(Ticket(1), &Request::HaveNonprimaryProcsFinished);
         assert!(poll(&mut polls).is_none());
 
-        polls.asked(Ticket(2), &Request::Counter);
+        polls.on_request(Ticket(2), &Request::Counter);
         let mut answer = poll(&mut polls).unwrap();
-        polls.answered(Ticket(1));
+        polls.on_answer(Ticket(1));
         assert!(answer.try_recv().is_err());
 
-        polls.answered(Ticket(2));
+        polls.on_answer(Ticket(2));
         assert_eq!(answer.try_recv(), Ok(Answer::Ok));
         assert!(poll(&mut polls).is_none());
     }

@@ -2,10 +2,10 @@
 
 use tokio::task::JoinSet;
 
-use super::{Done, Shell};
+use super::{ProcessSupervisor, TaskOutcome};
 use crate::driver::Driver;
 
-impl Shell {
+impl ProcessSupervisor {
     /// Kills the process, unless it is about to end anyway. An interrupt would make it clean up with the old credentials.
     pub(super) async fn restart_with_new_credentials(&mut self, driver: &Driver) {
         if self.interrupted
@@ -24,13 +24,13 @@ impl Shell {
                 self.context.cluster_name
             );
             let remarks = self.context.remarks.clone();
-            self.tasks.spawn(async move {
+            self.required_tasks.spawn(async move {
                 remarks.warn(warning).await;
-                Done::Answered
+                TaskOutcome::Completed
             });
         }
         // It must not begin another spec.
-        self.waits = JoinSet::new();
-        self.control.kill().await;
+        self.cancellable_tasks = JoinSet::new();
+        self.guard_control.kill().await;
     }
 }

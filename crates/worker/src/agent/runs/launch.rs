@@ -3,107 +3,118 @@
 use std::mem::discriminant;
 use std::sync::Arc;
 
-use multibeam_model::link::{ProcessNews, StartProcess, WorkerMessage};
+use multibeam_model::link::{ProcessEvent, StartProcess, WorkerMessage};
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::{ProcessId, RunId};
 use multibeam_rt::trace::{TARGET, child_of};
 use tokio::sync::mpsc;
 use tracing::{Instrument as _, Span, info_span};
 
-use super::Runs;
+use super::ActiveRuns;
 use crate::agent::AgentConfig;
-use crate::agent::evidence::Observer;
-use crate::agent::holds::mark_of;
-use crate::agent::nodes::await_nodes;
-use crate::agent::probe::{Job, Probes};
+use crate::agent::cluster_holds::process_mark;
+use crate::agent::evidence::ClusterObserver;
+use crate::agent::ledger_upload::LedgerUploader;
+use crate::agent::nodes::wait_for_node_flags;
+use crate::agent::notify::RemarkSender;
+use crate::agent::probe::{ProbeJob, ProbeScheduler};
 use crate::agent::process;
 use crate::agent::progress::ProgressLink;
-use crate::agent::ship::Shipper;
-use crate::agent::start::Context;
-use crate::agent::tell::RemarkSender;
+use crate::agent::start::ProcessContext;
 
 /// How many orders may wait for a process. At most one group is queued for it, so a full queue is an error.
-const ORDER_QUEUE: usize = 256;
+const ORDER_QUEUE_CAPACITY: usize = 256;
 
-impl Runs {
-    pub(super) fn start(
+impl ActiveRuns {
+    pub(super) fn start_order(
         &mut self,
         run: RunId,
         process: ProcessId,
         mut start: StartProcess,
         context: Option<&str>,
     ) {
-        let (orders, inbox) = mpsc::channel(ORDER_QUEUE);
-        let shared = Arc::clone(&self.shared);
-        let Some(target) = shared.target(&run, start.target) else {
+        let (orders, inbox) = mpsc::channel(ORDER_QUEUE_CAPACITY);
+        let worker_state = Arc::clone(&self.worker_state);
+        let Some(target) = worker_state.target(&run, start.target) else {
             let last_output = format!("target {} is not prepared on this worker", start.target);
             let end = ProcessEnd::NotStarted;
-            let news = ProcessNews::Ended { end, complete: false, last_output };
+            let event = ProcessEvent::Ended { end, complete: false, last_output };
             self.tasks.spawn(async move {
                 // The worker ends when it no longer listens.
-                let _ = shared.news.send(WorkerMessage::Process { run, process, news }).await;
+                let _ = worker_state
+                    .events
+                    .send(WorkerMessage::Process { run, process, news: event })
+                    .await;
             });
             return;
         };
-        self.ahead.plan(&shared, &target);
-        for fact in self.facts.get(&(run.clone(), process.session)).into_iter().flatten() {
-            if start.facts.iter().all(|known| discriminant(known) != discriminant(fact)) {
+        self.cache_warmer.schedule(&worker_state, &target);
+        for fact in
+            self.before_suite_results.get(&(run.clone(), process.session)).into_iter().flatten()
+        {
+            if start.facts.iter().all(|existing| discriminant(existing) != discriminant(fact)) {
                 start.facts.push(fact.clone());
             }
         }
-        let span = process_span(&run, process, &shared.config, context);
-        let directory = shared.config.data.join(&run.0).join(process.to_string());
-        let remarks = RemarkSender::new(shared.coordinator.clone(), run.clone(), start.target);
-        let probe = shared.link().map(|link| Job {
+        let span = process_span(&run, process, &worker_state.config, context);
+        let directory = worker_state.config.data.join(&run.0).join(process.to_string());
+        let remarks =
+            RemarkSender::new(worker_state.coordinator.clone(), run.clone(), start.target);
+        let probe_job = worker_state.cluster_link().map(|link| ProbeJob {
             run: run.clone(),
             process,
             target: Arc::clone(&target),
             cluster: link.cluster().clone(),
-            guard: shared.config.guard.clone(),
+            guard: worker_state.config.guard.clone(),
             directory: directory.clone(),
             remarks: remarks.clone(),
-            news: shared.news.clone(),
+            events: worker_state.events.clone(),
         });
-        let context = Context {
+        let context = ProcessContext {
             directory,
             remarks,
-            idle_waits: process::idle_waits::IdleWaits::new(probe.clone()),
-            probes: Probes::new(probe.clone()),
+            idle_waits: process::idle_waits::IdleWaits::new(probe_job.clone()),
+            probes: ProbeScheduler::new(probe_job.clone()),
             progress: ProgressLink::new(
-                &shared,
+                &worker_state,
                 &run,
                 process,
                 (start.target, &target.progress_requests),
             ),
-            guard: shared.config.guard.clone(),
-            memory: shared.config.limits.memory.clone(),
+            guard: worker_state.config.guard.clone(),
+            memory: worker_state.config.limits.memory.clone(),
             lease: self.lease.subscribe(),
-            shipper: Shipper::new(
-                shared.ledger.clone(),
+            ledger_uploader: LedgerUploader::new(
+                worker_state.ledger.clone(),
                 run.clone(),
-                shared.config.metrics.clone(),
+                worker_state.config.metrics.clone(),
             ),
-            files: shared.files.clone(),
-            reports: Arc::clone(&shared.reports),
-            cluster_name: shared.config.cluster.clone(),
-            cluster: shared.link(),
-            news: shared.news.clone(),
-            alive: shared.config.alive.clone(),
+            files: worker_state.files.clone(),
+            reports: Arc::clone(&worker_state.reports),
+            cluster_name: worker_state.config.cluster.clone(),
+            cluster: worker_state.cluster_link(),
+            events: worker_state.events.clone(),
+            liveness_file: worker_state.config.alive.clone(),
             is_service: self.is_service(),
-            mark: mark_of(&run, process),
-            observer: Observer::start(&shared, &run, process, (start.target, &target)),
+            mark: process_mark(&run, process),
+            observer: ClusterObserver::start(&worker_state, &run, process, (start.target, &target)),
             run: run.clone(),
             process,
             target,
-            start,
+            start_order: start,
         };
         // This happens here, so that processes start in the order of their orders.
-        let limits = &shared.config.limits;
-        let starts = if process.number.is_first() { &limits.first_starts } else { &limits.starts };
-        let queue = (starts.clone(), starts.line_up());
-        self.running
-            .spawn(process::run(context, await_nodes(probe), queue, inbox).instrument(span));
-        self.started.insert((run.clone(), process));
+        let limits = &worker_state.config.limits;
+        let start_queue = if process.number.is_first() {
+            &limits.first_process_queue
+        } else {
+            &limits.start_queue
+        };
+        let queue = (start_queue.clone(), start_queue.enqueue());
+        self.process_tasks.spawn(
+            process::run(context, wait_for_node_flags(probe_job), queue, inbox).instrument(span),
+        );
+        self.started_processes.insert((run.clone(), process));
         self.processes.insert((run, process), orders);
     }
 }

@@ -4,7 +4,7 @@ use multibeam_model::command::SuiteNode;
 use multibeam_model::outcome::ProcessEnd;
 
 use super::*;
-use crate::driver::Ended;
+use crate::driver::ProcessExitEvent;
 
 /// The request that ends a suite.
 fn suite_did_end(succeeded: bool) -> Request {
@@ -14,28 +14,28 @@ fn suite_did_end(succeeded: bool) -> Request {
 
 fn ended(end: ProcessEnd, output: &str) -> Input {
     let (ticket, at) = (Ticket(99), Timestamp(1_000_000_000));
-    Input::Ended(Ended { ticket, end, killed: false, at, output: output.to_owned() })
+    Input::Ended(ProcessExitEvent { ticket, end, killed: false, at, output: output.to_owned() })
 }
 
 /// A process 2 that has passed its specs and ended its suite.
-fn done() -> Bench {
-    let mut bench = Bench::new(2, None);
+fn done() -> DriverHarness {
+    let mut bench = DriverHarness::new(2, None);
     bench.order(ProcessOrder::HandOut { attempt: attempt(0) });
     bench.answered(Request::Counter);
     bench.report(report(0, "a", "passed", ""), Reply::Sealed);
     bench.order(ProcessOrder::NoMoreGroups);
-    assert_eq!(bench.answered(Request::Counter), Answer::counter(NO_GROUP));
+    assert_eq!(bench.answered(Request::Counter), Answer::counter(NO_MORE_GROUPS));
     bench
 }
 
 #[test]
-fn what_began_is_reported_before_the_end_even_if_nothing_becomes_durable() {
+fn started_events_precede_the_exit_even_if_nothing_becomes_durable() {
     let (mut bench, _) = with_report_on_its_way();
     bench.answered(Request::Counter);
     let out = bench.input(ended(ProcessEnd::Signal(9), ""));
     let told = news(&out);
-    assert_eq!(told[0], &ProcessNews::Started { attempt: attempt(1) });
-    assert!(matches!(told.last(), Some(ProcessNews::Ended { complete: false, .. })), "{told:?}");
+    assert_eq!(told[0], &ProcessEvent::Started { attempt: attempt(1) });
+    assert!(matches!(told.last(), Some(ProcessEvent::Ended { complete: false, .. })), "{told:?}");
 }
 
 #[test]
@@ -53,7 +53,7 @@ fn a_failure_that_no_report_shows_is_durable_before_the_end_is_reported() {
 
     let out = bench.input(Input::Shipped { ticket: *ticket, reply: Reply::Done });
     let [done, end] = news(&out)[..] else { panic!("{out:?}") };
-    let ProcessNews::SuiteNodeDone { node, state: SpecState::Failed, message } = done else {
+    let ProcessEvent::SuiteNodeDone { node, state: SpecState::Failed, message } = done else {
         panic!("{done:?}")
     };
     assert_eq!(node, "suite process");
@@ -61,7 +61,7 @@ fn a_failure_that_no_report_shows_is_durable_before_the_end_is_reported() {
         message.ends_with(output.trim_end()) && message.starts_with(&report.reason),
         "{message}"
     );
-    assert!(matches!(end, ProcessNews::Ended { complete: true, .. }));
+    assert!(matches!(end, ProcessEvent::Ended { complete: true, .. }));
     assert_eq!(bench.input(Input::Closed), []);
 }
 
@@ -71,21 +71,21 @@ fn an_end_is_reported_even_if_the_ledger_refuses_its_report() {
     let out = bench.input(ended(ProcessEnd::Exit(3), ""));
     assert!(matches!(out[..], [Output::Ship(..)]), "its after-suite is not run again: {out:?}");
     let out = bench.input(Input::Closed);
-    assert!(matches!(news(&out)[..], [ProcessNews::Ended { complete: false, .. }]), "{out:?}");
+    assert!(matches!(news(&out)[..], [ProcessEvent::Ended { complete: false, .. }]), "{out:?}");
 }
 
 #[test]
-fn ends_that_say_nothing_new_need_no_report() {
-    let quiet = |mut bench: Bench, end| {
+fn already_explained_exits_need_no_report() {
+    let quiet = |mut bench: DriverHarness, end| {
         let out = bench.input(ended(end, "FAIL"));
-        assert!(matches!(out[..], [Output::News(ProcessNews::Ended { .. })]), "{out:?}");
+        assert!(matches!(out[..], [Output::News(ProcessEvent::Ended { .. })]), "{out:?}");
     };
     // Its specs passed.
     let mut bench = done();
     bench.answered(suite_did_end(true));
     quiet(bench, ProcessEnd::Exit(0));
     // A spec that failed, though the cluster was to blame and it does not count.
-    let mut bench = Bench::new(2, Some("east"));
+    let mut bench = DriverHarness::new(2, Some("east"));
     bench.order(ProcessOrder::HandOut { attempt: attempt(0) });
     bench.answered(Request::Counter);
     let (ticket, _) = bench.ask(report(0, "a", "failed", "no"));
@@ -94,18 +94,18 @@ fn ends_that_say_nothing_new_need_no_report() {
     bench.answered(suite_did_end(false));
     quiet(bench, ProcessEnd::Exit(1));
     // A ReportBeforeSuite node of process 1.
-    let mut bench = Bench::new(2, None);
+    let mut bench = DriverHarness::new(2, None);
     bench.input(Input::Fact(SessionFact::ReportBeforeSuite { state: SpecState::Failed }));
     bench.answered(suite_did_end(false));
     quiet(bench, ProcessEnd::Exit(1));
     // It was stopped.
     let mut bench = done();
-    bench.order(ProcessOrder::Stop(StopHow::Interrupt));
+    bench.order(ProcessOrder::Stop(StopMode::Interrupt));
     bench.answered(suite_did_end(false));
     quiet(bench, ProcessEnd::Exit(1));
     // It was recalled.
     let mut bench = in_serial_part();
-    bench.order(ProcessOrder::Stop(StopHow::Recall));
+    bench.order(ProcessOrder::Stop(StopMode::Recall));
     let (ticket, _) = bench.ask(report(3, "s", "passed", ""));
     bench.input(Input::Shipped { ticket, reply: Reply::Sealed });
     assert_eq!(bench.answered(Request::ShouldAbort), Answer::Gone);
@@ -113,12 +113,12 @@ fn ends_that_say_nothing_new_need_no_report() {
     bench.answered(suite_did_end(false));
     quiet(bench, ProcessEnd::Exit(1));
     // It was killed, and what it was doing is done again: a spec, serial specs, and the start of a session.
-    let mut bench = Bench::new(2, None);
+    let mut bench = DriverHarness::new(2, None);
     bench.order(ProcessOrder::HandOut { attempt: attempt(0) });
     bench.answered(Request::Counter);
     quiet(bench, ProcessEnd::Signal(9));
     quiet(in_serial_part(), ProcessEnd::Signal(9));
-    quiet(Bench::new(1, None), ProcessEnd::Signal(15));
+    quiet(DriverHarness::new(1, None), ProcessEnd::Signal(15));
 }
 
 #[test]
@@ -132,11 +132,11 @@ fn a_crash_fails_the_running_spec_and_returns_the_serial_groups_after_it() {
         "its process ended before its suite was over (exit status 2)\npanic: boom\n\ngoroutine 7:";
     assert_eq!((&*sent.failure.message, &*sent.captured_std_out_err), (message, "before\n"));
     let out = bench.input(Input::Shipped { ticket: *ticket, reply: Reply::Sealed });
-    let [_, sealed, returned, ProcessNews::Ended { .. }] = news(&out)[..] else {
+    let [_, sealed, returned, ProcessEvent::Ended { .. }] = news(&out)[..] else {
         panic!("{out:?}")
     };
-    assert_eq!(sealed, &ProcessNews::Sealed { attempt: attempt(2), failed: true });
-    assert_eq!(returned, &ProcessNews::NotRun { attempt: attempt(3) });
+    assert_eq!(sealed, &ProcessEvent::Sealed { attempt: attempt(2), failed: true });
+    assert_eq!(returned, &ProcessEvent::NotRun { attempt: attempt(3) });
 }
 
 #[test]
@@ -149,18 +149,18 @@ fn a_process_that_retires_is_told_to_abort_only_between_two_groups() {
     bench.answered(report(4, "t", "skipped", ""));
     bench.answered(suite_did_end(false));
     let out = bench.input(ended(ProcessEnd::Exit(1), "FAIL"));
-    assert!(matches!(out[..], [Output::News(ProcessNews::Ended { .. })]), "{out:?}");
+    assert!(matches!(out[..], [Output::News(ProcessEvent::Ended { .. })]), "{out:?}");
 }
 
 #[test]
 fn a_process_that_fails_at_start_up_has_failed_by_itself() {
-    let mut bench = Bench::new(2, None);
+    let mut bench = DriverHarness::new(2, None);
     let out = bench.input(ended(ProcessEnd::Exit(2), "panic: port is taken"));
     assert!(matches!(out[..], [Output::Ship(..)]), "{out:?}");
 }
 
 #[test]
-fn a_before_suite_that_a_signal_skips_is_no_skip_of_the_suite() {
+fn a_before_suite_skipped_by_a_signal_does_not_skip_the_suite() {
     use SpecState::{Interrupted, Passed, Skipped};
     for (number, announced, calls_skip, leaves, expected) in [
         (2, None, false, false, Some(Interrupted)),
@@ -171,7 +171,7 @@ fn a_before_suite_that_a_signal_skips_is_no_skip_of_the_suite() {
         (1, Some(Skipped), true, false, Some(Skipped)),
         (1, Some(Skipped), false, true, Some(Interrupted)),
     ] {
-        let mut bench = Bench::new(number, None);
+        let mut bench = DriverHarness::new(number, None);
         if let Some(state) = announced {
             bench.input(Input::Fact(SessionFact::BeforeSuite { state, data: None }));
         }

@@ -10,10 +10,10 @@ fn suite_will_begin(seed: i64, randomize_all: bool, total: u32, selected: u32) -
 }
 
 #[test]
-fn the_suite_that_was_discovered_begins() {
+fn a_suite_that_matches_its_discovery_may_start() {
     // A process 1 selects only its own serial specs.
     for (number, selected) in [(2, 4), (1, 4), (1, 3)] {
-        let mut bench = Bench::new(number, None);
+        let mut bench = DriverHarness::new(number, None);
         assert_eq!(bench.answered(suite_will_begin(7, true, 5, selected)), Answer::Ok);
     }
 }
@@ -27,49 +27,51 @@ fn another_suite_is_refused_and_held_before_it_runs_anything() {
         (suite_will_begin(7, true, 5, 1), "s1p2 selects 1 specs instead of 4 (hint: "),
     ];
     for (request, expected) in cases {
-        let mut bench = Bench::new(2, None);
+        let mut bench = DriverHarness::new(2, None);
         let (ticket, out) = bench.ask(request);
-        let [Output::News(ProcessNews::Mismatch { message })] = &out[..] else { panic!("{out:?}") };
+        let [Output::News(ProcessEvent::Mismatch { message })] = &out[..] else {
+            panic!("{out:?}")
+        };
         assert!(message.contains(expected), "{message}");
-        let out = bench.order(ProcessOrder::Stop(StopHow::Interrupt));
+        let out = bench.order(ProcessOrder::Stop(StopMode::Interrupt));
         assert_eq!(answer_to(&out, ticket), Some(Answer::Ok), "it is to end by itself");
     }
 }
 
 #[test]
 fn a_refused_process_that_was_stopped_before_is_not_held() {
-    let mut bench = Bench::new(2, None);
-    bench.order(ProcessOrder::Stop(StopHow::Interrupt));
+    let mut bench = DriverHarness::new(2, None);
+    bench.order(ProcessOrder::Stop(StopMode::Interrupt));
     assert_eq!(bench.answered(suite_will_begin(8, true, 5, 4)), Answer::Ok);
     assert_eq!(
         bench.answered(Request::Counter),
-        Answer::counter(NO_GROUP),
+        Answer::counter(NO_MORE_GROUPS),
         "there is nothing to run"
     );
 }
 
 #[test]
 fn a_process_that_ran_something_else_gets_nothing_more() {
-    let mut bench = Bench::new(2, None);
+    let mut bench = DriverHarness::new(2, None);
     bench.order(ProcessOrder::HandOut { attempt: attempt(0) });
     assert_eq!(bench.answered(Request::Counter), Answer::counter(0));
     bench.ask(report(1, "b", "passed", ""));
     assert_eq!(
         bench.answered(Request::Counter),
-        Answer::counter(NO_GROUP),
+        Answer::counter(NO_MORE_GROUPS),
         "not the same group again"
     );
 }
 
 fn is_refused(out: &[Output]) -> bool {
-    matches!(news(out)[..], [ProcessNews::Mismatch { .. }])
+    matches!(news(out)[..], [ProcessEvent::Mismatch { .. }])
 }
 
 #[test]
 fn process_1_may_select_only_what_is_not_excluded_or_has_changed_its_name() {
     let first = |share: &[GroupId]| {
-        let bench = Bench::new(1, None);
-        Bench { driver: bench.driver.started_with(share, Default::default()), ..bench }
+        let bench = DriverHarness::new(1, None);
+        DriverHarness { driver: bench.driver.started_with(share, Default::default()), ..bench }
     };
     for (selected, is_wrong) in [(3, true), (4, false), (5, true)] {
         let (_, out) = first(&[GroupId(2), GroupId(3)]).ask(suite_will_begin(7, true, 5, selected));
@@ -90,14 +92,14 @@ fn process_1_may_select_only_what_is_not_excluded_or_has_changed_its_name() {
 
 #[test]
 fn a_selected_spec_that_has_become_pending_is_a_mismatch() {
-    let mut bench = Bench::new(2, None);
+    let mut bench = DriverHarness::new(2, None);
     bench.order(ProcessOrder::HandOut { attempt: attempt(0) });
     bench.answered(Request::Counter);
     assert!(is_refused(&bench.ask(report(0, "a", "pending", "")).1));
 }
 
 #[test]
-fn a_name_may_change_unless_it_becomes_that_of_a_neighbour() {
+fn a_name_may_change_unless_it_matches_another_spec_at_the_same_location() {
     let (one, two) = (expected(0, "at 1 case one", true), expected(0, "at 1 case two", true));
     let map = SuiteMap { parallel: vec![vec![one.clone()], vec![two]], ..SuiteMap::default() };
     let fits = |line, text| map.is_report_of(&one, &expected(line, text, true).key);
@@ -109,7 +111,7 @@ fn a_name_may_change_unless_it_becomes_that_of_a_neighbour() {
 #[test]
 fn a_spec_that_is_passed_over_after_the_suites_timeout_ends_the_target() {
     for (second, is_late) in [(10, false), (59, true)] {
-        let mut bench = Bench::new(2, None);
+        let mut bench = DriverHarness::new(2, None);
         let begin = r#"{"SuiteConfig":{"RandomSeed":7,"RandomizeAllSpecs":true,"Timeout":50000000000},
             "PreRunStats":{"TotalSpecs":5,"SpecsThatWillRun":4},"StartTime":"2026-01-01T00:00:00Z"}"#;
         bench.answered(Request::parse("POST", "/suite-will-begin", begin.into()).unwrap());
@@ -119,8 +121,8 @@ fn a_spec_that_is_passed_over_after_the_suites_timeout_ends_the_target() {
         skipped.header.start_time = format!("2026-01-01T00:00:{second}Z");
         let (_, out) = bench.ask(Request::DidRun(skipped));
         let message = "the suite's timeout of 50s has elapsed".to_owned();
-        assert_eq!(news(&out).contains(&&ProcessNews::Mismatch { message }), is_late, "{out:?}");
-        assert_eq!(bench.driver.doubts_discovery(), !is_late);
+        assert_eq!(news(&out).contains(&&ProcessEvent::Mismatch { message }), is_late, "{out:?}");
+        assert_eq!(bench.driver.discovery_may_be_stale(), !is_late);
     }
 }
 
@@ -128,19 +130,19 @@ fn a_spec_that_is_passed_over_after_the_suites_timeout_ends_the_target() {
 fn a_failure_stays_if_the_rest_of_its_group_is_passed_over() {
     let group = vec![expected(0, "a", true), expected(1, "b", true)];
     let map = Arc::new(SuiteMap { parallel: vec![group], ..SuiteMap::default() });
-    let mut bench = Bench::new(2, None);
+    let mut bench = DriverHarness::new(2, None);
     bench.driver = Driver::new(bench.driver.process, map, None);
     bench.order(ProcessOrder::HandOut { attempt: attempt(0) });
     bench.answered(Request::Counter);
     bench.report(report(0, "a", "timedout", "late"), Reply::Done);
     let out = bench.report(report(1, "b", "skipped", ""), Reply::Sealed);
-    assert!(news(&out).contains(&&ProcessNews::Sealed { attempt: attempt(0), failed: true }));
+    assert!(news(&out).contains(&&ProcessEvent::Sealed { attempt: attempt(0), failed: true }));
 }
 
 #[test]
 fn a_result_in_the_place_of_an_unselected_spec_is_not_thrown_away() {
     let serial = vec![vec![expected(3, "s 1", false)], vec![expected(3, "s 2", true)]];
-    let mut bench = Bench::new(1, None);
+    let mut bench = DriverHarness::new(1, None);
     let map = Arc::new(SuiteMap { serial, ..SuiteMap::default() });
     bench.driver = Driver::new(bench.driver.process, map, None);
     bench.order(ProcessOrder::SerialPhase { attempts: vec![attempt(1)] });

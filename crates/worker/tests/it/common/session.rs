@@ -14,7 +14,7 @@ use multibeam_worker::discover::Discovery;
 use multibeam_worker::guard::clock::BootMillis;
 use multibeam_worker::guard::wire::Exit;
 use multibeam_worker::suite::process::{Launch, spawn};
-use multibeam_worker::suite::server::{Incoming, Server};
+use multibeam_worker::suite::server::{IncomingRequest, Server};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 
@@ -62,7 +62,7 @@ impl Session<'_> {
     pub(crate) async fn run(&self) -> Outcome {
         let server = Server::bind().await.unwrap();
         let urls = server.urls();
-        let (incoming_tx, mut incoming) = mpsc::channel::<Incoming>(16);
+        let (incoming_tx, mut incoming) = mpsc::channel::<IncomingRequest>(16);
         let (stop, stopped) = oneshot::channel::<()>();
         #[expect(clippy::disallowed_methods, reason = "tests end their own tasks")]
         let serving = tokio::spawn(server.run(incoming_tx, async {

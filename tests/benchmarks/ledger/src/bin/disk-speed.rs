@@ -47,7 +47,7 @@ fn measure(dir: &Path) -> Outcome<()> {
     let mut at = 0;
     let mut stores = Vec::new();
     for (batch, sync) in BATCHES {
-        stores.push(Filled::open(&dir.join(format!("store-{batch}-{sync}")), &data)?);
+        stores.push(StoreWriter::open(&dir.join(format!("store-{batch}-{sync}")), &data)?);
     }
     let synced = BATCHES.iter().filter(|(_, sync)| *sync).count();
     let mut times: Vec<Times> = (0..2 + BATCHES.len()).map(|_| Times::default()).collect();
@@ -100,13 +100,13 @@ fn measure(dir: &Path) -> Outcome<()> {
 }
 
 /// A store that gets entries.
-struct Filled {
+struct StoreWriter {
     store: Store,
     last: u64,
     data: Bytes,
 }
 
-impl Filled {
+impl StoreWriter {
     fn open(dir: &Path, data: &[u8]) -> Outcome<Self> {
         let mut store = Store::open(dir)?;
         let identity = Identity { node: NodeId(1), group: "speed".to_owned() };

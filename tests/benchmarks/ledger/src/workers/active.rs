@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep};
 
 use super::{Plan, cluster};
 use crate::Outcome;
-use crate::group::{Authority, Group, free_urls, security};
+use crate::group::{BenchmarkCa, Group, free_urls, security};
 use crate::processes::Process;
 use crate::runs;
 
@@ -37,7 +37,7 @@ pub(super) struct ActiveCoordinator {
 }
 
 impl ActiveCoordinator {
-    pub(super) async fn start(plan: &Plan, pki: &Authority, group: &Group) -> Outcome<Self> {
+    pub(super) async fn start(plan: &Plan, pki: &BenchmarkCa, group: &Group) -> Outcome<Self> {
         let [url, admin] = <[String; 2]>::try_from(free_urls(2)?).map_err(|_| "two are wanted")?;
         let address = |url: &str| url.trim_start_matches("https://").to_owned();
         let files = pki.issue(Role::Coordinator, "office")?;

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 /// When a process asks for its next group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Asks {
+pub(crate) enum RequestTiming {
     /// When it begins a group, like real workers. Then the next one is there when that one ends.
     Ahead,
     /// When it has nothing left. Then it has to wait for each assignment.

@@ -9,11 +9,11 @@ use crate::load::Load;
 #[derive(Debug, Default)]
 pub(super) struct Times {
     /// `None` while nothing is measured.
-    measured: Mutex<Option<Measured>>,
+    measured: Mutex<Option<LatencySamples>>,
 }
 
 #[derive(Debug, Default)]
-struct Measured {
+struct LatencySamples {
     hand_outs: Vec<Duration>,
     reports: Vec<Duration>,
 }
@@ -22,12 +22,12 @@ struct Measured {
 
 impl Times {
     pub(super) fn begin(&self) {
-        *self.lock() = Some(Measured::default());
+        *self.lock() = Some(LatencySamples::default());
     }
 
     /// The results for assignments and for reports. `elapsed` is the time since the beginning.
     pub(super) fn end(&self, elapsed: Duration) -> (Load, Load) {
-        let Measured { hand_outs, reports } = self.lock().take().unwrap_or_default();
+        let LatencySamples { hand_outs, reports } = self.lock().take().unwrap_or_default();
         (Load::new(elapsed, hand_outs), Load::new(elapsed, reports))
     }
 
@@ -45,7 +45,7 @@ impl Times {
         }
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, Option<Measured>> {
+    fn lock(&self) -> std::sync::MutexGuard<'_, Option<LatencySamples>> {
         self.measured.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

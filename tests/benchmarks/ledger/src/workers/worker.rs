@@ -8,7 +8,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use fastrand::Rng;
 use multibeam_model::link::{
-    CoordinatorMessage, Hello, ORDER_FORMAT, Prepared, ProcessNews, ProcessOrder, WorkerMessage,
+    CoordinatorMessage, DiscoverySummary, Hello, ORDER_FORMAT, ProcessEvent, ProcessOrder,
+    WorkerMessage,
 };
 use multibeam_model::relay::Inbox;
 use multibeam_model::{AttemptId, Epoch, Moment, ProcessId, RunId, SpecIndex, SpecState, WorkerId};
@@ -21,7 +22,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
-use super::process::{Asks, Process};
+use super::process::{Process, RequestTiming};
 use super::suite::Suite;
 use super::times::Times;
 use crate::Outcome;
@@ -36,7 +37,7 @@ const QUEUE: usize = 64;
 const HEARTBEAT: Duration = Duration::from_secs(5);
 
 /// What all workers share.
-pub(super) struct Shared {
+pub(super) struct SharedWorkload {
     pub(super) suite: Suite,
     /// Compressed reports, which are used in turn.
     pub(super) reports: Vec<Bytes>,
@@ -44,12 +45,12 @@ pub(super) struct Shared {
     /// How long a group takes on average. The times have an exponential distribution, so the processes ask at
     /// random moments, however long the answers take.
     pub(super) pace: watch::Sender<Duration>,
-    pub(super) asks: Asks,
+    pub(super) asks: RequestTiming,
 }
 
 /// One worker.
 pub(super) struct Worker {
-    shared: Arc<Shared>,
+    shared: Arc<SharedWorkload>,
     coordinator: CoordinatorClient<Endpoints>,
     ledger: Ledger,
     to: mpsc::Sender<wire::WorkerMessage>,
@@ -65,7 +66,7 @@ pub(super) struct Worker {
 impl Worker {
     /// Connects, and works until its coordinator or the ledger fails.
     pub(super) async fn run(
-        shared: Arc<Shared>,
+        shared: Arc<SharedWorkload>,
         hello: Hello,
         coordinator: Endpoints,
         ledger: Ledger,
@@ -129,7 +130,7 @@ impl Worker {
             CoordinatorMessage::Prepare(prepare) => {
                 let digest = || Suite::DIGEST.to_owned();
                 let (suite_digest, catalog_digest) = (digest(), digest());
-                let result = Ok(Prepared { suite_digest, catalog_digest, cluster: None });
+                let result = Ok(DiscoverySummary { suite_digest, catalog_digest, cluster: None });
                 let (run, target) = (prepare.run, prepare.target);
                 self.say(WorkerMessage::Prepared { run, target, result }).await
             }
@@ -163,7 +164,7 @@ impl Worker {
     async fn obey(&mut self, run: RunId, id: ProcessId, order: ProcessOrder) -> Outcome<()> {
         if let ProcessOrder::Start(_) = order {
             self.processes.insert(id, Process::new(run.clone()));
-            return self.tell(run, id, ProcessNews::WantsGroup).await;
+            return self.tell(run, id, ProcessEvent::WantsGroup).await;
         }
         let Some(process) = self.processes.get_mut(&id) else { return Ok(()) };
         match order {
@@ -177,7 +178,7 @@ impl Worker {
             }
             ProcessOrder::TakeBack { attempt } => {
                 if process.give_back(attempt) {
-                    self.tell(run, id, ProcessNews::GivenBack { attempt }).await
+                    self.tell(run, id, ProcessEvent::GivenBack { attempt }).await
                 } else {
                     Ok(())
                 }
@@ -203,9 +204,9 @@ impl Worker {
         let Some(process) = self.processes.get_mut(&id) else { return Ok(()) };
         let run = process.run.clone();
         if let Some(attempt) = process.tell_begun() {
-            self.tell(run.clone(), id, ProcessNews::Started { attempt }).await?;
-            if self.shared.asks == Asks::Ahead {
-                self.tell(run, id, ProcessNews::WantsGroup).await?;
+            self.tell(run.clone(), id, ProcessEvent::Started { attempt }).await?;
+            if self.shared.asks == RequestTiming::Ahead {
+                self.tell(run, id, ProcessEvent::WantsGroup).await?;
             }
         }
         Ok(())
@@ -237,17 +238,17 @@ impl Worker {
     }
 
     async fn sealed(&mut self, id: ProcessId, attempt: AttemptId) -> Outcome<()> {
-        let late = self.shared.asks == Asks::Late;
+        let late = self.shared.asks == RequestTiming::Late;
         let Some(process) = self.processes.get_mut(&id) else { return Ok(()) };
         process.reported(late);
         let (run, waits) = (process.run.clone(), process.waits());
         let (spec, state) = (SpecIndex(attempt.group.0), SpecState::Passed);
         let message = String::new();
-        let done = ProcessNews::SpecDone { attempt, spec, state, run_time_us: 0, message };
+        let done = ProcessEvent::SpecDone { attempt, spec, state, run_time_us: 0, message };
         self.tell(run.clone(), id, done).await?;
-        self.tell(run.clone(), id, ProcessNews::Sealed { attempt, failed: false }).await?;
+        self.tell(run.clone(), id, ProcessEvent::Sealed { attempt, failed: false }).await?;
         if late && waits {
-            self.tell(run, id, ProcessNews::WantsGroup).await?;
+            self.tell(run, id, ProcessEvent::WantsGroup).await?;
         }
         self.tell_begun(id).await
     }
@@ -270,7 +271,7 @@ impl Worker {
         }
     }
 
-    async fn tell(&mut self, run: RunId, process: ProcessId, news: ProcessNews) -> Outcome<()> {
+    async fn tell(&mut self, run: RunId, process: ProcessId, news: ProcessEvent) -> Outcome<()> {
         self.say(WorkerMessage::Process { run, process, news }).await
     }
 

@@ -11,7 +11,7 @@ use multibeam_packing::overload::{WORLDS, World};
 fn the_plan_with_no_flag_is_close_to_the_limit_of_any_number_of_processes() {
     let run = RealRun::new(1, None);
     assert!(run.environment.hints[&TARGET].guessed.is_empty(), "the table knows them all");
-    let course = run.environment.planned_course(&run.scenario).expect("it can run");
+    let course = run.environment.expected_run(&run.scenario).expect("it can run");
     let least = limit(run.plan(), 1, 1000).expect("there are processes");
     println!("{:?} of {least:?}, with {} processes", course.end(), course.lives.len());
     assert!(course.end() <= least.mul_f64(1.02));
@@ -25,7 +25,7 @@ fn several_clusters_lose_nothing_against_a_fixed_number() {
     for clusters in [2, 3] {
         let [auto, fixed] = [None, Some(16)].map(|processes| {
             let run = RealRun::new(clusters, processes);
-            run.environment.planned_course(&run.scenario).expect("it can run").end()
+            run.environment.expected_run(&run.scenario).expect("it can run").end()
         });
         println!("{clusters}: {auto:?}, {fixed:?}");
         assert!(auto <= fixed.mul_f64(1.05), "{clusters}: {auto:?} instead of {fixed:?}");
@@ -33,7 +33,7 @@ fn several_clusters_lose_nothing_against_a_fixed_number() {
 }
 
 #[test]
-fn a_spec_that_nobody_knows_starts_early() {
+fn a_spec_of_unknown_duration_starts_early() {
     for processes in [None, Some(16)] {
         let mut run = RealRun::new(1, processes);
         let groups = &mut run.scenario.targets[0].plan.groups;
@@ -42,7 +42,7 @@ fn a_spec_that_nobody_knows_starts_early() {
         long.expected = Duration::from_secs(4);
         let id: GroupId = long.id;
         run.environment.hints.get_mut(&TARGET).expect("hints").guessed.insert(id);
-        let course = run.environment.play(&run.scenario, &run.takes).expect("it ends");
+        let course = run.environment.simulate(&run.scenario, &run.takes).expect("it ends");
         let bar = course.bars.iter().find(|bar| bar.group == id).expect("it runs");
         assert!(bar.from.as_secs() < 15, "{processes:?}: {bar:?}");
     }
@@ -80,7 +80,7 @@ fn nothing_fails_on_clusters_that_slow_down() {
 }
 
 #[test]
-fn it_backs_off_and_comes_back() {
+fn concurrency_backs_off_and_recovers() {
     let seconds = WORLDS[3].1.run(2).seconds;
     let weight =
         |from: usize| seconds[from..from + 20].iter().map(|second| second.1).sum::<f64>() / 20.0;

@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use multibeam_forecast::{Bar, Course};
+use multibeam_forecast::{GroupExecution, SimulatedRun};
 use multibeam_packing::auto::{RealRun, TARGET};
 
-fn plan(run: &RealRun) -> Course {
-    run.environment.planned_course(&run.scenario).expect("it can run")
+fn plan(run: &RealRun) -> SimulatedRun {
+    run.environment.expected_run(&run.scenario).expect("it can run")
 }
 
 /// The weight of the parallel specs in each second.
-fn weights(run: &RealRun, course: &Course) -> Vec<f64> {
+fn weights(run: &RealRun, course: &SimulatedRun) -> Vec<f64> {
     let weights = &run.environment.hints[&TARGET].weights;
     let weight = |at: Duration| {
         let running =
@@ -22,13 +22,13 @@ fn weights(run: &RealRun, course: &Course) -> Vec<f64> {
 }
 
 #[test]
-fn on_a_small_host_serial_specs_begin_at_once_and_few_processes_start() {
+fn on_a_small_host_serial_specs_start_at_once_and_few_processes_start() {
     let run = RealRun::on_one_host(3, 2);
     let course = plan(&run);
     let early = course.bars.iter().filter(|bar| bar.from.as_secs() < 20);
     let clusters = |serial: bool| {
         let bars = early.clone().filter(|bar| bar.serial == serial);
-        BTreeSet::from_iter(bars.map(|bar: &Bar| bar.cluster)).len()
+        BTreeSet::from_iter(bars.map(|bar: &GroupExecution| bar.cluster)).len()
     };
     println!("{:?} with {} processes", course.end(), course.lives.len());
     assert_eq!([clusters(false), clusters(true)], [1, 2]);
@@ -70,7 +70,7 @@ fn with_memory_for_few_processes_no_cluster_leaves_the_parallel_specs_to_one() {
 }
 
 #[test]
-fn specs_that_mostly_wait_do_not_all_begin_at_once() {
+fn mostly_idle_specs_do_not_all_start_at_once() {
     let course = plan(&RealRun::on_one_host(3, 2));
     let begun = |from: u64| {
         let long = course.bars.iter().filter(|bar| !bar.serial && bar.length().as_secs() > 8);
@@ -82,7 +82,7 @@ fn specs_that_mostly_wait_do_not_all_begin_at_once() {
 #[test]
 fn the_range_of_a_plan_allows_for_a_slow_host() {
     let run = RealRun::on_one_host(3, 2);
-    let planned = run.environment.planned(&run.scenario).expect("it can run")[&TARGET];
+    let planned = run.environment.initial_forecasts(&run.scenario).expect("it can run")[&TARGET];
     println!("{planned:?}");
     assert!(planned.high >= planned.expected.mul_f64(1.4), "{planned:?}");
 }

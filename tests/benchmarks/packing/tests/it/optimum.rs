@@ -1,13 +1,13 @@
 //! Compares the scheduler with the best possible schedules of small instances.
 
-use multibeam_packing::optimum::Small;
+use multibeam_packing::optimum::SmallInstance;
 
 #[test]
 fn near_the_optimum_of_200_small_instances() {
     let mut worst = (0.0, 0);
     let mut exact = 0;
     for seed in 0..200 {
-        let small = Small::draw(seed);
+        let small = SmallInstance::draw(seed);
         let (took, best) = (small.scheduled(), small.optimum());
         assert!(took >= best, "seed {seed}: {took:?} is better than the best, {best:?}");
         let ratio = took.as_secs_f64() / best.as_secs_f64();
@@ -26,7 +26,7 @@ fn near_the_optimum_of_200_small_instances() {
 /// cannot all avoid these. The best schedule runs 32 s before 27 s, and 20 s before 37 s.
 #[test]
 fn the_worst_small_instance() {
-    let small = Small::draw(149);
+    let small = SmallInstance::draw(149);
     let (took, best) = (small.scheduled(), small.optimum());
     println!("{took:?} against {best:?}");
     assert!(took <= best + best / 5, "{took:?} against {best:?}");

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use multibeam_forecast::{Takes, limit, play};
+use multibeam_forecast::{ActualDurations, limit, simulate};
 use multibeam_model::TargetId;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::plan::TargetPlan;
@@ -12,8 +12,8 @@ use multibeam_packing::perturb;
 /// How long a run takes if the scheduler expects the durations in `believed`, as a multiple of the limit for
 /// the real ones.
 fn ratio(believed: TargetPlan, truth: &TargetPlan, clusters: u32, slots: u32) -> f64 {
-    let takes: Takes = exactly(truth);
-    let course = play(&scenario(believed, clusters, slots), &takes).expect("it ends");
+    let takes: ActualDurations = exactly(truth);
+    let course = simulate(&scenario(believed, clusters, slots), &takes).expect("it ends");
     let least = limit(truth, clusters, slots).expect("there are processes");
     course.end().as_secs_f64() / least.as_secs_f64()
 }
@@ -74,7 +74,7 @@ fn a_slow_cluster_gives_back_serial_groups() {
     let truth = conformance::plan();
     let mut scenario = scenario(truth.clone(), 3, 8);
     scenario.clusters[2].pace = 200;
-    let course = play(&scenario, &exactly(&truth)).expect("it ends");
+    let course = simulate(&scenario, &exactly(&truth)).expect("it ends");
     let sessions = course.lives.iter().map(|life| life.process.session);
     let sessions: std::collections::BTreeSet<_> = sessions.collect();
     println!("{:?}, {} sessions", course.end(), sessions.len());
@@ -89,7 +89,7 @@ fn the_share_of_a_dead_cluster_is_divided() {
     let truth = conformance::plan();
     let mut scenario = scenario(truth.clone(), 3, 8);
     scenario.clusters[2].dies = Some(Duration::from_secs(250));
-    let course = play(&scenario, &exactly(&truth)).expect("it ends");
+    let course = simulate(&scenario, &exactly(&truth)).expect("it ends");
     assert_eq!(course.verdicts[&TargetId(0)], Verdict::Passed);
     println!("{:?}", course.end());
     // If two clusters had done everything, it would take 773 s.

@@ -1,6 +1,6 @@
 //! With many processes, the schedule stays as good, and inputs do not become more expensive.
 
-use multibeam_forecast::{Takes, limit, play};
+use multibeam_forecast::{ActualDurations, limit, simulate};
 use multibeam_packing::cost;
 
 /// 1,000 workers with eight processes each on ten clusters. The program simulates the same with 100,000
@@ -8,7 +8,7 @@ use multibeam_packing::cost;
 #[test]
 fn eight_thousand_processes_are_kept_busy() {
     let scenario = cost::instance(10, 800, 32_000);
-    let course = play(&scenario, &Takes::new()).expect("it ends");
+    let course = simulate(&scenario, &ActualDurations::new()).expect("it ends");
     let plan = &scenario.targets[0].plan;
     let ratio = course.end().as_secs_f64()
         / limit(plan, 10, 800).expect("there are processes").as_secs_f64();

@@ -1,6 +1,6 @@
 //! Checks the goal for jobs that cannot reach each other: each gets its specs beforehand, and schedules them alone.
 
-use multibeam_forecast::{limit, play};
+use multibeam_forecast::{limit, simulate};
 use multibeam_packing::conformance;
 use multibeam_shards::balance::{Work, balance};
 
@@ -23,7 +23,7 @@ fn the_slowest_shard_is_close_to_the_limit() {
                 let (mut part, mut places) = (plan.clone(), places.iter());
                 part.groups.retain(|_| places.next() == Some(&shard));
                 let takes = conformance::exactly(&part);
-                play(&conformance::scenario(part, 1, processes), &takes).expect("it ends").end()
+                simulate(&conformance::scenario(part, 1, processes), &takes).expect("it ends").end()
             });
             let slowest = ends.max().expect("there are shards");
             let least = limit(&plan, count, processes).expect("there are processes");

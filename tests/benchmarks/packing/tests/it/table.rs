@@ -1,6 +1,6 @@
 //! Checks the goals for the conformance run, in virtual time.
 
-use multibeam_forecast::{limit, play};
+use multibeam_forecast::{limit, simulate};
 use multibeam_model::TargetId;
 use multibeam_model::outcome::Verdict;
 use multibeam_packing::conformance::{self, GOALS};
@@ -11,7 +11,7 @@ fn goals_are_met() {
     let takes = conformance::exactly(&plan);
     for (clusters, slots, goal) in GOALS {
         let scenario = conformance::scenario(plan.clone(), clusters, slots);
-        let course = play(&scenario, &takes).expect("it ends");
+        let course = simulate(&scenario, &takes).expect("it ends");
         assert_eq!(course.verdicts[&TargetId(0)], Verdict::Passed);
         let least = limit(&plan, clusters, slots).expect("there are processes");
         let ratio = course.end().as_secs_f64() / least.as_secs_f64();

@@ -6,7 +6,7 @@ use std::process::Command;
 use multibeam_e2e::Surface;
 use serde_json::Value;
 
-use crate::{compare, crates, format_hint, new_outside_of, run, rustdoc};
+use crate::{compare, crates, format_hint, new_outside_of, renamed, run, rustdoc};
 
 /// The code of a release, that of the next version, and what the check has to say.
 #[rustfmt::skip]
@@ -93,7 +93,7 @@ const MOVED: &str = "
     #[doc(hidden)] pub mod internal { pub struct Inner; }";
 
 #[test]
-fn breaks_are_found_and_nothing_else() {
+fn only_breaking_changes_are_reported() {
     let breaks = BREAKS.iter().map(|(before, after, _)| (*before, *after));
     let cases = Vec::from_iter(breaks.chain(HARMLESS.iter().copied()));
     let before = document(LOW, cases.iter().map(|case| case.0));
@@ -110,12 +110,12 @@ fn breaks_are_found_and_nothing_else() {
             fault.contains(&format!("::case{number}::"))
                 || expected.is_some() && fault.starts_with("high::_::")
         };
-        let found = Vec::from_iter(faults.iter().filter(is_about));
+        let reported = Vec::from_iter(faults.iter().filter(is_about));
         let is_right = match expected {
-            Some(expected) => found.iter().any(|fault| fault.contains(expected)),
-            None => found.is_empty(),
+            Some(expected) => reported.iter().any(|fault| fault.contains(expected)),
+            None => reported.is_empty(),
         };
-        wrong.extend((!is_right).then(|| format!("{case:?}: {found:#?}")));
+        wrong.extend((!is_right).then(|| format!("{case:?}: {reported:#?}")));
     }
     assert!(wrong.is_empty(), "{}{}", wrong.join("\n"), format_hint(&after));
     assert!(!faults.iter().any(|fault| fault.starts_with("low::")), "{faults:#?}");
@@ -127,9 +127,21 @@ fn only_libraries_get_new_items() {
     let released = list("pub struct Old(u8); #[non_exhaustive] pub enum E { A }", "");
     let low = "#[derive(Clone)] pub struct Old(u8); impl Old { pub fn method() {} } pub use Old as Renamed;
         #[non_exhaustive] pub enum E { A, B } pub fn f() {} #[doc(hidden)] pub fn hidden() {}";
-    let found = new_outside_of(&["high"], &released, &list(low, "pub fn offered() {}"));
-    let names = Vec::from_iter(found.iter().map(|fault| fault.split(" is new").next().unwrap()));
+    let reported =
+        new_outside_of(&["high"], &released, &list(low, "pub fn offered() {}"), &[].into());
+    let names = Vec::from_iter(reported.iter().map(|fault| fault.split(" is new").next().unwrap()));
     assert_eq!(names, ["low::Old::method", "low::Renamed: same as", "low::f()"]);
+}
+
+#[test]
+fn a_renamed_item_is_not_new() {
+    let before = document("pub struct Old(u8); pub fn old() {}", [].into_iter());
+    let low = "pub struct New(u8); pub fn new() {} pub use {New as Old, New as Extra, new as old};";
+    let after = document(low, [].into_iter());
+    let (released, _) = compare(&Surface::default(), &before);
+    let (today, mut faults) = compare(&released, &after);
+    faults.extend(new_outside_of(&[], &released, &today, &renamed(&released, &after)));
+    assert_eq!(faults, ["low::Extra: same as is new, and should be private or hidden"]);
 }
 
 /// The JSON of the crate `low`, and of the crate `high`, which has the cases.

@@ -110,7 +110,7 @@ impl<'a> Item<'a> {
     }
 
     /// Functions and macros get a mark, because they can have the name of a module.
-    fn marked(self, name: &str) -> String {
+    pub(crate) fn marked(self, name: &str) -> String {
         match self.kind() {
             "function" => format!("{name}()"),
             "macro" => format!("{name}!"),

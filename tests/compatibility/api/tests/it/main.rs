@@ -12,13 +12,14 @@ mod crates;
 mod listing;
 mod signature;
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use multibeam_e2e::Surface;
 use serde_json::Value;
 
-use crate::crates::Crates;
+use crate::crates::{Crates, Export};
 use crate::listing::Listing;
 
 /// The format of rustdoc's JSON in the oldest Rust that builds Multibeam. Later ones are tried all the same.
@@ -28,7 +29,7 @@ const FORMAT: u64 = 57;
 const LIBRARIES: &[&str] = &["conformance", "coverage", "reader", "runner"];
 
 #[test]
-fn the_crates_keep_their_promises() {
+fn the_public_api_is_compatible_with_the_last_release() {
     let folder = tempfile::tempdir().unwrap();
     let mut cargo = Command::new(env!("CARGO"));
     cargo.args(["test", "--doc", "--locked"]).env("RUSTDOC", rustdoc());
@@ -38,7 +39,7 @@ fn the_crates_keep_their_promises() {
 
     let released = Surface::released("api");
     let (today, mut faults) = compare(&released, &documents);
-    faults.extend(new_outside_of(LIBRARIES, &released, &today));
+    faults.extend(new_outside_of(LIBRARIES, &released, &today, &renamed(&released, &documents)));
     assert!(
         faults.is_empty(),
         "{}\n(hint: docs/releasing.md, \"Public items\", says what to do){}",
@@ -59,12 +60,30 @@ fn compare(released: &Surface, documents: &[Value]) -> (Surface, Vec<String>) {
 
 /// Names the new public items that are in none of these crates. Released types may implement more traits, and
 /// get more fields or variants if they can grow.
-fn new_outside_of(libraries: &[&str], released: &Surface, today: &Surface) -> Vec<String> {
+fn new_outside_of(
+    libraries: &[&str],
+    released: &Surface,
+    today: &Surface,
+    renamed: &BTreeSet<String>,
+) -> Vec<String> {
     let items = today.names().filter(|name| !name.contains(": ") || name.ends_with(": same as"));
     let is_offered =
         |name: &str| name.split("::").next().is_some_and(|home| libraries.contains(&home));
     let new = items.filter(|name| !released.has(name) && !is_offered(name));
+    let new = new.filter(|name| !renamed.contains(name.trim_end_matches(": same as")));
     new.map(|name| format!("{name} is new, and should be private or hidden")).collect()
+}
+
+/// The new paths of released items that were renamed, and whose old names are aliases in the same modules.
+fn renamed(released: &Surface, documents: &[Value]) -> BTreeSet<String> {
+    let crates = Crates::new(documents);
+    let paths = crates.paths().into_iter().filter_map(|(path, export)| {
+        let Export::Own(item) = export else { return None };
+        let is_released = released.has(&path) || released.has(&format!("{path}: same as"));
+        let (module, _) = path.rsplit_once("::").filter(|_| is_released)?;
+        Some(format!("{module}::{}", item.marked(item.name())))
+    });
+    paths.collect()
 }
 
 /// Says that a failure may be the fault of this check, if rustdoc is newer than it.

@@ -14,10 +14,10 @@ use std::process::Command;
 use multibeam_e2e::{Program, Results};
 use serde_json::{Value, json};
 
-use crate::support::stored::{PLACE, Stored, every_release, releases_since, stop};
+use crate::support::stored::{PLACE, StoredReleaseData, every_release, releases_since, stop};
 
 /// Returns the interrupted run, which must be the only one that has not ended.
-fn interrupted(stored: &Stored, more: &[&str], verdict: Option<&str>) -> String {
+fn interrupted(stored: &StoredReleaseData, more: &[&str], verdict: Option<&str>) -> String {
     let runs = stored.json(&[&["runs", "--json"], more].concat());
     let open = runs.as_array().unwrap().iter().filter(|run| run["state"] != "ended");
     let open: Vec<&Value> = open.collect();
@@ -86,7 +86,7 @@ fn a_stopped_run_and_coverage() {
 }
 
 /// Resumes the only run in a folder with these variables, and checks that it ends as it should.
-fn assert_resumes(stored: &Stored, place: &str, variables: &[(&str, &str)]) {
+fn assert_resumes(stored: &StoredReleaseData, place: &str, variables: &[(&str, &str)]) {
     let results = ["--results", place];
     stored.assert_runs(place, &results);
     let run = interrupted(stored, &results, Some("incomplete"));
@@ -255,7 +255,7 @@ fn a_ledger_of_one() {
 const MEMBERS: [&str; 3] = ["1", "2", "4"];
 
 /// Starts the group with its directories, and checks all of its data.
-fn assert_group(stored: &Stored, directories: &str) {
+fn assert_group(stored: &StoredReleaseData, directories: &str) {
     let address = |member: &str| format!("127.34.1.{member}:7401");
     let serve = |member: &str| {
         let (data, listen) = (format!("{directories}/{member}"), address(member));

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use multibeam_e2e::{
-    Ended, Program, Results, RunFile, Scratch, loopback, program_path, suites, wait_for,
+    Program, ProgramOutput, Results, RunFile, Scratch, loopback, program_path, suites, wait_for,
 };
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use crate::support::generated::{Generated, it};
+use crate::support::generated::{GeneratedSuite, it};
 use crate::support::trio::{certificate, words};
 
 /// The program of the last release, if there is one.
@@ -123,8 +123,9 @@ fn whole_run(site: &Site, user: &Path) -> BTreeMap<String, String> {
     let file = site.run_file("sig-frozen", 5);
     let _ = site.user(user, &["run", "--plain", "-f", file.to_str().unwrap()]).wait().expect(1);
     let results = site.scratch.results();
-    let (run, ask) =
-        (results.run(), |args: &[&str]| -> Ended { site.user(user, args).wait().expect(0) });
+    let (run, ask) = (results.run(), |args: &[&str]| -> ProgramOutput {
+        site.user(user, args).wait().expect(0)
+    });
     assert!(ask(&["runs"]).stdout.contains(&run));
     assert!(ask(&["logs", &run]).stdout.contains("takes step"));
     assert!(ask(&["history", "export"]).stdout.contains("takes step"));
@@ -148,8 +149,8 @@ fn every_service_and_user_of_either_version() {
         for (place, name) in (0..).zip(["aggregator-1", "coordinator-1", "worker-a"]) {
             site.start(name, program(place));
         }
-        let found = whole_run(&site, program(3));
-        assert_eq!(&found, first.get_or_insert_with(|| found.clone()), "mixture {mixture:04b}");
+        let actual = whole_run(&site, program(3));
+        assert_eq!(&actual, first.get_or_insert_with(|| actual.clone()), "mixture {mixture:04b}");
     }
 }
 
@@ -172,8 +173,8 @@ fn assert_rolls(order: &[&str]) {
     }
     assert!(!run.stdout().contains("run ended"), "it was over too soon: {}", run.stdout());
     let _ = run.wait().expect(0);
-    let found = states(&site.scratch.results());
-    assert_eq!(found.values().filter(|state| *state == "passed").count(), 16, "{found:#?}");
+    let actual = states(&site.scratch.results());
+    assert_eq!(actual.values().filter(|state| *state == "passed").count(), 16, "{actual:#?}");
 }
 
 #[test]
@@ -222,12 +223,12 @@ fn a_standby_of_the_last_release_takes_over() {
 }
 
 /// Runs a suite on two clusters, of which `b` skips every spec. Only the aggregator is of another version.
-fn run_with_skips(aggregator: &Path, others: &Path) -> (Site, Ended) {
+fn run_with_skips(aggregator: &Path, others: &Path) -> (Site, ProgramOutput) {
     // Specs wait until both clusters have one, so `b` skips at least one.
     let spec = |text: &str, on_a: &str| it(text, &[&format!("meet=a,b+on=b:skip+{on_a}")]);
     let mut specs = Vec::from_iter((0..8).map(|number| spec(&format!("case {number}"), "slow")));
     specs.extend([spec("has a bug", "fail"), spec("skips everywhere", "skip")]);
-    let suite = Generated::new(&specs);
+    let suite = GeneratedSuite::new(&specs);
     let mut site = Site::new(1);
     site.start("aggregator-1", aggregator);
     for name in ["coordinator-1", "worker-a", "worker-b"] {

@@ -47,7 +47,7 @@ fn the_go_mod_gives_the_version_and_the_command_for_all_else() {
 }
 
 #[test]
-fn merge_adds_up_the_coverage_of_the_last_try_of_each_shard() {
+fn merge_adds_up_the_coverage_of_the_last_attempt_of_each_shard() {
     let project = project(suites::NEWEST);
     let _ = start(&project, "--procs=2 --coverprofile=whole.out bin/covered.test").wait().expect(0);
     for shard in [1, 2, 2] {

@@ -113,7 +113,7 @@ fn no_output_is_lost() {
 }
 
 #[test]
-fn a_reader_that_is_gone_ends_the_command_and_is_no_success() {
+fn a_closed_output_pipe_ends_the_command_with_a_failure() {
     let module = Witness::built(suites::NEWEST);
     for way in [SINGLE, PARALLEL, ENGINE] {
         let _ = module.run(&format!("{way} --until-it-fails unit/unit.test | head -3")).expect(141);
@@ -132,7 +132,7 @@ fn a_reader_that_is_gone_ends_the_command_and_is_no_success() {
 }
 
 #[test]
-fn the_line_means_what_it_means_to_the_ginkgo_of_the_project() {
+fn the_command_line_is_interpreted_as_by_the_projects_ginkgo_version() {
     let module = Witness::new(suites::VERSIONS[0]);
     let script = "mkdir e2e; echo broken > e2e/x_test.go
         multibeam ginkgo -r --coverprofile=./c.out '' ./unit --focus nothing; test -s c.out";

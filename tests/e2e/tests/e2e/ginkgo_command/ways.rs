@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 
-use multibeam_e2e::{Ended, Program, Scratch, assert_same, suites, wait_for};
+use multibeam_e2e::{Program, ProgramOutput, Scratch, assert_same, suites, wait_for};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
@@ -22,7 +22,7 @@ pub(super) fn start(project: &Scratch, line: &str) -> Program {
 }
 
 /// Runs the quirks in a new project.
-fn run(quirk: &str, flags: &str) -> (Scratch, Ended) {
+fn run(quirk: &str, flags: &str) -> (Scratch, ProgramOutput) {
     let project = project(suites::KUBERNETES);
     let ended = start(&project, &format!("QUIRK={quirk} {flags} bin/quirks.test")).wait();
     (project, ended)
@@ -32,13 +32,13 @@ pub(super) fn read(project: &Scratch, name: &str) -> String {
     fs::read_to_string(project.path().join(name)).unwrap_or_default()
 }
 
-pub(super) fn page(project: &Scratch, ended: &Ended) -> String {
+pub(super) fn page(project: &Scratch, ended: &ProgramOutput) -> String {
     let path = ended.stderr.split("the HTML report is ").nth(1).expect(&ended.stderr);
     read(project, path.lines().next().unwrap())
 }
 
 #[test]
-fn one_process_is_alone_and_its_page_costs_it_nothing() {
+fn a_single_process_run_gets_an_html_report_without_affecting_the_suite() {
     let (project, ended) = run("counts-processes", SINGLE);
     assert!(page(&project, &ended.expect(0)).contains("quirks"));
     assert_eq!(read(&project, "notes"), "processes: 1\n");
@@ -53,7 +53,7 @@ fn a_mocked_transport_does_not_matter() {
 }
 
 #[test]
-fn a_process_that_ends_early_fails_the_suite_its_report_and_its_page() {
+fn a_process_that_exits_early_fails_the_suite_and_its_reports() {
     for (quirk, words) in
         [("goroutine", "assignment to entry in nil map"), ("exits-well", "exit status: 0")]
     {
@@ -69,7 +69,7 @@ fn a_process_that_ends_early_fails_the_suite_its_report_and_its_page() {
 }
 
 #[test]
-fn an_older_suite_loses_a_process_in_the_words_of_its_ginkgo() {
+fn a_lost_process_of_an_older_suite_gets_the_message_of_its_ginkgo_version() {
     let said = run("exits-well", PARALLEL).1.expect(1).stderr;
     assert!(said.contains("Ginkgo timed out waiting for all parallel procs"), "{said}");
 }
@@ -245,7 +245,7 @@ fn require_suite_fails_whatever_is_printed_around_gos_warning() {
 }
 
 #[test]
-fn five_pages_are_kept_also_if_one_is_written_twice() {
+fn five_html_reports_are_kept_even_if_one_is_written_twice() {
     let project = project(suites::NEWEST);
     // The report says "passed", and then the process fails.
     let run =

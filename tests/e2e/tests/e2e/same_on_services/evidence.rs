@@ -29,7 +29,7 @@ fn suite_that_waits(scratch: &Scratch) -> PathBuf {
 }
 
 #[test]
-fn slow_a_cause_is_on_a_page_that_is_fetched_from_a_restored_backup() {
+fn slow_a_cause_is_in_the_html_report_from_a_restored_backup() {
     let (lab, scratch) = (Lab::new(), Scratch::new());
     let cluster = lab.cluster("a");
     offer_watches(&cluster);
@@ -91,7 +91,7 @@ fn slow_a_worker_that_has_left_is_still_in_the_timeline_of_the_next_coordinator(
 }
 
 #[test]
-fn slow_what_the_ledger_has_no_room_for_is_named_when_it_is_gone() {
+fn slow_files_that_do_not_fit_in_the_ledger_are_named_when_they_are_lost() {
     let scratch = Scratch::new();
     let mut system = System::start(&scratch);
     let mut rng = fastrand::Rng::with_seed(1);
@@ -140,7 +140,7 @@ fn slow_a_worker_that_leaves_during_a_takeover_tells_the_next_coordinator() {
 }
 
 #[test]
-fn slow_the_grid_knows_the_clusters_and_skips_of_detached_nights() {
+fn slow_the_grid_knows_the_clusters_and_skips_of_detached_runs() {
     let lab = Lab::new();
     let scratch = Scratch::new();
     let cluster = lab.cluster("a");

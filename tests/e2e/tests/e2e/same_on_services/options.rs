@@ -3,18 +3,18 @@
 use multibeam_e2e::{Results, wait_for};
 use serde_json::{Value, json};
 
-use crate::support::generated::{Generated, it, ordered};
+use crate::support::generated::{GeneratedSuite, it, ordered};
 use crate::support::plain::PlainServices;
 
 /// A generated suite with services for it.
 struct Site {
     services: PlainServices,
-    suite: Generated,
+    suite: GeneratedSuite,
 }
 
 impl Site {
     fn new(nodes: &[Value]) -> Self {
-        let suite = Generated::new(nodes);
+        let suite = GeneratedSuite::new(nodes);
         suite.run_file(|file| file.target("t", &["east"]));
         Self { services: PlainServices::start(&suite.scratch, &[("east", 2)]), suite }
     }
@@ -46,7 +46,7 @@ fn assert_has(text: &str, part: &str) {
 }
 
 #[test]
-fn the_beginning_of_an_id_is_enough() {
+fn a_prefix_of_an_id_is_enough() {
     let site = Site::new(&[it("waits", &["fail", "pause+hang", "pass"])]);
     let first = site.detach("");
     site.output(&format!("attach {}", &first[..10]), 1);
@@ -111,7 +111,7 @@ fn what_services_cannot_do_is_named() {
 }
 
 #[test]
-fn failures_of_a_detached_run_are_confirmed_while_nobody_waits() {
+fn failures_of_a_detached_run_are_confirmed_with_no_client_attached() {
     let site = Site::new(&[
         ordered("A basket", &[it("is filled", &["pass"]), it("is paid", &["fail"])]),
         it("wavers", &["fail", "pass"]),
@@ -140,7 +140,7 @@ fn failures_of_a_detached_run_are_confirmed_while_nobody_waits() {
 }
 
 #[test]
-fn a_resume_with_other_known_failures_reads_the_tries_of_the_coordinator() {
+fn a_resume_with_other_known_failures_reads_the_retries_of_the_coordinator() {
     let site = Site::new(&[
         it("breaks", &["fail"]),
         it("wavers", &["fail", "pass"]),
@@ -170,7 +170,7 @@ fn a_resume_with_other_known_failures_reads_the_tries_of_the_coordinator() {
 }
 
 #[test]
-fn a_try_that_runs_out_of_time_has_not_failed() {
+fn a_retry_that_runs_out_of_time_has_not_failed() {
     let site = Site::new(&[it("hangs later", &["fail", "hang"])]);
     let said = site.output("run -f run.yaml --confirm-failures --confirm-timeout 3s", 1);
     assert_has(&said, "no result alone: out of time");

@@ -5,7 +5,7 @@ use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use multibeam_e2e::{Ended, Program, RunFile, Scratch, program_path, suites};
+use multibeam_e2e::{Program, ProgramOutput, RunFile, Scratch, program_path, suites};
 use serde_json::json;
 
 use crate::support::lab::{Cluster, Lab, shaped, target};
@@ -44,7 +44,7 @@ fn kubernetes(scratch: &Scratch, cluster: &Cluster<'_>) -> RunFile {
         .target_json(target("t", &[cluster]))
 }
 
-fn run(scratch: &Scratch, file: RunFile, prepare: impl FnOnce(&mut Command)) -> Ended {
+fn run(scratch: &Scratch, file: RunFile, prepare: impl FnOnce(&mut Command)) -> ProgramOutput {
     scratch.run_file("run.yaml", file);
     let mut command = scratch.multibeam(["run", "--plain", "-f", "run.yaml"]);
     prepare(&mut command);
@@ -128,7 +128,7 @@ fn patched(scratch: &Scratch, program: &Path, old: &str, new: &str) -> Option<Pa
 }
 
 #[test]
-fn a_suite_for_another_c_library_is_refused_with_the_way_out() {
+fn a_suite_for_another_c_library_is_refused_with_a_hint() {
     for (old, new, said) in
         [("/ld-linux", "/ld-other", "needs the loader"), ("GLIBC_2.", "GLIBC_9.", "GLIBC_9.")]
     {

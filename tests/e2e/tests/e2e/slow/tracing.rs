@@ -27,14 +27,14 @@ fn traced(scratch: &Scratch, collector: &Collector, args: &[&str]) -> Command {
 }
 
 /// The services of a distributed run, each in a separate process.
-struct Parts {
+struct ServiceProcesses {
     aggregator: Program,
     coordinator: Program,
     workers: Vec<Program>,
     endpoint: String,
 }
 
-impl Parts {
+impl ServiceProcesses {
     fn start(scratch: &Scratch, collector: &Collector, clusters: &[String]) -> Self {
         let host = loopback();
         let [ledger, hub] = ["7400", "7443"].map(|port| format!("{host}:{port}"));
@@ -158,7 +158,7 @@ fn check_attempts(scratch: &Scratch, spans: &[Span], clusters: &[&str]) {
 fn three_processes_give_one_trace() {
     let (scratch, collector) = (Scratch::new(), Collector::start());
     let file = eventful(&scratch);
-    let parts = Parts::start(&scratch, &collector, &file.clusters());
+    let parts = ServiceProcesses::start(&scratch, &collector, &file.clusters());
     let path = scratch.run_file("run.yaml", file);
     let path = path.to_str().unwrap();
     let run =
@@ -204,7 +204,7 @@ fn an_embedded_run_gives_the_same_trace() {
 fn open_spans_are_exported_at_a_clean_shutdown() {
     let (scratch, collector) = (Scratch::new(), Collector::start());
     let file = zoo(suites::KUBERNETES).processes(2).env("ZOO_HANG", "1").target("one", &["a"]);
-    let parts = Parts::start(&scratch, &collector, &file.clusters());
+    let parts = ServiceProcesses::start(&scratch, &collector, &file.clusters());
     let path = scratch.run_file("run.yaml", file);
     let path = path.to_str().unwrap();
     let submit =

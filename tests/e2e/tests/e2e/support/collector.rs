@@ -35,9 +35,9 @@ pub(crate) struct Span {
 impl Span {
     /// The value of an attribute; empty if there is none.
     pub(crate) fn text(&self, name: &str) -> &str {
-        let mut found = self.attributes.iter().filter(|(key, _)| key == name);
-        let text = found.next().map_or("", |(_, value)| value);
-        assert!(found.next().is_none(), "{name} twice in {self:?}");
+        let mut matching = self.attributes.iter().filter(|(key, _)| key == name);
+        let text = matching.next().map_or("", |(_, value)| value);
+        assert!(matching.next().is_none(), "{name} twice in {self:?}");
         text
     }
 }
@@ -46,12 +46,12 @@ impl Span {
 #[derive(Debug)]
 pub(crate) struct Collector {
     url: String,
-    kept: Kept,
+    kept: SpanStore,
     _runtime: Runtime,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Kept(Arc<Mutex<Vec<Span>>>);
+struct SpanStore(Arc<Mutex<Vec<Span>>>);
 
 impl Collector {
     pub(crate) fn start() -> Self {
@@ -69,7 +69,7 @@ impl Collector {
 
     fn serve(scheme: &str, mut server: Server) -> Self {
         let runtime = Runtime::new().unwrap();
-        let kept = Kept::default();
+        let kept = SpanStore::default();
         let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
         let url = format!("{scheme}://{}", listener.local_addr().unwrap());
         let server = server
@@ -91,7 +91,7 @@ impl Collector {
 }
 
 #[tonic::async_trait]
-impl TraceService for Kept {
+impl TraceService for SpanStore {
     async fn export(
         &self,
         request: Request<ExportTraceServiceRequest>,

@@ -2,11 +2,11 @@
 
 use std::process::Command;
 
-use multibeam_e2e::{Ended, Program, Results, RunFile, Scratch, suites, wait_for};
+use multibeam_e2e::{Program, ProgramOutput, Results, RunFile, Scratch, suites, wait_for};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use super::processes::{Background, wait_until_gone};
+use super::processes::{DetachedRunGuard, wait_until_gone};
 
 /// A spec. It does the first action the first time, and so on.
 pub(crate) fn it(text: &str, does: &[&str]) -> Value {
@@ -37,11 +37,11 @@ pub(crate) fn marked(mark: &str, mut node: Value) -> Value {
     node
 }
 
-pub(crate) struct Generated {
+pub(crate) struct GeneratedSuite {
     pub(crate) scratch: Scratch,
 }
 
-impl Generated {
+impl GeneratedSuite {
     pub(crate) fn new(nodes: &[Value]) -> Self {
         Self::described(json!({"nodes": nodes}))
     }
@@ -119,7 +119,7 @@ impl Generated {
     }
 
     /// Sends a command a signal when a node pauses, and lets that node go on when the signal has had its effect.
-    pub(crate) fn interrupt(&self, line: &str, signal: Signal) -> Ended {
+    pub(crate) fn interrupt(&self, line: &str, signal: Signal) -> ProgramOutput {
         let mut program = self.start(line);
         if self.pauses(&mut program) {
             program.signal(signal);
@@ -167,8 +167,8 @@ impl Generated {
     }
 }
 
-impl Drop for Generated {
+impl Drop for GeneratedSuite {
     fn drop(&mut self) {
-        drop(Background(&self.scratch));
+        drop(DetachedRunGuard(&self.scratch));
     }
 }

@@ -10,13 +10,13 @@ use multibeam_e2e::{Program, Scratch};
 use serde_json::Value;
 
 /// Values of expressions by their names, such as `matrix.shard`, or variables.
-pub(crate) type Names = BTreeMap<String, String>;
+pub(crate) type NamedValues = BTreeMap<String, String>;
 
 /// What stays between jobs.
 pub(crate) struct GitHub<'a> {
     pub(crate) scratch: &'a Scratch,
     /// The variables of all steps.
-    pub(crate) env: Names,
+    pub(crate) env: NamedValues,
     /// The keys of the caches, the oldest first.
     pub(crate) caches: Vec<String>,
     /// All that the last job has printed.
@@ -32,11 +32,11 @@ pub(crate) fn yaml(path: &str) -> Value {
     serde_saphyr::from_str(&fs::read_to_string(root().join(path)).unwrap()).unwrap()
 }
 
-pub(crate) fn names<const N: usize>(pairs: [(&str, &str); N]) -> Names {
+pub(crate) fn names<const N: usize>(pairs: [(&str, &str); N]) -> NamedValues {
     pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).into()
 }
 
-fn evaluate(expression: &str, context: &Names) -> String {
+fn evaluate(expression: &str, context: &NamedValues) -> String {
     let (expression, value) = (expression.trim(), |part| evaluate(part, context));
     if let Some((left, right)) = expression.split_once("&&") {
         (value(left) == "true" && value(right) == "true").to_string()
@@ -61,7 +61,7 @@ fn evaluate(expression: &str, context: &Names) -> String {
 }
 
 /// The values of a map, with their expressions replaced.
-fn expand(map: &Value, context: &Names) -> Names {
+fn expand(map: &Value, context: &NamedValues) -> NamedValues {
     let expand = |value: &Value| {
         let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         let part = |part: &str| {
@@ -106,7 +106,7 @@ impl GitHub<'_> {
     }
 
     /// Runs a job of a workflow, and gives whether it has passed. `context` has its matrix.
-    pub(crate) fn job(&mut self, job: &Value, mut context: Names) -> bool {
+    pub(crate) fn job(&mut self, job: &Value, mut context: NamedValues) -> bool {
         self.begin_job();
         let temp = self.workspace().join("temp").display().to_string();
         context.extend(names([
@@ -132,7 +132,7 @@ impl GitHub<'_> {
     }
 
     /// Runs a script in the workspace, and gives whether it has passed.
-    pub(crate) fn shell(&mut self, script: &str, env: &Names) -> bool {
+    pub(crate) fn shell(&mut self, script: &str, env: &NamedValues) -> bool {
         let added = fs::read_to_string(self.workspace().join("temp/path")).unwrap_or_default();
         let mut bash =
             self.scratch.multibeam_at(Path::new("bash"), ["-eo", "pipefail", "-c", script]);
@@ -143,7 +143,7 @@ impl GitHub<'_> {
         ended.code() == 0
     }
 
-    fn steps(&mut self, steps: &Value, context: &mut Names) -> bool {
+    fn steps(&mut self, steps: &Value, context: &mut NamedValues) -> bool {
         let mut has_passed = true;
         for step in steps.as_array().unwrap() {
             let condition = step["if"].as_str().unwrap_or("'true'");
@@ -164,7 +164,7 @@ impl GitHub<'_> {
         has_passed
     }
 
-    fn step(&mut self, step: &Value, context: &Names) -> (bool, Names) {
+    fn step(&mut self, step: &Value, context: &NamedValues) -> (bool, NamedValues) {
         if let Some(script) = step["run"].as_str() {
             assert!(
                 !script.contains("${{"),
@@ -226,10 +226,10 @@ impl GitHub<'_> {
             }
             other => panic!("unknown: {other}"),
         }
-        (true, Names::new())
+        (true, NamedValues::new())
     }
 
-    fn action(&mut self, mut with: Names, mut context: Names) -> (bool, Names) {
+    fn action(&mut self, mut with: NamedValues, mut context: NamedValues) -> (bool, NamedValues) {
         let action = yaml("action.yml");
         with.insert("releases".to_owned(), self.env["TEST_RELEASES"].clone());
         for (name, input) in action["inputs"].as_object().unwrap() {
@@ -237,7 +237,7 @@ impl GitHub<'_> {
                 with.remove(name).unwrap_or_else(|| input["default"].as_str().unwrap().to_owned());
             context.insert(format!("inputs.{name}"), value);
         }
-        assert_eq!(with, Names::new(), "unknown inputs");
+        assert_eq!(with, NamedValues::new(), "unknown inputs");
         let passed = self.steps(&action["runs"]["steps"], &mut context);
         let outputs = action["outputs"].as_object().unwrap().iter();
         (

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::SystemTime;
 
-use multibeam_apiserver::{Options, Reply, StandIn};
+use multibeam_apiserver::{FakeApiServer, Options, Reply};
 use multibeam_e2e::{RunFile, Scratch, suites, trace, wait_for};
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
@@ -18,7 +18,7 @@ pub(crate) struct Lab(Runtime);
 pub(crate) struct Cluster<'a> {
     lab: &'a Lab,
     pub(crate) name: &'static str,
-    pub(crate) server: StandIn,
+    pub(crate) server: FakeApiServer,
     pub(crate) kubeconfig: PathBuf,
 }
 
@@ -30,7 +30,7 @@ impl Lab {
 
     /// Creates a cluster that accepts a token.
     pub(crate) fn cluster(&self, name: &'static str) -> Cluster<'_> {
-        let server = self.0.block_on(StandIn::start_with(Options::default()));
+        let server = self.0.block_on(FakeApiServer::start_with(Options::default()));
         let identity = json!({"metadata": {"uid": format!("uid-of-{name}")}});
         server.objects(|objects| {
             objects.put("/api/v1/namespaces/kube-system", identity);
@@ -91,18 +91,18 @@ impl Cluster<'_> {
 
     /// Whether a namespace exists and is not being deleted.
     pub(crate) fn has(&self, namespace: &str) -> bool {
-        let found = self.server.objects(|objects| {
+        let object = self.server.objects(|objects| {
             objects.all.get(&format!("/api/v1/namespaces/{namespace}")).cloned()
         });
-        found.is_some_and(|found| found["status"]["phase"] != "Terminating")
+        object.is_some_and(|object| object["status"]["phase"] != "Terminating")
     }
 
     /// Records when a namespace is deleted, in nanoseconds since 1970.
     pub(crate) fn note_deletion(&self, namespace: &'static str) -> Arc<Mutex<Option<i64>>> {
         let noted = Arc::new(Mutex::new(None));
         let note = Arc::clone(&noted);
-        self.server.on(move |asked, _| {
-            if asked.method == "DELETE" && asked.path.ends_with(namespace) {
+        self.server.on(move |request, _| {
+            if request.method == "DELETE" && request.path.ends_with(namespace) {
                 let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_nanos();
                 note.lock().unwrap().get_or_insert(i64::try_from(now).unwrap());
             }

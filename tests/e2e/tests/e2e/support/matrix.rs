@@ -8,7 +8,7 @@ use multibeam_fixtures::run_json::{run_json, target};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use super::generated::Generated;
+use super::generated::GeneratedSuite;
 use super::processes::wait_until_gone;
 
 /// The specs. The first one may have a build number in its name.
@@ -22,7 +22,7 @@ pub(crate) const ORDERED: usize = 11;
 
 /// One night.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Night {
+pub(crate) struct NightlyRun {
     /// The cells of the run file, with a letter for each spec: `P` passes, `F` fails, `S` skips itself, `H` is held
     /// back, `f` is filtered out, `-` is not in the suite. A job that leaves nothing has no letters.
     pub(crate) cells: BTreeMap<&'static str, Vec<u8>>,
@@ -36,7 +36,7 @@ pub(crate) struct Night {
     pub(crate) has_late_job: bool,
 }
 
-impl Night {
+impl NightlyRun {
     /// A night of the cells `iptables` and `ipvs`, or only the first. The last letter of each is repeated.
     pub(crate) fn of(cells: &[&str]) -> Self {
         let all = |letters: &&str| {
@@ -74,7 +74,7 @@ impl Night {
     }
 
     /// Runs the jobs and merges them into `history`. Returns the exit status of the last merge.
-    pub(crate) fn run(&self, suite: &Generated) -> Option<i32> {
+    pub(crate) fn run(&self, suite: &GeneratedSuite) -> Option<i32> {
         suite.scratch.write("known.txt", &self.notes());
         suite.run_file(|file| {
             let file = self.cells.keys().fold(file, |file, cell| file.target(cell, &[cell]));
@@ -104,7 +104,7 @@ impl Night {
         (0..=self.repeats).map(|_| merge()).max()
     }
 
-    fn describe(&self, suite: &Generated, letters: &[u8]) {
+    fn describe(&self, suite: &GeneratedSuite, letters: &[u8]) {
         let spec = |at: usize| {
             let does = match letters[at] {
                 b'-' => return None,
@@ -124,7 +124,7 @@ impl Night {
     }
 
     /// Writes what [`Self::run`] would leave in `history`, as night `number` of at most 100.
-    pub(crate) fn write(&self, suite: &Generated, number: usize) {
+    pub(crate) fn write(&self, suite: &GeneratedSuite, number: usize) {
         let begun = Timestamp::now() - SignedDuration::from_mins(100 - number as i64);
         let (jobs, started) = (self.jobs(), begun.to_string());
         let early = jobs.split_last().filter(|_| self.has_late_job).map(|(_, others)| others);

@@ -48,7 +48,7 @@ pub(crate) fn ids() -> impl Iterator<Item = i32> {
 
 fn all(directory: &Path) -> Vec<Process> {
     let needle = directory.as_os_str().as_bytes();
-    let mut found = Vec::new();
+    let mut matching = Vec::new();
     for pid in ids() {
         // Processes that have just ended or belong to other users cannot be read.
         let environment = fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();
@@ -58,9 +58,9 @@ fn all(directory: &Path) -> Vec<Process> {
         let args = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
         let args = args.split(|byte| *byte == 0);
         let args = args.map(|arg| String::from_utf8_lossy(arg).into_owned()).collect();
-        found.push(Process { pid, args, environment });
+        matching.push(Process { pid, args, environment });
     }
-    found
+    matching
 }
 
 /// The suite processes that take part in a run, without those of a discovery.
@@ -81,9 +81,9 @@ pub(crate) fn guards(directory: &Path) -> Vec<Process> {
 }
 
 /// Ends the program of a detached run that a failed test has left.
-pub(crate) struct Background<'a>(pub(crate) &'a Scratch);
+pub(crate) struct DetachedRunGuard<'a>(pub(crate) &'a Scratch);
 
-impl Drop for Background<'_> {
+impl Drop for DetachedRunGuard<'_> {
     fn drop(&mut self) {
         if let Some(process) = background(self.0.path()) {
             process.signal(Signal::SIGKILL);
@@ -104,7 +104,7 @@ pub(crate) fn wait_until_gone(directory: &Path) {
 
 /// Who gets a signal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Reach {
+pub(crate) enum SignalScope {
     Process,
     /// Its process group, as from a terminal.
     Group,
@@ -114,7 +114,7 @@ pub(crate) enum Reach {
     TreeFromBelow,
 }
 
-impl Reach {
+impl SignalScope {
     /// Sends a signal to a program, which leads its process group.
     pub(crate) fn send(self, program: &Program, signal: Signal) {
         let pids = match self {

@@ -12,7 +12,7 @@ use multibeam_rt::walk::files_below;
 use zip::write::SimpleFileOptions;
 use zip::{ZipArchive, ZipWriter};
 
-use super::generated::Generated;
+use super::generated::GeneratedSuite;
 
 /// The id of the user `nobody`.
 const NOBODY: u32 = 65534;
@@ -98,7 +98,7 @@ impl Storage {
     }
 
     /// Starts a command as the reader of such results. It may write to `out`.
-    pub(crate) fn start(self, suite: &Generated, line: &str) -> Program {
+    pub(crate) fn start(self, suite: &GeneratedSuite, line: &str) -> Program {
         let root = suite.scratch.path();
         fs::create_dir_all(root.join("out")).unwrap();
         if self != Self::OfAnotherUser || !nix::unistd::geteuid().is_root() {

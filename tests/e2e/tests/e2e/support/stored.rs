@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use multibeam_e2e::{Ended, Program, Results, Scratch, copy_program, suites, wait_for};
+use multibeam_e2e::{Program, ProgramOutput, Results, Scratch, copy_program, suites, wait_for};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
@@ -14,24 +14,24 @@ use crate::support::system::strings;
 pub(crate) const PLACE: &str = "/tmp/multibeam-stored";
 
 /// A copy of the data of one release, because programs write to it.
-pub(crate) struct Stored {
+pub(crate) struct StoredReleaseData {
     pub(crate) scratch: Scratch,
     folder: PathBuf,
     expected: Value,
 }
 
 /// Copies of the data of all releases.
-pub(crate) fn every_release() -> Vec<Stored> {
+pub(crate) fn every_release() -> Vec<StoredReleaseData> {
     releases_since("0.1.0")
 }
 
 /// Copies of the data of a release, and of all later ones that have a `data.tar.zst`.
-pub(crate) fn releases_since(first: &str) -> Vec<Stored> {
+pub(crate) fn releases_since(first: &str) -> Vec<StoredReleaseData> {
     let folders = fs::read_dir(folder()).unwrap().map(|entry| entry.unwrap().path());
     let mut folders = Vec::from_iter(folders.filter(|path| path.join("data.tar.zst").exists()));
     folders.sort();
     let first = folders.iter().position(|path| path.ends_with(first)).expect(first);
-    folders.into_iter().skip(first).map(Stored::copy).collect()
+    folders.into_iter().skip(first).map(StoredReleaseData::copy).collect()
 }
 
 fn folder() -> PathBuf {
@@ -50,9 +50,9 @@ fn place_suite(name: &str) {
     }
 }
 
-// === impl Stored ===
+// === impl StoredReleaseData ===
 
-impl Stored {
+impl StoredReleaseData {
     fn copy(folder: PathBuf) -> Self {
         place_suite("suite");
         place_suite("suite-with-secrets");
@@ -99,7 +99,7 @@ impl Stored {
     }
 
     /// Runs the program to its end.
-    pub(crate) fn run(&self, args: &[&str]) -> Ended {
+    pub(crate) fn run(&self, args: &[&str]) -> ProgramOutput {
         Program::start(self.command(args)).wait()
     }
 
@@ -117,13 +117,13 @@ impl Stored {
         // A run that has not ended comes first: it changes when the leases of its workers expire.
         runs.sort_by_key(|run| !run["verdict"].is_null());
         let runs = runs.into_iter().map(|run| run["run"].as_str().unwrap());
-        let found = runs.map(|run| (run.to_owned(), self.outcome(run, more)));
-        let found = Value::Object(found.collect());
+        let actual = runs.map(|run| (run.to_owned(), self.outcome(run, more)));
+        let actual = Value::Object(actual.collect());
         if std::env::var_os("UPDATE").is_some() && self.expected[place].is_null() {
-            self.expect_from_now_on(place, &found);
+            self.expect_from_now_on(place, &actual);
             return;
         }
-        assert_eq!(found, self.expected[place], "{place} of {}", self.folder.display());
+        assert_eq!(actual, self.expected[place], "{place} of {}", self.folder.display());
     }
 
     /// The outcome of a run: its name, verdict, counts, and the full text of every spec by state.
@@ -152,12 +152,12 @@ impl Stored {
     }
 
     /// Records the expected results of a new folder.
-    fn expect_from_now_on(&self, place: &str, found: &Value) {
+    fn expect_from_now_on(&self, place: &str, actual: &Value) {
         let path = self.file("expected.json");
         let known =
             fs::read(&path).map_or(json!({}), |text| serde_json::from_slice(&text).unwrap());
         let mut known: Value = known;
-        known[place] = found.clone();
+        known[place] = actual.clone();
         fs::write(path, serde_json::to_string_pretty(&known).unwrap() + "\n").unwrap();
     }
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use multibeam_e2e::{Ended, Program, Results, RunFile, Scratch, wait_for};
+use multibeam_e2e::{Program, ProgramOutput, Results, RunFile, Scratch, wait_for};
 use nix::sys::signal::Signal;
 use serde_json::Value;
 
@@ -140,7 +140,7 @@ impl<'a> System<'a> {
         args
     }
 
-    pub(crate) fn run(&self, args: &[&str]) -> Ended {
+    pub(crate) fn run(&self, args: &[&str]) -> ProgramOutput {
         self.scratch.run(self.user(args))
     }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use multibeam_e2e::{Ended, Program, RunFile, Scratch, suites, wait_for};
+use multibeam_e2e::{Program, ProgramOutput, RunFile, Scratch, suites, wait_for};
 use nix::sys::signal::Signal;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -25,8 +25,8 @@ const SHORTEST: usize = 8;
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Plan {
     pub(crate) word: String,
-    pub(crate) outside: Vec<Saying>,
-    pub(crate) shared: Vec<Saying>,
+    pub(crate) outside: Vec<PlannedOutput>,
+    pub(crate) shared: Vec<PlannedOutput>,
     pub(crate) specs: Vec<Spec>,
     #[serde(skip)]
     pub(crate) env: Vec<(String, String)>,
@@ -42,11 +42,11 @@ pub(crate) struct Plan {
 pub(crate) struct Spec {
     pub(crate) name: String,
     pub(crate) state: &'static str,
-    pub(crate) says: Vec<Saying>,
+    pub(crate) says: Vec<PlannedOutput>,
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Saying {
+pub(crate) struct PlannedOutput {
     pub(crate) text: String,
     pub(crate) forms: Vec<&'static str>,
     pub(crate) to: String,
@@ -166,7 +166,7 @@ impl Plan {
     }
 }
 
-fn assert_file_is_whole(scratch: &Scratch, saying: &Saying, ended: &Ended) {
+fn assert_file_is_whole(scratch: &Scratch, saying: &PlannedOutput, ended: &ProgramOutput) {
     let name = &saying.to;
     let original = fs::read(scratch.path().join("told").join(name)).unwrap();
     let copy = fs::read(scratch.path().join("out").join(name)).ok();

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use multibeam_e2e::{Ended, Program, RunFile, Scratch, loopback, wait_for};
+use multibeam_e2e::{Program, ProgramOutput, RunFile, Scratch, loopback, wait_for};
 use nix::sys::signal::Signal;
 use serde_json::Value;
 
@@ -135,7 +135,7 @@ impl System {
     }
 
     /// Runs a user's command to its end.
-    pub(crate) fn run(&self, args: &[&str]) -> Ended {
+    pub(crate) fn run(&self, args: &[&str]) -> ProgramOutput {
         self.scratch.run(self.user(args))
     }
 

@@ -3,4 +3,4 @@
 mod site;
 mod unit;
 
-pub(crate) use site::{Installed, Service, Site};
+pub(crate) use site::{InstalledUnit, Service, Site};

@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
-use multibeam_e2e::{Ended, Program, Results, RunFile, Scratch, suites};
+use multibeam_e2e::{Program, ProgramOutput, Results, RunFile, Scratch, suites};
 use serde_json::{Value, json};
 
 const TABLE: &str = include_str!("../../../../../crates/conformance/data/required-tests.tsv");
@@ -91,7 +91,7 @@ impl Vendor {
     }
 
     /// Runs a run file to its end.
-    pub(crate) fn run(&self, file: &RunFile, more: &[&str]) -> (Ended, Results) {
+    pub(crate) fn run(&self, file: &RunFile, more: &[&str]) -> (ProgramOutput, Results) {
         let before = Vec::from_iter(self.0.runs().iter().map(Results::run));
         self.0.write("run.yaml", &file.text());
         let ended = self.0.run([&["run", "--plain", "-f", "run.yaml"], more].concat());
@@ -101,7 +101,7 @@ impl Vendor {
     }
 
     /// Fetches a suite from a directory as that of its release, which fills the cache.
-    pub(crate) fn fetch(&self, directory: &str, build: &Build) -> Ended {
+    pub(crate) fn fetch(&self, directory: &str, build: &Build) -> ProgramOutput {
         self.install(directory, build);
         let file = RunFile::new(&suites::shaped(suites::KUBERNETES)).without_binary();
         let file = file.set(&["suite", "release"], &*build.version).target("t", &["a"]);
@@ -113,7 +113,7 @@ impl Vendor {
     }
 
     /// Runs `bundle` with all runs.
-    pub(crate) fn bundle(&self, more: &[&str]) -> Ended {
+    pub(crate) fn bundle(&self, more: &[&str]) -> ProgramOutput {
         let entries = fs::read_dir(self.0.path().join("results")).unwrap();
         let runs = entries.map(|entry| entry.unwrap().path()).filter(|path| path.is_dir());
         let mut command = self.0.multibeam([&["bundle"], more].concat());
@@ -122,7 +122,7 @@ impl Vendor {
     }
 
     /// Runs `verify` on a machine with an empty cache.
-    pub(crate) fn verify_elsewhere(&self, args: &[&str]) -> Ended {
+    pub(crate) fn verify_elsewhere(&self, args: &[&str]) -> ProgramOutput {
         let mut command = self.0.multibeam([&["verify"], args].concat());
         command.env("XDG_CACHE_HOME", self.0.path().join("other-cache"));
         Program::start(command).wait()

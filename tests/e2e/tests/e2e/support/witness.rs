@@ -5,7 +5,7 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::Command;
 
-use multibeam_e2e::{Ended, Program, Scratch, program_path};
+use multibeam_e2e::{Program, ProgramOutput, Scratch, program_path};
 
 pub(crate) struct Witness {
     pub(crate) scratch: Scratch,
@@ -54,7 +54,7 @@ impl Witness {
         command
     }
 
-    pub(crate) fn run(&self, script: &str) -> Ended {
+    pub(crate) fn run(&self, script: &str) -> ProgramOutput {
         Program::start(self.script(script)).wait()
     }
 }

@@ -4,7 +4,7 @@ use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
 
-use multibeam_e2e::{Ended, Scratch, program_path};
+use multibeam_e2e::{ProgramOutput, Scratch, program_path};
 use serde_json::json;
 
 use super::{prepared, sh};
@@ -19,7 +19,7 @@ fn replace(cluster: &Cluster<'_>, uid: &str) {
 }
 
 fn assert_no_run(scratch: &Scratch, cluster: &Cluster<'_>, command: &str) {
-    let Ended { stdout, stderr, .. } = sh(scratch, cluster, command).expect(1);
+    let ProgramOutput { stdout, stderr, .. } = sh(scratch, cluster, command).expect(1);
     assert!(stdout.is_empty() && stderr.contains("there is no run"), "{command}: {stdout}{stderr}");
 }
 
@@ -51,7 +51,7 @@ fn slow_the_run_of_a_cluster_is_shown_while_that_is_down_but_not_if_it_refuses_t
     east.refuse_all();
     assert_eq!(sh(&scratch, &east, "sonobuoy status").expect(1).stdout, "");
     east.die();
-    let Ended { stdout, stderr, .. } = sh(&scratch, &east, "sonobuoy status").expect(0);
+    let ProgramOutput { stdout, stderr, .. } = sh(&scratch, &east, "sonobuoy status").expect(0);
     assert!(stdout.contains("Sonobuoy has completed"), "{stdout}");
     assert!(stderr.contains("this is the last run at the cluster's address"), "{stderr}");
 }
@@ -76,7 +76,7 @@ fn slow_a_refused_run_does_not_get_the_results_of_the_last_one() {
 }
 
 #[test]
-fn slow_a_dry_run_leaves_results_that_prove_and_teach_nothing() {
+fn slow_a_dry_run_neither_proves_conformance_nor_adds_timing_history() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     let scratch = prepared(&east);
@@ -149,7 +149,7 @@ fn slow_a_plugin_comes_from_a_url_and_really_runs_beside_a_dry_suite() {
         sonobuoy retrieve -x out
         sonobuoy results out"
     );
-    let Ended { stdout, stderr, .. } = sh(&scratch, &east, &script).expect(0);
+    let ProgramOutput { stdout, stderr, .. } = sh(&scratch, &east, &script).expect(0);
     assert!(stderr.contains("/absent: status 404") && !stderr.contains("sesame"), "{stderr}");
     for plugin in ["e2e", "mine"] {
         assert!(stdout.contains(&format!("Plugin: {plugin}\nStatus: passed")), "{stdout}");
@@ -159,7 +159,7 @@ fn slow_a_plugin_comes_from_a_url_and_really_runs_beside_a_dry_suite() {
 }
 
 #[test]
-fn slow_delete_waits_until_the_namespaces_of_its_runs_are_gone() {
+fn slow_delete_waits_until_the_namespaces_of_its_runs_are_deleted() {
     let lab = Lab::new();
     let east = lab.cluster("east");
     let scratch = prepared(&east);

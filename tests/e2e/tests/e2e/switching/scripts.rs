@@ -4,7 +4,7 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
-use multibeam_e2e::{Ended, program_path};
+use multibeam_e2e::{ProgramOutput, program_path};
 use serde_json::Value;
 
 use super::{prepared, sh};
@@ -108,7 +108,7 @@ fn slow_metalk8s_runs_on_a_machine_that_cannot_get_the_suite() {
             --image-pull-policy=IfNotPresent --wait --plugin-env e2e.SHAPED_SCALE=5000 >&2
         ./sonobuoy retrieve --kubeconfig=$KUBECONFIG --filename result.tar.gz >&2
         ./sonobuoy results result.tar.gz --mode=detailed --plugin=e2e | grep '"name":"\[It\]' | grep -c '"status":"passed"'"#;
-    let Ended { stdout, stderr, .. } = sh(&scratch, &east, script).expect(0);
+    let ProgramOutput { stdout, stderr, .. } = sh(&scratch, &east, script).expect(0);
     assert_eq!(stdout, "402\n");
     assert!(
         stderr.contains("the suite runs in pods, because this machine cannot get it"),

@@ -3,11 +3,11 @@
 use serde_json::json;
 
 use super::{RUN, assert_has, tally, triage};
-use crate::support::generated::{Generated, it, marked, ordered};
+use crate::support::generated::{GeneratedSuite, it, marked, ordered};
 
 #[test]
 fn a_note_with_a_whole_name_covers_no_other_spec() {
-    let suite = Generated::new(&[
+    let suite = GeneratedSuite::new(&[
         it("[sig-shop] keeps an item [Conformance]", &["pass"]),
         it("[sig-shop] keeps an item after a restart [Conformance]", &["fail"]),
     ]);
@@ -17,7 +17,7 @@ fn a_note_with_a_whole_name_covers_no_other_spec() {
 
 #[test]
 fn a_note_may_have_labels_and_one_without_a_spec_is_named() {
-    let suite = Generated::new(&[marked("Label=post", it("sends a letter", &["fail"]))]);
+    let suite = GeneratedSuite::new(&[marked("Label=post", it("sends a letter", &["fail"]))]);
     suite.scratch.write("notes", "known sends a letter [post]\nknown sends a fax\n");
     assert_has(&suite.output(&format!("{RUN} --notes notes"), 0), "sends a fax");
     let unmatched = &triage(&suite.results())["notes"]["unmatched"];
@@ -27,7 +27,7 @@ fn a_note_may_have_labels_and_one_without_a_spec_is_named() {
 
 #[test]
 fn a_note_tells_specs_apart_by_their_labels() {
-    let suite = Generated::new(
+    let suite = GeneratedSuite::new(
         &["Label=red", "Label=blue"].map(|label| marked(label, it("dries", &["fail"]))),
     );
     for (notes, status) in [("known dries [red]", 1), ("known dries [red]\nknown dries [blue]", 0)]
@@ -39,7 +39,7 @@ fn a_note_tells_specs_apart_by_their_labels() {
 
 #[test]
 fn names_with_labels_in_junit_run_again() {
-    let suite = Generated::new(&[
+    let suite = GeneratedSuite::new(&[
         marked("Label=storage", it("is mounted [ext4]", &["fail"])),
         marked("Label=storage", it("is mounted [xfs]", &["pass"])),
         marked("Label=4k", it("is read", &["fail"])),
@@ -52,7 +52,7 @@ fn names_with_labels_in_junit_run_again() {
 
 #[test]
 fn a_spec_runs_again_with_its_ordered_container() {
-    let suite = Generated::new(&[ordered(
+    let suite = GeneratedSuite::new(&[ordered(
         "An order",
         &[it("is placed", &["pass"]), it("is paid", &["fail", "needs=2"])],
     )]);
@@ -63,8 +63,8 @@ fn a_spec_runs_again_with_its_ordered_container() {
 }
 
 #[test]
-fn a_name_that_changes_keeps_no_other_spec_from_its_tries() {
-    let suite = Generated::new(&[
+fn a_name_that_changes_does_not_prevent_retries_of_other_specs() {
+    let suite = GeneratedSuite::new(&[
         marked("RandomName", it("makes a queue", &["fail"])),
         it("lists queues", &["fail"]),
     ]);

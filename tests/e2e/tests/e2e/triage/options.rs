@@ -4,7 +4,7 @@ use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
 use super::{RUN, assert_has, shell};
-use crate::support::generated::{Generated, it};
+use crate::support::generated::{GeneratedSuite, it};
 use crate::support::system::System;
 
 fn conclusion(stdout: &str) -> Value {
@@ -12,8 +12,8 @@ fn conclusion(stdout: &str) -> Value {
 }
 
 #[test]
-fn a_resumed_run_has_the_options_that_it_began_with() {
-    let suite = Generated::new(&[it("keeps a route", &["pause+hang", "fail"])]);
+fn a_resumed_run_keeps_its_original_options() {
+    let suite = GeneratedSuite::new(&[it("keeps a route", &["pause+hang", "fail"])]);
     let notes = suite.scratch.write("notes", "known keeps a route");
     let _ = suite
         .interrupt(&format!("{RUN} --notes notes --confirm-failures"), Signal::SIGTERM)
@@ -25,7 +25,7 @@ fn a_resumed_run_has_the_options_that_it_began_with() {
 
 #[test]
 fn a_resumed_run_asks_for_the_version_if_it_did_so_at_first() {
-    let suite = Generated::described(
+    let suite = GeneratedSuite::described(
         json!({"version": "v2.1.0", "nodes": [it("works", &["pause+hang", "pass"])]}),
     );
     suite.run_file(|file| file.target("t", &["a"]));
@@ -38,7 +38,7 @@ fn a_resumed_run_asks_for_the_version_if_it_did_so_at_first() {
 
 #[test]
 fn a_saved_run_has_all_options() {
-    let suite = Generated::new(&[it("works", &["fail"])]);
+    let suite = GeneratedSuite::new(&[it("works", &["fail"])]);
     suite.scratch.write("notes", "known works");
     let flags =
         "--seed 5 --notes notes --confirm-failures --report-dir reports --no-probe --results first";
@@ -52,7 +52,7 @@ fn a_saved_run_has_all_options() {
 
 #[test]
 fn attach_ends_with_the_files_and_the_conclusion_of_the_run() {
-    let suite = Generated::new(&[it("ships", &["pause+fail"])]);
+    let suite = GeneratedSuite::new(&[it("ships", &["pause+fail"])]);
     suite.scratch.write("notes", "known ships");
     suite.output(&format!("{RUN} --detach --notes notes --confirm-failures"), 0);
     let mut attached = suite.start("attach --json");
@@ -73,7 +73,7 @@ fn attach_ends_with_the_files_and_the_conclusion_of_the_run() {
 
 #[test]
 fn slow_a_service_keeps_the_notes_of_a_run() {
-    let suite = Generated::new(&[it("ships", &["fail"])]);
+    let suite = GeneratedSuite::new(&[it("ships", &["fail"])]);
     let system = System::start(&suite.scratch);
     suite.run_file(|file| file.set(&["notes"], "notes").target("t", &["b"]));
     let notes = suite.scratch.write("notes", "known ships");

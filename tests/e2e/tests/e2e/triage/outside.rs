@@ -4,11 +4,12 @@ use nix::sys::signal::Signal;
 use serde_json::json;
 
 use super::{RUN, assert_has};
-use crate::support::generated::{Generated, check_after, it, marked, node, ordered};
+use crate::support::generated::{GeneratedSuite, check_after, it, marked, node, ordered};
 
 #[test]
 fn slow_no_note_covers_a_crash() {
-    let suite = Generated::new(&[it("imports", &["goroutine"]), node("AfterSuite", &["fail"])]);
+    let suite =
+        GeneratedSuite::new(&[it("imports", &["goroutine"]), node("AfterSuite", &["fail"])]);
     suite.scratch.write("notes", "known imports");
     assert_has(&suite.output(&format!("{RUN} --notes notes"), 1), "The job fails");
 }
@@ -19,7 +20,7 @@ fn slow_a_known_failure_does_not_hide_the_status_of_test_main() {
         [("pass", "", 0), ("leak", "", 1), ("skip", "leak", 1), ("pass", "fail", 1)]
     {
         let nodes = [it("imports", &["fail"]), it("exports", &[other])];
-        let suite = Generated::described(json!({"main": {"after": after}, "nodes": nodes}));
+        let suite = GeneratedSuite::described(json!({"main": {"after": after}, "nodes": nodes}));
         suite.scratch.write("notes", "known imports");
         suite.output(&format!("{RUN} --notes notes"), status);
         suite.output("status --watch", status);
@@ -27,15 +28,15 @@ fn slow_a_known_failure_does_not_hide_the_status_of_test_main() {
 }
 
 #[test]
-fn slow_nor_does_one_in_the_same_container_or_with_the_same_text() {
+fn slow_a_known_failure_hides_no_leak_of_a_spec_with_the_same_container_or_text() {
     for (other, status) in [("pass", 0), ("leak", 1)] {
         let steps = [it("exports", &[other]), it("imports", &["fail"])];
-        let suite = Generated::new(&[ordered("A backup", &steps)]);
+        let suite = GeneratedSuite::new(&[ordered("A backup", &steps)]);
         suite.scratch.write("notes", "known imports");
         suite.output(&format!("{RUN} --notes notes"), status);
 
         let failing = marked("Label=disk", it("imports", &["fail"]));
-        let suite = Generated::new(&[failing, it("imports", &[other])]);
+        let suite = GeneratedSuite::new(&[failing, it("imports", &[other])]);
         suite.scratch.write("notes", "known imports [disk]");
         suite.output(&format!("{RUN} --notes notes"), status);
     }
@@ -43,7 +44,7 @@ fn slow_nor_does_one_in_the_same_container_or_with_the_same_text() {
 
 #[test]
 fn slow_a_spec_that_cannot_run_without_a_known_failure_proves_nothing() {
-    let suite = Generated::new(&[it("imports", &["fail"]), it("imports", &["leak"])]);
+    let suite = GeneratedSuite::new(&[it("imports", &["fail"]), it("imports", &["leak"])]);
     suite.scratch.write("notes", "known imports");
     for line in [&format!("{RUN} --shard 1/1 --results jobs"), "merge jobs"] {
         assert_has(&suite.output(&format!("{line} --notes notes"), 1), "cannot tell");
@@ -52,7 +53,7 @@ fn slow_a_spec_that_cannot_run_without_a_known_failure_proves_nothing() {
 
 #[test]
 fn slow_a_data_race_outlasts_a_stop() {
-    let suite = Generated::new(&[
+    let suite = GeneratedSuite::new(&[
         it("counts", &["race"]),
         marked("Serial", it("waits", &["pause+hang", "pass"])),
     ]);
@@ -63,7 +64,7 @@ fn slow_a_data_race_outlasts_a_stop() {
 #[test]
 fn slow_an_after_suite_that_was_killed_runs_again() {
     for spec in [it("works", &["pass"]), marked("Serial", it("works", &["pass"]))] {
-        let suite = Generated::new(&[spec, node("AfterSuite", &["pause+fail"])]);
+        let suite = GeneratedSuite::new(&[spec, node("AfterSuite", &["pause+fail"])]);
         let _ = suite.interrupt(RUN, Signal::SIGKILL);
         assert_has(&suite.output("run --resume", 1), "node 2 fails");
     }
@@ -76,14 +77,14 @@ fn slow_a_rerun_has_the_specs_that_a_failure_kept_from_running() {
         it("is written", &["pass"]),
         it("is restored", &["fail"]),
     ];
-    let suite = Generated::new(&[ordered("A backup", &backup)]);
+    let suite = GeneratedSuite::new(&[ordered("A backup", &backup)]);
     suite.output(RUN, 1);
     assert_has(
         &suite.output(&format!("run --rerun-failed {}", suite.results().run()), 1),
         "node 4 fails",
     );
 
-    let suite = Generated::new(&[
+    let suite = GeneratedSuite::new(&[
         it("is written", &["fail", "pass"]),
         marked("Serial", it("is restored", &["fail"])),
     ]);
@@ -96,7 +97,7 @@ fn slow_a_rerun_has_the_specs_that_a_failure_kept_from_running() {
 
 #[test]
 fn slow_another_command_does_not_replace_a_failed_shard() {
-    let suite = Generated::new(&[it("reads", &["pass"]), it("writes", &["fail-with=disk"])]);
+    let suite = GeneratedSuite::new(&[it("reads", &["pass"]), it("writes", &["fail-with=disk"])]);
     for shard in [1, 2] {
         for store in ["disk", "memory"] {
             let _ = suite
@@ -110,7 +111,7 @@ fn slow_another_command_does_not_replace_a_failed_shard() {
 #[test]
 fn slow_the_last_node_of_each_cluster_sees_the_specs_of_all() {
     let specs = ["asks for the check", "works"].map(|text| it(text, &["meet=east,west"]));
-    let suite = Generated::new(
+    let suite = GeneratedSuite::new(
         &[&specs[..], &[check_after("asks for the check", "fail-on=east")]].concat(),
     );
     suite.run_file(|file| file.target("t", &["east", "west"]));
@@ -126,7 +127,7 @@ fn slow_the_last_node_sees_the_specs_of_all_workers_once() {
     let nodes: Vec<_> = specs
         .chain([marked("Serial", it("is alone", &["pass"])), check_after("step 0", "fail")])
         .collect();
-    let suite = Generated::new(&nodes);
+    let suite = GeneratedSuite::new(&nodes);
     suite.run_file(|file| {
         file.target_json(json!({"name": "t", "clusters": [{"name": "east", "workers": 3}]}))
     });
@@ -137,7 +138,7 @@ fn slow_the_last_node_sees_the_specs_of_all_workers_once() {
 #[test]
 fn slow_the_marker_of_kubernetes_runs_in_each_shard_and_counts_once() {
     const MARKER: &str = "should enable checking invariant metrics";
-    let suite = Generated::new(&[
+    let suite = GeneratedSuite::new(&[
         it(MARKER, &["pass"]),
         it("works", &["pass"]),
         check_after(MARKER, "fail"),

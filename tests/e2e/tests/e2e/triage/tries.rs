@@ -3,38 +3,38 @@
 use multibeam_e2e::{Scratch, suites};
 
 use super::{RUN, assert_has, output, tally};
-use crate::support::generated::{Generated, it, marked, node};
+use crate::support::generated::{GeneratedSuite, it, marked, node};
 
 #[test]
-fn slow_a_try_whose_process_fails_has_not_passed() {
-    let suite = Generated::new(&[it("stops", &["leak+fail", "leak"])]);
+fn slow_a_retry_whose_process_fails_has_not_passed() {
+    let suite = GeneratedSuite::new(&[it("stops", &["leak+fail", "leak"])]);
     suite.output(&format!("{RUN} --confirm-failures"), 1);
     let run = suite.results();
-    let found = tally(&run, "alone", "stops");
-    assert_eq!(found["finding"], "its process failed in 3 of 3 tries");
-    let dir = found["failures"][2]["dir"].as_str().unwrap();
+    let counts = tally(&run, "alone", "stops");
+    assert_eq!(counts["finding"], "its process failed in 3 of 3 tries");
+    let dir = counts["failures"][2]["dir"].as_str().unwrap();
     assert_has(&run.read(&format!("{dir}/spec.log")), "something has leaked");
 }
 
 #[test]
-fn slow_tries_and_rounds_have_the_name_of_their_target() {
-    let suite = Generated::new(&[it("reaches the gateway", &["fail-in=ipv6"])]);
+fn slow_retries_and_rounds_have_the_name_of_their_target() {
+    let suite = GeneratedSuite::new(&[it("reaches the gateway", &["fail-in=ipv6"])]);
     suite.run_file(|file| file.target("ipv4", &["a"]).target("ipv6", &["b"]));
     assert_has(&suite.output("run -f run.yaml --confirm-failures", 1), "fails alone, 3 of 3");
     assert_has(&suite.output("run -f run.yaml --repeat 3", 1), "always fails, 3 of 3");
 }
 
 #[test]
-fn slow_tries_keep_the_report_that_the_suite_has_written() {
+fn slow_retries_keep_the_report_that_the_suite_has_written() {
     let writes = marked("Writes", node("ReportAfterSuite", &["pass"]));
     let suite =
-        Generated::new(&[it("adds", &["fail", "pass"]), it("subtracts", &["pass"]), writes]);
+        GeneratedSuite::new(&[it("adds", &["fail", "pass"]), it("subtracts", &["pass"]), writes]);
     assert_has(&suite.output(&format!("{RUN} --confirm-failures"), 1), "passed alone");
     assert_eq!(suite.read("own.txt"), "1 passed, 1 failed");
 }
 
 #[test]
-fn slow_tries_keep_the_cover_profile() {
+fn slow_retries_keep_the_cover_profile() {
     let binary = suites::built(suites::KUBERNETES, "covered.test");
     let [plain, tried] = ["", "--confirm-failures --confirm-specs 1"].map(|flags| {
         let scratch = Scratch::new();
@@ -51,7 +51,7 @@ fn slow_tries_keep_the_cover_profile() {
 
 #[test]
 fn slow_findings_with_a_large_unknown_key_take_little_memory() {
-    let suite = Generated::new(&[it("works", &["pass"])]);
+    let suite = GeneratedSuite::new(&[it("works", &["pass"])]);
     suite.output(RUN, 0);
     let run = suite.results();
     std::fs::remove_file(run.path().join("checksums.sha256")).unwrap();

@@ -7,7 +7,7 @@ use std::time::Duration;
 use multibeam_model::inventory::ListedProcess;
 use multibeam_model::record::RunRecord;
 use multibeam_model::{TargetId, WorkerId};
-use multibeam_sched::{Input, Recovered, Scheduler};
+use multibeam_sched::{Input, RecoveredRun, Scheduler};
 
 use super::super::Stage;
 use super::ActiveRun;
@@ -21,15 +21,15 @@ impl World {
         let Some(active_state) = self.active_state(n) else { return };
         // The previous coordinator may have renewed leases for a moment.
         let margin = if active_state.forced { scale::CONFIRMED } else { Duration::ZERO };
-        let patience = self.setting.shape.limits.patience() + margin;
-        self.begin_run(n, Recovered::take_over(record, patience), record);
+        let patience = self.setting.shape.limits.worker_loss_timeout() + margin;
+        self.begin_run(n, RecoveredRun::take_over(record, patience), record);
     }
 
     /// Begins the run, or continues it from the ledger's record.
     pub(in crate::coordinator) fn begin_run(
         &mut self,
         n: usize,
-        recovered: Recovered,
+        recovered: RecoveredRun,
         record: &RunRecord,
     ) {
         let adopts = recovered.takeover.is_some();
@@ -38,9 +38,9 @@ impl World {
         let again = !record.sessions.is_empty();
         let shape = self.setting.shape.clone();
         let mut scheduler = Scheduler::new(shape, Some(recovered));
-        scheduler.recall_unfinished(record);
+        scheduler.restore_unfinished_suites(record);
         for target in self.setting.groups.keys() {
-            scheduler.watch(*target, BTreeSet::new(), Some(record));
+            scheduler.track_clusters(*target, BTreeSet::new(), Some(record));
         }
         if let Some(news) = self.setting.seldom {
             scheduler.defer_full_passes(news, Duration::from_millis(400) * news as u32);

@@ -4,73 +4,81 @@ use jiff::SignedDuration;
 
 use super::super::Severity;
 use super::super::pod::PodView;
-use super::{Report, count, some};
+use super::{ClusterChecker, abbreviated_list, count};
 
 /// How long a pod must be in a state before that is reported. Pods need a moment to start.
-const SETTLED: SignedDuration = SignedDuration::from_secs(60);
+const GRACE_PERIOD: SignedDuration = SignedDuration::from_secs(60);
 
-impl Report<'_> {
-    pub(super) fn pods(&mut self) {
-        let Some(pods) = self.seen.pods.as_deref() else { return };
-        let now = self.seen.now;
-        let settled =
-            |pod: &&PodView| pod.since.is_none_or(|since| now.duration_since(since) >= SETTLED);
-        let pods: Vec<&PodView> = pods.iter().filter(settled).collect();
-        self.pending(&pods);
-        self.system(&pods);
+impl ClusterChecker<'_> {
+    pub(super) fn check_pods(&mut self) {
+        let Some(pods) = self.observed.pods.as_deref() else { return };
+        let now = self.observed.now;
+        let is_past_grace_period = |pod: &&PodView| {
+            pod.changed_at.is_none_or(|since| now.duration_since(since) >= GRACE_PERIOD)
+        };
+        let pods: Vec<&PodView> = pods.iter().filter(is_past_grace_period).collect();
+        self.check_pending_pods(&pods);
+        self.check_system_pods(&pods);
     }
 
-    fn pending(&mut self, pods: &[&PodView]) {
+    fn check_pending_pods(&mut self, pods: &[&PodView]) {
         let waiting: Vec<&&PodView> =
-            pods.iter().filter(|pod| pod.node.is_none() && !pod.is_over()).collect();
+            pods.iter().filter(|pod| pod.node.is_none() && !pod.is_terminated()).collect();
         let names: Vec<String> = waiting.iter().map(|pod| pod.full_name()).collect();
         if names.is_empty() {
             return;
         }
-        let what = format!("{} no node: {}", have(names.len(), "pod"), some(&names));
-        let why = "the scheduler specs wait 10 minutes for all pods to be scheduled, and then fail";
-        let reason = waiting.iter().find_map(|pod| pod.unscheduled.as_deref());
-        let todo = match reason {
+        let summary = format!(
+            "{} no node: {}",
+            count_has_or_have(names.len(), "pod"),
+            abbreviated_list(&names)
+        );
+        let impact =
+            "the scheduler specs wait 10 minutes for all pods to be scheduled, and then fail";
+        let reason = waiting.iter().find_map(|pod| pod.unscheduled_reason.as_deref());
+        let fix = match reason {
             Some(reason) => {
                 format!("delete the pods, or add capacity; the scheduler says: {reason}")
             }
             None => "delete the pods, or add capacity".to_owned(),
         };
-        self.add("pending-pods", self.fatal(), (what, why, todo));
+        self.add_finding("pending-pods", self.spec_failure_severity(), (summary, impact, fix));
     }
 
     /// Reports the pods in kube-system that are not ready. The suite waits for all of them before it starts.
-    fn system(&mut self, pods: &[&PodView]) {
-        let lost = self.start.lost_nodes();
-        let own = || pods.iter().filter(|pod| pod.namespace == "kube-system");
-        let unready = own().filter(|pod| {
+    fn check_system_pods(&mut self, pods: &[&PodView]) {
+        let not_ready_nodes = self.startup.not_ready_nodes();
+        let system_pods = || pods.iter().filter(|pod| pod.namespace == "kube-system");
+        let unready = system_pods().filter(|pod| {
             // Pods without a node and lost nodes are other findings.
-            let here = pod.node.as_deref().is_some_and(|node| !lost.contains(node));
-            here && !pod.ready && !pod.is_over()
+            let on_ready_node =
+                pod.node.as_deref().is_some_and(|node| !not_ready_nodes.contains(node));
+            on_ready_node && !pod.ready && !pod.is_terminated()
         });
         let unready: Vec<String> = unready.map(|pod| pod.name.clone()).collect();
         if !unready.is_empty() {
-            let what = format!(
+            let summary = format!(
                 "{} in kube-system not ready: {}",
                 count(unready.len(), "pod"),
-                some(&unready)
+                abbreviated_list(&unready)
             );
-            let why = "the suite waits 10 minutes for them, and then fails before its first spec";
-            let todo = "find out why with `kubectl -n kube-system describe pod NAME`".to_owned();
-            self.add("system-pods", Severity::Error, (what, why, todo));
+            let impact =
+                "the suite waits 10 minutes for them, and then fails before its first spec";
+            let fix = "find out why with `kubectl -n kube-system describe pod NAME`".to_owned();
+            self.add_finding("system-pods", Severity::Error, (summary, impact, fix));
         }
-        let failed = own().filter(|pod| pod.phase == "Failed" && !pod.controlled);
+        let failed = system_pods().filter(|pod| pod.phase == "Failed" && !pod.has_controller);
         let failed: Vec<String> = failed.map(|pod| pod.name.clone()).collect();
         if !failed.is_empty() {
-            let what = format!("kube-system has failed pods: {}", some(&failed));
-            let why = "the suite waits 10 minutes for them each time it starts";
-            let todo = "delete them".to_owned();
-            self.add("system-pods", Severity::Warning, (what, why, todo));
+            let summary = format!("kube-system has failed pods: {}", abbreviated_list(&failed));
+            let impact = "the suite waits 10 minutes for them each time it starts";
+            let fix = "delete them".to_owned();
+            self.add_finding("system-pods", Severity::Warning, (summary, impact, fix));
         }
     }
 }
 
 /// `1 pod has`, `2 pods have`.
-fn have(number: usize, what: &str) -> String {
-    format!("{} {}", count(number, what), multibeam_text::plural(number, "has", "have"))
+fn count_has_or_have(number: usize, noun: &str) -> String {
+    format!("{} {}", count(number, noun), multibeam_text::plural(number, "has", "have"))
 }

@@ -4,8 +4,8 @@ use jiff::{SignedDuration, Timestamp};
 
 use multibeam_text::version::ClusterVersion;
 
-use super::super::hook::Hook;
-use super::super::node::{CONTROL_PLANE, NodeView};
+use super::super::hook::BlockingWebhook;
+use super::super::node::{CONTROL_PLANE_TAINT, NodeView};
 use super::super::pod::PodView;
 use super::*;
 
@@ -43,33 +43,33 @@ fn pod(name: &str, node: Option<&str>) -> PodView {
 }
 
 /// A cluster without any problem.
-fn healthy() -> Seen {
-    Seen {
+fn healthy() -> ObservedCluster {
+    ObservedCluster {
         version: ClusterVersion::parse("v1.36.2-gke.100"),
         now: Timestamp::from_second(1_700_000_000).unwrap(),
-        may_do_all: Some(true),
-        may_read_all: Some(true),
-        nodes: Some(vec![tainted("main", CONTROL_PLANE), node("a"), node("b")]),
+        is_admin: Some(true),
+        can_read_urls: Some(true),
+        nodes: Some(vec![tainted("main", CONTROL_PLANE_TAINT), node("a"), node("b")]),
         pods: Some(vec![pod("dns", Some("a"))]),
         ip_families: vec!["IPv4".to_owned()],
-        ..Seen::default()
+        ..ObservedCluster::default()
     }
 }
 
-fn certified() -> Wanted {
-    Wanted { release: Some("v1.36.4".to_owned()), certified: true }
+fn certified() -> RunRequirements {
+    RunRequirements { release: Some("v1.36.4".to_owned()), certified: true }
 }
 
 /// The checks that found something, with how bad it is.
-fn found(seen: &Seen, wanted: &Wanted) -> Vec<(&'static str, Severity)> {
-    let findings = examine(seen, wanted).findings;
+fn found(seen: &ObservedCluster, wanted: &RunRequirements) -> Vec<(&'static str, Severity)> {
+    let findings = run_all(seen, wanted).findings;
     for finding in &findings {
         println!("{finding:#?}");
     }
     findings.into_iter().map(|finding| (finding.check, finding.severity)).collect()
 }
 
-fn with(change: impl FnOnce(&mut Seen)) -> Seen {
+fn with(change: impl FnOnce(&mut ObservedCluster)) -> ObservedCluster {
     let mut seen = healthy();
     change(&mut seen);
     seen
@@ -78,7 +78,7 @@ fn with(change: impl FnOnce(&mut Seen)) -> Seen {
 #[test]
 fn a_healthy_cluster_has_no_findings() {
     assert_eq!(found(&healthy(), &certified()), []);
-    let Diagnosis { facts, suite_flags, .. } = examine(&healthy(), &certified());
+    let Diagnosis { facts, suite_flags, .. } = run_all(&healthy(), &certified());
     assert_eq!((facts.nodes, facts.usable_nodes), (Some(3), vec!["a".to_owned(), "b".to_owned()]));
     assert_eq!(suite_flags, [""; 0]);
 }
@@ -86,7 +86,7 @@ fn a_healthy_cluster_has_no_findings() {
 #[test]
 fn each_problem_is_found() {
     use Severity::{Error, Info, Warning};
-    let hook = |backend: &str| Hook {
+    let hook = |backend: &str| BlockingWebhook {
         configuration: "policy".to_owned(),
         backend: Some(("policy".to_owned(), backend.to_owned())),
     };
@@ -94,8 +94,8 @@ fn each_problem_is_found() {
     let clock = |seconds| with(|seen| seen.clock_ahead = SignedDuration::from_secs(seconds));
     let nodes = |nodes: Vec<NodeView>| with(|seen| seen.nodes = Some(nodes));
     let cases = [
-        (with(|seen| seen.may_do_all = Some(false)), "rights", Error),
-        (with(|seen| seen.may_read_all = Some(false)), "rights", Warning),
+        (with(|seen| seen.is_admin = Some(false)), "rights", Error),
+        (with(|seen| seen.can_read_urls = Some(false)), "rights", Warning),
         (with(|seen| seen.version = ClusterVersion::parse("v1.35.9")), "release", Error),
         (
             with(|seen| seen.version = ClusterVersion::parse("v1.37.3+emulating.v1.36")),
@@ -104,7 +104,7 @@ fn each_problem_is_found() {
         ),
         (clock(60), "clock", Error),
         (clock(-60), "clock", Warning),
-        (with(|seen| seen.busy = vec!["a run".to_owned()]), "in-use", Warning),
+        (with(|seen| seen.active_runs = vec!["a run".to_owned()]), "in-use", Warning),
         (with(|seen| seen.leftovers = vec!["pods-1".to_owned()]), "leftovers", Warning),
         (
             with(|seen| seen.broken_apis = vec![("v1.x".to_owned(), "gone".to_owned())]),
@@ -115,7 +115,7 @@ fn each_problem_is_found() {
         (
             with(|seen| {
                 seen.hooks = vec![hook("a")];
-                seen.answers = [(("policy".to_owned(), "a".to_owned()), false)].into();
+                seen.backend_ready = [(("policy".to_owned(), "a".to_owned()), false)].into();
             }),
             "webhooks",
             Error,
@@ -123,7 +123,7 @@ fn each_problem_is_found() {
         (
             with(|seen| {
                 seen.dns = vec![dns()];
-                seen.answers = [(dns(), false)].into();
+                seen.backend_ready = [(dns(), false)].into();
             }),
             "dns",
             Error,
@@ -171,20 +171,20 @@ fn each_problem_is_found() {
             "system-pods",
             Warning,
         ),
-        (with(|seen| seen.unseen = vec![("pods", "no".to_owned())]), "unseen", Warning),
+        (with(|seen| seen.read_errors = vec![("pods", "no".to_owned())]), "unseen", Warning),
     ];
     for (seen, check, severity) in cases {
         assert_eq!(found(&seen, &certified()), [(check, severity)]);
         // What only the certificate needs is no error for others.
-        let others = found(&seen, &Wanted { certified: false, ..certified() });
+        let others = found(&seen, &RunRequirements { certified: false, ..certified() });
         assert!(others[0].0 == check && others[0].1 >= severity, "{others:?}");
     }
 }
 
 #[test]
-fn the_worst_comes_first() {
+fn findings_are_sorted_by_severity() {
     let seen = with(|seen| {
-        seen.may_read_all = Some(false);
+        seen.can_read_urls = Some(false);
         seen.nodes = Some(vec![node("a"), lost("b")]);
     });
     use Severity::{Error, Warning};
@@ -197,7 +197,7 @@ fn pods_get_a_moment_to_start() {
     let since = |seconds| {
         with(|seen| {
             let since = seen.now.checked_sub(SignedDuration::from_secs(seconds)).ok();
-            seen.pods = Some(vec![PodView { since, ..pod("p", None) }]);
+            seen.pods = Some(vec![PodView { changed_at: since, ..pod("p", None) }]);
         })
     };
     assert_eq!(found(&since(5), &certified()), []);
@@ -208,12 +208,15 @@ fn pods_get_a_moment_to_start() {
 fn the_suite_gets_flags_for_nodes_that_it_would_wait_for() {
     let flags = |mut nodes: Vec<NodeView>, pods: Vec<PodView>| {
         nodes.push(node("usable"));
-        examine(&Seen { nodes: Some(nodes), pods: Some(pods), ..healthy() }, &certified())
-            .suite_flags
+        run_all(
+            &ObservedCluster { nodes: Some(nodes), pods: Some(pods), ..healthy() },
+            &certified(),
+        )
+        .suite_flags
     };
     let gpu = || tainted("c", "gpu");
-    assert_eq!(flags(vec![tainted("main", CONTROL_PLANE)], vec![]), [""; 0]);
-    let default = format!("--non-blocking-taints={CONTROL_PLANE}");
+    assert_eq!(flags(vec![tainted("main", CONTROL_PLANE_TAINT)], vec![]), [""; 0]);
+    let default = format!("--non-blocking-taints={CONTROL_PLANE_TAINT}");
     assert_eq!(
         flags(vec![gpu(), tainted("d", "db"), gpu()], vec![]),
         [format!("{default},db,gpu")]
@@ -241,7 +244,7 @@ const CILIUM: &str = "node.cilium.io/agent-not-ready";
 
 /// A node that has been as it is for so many minutes.
 fn aged(minutes: i64, node: NodeView) -> NodeView {
-    NodeView { since: Some(healthy().now - SignedDuration::from_mins(minutes)), ..node }
+    NodeView { changed_at: Some(healthy().now - SignedDuration::from_mins(minutes)), ..node }
 }
 
 fn agent_on(node: &str) -> PodView {
@@ -249,17 +252,18 @@ fn agent_on(node: &str) -> PodView {
 }
 
 /// How many minutes a run still waits, and the flags that the suite gets if it does not.
-fn start(nodes: &[NodeView], pods: &[PodView], own: &OwnFlags) -> (u64, String) {
-    let start = Start { nodes, pods, now: healthy().now, own, progress: None };
-    match start.starting(Duration::ZERO) {
-        Some(starting) => (starting.left.as_secs() / 60, String::new()),
-        None => (0, start.flags().join(" ").replace(CONTROL_PLANE, "main")),
+fn start(nodes: &[NodeView], pods: &[PodView], own: &UserWaitFlags) -> (u64, String) {
+    let start =
+        StartupState { nodes, pods, now: healthy().now, user_flags: own, last_progress: None };
+    match start.pending(Duration::ZERO) {
+        Some(starting) => (starting.remaining.as_secs() / 60, String::new()),
+        None => (0, start.suite_flags().join(" ").replace(CONTROL_PLANE_TAINT, "main")),
     }
 }
 
 #[test]
 fn a_cluster_that_may_be_starting_is_waited_for_and_a_lasting_taint_is_not() {
-    let of = |nodes: &[NodeView], pods: &[PodView]| start(nodes, pods, &OwnFlags::default());
+    let of = |nodes: &[NodeView], pods: &[PodView]| start(nodes, pods, &UserWaitFlags::default());
     let waits = |minutes| (minutes, String::new());
     let goes_on = |flags: &str| (0, flags.to_owned());
     let beside_two = |third| [node("a"), node("b"), third];
@@ -278,19 +282,21 @@ fn a_cluster_that_may_be_starting_is_waited_for_and_a_lasting_taint_is_not() {
     let dedicated = beside_two(aged(0, tainted("c", "gpu")));
     assert_eq!(of(&dedicated, &[]), goes_on("--non-blocking-taints=main,gpu"));
     assert_eq!(of(&dedicated, &[agent_on("c")]), waits(5), "its agent may remove the taint");
-    let silent = |minutes| beside_two(aged(minutes, NodeView { is_silent: true, ..lost("c") }));
+    let silent =
+        |minutes| beside_two(aged(minutes, NodeView { has_stopped_reporting: true, ..lost("c") }));
     assert_eq!(of(&silent(1), &[]), waits(1));
     assert_eq!(of(&silent(3), &[]), goes_on("--allowed-not-ready-nodes=1"));
     assert_eq!(of(&[node("a")], &[agent_on("a")]), waits(5));
 }
 
 #[test]
-fn a_node_that_becomes_usable_gives_the_others_their_time_anew() {
-    let (now, own) = (healthy().now, &OwnFlags::default());
+fn a_node_that_becomes_usable_restarts_the_wait_for_the_others() {
+    let (now, own) = (healthy().now, &UserWaitFlags::default());
     let minutes = |nodes: &[NodeView], progress| {
         let starting =
-            Start { nodes, pods: &[], now, own, progress }.starting(Duration::from_mins(11));
-        starting.map_or(0, |starting| starting.left.as_secs() / 60)
+            StartupState { nodes, pods: &[], now, user_flags: own, last_progress: progress }
+                .pending(Duration::from_mins(11));
+        starting.map_or(0, |starting| starting.remaining.as_secs() / 60)
     };
     assert_eq!(minutes(&[aged(20, node("a")), aged(20, lost("b"))], None), 0);
     assert_eq!(minutes(&[aged(0, node("a")), aged(20, lost("b"))], None), 10);
@@ -302,59 +308,69 @@ fn a_node_that_becomes_usable_gives_the_others_their_time_anew() {
 fn a_cluster_that_has_long_had_no_usable_node_is_not_starting() {
     let mut seen =
         with(|seen| seen.nodes = Some(vec![aged(90, lost("a")), aged(90, tainted("b", CILIUM))]));
-    let diagnosis = examine(&seen, &certified());
+    let diagnosis = run_all(&seen, &certified());
     assert!(!diagnosis.is_starting() && diagnosis.has_errors() && diagnosis.suite_flags.is_empty());
     seen.pods = Some(vec![agent_on("a")]);
-    assert!(examine(&seen, &certified()).is_starting(), "somebody has just installed a network");
+    assert!(run_all(&seen, &certified()).is_starting(), "somebody has just installed a network");
 }
 
 #[test]
 fn a_run_never_waits_where_the_flags_of_its_user_let_the_suite_start() {
     let nodes = [node("a"), tainted("b", CILIUM)];
     let of = |own| start(&nodes, &[], &own).0;
-    assert_eq!(of(OwnFlags::default()), 10);
-    assert_eq!(of(OwnFlags { timeout: Some(Duration::from_mins(2)), ..OwnFlags::default() }), 2);
-    assert_eq!(of(OwnFlags { taints: Some(format!("x,{CILIUM}")), ..OwnFlags::default() }), 0);
+    assert_eq!(of(UserWaitFlags::default()), 10);
+    assert_eq!(
+        of(UserWaitFlags { timeout: Some(Duration::from_mins(2)), ..UserWaitFlags::default() }),
+        2
+    );
+    assert_eq!(
+        of(UserWaitFlags { taints: Some(format!("x,{CILIUM}")), ..UserWaitFlags::default() }),
+        0
+    );
     for allowed in [1, -1] {
-        assert_eq!(of(OwnFlags { allowed_nodes: Some(allowed), ..OwnFlags::default() }), 0);
+        assert_eq!(
+            of(UserWaitFlags { allowed_nodes: Some(allowed), ..UserWaitFlags::default() }),
+            0
+        );
     }
 }
 
 #[test]
-fn a_wait_that_cannot_end_is_not_begun() {
+fn a_wait_that_cannot_succeed_is_skipped() {
     let cordoned = NodeView { cordoned: true, ..node("a") };
-    for nodes in
-        [[cordoned, tainted("b", CONTROL_PLANE)], [lost("a"), tainted("b", "kubernetes.io/e2e-x")]]
-    {
-        let start = Start {
+    for nodes in [
+        [cordoned, tainted("b", CONTROL_PLANE_TAINT)],
+        [lost("a"), tainted("b", "kubernetes.io/e2e-x")],
+    ] {
+        let start = StartupState {
             nodes: &nodes,
             pods: &[],
             now: healthy().now,
-            own: &OwnFlags::default(),
-            progress: None,
+            user_flags: &UserWaitFlags::default(),
+            last_progress: None,
         };
-        assert!(start.hopeless().is_some());
-        assert_eq!((start.starting(Duration::ZERO), start.flags()), (None, Vec::new()));
+        assert!(start.permanent_blocker().is_some());
+        assert_eq!((start.pending(Duration::ZERO), start.suite_flags()), (None, Vec::new()));
     }
 }
 
 #[test]
-fn what_follows_from_a_start_is_no_error_until_the_wait_is_over() {
+fn startup_symptoms_are_not_errors_until_the_wait_is_over() {
     let mut seen = with(|seen| {
         let dns = ("kube-system".to_owned(), "kube-dns".to_owned());
         seen.nodes = Some(vec![tainted("a", CILIUM), tainted("b", CILIUM)]);
-        (seen.dns, seen.answers) = (vec![dns.clone()], [(dns, false)].into());
+        (seen.dns, seen.backend_ready) = (vec![dns.clone()], [(dns, false)].into());
     });
-    let diagnosis = examine(&seen, &certified());
+    let diagnosis = run_all(&seen, &certified());
     assert!(diagnosis.is_starting() && !diagnosis.has_errors() && diagnosis.suite_flags.is_empty());
     seen.waited = Duration::MAX;
-    let diagnosis = examine(&seen, &certified());
+    let diagnosis = run_all(&seen, &certified());
     assert!(!diagnosis.is_starting() && diagnosis.has_errors());
 }
 
 #[test]
 fn long_lists_are_cut() {
     let names: Vec<String> = (1..=7).map(|number| format!("n{number}")).collect();
-    assert_eq!(some(&names), "n1, n2, n3, n4, n5, and 2 more");
-    assert_eq!(some(&names[..1]), "n1");
+    assert_eq!(abbreviated_list(&names), "n1, n2, n3, n4, n5, and 2 more");
+    assert_eq!(abbreviated_list(&names[..1]), "n1");
 }

@@ -44,7 +44,7 @@ fn only_the_dead_process_loses_its_namespaces() {
     now.namespaces.insert("b-1".into(), namespace("3", "run-b", "e2e.test.mb-bbbb"));
     let plan = plan(&nothing(), &now, &dead(&["aaaa"]));
     assert_eq!(names(&plan), ["a-1", "a-2"]);
-    assert_eq!(plan.steps[0].why, Why::MadeBy(mark("aaaa")));
+    assert_eq!(plan.steps[0].why, LeftoverEvidence::MadeBy(mark("aaaa")));
     assert!(plan.kept.is_empty(), "a running process's namespace is not reported: {:?}", plan.kept);
 }
 
@@ -56,7 +56,7 @@ fn a_marked_namespace_identifies_those_of_test_programs_with_its_id() {
     now.namespaces.insert("copy".into(), namespace("3", ID, "kubectl-create"));
     let plan = plan(&nothing(), &now, &Scope { alone: true, ..dead(&["aaaa"]) });
     assert_eq!(names(&plan), ["a-1", "a-2"]);
-    assert_eq!(plan.steps[1].why, Why::E2eRun(ID.into()));
+    assert_eq!(plan.steps[1].why, LeftoverEvidence::E2eRun(ID.into()));
     assert_eq!(plan.kept[0].name, "copy");
 }
 
@@ -74,7 +74,7 @@ fn a_namespace_of_another_suite_is_kept() {
 }
 
 #[test]
-fn what_people_make_during_a_run_stays() {
+fn objects_that_people_create_during_a_run_are_kept() {
     let changed = Object { marks: [mark("aaaa")].into(), ..object("1", "helm") };
     let mut own = node("1");
     label(&mut own, "example.com/e2e-pool", "a", "kubectl-label");
@@ -89,13 +89,13 @@ fn what_people_make_during_a_run_stays() {
     now.validating_webhooks.insert("policy".into(), object("3", "kubectl-client-side-apply"));
     now.api_services.insert("v1.vendor.io".into(), object("4", "operator.test"));
     let before = Baseline::of(one_node(node("1")));
-    let found = plan(&before, &now, &Scope { alone: true, ..dead(&["aaaa"]) });
-    assert_eq!(found.steps, []);
-    assert_eq!(found.kept.len(), 8, "{:#?}", found.kept);
+    let planned = plan(&before, &now, &Scope { alone: true, ..dead(&["aaaa"]) });
+    assert_eq!(planned.steps, []);
+    assert_eq!(planned.kept.len(), 8, "{:#?}", planned.kept);
 }
 
 #[test]
-fn a_living_mark_protects_even_an_id_that_is_called_dead() {
+fn a_running_process_protects_its_namespaces_even_if_their_id_is_listed_as_dead() {
     let mut now = Snapshot::default();
     now.namespaces.insert("b-1".into(), namespace("1", "run-b", "e2e.test.mb-bbbb"));
     let scope = Scope { dead_e2e_runs: BTreeSet::from(["run-b".into()]), ..dead(&["aaaa"]) };
@@ -103,7 +103,7 @@ fn a_living_mark_protects_even_an_id_that_is_called_dead() {
 }
 
 #[test]
-fn what_was_there_before_the_run_stays_unless_it_is_another_of_the_same_name() {
+fn baseline_objects_are_kept_unless_they_were_recreated() {
     let mut before = Snapshot::default();
     before.namespaces.insert("old".into(), namespace("1", "run-o", "e2e.test"));
     before.validating_webhooks.insert("vendor".into(), object("2", "helm"));
@@ -115,7 +115,7 @@ fn what_was_there_before_the_run_stays_unless_it_is_another_of_the_same_name() {
 }
 
 #[test]
-fn webhooks_and_api_services_go_first_and_by_owner() {
+fn webhooks_and_api_services_are_removed_first_and_by_owner() {
     let mut now = Snapshot::default();
     now.namespaces.insert("a-1".into(), namespace("1", "run-a", "e2e.test.mb-aaaa"));
     now.validating_webhooks.insert("v-a".into(), object("2", "e2e.test.mb-aaaa"));
@@ -252,24 +252,24 @@ fn nodes_that_joined_later_are_left_alone() {
 }
 
 #[test]
-fn a_custom_resource_goes_only_by_its_mark() {
+fn a_custom_resource_is_removed_only_if_it_is_marked() {
     let mut now = Snapshot::default();
     now.custom_resources.insert("dead.example.com".into(), object("1", "e2e.test.mb-aaaa"));
     now.custom_resources.insert("lives.example.com".into(), object("2", "e2e.test.mb-bbbb"));
     now.custom_resources.insert("vendor.example.com".into(), object("3", "kubectl-create"));
-    let found = plan(&nothing(), &now, &dead(&["aaaa"]));
-    assert_eq!(names(&found), ["dead.example.com"]);
-    assert_eq!(found.steps[0].why, Why::MadeBy(mark("aaaa")));
+    let planned = plan(&nothing(), &now, &dead(&["aaaa"]));
+    assert_eq!(names(&planned), ["dead.example.com"]);
+    assert_eq!(planned.steps[0].why, LeftoverEvidence::MadeBy(mark("aaaa")));
     // If a definition that somebody made with kubectl were removed by mistake, all its objects would be lost.
-    let found = plan(&nothing(), &now, &Scope { alone: true, ..dead(&["aaaa"]) });
-    assert_eq!(names(&found), ["dead.example.com", "lives.example.com"]);
-    assert_eq!(found.kept.len(), 1, "{:?}", found.kept);
-    assert_eq!(found.kept[0].name, "vendor.example.com");
+    let planned = plan(&nothing(), &now, &Scope { alone: true, ..dead(&["aaaa"]) });
+    assert_eq!(names(&planned), ["dead.example.com", "lives.example.com"]);
+    assert_eq!(planned.kept.len(), 1, "{:?}", planned.kept);
+    assert_eq!(planned.kept[0].name, "vendor.example.com");
 }
 
 /// The worker that would have cleaned up was replaced, and the new one has read the state after that.
 #[test]
-fn leftovers_in_the_baseline_go_by_their_marks() {
+fn marked_leftovers_in_the_baseline_are_removed() {
     let mut dirty = node("1");
     label(&mut dirty, "daemonset-color", "blue", "e2e.test.mb-aaaa");
     label(&mut dirty, "kubernetes.io/e2e-2", "42", "e2e.test.mb-bbbb");
@@ -288,7 +288,7 @@ fn leftovers_in_the_baseline_go_by_their_marks() {
     let changed = Object { made_by_marked: false, ..object("7", "e2e.test.mb-aaaa") };
     now.mutating_webhooks.insert("vendor".into(), changed);
     let baseline = Baseline::of(now.clone());
-    let found = plan(&baseline, &now, &dead(&["aaaa"]));
+    let planned = plan(&baseline, &now, &dead(&["aaaa"]));
     let left = [
         "a.example.com",
         "n1 daemonset-color",
@@ -296,10 +296,10 @@ fn leftovers_in_the_baseline_go_by_their_marks() {
         "n1",
         "a-1",
     ];
-    assert_eq!(names(&found), left, "a label that somebody copied is no proof");
-    assert_eq!(found.kept, []);
+    assert_eq!(names(&planned), left, "a label that somebody copied is no proof");
+    assert_eq!(planned.kept, []);
     let removed =
         Action::RestoreLabel { node: "n1".into(), key: "daemonset-color".into(), value: None };
-    assert_eq!(found.steps[1].action, removed);
+    assert_eq!(planned.steps[1].action, removed);
     assert_eq!(plan(&baseline, &now, &alone()), Plan::default(), "without marks it is the proof");
 }

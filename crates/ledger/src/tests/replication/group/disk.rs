@@ -5,11 +5,13 @@ use std::collections::BTreeMap;
 use std::error::Error;
 use std::rc::Rc;
 
-use crate::node::disk::{Compact, HardState, Install, LogEntry, ReadLog, Recovered, Start, Write};
+use crate::node::disk::{
+    CompactedSnapshot, DiskContents, HardState, Install, LogEntry, ReadLog, Start, Write,
+};
 
 #[derive(Clone, Debug, Default)]
 struct Content {
-    recovered: Recovered,
+    recovered: DiskContents,
     log: BTreeMap<u64, LogEntry>,
     kept: BTreeMap<u64, LogEntry>,
     staged: BTreeMap<u64, LogEntry>,
@@ -19,11 +21,11 @@ struct Content {
 pub(crate) struct Disk(Rc<RefCell<Content>>);
 
 impl Disk {
-    pub(crate) fn founded(recovered: Recovered) -> Self {
+    pub(crate) fn founded(recovered: DiskContents) -> Self {
         Self(Rc::new(RefCell::new(Content { recovered, ..Content::default() })))
     }
 
-    pub(crate) fn recovered(&self) -> Recovered {
+    pub(crate) fn recovered(&self) -> DiskContents {
         let content = self.0.borrow();
         let mut recovered = content.recovered.clone();
         recovered.last = content.log.keys().next_back().copied().unwrap_or(recovered.base.index);
@@ -46,7 +48,7 @@ impl Disk {
         }
     }
 
-    pub(crate) fn compact(&self, compact: &Compact) {
+    pub(crate) fn compact(&self, compact: &CompactedSnapshot) {
         let mut content = self.0.borrow_mut();
         content.recovered.base = compact.base.clone();
         content.recovered.state.clone_from(&compact.state);

@@ -7,34 +7,38 @@ use multibeam_state::compat::{has_stored_phase, plugins_socket};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::results::runs::access::{RunAccess, out_of_reach};
+use crate::results::runs::access::{RunAccess, unreachable_error};
 use crate::results::runs::find::find;
-use crate::services::directory::tries;
-use crate::services::served::Served;
+use crate::services::directory::retries_dir;
+use crate::services::served::RunClient;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 
 /// Sends SIGTERM to whoever listens on one of its three sockets.
 pub(crate) async fn stop(run: &RunDirectory) -> Result<(), Error> {
-    let of_tries = find(&tries(run), None).ok().map(|tries| tries.socket());
-    for socket in [run.socket(), plugins_socket(run)].into_iter().chain(of_tries) {
+    let retry_socket = find(&retries_dir(run), None).ok().map(|retries| retries.socket());
+    for socket in [run.socket(), plugins_socket(run)].into_iter().chain(retry_socket) {
         if let Ok(Some(pid)) = uds::process_at(&socket).await {
             return kill(Pid::from_raw(pid), Signal::SIGTERM).or_fail(ErrorKind::Environment);
         }
     }
-    Err(out_of_reach(run))
+    Err(unreachable_error(run))
 }
 
 /// Its coordinator, which alone takes a cancel.
-pub(crate) fn coordinator(access: RunAccess) -> Result<Box<Served>, Error> {
-    let RunAccess::Running(_, served) = access else {
+pub(crate) fn coordinator(access: RunAccess) -> Result<Box<RunClient>, Error> {
+    let RunAccess::Running(_, client) = access else {
         return Err(
             Error::input("the run cannot be cancelled now").hint("`multibeam stop` ends it")
         );
     };
-    Ok(served)
+    Ok(client)
 }
 
 /// Lets a command write beside it, since it cannot be asked to write.
-pub(crate) fn beside(run: &RunDirectory) -> Result<Owner, Error> {
-    if has_stored_phase(run) { Err(out_of_reach(run)) } else { Ok(Owner::unlocked(run.path())) }
+pub(crate) fn unlocked_owner(run: &RunDirectory) -> Result<Owner, Error> {
+    if has_stored_phase(run) {
+        Err(unreachable_error(run))
+    } else {
+        Ok(Owner::unlocked(run.path()))
+    }
 }

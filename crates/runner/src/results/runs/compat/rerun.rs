@@ -3,15 +3,15 @@
 
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::run::RunSpec;
-use multibeam_model::spec_id::{SpecId, SpecList, Writer};
+use multibeam_model::spec_id::{NameSource, SpecId, SpecList};
 use multibeam_results::RunJson;
 
-use crate::results::runs::earlier::{focus, submitted};
+use crate::results::runs::earlier::{focus_regex, load_spec_and_summary};
 use crate::support::error::Error;
 use crate::support::location::Location;
 use crate::support::notice::Notices;
 
-/// The failures of an earlier run as a new run, and the summary of the earlier one. With `only`, these are just
+/// The failures of an earlier run as a new run, and the summary of the earlier one. With `name_filter`, these are just
 /// the failed specs with this text in their names.
 ///
 /// # Errors
@@ -19,18 +19,18 @@ use crate::support::notice::Notices;
 pub async fn failures_of(
     location: &Location,
     run: &str,
-    only: Option<&str>,
+    name_filter: Option<&str>,
     notices: &Notices,
 ) -> Result<(RunSpec, RunJson), Error> {
-    let (spec, mut summary) = submitted(location, run, notices).await?;
-    if let Some(only) = only {
-        keep(only, &mut summary);
+    let (spec, mut summary) = load_spec_and_summary(location, run, notices).await?;
+    if let Some(name_filter) = name_filter {
+        retain_failures(name_filter, &mut summary);
         if summary.targets.iter().all(|target| target.failures.is_empty()) {
-            let what = format!("no failed spec of run {run} has {only:?} in its name");
-            return Err(Error::input(what).hint(format!("`multibeam results {run}` lists them")));
+            let message = format!("no failed spec of run {run} has {name_filter:?} in its name");
+            return Err(Error::input(message).hint(format!("`multibeam results {run}` lists them")));
         }
     }
-    let Some(spec) = of_failures(spec, &summary) else {
+    let Some(spec) = select_failures(spec, &summary) else {
         return Err(Error::input(format!("no spec failed in run {run}"))
             .hint(format!("`multibeam results {run}` says how it ended")));
     };
@@ -38,16 +38,19 @@ pub async fn failures_of(
 }
 
 /// Leaves only the failures of some specs: the one with exactly this name, or all that a search for it finds.
-fn keep(only: &str, summary: &mut RunJson) {
+fn retain_failures(name_filter: &str, summary: &mut RunJson) {
     let failures = summary.targets.iter().flat_map(|target| &target.failures);
-    let named = failures.map(|failure| failure.spec.as_str()).collect::<SpecList>().named(only);
+    let matching = failures
+        .map(|failure| failure.spec.as_str())
+        .collect::<SpecList>()
+        .find_by_name(name_filter);
     for target in &mut summary.targets {
-        target.failures.retain(|failure| named.contains(&SpecId::new(&failure.spec, &[])));
+        target.failures.retain(|failure| matching.contains(&SpecId::new(&failure.spec, &[])));
     }
 }
 
 /// Selects the failures of a run; `None` when there are none.
-fn of_failures(mut spec: RunSpec, summary: &RunJson) -> Option<RunSpec> {
+fn select_failures(mut spec: RunSpec, summary: &RunJson) -> Option<RunSpec> {
     let mut targets = Vec::new();
     for (mut target, result) in spec.targets.into_iter().zip(&summary.targets) {
         if result.failures.is_empty() {
@@ -55,7 +58,8 @@ fn of_failures(mut spec: RunSpec, summary: &RunJson) -> Option<RunSpec> {
         }
         // The suite may have been fixed in the meantime.
         target.suite_digest = None;
-        target.suite.focus = result.failures.iter().map(|failure| focus(&failure.spec)).collect();
+        target.suite.focus =
+            result.failures.iter().map(|failure| focus_regex(&failure.spec)).collect();
         targets.push(target);
     }
     spec.targets = targets;
@@ -72,21 +76,22 @@ pub fn rename(spec: &mut RunSpec, summary: &RunJson, suites: &[(Vec<usize>, Cata
     for (targets, suite) in suites {
         for index in targets {
             let target = &mut spec.targets[*index];
-            let first = summary.targets.iter().find(|first| first.name == target.name);
-            let failures = first.map_or(&[][..], |first| &first.failures);
+            let earlier = summary.targets.iter().find(|earlier| earlier.name == target.name);
+            let failures = earlier.map_or(&[][..], |earlier| &earlier.failures);
             let failed: Vec<&str> = failures.iter().map(|failure| failure.spec.as_str()).collect();
-            target.suite.focus = in_suite(&failed, suite).iter().map(|spec| focus(spec)).collect();
+            target.suite.focus =
+                names_in_suite(&failed, suite).iter().map(|spec| focus_regex(spec)).collect();
         }
     }
 }
 
 /// The names of specs in a suite. A spec that is not in it keeps its name.
-fn in_suite(specs: &[&str], suite: &Catalog) -> Vec<String> {
-    let list = suite.list();
+fn names_in_suite(specs: &[&str], suite: &Catalog) -> Vec<String> {
+    let list = suite.spec_list();
     let name = |spec: &&str| {
-        list.resolve(spec, Writer::Tool)
+        list.resolve(spec, NameSource::Tool)
             .first()
-            .map_or(*spec, |at| list.specs()[*at].text())
+            .map_or(*spec, |index| list.specs()[*index].text())
             .to_owned()
     };
     specs.iter().map(name).collect()
@@ -100,10 +105,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_whole_name_is_one_spec_and_a_part_is_all_that_have_it() {
+    fn a_full_name_selects_one_spec_and_a_partial_name_selects_all_matches() {
         let failures =
             ["[sig-a] x", "[sig-a] x y", "z"].map(|spec| json!({"spec": spec, "state": "failed"}));
-        let kept = |only: &str| {
+        let retained = |name_filter: &str| {
             let target = json!({
                 "name": "t", "dir": "t", "labels": {}, "clusters": [], "verdict": null, "cause": null,
                 "started": null, "ended": null, "suite": null, "specs": null, "sessions": [],
@@ -115,19 +120,19 @@ mod tests {
                 "verdict": null, "seed": 1, "matrixJunit": false, "cleaned": [], "targets": [target],
             }))
             .unwrap();
-            keep(only, &mut summary);
-            let kept = summary.targets[0].failures.iter().map(|failure| failure.spec.clone());
-            kept.collect::<Vec<_>>()
+            retain_failures(name_filter, &mut summary);
+            let retained = summary.targets[0].failures.iter().map(|failure| failure.spec.clone());
+            retained.collect::<Vec<_>>()
         };
-        assert_eq!(kept("[sig-a] x"), ["[sig-a] x"]);
-        assert_eq!(kept("x"), ["[sig-a] x", "[sig-a] x y"]);
-        assert_eq!(kept("w"), [""; 0]);
+        assert_eq!(retained("[sig-a] x"), ["[sig-a] x"]);
+        assert_eq!(retained("x"), ["[sig-a] x", "[sig-a] x y"]);
+        assert_eq!(retained("w"), [""; 0]);
     }
 
     #[test]
     fn a_spec_is_found_in_the_suite_of_another_release() {
         let (old, new) = ("[sig-a] x [Serial] y [Slow]", "[sig-a] x y [Slow] [Serial]");
         let suite = sample::catalog(["[sig-a] x y", new, "z"]);
-        assert_eq!(in_suite(&["z", old, "gone"], &suite), ["z", new, "gone"]);
+        assert_eq!(names_in_suite(&["z", old, "gone"], &suite), ["z", new, "gone"]);
     }
 }

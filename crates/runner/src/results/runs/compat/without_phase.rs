@@ -3,12 +3,12 @@
 use std::path::{Path, PathBuf};
 
 use multibeam_results::layout::RunDirectory;
-use multibeam_state::{Owner, Step, observe};
+use multibeam_state::{Owner, Step, observe_phase};
 
-use crate::results::page::{self, Written};
+use crate::results::page::{self, HtmlReport};
 use crate::results::runs::access::RunAccess;
 use crate::results::runs::paste::RunAt;
-use crate::services::served::Served;
+use crate::services::served::RunClient;
 use crate::support::error::Error;
 use crate::support::location::Location;
 use crate::support::notice::Notices;
@@ -17,7 +17,7 @@ use crate::support::notice::Notices;
 #[derive(Clone, Debug)]
 pub enum Found {
     /// A coordinator, or the program that runs it, answers questions about the run.
-    Served(Box<Served>),
+    Served(Box<RunClient>),
     /// No coordinator serves the run: it is starting, its suite has ended, or its program was killed. This is its
     /// directory.
     Left(RunDirectory),
@@ -33,7 +33,7 @@ pub async fn look(
     notices: &Notices,
 ) -> Result<Found, Error> {
     Ok(match RunAccess::find(location, run, notices).await? {
-        RunAccess::Service(served) | RunAccess::Running(_, served) => Found::Served(served),
+        RunAccess::Service(client) | RunAccess::Running(_, client) => Found::Served(client),
         RunAccess::Starting(run) | RunAccess::Finishing(run, _) | RunAccess::Idle(run) => {
             Found::Left(run)
         }
@@ -48,11 +48,11 @@ pub fn socket(directory: &RunDirectory) -> PathBuf {
 
 /// Whether a program runs the plugins of this run. No coordinator serves the run then.
 pub async fn are_running(directory: &RunDirectory) -> bool {
-    observe(directory) == Step::Plugins.into()
+    observe_phase(directory) == Step::Plugins.into()
 }
 
 /// Writes the page of a run that has just ended, and the checksums of its files. The user only gets a note if that
-/// fails. `place` is where commands find the run, and `results` has earlier runs.
-pub fn add(directory: &Path, results: &Path, place: RunAt<'_>, notices: &Notices) -> Written {
-    page::finish(&Owner::unlocked(directory), results, place, notices)
+/// fails. `location` is where commands find the run, and `results` has earlier runs.
+pub fn add(directory: &Path, results: &Path, location: RunAt<'_>, notices: &Notices) -> HtmlReport {
+    page::write_report_and_checksums(&Owner::unlocked(directory), results, location, notices)
 }

@@ -12,57 +12,60 @@ use crate::support::error::with_causes;
 use crate::support::files::read;
 
 /// The size of a file in Sonobuoy's own format whose tree is kept.
-const MAX_BYTES: usize = multibeam_reader::limits::MANUAL as usize;
+const MAX_MANUAL_RESULT_BYTES: usize = multibeam_reader::limits::MAX_MANUAL_FILE_BYTES as usize;
 
 /// The file that says why a pod has no results, below the directory of its plugin.
-pub(super) fn error_file(pod: &PodJson) -> String {
+pub(super) fn pod_error_path(pod: &PodJson) -> String {
     format!("errors/{}/error.json", pod.node)
 }
 
 /// The items below that of a plugin: one for each file of a Job, or for each node of a DaemonSet.
-pub(super) fn items(directory: &Path, plugin: &PluginJson) -> Vec<Item> {
+pub(super) fn plugin_result_items(directory: &Path, plugin: &PluginJson) -> Vec<Item> {
     let mut items = Vec::new();
     for pod in &plugin.pods {
         let files = match (&pod.error, result_files(directory, plugin, &pod.node)) {
-            (Some(error), _) => vec![failure(error).with("file", &error_file(pod))],
+            (Some(error), _) => vec![failure_item(error).with("file", &pod_error_path(pod))],
             (None, Ok(files)) => {
-                files.iter().map(|file| of_file(directory, plugin, file)).collect()
+                files.iter().map(|file| file_item(directory, plugin, file)).collect()
             }
-            (None, Err(error)) => vec![failure(&with_causes(&error))],
+            (None, Err(error)) => vec![failure_item(&with_causes(&error))],
         };
         match plugin.driver {
             Driver::Job => items.extend(files),
-            Driver::DaemonSet => items.push(Item::over(&pod.node, files).with("type", "node")),
+            Driver::DaemonSet => {
+                items.push(Item::with_children(&pod.node, files).with("type", "node"))
+            }
         }
     }
     if !plugin.is_whole() && !items.iter().flat_map(Item::leaves).any(Item::has_failed) {
-        items.push(failure(plugin.cause.as_deref().unwrap_or("the plugin has not ended")));
+        items.push(failure_item(plugin.cause.as_deref().unwrap_or("the plugin has not ended")));
     }
     items
 }
 
-fn failure(why: &str) -> Item {
-    let status = if why.starts_with("timeout") { "timeout" } else { "failed" };
-    Item { details: [("error".to_owned(), why.into())].into(), ..Item::new(why, status) }
+fn failure_item(reason: &str) -> Item {
+    let status = if reason.starts_with("timeout") { "timeout" } else { "failed" };
+    Item { details: [("error".to_owned(), reason.into())].into(), ..Item::new(reason, status) }
 }
 
-fn of_file(directory: &Path, plugin: &PluginJson, file: &Path) -> Item {
+fn file_item(directory: &Path, plugin: &PluginJson, file: &Path) -> Item {
     let name = file.file_name().unwrap_or_default().to_string_lossy().into_owned();
-    let own_tree = || sonobuoy_results(&read(file, MAX_BYTES).ok()?).ok();
+    let original_tree = || sonobuoy_results(&read(file, MAX_MANUAL_RESULT_BYTES).ok()?).ok();
     let item = match (plugin.result_format, file_tests(plugin, file)) {
         (ResultFormat::Raw, _) => Item::new(name, "passed"),
-        (_, Err(error)) => Item::over(name, vec![failure(&with_causes(&error))]),
-        (format, Ok(tests)) => match (format == ResultFormat::Manual).then(own_tree).flatten() {
+        (_, Err(error)) => Item::with_children(name, vec![failure_item(&with_causes(&error))]),
+        (format, Ok(tests)) => match (format == ResultFormat::Manual).then(original_tree).flatten()
+        {
             Some(tree) if tree.items.is_empty() => Item { name, ..tree },
-            Some(tree) => Item { details: tree.details, ..Item::over(name, tree.items) },
-            None => Item::over(name, tests.into_iter().filter_map(of_test).collect()),
+            Some(tree) => Item { details: tree.details, ..Item::with_children(name, tree.items) },
+            None => Item::with_children(name, tests.into_iter().filter_map(test_item).collect()),
         },
     };
     let path = file.strip_prefix(directory).unwrap_or(file).to_string_lossy();
     item.with("file", &path).with("type", "file")
 }
 
-fn of_test(test: Test) -> Option<Item> {
+fn test_item(test: Test) -> Option<Item> {
     let is_counted = test.role == Role::Test || test.has_failed();
     is_counted.then(|| match test.outcome {
         Outcome::Passed | Outcome::Flaked => Item::new(test.name, "passed"),

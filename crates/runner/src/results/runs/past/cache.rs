@@ -4,31 +4,37 @@ use std::fs;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
-use multibeam_grid::stored::Stored;
+use multibeam_grid::stored::ResultsCache;
 use sha2::{Digest as _, Sha256};
 
-use crate::support::files::write_whole;
+use crate::support::files::write_creating_dirs;
 
 /// The version of the program. Another one may read files in another way. Development builds all have the same
 /// version, so the number at the end goes up whenever the same files give other columns.
-const PROGRAM: &str = concat!(env!("CARGO_PKG_VERSION"), ", reader 6");
+const CACHE_VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), ", reader 6");
 
 /// The file for the results from these directories or addresses.
-pub(super) fn file(cache: &Path, sources: impl IntoIterator<Item = impl AsRef<[u8]>>) -> PathBuf {
+pub(super) fn file_path(
+    cache_dir: &Path,
+    sources: impl IntoIterator<Item = impl AsRef<[u8]>>,
+) -> PathBuf {
     let mut digest = Sha256::new();
     for source in sources {
         digest.update(source);
         digest.update([0]);
     }
-    cache.join("grid").join(hex::encode(&digest.finalize()[..8]))
+    cache_dir.join("grid").join(hex::encode(&digest.finalize()[..8]))
 }
 
 /// Reads a cache file. The cache is empty if the file is missing or damaged.
-pub(super) fn load(file: &Path) -> Stored {
-    fs::read(file).ok().and_then(|bytes| Stored::read(&bytes, PROGRAM)).unwrap_or_default()
+pub(super) fn load(file: &Path) -> ResultsCache {
+    fs::read(file)
+        .ok()
+        .and_then(|bytes| ResultsCache::read(&bytes, CACHE_VERSION))
+        .unwrap_or_default()
 }
 
 /// Writes a file if that is possible. Without it, the next grid only takes longer.
-pub(super) fn keep(file: &Path, stored: &Stored) {
-    let _ = write_whole(file, |out| Ok(out.write_all(&stored.write(PROGRAM))?));
+pub(super) fn save(file: &Path, cache: &ResultsCache) {
+    let _ = write_creating_dirs(file, |out| Ok(out.write_all(&cache.write(CACHE_VERSION))?));
 }

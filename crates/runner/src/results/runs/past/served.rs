@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use multibeam_grid::stored::Stored;
+use multibeam_grid::stored::ResultsCache;
 use multibeam_grid::{Import, Results};
 use multibeam_proto::aggregator::v1::{RunRow, RunState, Verdict};
 use multibeam_proto::coordinator::v1::ListRunsRequest;
@@ -13,11 +13,11 @@ use multibeam_results::triage::Triage;
 use tonic::Code;
 
 use super::super::fetch::{self, FetchError};
-use super::super::files::contexts;
-use super::super::read::warn_of;
+use super::super::files::fetch_target_contexts;
+use super::super::read::send_reader_warnings;
 use super::cache;
-use crate::run::request::Request;
-use crate::services::served::Served;
+use crate::run::request::RunRequest;
+use crate::services::served::RunClient;
 use crate::support::error::Error;
 use crate::support::notice::Notices;
 
@@ -26,82 +26,83 @@ use crate::support::notice::Notices;
 /// # Errors
 /// When the coordinator refuses, or does not answer.
 pub async fn read_served(
-    served: &Served,
-    cache: &Path,
+    client: &RunClient,
+    cache_dir: &Path,
     notices: &Notices,
 ) -> Result<Results, Error> {
-    let rows = served.coordinator.clone().list_runs(ListRunsRequest {}).await?.into_inner().runs;
-    let file = cache::file(cache, [served.endpoints.current()]);
-    let old = cache::load(&file);
-    let mut import = Import::new(&old.results);
-    let mut new = Stored::default();
-    let mut is_same = true;
+    let rows = client.coordinator.clone().list_runs(ListRunsRequest {}).await?.into_inner().runs;
+    let cache_file = cache::file_path(cache_dir, [client.endpoints.current()]);
+    let old_cache = cache::load(&cache_file);
+    let mut import = Import::new(&old_cache.results);
+    let mut new_cache = ResultsCache::default();
+    let mut is_unchanged = true;
     for row in &rows {
-        let from = new.results.len();
-        let Some(mut key) = unless_expired(key(served, row).await)? else { continue };
-        if let Some(columns) = key.as_deref().and_then(|key| old.find_run(key)) {
-            import.copy(columns, &mut new.results);
+        let first_column = new_cache.results.len();
+        let Some(mut key) = none_if_deleted(cache_key(client, row).await)? else { continue };
+        if let Some(columns) = key.as_deref().and_then(|key| old_cache.find_run(key)) {
+            import.copy(columns, &mut new_cache.results);
         } else {
-            let read = unless_expired(run(served, &row.run).await)?;
-            let Some((summary, mut run)) = read else { continue };
+            let fetched = none_if_deleted(fetch_run(client, &row.run).await)?;
+            let Some((summary, mut run)) = fetched else { continue };
             // The results count without their context. The next reader asks for it again.
-            if let Err(error) = add_contexts(served, &summary, &mut run).await {
+            if let Err(error) = add_contexts(client, &summary, &mut run).await {
                 notices.warn(format_args!("cannot get what {} ran on: {error}", row.run));
                 key = None;
             }
-            warn_of(&new.results.add_run(run, ""), notices);
-            is_same &= key.is_none();
+            send_reader_warnings(&new_cache.results.add_run(run, ""), notices);
+            is_unchanged &= key.is_none();
         }
         if let Some(key) = key {
-            new.add_run(key, from);
+            new_cache.add_run(key, first_column);
         }
     }
-    if !is_same {
-        cache::keep(&file, &new);
+    if !is_unchanged {
+        cache::save(&cache_file, &new_cache);
     }
-    Ok(new.results)
+    Ok(new_cache.results)
 }
 
 /// A text that changes with the results of a run; `None` while they can change at any moment.
-async fn key(served: &Served, row: &RunRow) -> Result<Option<String>, FetchError> {
+async fn cache_key(client: &RunClient, row: &RunRow) -> Result<Option<String>, FetchError> {
     if row.state() != RunState::Ended {
         return Ok(None);
     }
-    let run = format!("{} {}", row.run, row.created_ns);
+    let run_key = format!("{} {}", row.run, row.created_ns);
     if matches!(row.verdict(), Verdict::Passed | Verdict::Failed) {
-        return Ok(Some(run));
+        return Ok(Some(run_key));
     }
     // It may have been resumed, and have ended incomplete again.
-    let summary = fetch::summary(&served.results, &row.run).await?;
-    Ok(summary.ended.map(|_| format!("{run} {}", summary.resumed.len())))
+    let summary = fetch::fetch_summary(&client.results, &row.run).await?;
+    Ok(summary.ended.map(|_| format!("{run_key} {}", summary.resumed.len())))
 }
 
-async fn run(served: &Served, run: &str) -> Result<(RunJson, Run), FetchError> {
-    let summary = fetch::summary(&served.results, run).await?;
-    let mut read = Vec::new();
+async fn fetch_run(client: &RunClient, run: &str) -> Result<(RunJson, Run), FetchError> {
+    let summary = fetch::fetch_summary(&client.results, run).await?;
+    let mut tests_by_target = Vec::new();
     for (index, target) in (0..).zip(&summary.targets) {
         // The results of a repetition, or of a target that goes on, do not count.
-        let counts = !summary.is_extra() && target.suite.is_some() && target.verdict.is_some();
-        read.push(if counts {
+        let is_counted =
+            !summary.is_rerun_or_repeat() && target.suite.is_some() && target.verdict.is_some();
+        tests_by_target.push(if is_counted {
             let tests = |report| own::tests_with_roster(report, Path::new(REPORT));
-            fetch::parse(&served.results, run, index, REPORT, tests).await?
+            fetch::parse(&client.results, run, index, REPORT, tests).await?
         } else {
             Ok(Default::default())
         });
     }
-    let run = own::run_with_rosters(&summary, read);
+    let run = own::run_with_rosters(&summary, tests_by_target);
     Ok((summary, run))
 }
 
-async fn add_contexts(served: &Served, summary: &RunJson, run: &mut Run) -> Result<(), Error> {
-    if !summary.is_extra() {
-        let served = served.with_run(summary.run.clone());
+async fn add_contexts(client: &RunClient, summary: &RunJson, run: &mut Run) -> Result<(), Error> {
+    if !summary.is_rerun_or_repeat() {
+        let client = client.with_run(summary.run.clone());
         if let Some(expected) =
-            Request::fetch(&served).await?.and_then(|request| request.expected())
+            RunRequest::fetch(&client).await?.and_then(|request| request.expected_results())
         {
-            recorded::add(run, &expected, summary, Triage::default());
+            recorded::apply_metadata(run, &expected, summary, Triage::default());
         }
-        let contexts = contexts(&served, summary).await?;
+        let contexts = fetch_target_contexts(&client, summary).await?;
         for (target, context) in run.targets.iter_mut().zip(contexts) {
             own::add_context(target, context);
         }
@@ -110,9 +111,9 @@ async fn add_contexts(served: &Served, summary: &RunJson, run: &mut Run) -> Resu
 }
 
 /// `None` if the ledger has deleted the run since it was listed.
-fn unless_expired<T>(answer: Result<T, FetchError>) -> Result<Option<T>, FetchError> {
-    match answer {
+fn none_if_deleted<T>(response: Result<T, FetchError>) -> Result<Option<T>, FetchError> {
+    match response {
         Err(FetchError::Refused { status, .. }) if status.code() == Code::NotFound => Ok(None),
-        answer => answer.map(Some),
+        response => response.map(Some),
     }
 }

@@ -21,14 +21,14 @@ fn kubeconfig(path: &Path, contexts: &[(&str, &str, &str)]) -> PathBuf {
     path.to_owned()
 }
 
-fn chosen(kubeconfig: &[&Path], context: &[&str]) -> Result<Vec<Chosen>, Error> {
-    choose(&Clusters {
+fn chosen(kubeconfig: &[&Path], context: &[&str]) -> Result<Vec<ChosenCluster>, Error> {
+    resolve_cluster_flags(&ClusterSelection {
         kubeconfig: kubeconfig.iter().map(|path| path.to_path_buf()).collect(),
         context: context.iter().map(|name| (*name).to_owned()).collect(),
     })
 }
 
-fn short(chosen: &[Chosen]) -> Vec<(&str, &str)> {
+fn short(chosen: &[ChosenCluster]) -> Vec<(&str, &str)> {
     chosen.iter().map(|cluster| (cluster.name.as_str(), cluster.context.as_str())).collect()
 }
 
@@ -76,7 +76,7 @@ fn mistakes_are_explained() {
 }
 
 #[test]
-fn names_are_different_and_fit_a_run_file() {
+fn names_are_unique_and_valid_in_a_run_file() {
     let entry = |cluster: &str, file: &str, context: &str| Entry {
         files: vec![file.into()],
         context: context.to_owned(),
@@ -84,11 +84,11 @@ fn names_are_different_and_fit_a_run_file() {
         server: look_up_server(),
     };
     let same = entry("kubernetes", "/a/config", "admin");
-    assert_eq!(names(&[same.clone(), same.clone()]), ["kubernetes", "kubernetes-2"]);
+    assert_eq!(unique_names(&[same.clone(), same.clone()]), ["kubernetes", "kubernetes-2"]);
     let other = entry("kubernetes", "/b/config", "other");
-    assert_eq!(names(&[same, other]), ["admin", "other"]);
+    assert_eq!(unique_names(&[same, other]), ["admin", "other"]);
     let long = "x".repeat(80);
-    let twice = numbered(vec![plain(&long), plain(&long)]);
+    let twice = number_duplicates(vec![sanitize_name(&long), sanitize_name(&long)]);
     assert_eq!(twice.iter().map(String::len).collect::<Vec<_>>(), [63, 63]);
     for (text, expected) in [
         ("arn:aws:eks:eu-west-1:1234:cluster/east", "east"),
@@ -97,7 +97,7 @@ fn names_are_different_and_fit_a_run_file() {
         (":-é/", "cluster"),
         ("", "cluster"),
     ] {
-        let name = plain(text);
+        let name = sanitize_name(text);
         assert_eq!(name, expected);
         let file = format!(
             "apiVersion: multibeam.dev/v1\nkind: Run\nsuite: {{binary: ./x}}\n\

@@ -57,7 +57,7 @@ targets:
 }
 
 #[test]
-fn one_cluster_of_two_targets_is_one_cluster() {
+fn a_cluster_shared_by_two_targets_is_listed_once() {
     let run = run_of(
         "targets:\n  - {name: a, clusters: [{name: x}, {name: y}]}\n  - {name: b, clusters: [{name: y}]}\n",
     );
@@ -71,7 +71,7 @@ fn one_cluster_of_two_targets_is_one_cluster() {
 }
 
 #[test]
-fn what_runs_at_once_is_as_the_file_says() {
+fn concurrency_limits_come_from_the_file() {
     let run = run_of(
         "
 concurrency: {perCluster: 6, adaptive: true, byTag: [{match: '[Heavy]', atOnce: 2}]}
@@ -86,7 +86,7 @@ targets: [{name: a, clusters: [{name: x}]}]
 }
 
 #[test]
-fn time_limits_keep_their_order_and_off_is_a_limit_out_of_reach() {
+fn spec_timeouts_keep_their_order_and_off_becomes_an_unreachable_limit() {
     let run = run_of(
         "
 specTimeout: {default: 20m, byTag: [{match: '[Slow]', timeout: 1h}, {match: '[Long]', timeout: off}]}

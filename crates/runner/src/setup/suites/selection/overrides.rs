@@ -4,47 +4,47 @@ use std::path::Path;
 
 use multibeam_model::run::{ClusterSpec, RunSpec};
 
-use super::{Selection, path_of, settled, suite};
-use crate::setup::run_file::clusters::choose;
-use crate::setup::run_file::written::Suite;
+use super::{Selection, extract_settings, kubeconfig_path, parse_suite};
+use crate::setup::run_file::clusters::resolve_cluster_flags;
+use crate::setup::run_file::generated::Suite;
 use crate::support::error::Error;
 
 impl Selection {
     /// Whether the suite binary or a kubeconfig is missing.
     pub(crate) fn names_missing_files(&self) -> bool {
-        self.suite.as_deref().is_some_and(|text| super::suite(text).is_err())
+        self.suite.as_deref().is_some_and(|text| super::parse_suite(text).is_err())
             || self.clusters.kubeconfig.iter().any(|path| !path.exists())
     }
 
     /// Whether the flags say where to run, or which suite.
-    pub(crate) fn names_a_place(&self) -> Result<bool, Error> {
-        let (given, _) = settled(self)?;
-        Ok(given.names_clusters() || given.suite.is_some())
+    pub(crate) fn names_cluster_or_suite(&self) -> Result<bool, Error> {
+        let (flags, _) = extract_settings(self)?;
+        Ok(flags.names_clusters() || flags.suite.is_some())
     }
 
     /// The focus, if there is a filter of any kind.
-    pub(crate) fn filtered(&self) -> Result<Option<Vec<String>>, Error> {
-        let (given, settings) = settled(self)?;
+    pub(crate) fn focus_if_filtered(&self) -> Result<Option<Vec<String>>, Error> {
+        let (flags, settings) = extract_settings(self)?;
         let has_filter =
-            !given.focus.is_empty() || !given.skip.is_empty() || settings.label_filter.is_some();
-        Ok(has_filter.then_some(given.focus))
+            !flags.focus.is_empty() || !flags.skip.is_empty() || settings.label_filter.is_some();
+        Ok(has_filter.then_some(flags.focus))
     }
 
     /// Whether the flags ask for the suite of a release, or the suites of the earlier run are gone from this host and
     /// the clusters have to say what to fetch. The flags alone describe the run then.
-    pub(crate) fn replaces(&self, earlier: &RunSpec) -> Result<bool, Error> {
-        let is_gone = earlier.pods.is_none()
+    pub(crate) fn replaces_settings_of(&self, earlier: &RunSpec) -> Result<bool, Error> {
+        let is_binary_missing = earlier.pods.is_none()
             && earlier.targets.iter().any(|target| !Path::new(&target.suite.binary).exists());
         Ok(self.registry.is_some()
-            || match self.suite.as_deref().map(suite).transpose()? {
+            || match self.suite.as_deref().map(parse_suite).transpose()? {
                 Some(suite) => matches!(suite, Suite::Release(_)),
-                None => is_gone && self.names_a_place()?,
+                None => is_binary_missing && self.names_cluster_or_suite()?,
             })
     }
 
     /// Puts what the flags say in place of the settings of a run. Labels, variables, and arguments are added.
     pub(crate) fn apply_to(&self, spec: &mut RunSpec) -> Result<(), Error> {
-        let (given, settings) = settled(self)?;
+        let (given, settings) = extract_settings(self)?;
         if let Some(first) = spec.clusters.first().cloned().filter(|_| given.names_clusters()) {
             // The name and the labels of a target describe its clusters.
             if spec.targets.windows(2).any(|pair| pair[0].clusters != pair[1].clusters) {
@@ -52,24 +52,24 @@ impl Selection {
                     .hint("give each its new cluster in a run file with -f, or rerun the junit_01.xml of one target"));
             }
             spec.clusters.clear();
-            for one in choose(&given.clusters)? {
-                let kubeconfig = Some(path_of(&one, None)?);
+            for chosen in resolve_cluster_flags(&given.clusters)? {
+                let kubeconfig = Some(kubeconfig_path(&chosen, None)?);
                 spec.clusters.push(ClusterSpec {
-                    name: one.name,
+                    name: chosen.name,
                     kubeconfig,
-                    context: Some(one.context),
+                    context: Some(chosen.context),
                     ..first
                 });
             }
-            let all = Vec::from_iter((0..).take(spec.clusters.len()));
-            spec.targets.iter_mut().for_each(|target| target.clusters.clone_from(&all));
+            let all_clusters = Vec::from_iter((0..).take(spec.clusters.len()));
+            spec.targets.iter_mut().for_each(|target| target.clusters.clone_from(&all_clusters));
         }
         if let Some(processes) = given.processes {
             spec.clusters
                 .iter_mut()
                 .for_each(|cluster| (cluster.workers, cluster.processes) = (1, processes));
         }
-        let binary = given.suite.as_deref().map(suite).transpose()?;
+        let binary = given.suite.as_deref().map(parse_suite).transpose()?;
         for target in &mut spec.targets {
             target.labels.extend(settings.labels.clone());
             let suite = &mut target.suite;

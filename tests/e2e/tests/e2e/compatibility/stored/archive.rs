@@ -7,14 +7,14 @@ use std::path::Path;
 use multibeam_e2e::{Program, Results, suites};
 use serde_json::{Value, json};
 
-use crate::support::stored::Stored;
+use crate::support::stored::StoredReleaseData;
 
 /// Runs a command with its working directory mounted at the path where the data was made.
 const MOUNTED: &str = "mount -t tmpfs tmpfs /srv && mkdir /srv/multibeam && mount --bind . /srv/multibeam && exec \"$@\"";
 
 /// A copy of the data in `NAME.tar.zst` of a release, and what must come out of it.
-pub(super) fn open(release: &str, name: &str) -> (Stored, Value) {
-    let stored = Stored::from_archive(release, &format!("{name}.tar.zst"));
+pub(super) fn open(release: &str, name: &str) -> (StoredReleaseData, Value) {
+    let stored = StoredReleaseData::from_archive(release, &format!("{name}.tar.zst"));
     let suite = stored.scratch.path().join("suites/frozen.test");
     symlink(suites::built("frozen", "frozen.test"), suite).unwrap();
     let expected = read_json(&stored.file(&format!("{name}-expected.json")));
@@ -30,12 +30,12 @@ pub(super) fn words(line: &str) -> Vec<&str> {
 }
 
 #[track_caller]
-pub(super) fn run(stored: &Stored, line: &str, status: i32) {
+pub(super) fn run(stored: &StoredReleaseData, line: &str, status: i32) {
     let _ = stored.run(&words(line)).expect(status);
 }
 
 /// Starts a command that needs the suite at its original path. Skips the test if that cannot be mounted.
-pub(super) fn start_mounted(stored: &Stored, line: &str) -> Option<Program> {
+pub(super) fn start_mounted(stored: &StoredReleaseData, line: &str) -> Option<Program> {
     let user: &[&str] = if nix::unistd::geteuid().is_root() { &[] } else { &["--map-root-user"] };
     let start = |command: &[&str]| {
         let args = [user, &["--mount", "sh", "-c", MOUNTED, "-"], command].concat();
@@ -52,27 +52,27 @@ pub(super) fn start_mounted(stored: &Stored, line: &str) -> Option<Program> {
 
 /// Checks that all that is expected is there. Objects may have more keys.
 #[track_caller]
-pub(super) fn assert_within(expected: &Value, found: &Value) {
-    assert!(!expected.is_null(), "nothing is expected of {found:#}");
-    assert!(is_within(expected, found), "expected {expected:#}, got {found:#}");
+pub(super) fn assert_within(expected: &Value, actual: &Value) {
+    assert!(!expected.is_null(), "nothing is expected of {actual:#}");
+    assert!(is_within(expected, actual), "expected {expected:#}, got {actual:#}");
 }
 
-fn is_within(expected: &Value, found: &Value) -> bool {
-    match (expected, found) {
-        (Value::Object(keys), _) => keys.iter().all(|(key, value)| is_within(value, &found[key])),
+fn is_within(expected: &Value, actual: &Value) -> bool {
+    match (expected, actual) {
+        (Value::Object(keys), _) => keys.iter().all(|(key, value)| is_within(value, &actual[key])),
         (Value::Array(ours), Value::Array(theirs)) => {
             ours.len() == theirs.len() && ours.iter().zip(theirs).all(|(a, b)| is_within(a, b))
         }
-        _ => expected == found,
+        _ => expected == actual,
     }
 }
 
 /// Checks the verdicts, the specs that ran, and the other files of the runs in a folder.
-pub(super) fn assert_runs(stored: &Stored, folder: &str, expected: &Value) {
+pub(super) fn assert_runs(stored: &StoredReleaseData, folder: &str, expected: &Value) {
     for (id, expected) in expected.as_object().unwrap() {
         let results = Results::at(stored.scratch.path().join(folder).join(id));
-        let mut found = results.summary();
-        found["targets"] = json!({});
+        let mut actual = results.summary();
+        actual["targets"] = json!({});
         for name in expected["targets"].as_object().unwrap().keys() {
             let (mut target, files) = (results.target(name), results.target_dir(name));
             let mut specs = Vec::from_iter(
@@ -88,22 +88,22 @@ pub(super) fn assert_runs(stored: &Stored, folder: &str, expected: &Value) {
             target["context.json"] =
                 read("context.json").map_or(Value::Null, |text| text.parse().unwrap());
             target["files/own.txt"] = read("files/own.txt").into();
-            found["targets"][name] = target;
+            actual["targets"][name] = target;
         }
         if expected.get("triage").is_some() {
-            found["triage"] = read_json(&results.path().join("triage.json"));
+            actual["triage"] = read_json(&results.path().join("triage.json"));
         }
         if expected.get("expected").is_some() {
-            found["expected"] = read_json(&results.path().join("expected.json"));
+            actual["expected"] = read_json(&results.path().join("expected.json"));
         }
         if expected.get("testMainUnchecked").is_some() {
             let triage = read_json(&results.path().join("triage.json"));
-            found["testMainUnchecked"] = triage["testMainUnchecked"].clone();
+            actual["testMainUnchecked"] = triage["testMainUnchecked"].clone();
         }
-        assert_within(expected, &found);
+        assert_within(expected, &actual);
     }
 }
 
-pub(super) fn conclusion(stored: &Stored, run_and_place: &str) -> Value {
+pub(super) fn conclusion(stored: &StoredReleaseData, run_and_place: &str) -> Value {
     stored.json(&words(&format!("status --json {run_and_place}")))["conclusion"].clone()
 }

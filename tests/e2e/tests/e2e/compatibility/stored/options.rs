@@ -10,9 +10,9 @@ use serde_json::{Value, json};
 use super::archive::{
     self, assert_runs, assert_within, conclusion, read_json, run, start_mounted, words,
 };
-use crate::support::stored::{Stored, stop};
+use crate::support::stored::{StoredReleaseData, stop};
 
-fn open() -> (Stored, Value) {
+fn open() -> (StoredReleaseData, Value) {
     archive::open("0.5.0", "options")
 }
 
@@ -128,9 +128,9 @@ fn run_files_and_a_site_stay_usable() {
     assert_eq!(owned_by_user(), before);
     for line in fs::read_to_string(at("site-files.txt")).unwrap().lines() {
         let (mode, file) = line.split_once(' ').unwrap();
-        let found = fs::metadata(at("site").join(file)).expect(file).permissions().mode() & 0o777;
+        let actual = fs::metadata(at("site").join(file)).expect(file).permissions().mode() & 0o777;
         // The mode of the other files depends on the umask.
-        assert!(mode != "600" || found == 0o600, "{file} has mode {found:o}");
+        assert!(mode != "600" || actual == 0o600, "{file} has mode {actual:o}");
     }
 
     // `--endpoint` reads the directory, and gets as far as the kubeconfig.

@@ -10,9 +10,9 @@ use serde_json::{Value, json};
 use super::archive::{
     self, assert_runs, assert_within, conclusion, read_json, run, start_mounted, words,
 };
-use crate::support::stored::{Stored, stop};
+use crate::support::stored::{StoredReleaseData, stop};
 
-fn open() -> (Stored, Value) {
+fn open() -> (StoredReleaseData, Value) {
     archive::open("0.6.0", "runs")
 }
 
@@ -21,12 +21,12 @@ fn id<'a>(runs: &'a Value, name: &str) -> &'a str {
     runs.as_object().unwrap().iter().find(|(_, run)| run["name"] == name).unwrap().0
 }
 
-fn results(stored: &Stored, folder: &str, id: &str) -> Results {
+fn results(stored: &StoredReleaseData, folder: &str, id: &str) -> Results {
     Results::at(stored.scratch.path().join(folder).join(id))
 }
 
 /// The rows of `runs`, by id.
-fn listed(stored: &Stored, place: &str) -> Value {
+fn listed(stored: &StoredReleaseData, place: &str) -> Value {
     let rows = stored.json(&words(&format!("runs --json {place}")));
     let rows = rows.as_array().unwrap().iter();
     rows.map(|row| (row["run"].as_str().unwrap(), row.clone())).collect()
@@ -51,7 +51,7 @@ fn assert_finished(before: &Results, after: &Results) {
 }
 
 /// The verdict of the gate for these folders, without its wording.
-fn gate(stored: &Stored, folders: &str) -> Value {
+fn gate(stored: &StoredReleaseData, folders: &str) -> Value {
     // The stored runs get older every day.
     let ended = stored.run(&words(&format!("grid {folders} --gate --json --stale-after 1000000")));
     let gate: Value = ended.stdout.parse().unwrap_or_else(|error| panic!("{error}: {ended:?}"));
@@ -149,8 +149,8 @@ fn the_gate_knows_the_cells_and_known_failures_of_each_night() {
     let (stored, expected) = open();
     assert_within(&expected["gates"]["good"], &gate(&stored, "nights/good"));
     for last in ["missing", "nothing", "retired"] {
-        let found = gate(&stored, &format!("nights/good nights/{last}"));
-        assert_within(&expected["gates"][last], &found);
+        let actual = gate(&stored, &format!("nights/good nights/{last}"));
+        assert_within(&expected["gates"][last], &actual);
     }
     for night in ["good", "missing", "retired"] {
         assert_runs(&stored, &format!("nights/{night}"), &expected[night]);

@@ -5,11 +5,11 @@ use std::fs;
 use multibeam_e2e::Results;
 use serde_json::{Value, json};
 
-use crate::support::stored::{Stored, releases_since};
+use crate::support::stored::{StoredReleaseData, releases_since};
 
 /// What a command prints.
 #[track_caller]
-fn output(stored: &Stored, line: &str, status: i32) -> String {
+fn output(stored: &StoredReleaseData, line: &str, status: i32) -> String {
     stored.run(&line.split(' ').collect::<Vec<_>>()).expect(status).stdout
 }
 
@@ -43,7 +43,7 @@ fn findings_are_shown() {
 }
 
 #[test]
-fn stopped_runs_get_their_tries_and_rounds() {
+fn stopped_runs_get_their_retries_and_rounds() {
     for stored in releases_since("0.4.0") {
         stored.assert_runs("confirm", &["--results", "confirm"]);
         output(&stored, "run --resume --results confirm --confirm-failures --notes notes.txt", 0);

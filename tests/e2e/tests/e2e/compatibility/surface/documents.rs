@@ -6,10 +6,10 @@ use multibeam_model::Timestamp;
 use multibeam_model::event::Event;
 use serde_json::Value;
 
-use crate::support::stored::{Stored, every_release, releases_since, stop};
+use crate::support::stored::{StoredReleaseData, every_release, releases_since, stop};
 
 /// Adds what a command prints.
-fn add(surface: &mut Surface, name: &str, stored: &Stored, args: &[&str]) -> Value {
+fn add(surface: &mut Surface, name: &str, stored: &StoredReleaseData, args: &[&str]) -> Value {
     let ended = stored.run(args);
     let document = serde_json::from_str(&ended.stdout);
     let mut document: Value = document.unwrap_or_else(|error| panic!("{name}: {error}: {ended:?}"));
@@ -24,7 +24,7 @@ fn add(surface: &mut Surface, name: &str, stored: &Stored, args: &[&str]) -> Val
 
 /// This uses runs of the oldest release, which every later one can read.
 #[test]
-fn of_commands() {
+fn json_output_of_commands() {
     let stored = every_release().remove(0);
     let file = |name: &str| stored.file("files").join(name).to_str().unwrap().to_owned();
     let surface = &mut Surface::default();

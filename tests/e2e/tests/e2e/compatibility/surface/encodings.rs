@@ -5,11 +5,11 @@
 use multibeam_e2e::Surface;
 use multibeam_history::History;
 use multibeam_ledger::Ledger;
-use multibeam_model::command::{Change, Command, Decision, PartOf, Refusal, Reply};
+use multibeam_model::command::{Change, Command, Decision, Refusal, Reply, ReportId};
 use multibeam_model::incident::Incident;
 use multibeam_model::link::SessionFact;
 use multibeam_model::outcome::{Cause, LossCause, ProcessEnd, SpecState, Verdict};
-use multibeam_model::plan::Planned;
+use multibeam_model::plan::InitialForecast;
 use multibeam_model::record::{AttemptState, RunLine, RunRecord};
 use serde::de::DeserializeOwned;
 use serde_reflection::{
@@ -79,7 +79,7 @@ fn stored_types_do_not_change() {
     trace::<LossCause>(all);
     trace::<Cause>(all);
     trace::<SessionFact>(all);
-    trace::<PartOf>(all);
+    trace::<ReportId>(all);
     trace::<Refusal>(all);
     trace::<Decision>(all);
     trace::<Change>(all);
@@ -89,7 +89,7 @@ fn stored_types_do_not_change() {
     trace::<Reply>(all);
     trace::<RunRecord>(all);
     trace::<RunLine>(all);
-    trace::<Planned>(all);
+    trace::<InitialForecast>(all);
     trace::<History>(all);
     trace::<Ledger>(all);
     let mut surface = Surface::default();

@@ -69,9 +69,9 @@ fn services_and_messages() {
         let entries = std::fs::read_dir(protos.join(directory)).unwrap();
         entries.map(move |entry| format!("{directory}/{}", entry.unwrap().file_name().display()))
     });
-    let found = protox::compile(files, [&protos]).unwrap();
+    let descriptors = protox::compile(files, [&protos]).unwrap();
     let mut surface = Surface::default();
-    for file in &found.file {
+    for file in &descriptors.file {
         let package = short(file.package());
         file.service.iter().for_each(|descriptor| service(&mut surface, package, descriptor));
         file.message_type.iter().for_each(|descriptor| message(&mut surface, package, descriptor));

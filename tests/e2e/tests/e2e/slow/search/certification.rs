@@ -67,8 +67,8 @@ fn build(rng: &mut Rng, minor: u16) -> Build {
 fn verdict(document: &str, place: &str) -> Option<Answer> {
     let document: Value = serde_json::from_str(document).ok()?;
     let mut places = document["places"].as_array()?.iter();
-    let found = places.find(|found| found["place"].as_str().unwrap().ends_with(place))?;
-    Some(match found["verdict"].as_str()? {
+    let entry = places.find(|entry| entry["place"].as_str().unwrap().ends_with(place))?;
+    Some(match entry["verdict"].as_str()? {
         "verified" => Answer::Yes,
         "not-verified" => Answer::No,
         _ => Answer::CannotTell,

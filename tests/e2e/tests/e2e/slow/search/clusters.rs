@@ -11,7 +11,7 @@ use multibeam_e2e::{Program, Report, SpecLine, search, suites};
 use serde_json::Value;
 
 use self::case::{Case, Spec};
-use crate::support::generated::Generated;
+use crate::support::generated::GeneratedSuite;
 
 const CASES: u64 = 8;
 
@@ -36,12 +36,12 @@ fn several_clusters_keep_their_guarantees() {
 struct Step<'a> {
     cluster: usize,
     pid: u64,
-    what: What<'a>,
+    what: StepKind<'a>,
     action: &'static str,
 }
 
 #[derive(Clone, Copy)]
-enum What<'a> {
+enum StepKind<'a> {
     /// A before-suite, and whether its cluster has had one before.
     Before {
         is_again: bool,
@@ -56,7 +56,7 @@ enum What<'a> {
 /// What Multibeam has made of a case.
 struct Run<'a> {
     case: &'a Case,
-    suite: Generated,
+    suite: GeneratedSuite,
     status: i32,
     /// The output of `--json`.
     events: String,
@@ -85,16 +85,16 @@ impl<'a> Run<'a> {
                     let is_again = !prepared.insert(cluster);
                     let fails = is_again && case.again != "pass";
                     (
-                        What::Before { is_again },
+                        StepKind::Before { is_again },
                         if fails { case.again } else { case.before[cluster] },
                     )
                 }
-                ("AfterSuite" | "First", _) => (What::After, case.after[cluster]),
-                ("All", Some(3)) => (What::BeforeOnAll, "pass"),
-                ("All", _) => (What::AfterOnAll, "pass"),
+                ("AfterSuite" | "First", _) => (StepKind::After, case.after[cluster]),
+                ("All", Some(3)) => (StepKind::BeforeOnAll, "pass"),
+                ("All", _) => (StepKind::AfterOnAll, "pass"),
                 _ => {
                     let spec = case.specs.iter().find(is_it).unwrap();
-                    (What::Spec(spec), spec.actions[cluster])
+                    (StepKind::Spec(spec), spec.actions[cluster])
                 }
             };
             Step { cluster, pid: line["pid"].as_u64().unwrap(), what, action }
@@ -168,8 +168,8 @@ impl<'a> Run<'a> {
         for (at, cluster) in self.case.clusters.iter().enumerate() {
             let is_asked =
                 self.steps.iter().filter(|step| step.cluster == at).any(|step| match step.what {
-                    What::Spec(other) => other.group == spec.group,
-                    What::Before { .. } => step.action == "skip",
+                    StepKind::Spec(other) => other.group == spec.group,
+                    StepKind::Before { .. } => step.action == "skip",
                     _ => false,
                 });
             let is_excused = self.unchecked().contains(&at) || !self.did(spec, &["skip"]);
@@ -184,16 +184,19 @@ impl<'a> Run<'a> {
         for step in &self.steps {
             let own = || self.steps.iter().filter(|other| other.pid == step.pid);
             let may_be_killed = |step: &Step| {
-                self.case.has("stall") && matches!(step.what, What::Spec(spec) if has_limit(spec))
+                self.case.has("stall")
+                    && matches!(step.what, StepKind::Spec(spec) if has_limit(spec))
             };
             let is_undone = match step.what {
                 _ if own().any(|step| FATAL.contains(&step.action) || may_be_killed(step)) => true,
-                What::Before { .. } => {
+                StepKind::Before { .. } => {
                     let is_deferred = |line: &Value| line["pid"] == step.pid && line["node"] == 1;
-                    own().any(|step| matches!(step.what, What::After))
+                    own().any(|step| matches!(step.what, StepKind::After))
                         && (self.case.is_synchronized || cleaned.iter().any(is_deferred))
                 }
-                What::BeforeOnAll => own().any(|step| matches!(step.what, What::AfterOnAll)),
+                StepKind::BeforeOnAll => {
+                    own().any(|step| matches!(step.what, StepKind::AfterOnAll))
+                }
                 _ => true,
             };
             require!(is_undone, "process {} has not undone its before-suite", step.pid);
@@ -206,26 +209,28 @@ impl<'a> Run<'a> {
         let faults = self.suite.events("fault");
         require!(faults.is_empty(), "the suite has found faults: {faults:?}");
         let must_fail = self.steps.iter().any(|step| match step.what {
-            What::Spec(spec) => step.action == "exit=7" || step.action == "fail" && !spec.is_known,
-            What::Before { is_again: true } => false,
+            StepKind::Spec(spec) => {
+                step.action == "exit=7" || step.action == "fail" && !spec.is_known
+            }
+            StepKind::Before { is_again: true } => false,
             _ => matches!(step.action, "fail" | "exit=7"),
         });
         require!(!must_fail || self.status != 0, "the job passes in spite of a failure");
         let is_harmless = |step: &Step| match step.what {
             // A known failure does not cover the steps that it holds back.
-            What::Spec(spec) if step.action == "fail" => {
+            StepKind::Spec(spec) if step.action == "fail" => {
                 spec.is_known && !self.case.groups[spec.group].contains(&"Ordered")
             }
-            What::Spec(spec) if self.may_be_lost(spec) => false,
-            What::Before { is_again } if is_again || step.action == "hang" => true,
+            StepKind::Spec(spec) if self.may_be_lost(spec) => false,
+            StepKind::Before { is_again } if is_again || step.action == "hang" => true,
             _ => matches!(step.action, "pass" | "skip"),
         };
         if self.steps.iter().all(is_harmless) && !self.may_lack_set_up() {
             require!(self.status == 0, "nothing has gone wrong, but the job fails");
         }
         let may_leave_gap = |step: &Step| match step.what {
-            What::Spec(_) if step.action == "exit=7" && self.case.again != "pass" => true,
-            What::Spec(spec) => self.may_be_lost(spec),
+            StepKind::Spec(_) if step.action == "exit=7" && self.case.again != "pass" => true,
+            StepKind::Spec(spec) => self.may_be_lost(spec),
             _ => step.action == "kill",
         };
         if !self.steps.iter().any(may_leave_gap) && !self.may_lack_set_up() {
@@ -237,8 +242,8 @@ impl<'a> Run<'a> {
     /// Neither known failures nor skips are held against a cluster.
     fn blames_fairly(&self) -> Result<(), String> {
         let is_evidence = |step: &Step| match step.what {
-            What::Spec(spec) if has_limit(spec) => true,
-            What::Spec(spec) if step.action == "fail" => !spec.is_known,
+            StepKind::Spec(spec) if has_limit(spec) => true,
+            StepKind::Spec(spec) if step.action == "fail" => !spec.is_known,
             _ => !matches!(step.action, "pass" | "skip"),
         };
         let is_set_aside = self.events.contains("is set aside");
@@ -251,7 +256,7 @@ impl<'a> Run<'a> {
         for at in self.unchecked() {
             let cannot_start = |step: &Step| {
                 step.cluster == at
-                    && matches!(step.what, What::Before { .. })
+                    && matches!(step.what, StepKind::Before { .. })
                     && step.action != "pass"
             };
             let cluster = self.case.clusters[at];
@@ -291,7 +296,9 @@ impl<'a> Run<'a> {
     }
 
     fn steps_of(&self, spec: &Spec) -> impl Iterator<Item = &Step<'a>> {
-        self.steps.iter().filter(|step| matches!(step.what, What::Spec(it) if it.name == spec.name))
+        self.steps
+            .iter()
+            .filter(|step| matches!(step.what, StepKind::Spec(it) if it.name == spec.name))
     }
 
     fn did(&self, spec: &Spec, actions: &[&str]) -> bool {
@@ -333,11 +340,11 @@ impl<'a> Run<'a> {
         for pid in BTreeSet::from_iter(self.steps.iter().map(|step| step.pid)) {
             let steps = Vec::from_iter(self.steps.iter().filter(|step| step.pid == pid));
             let texts = steps.iter().map(|step| match step.what {
-                What::Before { .. } => format!("before:{}", step.action),
-                What::After => format!("after:{}", step.action),
-                What::BeforeOnAll => "before-all".to_owned(),
-                What::AfterOnAll => "after-all".to_owned(),
-                What::Spec(spec) => format!("{}:{}", spec.name, step.action),
+                StepKind::Before { .. } => format!("before:{}", step.action),
+                StepKind::After => format!("after:{}", step.action),
+                StepKind::BeforeOnAll => "before-all".to_owned(),
+                StepKind::AfterOnAll => "after-all".to_owned(),
+                StepKind::Spec(spec) => format!("{}:{}", spec.name, step.action),
             });
             let cluster = clusters[steps[0].cluster];
             lines.push(format!("process {pid} on {cluster}: {}", Vec::from_iter(texts).join(" ")));

@@ -13,7 +13,7 @@ use std::path::Path;
 use fastrand::Rng;
 use multibeam_e2e::{Scratch, search};
 
-use self::harm::{Harm, harm_bytes, harm_tree};
+use self::harm::{Corruption, harm_bytes, harm_tree};
 use self::samples::{Sample, samples};
 use crate::support::github::prepare;
 
@@ -147,7 +147,7 @@ fn pack(scratch: &Scratch, form: Form) {
 }
 
 /// The undamaged results in one form, and what a command says about them.
-struct Whole {
+struct IntactResults {
     archive: Vec<u8>,
     answer: Answer,
 }
@@ -156,7 +156,7 @@ fn lay_out(scratch: &Scratch, sample: &Sample) {
     prepare(scratch.path(), &format!("rm -rf in; cp -a {} in", sample.name));
 }
 
-fn whole(scratch: &Scratch, sample: &Sample, reader: Reader, form: Form) -> Whole {
+fn whole(scratch: &Scratch, sample: &Sample, reader: Reader, form: Form) -> IntactResults {
     lay_out(scratch, sample);
     let (input, mut archive) = (sample.input(form), Vec::new());
     if form != Form::Folder {
@@ -172,7 +172,7 @@ fn whole(scratch: &Scratch, sample: &Sample, reader: Reader, form: Form) -> Whol
         "{reader:?} of {} as {form:?}: {text:.2000}",
         sample.name
     );
-    Whole { archive, answer }
+    IntactResults { archive, answer }
 }
 
 #[test]
@@ -213,7 +213,7 @@ fn damaged_results_give_the_same_answer_or_do_not_pass() {
 }
 
 /// Whether more than the verdict has to stay the same.
-fn is_comparable(reader: Reader, form: Form, harm: &Harm) -> bool {
+fn is_comparable(reader: Reader, form: Form, harm: &Corruption) -> bool {
     match (reader, harm) {
         (Reader::Merge, _) => true,
         // Users may leave out logs and snapshots, and add files. These commands show what is there.
@@ -223,7 +223,7 @@ fn is_comparable(reader: Reader, form: Form, harm: &Harm) -> bool {
             | Reader::Verify
             | Reader::Compare
             | Reader::RewriteElsewhere,
-            Harm::Tree(_),
+            Corruption::Tree(_),
         ) => false,
         // Nothing can tell a changed letter in an archive without a checksum, unless its runs are unpacked.
         _ => ![Form::Tar, Form::ZstdWithoutChecksum].contains(&form),

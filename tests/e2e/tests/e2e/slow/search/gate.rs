@@ -6,8 +6,8 @@ use std::fs;
 use fastrand::Rng;
 use multibeam_e2e::search;
 
-use crate::support::generated::Generated;
-use crate::support::matrix::{Night, ORDERED, SPECS};
+use crate::support::generated::GeneratedSuite;
+use crate::support::matrix::{NightlyRun, ORDERED, SPECS};
 use crate::support::storage::Storage;
 
 const CELLS: [&str; 3] = ["ebpf", "iptables", "ipvs"];
@@ -97,10 +97,10 @@ impl Case {
         Self { nights: first..count, events, has_notes_flag, storages }
     }
 
-    fn night(&self, number: usize) -> Night {
-        let mut night = Night {
+    fn night(&self, number: usize) -> NightlyRun {
+        let mut night = NightlyRun {
             cells: CELLS.map(|cell| (cell, vec![b'P'; SPECS.len()])).into(),
-            ..Night::default()
+            ..NightlyRun::default()
         };
         for (_, event) in self.events.iter().filter(|(nights, _)| nights.contains(&number)) {
             let mut set = |only: Option<Cell>, specs: std::ops::Range<usize>, letter| {
@@ -142,7 +142,7 @@ impl Case {
     }
 
     fn mismatch(&self, is_real: bool) -> Option<String> {
-        let suite = Generated::new(&[]);
+        let suite = GeneratedSuite::new(&[]);
         let nights = Vec::from_iter(self.nights.clone().map(|number| self.night(number)));
         for (number, night) in nights.iter().enumerate() {
             if is_real {
@@ -179,8 +179,8 @@ impl Case {
 }
 
 /// The exit status of the gate, according to the manual.
-fn model(nights: &[Night], is_strict: bool) -> i32 {
-    let Night { cells, known, .. } = nights.last().unwrap();
+fn model(nights: &[NightlyRun], is_strict: bool) -> i32 {
+    let NightlyRun { cells, known, .. } = nights.last().unwrap();
     let others = || (0..SPECS.len()).filter(|spec| !known.contains(spec));
     let count =
         |run: &[u8], letters: &[u8]| run.iter().filter(|letter| letters.contains(letter)).count();

@@ -16,7 +16,7 @@ use multibeam_e2e::{search, suites};
 
 use self::generate::{Generator, Names};
 use self::judge::Step;
-use self::options::{Options, Way};
+use self::options::{LaunchMode, Options};
 use self::session::Session;
 use self::suite::Suite;
 
@@ -53,7 +53,7 @@ fn check_case(rng: &mut Rng, is_direct: bool) {
             generator.change(&mut suite);
         }
         if is_direct {
-            (options.way, options.shards) = (Way::Ginkgo, None);
+            (options.way, options.shards) = (LaunchMode::Ginkgo, None);
         }
         session.describe(&suite, step > 0 && one_in(rng, 3));
         let counts = compare(&mut session, &suite, names, &options, &remembered);
@@ -72,7 +72,7 @@ fn compare(
     let mut options = options.clone();
     // For Kubernetes' suite, `run` would look for a cluster.
     if suite.padding > 0 && options.way.is_run() {
-        options.way = Way::GinkgoWithResults;
+        options.way = LaunchMode::GinkgoWithResults;
     }
     // Shards take the names of Kubernetes' suite as fixed.
     if suite.padding > 0 && matches!(names, Names::Random | Names::RandomOrder) {
@@ -96,7 +96,7 @@ fn compare(
     // The newest `ginkgo` refuses names that change if it has several processes.
     let processes = if names == Names::Random { 1 } else { options.processes };
     let (theirs, mut ours) = session.run_both(&Options { processes, ..options.clone() }, &options);
-    if options.way == Way::RunOnTwoClusters {
+    if options.way == LaunchMode::RunOnTwoClusters {
         ours.drop_offers(&suite.groups());
     }
     let step = Step { suite, names, options: &options, theirs, calm, ours, remembered };

@@ -8,18 +8,18 @@ mod model;
 use std::cell::RefCell;
 
 use fastrand::Rng;
-use multibeam_e2e::{Ended, search};
+use multibeam_e2e::{ProgramOutput, search};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use self::model::{Conditions, FLAKE, Model, Outside};
-use crate::support::generated::Generated;
+use self::model::{Conditions, FLAKE, Model, NonSpecFailure};
+use crate::support::generated::GeneratedSuite;
 use crate::support::plain::PlainServices;
 
 const CASES: u64 = 30;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Way {
+enum LaunchMode {
     Plain,
     Detached,
     /// With the run file that `--save` writes.
@@ -37,7 +37,7 @@ enum Way {
     },
 }
 
-impl Way {
+impl LaunchMode {
     fn new(rng: &mut Rng) -> Self {
         match rng.u8(..24) {
             0..6 => Self::Plain,
@@ -75,18 +75,18 @@ impl Way {
         }
     }
 
-    fn outside(self) -> Vec<Outside> {
-        let mut all = vec![Outside::GoTest, Outside::TestMain("fail")];
-        all.extend(["BeforeSuite", "AfterSuite", "ReportAfterSuite"].map(Outside::Node));
+    fn outside(self) -> Vec<NonSpecFailure> {
+        let mut all = vec![NonSpecFailure::GoTest, NonSpecFailure::TestMain("fail")];
+        all.extend(["BeforeSuite", "AfterSuite", "ReportAfterSuite"].map(NonSpecFailure::Node));
         if self != Self::Commands {
-            all.push(Outside::TestMain("leak"));
+            all.push(NonSpecFailure::TestMain("leak"));
         }
         if matches!(self, Self::Services { .. }) {
             // A known failure hides the status of `TestMain` there.
-            all.retain(|outside| !matches!(outside, Outside::TestMain(_)));
+            all.retain(|outside| !matches!(outside, NonSpecFailure::TestMain(_)));
         }
         if matches!(self, Self::Plain | Self::Detached | Self::Services { .. }) {
-            all.extend([Outside::LastCheck; 6]);
+            all.extend([NonSpecFailure::LastCheck; 6]);
         }
         all
     }
@@ -117,20 +117,21 @@ fn every_way_to_run_a_suite_gives_the_same_conclusion() {
 
 struct Case {
     model: Model,
-    way: Way,
+    way: LaunchMode,
     flags: &'static str,
     services: Option<PlainServices>,
-    suite: Generated,
+    suite: GeneratedSuite,
     /// The commands so far, with what they have printed.
     story: RefCell<Vec<String>>,
 }
 
 impl Case {
     fn new(rng: &mut Rng) -> Self {
-        let way = Way::new(rng);
-        let model = Model::new(rng, way.faults(), &way.outside(), matches!(way, Way::Rerun(_)));
-        let pause = matches!(way, Way::Resumed(_)).then(|| rng.usize(..1000));
-        let suite = Generated::described(model.description(pause));
+        let way = LaunchMode::new(rng);
+        let model =
+            Model::new(rng, way.faults(), &way.outside(), matches!(way, LaunchMode::Rerun(_)));
+        let pause = matches!(way, LaunchMode::Resumed(_)).then(|| rng.usize(..1000));
+        let suite = GeneratedSuite::described(model.description(pause));
         let clusters = pick(
             rng,
             &[
@@ -148,7 +149,7 @@ impl Case {
                 .target_json(json!({"name": "ipv6", "clusters": clusters}))
         });
         suite.scratch.write("notes", &model.notes());
-        let services = matches!(way, Way::Services { .. }).then(|| {
+        let services = matches!(way, LaunchMode::Services { .. }).then(|| {
             let workers = clusters.as_array().unwrap().iter().flat_map(|cluster| {
                 let number = |key| cluster[key].as_u64().unwrap_or(1);
                 let worker = (cluster["name"].as_str().unwrap(), number("processes"));
@@ -159,7 +160,7 @@ impl Case {
         Self { model, way, flags, services, suite, story: RefCell::default() }
     }
 
-    fn tell(&self, line: &str, ended: &Ended) {
+    fn tell(&self, line: &str, ended: &ProgramOutput) {
         self.story
             .borrow_mut()
             .push(format!("$ multibeam {line}\n{}{}", ended.stdout, ended.stderr));
@@ -179,18 +180,18 @@ impl Case {
         let run = format!("run -f run.yaml {notes} {}", self.flags.replace(FAIL_FAST, ""));
         let merge = format!("merge jobs {notes}");
         match self.way {
-            Way::Plain | Way::Services { is_detached: false } => self.status(&run),
-            Way::Services { is_detached: true } => {
+            LaunchMode::Plain | LaunchMode::Services { is_detached: false } => self.status(&run),
+            LaunchMode::Services { is_detached: true } => {
                 self.status(&format!("{run} --detach"));
                 let status = self.status("attach");
                 self.status("results");
                 status
             }
-            Way::Detached => {
+            LaunchMode::Detached => {
                 self.status(&format!("{run} --detach"));
                 self.status("attach")
             }
-            Way::Saved => {
+            LaunchMode::Saved => {
                 self.status(&format!(
                     "run --suite ./s.test --processes 2 {notes} {} --save saved.yaml",
                     self.flags
@@ -200,7 +201,7 @@ impl Case {
                 }
                 self.status("run -f saved.yaml")
             }
-            Way::Resumed(signal) => {
+            LaunchMode::Resumed(signal) => {
                 let first = self.suite.interrupt(&run, signal);
                 self.tell(&run, &first);
                 match first.status.code() {
@@ -209,19 +210,19 @@ impl Case {
                     _ => self.status("run --resume"),
                 }
             }
-            Way::Shards => {
+            LaunchMode::Shards => {
                 for shard in [1, 2] {
                     self.status(&format!("{run} --shard {shard}/2 --results jobs"));
                 }
                 self.status(&merge)
             }
-            Way::Commands => {
+            LaunchMode::Commands => {
                 for (shard, store) in [(1, "disk"), (1, "memory"), (2, "disk"), (2, "memory")] {
                     self.status(&format!("MULTIBEAM_RESULTS=jobs MULTIBEAM_SHARD={shard}/2 ginkgo s.test -- --store={store}"));
                 }
                 self.status(&merge)
             }
-            Way::Rerun(path) => match self.status(&run) {
+            LaunchMode::Rerun(path) => match self.status(&run) {
                 0 => 0,
                 _ => self.status(&format!("run --rerun-failed {} {notes}", self.source(path))),
             },
@@ -247,7 +248,7 @@ impl Case {
 
     fn check(&self) {
         let status = self.run();
-        let is_rerun = matches!(self.way, Way::Rerun(_));
+        let is_rerun = matches!(self.way, LaunchMode::Rerun(_));
         let has_used_east = self.suite.runs_of("It").iter().any(|run| run["cluster"] == "east");
         let passes = |has_used_east| {
             self.model.passes(Conditions { forgives_flakes: is_rerun, has_used_east })
@@ -258,8 +259,8 @@ impl Case {
         let has_failure =
             self.model.outside.is_some() || self.model.specs.iter().any(|spec| spec.does != "pass");
         let may_be_incomplete =
-            has_failure && (self.flags == FAIL_FAST || self.way == Way::Commands);
-        let runs_no_spec = self.model.outside == Some(Outside::Node("BeforeSuite"));
+            has_failure && (self.flags == FAIL_FAST || self.way == LaunchMode::Commands);
+        let runs_no_spec = self.model.outside == Some(NonSpecFailure::Node("BeforeSuite"));
         let is_right = match status {
             0 => true,
             1 => !passes(true) || may_be_incomplete,

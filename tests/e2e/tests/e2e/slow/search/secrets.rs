@@ -5,7 +5,7 @@ use multibeam_e2e::search;
 use nix::sys::signal::Signal;
 
 use crate::support::lab::Lab;
-use crate::support::told::{HARMLESS, Plan, Saying, Spec};
+use crate::support::told::{HARMLESS, Plan, PlannedOutput, Spec};
 
 /// Words that are keys, states, and names in reports and files.
 const WORDS: [&str; 14] = [
@@ -62,7 +62,7 @@ const FILES: [&str; 13] = [
 ];
 
 #[test]
-fn secrets_go_and_nothing_else_changes() {
+fn secrets_are_redacted_and_nothing_else_changes() {
     let lab = Lab::new();
     search("secrets", 20, |rng| {
         let cluster = (rng.u8(..4) == 0).then(|| lab.cluster("a"));
@@ -139,7 +139,7 @@ fn plan(rng: &mut Rng, token: Option<&str>) -> Plan {
         files += 1;
         let file = pick(rng, &FILES).replacen('.', &format!("-{files}."), 1);
         let to = pick(rng, &["stdout", "writer", "writer", "step", "entry", "end"]).to_owned();
-        Saying { text: pick(rng, &texts), forms, to: if rng.bool() { file } else { to } }
+        PlannedOutput { text: pick(rng, &texts), forms, to: if rng.bool() { file } else { to } }
     };
     let names = ["should work", "[sig-apps] 2 pods", &word, &format!("of {today}")];
     let mut specs = Vec::from_iter(names.iter().map(|name| Spec {

@@ -7,12 +7,12 @@ use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 
 use fastrand::Rng;
-use multibeam_e2e::{Ended, Program, Report, search, suites, wait_for};
+use multibeam_e2e::{Program, ProgramOutput, Report, search, suites, wait_for};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
-use crate::support::generated::{Generated, it, node};
-use crate::support::processes::Reach;
+use crate::support::generated::{GeneratedSuite, it, node};
+use crate::support::processes::SignalScope;
 use crate::support::system::System;
 
 const CASES: u64 = 12;
@@ -21,7 +21,7 @@ const CASES: u64 = 12;
 const FIRST_OF_SPECS: u64 = 9;
 
 #[derive(Clone, Copy, Debug)]
-enum Way {
+enum LaunchMode {
     Run {
         workers: u32,
     },
@@ -38,8 +38,8 @@ struct Case {
     is_in_spec: bool,
     processes: u32,
     signal: Signal,
-    reach: Reach,
-    way: Way,
+    reach: SignalScope,
+    way: LaunchMode,
 }
 
 #[test]
@@ -91,12 +91,12 @@ impl Case {
         let mut nodes = Value::from(nodes);
         nodes.pointer_mut(&rng.choice(places).unwrap()).unwrap()["does"] = json!(["pause", "pass"]);
         let ways = [
-            Way::Run { workers: 1 },
-            Way::Run { workers: 2 },
-            Way::Shard,
-            Way::Ginkgo,
-            Way::GinkgoShard,
-            Way::Services,
+            LaunchMode::Run { workers: 1 },
+            LaunchMode::Run { workers: 2 },
+            LaunchMode::Shard,
+            LaunchMode::Ginkgo,
+            LaunchMode::GinkgoShard,
+            LaunchMode::Services,
         ];
         Self {
             nodes: serde_json::from_value(nodes).unwrap(),
@@ -104,14 +104,19 @@ impl Case {
             processes: rng.u32(2..=3),
             signal: rng.choice([Signal::SIGINT, Signal::SIGTERM]).unwrap(),
             reach: rng
-                .choice([Reach::Process, Reach::Group, Reach::Tree, Reach::TreeFromBelow])
+                .choice([
+                    SignalScope::Process,
+                    SignalScope::Group,
+                    SignalScope::Tree,
+                    SignalScope::TreeFromBelow,
+                ])
                 .unwrap(),
             way: rng.choice(ways).unwrap(),
         }
     }
 
     fn check(&self) {
-        let [theirs, ours] = [(); 2].map(|()| Generated::new(&self.nodes));
+        let [theirs, ours] = [(); 2].map(|()| GeneratedSuite::new(&self.nodes));
         let flags = format!("--procs={} --json-report=report.json s.test", self.processes);
         let mut ginkgo = theirs
             .scratch
@@ -121,11 +126,11 @@ impl Case {
         self.signal(
             &theirs,
             ginkgo,
-            if self.reach == Reach::Process { Reach::Group } else { self.reach },
+            if self.reach == SignalScope::Process { SignalScope::Group } else { self.reach },
         );
         let expected = self.cleaned(&theirs);
         let own_report =
-            |suite: &Generated| Report::read(&suite.scratch.path().join("report.json"));
+            |suite: &GeneratedSuite| Report::read(&suite.scratch.path().join("report.json"));
         let compare = |report: &dyn Fn() -> Report| {
             let cleaned = self.cleaned(&ours);
             assert!(
@@ -137,13 +142,13 @@ impl Case {
                 assert_eq!(report().spec("a spec waits").state, "interrupted", "{self:?}");
             }
         };
-        let workers = if let Way::Run { workers } = self.way { workers } else { 1 };
+        let workers = if let LaunchMode::Run { workers } = self.way { workers } else { 1 };
         let target = json!({"name": "t", "clusters": [{"name": "a", "workers": workers}]});
         let file = ours.file().processes(self.processes).target_json(target);
         match self.way {
-            Way::Run { .. } | Way::Shard => {
+            LaunchMode::Run { .. } | LaunchMode::Shard => {
                 ours.scratch.write("run.yaml", &file.text());
-                let shard = if matches!(self.way, Way::Shard) { "--shard 1/1" } else { "" };
+                let shard = if matches!(self.way, LaunchMode::Shard) { "--shard 1/1" } else { "" };
                 let _ = self
                     .signal(&ours, ours.command(&format!("run -f run.yaml {shard}")), self.reach)
                     .expect(2);
@@ -151,20 +156,20 @@ impl Case {
                 ours.output("run --resume", 0);
                 assert!(!ours.results().read("t/junit_01.xml").contains("interrupted"), "{self:?}");
             }
-            Way::Ginkgo | Way::GinkgoShard => {
+            LaunchMode::Ginkgo | LaunchMode::GinkgoShard => {
                 let shard =
-                    if matches!(self.way, Way::Ginkgo) { "" } else { "MULTIBEAM_SHARD=1/1" };
+                    if matches!(self.way, LaunchMode::Ginkgo) { "" } else { "MULTIBEAM_SHARD=1/1" };
                 let _ = self
                     .signal(&ours, ours.command(&format!("{shard} ginkgo {flags}")), self.reach)
                     .expect(1);
                 compare(&|| own_report(&ours));
             }
-            Way::Services => {
+            LaunchMode::Services => {
                 let system = System::without_workers(&ours.scratch);
                 let mut worker = system.worker("a", "a", "data");
                 let run = system.submit(file);
                 assert!(ours.pauses(&mut worker));
-                if self.reach == Reach::Group { Reach::Process } else { self.reach }
+                if self.reach == SignalScope::Group { SignalScope::Process } else { self.reach }
                     .send(&worker, self.signal);
                 let _ = worker.wait().expect(0);
                 let _ = system.run(&["results", &run]).expect(0);
@@ -175,7 +180,12 @@ impl Case {
         }
     }
 
-    fn signal(&self, suite: &Generated, mut command: Command, reach: Reach) -> Ended {
+    fn signal(
+        &self,
+        suite: &GeneratedSuite,
+        mut command: Command,
+        reach: SignalScope,
+    ) -> ProgramOutput {
         // `ginkgo` gives up on a suite if one of its processes dies before it handles signals.
         let starts_all = command.get_args().any(|arg| arg == "s.test")
             && command.get_envs().all(|(name, _)| name != "MULTIBEAM_SHARD");
@@ -190,7 +200,7 @@ impl Case {
 
     /// The nodes whose clean-up has come to its end in some process. How far specs and set-up get beside a paused suite
     /// node is a matter of chance, so a deferred clean-up counts unless it is still owed.
-    fn cleaned(&self, suite: &Generated) -> BTreeSet<(&'static str, u64)> {
+    fn cleaned(&self, suite: &GeneratedSuite) -> BTreeSet<(&'static str, u64)> {
         let ids = |event| {
             Vec::from_iter(suite.events(event).iter().map(|event| event["node"].as_u64().unwrap()))
         };

@@ -33,7 +33,7 @@ pub(super) fn run(words: &[&str], input: &str) -> Result<String, String> {
 /// Why tests cannot create networks here, if they cannot. This is checked by creating one.
 pub(super) fn obstacle() -> Option<&'static str> {
     static OBSTACLE: OnceLock<Option<String>> = OnceLock::new();
-    let found = OBSTACLE.get_or_init(|| {
+    let cached = OBSTACLE.get_or_init(|| {
         let name = format!("{}probe", super::lab::own_prefix());
         let made = run(&["ip", "netns", "add", &name], "").and_then(|_| {
             let link = ["ip", "-n", &name, "link", "add", "one", "type", "veth", "peer", "two"];
@@ -47,5 +47,5 @@ pub(super) fn obstacle() -> Option<&'static str> {
         let _ = run(&["ip", "netns", "del", &name], "");
         made.err()
     });
-    found.as_deref()
+    cached.as_deref()
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use multibeam_e2e::{Ended, Program, Results, Scratch, wait_for};
+use multibeam_e2e::{Program, ProgramOutput, Results, Scratch, wait_for};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
@@ -252,13 +252,13 @@ impl System {
     }
 
     /// Runs a user's command with the coordinators.
-    fn user(&self, args: &[&str]) -> Ended {
+    fn user(&self, args: &[&str]) -> ProgramOutput {
         let mut args = words(args);
         args.extend(self.flags("--endpoint", COORDINATORS));
         self.user_command(args)
     }
 
-    fn user_command(&self, mut args: Vec<String>) -> Ended {
+    fn user_command(&self, mut args: Vec<String>) -> ProgramOutput {
         args.extend(certificate("user-me"));
         Program::start(self.lab.at(USER, &self.scratch.multibeam(args))).wait()
     }

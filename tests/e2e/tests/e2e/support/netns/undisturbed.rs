@@ -52,14 +52,14 @@ impl Suite {
         }
     }
 
-    fn undisturbed(self) -> &'static Undisturbed {
-        static RUNS: [OnceLock<Undisturbed>; 3] = [const { OnceLock::new() }; 3];
+    fn undisturbed(self) -> &'static FaultFreeResults {
+        static RUNS: [OnceLock<FaultFreeResults>; 3] = [const { OnceLock::new() }; 3];
         RUNS[self as usize].get_or_init(|| {
             let scratch = Scratch::new();
             let (ended, results) = scratch.run_to_end(self.run_file(false));
             let _ = ended.expect(self.code());
             let executions = times(&executions(&scratch));
-            Undisturbed { outcomes: Outcome::all(&results.report(TARGET)), executions }
+            FaultFreeResults { outcomes: Outcome::all(&results.report(TARGET)), executions }
         })
     }
 
@@ -84,7 +84,7 @@ impl Suite {
         let ended: Vec<_> =
             executions.into_iter().filter(|execution| execution.end.is_some()).collect();
         let ended = times(&ended);
-        let of = |times: &Times, spec| times.get(spec).copied().unwrap_or_default();
+        let of = |times: &ExecutionCounts, spec| times.get(spec).copied().unwrap_or_default();
         // A worker that died may have begun another spec while a report was on its way.
         let mut unheard = 0;
         for (spec, times) in &want.executions {
@@ -108,16 +108,16 @@ impl Suite {
 }
 
 /// How often specs ran, by their texts.
-type Times = BTreeMap<String, usize>;
+type ExecutionCounts = BTreeMap<String, usize>;
 
 /// The results of a run in one process, without faults.
-struct Undisturbed {
+struct FaultFreeResults {
     outcomes: Vec<Outcome>,
-    executions: Times,
+    executions: ExecutionCounts,
 }
 
-fn times(executions: &[trace::Execution]) -> Times {
-    let mut times = Times::new();
+fn times(executions: &[trace::Execution]) -> ExecutionCounts {
+    let mut times = ExecutionCounts::new();
     for execution in executions {
         *times.entry(execution.start.text.clone()).or_default() += 1;
     }
@@ -131,9 +131,9 @@ fn executions(scratch: &Scratch) -> Vec<trace::Execution> {
 }
 
 /// How many attempts of each spec were lost. Panics if one was lost although its worker had not died.
-fn lost(results: &Results, dead: &[i32]) -> Times {
+fn lost(results: &Results, dead: &[i32]) -> ExecutionCounts {
     let target = results.target(TARGET);
-    let mut lost = Times::new();
+    let mut lost = ExecutionCounts::new();
     for attempt in target["lostAttempts"].as_array().unwrap() {
         let worker = attempt["worker"].as_str().unwrap();
         let died = dead.iter().any(|pid| worker.ends_with(&format!("-{pid}-1")));

@@ -84,7 +84,7 @@ impl<'a> Service<'a> {
 }
 
 /// A unit on a host.
-pub(crate) struct Installed {
+pub(crate) struct InstalledUnit {
     unit: Unit,
     /// The address of its admin endpoints.
     admin: String,
@@ -118,7 +118,7 @@ impl Site {
     /// Installs a service on a host, with its program, unit, environment, certificate, and other files. The
     /// only changes to the files in deploy/systemd are the addresses, and the name where the example says
     /// that each host needs its own.
-    pub(crate) fn install(&mut self, name: Option<&str>, service: &Service<'_>) -> Installed {
+    pub(crate) fn install(&mut self, name: Option<&str>, service: &Service<'_>) -> InstalledUnit {
         let address = name.map_or_else(loopback, |name| self.addresses[name].clone());
         self.hosts += 1;
         let host = self.scratch.path().join(format!("host-{}", self.hosts));
@@ -151,7 +151,7 @@ impl Site {
         fs::copy(deploy().join(service.unit), &unit).unwrap();
         let admin = variable(&environment, "ADMIN").unwrap_or_default().to_owned();
         let unit = Unit::read(&host, &unit, &service.instance);
-        Installed { unit, admin, suite, program: None }
+        InstalledUnit { unit, admin, suite, program: None }
     }
 
     /// The example environment of a service, with the addresses of this site.
@@ -169,7 +169,7 @@ impl Site {
     }
 }
 
-impl Installed {
+impl InstalledUnit {
     /// `systemctl start`.
     pub(crate) fn start(&mut self) {
         assert!(self.program.is_none());

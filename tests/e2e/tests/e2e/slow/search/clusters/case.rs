@@ -3,7 +3,7 @@
 use fastrand::Rng;
 use serde_json::{Value, json};
 
-use crate::support::generated::{Generated, it, marked, node, synchronized};
+use crate::support::generated::{GeneratedSuite, it, marked, node, synchronized};
 
 const CLUSTERS: [&str; 4] = ["a", "b", "c", "d"];
 
@@ -151,7 +151,7 @@ impl Case {
     }
 
     /// A directory with the suite, `run.yaml`, and `known.txt`.
-    pub(super) fn write(&self) -> Generated {
+    pub(super) fn write(&self) -> GeneratedSuite {
         let on_each = |actions: &Actions| {
             let each = self.clusters.iter().zip(actions);
             Vec::from_iter(each.map(|(cluster, does)| format!("on={cluster}:{does}"))).join("+")
@@ -178,7 +178,8 @@ impl Case {
         }
         nodes.push(json!({"kind": "Describe", "text": "suite", "children": groups}));
         // With another title, known failures would make passed specs run again to check `TestMain`.
-        let suite = Generated::described(json!({"title": "Kubernetes e2e suite", "nodes": nodes}));
+        let suite =
+            GeneratedSuite::described(json!({"title": "Kubernetes e2e suite", "nodes": nodes}));
         // A skipped spec waits this long for a before-suite.
         let patience = if self.before.contains(&"hang") { "20s" } else { "10m" };
         suite.run_file(|file| {

@@ -10,7 +10,7 @@ use crate::support::github::prepare;
 /// What was done, for the message of a failure.
 #[derive(Debug)]
 #[expect(dead_code, reason = "the texts are only printed")]
-pub(super) enum Harm {
+pub(super) enum Corruption {
     Bytes(String),
     /// A file or a directory was dropped or doubled.
     Tree(String),
@@ -26,8 +26,8 @@ pub(super) fn paths(directory: &Path) -> Vec<PathBuf> {
 }
 
 /// Flips a bit, cuts the end off, or drops, doubles, or clears a part.
-pub(super) fn harm_bytes(bytes: &mut Vec<u8>, random: &mut Rng) -> Harm {
-    Harm::Bytes(change(bytes, random))
+pub(super) fn harm_bytes(bytes: &mut Vec<u8>, random: &mut Rng) -> Corruption {
+    Corruption::Bytes(change(bytes, random))
 }
 
 fn change(bytes: &mut Vec<u8>, random: &mut Rng) -> String {
@@ -80,7 +80,7 @@ fn change(bytes: &mut Vec<u8>, random: &mut Rng) -> String {
 
 /// Harms a file below a directory, or drops or doubles a file or a directory. The directories at the top stay: nothing
 /// can show that all of a try or of a night is gone.
-pub(super) fn harm_tree(root: &Path, random: &mut Rng) -> Harm {
+pub(super) fn harm_tree(root: &Path, random: &mut Rng) -> Corruption {
     let mut all = paths(root);
     let is_hidden = |path: &PathBuf| path.iter().any(|part| part == ".multibeam");
     if random.u8(..4) > 0 {
@@ -97,18 +97,18 @@ pub(super) fn harm_tree(root: &Path, random: &mut Rng) -> Harm {
     match kind {
         0 => {
             prepare(root, &format!("rm -r '{name}'"));
-            Harm::Tree(format!("dropping {name}"))
+            Corruption::Tree(format!("dropping {name}"))
         }
         1 => {
             let copy = format!("copy-of-{}", path.file_name().unwrap().display());
             prepare(root, &format!("cp -a '{name}' '{}'", path.with_file_name(copy).display()));
-            Harm::Tree(format!("doubling {name}"))
+            Corruption::Tree(format!("doubling {name}"))
         }
         _ => {
             let mut bytes = fs::read(&path).unwrap();
             let what = change(&mut bytes, random);
             fs::write(&path, bytes).unwrap();
-            Harm::Bytes(format!("{what} in {name}"))
+            Corruption::Bytes(format!("{what} in {name}"))
         }
     }
 }

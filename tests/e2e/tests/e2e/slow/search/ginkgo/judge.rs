@@ -10,8 +10,8 @@ use std::fmt::Debug;
 use multibeam_e2e::assert_same;
 
 use super::generate::Names;
-use super::options::{Options, Way};
-use super::seen::{Event, Report, Seen, Spec};
+use super::options::{LaunchMode, Options};
+use super::seen::{CommandArtifacts, Event, Report, Spec};
 use super::suite::{Suite, is_stop};
 
 /// The exit status of a suite that has passed with focus in its source.
@@ -25,10 +25,10 @@ pub(super) struct Step<'a> {
     pub(super) suite: &'a Suite,
     pub(super) names: Names,
     pub(super) options: &'a Options,
-    pub(super) theirs: Seen,
+    pub(super) theirs: CommandArtifacts,
     /// What `ginkgo` did with the calm suite, if the real one can end early.
-    pub(super) calm: Option<Seen>,
-    pub(super) ours: Seen,
+    pub(super) calm: Option<CommandArtifacts>,
+    pub(super) ours: CommandArtifacts,
     /// The numbers of selected and of all specs in earlier lists that Multibeam may have remembered.
     pub(super) remembered: &'a [(usize, usize)],
 }
@@ -142,7 +142,7 @@ impl Step<'_> {
             || self.calm.as_ref().unwrap_or(&self.theirs).runs().filter(|run| !run.spec.is_empty());
         let serial_texts: BTreeSet<_> =
             runs().filter(|run| run.is_serial).map(Event::text).collect();
-        self.options.way == Way::RunOnTwoClusters
+        self.options.way == LaunchMode::RunOnTwoClusters
             && runs().any(|run| !run.is_serial)
             && runs().all(|run| serial_texts.contains(&run.text()))
     }
@@ -167,7 +167,7 @@ impl Step<'_> {
     }
 
     fn check_statuses(&self, verdict: Verdict) {
-        let Seen { statuses, merged, .. } = &self.ours;
+        let CommandArtifacts { statuses, merged, .. } = &self.ours;
         let all = |wanted: &[i32]| statuses.iter().all(|status| wanted.contains(status));
         let is_empty = self.full_report().selected == 0;
         // `run` tells a failed run from one that is incomplete or could not begin.
@@ -267,7 +267,7 @@ impl Step<'_> {
         }
     }
 
-    fn check_no_more_than(&self, calm: &Seen) {
+    fn check_no_more_than(&self, calm: &CommandArtifacts) {
         let [most, ours] = [calm, &self.ours].map(|seen| seen.bodies().map(|event| event.node));
         assert_within("a spec has run too often", ours, most);
         for report in &self.ours.reports {
@@ -298,7 +298,7 @@ impl Step<'_> {
     }
 
     /// A crash changes nothing for the specs outside of its Ordered container.
-    fn check_specs_beside_crashes(&self, calm: &Seen) {
+    fn check_specs_beside_crashes(&self, calm: &CommandArtifacts) {
         let crashed = BTreeSet::from_iter(self.crashes().map(|crash| &crash.spec));
         let mut groups = self.suite.groups();
         groups.retain(|group| group.iter().any(|key| crashed.contains(key)));
@@ -327,7 +327,8 @@ impl Step<'_> {
         }
         // Kubernetes' `TestMain` sets nothing up. So its discovery is cut short, and may go on beside the run.
         let main_counts = self.suite.padding == 0;
-        let is_single = self.options.processes == 1 && self.options.way != Way::RunOnTwoClusters;
+        let is_single =
+            self.options.processes == 1 && self.options.way != LaunchMode::RunOnTwoClusters;
         if main_counts && is_single && !self.may_need_second_process() {
             let busy = all().find(|event| event.event == "busy");
             assert!(busy.is_none(), "two starts of the suite overlap: {busy:?}");

@@ -28,7 +28,7 @@ const FLAGS_OF_RUN: [&str; 6] =
     ["focus", "skip", "label-filter", "flake-attempts", "fail-fast", "timeout"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Way {
+pub(super) enum LaunchMode {
     /// `multibeam ginkgo`, which runs the suite directly unless it is a shard.
     Ginkgo,
     /// `multibeam ginkgo` with `MULTIBEAM_RESULTS`.
@@ -39,7 +39,7 @@ pub(super) enum Way {
     RunOnTwoClusters,
 }
 
-impl Way {
+impl LaunchMode {
     pub(super) fn is_run(self) -> bool {
         matches!(self, Self::Run | Self::RunOnTwoClusters)
     }
@@ -47,7 +47,7 @@ impl Way {
 
 #[derive(Clone, Debug)]
 pub(super) struct Options {
-    pub(super) way: Way,
+    pub(super) way: LaunchMode,
     /// The number of shards, if there are any. Their results are merged.
     pub(super) shards: Option<u32>,
     /// Whether the last shard has a cache of its own, as on another machine.
@@ -62,8 +62,11 @@ impl Options {
     pub(super) fn new(rng: &mut Rng, names: Names) -> Self {
         let has_one_order = names != Names::RandomOrder;
         let shards = (has_one_order && one_in(rng, 4)).then(|| pick(rng, &[1, 2, 2, 2, 3]));
-        let way = match pick(rng, &[Way::Ginkgo, Way::GinkgoWithResults, Way::Run]) {
-            Way::Run if has_one_order && one_in(rng, 3) => Way::RunOnTwoClusters,
+        let way = match pick(
+            rng,
+            &[LaunchMode::Ginkgo, LaunchMode::GinkgoWithResults, LaunchMode::Run],
+        ) {
+            LaunchMode::Run if has_one_order && one_in(rng, 3) => LaunchMode::RunOnTwoClusters,
             way => way,
         };
         let mut flags =
@@ -115,7 +118,7 @@ impl Options {
 
     /// Whether the suite runs without the engine.
     pub(super) fn is_direct(&self) -> bool {
-        self.way == Way::Ginkgo && self.shards.is_none()
+        self.way == LaunchMode::Ginkgo && self.shards.is_none()
     }
 
     pub(super) fn has(&self, wanted: &str) -> bool {
@@ -166,13 +169,13 @@ impl Options {
 
     /// Whether one session runs all specs, so that the suite begins and ends once.
     pub(super) fn has_one_session(&self) -> bool {
-        self.shards.is_none() && self.way != Way::RunOnTwoClusters
+        self.shards.is_none() && self.way != LaunchMode::RunOnTwoClusters
     }
 
     pub(super) fn use_one_session(&mut self) {
         self.shards = None;
-        if self.way == Way::RunOnTwoClusters {
-            self.way = Way::Run;
+        if self.way == LaunchMode::RunOnTwoClusters {
+            self.way = LaunchMode::Run;
         }
     }
 

@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::suite::{is_crash, key};
 
 #[derive(Debug, Default)]
-pub(super) struct Seen {
+pub(super) struct CommandArtifacts {
     /// The exit status of the command, or that of each shard.
     pub(super) statuses: Vec<i32>,
     /// The exit status of `merge`.
@@ -85,7 +85,7 @@ impl Event {
     }
 }
 
-impl Seen {
+impl CommandArtifacts {
     /// Reads the trace in a state directory. There is none if the suite has never started.
     pub(super) fn from_state(state: &Path) -> Self {
         let text = fs::read_to_string(state.join("trace")).unwrap_or_default();

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use multibeam_e2e::{Program, Results, Scratch, program_path, suites};
 
-use super::options::{Options, Way};
-use super::seen::{Report, Seen};
+use super::options::{LaunchMode, Options};
+use super::seen::{CommandArtifacts, Report};
 use super::suite::Suite;
 
 /// A command takes about a second. One that takes this long hangs.
@@ -75,14 +75,18 @@ impl Session {
     }
 
     /// Runs another suite than that of this step with the real `ginkgo`.
-    pub(super) fn run_calm(&mut self, suite: &Suite, options: &Options) -> Seen {
+    pub(super) fn run_calm(&mut self, suite: &Suite, options: &Options) -> CommandArtifacts {
         self.write("calm.json", &suite.text());
         let program = self.start_ginkgo("calm", "calm.json", options);
         self.finish_ginkgo("calm", program)
     }
 
     /// Runs the real `ginkgo` and Multibeam at the same time.
-    pub(super) fn run_both(&mut self, theirs: &Options, ours: &Options) -> (Seen, Seen) {
+    pub(super) fn run_both(
+        &mut self,
+        theirs: &Options,
+        ours: &Options,
+    ) -> (CommandArtifacts, CommandArtifacts) {
         let ginkgo = self.start_ginkgo("theirs", &self.description.clone(), theirs);
         let ours = self.run_multibeam(ours);
         (self.finish_ginkgo("theirs", ginkgo), ours)
@@ -97,16 +101,16 @@ impl Session {
         ))
     }
 
-    fn finish_ginkgo(&mut self, name: &str, program: Program) -> Seen {
+    fn finish_ginkgo(&mut self, name: &str, program: Program) -> CommandArtifacts {
         let statuses = vec![self.wait(name, program)];
         let directory = self.at(&format!("{name}-{}", self.step));
         let reports = Vec::from_iter(read_reports(&directory));
-        Seen { statuses, reports, ..Seen::from_state(&directory) }
+        CommandArtifacts { statuses, reports, ..CommandArtifacts::from_state(&directory) }
     }
 
-    fn run_multibeam(&mut self, options: &Options) -> Seen {
+    fn run_multibeam(&mut self, options: &Options) -> CommandArtifacts {
         let earlier = self.runs();
-        if options.way == Way::RunOnTwoClusters {
+        if options.way == LaunchMode::RunOnTwoClusters {
             self.write("run.yaml", &options.run_file());
         }
         let statuses = (1..=options.shards.unwrap_or(1)).map(|shard| {
@@ -123,7 +127,8 @@ impl Session {
         let directory = format!("ours-{}", self.step);
         self.shell(format!("mkdir -p ours && mv ours {directory}"));
         let directory = self.at(&directory);
-        let mut seen = Seen { statuses, merged, ..Seen::from_state(&directory) };
+        let mut seen =
+            CommandArtifacts { statuses, merged, ..CommandArtifacts::from_state(&directory) };
         if options.shards.is_none() {
             seen.reports.extend(read_reports(&directory));
         }
@@ -156,12 +161,14 @@ impl Session {
         let ginkgo =
             format!("\"$MULTIBEAM\" ginkgo {flags} {REPORTS} --output-dir=ours generated.test");
         match options.way {
-            Way::Ginkgo if options.shards.is_none() => format!("{line} {ginkgo}"),
-            Way::Ginkgo | Way::GinkgoWithResults => {
+            LaunchMode::Ginkgo if options.shards.is_none() => format!("{line} {ginkgo}"),
+            LaunchMode::Ginkgo | LaunchMode::GinkgoWithResults => {
                 format!("{line} MULTIBEAM_RESULTS={results} {ginkgo}")
             }
-            Way::Run => format!("{line} {run} --suite ./generated.test {}", options.for_run()),
-            Way::RunOnTwoClusters => format!("{line} {run} --file run.yaml"),
+            LaunchMode::Run => {
+                format!("{line} {run} --suite ./generated.test {}", options.for_run())
+            }
+            LaunchMode::RunOnTwoClusters => format!("{line} {run} --file run.yaml"),
         }
     }
 

@@ -33,7 +33,7 @@ pub(super) struct Spec {
 
 /// A failure that belongs to no spec.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Outside {
+pub(super) enum NonSpecFailure {
     Node(&'static str),
     GoTest,
     TestMain(&'static str),
@@ -46,7 +46,7 @@ pub(super) struct Model {
     pub(super) specs: Vec<Spec>,
     /// So many of the first specs are in an Ordered container.
     ordered: usize,
-    pub(super) outside: Option<Outside>,
+    pub(super) outside: Option<NonSpecFailure>,
 }
 
 /// What the oracle needs to know beside the suite.
@@ -78,7 +78,7 @@ impl Model {
         }
         match self.outside {
             None => true,
-            Some(Outside::LastCheck) => !given.has_used_east,
+            Some(NonSpecFailure::LastCheck) => !given.has_used_east,
             Some(_) => false,
         }
     }
@@ -88,7 +88,7 @@ impl Model {
     pub(super) fn new(
         rng: &mut Rng,
         faults: &[&'static str],
-        outside: &[Outside],
+        outside: &[NonSpecFailure],
         has_flake: bool,
     ) -> Self {
         let mut names = NAMES;
@@ -147,7 +147,7 @@ impl Model {
         for kind in ["BeforeSuite", "AfterSuite", "ReportAfterSuite"] {
             nodes.push(node(
                 kind,
-                &[if self.outside == Some(Outside::Node(kind)) { "fail" } else { "pass" }],
+                &[if self.outside == Some(NonSpecFailure::Node(kind)) { "fail" } else { "pass" }],
             ));
         }
         if let Some(at) = pause.map(|pause| pause % nodes.len()) {
@@ -160,14 +160,14 @@ impl Model {
         nodes.push(ordered("A basket", &container));
         let mut main = json!({});
         match self.outside {
-            Some(Outside::GoTest) => main["beside"] = json!("fail"),
-            Some(Outside::TestMain(how)) => main["after"] = json!(how),
-            Some(Outside::LastCheck) => nodes.extend([
+            Some(NonSpecFailure::GoTest) => main["beside"] = json!("fail"),
+            Some(NonSpecFailure::TestMain(how)) => main["after"] = json!(how),
+            Some(NonSpecFailure::LastCheck) => nodes.extend([
                 it(MARKER, &["pass"]),
                 node("BeforeEach", &["slow"]),
                 check_after(MARKER, "fail-on=east"),
             ]),
-            Some(Outside::Node(_)) | None => {}
+            Some(NonSpecFailure::Node(_)) | None => {}
         }
         json!({"main": main, "nodes": nodes})
     }

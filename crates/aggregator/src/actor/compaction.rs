@@ -1,0 +1,86 @@
+//! A newer state on its way to the disk: encoded on a thread of its own, then written slice by slice.
+//!
+//! The owner continues meanwhile. Encoding a state with some hundred thousand reports takes tenths of a
+//! second, and all members do it at about the same time.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::time::Duration;
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use multibeam_ledger::node::Compaction;
+use multibeam_ledger::node::disk::CompactedSnapshot;
+use multibeam_rt::background::{Priority, in_background};
+
+use crate::error::LedgerError;
+
+/// How far a newer state has got on its way to the disk.
+#[derive(Default)]
+pub(super) enum CompactionPhase {
+    /// Nothing is in progress.
+    #[default]
+    Idle,
+    /// The state is being encoded.
+    Encoding {
+        /// Yields the encoded state. The thread starts when this is polled for the first time.
+        state: BoxFuture<'static, io::Result<(CompactedSnapshot, Duration)>>,
+        /// Payloads that have expired in the meantime, so their entries need not stay.
+        expired: BTreeSet<u64>,
+    },
+    /// The state is being written.
+    Writing(CompactedSnapshot),
+}
+
+impl CompactionPhase {
+    /// Encoding starts when [`CompactionPhase::wait_until_encoded`] is polled.
+    pub(super) fn start(compaction: Compaction) -> Self {
+        let encoding = in_background("compaction", Priority::Tenth, || compaction.make());
+        Self::Encoding { state: encoding.boxed(), expired: BTreeSet::new() }
+    }
+
+    /// Returns when the state can be written; never if none is being encoded.
+    pub(super) async fn wait_until_encoded(&mut self) -> Result<(), LedgerError> {
+        let Self::Encoding { state, expired } = self else { return std::future::pending().await };
+        let (mut snapshot, _) = state.await.map_err(LedgerError::Thread)?;
+        snapshot.forget(expired);
+        *self = Self::Writing(snapshot);
+        Ok(())
+    }
+
+    /// Notes that these payloads have expired.
+    pub(super) fn exclude_expired_payloads(&mut self, payloads: &[u64]) {
+        match self {
+            Self::Idle => {}
+            Self::Encoding { expired, .. } => expired.extend(payloads),
+            Self::Writing(snapshot) => snapshot.forget(&payloads.iter().copied().collect()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use multibeam_ledger::node::disk::{Base, Start};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn payloads_that_expire_during_compaction_are_not_kept() {
+        let (base, start) = (Base::default(), Start { first: 9, before: 1 });
+        let snapshot = CompactedSnapshot { base, state: Vec::new(), start, keep: vec![1, 2, 3, 4] };
+        let state = async { Ok((snapshot, Duration::ZERO)) }.boxed();
+        let mut compacting = CompactionPhase::Encoding { state, expired: BTreeSet::new() };
+        compacting.exclude_expired_payloads(&[2]);
+        compacting.wait_until_encoded().await.unwrap();
+        compacting.exclude_expired_payloads(&[4]);
+        let CompactionPhase::Writing(snapshot) = compacting else { panic!("it was not made") };
+        assert_eq!(snapshot.keep, [1, 3]);
+    }
+
+    #[tokio::test]
+    async fn a_failure_to_encode_the_snapshot_is_an_error() {
+        let state = async { Err(io::Error::other("compaction panicked")) }.boxed();
+        let mut compacting = CompactionPhase::Encoding { state, expired: BTreeSet::new() };
+        assert!(matches!(compacting.wait_until_encoded().await, Err(LedgerError::Thread(_))));
+    }
+}

@@ -1,0 +1,221 @@
+//! An outgoing state.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use multibeam_ledger::node::disk::{NodeId, ReadLog};
+use multibeam_ledger::node::io::OutgoingState;
+use multibeam_proto::aggregator::v1 as wire;
+use multibeam_proto::aggregator::v1::install_response::Step;
+use multibeam_proto::aggregator::v1::raft_client::RaftClient;
+use multibeam_rt::background::{Priority, in_background};
+use multibeam_rt::backoff;
+use multibeam_text::with_causes;
+use tokio::runtime::Handle;
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::timeout;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::transport::Channel;
+use tonic::{Status, Streaming};
+
+use super::config::{MAX_WIRE_BYTES, PeerConfig};
+use super::connect::ConnectError;
+use super::event::PeerEvent;
+use super::shared::TransportState;
+use super::split::{SnapshotSplitter, SplitError};
+
+/// How many parts may wait to be sent. Each has at most 512 KiB.
+const MAX_BUFFERED_PARTS: usize = 2;
+
+/// The log of this member, for the thread that reads it.
+type Log = Arc<dyn ReadLog + Send + Sync>;
+
+/// Encodes a state.
+type EncodeSnapshot = Box<dyn FnOnce() -> OutgoingState + Send>;
+
+/// What a member needs.
+pub(super) struct SnapshotSource {
+    /// Encodes the state, which takes long if there are many reports.
+    pub(super) encode: EncodeSnapshot,
+    /// Has the payloads.
+    pub(super) log: Log,
+}
+
+/// Sends one state and reports the result to the owner.
+pub(super) async fn send_snapshot(
+    shared: Arc<TransportState>,
+    to: NodeId,
+    address: Option<String>,
+    source: SnapshotSource,
+) {
+    let sent = match address {
+        Some(address) => transfer(&shared, &address, source).await,
+        None => Err("its address is not known".into()),
+    };
+    let ok = sent.is_ok();
+    if let Err(error) = sent {
+        tracing::warn!(peer = %to, error = %with_causes(&*error), "sending a snapshot to a member failed");
+        let failures = record_failure(&shared, to);
+        let timing = shared.config.timing;
+        let delay = timing.state_backoff.delay(failures, backoff::random());
+        tokio::select! {
+            () = tokio::time::sleep(delay) => {}
+            () = shared.spawner.drain().requested() => return,
+        }
+    } else {
+        shared.lock_peer_table().snapshot_failures.remove(&to);
+        tracing::info!(peer = %to, "a member has received the state");
+    }
+    let _ = shared.events.send(PeerEvent::SnapshotSent { to, ok }).await;
+}
+
+/// Counts a failure to send a state to a member. Returns how often that had failed before.
+fn record_failure(shared: &TransportState, to: NodeId) -> u32 {
+    let mut table = shared.lock_peer_table();
+    let failures = table.snapshot_failures.entry(to).or_default();
+    *failures = failures.saturating_add(1);
+    *failures - 1
+}
+
+async fn transfer(
+    shared: &Arc<TransportState>,
+    address: &str,
+    SnapshotSource { encode, log }: SnapshotSource,
+) -> Result<(), ConnectError> {
+    let shutdown_error = || "this member is shutting down".into();
+    let state = tokio::select! {
+        encoded = encode_in_background(shared, encode) => encoded?,
+        () = shared.spawner.drain().requested() => return Err(shutdown_error()),
+    };
+    // A connection of its own, so that messages do not wait behind the state.
+    let channel = shared.connect(address).await?;
+    let client = RaftClient::new(channel).max_encoding_message_size(MAX_WIRE_BYTES);
+    let (parts, outgoing) = mpsc::channel(MAX_BUFFERED_PARTS);
+    let (index_tx, receiver_index) = oneshot::channel();
+    let parts_sent = Arc::new(AtomicU64::new(0));
+    let producer = PartProducer {
+        config: shared.config.clone(),
+        state,
+        log,
+        receiver_index,
+        parts_sent: parts_sent.clone(),
+    };
+    // Dropped with this future, at the latest.
+    let (cancel_guard, cancelled) = oneshot::channel::<()>();
+    let producing = tokio::task::spawn_blocking(move || producer.run(&parts, cancelled));
+    let call = InstallCall { shared, parts_sent: &parts_sent };
+    let sent = tokio::select! {
+        sent = call.run(client, outgoing, index_tx) => sent,
+        () = shared.spawner.drain().requested() => Err(shutdown_error()),
+    };
+    drop(cancel_guard);
+    match (sent, producing.await) {
+        (Ok(()), _) => Ok(()),
+        (Err(_), Ok(Err(error @ (SplitError::Read { .. } | SplitError::EntryExpired { .. })))) => {
+            Err(error.into())
+        }
+        (Err(error), _) => Err(error),
+    }
+}
+
+/// Encodes a state, after the previous one is done.
+async fn encode_in_background(
+    shared: &TransportState,
+    encode: EncodeSnapshot,
+) -> Result<OutgoingState, ConnectError> {
+    let permit = Arc::clone(&shared.snapshot_encode_slot).acquire_owned().await?;
+    let encoding = in_background("state for a member", Priority::Tenth, move || {
+        let _permit = permit;
+        encode()
+    });
+    Ok(encoding.await?.0)
+}
+
+/// The part that runs where blocking is allowed.
+struct PartProducer {
+    config: PeerConfig,
+    state: OutgoingState,
+    log: Log,
+    receiver_index: oneshot::Receiver<u64>,
+    parts_sent: Arc<AtomicU64>,
+}
+
+// === impl PartProducer ===
+
+impl PartProducer {
+    fn run(
+        self,
+        parts: &mpsc::Sender<wire::InstallRequest>,
+        mut cancelled: oneshot::Receiver<()>,
+    ) -> Result<(), SplitError> {
+        // If the call is dropped and the other side does not read, the transport keeps the stream of the
+        // request for as long as it likes. This thread must not hang because of that.
+        let mut send = async |part| {
+            tokio::select! {
+                sent = parts.send(part) => sent.map_err(|_| SplitError::Cancelled),
+                _ = &mut cancelled => Err(SplitError::Cancelled),
+            }
+        };
+        let runtime = Handle::current();
+        let mut splitter = SnapshotSplitter::new(|part| {
+            runtime.block_on(send(part))?;
+            self.parts_sent.fetch_add(1, Ordering::Relaxed);
+            Ok(())
+        });
+        splitter.emit_header(&self.config, &self.state)?;
+        let receiver_index =
+            self.receiver_index.blocking_recv().map_err(|_| SplitError::Cancelled)?;
+        splitter.emit_body(&self.state, receiver_index, &*self.log)
+    }
+}
+
+struct InstallCall<'a> {
+    shared: &'a TransportState,
+    parts_sent: &'a AtomicU64,
+}
+
+// === impl InstallCall ===
+
+impl InstallCall<'_> {
+    async fn run(
+        &self,
+        mut client: RaftClient<Channel>,
+        outgoing: mpsc::Receiver<wire::InstallRequest>,
+        index_tx: oneshot::Sender<u64>,
+    ) -> Result<(), ConnectError> {
+        let stall_timeout = self.shared.config.timing.stalled;
+        let call = timeout(stall_timeout, client.install(ReceiverStream::new(outgoing)));
+        let mut answers = call.await.map_err(|_| stall_error())??.into_inner();
+        match self.answer(&mut answers).await? {
+            // This fails if the thread could not make the header, and then the thread knows why.
+            Step::Has(index) => drop(index_tx.send(index)),
+            Step::Done(_) => return Err("the member answered before it was asked".into()),
+        }
+        match self.answer(&mut answers).await? {
+            Step::Done(_) => Ok(()),
+            Step::Has(_) => Err("the member answered twice".into()),
+        }
+    }
+
+    /// Waits for the next answer, as long as there is progress.
+    async fn answer(
+        &self,
+        answers: &mut Streaming<wire::InstallResponse>,
+    ) -> Result<Step, ConnectError> {
+        loop {
+            let before = self.parts_sent.load(Ordering::Relaxed);
+            match timeout(self.shared.config.timing.stalled, answers.message()).await {
+                Ok(answer) => {
+                    let answer = answer?.and_then(|answer| answer.step);
+                    return answer.ok_or_else(|| "the member ended the call".into());
+                }
+                Err(_) if self.parts_sent.load(Ordering::Relaxed) != before => {}
+                Err(_) => return Err(stall_error().into()),
+            }
+        }
+    }
+}
+
+fn stall_error() -> Status {
+    Status::deadline_exceeded("the transfer of the state makes no progress")
+}

@@ -1,0 +1,138 @@
+//! Cuts a state into its parts.
+
+use std::error::Error;
+
+use bytes::Bytes;
+use multibeam_ledger::node::disk::{EntryKind, LogEntry, ReadLog};
+use multibeam_ledger::node::io::OutgoingState;
+use multibeam_proto::aggregator::v1 as wire;
+use multibeam_proto::aggregator::v1::install_request::Part;
+use sha2::{Digest, Sha256};
+
+use super::config::{ENTRY_OVERHEAD, MAX_PART_BYTES, PeerConfig};
+use super::sum::Sum;
+
+/// A state could not be cut.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum SplitError {
+    /// The log could not be read.
+    #[error("entry {index} cannot be read")]
+    Read {
+        index: u64,
+        #[source]
+        source: Box<dyn Error + Send + Sync>,
+    },
+    /// The entry's run has expired since the state was made. The next state does not refer to it.
+    #[error("entry {index} is no longer there")]
+    EntryExpired { index: u64 },
+    /// The sender needs no more parts.
+    #[error("the transfer of the snapshot is no longer needed")]
+    Cancelled,
+}
+
+/// Cuts one state. Reads the disk, so call it where blocking is allowed.
+pub(super) struct SnapshotSplitter<F> {
+    sum: Sum,
+    emit: F,
+}
+
+// === impl SnapshotSplitter ===
+
+impl<F: FnMut(wire::InstallRequest) -> Result<(), SplitError>> SnapshotSplitter<F> {
+    /// Passes the parts to `emit`, one by one.
+    pub(super) fn new(emit: F) -> Self {
+        Self { sum: Sum::default(), emit }
+    }
+
+    fn emit_part(&mut self, part: Part) -> Result<(), SplitError> {
+        let sum = Bytes::copy_from_slice(&self.sum.add(&part));
+        (self.emit)(wire::InstallRequest { part: Some(part), sum })
+    }
+
+    /// The first part.
+    pub(super) fn emit_header(
+        &mut self,
+        config: &PeerConfig,
+        state: &OutgoingState,
+    ) -> Result<(), SplitError> {
+        self.emit_part(Part::Header(wire::InstallHeader {
+            group: config.group.clone(),
+            from: config.node.0,
+            to: state.to.0,
+            message: state.message.clone(),
+            state_length: state.state.len() as u64,
+            state_sha256: Bytes::copy_from_slice(&Sha256::digest(&state.state)),
+            entries: state.payloads.len() as u64,
+        }))
+    }
+
+    /// The other parts, for a receiver that has the entries up to `receiver_index`. Only one entry at a time is in
+    /// memory, and what `give` keeps.
+    pub(super) fn emit_body(
+        &mut self,
+        state: &OutgoingState,
+        receiver_index: u64,
+        log: &dyn ReadLog,
+    ) -> Result<(), SplitError> {
+        for piece in multibeam_proto::chunks(state.state.clone()) {
+            self.emit_part(Part::State(piece))?;
+        }
+        let mut parts = EntryBuffer::default();
+        let mut entries = 0;
+        for &index in state.payloads.iter().filter(|index| **index > receiver_index) {
+            let entry = log.entry(index).map_err(|source| SplitError::Read { index, source })?;
+            let entry = entry.ok_or(SplitError::EntryExpired { index })?;
+            entries += 1;
+            parts.add_entry(entry, |full| self.emit_part(Part::Entries(full)))?;
+        }
+        if !parts.ready.is_empty() {
+            self.emit_part(Part::Entries(wire::InstallEntries { parts: parts.ready }))?;
+        }
+        self.emit_part(Part::Trailer(wire::InstallTrailer { entries }))
+    }
+}
+
+/// Parts of entries that are collected until there are enough.
+#[derive(Default)]
+struct EntryBuffer {
+    ready: Vec<wire::EntryPart>,
+    bytes: usize,
+}
+
+// === impl EntryBuffer ===
+
+impl EntryBuffer {
+    fn add_entry(
+        &mut self,
+        entry: LogEntry,
+        mut emit: impl FnMut(wire::InstallEntries) -> Result<(), SplitError>,
+    ) -> Result<(), SplitError> {
+        let kind = match entry.kind {
+            EntryKind::Command => wire::EntryKind::Command,
+            EntryKind::Members => wire::EntryKind::Members,
+        };
+        let length = entry.data.len() as u64;
+        let mut data = entry.data;
+        loop {
+            let free_bytes = MAX_PART_BYTES - self.bytes;
+            // A piece of a few bytes would be mostly overhead.
+            if free_bytes <= 2 * ENTRY_OVERHEAD {
+                self.bytes = 0;
+                emit(wire::InstallEntries { parts: std::mem::take(&mut self.ready) })?;
+                continue;
+            }
+            let piece = data.split_to(data.len().min(free_bytes - ENTRY_OVERHEAD));
+            self.bytes += piece.len() + ENTRY_OVERHEAD;
+            self.ready.push(wire::EntryPart {
+                index: entry.index,
+                term: entry.term,
+                kind: kind.into(),
+                length,
+                data: piece,
+            });
+            if data.is_empty() {
+                return Ok(());
+            }
+        }
+    }
+}

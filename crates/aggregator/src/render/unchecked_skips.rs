@@ -1,0 +1,39 @@
+//! The skips that count although a cluster of their target has no result for them.
+
+use std::collections::BTreeMap;
+
+use multibeam_model::compat::Round;
+use multibeam_model::record::RunRecord;
+use multibeam_model::run::RunSpec;
+use multibeam_model::{ClusterId, TargetId};
+use multibeam_results::triage::UncheckedSkips;
+
+use super::incidents::cluster_name;
+
+pub(super) fn unchecked_skips(record: &RunRecord, spec: &RunSpec) -> Vec<UncheckedSkips> {
+    let mut counts: BTreeMap<(&str, ClusterId), usize> = BTreeMap::new();
+    for (id, target) in (0..).map(TargetId).zip(&spec.targets) {
+        let name = Round::parse(spec.mode.as_ref(), &target.name).target;
+        let groups = record
+            .targets
+            .get(&id)
+            .into_iter()
+            .flat_map(|target_record| target_record.groups.values());
+        // The skips of a group that hung or died on another cluster do not count.
+        for group in groups.filter(|candidate| record.unresolved_loss(candidate).is_none()) {
+            let skips = group.unresolved_skips().len();
+            let tried = record.clusters_with_result(group);
+            for cluster in target.clusters.iter().copied().map(ClusterId) {
+                if skips > 0 && !tried.contains(&cluster) {
+                    *counts.entry((name, cluster)).or_default() += skips;
+                }
+            }
+        }
+    }
+    let entry = |((target, cluster), specs): ((&str, _), _)| UncheckedSkips {
+        target: target.to_owned(),
+        cluster: cluster_name(spec, cluster),
+        specs,
+    };
+    counts.into_iter().map(entry).collect()
+}

@@ -1,0 +1,80 @@
+//! How much space a disk has left, and when that is too little.
+
+use std::path::Path;
+
+use nix::sys::statvfs::statvfs;
+
+/// The largest reserve, in bytes: there is still enough space for what waits for a majority, and for what the
+/// storage engine needs to tidy up.
+const MAX_RESERVE_BYTES: u64 = 64 << 20;
+
+/// On a small disk, the reserve is its size divided by this.
+const RESERVE_DIVISOR: u64 = 20;
+
+/// The free bytes that a storage engine needs even to open its files, because it writes whole segments.
+const MIN_BYTES_TO_OPEN: u64 = 1 << 20;
+
+/// The space on the disk of a store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DiskSpace {
+    /// Bytes that we can use.
+    pub free: u64,
+    /// Bytes of the whole disk.
+    pub total: u64,
+}
+
+impl DiskSpace {
+    /// The space on the disk of a directory; `None` if the system does not say.
+    pub(super) fn measure(dir: &Path) -> Option<Self> {
+        let disk = statvfs(dir).ok()?;
+        let size = disk.fragment_size();
+        Some(Self { free: disk.blocks_available() * size, total: disk.blocks() * size })
+    }
+
+    /// Whether nothing large should be written any more.
+    #[must_use]
+    pub fn is_short(&self) -> bool {
+        self.free < self.reserve()
+    }
+
+    /// Whether there is clearly enough space again: more than just the reserve, so that a disk at the limit
+    /// does not change its state with each write.
+    #[must_use]
+    pub fn is_ample(&self) -> bool {
+        self.free >= self.reserve() + self.reserve() / 4
+    }
+
+    /// Bytes that are reserved.
+    #[must_use]
+    pub fn reserve(&self) -> u64 {
+        MAX_RESERVE_BYTES.min(self.total / RESERVE_DIVISOR)
+    }
+
+    /// Whether there is not even enough space for a start.
+    pub(super) fn is_too_full_to_open(&self) -> bool {
+        self.free < MIN_BYTES_TO_OPEN
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_reserve_is_a_share_of_small_disks_and_bounded_on_large_ones() {
+        let (mib, gib) = (1 << 20, 1 << 30);
+        for (free, total, short, ample) in [
+            (0, 0, false, true),
+            (0, 100 * mib, true, false),
+            (5 * mib - 1, 100 * mib, true, false),
+            (5 * mib, 100 * mib, false, false),
+            (7 * mib, 100 * mib, false, true),
+            (64 * mib - 1, 500 * gib, true, false),
+            (64 * mib, 500 * gib, false, false),
+            (80 * mib, 500 * gib, false, true),
+        ] {
+            let room = DiskSpace { free, total };
+            assert_eq!((room.is_short(), room.is_ample()), (short, ample), "{room:?}");
+        }
+    }
+}

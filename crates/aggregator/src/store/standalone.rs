@@ -1,0 +1,127 @@
+//! Lets a group that lost its majority continue with what one survivor has.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use bytes::Bytes;
+use multibeam_ledger::Ledger;
+use multibeam_ledger::node::disk::{EntryKind, LogEntry, Membership, NodeId};
+use multibeam_ledger::node::members::Member;
+use multibeam_model::command::Command;
+
+use super::disk::{Disk, Identity};
+use super::durable::Store;
+use super::engine::{Batch, ObjectLookup, Writer};
+use super::layout;
+use super::{PeerIdentities, StoreError};
+
+/// What a node that continues alone starts with.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SingleMemberGroup {
+    /// The member that is the whole group now.
+    pub node: NodeId,
+    /// The new group.
+    pub group: String,
+    /// Up to where the log was known to be committed. Nothing before that is missing.
+    pub committed: u64,
+    /// The end of the member's log. The entries in between were not known to be committed, but count from now on,
+    /// because some may have been acknowledged. What only others had after this end is lost, and some of that may have
+    /// been acknowledged as well.
+    pub last: u64,
+}
+
+/// Turns the directory of a surviving node into a group of one, if the majority of its group is gone for
+/// good. The node must not be running. `address` is where it is reached; it is needed only if the state does
+/// not know this node.
+///
+/// The others must never come back with their directories. The new name of the group makes sure that nobody
+/// accepts their messages, and that they accept nobody's.
+///
+/// # Errors
+/// If the directory is in use, new, or damaged; if the group's name is the old one; if the address is needed
+/// and missing.
+pub fn restore_alone(
+    dir: &Path,
+    group: &str,
+    address: Option<&str>,
+) -> Result<SingleMemberGroup, StoreError> {
+    let mut store = Store::open_existing(dir)?;
+    let refusal = |reason: String| StoreError::Alone { dir: dir.to_owned(), what: reason };
+    let old_identity = store.identity().ok_or_else(|| StoreError::Fresh { dir: dir.to_owned() })?;
+    if old_identity.group == group {
+        return Err(refusal(format!("its group is already called {group:?}")));
+    }
+    let recovered = store.recovered()?;
+    if recovered.base.index == 0 {
+        return Err(refusal("it never got a state from its group".to_owned()));
+    }
+    let ledger = Ledger::from_snapshot(&recovered.state)
+        .map_err(|e| store.writer.engine.corruption_error(e.to_string()))?;
+    let stored_address =
+        ledger.members().get(&old_identity.node).map(|member| member.address.clone());
+    let address = address.map(str::to_owned).or(stored_address).ok_or_else(|| {
+        refusal(format!("its state does not know the address of node {}", old_identity.node))
+    })?;
+    let members = BTreeMap::from([(old_identity.node, Member { address })]);
+    let state = ledger.with_members(members).snapshot();
+
+    let mut metadata = store.metadata.clone();
+    let record = &mut metadata.record;
+    record.seq += 1;
+    record.identity = Some(Identity { node: old_identity.node, group: group.to_owned() });
+    record.base.membership =
+        Membership { voters: vec![old_identity.node], ..Membership::default() };
+    let (committed, last) = (record.hard.commit.max(record.base.index), record.last);
+    let batch = store.blank_membership_entries()?;
+    metadata.record.state = Some(store.write_part(&state)?);
+    PeerIdentities::open(dir)?.forget_other_members()?;
+    store.commit(metadata, batch, true)?;
+    Ok(SingleMemberGroup { node: old_identity.node, group: group.to_owned(), committed, last })
+}
+
+impl Store {
+    /// Empties the entries of the log that are about other members: changes of members, and the hashes with
+    /// which members compare their states, because the states contain the members.
+    fn blank_membership_entries(&self) -> Result<Batch, StoreError> {
+        let record = &self.metadata.record;
+        let mut batch = Batch::default();
+        let mut remaining_indexes = record.start.first..=record.last;
+        while let Some(index) = remaining_indexes.next() {
+            let frame = match self.writer.engine.read_frame(record.generation, index)? {
+                ObjectLookup::Intact(frame) if frame.entry(index).is_some() => frame,
+                _ => {
+                    return Err(self
+                        .writer
+                        .engine
+                        .corruption_error(format!("entry {index} is missing")));
+                }
+            };
+            remaining_indexes = frame.last_index() + 1..=record.last;
+            if frame.entries().iter().any(depends_on_membership) {
+                let keys =
+                    layout::key_range(record.generation, frame.first_index(), frame.first_index());
+                self.writer.engine.remove(&mut batch, keys)?;
+                let entries: Vec<LogEntry> =
+                    frame.entries().iter().map(blank_if_membership).collect();
+                Writer::add_entries_to_batch(&mut batch, record.generation, &entries);
+            }
+        }
+        Ok(batch)
+    }
+}
+
+fn blank_if_membership(entry: &LogEntry) -> LogEntry {
+    if depends_on_membership(entry) {
+        LogEntry { kind: EntryKind::Command, data: Bytes::new(), ..*entry }
+    } else {
+        entry.clone()
+    }
+}
+
+fn depends_on_membership(entry: &LogEntry) -> bool {
+    match entry.kind {
+        EntryKind::Members => true,
+        // A command that cannot be read stops the node as it did before.
+        EntryKind::Command => matches!(Command::decode(&entry.data), Ok(Command::Witness { .. })),
+    }
+}

@@ -1,0 +1,63 @@
+//! What the subcommands of `multibeam coverage` share: JSON output, and notes on missing or outdated data.
+
+use multibeam_conformance::Minor;
+use multibeam_coverage::answers::Scope;
+use multibeam_coverage::{ReleaseFallback, Store, StoreError};
+use serde::Serialize;
+
+use crate::error::CliError;
+use crate::terminal::{print_note, warn};
+
+/// The number of the JSON formats. New keys do not change it.
+pub(super) const JSON_FORMAT_VERSION: u32 = 1;
+
+/// An object with the number of its format.
+#[derive(Serialize)]
+struct VersionedJson<T> {
+    format: u32,
+    #[serde(flatten)]
+    found: T,
+}
+
+/// Says so if nothing is tested only because there is no log, or if the answer is older than its release.
+pub(super) fn note_missing_data(scope: Scope, store: &Store) -> Result<Scope, StoreError> {
+    if !store.has_log(scope.release)? {
+        print_note(format_args!(
+            "no log of {} was added, so nothing counts as tested",
+            scope.release
+        ));
+    }
+    note_if_outdated(scope.release, store)?;
+    Ok(scope)
+}
+
+/// Says what an answer about a release takes from an earlier one.
+pub(super) fn note_if_outdated(release: Minor, store: &Store) -> Result<(), StoreError> {
+    match store.outdated(release)? {
+        Some(outdated @ ReleaseFallback::Operations { .. }) => warn(outdated),
+        Some(outdated) => print_note(outdated),
+        None => {}
+    }
+    Ok(())
+}
+
+/// A JSON object with the key `format`.
+pub(super) fn versioned_json(value: &impl Serialize) -> Result<String, CliError> {
+    pretty_json(&VersionedJson { format: JSON_FORMAT_VERSION, found: value })
+}
+
+/// A JSON array. Each of its objects has the key `format`.
+pub(super) fn versioned_json_list(items: &[impl Serialize]) -> Result<String, CliError> {
+    pretty_json(
+        &items
+            .iter()
+            .map(|value| VersionedJson { format: JSON_FORMAT_VERSION, found: value })
+            .collect::<Vec<_>>(),
+    )
+}
+
+/// Indented JSON, without the key `format`.
+pub(super) fn pretty_json(value: &impl Serialize) -> Result<String, CliError> {
+    let text = serde_json::to_string_pretty(value);
+    text.map(|text| text + "\n").map_err(|error| CliError::environment(error.to_string()))
+}

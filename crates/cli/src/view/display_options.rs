@@ -1,0 +1,47 @@
+//! Chooses how a run is shown: live on a terminal, as plain lines, or as JSON.
+
+use std::io::{self, IsTerminal as _};
+
+use multibeam_files::BlockingWriter;
+use multibeam_text::ci::CiEscapingWriter;
+
+use super::json::JsonView;
+use super::live::LiveView;
+use super::plain::PlainView;
+use super::watch::View;
+use crate::args::ColorChoice;
+use crate::terminal::{Style, stdout_style};
+
+/// How the user wants to see a run.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct DisplayOptions {
+    /// Events as JSON.
+    pub(crate) json: bool,
+    /// Lines, also on a terminal.
+    pub(crate) plain: bool,
+    /// Colours.
+    pub(crate) color: ColorChoice,
+}
+
+// === impl DisplayOptions ===
+
+impl DisplayOptions {
+    /// The style of standard output.
+    pub(crate) fn style(self) -> Style {
+        stdout_style(self.color)
+    }
+
+    /// A view on standard output.
+    pub(crate) fn view(self) -> Box<dyn View> {
+        if self.json {
+            Box::new(JsonView::new(CiEscapingWriter::new(BlockingWriter(io::stdout()))))
+        } else if self.plain || !io::stdout().is_terminal() {
+            Box::new(PlainView::new(
+                CiEscapingWriter::new(BlockingWriter(io::stdout())),
+                self.style(),
+            ))
+        } else {
+            Box::new(LiveView::stdout(self.style()))
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! Shows watchers what the ledger has. Only that counts, even if they were shown something else before.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use multibeam_ginkgo::catalog::{Catalog, SpecIndex};
+use multibeam_ledger::merge::{Item, merge};
+use multibeam_model::counted::LedgerCounts;
+use multibeam_model::event::EventKind;
+use multibeam_model::record::{AttemptRecord, AttemptState, RunRecord};
+use multibeam_model::status::Failure;
+use multibeam_model::{AttemptId, ClusterId, LossCause, ProcessId, SpecState, TargetId};
+
+use super::ActiveRun;
+use super::skips::FinishedSpec;
+use crate::plan::specs_of_group;
+
+impl ActiveRun {
+    /// Shows the results of a target's specs as they are in its report, or would be if it were written now.
+    pub(super) fn show_ledger_counts(&mut self, target: TargetId, record: &RunRecord) {
+        let Some(catalog) = self.catalog_of(target) else { return };
+        let shown_failures = self.status.targets.get(target.0 as usize);
+        let shown_failures = shown_failures.map_or(&[][..], |status| &status.failures);
+        let counts = count_results(target, record, catalog, shown_failures);
+        self.publish(EventKind::TargetCounted { target, counted: counts });
+    }
+
+    /// Shows the specs of an attempt whose seal was never reported, except for those that were shown before.
+    pub(super) fn show_attempt_from_ledger(&mut self, attempt: AttemptId, record: &AttemptRecord) {
+        let process = record.process;
+        let Some((_, cluster)) = self.sessions.get(&process.session).copied() else { return };
+        let deferred = self.take_deferred_results(attempt);
+        let Some(catalog) = self.catalog_of(attempt.target) else { return };
+        let status = self.status.targets.get(attempt.target.0 as usize);
+        let shown =
+            status.and_then(|target| target.unsealed.iter().find(|open| open.attempt == attempt));
+        let seen_count = deferred.len() + shown.map_or(0, |unsealed| unsealed.states.len());
+        let durations = self.expected_durations.for_target(attempt.target);
+        let specs = specs_of_group(catalog, attempt.group).iter();
+        let selected = specs.filter(|spec| catalog.spec(**spec).is_selected());
+        let unannounced = Vec::from_iter(selected.skip(seen_count).filter_map(|spec| {
+            let report = record.received.values().find(|report| report.spec.0 == spec.0)?;
+            let text = catalog.full_text(*spec);
+            let event = EventKind::SpecDone {
+                attempt,
+                process,
+                cluster,
+                expected: durations.expected_duration(&text),
+                spec: text,
+                state: report.state,
+                // These are only in the report itself.
+                run_time: Duration::ZERO,
+                message: String::new(),
+                selected: true,
+            };
+            Some(FinishedSpec {
+                attempt,
+                spec: report.spec,
+                skipped_itself: report.is_self_skip(),
+                event,
+            })
+        }));
+        deferred.into_iter().chain(unannounced).for_each(|done| self.show_finished_spec(done));
+        self.show_attempt_completed(attempt);
+    }
+}
+
+/// Counts what goes into the report of a target. `told` has the failures that were shown: only those have
+/// messages and names of suite nodes.
+fn count_results(
+    target: TargetId,
+    record: &RunRecord,
+    catalog: &Catalog,
+    shown_failures: &[Failure],
+) -> LedgerCounts {
+    let merged = merge(record, target, &catalog.planned());
+    let messages = shown_failures
+        .iter()
+        .map(|failure| ((failure.attempt, failure.spec.as_str()), failure.message.as_str()));
+    let messages: BTreeMap<_, _> = messages.collect();
+    let cluster = |process: &ProcessId| {
+        record.sessions.get(&process.session).map_or(ClusterId(0), |session| session.cluster)
+    };
+    let failure = |item: &Item| {
+        let (spec, attempt, process, state, cause) = match item {
+            Item::Spec { spec, attempt, process, state, .. } if state.is_failure() => {
+                (spec, attempt, process, *state, None)
+            }
+            Item::Interrupted { spec, attempt, process, cause } => {
+                (spec, attempt, process, SpecState::Interrupted, Some(cause))
+            }
+            _ => return None,
+        };
+        let catalog_entry = catalog.specs.get(spec.0 as usize);
+        let text = catalog_entry.map(|_| catalog.full_text(SpecIndex(spec.0))).unwrap_or_default();
+        let shown_message = messages
+            .get(&(Some(*attempt), text.as_str()))
+            .map(|shown_message| (*shown_message).to_owned());
+        Some(Failure {
+            attempt: Some(*attempt),
+            state,
+            cluster: cluster(process),
+            message: shown_message.or(cause.map(ToString::to_string)).unwrap_or_default(),
+            lost: cause.is_some_and(|cause| *cause != LossCause::Killed),
+            spec: text,
+        })
+    };
+    // Failed nodes of a lost session do not count.
+    let has_suite_failures = merged.failed_nodes + merged.failed_processes > 0;
+    let suite_node_failures = shown_failures
+        .iter()
+        .filter(|failure| has_suite_failures && failure.attempt.is_none())
+        .cloned();
+    let attempts = record.attempts().filter(|(id, _)| id.target == target);
+    let lost = attempts.filter(|(_, attempt)| matches!(attempt.state, AttemptState::Lost(_)));
+    LedgerCounts {
+        lost_attempts: u32::try_from(lost.count()).unwrap_or(u32::MAX),
+        failed_suite_nodes: merged.failed_nodes,
+        failures: merged.items.iter().filter_map(failure).chain(suite_node_failures).collect(),
+        states: merged.states,
+    }
+}

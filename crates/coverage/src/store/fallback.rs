@@ -1,0 +1,110 @@
+//! Releases that are newer than what the store knows.
+
+use std::fmt;
+
+use multibeam_conformance::Minor;
+use rusqlite::{Connection, OptionalExtension as _};
+
+use super::{Store, StoreError, decode_release, encode_release};
+use crate::operations::exclusion_list_release;
+
+/// Which releases have the operations of an earlier one. Only stores that need this table have it.
+const CREATE_BORROWED_TABLE: &str =
+    "create table if not exists borrowed (release integer primary key, earlier integer not null)";
+
+/// What an answer about a release takes from an earlier one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ReleaseFallback {
+    /// The operations are not known.
+    Operations {
+        /// The release.
+        release: Minor,
+        /// The earlier release whose operations are used.
+        earlier: Minor,
+    },
+    /// The operations are known, but not which of them need no conformance test.
+    Exceptions {
+        /// The release.
+        release: Minor,
+        /// The earlier release whose list is used.
+        earlier: Minor,
+    },
+}
+
+impl fmt::Display for ReleaseFallback {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Operations { release, earlier } => write!(
+                f,
+                "the operations of {release} are unknown, so those of {earlier} are used, and newer ones are missing (hint: `kubectl get --raw /openapi/v2 | multibeam coverage add --openapi -` adds them)"
+            ),
+            Self::Exceptions { release, earlier } => write!(
+                f,
+                "{release} is judged by the list of {earlier} of operations that need no conformance test (hint: `multibeam coverage gate --not-eligible FILE` takes a newer one)"
+            ),
+        }
+    }
+}
+
+impl Store {
+    /// From now on, a log of an unknown release is added with the operations of the last release before it, until
+    /// its own are known. [`Store::outdated`] tells of that.
+    pub fn borrow_operations(&mut self) {
+        self.may_borrow_operations = true;
+    }
+
+    /// What answers about a release take from an earlier one.
+    ///
+    /// # Errors
+    /// When the store cannot be read.
+    pub fn outdated(&self, release: Minor) -> Result<Option<ReleaseFallback>, StoreError> {
+        let borrowed = borrowed_from(&self.database, release)?;
+        let list = exclusion_list_release(release).filter(|list| *list < release);
+        let borrowed = borrowed.map(|earlier| ReleaseFallback::Operations { release, earlier });
+        Ok(borrowed.or(list.map(|earlier| ReleaseFallback::Exceptions { release, earlier })))
+    }
+}
+
+/// The release whose operations this one has borrowed.
+pub(super) fn borrowed_from(
+    database: &Connection,
+    borrower: Minor,
+) -> rusqlite::Result<Option<Minor>> {
+    if !database.table_exists(None, "borrowed")? {
+        return Ok(None);
+    }
+    let sql = "select earlier from borrowed where release = ?";
+    database
+        .query_row(sql, [encode_release(borrower)], |row| row.get(0).map(decode_release))
+        .optional()
+}
+
+/// Gives a release the operations of the last one before it. Returns whether there is one.
+pub(super) fn borrow_from_previous(
+    database: &Connection,
+    borrower: Minor,
+) -> rusqlite::Result<bool> {
+    database.execute(CREATE_BORROWED_TABLE, [])?;
+    let id = encode_release(borrower);
+    let inserted = database.execute(
+        "insert into borrowed select ?1, release from releases
+         where release < ?1 and release not in (select release from borrowed) order by release desc limit 1",
+        [id],
+    )?;
+    database.execute(
+        "insert into served select ?1, operation, level from served
+         where release = (select earlier from borrowed where release = ?1)",
+        [id],
+    )?;
+    Ok(inserted > 0)
+}
+
+/// Takes back what a release has borrowed.
+pub(super) fn remove_borrowed(database: &Connection, borrower: Minor) -> rusqlite::Result<()> {
+    if borrowed_from(database, borrower)?.is_some() {
+        database.execute("delete from served where release = ?", [encode_release(borrower)])?;
+        database.execute("delete from borrowed where release = ?", [encode_release(borrower)])?;
+    }
+    Ok(())
+}

@@ -1,0 +1,219 @@
+//! Which fault of a probe a failure comes from.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
+
+use multibeam_model::Timestamp;
+use multibeam_probe::{Fault, Kind, ProbeDiagnosis};
+use regex::Regex;
+
+use super::{MatchStrength, ProvenCause, ReportedFailure, format_time_of_day};
+use crate::record::{Evidence, ObstacleKind, Spec};
+use crate::{SECOND, compile_regex};
+
+/// A probe that ends later than this after a failure says nothing about it.
+pub(super) const MAX_PROBE_DELAY: i64 = 240 * SECOND;
+
+/// How many bytes of a log before a failure show what the spec was trying.
+const LOG_TAIL_BYTES: usize = 3 << 10;
+
+/// What specs say when they run into a fault, and the faults that they say it of. The most specific comes first.
+static SYMPTOMS: LazyLock<[(Regex, &[Kind]); 4]> = LazyLock::new(|| {
+    use Kind::*;
+    let kubelet = r"error dialing backend|:10250|unable to upgrade connection|Failed to open websocket|(?i:(?:failed|unable) to get logs)|error sending request|streaming protocol|resource=nodes, subresource";
+    let proxy = r"unable to handle the request|error trying to reach service|failed calling webhook|conversion webhook for|webhook configuration to be ready|waiting for apiservice";
+    let lookup = r"getaddrinfo|bad address|[Cc]ould not resolve host|no servers could be reached|name resolution|lookup \S+(?: on \S+)?: |Lookups using \S+ failed";
+    let connect = r"service is not reachable|nc: connect|[Cc]onnection (?:timed out|refused)|Failed to connect|[Nn]o route to host|[Nn]etwork is unreachable|exit code (?:7|28)\b|connections failed|id not get expected responses|dial tcp";
+    [
+        (compile_regex(kubelet), &[KubeletAccess, Exec, Logs, Kubelet]),
+        (compile_regex(proxy), &[ApiServerToPod]),
+        (compile_regex(lookup), &[Dns, DnsResolver, DnsTcp, DnsDomain]),
+        (compile_regex(connect), &[SameNode, AcrossNodes, Udp, Services, NodePorts]),
+    ]
+});
+
+/// Finds in a message, or in a name, that a spec judges a pod by its log.
+static READS_LOGS: LazyLock<Regex> = LazyLock::new(|| {
+    compile_regex(r"in container output| logs|log output|Kubelet when scheduling")
+});
+
+/// Who has refused an object.
+static REFUSER: LazyLock<Regex> = LazyLock::new(|| {
+    compile_regex(r#"webhook "[^"]+"|PodSecurity|quota: [\w.-]+|AdmissionPolicy '[^']+'"#)
+});
+
+/// Whether a message says that something could not be reached.
+pub(super) fn is_about_network(message: &str) -> bool {
+    SYMPTOMS.iter().any(|(pattern, _)| pattern.is_match(message))
+}
+
+/// What a spec has printed just before it failed.
+pub(super) fn end_of_log(failure: ReportedFailure<'_>) -> &str {
+    &failure.log[failure.log.ceil_char_boundary(failure.log.len().saturating_sub(LOG_TAIL_BYTES))..]
+}
+
+pub(super) fn timestamp_from_millis(millis: u64) -> Timestamp {
+    Timestamp(i64::try_from(millis).unwrap_or(0).saturating_mul(1_000_000))
+}
+
+/// The fault of a probe that a failure fits best.
+pub(super) fn find_cause(
+    failure: ReportedFailure<'_>,
+    timed_out: bool,
+    spec: &Spec,
+    cluster: &Evidence,
+) -> Option<ProvenCause> {
+    // The log only counts if the message says no more than that something did not happen.
+    let log_tail = end_of_log(failure);
+    let is_generic_failure = timed_out || is_about_network(failure.message);
+    let shows = |pattern: &Regex| {
+        pattern.is_match(failure.message) || is_generic_failure && pattern.is_match(log_tail)
+    };
+    let symptom =
+        SYMPTOMS.iter().find(|(pattern, _)| shows(pattern)).map_or(&[][..], |symptom| symptom.1);
+    let match_strength = |fault: &Fault| {
+        let has_symptom = |kind: &Kind| symptom.contains(kind) && can_affect(*kind, spec);
+        let affects_spec_nodes = fault.nodes.is_empty()
+            || fault.kind == Kind::NodePorts
+            || spec.pods.iter().any(|pod| fault.nodes.contains(&pod.node));
+        if fault.is_minor || !affects_spec_nodes {
+            None
+        } else if has_symptom(&fault.kind)
+            || shows_non_network_effect(fault, failure.message, timed_out, spec)
+        {
+            Some(MatchStrength::Symptom)
+        } else if fault.follow_kinds.iter().any(has_symptom) {
+            Some(MatchStrength::Consequence)
+        } else {
+            (is_generic_failure
+                && fault.breaks(&spec.name) == Some(true)
+                && pods_have_started(spec))
+            .then_some(MatchStrength::Dependency)
+        }
+    };
+    let faults = faults_at_failure(&cluster.probes, spec.from, failure.at);
+    let rated = faults.filter_map(|(at, fault)| Some((match_strength(fault)?, at, fault)));
+    let (_, at, fault) =
+        rated.min_by_key(|(strength, _, fault)| (Reverse(*strength), fault.kind))?;
+    let consequences = if fault.follows.is_empty() {
+        String::new()
+    } else {
+        format!(". Therefore also broken: {}", fault.follows.join("; "))
+    };
+    Some(ProvenCause {
+        key: format!("{} {:?}", cluster.cluster, fault.kind),
+        title: capitalize(&fault.what),
+        advice: capitalize(&fault.advice) + ".",
+        proof: format!(
+            "probe of {} at {} UTC: {}{consequences}",
+            cluster.cluster,
+            format_time_of_day(at),
+            fault.proof
+        ),
+        nodes: fault.nodes.clone(),
+    })
+}
+
+/// The faults that a cluster had when a spec failed, each with the time of its probe.
+fn faults_at_failure(
+    probes: &[ProbeDiagnosis],
+    spec_start: Timestamp,
+    failed_at: Timestamp,
+) -> impl Iterator<Item = (Timestamp, &Fault)> {
+    let probe_time = |probe: &ProbeDiagnosis| timestamp_from_millis(probe.at);
+    let before = probes.iter().rfind(|probe| probe_time(probe) <= failed_at);
+    let after = probes.iter().find(|probe| probe_time(probe) > failed_at);
+    // What was found before the spec began, and never again, may have been mended by then.
+    let has_lasted = move |probe: &ProbeDiagnosis, fault: &Fault| {
+        probe_time(probe) >= spec_start
+            || after.is_none_or(|next| next.faults.iter().any(|later| later.kind == fault.kind))
+    };
+    let soon_after =
+        after.filter(|probe| probe_time(probe).0.saturating_sub(failed_at.0) <= MAX_PROBE_DELAY);
+    let candidates = before
+        .into_iter()
+        .chain(soon_after)
+        .flat_map(|probe| probe.faults.iter().map(move |fault| (probe, fault)));
+    candidates
+        .filter(move |(probe, fault)| has_lasted(probe, fault))
+        .map(move |(probe, fault)| (probe_time(probe), fault))
+}
+
+/// Whether a spec has what it takes to run into this kind of fault.
+fn can_affect(kind: Kind, spec: &Spec) -> bool {
+    let nodes: BTreeSet<&str> = spec.pods.iter().map(|pod| pod.node.as_str()).collect();
+    let mut with_endpoints = spec.services.iter().filter(|service| service.endpoints > 0);
+    match kind {
+        Kind::SameNode => spec.pods.len() > nodes.len(),
+        Kind::AcrossNodes => nodes.len() > 1,
+        Kind::Udp => spec.name.to_lowercase().contains("udp"),
+        Kind::Services => with_endpoints.next().is_some(),
+        Kind::NodePorts => with_endpoints
+            .any(|service| service.kind == "NodePort" || service.kind == "LoadBalancer"),
+        _ => true,
+    }
+}
+
+/// A spec whose pods never ran has not come as far as the network.
+fn pods_have_started(spec: &Spec) -> bool {
+    spec.namespaces.is_empty() || spec.pods.iter().any(|pod| !pod.state.starts_with("Pending"))
+}
+
+/// Whether a spec shows the effect of a fault that is not in the network.
+fn shows_non_network_effect(fault: &Fault, message: &str, timed_out: bool, spec: &Spec) -> bool {
+    let is_on_node = |node: &String| fault.nodes.is_empty() || fault.nodes.contains(node);
+    let is_unready = || {
+        spec.obstacles
+            .iter()
+            .any(|obstacle| obstacle.kind == ObstacleKind::NotReady && is_on_node(&obstacle.node))
+    };
+    match fault.kind {
+        Kind::Admission => REFUSER.find(&fault.proof).is_some_and(|refuser| {
+            let blocking = spec.obstacles.iter().filter(|_| timed_out);
+            let mut messages = blocking.map(|obstacle| obstacle.detail.as_str()).chain([message]);
+            messages.any(|text| text.contains(refuser.as_str()))
+        }),
+        // Some specs say no more than this of a `kubectl exec` that has failed.
+        Kind::KubeletAccess | Kind::Exec if message.starts_with("exit status") => {
+            pods_have_started(spec)
+        }
+        Kind::KubeletAccess | Kind::Logs
+            if READS_LOGS.is_match(message) || READS_LOGS.is_match(&spec.name) && timed_out =>
+        {
+            pods_have_started(spec)
+        }
+        // A liveness probe that does not reach its pod restarts it.
+        Kind::Readiness if message.contains("found restarts") => !spec.name.contains(" exec "),
+        _ if !timed_out => false,
+        Kind::Kubelet => {
+            spec.pods.iter().any(|pod| pod.state.starts_with("Pending") && is_on_node(&pod.node))
+        }
+        // Every spec waits for this ConfigMap before it makes a pod.
+        Kind::Controllers if fault.what.contains("kube-root-ca.crt") && spec.pods.is_empty() => {
+            true
+        }
+        Kind::Controllers => {
+            // The probe names the kinds of objects on which nothing acts.
+            let mut kinds =
+                fault.what.split([' ', ',']).filter(|word| word.starts_with(char::is_uppercase));
+            kinds.any(|kind| match kind.trim_end_matches('s') {
+                "ServiceAccount" => {
+                    message.contains("service account") || spec.name.contains("[sig-apps]")
+                }
+                "EndpointSlice" => spec.services.iter().any(|service| service.endpoints == 0),
+                "DaemonSet" => ["Daemon set", "DaemonSet", "ControllerRevision"]
+                    .iter()
+                    .any(|part| spec.name.contains(part)),
+                kind => spec.name.contains(kind),
+            })
+        }
+        Kind::Readiness => is_unready(),
+        _ => fault.follow_kinds.contains(&Kind::Readiness) && is_unready(),
+    }
+}
+
+pub(super) fn capitalize(text: &str) -> String {
+    let mut letters = text.chars();
+    letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
+}

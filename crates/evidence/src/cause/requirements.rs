@@ -1,0 +1,120 @@
+//! Which unmet need a failure comes from.
+
+use std::cmp::Reverse;
+
+use multibeam_model::Timestamp;
+use multibeam_probe::needs::{Checkup, NEEDS, Need, UnmetNeed};
+
+use super::probe_faults::{MAX_PROBE_DELAY, capitalize, end_of_log, timestamp_from_millis};
+use super::{
+    FailureObservations, MatchStrength, ProvenCause, ReportedFailure, TIMEOUT_MESSAGE,
+    format_time_of_day,
+};
+
+/// A longer message prints whole objects, so a name in it says nothing.
+const MAX_NAME_MATCH_MESSAGE_LEN: usize = 1_500;
+
+/// A shorter name may be in a message by chance.
+const MIN_NAME_LEN: usize = 5;
+
+/// The unmet need that a failure fits best, and at least so well.
+pub(super) fn find_cause(
+    failure: ReportedFailure<'_>,
+    observed: FailureObservations<'_>,
+    min_strength: MatchStrength,
+) -> Option<ProvenCause> {
+    let FailureObservations { spec, cluster, unmet, checkups, .. } = observed;
+    let from_spec = unmet.iter().map(|unmet| (unmet, String::new()));
+    let from_probes = unmet_at_failure(checkups, spec.from, failure.at).into_iter();
+    let from_probes = from_probes.map(|(at, unmet)| {
+        (unmet, format!("probe of {} at {} UTC: ", cluster.cluster, format_time_of_day(at)))
+    });
+    let candidates = from_spec.chain(from_probes).filter_map(|(unmet, source)| {
+        let row = NEEDS.iter().position(|requirement| requirement.id == unmet.kind)?;
+        let strength = match_strength(&NEEDS[row], unmet, failure, observed)
+            .filter(|strength| *strength >= min_strength)?;
+        Some(((Reverse(strength), row), unmet, source))
+    });
+    let ((_, row), unmet, source) = candidates.min_by_key(|(rank, ..)| *rank)?;
+    let title = capitalize(&NEEDS[row].fault);
+    Some(ProvenCause {
+        key: title.clone(),
+        title,
+        advice: capitalize(&NEEDS[row].advice) + ".",
+        proof: source + &unmet.proof,
+        nodes: unmet.nodes.clone(),
+    })
+}
+
+fn match_strength(
+    requirement: &Need,
+    unmet: &UnmetNeed,
+    failure: ReportedFailure<'_>,
+    observed: FailureObservations<'_>,
+) -> Option<MatchStrength> {
+    let (spec, message) = (observed.spec, failure.message);
+    let affects_spec_nodes =
+        unmet.nodes.is_empty() || spec.pods.iter().any(|pod| unmet.nodes.contains(&pod.node));
+    if !affects_spec_nodes || requirement.unless.is_match(&spec.name) {
+        return None;
+    }
+    let timed_out = TIMEOUT_MESSAGE.is_match(message);
+    // What the spec's objects and its log say counts only if the message says no more than that a pod has failed, or
+    // that something did not happen.
+    let mut texts = vec![message];
+    if timed_out || message.contains("failed with status") {
+        texts.push(end_of_log(failure));
+        texts.extend(spec.obstacles.iter().map(|obstacle| obstacle.detail.as_str()));
+        texts.extend(
+            observed
+                .unmet
+                .iter()
+                .filter(|other| other.kind != unmet.kind)
+                .map(|other| other.proof.as_str()),
+        );
+    }
+    if texts.iter().any(|text| requirement.symptom.is_match(text)) {
+        return Some(if requirement.is_root {
+            MatchStrength::RootCause
+        } else {
+            MatchStrength::Symptom
+        });
+    }
+    let is_named = !timed_out
+        && message.len() <= MAX_NAME_MATCH_MESSAGE_LEN
+        && unmet.names.iter().any(|name| name.len() >= MIN_NAME_LEN && message.contains(name));
+    (is_named || requirement.specs.is_match(&spec.name) || requirement.holds_up && timed_out)
+        .then_some(MatchStrength::Dependency)
+}
+
+/// The needs that were unmet when a spec failed, each with the time of its checkup. `checkups` has the oldest first.
+fn unmet_at_failure(
+    checkups: &[Checkup],
+    spec_start: Timestamp,
+    failed_at: Timestamp,
+) -> Vec<(Timestamp, &UnmetNeed)> {
+    let mut relevant = Vec::new();
+    for unmet in checkups.iter().flat_map(|checkup| &checkup.unmet) {
+        // The checkups that have an outcome for this need: when they ended, and whether they found it unmet.
+        let outcomes = checkups.iter().filter_map(|checkup| {
+            let is_unmet = checkup.unmet.iter().any(|other| other.kind == unmet.kind);
+            (is_unmet || checkup.met.contains(&unmet.kind))
+                .then_some((timestamp_from_millis(checkup.at), is_unmet))
+        });
+        let (before, after): (Vec<_>, Vec<_>) = outcomes.partition(|(at, _)| *at <= failed_at);
+        let at = match (before.last(), after.first()) {
+            // The fault may have been mended before the spec began.
+            (Some((at, true)), Some((_, false))) if *at < spec_start => continue,
+            (Some((at, true)), _) => *at,
+            (_, Some((at, true))) if at.0.saturating_sub(failed_at.0) <= MAX_PROBE_DELAY => *at,
+            _ => continue,
+        };
+        if checkups
+            .iter()
+            .any(|checkup| timestamp_from_millis(checkup.at) == at && checkup.unmet.contains(unmet))
+        {
+            relevant.push((at, unmet));
+        }
+    }
+    relevant
+}

@@ -1,0 +1,24 @@
+//! Keeps the released names of renamed methods working.
+
+use multibeam_model::Timestamp;
+
+use crate::store::Resource;
+use crate::store::Store;
+
+impl Store {
+    /// Notes that all objects of a kind are about to be put again.
+    pub fn listing(&mut self, resource: Resource) {
+        self.start_relist(resource)
+    }
+
+    /// Ends what [`Self::start_relist`] has begun: the objects that were not put again are gone.
+    pub fn listed(&mut self, resource: Resource, now: Timestamp) {
+        self.finish_relist(resource, now)
+    }
+
+    /// The namespaces in which objects of this kind are of interest; `None` for kinds without namespaces.
+    #[must_use]
+    pub fn wanted(&self, resource: Resource) -> Option<Vec<String>> {
+        self.watched_namespaces(resource)
+    }
+}

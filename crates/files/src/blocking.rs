@@ -1,0 +1,41 @@
+//! Writes to a pipe or a terminal that another program has made non-blocking.
+
+use std::io::{self, Write};
+use std::time::Duration;
+
+/// The exit status of a command that has no verdict because its reader is gone. A shell gives it for SIGPIPE.
+#[doc(hidden)]
+pub const BROKEN_PIPE_EXIT_STATUS: u8 = 141;
+
+/// How long a writer waits before it tries again.
+const RETRY_DELAY: Duration = Duration::from_millis(2);
+
+/// A writer that waits for a slow reader. The mode of the file stays as it is, because other programs share it.
+#[derive(Debug)]
+#[doc(hidden)]
+pub struct BlockingWriter<W>(pub W);
+
+impl<W: Write> BlockingWriter<W> {
+    fn retry<T>(&mut self, mut attempt: impl FnMut(&mut W) -> io::Result<T>) -> io::Result<T> {
+        loop {
+            match attempt(&mut self.0) {
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                    std::thread::sleep(RETRY_DELAY)
+                }
+                result => return result,
+            }
+        }
+    }
+}
+
+impl<W: Write> Write for BlockingWriter<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let length = self.retry(|out| out.write(bytes))?;
+        // Standard output has a buffer, for which nobody would wait when the program ends.
+        self.flush().map(|()| length)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.retry(W::flush)
+    }
+}

@@ -1,0 +1,175 @@
+//! The input of a forecast: targets, clusters, and the time that processes need in addition to their specs.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use multibeam_model::load::{HostId, Load};
+use multibeam_model::plan::TargetPlan;
+use multibeam_model::run::{Concurrency, Limits};
+use multibeam_model::{ClusterId, GroupId, TargetId};
+use multibeam_sched::{Hints, RunShape, TargetShape};
+
+/// A run that has not begun.
+#[derive(Clone, Debug)]
+pub struct Scenario {
+    /// The targets, by [`TargetId`].
+    pub targets: Vec<TargetScenario>,
+    /// The clusters, by [`ClusterId`].
+    pub clusters: Vec<ClusterScenario>,
+    /// The time that processes need in addition to their specs.
+    pub costs: Costs,
+    /// How much runs on a cluster at once. The adaptive limit has no effect, because no simulated cluster
+    /// gets overloaded.
+    pub concurrency: Concurrency,
+}
+
+/// What is known of a run besides its [`Scenario`]. By default nothing is.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+pub struct Environment {
+    /// What the workers of each cluster with `processes: auto` measure. It stays so for the whole run.
+    pub loads: BTreeMap<ClusterId, Load>,
+    /// The host of each cluster whose nodes are all on one.
+    pub hosts: BTreeMap<ClusterId, HostId>,
+    /// More about the groups of each target.
+    pub hints: BTreeMap<TargetId, Hints>,
+}
+
+/// One target of a [`Scenario`].
+#[derive(Clone, Debug)]
+pub struct TargetScenario {
+    /// Its name.
+    pub name: String,
+    /// The clusters that serve it.
+    pub clusters: Vec<ClusterId>,
+    /// The groups to run, with the durations that the scheduler expects.
+    pub plan: TargetPlan,
+    /// How much the duration of each group varies: the standard deviation as a fraction of the expected
+    /// duration. A missing group has the default value.
+    pub spread: BTreeMap<GroupId, f64>,
+}
+
+/// One cluster of a [`Scenario`].
+#[derive(Clone, Debug)]
+pub struct ClusterScenario {
+    /// Its name.
+    pub name: String,
+    /// The slots of each of its workers.
+    pub workers: Vec<u32>,
+    /// How long everything takes on this cluster, in percent of the normal duration.
+    pub pace: u32,
+    /// When its workers die and do not come back, for what-if questions.
+    pub dies: Option<Duration>,
+}
+
+/// The time that processes need in addition to their specs.
+///
+/// The default is an assumption, "a few seconds each": an `e2e.test` of Kubernetes takes seconds of CPU to
+/// build its spec tree, its before-suite waits for nodes and system pods, and its after-suite does little.
+/// All of that happens once per process, and the main part of the before-suite once per session. So it hardly
+/// matters in a run that takes minutes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Costs {
+    /// From the order to start a process until its spec tree is built.
+    pub boot: Duration,
+    /// The part of the before-suite that process 1 runs while all others wait.
+    pub before_suite: Duration,
+    /// From the last spec of a process to its end.
+    pub after_suite: Duration,
+    /// The time for a message between coordinator and worker, including the commit.
+    pub latency: Duration,
+}
+
+impl Environment {
+    /// Whether a cluster of a target shares its host. The speed of that host is not known before the run.
+    #[must_use]
+    pub fn is_on_shared_host(&self, target: &TargetScenario) -> bool {
+        target.clusters.iter().any(|cluster| self.shares_host(*cluster))
+    }
+
+    /// Whether the nodes of another cluster are on the same host.
+    pub(crate) fn shares_host(&self, id: ClusterId) -> bool {
+        let cluster_host = self.hosts.get(&id);
+        self.hosts.iter().any(|(other, host)| *other != id && Some(host) == cluster_host)
+    }
+}
+
+impl ClusterScenario {
+    /// A cluster with one worker.
+    #[must_use]
+    pub fn new(name: &str, slots: u32) -> Self {
+        Self { name: name.to_owned(), workers: vec![slots], pace: 100, dies: None }
+    }
+
+    /// How many processes its workers offer.
+    #[must_use]
+    pub fn slots(&self) -> u32 {
+        self.workers.iter().sum()
+    }
+}
+
+impl Default for Costs {
+    fn default() -> Self {
+        Self {
+            boot: Duration::from_secs(2),
+            before_suite: Duration::from_secs(2),
+            after_suite: Duration::from_secs(2),
+            latency: Duration::from_millis(2),
+        }
+    }
+}
+
+impl Costs {
+    /// Nothing but the specs takes any time.
+    pub const NOTHING: Self = Self {
+        boot: Duration::ZERO,
+        before_suite: Duration::ZERO,
+        after_suite: Duration::ZERO,
+        latency: Duration::ZERO,
+    };
+}
+
+impl Scenario {
+    /// How many groups its targets have.
+    #[must_use]
+    pub fn groups(&self) -> usize {
+        self.targets.iter().map(|target| target.plan.groups.len()).sum()
+    }
+
+    /// Whether an exact simulation would take seconds.
+    pub(crate) fn is_large(&self) -> bool {
+        self.groups() >= 2_000
+    }
+
+    /// The run's shape for the scheduler.
+    #[must_use]
+    pub fn shape(&self) -> RunShape {
+        let target = |target: &TargetScenario| TargetShape {
+            name: target.name.clone(),
+            clusters: target.clusters.clone(),
+        };
+        let concurrency = Concurrency { adaptive: false, ..self.concurrency.clone() };
+        RunShape {
+            targets: self.targets.iter().map(target).collect(),
+            clusters: self.clusters.iter().map(|cluster| cluster.name.clone()).collect(),
+            limits: Limits { concurrency, ..Limits::default() },
+            fail_fast: false,
+            certified: false,
+        }
+    }
+
+    /// How many processes a cluster can have at a time.
+    pub(crate) fn slots(&self, cluster: &ClusterScenario) -> u32 {
+        cluster.slots().min(self.concurrency.per_cluster.unwrap_or(u32::MAX))
+    }
+
+    /// The targets with their ids.
+    pub fn targets(&self) -> impl Iterator<Item = (TargetId, &TargetScenario)> {
+        (0..).map(TargetId).zip(&self.targets)
+    }
+
+    /// The clusters with their ids.
+    pub fn clusters(&self) -> impl Iterator<Item = (ClusterId, &ClusterScenario)> {
+        (0..).map(ClusterId).zip(&self.clusters)
+    }
+}

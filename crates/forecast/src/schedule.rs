@@ -1,0 +1,74 @@
+//! The result of a forecast: when each group would run, and where.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use multibeam_model::outcome::Verdict;
+use multibeam_model::{ClusterId, GroupId, ProcessId, TargetId};
+
+/// A simulated run.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SimulatedRun {
+    /// When each target is over.
+    pub ends: BTreeMap<TargetId, Duration>,
+    /// How each target ends.
+    pub verdicts: BTreeMap<TargetId, Verdict>,
+    /// Every execution of a group, in the order in which they end.
+    pub bars: Vec<GroupExecution>,
+    /// Every process, in the order in which they end.
+    pub lives: Vec<ProcessLifetime>,
+    /// How many inputs the scheduler got.
+    pub inputs: u64,
+}
+
+/// One execution of a group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct GroupExecution {
+    /// The target.
+    pub target: TargetId,
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// The process.
+    pub process: ProcessId,
+    /// The group.
+    pub group: GroupId,
+    /// Whether it had the cluster to itself.
+    pub serial: bool,
+    /// Whether it finished. Otherwise it was lost with its worker.
+    pub sealed: bool,
+    /// When it began.
+    pub from: Duration,
+    /// When it ended.
+    pub to: Duration,
+}
+
+/// One process, from the order to start it to its end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ProcessLifetime {
+    /// The target.
+    pub target: TargetId,
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// The process.
+    pub process: ProcessId,
+    /// When it was started.
+    pub from: Duration,
+    /// When it had ended.
+    pub to: Duration,
+}
+
+impl GroupExecution {
+    /// How long it took.
+    #[must_use]
+    pub fn length(&self) -> Duration {
+        self.to.saturating_sub(self.from)
+    }
+}
+
+impl SimulatedRun {
+    /// When the whole run is over.
+    #[must_use]
+    pub fn end(&self) -> Duration {
+        self.ends.values().max().copied().unwrap_or_default()
+    }
+}

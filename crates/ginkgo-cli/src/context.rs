@@ -1,0 +1,86 @@
+//! The console and the signals of a command.
+
+use std::fmt::Display;
+use std::io::{self, Write};
+use std::path::Path;
+
+use multibeam_ginkgo::argv::given::take_switch;
+use multibeam_ginkgo::render::Palette;
+use multibeam_runner::Notices;
+use multibeam_text::ci::escape_ci_commands;
+use tokio::sync::watch;
+
+/// What a command needs of the program around it.
+pub struct GinkgoCliContext<'a> {
+    /// Ginkgo's console. Nothing that suites print there is a command for a CI runner.
+    pub out: &'a mut dyn Write,
+    /// Takes warnings, errors, and the place of each run's page.
+    pub notices: Notices,
+    /// How often the user has asked for the end. The first time interrupts specs, and the second kills them.
+    pub interrupts: watch::Receiver<u32>,
+}
+
+impl GinkgoCliContext<'_> {
+    /// Prints a line.
+    pub(crate) fn print_line(&mut self, line: impl Display) {
+        self.print(escape_ci_commands(&format!("{line}\n")).as_bytes());
+    }
+
+    /// Prints text that is safe already. As under `ginkgo`, a full disk does not stop the tests.
+    pub(crate) fn print(&mut self, text: impl AsRef<[u8]>) {
+        let _ = self.out.write_all(text.as_ref()).and_then(|()| self.out.flush());
+    }
+
+    pub(crate) fn announce_html_report(&self, path: &Path) {
+        self.notices.note(format_args!("the HTML report is {}", path.display()));
+    }
+
+    pub(crate) fn is_interrupted(&self) -> bool {
+        *self.interrupts.borrow() > 0
+    }
+}
+
+/// A console that interrupts the command when its reader is gone.
+pub(crate) struct BrokenPipeWatcher<'a> {
+    pub(crate) out: &'a mut dyn Write,
+    pub(crate) interrupts: &'a watch::Sender<u32>,
+    pub(crate) is_pipe_broken: bool,
+}
+
+impl BrokenPipeWatcher<'_> {
+    fn on_error(&mut self, error: &io::Error) {
+        if error.kind() == io::ErrorKind::BrokenPipe {
+            self.is_pipe_broken = true;
+            raise_interrupt_count(self.interrupts, 1);
+        }
+    }
+}
+
+impl Write for BrokenPipeWatcher<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.out.write(bytes).inspect_err(|error| self.on_error(error))
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.out.flush().inspect_err(|error| self.on_error(error))
+    }
+}
+
+/// Raises a count of interrupts. They are not added up: Ctrl-C also ends a reader such as `tee`, and a second interrupt
+/// would skip the clean-up.
+pub(crate) fn raise_interrupt_count(interrupts: &watch::Sender<u32>, at_least: u32) {
+    interrupts.send_if_modified(|count| std::mem::replace(count, at_least.max(*count)) < at_least);
+}
+
+/// The colours for a suite with these arguments. Ginkgo also has them without a terminal.
+pub(crate) fn palette_from_args(args: &[String]) -> Palette {
+    let is_off = take_switch(&mut args.to_vec(), &["ginkgo.no-color", "ginkgo.noColor"])
+        == Some(true)
+        || std::env::var_os("GINKGO_NO_COLOR").is_some();
+    if is_off || has_no_color_variable() { Palette::Plain } else { Palette::Terminal }
+}
+
+/// Whether `NO_COLOR` is set. Ginkgo does not know that variable.
+pub(crate) fn has_no_color_variable() -> bool {
+    std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty())
+}

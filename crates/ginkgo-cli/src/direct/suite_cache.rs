@@ -1,0 +1,97 @@
+//! What the cache keeps of a suite that runs directly: its last pages, and timings that make the next run faster.
+//! A run does not fail because one of these files cannot be read or written.
+
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+
+use multibeam_ginkgo::render::MemorySource;
+use multibeam_model::outcome::Verdict;
+use multibeam_report::foreign;
+use multibeam_report::input::Run;
+use multibeam_report::page::page;
+use multibeam_results::layout::PAGE;
+use multibeam_runner::error::OrFail as _;
+use multibeam_runner::files::{read, write_creating_dirs};
+use multibeam_runner::{Error, ErrorKind, Notices, clock};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::filter::OutputFilter;
+use crate::cache::{cache_directory_for, remove_old_runs};
+use crate::context::GinkgoCliContext;
+use crate::describe::run_name;
+use crate::suite::SuiteInvocation;
+
+/// The largest file of timings that is read. That is enough for half a million specs.
+const MAX_TIMINGS_BYTES: usize = 64 << 20;
+
+pub(super) struct SuiteCache<'a> {
+    suite: &'a SuiteInvocation<'a>,
+    filter: &'a OutputFilter,
+    directory: PathBuf,
+    /// The page of this run.
+    html_report_path: PathBuf,
+}
+
+impl<'a> SuiteCache<'a> {
+    pub(super) fn new(
+        suite: &'a SuiteInvocation<'a>,
+        filter: &'a OutputFilter,
+        notices: &Notices,
+    ) -> Self {
+        let path = suite.package.directory.join(&suite.package.name);
+        let directory = cache_directory_for("ginkgo-suites", &path, notices);
+        let html_report = directory.join((clock::now().0 / 1_000_000).to_string()).join(PAGE);
+        Self { suite, filter, directory, html_report_path: html_report }
+    }
+
+    /// What an earlier run has saved under a name, or else the default.
+    pub(super) fn load<T: DeserializeOwned + Default>(&self, name: &str) -> T {
+        let bytes = read(&self.directory.join(name), MAX_TIMINGS_BYTES).unwrap_or_default();
+        serde_json::from_slice(&bytes).unwrap_or_default()
+    }
+
+    pub(super) fn save(&self, name: &str, value: &impl Serialize) {
+        let _ = write_creating_dirs(&self.directory.join(name), |out| {
+            Ok(serde_json::to_writer(out, value).map_err(io::Error::from)?)
+        });
+    }
+
+    /// Writes the page from a report file, and returns the verdict that the page shows.
+    pub(super) fn write_html_from_file(&self, report: &Path) -> Result<Option<Verdict>, Error> {
+        self.write_html(foreign::read(report, clock::now())?.run)
+    }
+
+    /// Writes the page from a report in memory, and says where the page is.
+    pub(super) fn write_and_announce_html(
+        &self,
+        report: &MemorySource,
+        context: &GinkgoCliContext<'_>,
+    ) {
+        let run = foreign::run_from_memory_report(report).or_fail(ErrorKind::Environment);
+        match run.and_then(|run| self.write_html(run)) {
+            Ok(_) => self.announce_html_report(context),
+            Err(error) => context.notices.note(format_args!("the run has no page: {error}")),
+        }
+    }
+
+    pub(super) fn announce_html_report(&self, context: &GinkgoCliContext<'_>) {
+        context.announce_html_report(&self.html_report_path);
+    }
+
+    fn write_html(&self, mut run: Run) -> Result<Option<Verdict>, Error> {
+        run.summary.run = run_name(self.suite.package);
+        for (summary, target) in run.summary.targets.iter_mut().zip(&mut run.targets) {
+            (summary.name, summary.clusters) = (run.summary.run.clone(), vec!["local".to_owned()]);
+            target.reported.outcomes.name.clone_from(&summary.name);
+        }
+        // Old runs were already removed if this page is written for the second time.
+        if !self.html_report_path.exists() {
+            remove_old_runs(&self.directory, |_| true);
+        }
+        write_creating_dirs(&self.html_report_path, |out| {
+            Ok(out.write_all(self.filter.redact_html(page(&run)).as_bytes())?)
+        })?;
+        Ok(run.summary.verdict)
+    }
+}

@@ -1,0 +1,227 @@
+//! All that a grid has to say: its digest, what did not run, and the answer of a strict gate.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use multibeam_compare::gaps::{
+    CoverageGaps, RunCoverage, SelectedOutcome, StoppedSpecGroup, TargetTimeline,
+};
+use multibeam_model::spec_text::matches_query;
+use multibeam_reader::roster::NoResultCause;
+
+use crate::digest::{Digest, Kind, TargetDigest, TestDigest, changes_between_runs};
+use crate::gate::{GateBlocker, InconclusiveTarget};
+use crate::grid::{Grid, GridQuery};
+use crate::history::{Histories, RunFileListing, build_target_histories};
+use crate::notes::{Notes, TargetIdentity};
+use crate::renames::Renames;
+use crate::results::{ColumnResults, End, Outcome, Results};
+
+/// The news of a grid. Each format is a method.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct GateReport {
+    /// What has become of the tests that ran, and the verdict.
+    pub digest: Digest,
+    /// What did not run. Stale targets are left out.
+    pub gaps: CoverageGaps,
+    /// Why the gate does not pass. Failures come first.
+    pub blockers: Vec<GateBlocker>,
+    /// The targets that their run file no longer has.
+    pub(crate) retired_targets: BTreeSet<String>,
+    pub(crate) inconclusive: Vec<InconclusiveTarget>,
+    is_strict: bool,
+}
+
+impl GateReport {
+    /// The news of a grid that was made of these results, filters, and notes.
+    #[must_use]
+    pub fn new(grid: &Grid<'_>, results: &Results, query: &GridQuery, notes: &Notes) -> Self {
+        let mut histories = build_target_histories(results, query);
+        let is_unfiltered = query.targets.is_empty() && query.labels.is_empty();
+        let mut inconclusive =
+            if is_unfiltered { InconclusiveTarget::find_never_run(&histories) } else { Vec::new() };
+        histories.retain(|_, target| {
+            target.runs.retain(|run| {
+                run.column.end != End::Running && query.series_of(&run.column).is_some()
+            });
+            !target.runs.is_empty()
+        });
+        let retired = histories
+            .iter()
+            .filter(|(_, target)| target.run_file_listing == RunFileListing::Retired);
+        let retired = BTreeSet::from_iter(retired.map(|(name, _)| (*name).to_owned()));
+        inconclusive.extend(
+            histories.values().filter_map(|target| InconclusiveTarget::from_history(target, grid)),
+        );
+        let gaps = find_coverage_gaps(grid, results, histories, query, notes);
+        let mut digest = Digest::of(grid);
+        for target in digest.targets.iter_mut().filter(|target| retired.contains(&target.name)) {
+            target.unclear = Some("retired: the run file no longer has this target".to_owned());
+        }
+        // A run without failures is a good one, so nothing else would say what has changed when specs were lost.
+        let without_baseline = grid
+            .series
+            .iter()
+            .zip(&mut digest.targets)
+            .filter(|(_, target_digest)| target_digest.compared_with.is_none());
+        for (series, target_digest) in without_baseline {
+            let lost = gaps
+                .stopped_specs_in(&series.name)
+                .into_iter()
+                .filter(|(group, _)| group.is_coverage_loss());
+            let last_runs = BTreeSet::from_iter(lost.map(|(group, _)| &group.last_run));
+            let baseline =
+                series.runs.iter().position(|header| last_runs.contains(&header.column.run));
+            if let Some((baseline, newest)) = baseline.zip(series.newest()) {
+                target_digest.compared_with = Some(series.runs[baseline].column.run.clone());
+                target_digest.changes = changes_between_runs(series, baseline, newest);
+            }
+        }
+        Self {
+            digest,
+            gaps,
+            blockers: Vec::new(),
+            retired_targets: retired,
+            inconclusive,
+            is_strict: false,
+        }
+        .decide_verdict()
+    }
+
+    /// Lets the verdict also fail for old failures, and for specs that have stopped running.
+    #[must_use]
+    pub fn into_strict(mut self) -> Self {
+        self.is_strict = true;
+        self.decide_verdict()
+    }
+
+    /// The status of a target, in a word.
+    #[must_use]
+    pub fn target_status_label(&self, target: &TargetDigest) -> String {
+        if self.retired_targets.contains(&target.name) {
+            "retired".to_owned()
+        } else {
+            target.status.to_string()
+        }
+    }
+
+    /// The specs that have stopped running and fail the gate.
+    pub(crate) fn coverage_losses(&self) -> impl Iterator<Item = &StoppedSpecGroup> {
+        self.gaps.stopped.iter().filter(|group| self.is_strict && group.is_coverage_loss())
+    }
+
+    /// The old failures that fail the gate. One that no longer runs counts as stopped instead.
+    pub(crate) fn old_failures(&self) -> Vec<(&TargetDigest, &TestDigest)> {
+        let mut stopped = BTreeMap::new();
+        let old = self.digest.tests(Kind::Old).filter(|(target, test)| {
+            let names = || {
+                BTreeSet::from_iter(
+                    self.gaps.stopped_specs_in(&target.name).into_iter().map(|(_, name)| name),
+                )
+            };
+            self.is_strict
+                && !stopped.entry(&target.name).or_insert_with(names).contains(test.test.as_str())
+        });
+        old.collect()
+    }
+
+    pub(crate) fn is_strict(&self) -> bool {
+        self.is_strict
+    }
+
+    /// How many specs have stopped running in a target, of those that its suite still has and no note accepts.
+    #[must_use]
+    pub fn lost_spec_count(&self, target: &str) -> usize {
+        self.gaps
+            .stopped_specs_in(target)
+            .iter()
+            .filter(|(group, _)| group.is_coverage_loss())
+            .count()
+    }
+}
+
+impl From<&Digest> for GateReport {
+    fn from(digest: &Digest) -> Self {
+        let (gaps, blockers, retired, inconclusive) = Default::default();
+        Self {
+            digest: digest.clone(),
+            gaps,
+            blockers,
+            retired_targets: retired,
+            inconclusive,
+            is_strict: false,
+        }
+    }
+}
+
+/// The gaps are those of targets, also in a grid by label: a spec is lost even if another target still runs it.
+fn find_coverage_gaps(
+    grid: &Grid<'_>,
+    results: &Results,
+    mut targets: Histories<'_>,
+    query: &GridQuery,
+    notes: &Notes,
+) -> CoverageGaps {
+    targets.retain(|_, target| {
+        target.run_file_listing != RunFileListing::Retired
+            && !target.runs[0].column.is_stale(&grid.rules, grid.now)
+    });
+    let newest = Vec::from_iter(targets.values().map(|target| target.runs[0]));
+    let timelines = targets.iter().map(|(target, history)| TargetTimeline {
+        target,
+        runs: history
+            .runs
+            .iter()
+            .rev()
+            .map(|run| run_coverage(run, &history.renames, results))
+            .collect(),
+    });
+    let find_notes = |index: usize, names: &[&str]| -> Vec<Option<String>> {
+        let identity = TargetIdentity {
+            target: &newest[index].column.target,
+            labels: &newest[index].column.labels,
+        };
+        let test_notes =
+            notes.notes_per_test(&names.iter().copied().collect(), &identity).into_iter();
+        test_notes.map(|(note, _)| note.map(|note| note.reason.clone())).collect()
+    };
+    let mut gaps = CoverageGaps::new(&Vec::from_iter(timelines), &grid.rules, &find_notes);
+    if let Some(text) = &query.text {
+        gaps.retain(|name| matches_query(text, name));
+    }
+    gaps
+}
+
+fn run_coverage<'a>(
+    run: &'a ColumnResults,
+    renames: &Renames,
+    results: &'a Results,
+) -> RunCoverage<'a> {
+    let name = |text| results.text(renames.newest_name(text));
+    let selected = run.cells.iter().filter(|cell| !cell.is_node).map(|cell| {
+        let outcome = match &cell.outcome {
+            Outcome::Passed | Outcome::Retried => SelectedOutcome::Passed,
+            Outcome::Failed(..) if cell.is_listed => SelectedOutcome::Failed,
+            Outcome::Failed(..) => SelectedOutcome::FailedUnlisted,
+            Outcome::Skipped(cause) => {
+                SelectedOutcome::NoResult(cause.map(|text| results.text(*text)))
+            }
+            Outcome::Interrupted => SelectedOutcome::NoResult(NoResultCause::Unknown),
+        };
+        (name(cell.test), outcome)
+    });
+    RunCoverage {
+        run: &run.column.run,
+        selected: BTreeMap::from_iter(selected).into_iter().collect(),
+        recorded: run.recorded.as_ref(),
+        blockers: run
+            .cells
+            .iter()
+            .filter_map(|cell| Some((name(cell.test), name(cell.blocker?))))
+            .collect(),
+        filtered: results.text(run.filtered).into(),
+        pending: results.text(run.pending).into(),
+        filters: &run.filters,
+        is_complete: run.is_whole && !matches!(run.column.end, End::Incomplete(_)),
+    }
+}

@@ -1,0 +1,181 @@
+//! Writing an OCI layout.
+
+use std::fs::{self, File, TryLockError};
+use std::io::{self, BufWriter, Read, Write as _};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use multibeam_files::AtomicFile;
+use oci_spec::distribution::Reference;
+use serde_json::{Value, json};
+
+use crate::error::ImageError;
+use crate::files::{FileTree, read_small_file};
+use crate::layout::{FULL_NAME_ANNOTATION, INDEX_FILE, Layout, REF_NAME_ANNOTATION, blob_path};
+use crate::limits::MAX_ARCHIVE_BYTES;
+use crate::manifest::{Digest, Manifest, OCI_INDEX};
+use crate::scratch::LockedTempDir;
+
+/// A folder with an OCI layout. Every file in it is whole.
+pub(super) struct LayoutWriter {
+    path: PathBuf,
+    scratch: LockedTempDir,
+    next_temp_id: AtomicU64,
+    /// Keeps other commands out of the folder of an archive.
+    lock: Option<File>,
+}
+
+impl LayoutWriter {
+    pub(super) fn new(path: &Path) -> Result<Self, ImageError> {
+        let blobs = path.join("blobs/sha256");
+        fs::create_dir_all(&blobs).map_err(ImageError::write(&blobs))?;
+        let (scratch, next) = (LockedTempDir::new(path)?, AtomicU64::new(0));
+        let writer = Self { path: path.to_owned(), scratch, next_temp_id: next, lock: None };
+        writer.write("oci-layout", &mut &br#"{"imageLayoutVersion":"1.0.0"}"#[..])?;
+        Ok(writer)
+    }
+
+    /// The folder in which an archive grows. It starts with the images that the archive has.
+    pub(super) fn for_archive(archive: &Path, path: &Path) -> Result<Self, ImageError> {
+        let is_new = !path.exists();
+        let mut writer = Self::new(path)?;
+        let lock = File::open(path).map_err(ImageError::write(path))?;
+        // Some network drives have no locks for folders.
+        if let Err(TryLockError::WouldBlock) = lock.try_lock() {
+            let busy = io::Error::other("another command is writing it");
+            return Err(ImageError::write(archive)(busy));
+        }
+        writer.lock = Some(lock);
+        if fs::metadata(archive).is_ok_and(|file| file.len() > 0)
+            && let Err(error) = writer.unpack(archive)
+        {
+            if is_new {
+                writer.remove()?;
+            }
+            let hint = format!(
+                "images cannot be added to it: {error} (hint: choose another name, or delete it)"
+            );
+            return Err(ImageError::malformed(archive.display(), hint));
+        }
+        Ok(writer)
+    }
+
+    fn unpack(&self, archive: &Path) -> Result<(), ImageError> {
+        let layout = Layout::open(archive, self.scratch.path())?;
+        let (mut images, blobs) = layout.index_entries_and_blobs()?;
+        for digest in blobs.iter().filter(|digest| !self.has_blob(digest)) {
+            self.put_blob(digest, &mut layout.blob(digest, MAX_ARCHIVE_BYTES)?.reader())?;
+        }
+        // What an earlier try has left is newer.
+        self.edit_index(|newer| {
+            images.retain(|old| !newer.iter().any(|new| is_same_entry(old, new)));
+            newer.splice(..0, images);
+        })
+    }
+
+    /// Whether a blob is there and undamaged.
+    pub(super) fn has_blob(&self, digest: &Digest) -> bool {
+        let blob = FileTree::Directory(self.path.clone()).open(&blob_path(digest));
+        blob.and_then(|blob| blob.digest()).is_ok_and(|actual| actual == *digest)
+    }
+
+    pub(super) fn put_blob(
+        &self,
+        digest: &Digest,
+        content: &mut dyn Read,
+    ) -> Result<(), ImageError> {
+        if self.has_blob(digest) { Ok(()) } else { self.write(&blob_path(digest), content) }
+    }
+
+    /// Adds an image to the list, in place of an older one with its name.
+    pub(super) fn add_to_index(
+        &self,
+        image: &Reference,
+        manifest: &Manifest,
+    ) -> Result<(), ImageError> {
+        let name = image.whole();
+        let entry = json!({
+            "mediaType": manifest.media_type,
+            "digest": manifest.digest,
+            "size": manifest.bytes.len(),
+            "annotations": {REF_NAME_ANNOTATION: name, FULL_NAME_ANNOTATION: name},
+        });
+        self.edit_index(|images| {
+            images.retain(|existing| !is_same_entry(existing, &entry));
+            images.push(entry);
+        })
+    }
+
+    fn edit_index(&self, edit: impl FnOnce(&mut Vec<Value>)) -> Result<(), ImageError> {
+        // Another command may be copying another release to this folder.
+        let _lock = File::open(self.path.join("blobs")).inspect(|blobs| drop(blobs.lock()));
+        let path = self.path.join(INDEX_FILE);
+        let mut images: Vec<Value> = match read_small_file(&path) {
+            Ok(bytes) => {
+                let mut index: Value = serde_json::from_slice(&bytes)
+                    .map_err(|error| ImageError::malformed(path.display(), error))?;
+                match index["manifests"].take() {
+                    Value::Array(images) => images,
+                    _ => Vec::new(),
+                }
+            }
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+            Err(error) => return Err(ImageError::read(&path)(error)),
+        };
+        edit(&mut images);
+        let index = json!({"schemaVersion": 2, "mediaType": OCI_INDEX, "manifests": images});
+        self.write(INDEX_FILE, &mut index.to_string().as_bytes())
+    }
+
+    /// Writes the layout to an archive, which replaces an older one when it is whole.
+    pub(super) fn pack(&self, archive: &Path) -> Result<(), ImageError> {
+        let temp_path = self.scratch.path().join("new.tar");
+        let pack = |file: &mut File| -> io::Result<()> {
+            let mut builder = tar::Builder::new(BufWriter::new(file));
+            builder.mode(tar::HeaderMode::Deterministic);
+            let mut names = vec!["oci-layout".to_owned(), INDEX_FILE.to_owned()];
+            let mut blobs = Vec::new();
+            for blob in fs::read_dir(self.path.join("blobs/sha256"))? {
+                blobs.push(format!("blobs/sha256/{}", blob?.file_name().to_string_lossy()));
+            }
+            blobs.sort();
+            names.extend(blobs);
+            for name in names.iter().filter(|name| self.path.join(name).is_file()) {
+                builder.append_path_with_name(self.path.join(name), name)?;
+            }
+            builder.into_inner()?.flush()
+        };
+        AtomicFile::new(archive, temp_path)
+            .synced()
+            .write_with(pack)
+            .map_err(ImageError::write(archive))
+    }
+
+    /// Removes the folder.
+    pub(super) fn remove(self) -> Result<(), ImageError> {
+        drop(self.scratch);
+        fs::remove_dir_all(&self.path).map_err(ImageError::write(&self.path))
+    }
+
+    /// Writes a file that is either there as a whole or not at all.
+    fn write(&self, name: &str, content: &mut dyn Read) -> Result<(), ImageError> {
+        let temp_path =
+            self.scratch.path().join(self.next_temp_id.fetch_add(1, Ordering::Relaxed).to_string());
+        let path = self.path.join(name);
+        let copy = |file: &mut File| io::copy(content, file).map(drop);
+        AtomicFile::new(&path, temp_path)
+            .synced()
+            .write_with(copy)
+            .map_err(ImageError::write(&path))
+    }
+}
+
+/// Whether two entries of an index have the same name, or are equal.
+fn is_same_entry(a: &Value, b: &Value) -> bool {
+    let name = |entry: &Value| {
+        [FULL_NAME_ANNOTATION, REF_NAME_ANNOTATION]
+            .iter()
+            .find_map(|key| Some(entry["annotations"][key].as_str()?.to_owned()))
+    };
+    a == b || name(a).is_some_and(|name_a| name(b) == Some(name_a))
+}

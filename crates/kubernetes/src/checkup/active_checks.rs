@@ -1,0 +1,433 @@
+//! Runs the steps of all needs side by side. A step is repeated until it passes, so a moment of trouble is no fault.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Duration;
+
+use futures::future::{join_all, join3};
+use http_body_util::BodyExt as _;
+use kube::Api;
+use kube::api::ListParams;
+use multibeam_probe::needs::{
+    Checkup, NEEDS, Need, Request, SETUP_STEPS, STATUS_TRUNCATED, Scope, Step, StepVerdict,
+    UnmetNeed, Variables,
+};
+use multibeam_probe::suspicion::Certainty;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::admission::{attribute_mutations, detect_admission_mutations};
+use crate::client::{Cluster, ClusterError, RetryBudget, list_mapped, status_message};
+use crate::diagnosis::doctor::capacity::{FIRST_NODE_CHECKUP_PODS, PodAllowance};
+use crate::diagnosis::doctor::node::NodeView;
+use crate::diagnosis::probe::ProbeSettings;
+use crate::diagnosis::unix_millis;
+use crate::observe::inspect::mask_text;
+use crate::pods::exec::{self, ExecOutcome};
+use crate::pods::namespace::ScratchNamespace;
+
+/// How many nodes get pods.
+const MAX_NODES: usize = 3;
+
+/// How many scripts run at once.
+const MAX_SCRIPTS: usize = 8;
+
+/// How many bytes of a script's output are read.
+const MAX_OUTPUT: u64 = 16 << 10;
+
+/// How much time one wrong answer counts for. The rest is the cluster being slow.
+const MAX_TIME_PER_RESPONSE: Duration = Duration::from_secs(6);
+
+/// Why a trial whose pod has no place is not made.
+const NO_CAPACITY: &str = "nodes have no capacity for more probe pods";
+
+/// A status with the body of a success, or with the message of an error.
+type StepResponse = (u16, Arc<str>);
+
+/// The last outcome of a request, and its time. It is locked while the request is in progress.
+type CachedResponse = tokio::sync::Mutex<Option<(Instant, Option<StepResponse>)>>;
+
+/// How the trials stand.
+#[derive(Debug, Default)]
+pub(super) struct CheckResults {
+    /// By the id of the need, and by the node if it is tried on each.
+    verdicts: BTreeMap<&'static str, BTreeMap<String, StepVerdict>>,
+    /// What the dry run has shown, if it was answered.
+    admission: Option<Vec<UnmetNeed>>,
+}
+
+/// What the trials share.
+pub(super) struct CheckRunner<'a> {
+    cluster: &'a Cluster,
+    scratch: &'a ScratchNamespace,
+    settings: &'a ProbeSettings,
+    capacity: &'a PodAllowance,
+    /// The pods that have a place, by their nodes.
+    pods_by_node: Mutex<BTreeMap<String, BTreeSet<String>>>,
+    outcomes: &'a Mutex<CheckResults>,
+    /// Many trials make the same request, such as for the state of a pod. They share its answer.
+    responses: Mutex<BTreeMap<Request, Arc<CachedResponse>>>,
+    script_permits: Semaphore,
+    started_at: Instant,
+    /// How long it took until the pod of the first node answered, or was given up.
+    pod_startup_time: OnceLock<Duration>,
+}
+
+impl CheckResults {
+    pub(super) fn checkup(&self) -> Checkup {
+        self.checkup_with(Certainty::Proven)
+    }
+
+    /// The needs that are unmet with this certainty, without those that a healthy cluster may leave unmet.
+    pub(super) fn faults(&self, certainty: Certainty) -> Vec<UnmetNeed> {
+        let is_fault = |need: &Need| need.fields.is_empty() && !need.only_explains;
+        let mut unmet = self.checkup_with(certainty).unmet;
+        unmet.retain(|unmet| unmet.need().is_some_and(is_fault));
+        unmet
+    }
+
+    fn checkup_with(&self, certainty: Certainty) -> Checkup {
+        let mut checkup = Checkup::default();
+        if let Some(unmet) = &self.admission {
+            let is_met = |need: &&Need| {
+                !need.fields.is_empty() && unmet.iter().all(|unmet| unmet.kind != need.id)
+            };
+            checkup.met.extend(NEEDS.iter().filter(is_met).map(|need| need.id.clone()));
+            checkup.unmet.clone_from(unmet);
+        } else if !self.verdicts.is_empty() {
+            checkup.untried.insert(
+                "changed-objects".to_owned(),
+                "a dry-run request got no response".to_owned(),
+            );
+        }
+        for (id, by_node) in &self.verdicts {
+            let (mut failures, mut inconclusive) = (Vec::new(), None);
+            for (node, verdict) in by_node {
+                match verdict {
+                    StepVerdict::Passed => {}
+                    StepVerdict::Failed(message) => failures.push((node.clone(), message)),
+                    StepVerdict::Suspected(message) if certainty == Certainty::Suspected => {
+                        failures.push((node.clone(), message));
+                    }
+                    StepVerdict::Suspected(message)
+                    | StepVerdict::Unknown(message)
+                    | StepVerdict::Impossible(message) => inconclusive = Some(message),
+                }
+            }
+            if let Some((_, message)) = failures.first() {
+                let mut unmet = UnmetNeed::new(id, &mask_text(message));
+                if failures.len() < by_node.len() {
+                    unmet.nodes = failures.into_iter().map(|(node, _)| node).collect();
+                }
+                checkup.unmet.push(unmet);
+            } else if let Some(message) = inconclusive {
+                checkup
+                    .untried
+                    .insert((*id).to_owned(), UnmetNeed::new(id, &mask_text(message)).proof);
+            } else {
+                checkup.met.insert((*id).to_owned());
+            }
+        }
+        checkup
+    }
+}
+
+impl<'a> CheckRunner<'a> {
+    pub(super) fn new(
+        cluster: &'a Cluster,
+        scratch: &'a ScratchNamespace,
+        settings: &'a ProbeSettings,
+        capacity: &'a PodAllowance,
+        outcomes: &'a Mutex<CheckResults>,
+    ) -> Self {
+        Self {
+            cluster,
+            scratch,
+            settings,
+            capacity,
+            pods_by_node: Mutex::default(),
+            outcomes,
+            responses: Mutex::default(),
+            script_permits: Semaphore::new(MAX_SCRIPTS),
+            started_at: Instant::now(),
+            pod_startup_time: OnceLock::new(),
+        }
+    }
+
+    /// Ends when all is known.
+    pub(super) async fn run(&self) -> Result<(), ClusterError> {
+        let Self { cluster, scratch, settings, .. } = *self;
+        let client = cluster.connection.client(RetryBudget::Short);
+        let version = cluster.version_info(RetryBudget::Short).await?.version();
+        let release = version.served_release().map_or(0, |served| served.minor.into());
+        let needs = |scope| {
+            NEEDS.iter().filter(move |need| {
+                !need.expect.is_empty() && need.since <= release && need.scope == scope
+            })
+        };
+        let mut nodes = list_mapped(
+            cluster,
+            "nodes",
+            &Api::all(client),
+            ListParams::default(),
+            NodeView::from_node,
+        )
+        .await?;
+        // Specs register nodes without a kubelet, which have no address.
+        nodes.retain(|node| node.is_usable() && node.os != "windows" && !node.ips.is_empty());
+        let has_nodes = !nodes.is_empty();
+        nodes.retain(|node| self.capacity.for_node(&node.name) > 0);
+        if has_nodes && nodes.is_empty() {
+            for need in needs(Scope::EachNode).chain(needs(Scope::OneNode)) {
+                self.record(need, "", StepVerdict::Impossible(NO_CAPACITY.to_owned()));
+            }
+        }
+        let mut nodes: Vec<_> =
+            nodes.iter().step_by(nodes.len().div_ceil(MAX_NODES).max(1)).collect();
+        // The first node gets the most pods.
+        nodes.sort_by_key(|node| {
+            Reverse(self.capacity.for_node(&node.name).min(FIRST_NODE_CHECKUP_PODS))
+        });
+
+        let mut variables = Variables::default();
+        variables.set("NS", &scratch.name);
+        // Two checkups of one cluster may overlap. These ports are below node ports and ephemeral ones.
+        let port = 24_000 + unix_millis() % 500;
+        variables.set("PORT", &port.to_string());
+        variables.set("LOCAL_PORT", &(port + 500).to_string());
+        variables.set("IMAGE", &settings.image);
+        variables.set("DOMAIN", &settings.domain);
+        variables.set("NODES", &nodes.len().to_string());
+        let api_needs = Vec::from_iter(needs(Scope::Api));
+        if !self.set_up(&SETUP_STEPS.namespace, &api_needs, "", &mut variables).await {
+            return Ok(());
+        }
+        if nodes.is_empty() {
+            self.pod_startup_time.get_or_init(|| Duration::ZERO);
+        }
+        let on_node = async |index: usize| {
+            let (mut variables, name) = (variables.clone(), &nodes[index].name);
+            variables.set("NODE", name);
+            variables.set("INDEX", &index.to_string());
+            variables.set("NEXT", &((index + 1) % nodes.len()).to_string());
+            let node_needs = Vec::from_iter(
+                needs(Scope::EachNode).chain(needs(Scope::OneNode).filter(|_| index == 0)),
+            );
+            let is_set_up = self.set_up(&SETUP_STEPS.node, &node_needs, name, &mut variables).await;
+            self.pod_startup_time.get_or_init(|| self.started_at.elapsed());
+            if is_set_up {
+                self.check_all(&node_needs, name, &variables).await;
+            }
+        };
+        let admission = async {
+            let Some(mut unmet) =
+                detect_admission_mutations(cluster, &scratch.name, &settings.image).await
+            else {
+                return;
+            };
+            attribute_mutations(cluster, &mut unmet).await;
+            lock(self.outcomes).admission = Some(unmet);
+        };
+        let on_nodes = Vec::from_iter((0..nodes.len()).map(|index| on_node(index)));
+        join3(admission, self.check_all(&api_needs, "", &variables), join_all(on_nodes)).await;
+        Ok(())
+    }
+
+    /// Runs steps that some needs depend on. Returns whether all have passed.
+    async fn set_up(
+        &self,
+        steps: &[Step],
+        needs: &[&'static Need],
+        node: &str,
+        variables: &mut Variables,
+    ) -> bool {
+        let record = |verdict: StepVerdict| {
+            let verdict = match verdict {
+                StepVerdict::Failed(message) => StepVerdict::Impossible(message),
+                StepVerdict::Suspected(message) => StepVerdict::Unknown(message),
+                other => other,
+            };
+            needs.iter().for_each(|need| self.record(need, node, verdict.clone()));
+        };
+        record(StepVerdict::Unknown("it timed out".to_owned()));
+        self.run_steps(steps, variables, &record).await
+    }
+
+    async fn check_all(&self, needs: &[&'static Need], node: &str, variables: &Variables) {
+        let checks =
+            Vec::from_iter(needs.iter().map(|need| self.check_one(need, node, variables.clone())));
+        join_all(checks).await;
+    }
+
+    async fn check_one(&self, need: &'static Need, node: &str, mut variables: Variables) {
+        let record = |verdict| self.record(need, node, verdict);
+        if self.set_up(&need.given, &[need], node, &mut variables).await
+            && self.run_steps(&need.expect, &mut variables, &record).await
+        {
+            record(StepVerdict::Passed);
+        }
+    }
+
+    fn record(&self, need: &'static Need, node: &str, verdict: StepVerdict) {
+        lock(self.outcomes).verdicts.entry(&need.id).or_default().insert(node.to_owned(), verdict);
+    }
+
+    /// Returns whether all steps have passed. `record` learns why one has not; it gets `Wrong` only when that is final.
+    async fn run_steps(
+        &self,
+        steps: &[Step],
+        variables: &mut Variables,
+        record: &(dyn Fn(StepVerdict) + Sync),
+    ) -> bool {
+        for step in steps {
+            if !self.reserve_capacity(step, variables) {
+                record(StepVerdict::Impossible(NO_CAPACITY.to_owned()));
+                return false;
+            }
+            let min_failing_time = |certainty: Certainty| {
+                let time = certainty.required_failure_time(
+                    self.settings.patience,
+                    self.pod_startup_time
+                        .get()
+                        .copied()
+                        .unwrap_or_else(|| self.started_at.elapsed()),
+                );
+                time.mul_f32(if step.is_queued { 1.5 } else { 1.0 })
+            };
+            let (mut failing_for, mut last_response_at) = (Duration::ZERO, Instant::now());
+            loop {
+                let limit = if step.must_answer { MAX_TIME_PER_RESPONSE } else { Duration::MAX };
+                let response =
+                    timeout(limit, self.send_cached(step.request(variables), step.is_final)).await;
+                let verdict = match response.unwrap_or_else(|_| Some((408, "no answer".into()))) {
+                    Some((status, body)) => step.check_response(status, &body, variables),
+                    None => StepVerdict::Unknown("no answer".to_owned()),
+                };
+                let took = std::mem::replace(&mut last_response_at, Instant::now()).elapsed();
+                let is_suspected = failing_for >= min_failing_time(Certainty::Suspected);
+                match verdict {
+                    StepVerdict::Passed if is_suspected => {
+                        record(StepVerdict::Unknown("it timed out".to_owned()));
+                        break;
+                    }
+                    StepVerdict::Passed => break,
+                    StepVerdict::Failed(message) if step.may_be_slow => {
+                        record(StepVerdict::Unknown(message))
+                    }
+                    StepVerdict::Failed(message)
+                        if !step.is_final && failing_for < min_failing_time(Certainty::Proven) =>
+                    {
+                        failing_for += took.min(MAX_TIME_PER_RESPONSE);
+                        record(if is_suspected {
+                            StepVerdict::Suspected(message)
+                        } else {
+                            StepVerdict::Unknown(message)
+                        });
+                    }
+                    StepVerdict::Unknown(_) if is_suspected => {}
+                    StepVerdict::Unknown(_) | StepVerdict::Suspected(_) => record(verdict),
+                    StepVerdict::Failed(_) | StepVerdict::Impossible(_) => {
+                        record(verdict);
+                        return false;
+                    }
+                }
+                sleep(self.settings.poll * 2).await;
+            }
+        }
+        true
+    }
+
+    /// Takes a place for the pod that a step binds to a node, if it does. Returns false if none is left.
+    fn reserve_capacity(&self, step: &Step, variables: &Variables) -> bool {
+        let Some((node, pod)) = step.bound_pod(variables) else { return true };
+        let (max_pods, mut pods_by_node) =
+            (self.capacity.for_node(&node), lock(&self.pods_by_node));
+        let pods = pods_by_node.entry(node).or_default();
+        pods.contains(&pod) || pods.len() < max_pods as usize && pods.insert(pod)
+    }
+
+    /// Makes a request, unless another trial has just made it, or has got its final answer.
+    async fn send_cached(&self, request: Request, is_final: bool) -> Option<StepResponse> {
+        let cache_entry = Arc::clone(lock(&self.responses).entry(request.clone()).or_default());
+        let mut cached = cache_entry.lock().await;
+        let is_definitive =
+            |(status, _): &StepResponse| matches!(status, 200..=400 | 403..=406 | 422);
+        let is_valid = |(at, response): &(Instant, Option<StepResponse>)| {
+            at.elapsed() < self.settings.poll
+                || is_final && response.as_ref().is_some_and(is_definitive)
+        };
+        if !cached.as_ref().is_some_and(is_valid) {
+            let response = match request {
+                Request::Exec { pod, script } => self.exec(&pod, &script).await,
+                Request::Api { path, .. } if path.ends_with("watch=true") => {
+                    self.first_event(&path).await
+                }
+                Request::Api { method, path, headers, body } => {
+                    self.send(&method, &path, headers, body).await
+                }
+            };
+            *cached = Some((Instant::now(), response));
+        }
+        cached.as_ref()?.1.clone().filter(|response| !is_final || is_definitive(response))
+    }
+
+    async fn send(
+        &self,
+        method: &str,
+        path: &str,
+        headers: Vec<(String, String)>,
+        mut body: String,
+    ) -> Option<StepResponse> {
+        if method == "POST" && path.ends_with("/pods") {
+            let mut pod: serde_json::Value = serde_json::from_str(&body).ok()?;
+            let restart_policy = pod["spec"]["restartPolicy"].take();
+            self.scratch.apply_pod_defaults(&mut pod, self.settings.deadline);
+            if restart_policy.is_string() {
+                pod["spec"]["restartPolicy"] = restart_policy;
+            }
+            body = pod.to_string();
+        }
+        let mut request = http::Request::builder().method(method).uri(path);
+        for (name, value) in headers {
+            request = request.header(name, value);
+        }
+        let request = request.body(body.into_bytes().into()).ok()?;
+        let response =
+            self.cluster.connection.client(RetryBudget::None).send(request).await.ok()?;
+        let status = response.status().as_u16();
+        let body = response.into_body().collect().await.ok()?.to_bytes();
+        let text = if status < 300 {
+            String::from_utf8_lossy(&body).into()
+        } else {
+            status_message(&body).into()
+        };
+        Some((status, text))
+    }
+
+    /// Opens a watch, and answers with its first event, or with nothing if the server ends the watch before one.
+    async fn first_event(&self, path: &str) -> Option<StepResponse> {
+        let mut body = self.cluster.connection.stream(path).await.ok()?;
+        Some(match body.frame().await {
+            Some(Ok(frame)) => {
+                (200, String::from_utf8_lossy(&frame.into_data().unwrap_or_default()).into())
+            }
+            Some(Err(_)) => (STATUS_TRUNCATED, "the watch was interrupted".into()),
+            None => (200, "".into()),
+        })
+    }
+
+    async fn exec(&self, pod: &str, script: &str) -> Option<StepResponse> {
+        let _permit = self.script_permits.acquire().await.ok()?;
+        let connection = &self.cluster.connection;
+        let pods = Api::namespaced(connection.client(RetryBudget::None), &self.scratch.name);
+        let command = ["/bin/sh", "-c", script];
+        let run = exec::capture_output(&pods, pod, "agnhost", &command, MAX_OUTPUT);
+        let (exit, output) = timeout(connection.timeouts.request, run).await.ok()?.ok()?;
+        (exit == ExecOutcome::Succeeded).then(|| (200, String::from_utf8_lossy(&output).into()))
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

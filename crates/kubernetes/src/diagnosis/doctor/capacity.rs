@@ -1,0 +1,187 @@
+//! Decides how many pods of our own each node may get. Beside specs, they take only places that specs do not need.
+
+use std::collections::BTreeMap;
+
+use futures::future::{join, join3};
+
+use super::load::NodeRequests;
+use super::node::NodeView;
+use super::pod::PodView;
+use crate::client::{Cluster, RetryBudget, read};
+
+/// The places that always stay free for specs on a node. Three ordinary specs need as many.
+const PODS_RESERVED_FOR_SPECS: u32 = 12;
+
+/// Beside specs, our pods take at most one in so many of the free places of a node.
+const FREE_CAPACITY_DIVISOR: u32 = 4;
+
+/// The pods of the network's probe on a node: a client, a server, and perhaps the one that the scheduler places.
+const NETWORK_PODS: u32 = 3;
+
+/// The pods of the trials on each of their nodes.
+const CHECKUP_PODS: u32 = 4;
+
+/// The pods of the trials on the first of their nodes.
+pub(crate) const FIRST_NODE_CHECKUP_PODS: u32 = 9;
+
+/// Quotas that OpenShift applies to many namespaces together.
+const SHARED_QUOTAS_PATH: &str = "/apis/quota.openshift.io/v1/clusterresourcequotas";
+
+/// Who else needs the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClusterActivity {
+    /// Specs run.
+    SpecsRunning,
+    /// No spec runs.
+    Idle,
+}
+
+/// How many pods each node may get. A node that is not listed has no limit.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct PodAllowance(BTreeMap<String, u32>);
+
+/// The places of the two parts of a probe.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ProbeCapacity {
+    /// The places for the probe of the network.
+    pub network: PodAllowance,
+    /// The places for the trials of needs.
+    pub checkup: PodAllowance,
+    /// Whether the parts do not fit side by side, or not whole.
+    pub is_scarce: bool,
+}
+
+impl PodAllowance {
+    /// Reads what our pods may take of each usable node. Beside specs that is nothing, if it cannot be told.
+    pub async fn read(cluster: &Cluster, activity: ClusterActivity) -> Self {
+        let mut has_shared_quota = false;
+        let quotas = async {
+            if activity == ClusterActivity::SpecsRunning {
+                let _ =
+                    read::list_untyped(cluster, SHARED_QUOTAS_PATH, 1, |_| has_shared_quota = true)
+                        .await;
+            }
+        };
+        let nodes = read::list_all(cluster, "nodes", RetryBudget::Short, NodeView::from_node);
+        let pods = read::list_all(cluster, "pods", RetryBudget::Short, PodView::new);
+        let (nodes, pods, ()) = join3(nodes, pods, quotas).await;
+        let is_unsure =
+            activity == ClusterActivity::SpecsRunning && (has_shared_quota || pods.is_err());
+        let (nodes, requested) =
+            (nodes.unwrap_or_default(), NodeRequests::from_pods(pods.unwrap_or_default()));
+        let usable = nodes.iter().filter(|node| node.is_usable() && node.os != "windows");
+        let limits = usable.filter_map(|node| {
+            let free = requested.free_pod_capacity(node)?;
+            Some((node.name.clone(), if is_unsure { 0 } else { allowance(free, activity) }))
+        });
+        Self(limits.collect())
+    }
+
+    /// How many pods a node may get.
+    pub(crate) fn for_node(&self, node: &str) -> u32 {
+        self.0.get(node).copied().unwrap_or(u32::MAX)
+    }
+
+    /// How many pods each node may get.
+    #[must_use]
+    pub fn minimum(&self) -> u32 {
+        self.0.values().copied().min().unwrap_or(u32::MAX)
+    }
+
+    /// Whether no node may get a pod.
+    #[must_use]
+    pub fn is_zero(&self) -> bool {
+        self.0.values().max() == Some(&0)
+    }
+
+    fn map(&self, change: impl Fn(u32) -> u32) -> Self {
+        Self(self.0.iter().map(|(node, limit)| (node.clone(), change(*limit))).collect())
+    }
+}
+
+/// How many of the free places of a node our pods may take.
+fn allowance(free: u32, activity: ClusterActivity) -> u32 {
+    match activity {
+        ClusterActivity::SpecsRunning => {
+            (free / FREE_CAPACITY_DIVISOR).min(free.saturating_sub(PODS_RESERVED_FOR_SPECS))
+        }
+        ClusterActivity::Idle => free,
+    }
+}
+
+impl ProbeCapacity {
+    /// Reads the room for a probe.
+    pub async fn read(cluster: &Cluster, activity: ClusterActivity) -> Self {
+        Self::divide(&PodAllowance::read(cluster, activity).await)
+    }
+
+    fn divide(limits: &PodAllowance) -> Self {
+        let nodes_fitting =
+            |checkup| limits.0.values().filter(|free| **free >= NETWORK_PODS + checkup).count();
+        let is_scarce = nodes_fitting(CHECKUP_PODS) < limits.0.len().min(2)
+            || nodes_fitting(FIRST_NODE_CHECKUP_PODS) < limits.0.len().min(1);
+        let network = limits.map(|free| if free < NETWORK_PODS { 0 } else { NETWORK_PODS });
+        // Where room is short, the trials begin when the pods of the network's probe are gone.
+        let checkup =
+            limits.map(|free| if is_scarce { free } else { free.saturating_sub(NETWORK_PODS) });
+        Self { network, checkup, is_scarce }
+    }
+
+    /// The most pods that a probe has at once, in a cluster of a few nodes.
+    #[must_use]
+    pub fn peak_pod_count(&self) -> u32 {
+        let sum = |limits: &PodAllowance, max_per_node: u32| -> u32 {
+            limits.0.values().take(3).map(|free| max_per_node.min(*free)).sum()
+        };
+        let (network, checkup) =
+            (sum(&self.network, NETWORK_PODS), sum(&self.checkup, FIRST_NODE_CHECKUP_PODS));
+        if self.is_scarce { network.max(checkup) } else { network + checkup }
+    }
+
+    /// Runs the two parts of a probe side by side, or in turns if room is short.
+    pub async fn run_parts<N: Future, T: Future>(
+        &self,
+        network: N,
+        checkup: T,
+    ) -> (N::Output, T::Output) {
+        if self.is_scarce { (network.await, checkup.await) } else { join(network, checkup).await }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The places of the network's probe and of the trials on the first of some nodes, and whether room is short.
+    fn first_node_limits(free: &[u32], activity: ClusterActivity) -> (u32, u32, bool) {
+        let nodes = free.iter().enumerate();
+        let limits = PodAllowance(
+            nodes.map(|(node, free)| (node.to_string(), allowance(*free, activity))).collect(),
+        );
+        let capacity = ProbeCapacity::divide(&limits);
+        (capacity.network.for_node("0"), capacity.checkup.for_node("0"), capacity.is_scarce)
+    }
+
+    #[test]
+    fn while_specs_run_small_nodes_get_few_pods_or_none() {
+        assert_eq!(first_node_limits(&[110, 110], ClusterActivity::SpecsRunning), (3, 24, false));
+        assert_eq!(first_node_limits(&[17, 17], ClusterActivity::SpecsRunning), (3, 4, true));
+        assert_eq!(first_node_limits(&[14], ClusterActivity::SpecsRunning), (0, 2, true));
+        assert_eq!(first_node_limits(&[10], ClusterActivity::SpecsRunning), (0, 0, true));
+        assert_eq!(
+            first_node_limits(&[5, 110, 110], ClusterActivity::SpecsRunning),
+            (0, 0, false),
+            "the others will do"
+        );
+        assert_eq!(
+            first_node_limits(&[], ClusterActivity::SpecsRunning),
+            (u32::MAX, u32::MAX, false)
+        );
+    }
+
+    #[test]
+    fn on_an_idle_cluster_the_parts_run_sequentially_if_capacity_is_scarce() {
+        assert_eq!(first_node_limits(&[17, 17], ClusterActivity::Idle), (3, 14, false));
+        assert_eq!(first_node_limits(&[10], ClusterActivity::Idle), (3, 10, true));
+    }
+}

@@ -1,0 +1,91 @@
+//! Reads the Lease of the run lock from both namespaces in which it can be: the preferred one, and a fallback.
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use k8s_openapi::api::coordination::v1::Lease;
+use kube::ResourceExt as _;
+
+use super::decide::{Decision, LeaseView, Member, decide};
+use super::{LockSettings, lease};
+use crate::client::{Cluster, ClusterError, RetryBudget, server_now};
+
+/// The fallback namespace. It exists everywhere, cannot be deleted, and is open to users also where kube-system is not.
+const FALLBACK_NAMESPACE: &str = "default";
+
+/// A namespace in which the Lease can be, and the Lease that was found there.
+pub(super) struct LeaseLocation {
+    pub(super) namespace: String,
+    /// The server's time.
+    pub(super) now: Timestamp,
+    pub(super) lease: Option<Lease>,
+    pub(super) view: Option<LeaseView>,
+}
+
+impl LeaseLocation {
+    pub(super) fn resource_version(&self) -> String {
+        self.lease.as_ref().and_then(Lease::resource_version).unwrap_or_default()
+    }
+
+    /// Whether the Lease here is that of a worker's run, however old.
+    pub(super) fn belongs_to(&self, me: &Member) -> bool {
+        self.view.as_ref().is_some_and(|view| view.run.as_ref() == Some(&me.run))
+    }
+
+    /// What the Lease here means for a worker: see [`decide`].
+    pub(super) fn decide(&self, unchanged_for: Duration, me: &Member) -> Decision {
+        decide(self.now, self.view.as_ref(), unchanged_for, me)
+    }
+}
+
+/// Reads the places that the user may read, the preferred one first. There is at least one.
+///
+/// # Errors
+/// If the cluster does not answer, or refuses all of them.
+pub(super) async fn read(
+    cluster: &Cluster,
+    settings: &LockSettings,
+    retry_budget: RetryBudget,
+) -> Result<Vec<LeaseLocation>, ClusterError> {
+    let mut namespaces = vec![settings.namespace.as_str(), FALLBACK_NAMESPACE];
+    namespaces.dedup();
+    let (mut locations, mut refusal) = (Vec::new(), None);
+    for namespace in namespaces {
+        match read_one(cluster, namespace, &settings.name, retry_budget).await {
+            Ok(location) => locations.push(location),
+            Err(error) if error.is_refusal() => refusal = refusal.or(Some(error)),
+            Err(error) => return Err(error),
+        }
+    }
+    refusal.filter(|_| locations.is_empty()).map_or(Ok(locations), Err)
+}
+
+async fn read_one(
+    cluster: &Cluster,
+    namespace: &str,
+    name: &str,
+    retry_budget: RetryBudget,
+) -> Result<LeaseLocation, ClusterError> {
+    let path = format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases/{name}");
+    let connection = &cluster.connection;
+    let response = connection.get(&path, retry_budget).await?;
+    let existing: Option<Lease> = match response.status {
+        404 => None,
+        _ => Some(connection.parse("read the run lock", &response)?),
+    };
+    let (now, view) = (server_now(&response.headers), existing.as_ref().map(lease::to_view));
+    Ok(LeaseLocation { namespace: namespace.to_owned(), now, lease: existing, view })
+}
+
+/// Who has reserved the cluster, if a run has.
+///
+/// # Errors
+/// If the Lease cannot be read.
+pub(crate) async fn holder(cluster: &Cluster) -> Result<Option<String>, ClusterError> {
+    let locations = read(cluster, &LockSettings::default(), RetryBudget::Short).await?;
+    let outsider = Member { run: String::new(), host: String::new(), worker: String::new() };
+    Ok(locations.iter().find_map(|location| match location.decide(Duration::ZERO, &outsider) {
+        Decision::HeldBy { holder, .. } => Some(holder),
+        Decision::Acquire { .. } | Decision::Renew => None,
+    }))
+}

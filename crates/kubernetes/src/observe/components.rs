@@ -1,0 +1,211 @@
+//! Reads what a cluster is made of, so that a history can say what has changed: versions, images, and kube-proxy's mode.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use multibeam_model::secrets::internal::mask_text;
+use multibeam_text::shorten;
+use serde_json::Value;
+
+use crate::client::{Cluster, RetryBudget, read};
+
+/// How long each question may take.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How many nodes are read, and how many DaemonSets.
+const MAX_OBJECTS: usize = 500;
+
+/// How many values a fact keeps.
+const MAX_VALUES: usize = 100;
+
+/// How many characters of a value are kept.
+const MAX_VALUE_CHARS: usize = 300;
+
+/// The facts of a node, with their keys in `status.nodeInfo`.
+const NODE_FACTS: [(&str, &str); 4] = [
+    ("kubelet", "kubeletVersion"),
+    ("kernel", "kernelVersion"),
+    ("system", "osImage"),
+    ("runtime", "containerRuntimeVersion"),
+];
+
+const PROXY_MODE: &str = "kube-proxy mode";
+
+/// The names of kube-proxy's ConfigMap: that of kubeadm, and that of EKS.
+const PROXY_CONFIGS: [&str; 2] = ["kube-proxy", "kube-proxy-config"];
+
+/// kube-proxy as static pods, as on GKE and RKE2.
+const STATIC_PROXY_PODS_PATH: &str =
+    "/api/v1/namespaces/kube-system/pods?labelSelector=component%3Dkube-proxy&limit=20";
+
+type Fact = (&'static str, String);
+
+/// All values of each fact, such as `kernel`. What the cluster refuses, or does not say in time, is absent.
+pub async fn read(cluster: &Cluster) -> BTreeMap<String, BTreeSet<String>> {
+    let (version, nodes, daemons, config, pods) = tokio::join!(
+        get(cluster, "/version"),
+        list(cluster, "/api/v1/nodes"),
+        list(cluster, "/apis/apps/v1/daemonsets"),
+        proxy_mode(cluster),
+        get(cluster, STATIC_PROXY_PODS_PATH),
+    );
+    let mut pairs = node_facts(&nodes);
+    pairs.extend(
+        version["gitVersion"].as_str().map(|version| ("server version", version.to_owned())),
+    );
+    pairs.extend(daemons.iter().flat_map(daemon_set_facts));
+    let containers = items(&pods["items"]).flat_map(|pod| items(&pod["spec"]["containers"]));
+    pairs.extend(containers.filter_map(container_proxy_mode));
+    // k3s embeds kube-proxy.
+    pairs.extend(nodes.iter().filter_map(|node| {
+        parse_proxy_mode_flag(node["metadata"]["annotations"]["k3s.io/node-args"].as_str()?)
+    }));
+    if pairs.iter().all(|(name, _)| *name != PROXY_MODE) {
+        pairs.extend(config.map(|mode| (PROXY_MODE, mode)));
+    }
+    let mut facts: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    for (name, value) in pairs.into_iter().filter(|(_, value)| !value.is_empty()) {
+        let values = facts.entry(name.to_owned()).or_default();
+        values.insert(shorten(&mask_text(&value), MAX_VALUE_CHARS).into_owned());
+        if values.len() > MAX_VALUES {
+            values.pop_last();
+        }
+    }
+    facts
+}
+
+async fn get(cluster: &Cluster, path: &str) -> Value {
+    let connection = &cluster.connection;
+    let response =
+        tokio::time::timeout(REQUEST_TIMEOUT, connection.get(path, RetryBudget::Short)).await;
+    let response = response.ok().and_then(Result::ok);
+    response.and_then(|response| connection.parse(path, &response).ok()).unwrap_or_default()
+}
+
+/// A part of a list would look like a change, so it is all or nothing.
+async fn list(cluster: &Cluster, path: &str) -> Vec<Value> {
+    let mut objects = Vec::new();
+    let listing = read::list_untyped(cluster, path, MAX_OBJECTS, |object| objects.push(object));
+    let is_complete = matches!(tokio::time::timeout(REQUEST_TIMEOUT, listing).await, Ok(Ok(_)));
+    if is_complete { objects } else { Vec::new() }
+}
+
+fn node_facts(nodes: &[Value]) -> Vec<Fact> {
+    let mut facts = Vec::new();
+    for info in nodes.iter().map(|node| &node["status"]["nodeInfo"]) {
+        facts.extend(
+            NODE_FACTS
+                .iter()
+                .filter_map(|(name, key)| Some((*name, info[*key].as_str()?.to_owned()))),
+        );
+    }
+    let cordoned = nodes.iter().filter(|node| node["spec"]["unschedulable"] == true).count();
+    match (nodes.len(), cordoned) {
+        (0, _) => {}
+        (total, 0) => facts.push(("nodes", total.to_string())),
+        (total, _) => facts.push(("nodes", format!("{total} ({cordoned} cordoned)"))),
+    }
+    facts
+}
+
+/// The images of a DaemonSet of the system, and the mode among its arguments. Those that specs have left do not count.
+fn daemon_set_facts(set: &Value) -> Vec<Fact> {
+    let (pod, namespace) = (
+        &set["spec"]["template"]["spec"],
+        set["metadata"]["namespace"].as_str().unwrap_or_default(),
+    );
+    let is_critical =
+        pod["priorityClassName"].as_str().is_some_and(|class| class.starts_with("system-"));
+    let is_system = is_critical || namespace.starts_with("kube-") || namespace.ends_with("-system");
+    let mut facts = Vec::new();
+    for container in
+        items(&pod["containers"]).chain(items(&pod["initContainers"])).filter(|_| is_system)
+    {
+        facts.extend(container["image"].as_str().map(|image| ("system images", image.to_owned())));
+        facts.extend(container_proxy_mode(container));
+    }
+    facts
+}
+
+fn container_proxy_mode(container: &Value) -> Option<Fact> {
+    items(&container["command"])
+        .chain(items(&container["args"]))
+        .find_map(|arg| parse_proxy_mode_flag(arg.as_str()?))
+}
+
+fn parse_proxy_mode_flag(arguments: &str) -> Option<Fact> {
+    let mut words = arguments.split([' ', '\n', '"']);
+    let mode = words.find_map(|word| word.trim_start_matches('-').strip_prefix("proxy-mode="))?;
+    Some((PROXY_MODE, mode.to_owned()))
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+async fn proxy_mode(cluster: &Cluster) -> Option<String> {
+    let paths =
+        PROXY_CONFIGS.map(|name| format!("/api/v1/namespaces/kube-system/configmaps/{name}"));
+    let (first, second) = tokio::join!(get(cluster, &paths[0]), get(cluster, &paths[1]));
+    config_map_proxy_mode(&first).or_else(|| config_map_proxy_mode(&second))
+}
+
+/// The top-level `mode` of the configuration in a ConfigMap. Nothing else of it is kept.
+fn config_map_proxy_mode(map: &Value) -> Option<String> {
+    let mut files = map["data"].as_object()?.values().filter_map(Value::as_str);
+    let config = files.find(|text| text.contains("KubeProxyConfiguration"))?;
+    let line = config.lines().find_map(|line| line.strip_prefix("mode:")).unwrap_or_default();
+    let mut words = line.split('#').next()?.split(|c: char| !c.is_ascii_alphanumeric());
+    let mode = words.find(|word| !word.is_empty());
+    // A configuration in JSON has no such line, whatever its mode is.
+    (!config.trim_start().starts_with('{')).then(|| mode.unwrap_or("default").to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_the_mode_of_kube_proxy_itself_counts() {
+        for (config, expected) in [
+            (
+                "kind: KubeProxyConfiguration\nwinkernel:\n  mode: x\nmode: \"ipvs\" # old",
+                Some("ipvs"),
+            ),
+            ("kind: KubeProxyConfiguration\nmode: \"\" # nftables later", Some("default")),
+            (r#"{"kind": "KubeProxyConfiguration", "mode": "ipvs"}"#, None),
+            ("kind: Config\nmode: x", None),
+        ] {
+            assert_eq!(
+                config_map_proxy_mode(&json!({"data": {"config.conf": config}})).as_deref(),
+                expected,
+                "{config}"
+            );
+        }
+    }
+
+    #[test]
+    fn the_mode_is_found_among_the_arguments_of_k3s() {
+        let mode = parse_proxy_mode_flag(
+            r#"["server","--kube-proxy-arg","proxy-mode=nftables","--token","x"]"#,
+        );
+        assert_eq!(mode, Some((PROXY_MODE, "nftables".to_owned())));
+    }
+
+    #[test]
+    fn only_the_daemon_sets_of_the_system_count() {
+        let set = |namespace| {
+            let pod = json!({"containers": [{"image": "proxy:1", "command": ["sh", "-c", "proxy --proxy-mode=ipvs"]}]});
+            daemon_set_facts(
+                &json!({"metadata": {"namespace": namespace}, "spec": {"template": {"spec": pod}}}),
+            )
+        };
+        assert_eq!(
+            set("calico-system"),
+            [("system images", "proxy:1".to_owned()), (PROXY_MODE, "ipvs".to_owned())]
+        );
+        assert_eq!(set("daemonsets-4711"), []);
+    }
+}

@@ -1,0 +1,104 @@
+//! Creates and removes what the pods of a plugin need in a cluster: a namespace, a ConfigMap, and a Secret.
+
+use k8s_openapi::api::core::v1::{ConfigMap, Node, PodSpec, Secret, ServiceAccount};
+use kube::api::ListParams;
+use kube::{Api, ResourceExt as _};
+use serde_json::json;
+
+use super::definition::Definition;
+use super::nodes::can_run_on_node;
+use super::objects::{PluginManifests, SERVICE_ACCOUNT_NAME, Settings};
+use crate::client::{Cluster, ClusterError, read};
+use crate::pods::namespace::allow_privileged_pods;
+use crate::pods::{RunNamespace, RunPods};
+
+/// Creates the namespace for plugins, unless it is there. As in Sonobuoy, their pods may be privileged, and their
+/// service account may do everything. [`RunPods::remove`] removes it.
+///
+/// # Errors
+/// If the cluster refuses it.
+pub async fn create_namespace(pods: &RunPods) -> Result<(), ClusterError> {
+    let mut namespace = pods.run_namespace().namespace();
+    allow_privileged_pods(&mut namespace);
+    pods.create_namespace(namespace, SERVICE_ACCOUNT_NAME).await?;
+    // A controller makes this one, but the first pod may come earlier.
+    let accounts =
+        Api::<ServiceAccount>::namespaced(pods.client(), &pods.run_namespace().namespace);
+    pods.create_or_get(accounts, json!({"metadata": {"name": "default"}}), "service account")
+        .await?;
+    Ok(())
+}
+
+/// A plugin on one cluster.
+#[derive(Debug)]
+pub struct PluginDeployment {
+    pub(super) cluster: Cluster,
+    pub(super) pods: RunPods,
+    pub(super) manifests: PluginManifests,
+}
+
+impl PluginDeployment {
+    /// Describes a plugin on a cluster, without contacting the cluster.
+    #[must_use]
+    pub fn new(
+        cluster: Cluster,
+        run_namespace: RunNamespace,
+        definition: Definition,
+        settings: Settings,
+    ) -> Self {
+        let pods = RunPods::new(cluster.clone(), run_namespace.clone());
+        Self { cluster, pods, manifests: PluginManifests { definition, settings, run_namespace } }
+    }
+
+    /// The names of the nodes that get a pod if the plugin is a DaemonSet.
+    ///
+    /// # Errors
+    /// If the cluster does not list them.
+    pub async fn nodes(&self) -> Result<Vec<String>, ClusterError> {
+        let spec: PodSpec = serde_json::from_value(self.manifests.pod_spec()).unwrap_or_default();
+        let (nodes, params) = (Api::<Node>::all(self.pods.client()), ListParams::default());
+        let keep = |node: Node| can_run_on_node(&spec, &node).then(|| node.name_any());
+        let names = read::list_mapped(&self.cluster, "the nodes", &nodes, params, keep).await?;
+        Ok(names.into_iter().flatten().collect())
+    }
+
+    /// Creates the plugin's ConfigMap and the Secret with the logins for its images, if it has any.
+    ///
+    /// # Errors
+    /// If the cluster refuses it.
+    pub async fn prepare(&self) -> Result<(), ClusterError> {
+        let PluginManifests { definition, settings, .. } = &self.manifests;
+        let (maps, secrets) = self.apis();
+        if !definition.config_map.is_empty() {
+            let metadata = self.manifests.metadata(&self.manifests.config_map_name());
+            let map = json!({"metadata": metadata, "data": definition.config_map});
+            self.pods.create_or_get(maps, map, "ConfigMap").await?;
+        }
+        if let Some(secret) = &settings.secret {
+            let secret =
+                secret.manifest(&self.manifests.metadata(&self.manifests.object_name(None)));
+            self.pods.create_or_get(secrets, secret, "secret").await?;
+        }
+        Ok(())
+    }
+
+    /// Removes what [`prepare`](Self::prepare) creates.
+    ///
+    /// # Errors
+    /// If the cluster refuses it.
+    pub async fn remove(&self) -> Result<(), ClusterError> {
+        let (maps, secrets) = self.apis();
+        if !self.manifests.definition.config_map.is_empty() {
+            self.cluster.connection.delete(&maps, &self.manifests.config_map_name()).await?;
+        }
+        if self.manifests.settings.secret.is_some() {
+            self.cluster.connection.delete(&secrets, &self.manifests.object_name(None)).await?;
+        }
+        Ok(())
+    }
+
+    fn apis(&self) -> (Api<ConfigMap>, Api<Secret>) {
+        let (client, namespace) = (self.pods.client(), &self.manifests.run_namespace.namespace);
+        (Api::namespaced(client.clone(), namespace), Api::namespaced(client, namespace))
+    }
+}

@@ -1,0 +1,352 @@
+//! Creates the pods of a run, connects to them, and removes them.
+
+use std::fmt::Debug;
+use std::time::Duration;
+
+use futures::future::OptionFuture;
+use k8s_openapi::api::core::v1::{Namespace, Node, Pod, Secret, ServiceAccount};
+use k8s_openapi::api::rbac::v1::ClusterRoleBinding;
+use kube::api::{ListParams, PostParams};
+use kube::{Api, Client, ResourceExt as _};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use tokio::io::DuplexStream;
+use tokio::time::{Instant, sleep};
+
+use super::binary::ProgramError;
+use super::namespace;
+use super::nodes::nodes_to_avoid;
+use super::objects::{ACCOUNT, PORT, RUN_LABEL, RunNamespace, WorkerPod};
+use super::state::{Progress, WorkerPodSummary, progress};
+use crate::client::{Cluster, ClusterError, Obstacle, RetryBudget};
+use crate::diagnosis::doctor::load::NodeRequests;
+use crate::diagnosis::doctor::node::NodeView;
+
+/// How long a pod may take to start, its image included.
+const START_TIMEOUT: Duration = Duration::from_secs(15 * 60);
+
+/// How long a node may try to get the image. A busy registry may need several tries.
+const PULL_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// How long a connection to a pod may take.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// How much longer than their grace period pods may take to end.
+const DELETION_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How often pods are looked at while something is expected of them.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Why worker pods cannot be started.
+#[derive(Debug, thiserror::Error)]
+pub enum PodError {
+    /// The API server does not answer, or refuses something.
+    #[error(transparent)]
+    Cluster(#[from] ClusterError),
+    /// The namespace that the user named is not ready for workers.
+    #[error(
+        "cluster `{cluster}`: the namespace {namespace} has no service account {ACCOUNT} (hint: `multibeam init --example pods` prints what an administrator has to apply first)"
+    )]
+    NotPrepared {
+        /// Name of the cluster.
+        cluster: String,
+        /// The namespace.
+        namespace: String,
+    },
+    /// A pod does not start.
+    #[error("cluster `{cluster}`: the worker pod {pod} does not start: {why}")]
+    NotStarted {
+        /// Name of the cluster.
+        cluster: String,
+        /// The pod.
+        pod: String,
+        /// What the pod's status says.
+        why: String,
+    },
+    /// The program cannot be read.
+    #[error(transparent)]
+    Program(#[from] ProgramError),
+    /// The program does not run in the pod.
+    #[error(
+        "cluster `{cluster}`: cannot start multibeam in the image {image}: {why} (hint: the image needs sh, \
+         gzip, and sha256sum, as the official conformance image has them; a static binary runs in any image)"
+    )]
+    NotInstalled {
+        /// Name of the cluster.
+        cluster: String,
+        /// The pod's image.
+        image: String,
+        /// What the pod says.
+        why: String,
+    },
+}
+
+/// The pods of a run on one cluster.
+#[derive(Clone, Debug)]
+pub struct RunPods {
+    cluster: Cluster,
+    run_namespace: RunNamespace,
+}
+
+impl RunPods {
+    /// The pods of a run; does not contact the cluster.
+    #[must_use]
+    pub fn new(cluster: Cluster, run_namespace: RunNamespace) -> Self {
+        Self { cluster, run_namespace }
+    }
+
+    /// The cluster's name in the run file.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        self.cluster.name()
+    }
+
+    /// The run and the namespace of the pods.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn run_namespace(&self) -> &RunNamespace {
+        &self.run_namespace
+    }
+
+    /// Creates everything that the pods need, unless it is there.
+    ///
+    /// # Errors
+    /// If the cluster refuses it. Without a namespace of its own: if that lacks the service account.
+    pub async fn prepare(&self) -> Result<(), PodError> {
+        let run_namespace = &self.run_namespace;
+        if !run_namespace.own {
+            let accounts: Api<ServiceAccount> =
+                Api::namespaced(self.client(), &run_namespace.namespace);
+            let account = accounts.get_opt(ACCOUNT);
+            let (cluster, namespace) =
+                (self.cluster.name().to_owned(), run_namespace.namespace.clone());
+            return match self.with_context("read the service account of the workers", account).await
+            {
+                // If it is missing, the first pod is refused.
+                Ok(Some(_)) | Err(ClusterError::Forbidden { .. }) => Ok(()),
+                Ok(None) => Err(PodError::NotPrepared { cluster, namespace }),
+                Err(error) => Err(error.into()),
+            };
+        }
+        Ok(self.create_namespace(run_namespace.namespace(), ACCOUNT).await?)
+    }
+
+    /// Creates this namespace, and in it a service account with this name that may do everything.
+    pub(crate) async fn create_namespace(
+        &self,
+        namespace: Value,
+        name: &str,
+    ) -> Result<(), ClusterError> {
+        let (client, run_namespace) = (self.client(), &self.run_namespace);
+        let deadline = Instant::now() + START_TIMEOUT;
+        let namespace = loop {
+            let namespaces = Api::<Namespace>::all(client.clone());
+            let namespace = self.create_or_get(namespaces, namespace.clone(), "namespace").await?;
+            // The namespace of a run that was just stopped has to disappear first.
+            if namespace.metadata.deletion_timestamp.is_none() || Instant::now() >= deadline {
+                break namespace;
+            }
+            sleep(POLL_INTERVAL).await;
+        };
+        let (mut account, mut binding) =
+            (run_namespace.account(), run_namespace.binding(&namespace.uid().unwrap_or_default()));
+        (account["metadata"]["name"], binding["subjects"][0]["name"]) = (name.into(), name.into());
+        let accounts = Api::<ServiceAccount>::namespaced(client.clone(), &run_namespace.namespace);
+        self.create_or_get(accounts, account, "service account").await?;
+        self.create_or_get(Api::<ClusterRoleBinding>::all(client), binding, "cluster role binding")
+            .await?;
+        Ok(())
+    }
+
+    /// The pods of this run, with those that have ended.
+    ///
+    /// # Errors
+    /// If the cluster does not list them.
+    pub async fn pods(&self) -> Result<Vec<WorkerPodSummary>, ClusterError> {
+        let selector =
+            ListParams::default().labels(&format!("{RUN_LABEL}={}", self.run_namespace.run));
+        let listed = self.with_context("list the worker pods", self.api().list(&selector)).await?;
+        Ok(listed.iter().map(WorkerPodSummary::from_pod).collect())
+    }
+
+    /// Creates the pod of a worker, unless it exists, and returns its name.
+    ///
+    /// # Errors
+    /// If the cluster refuses it.
+    pub async fn create(&self, worker: &WorkerPod, start: u32) -> Result<String, ClusterError> {
+        // A user without the right to list nodes gets any of them.
+        let nodes = Api::<Node>::all(self.client());
+        let nodes = self.with_context("list the nodes", nodes.list(&ListParams::default())).await;
+        let nodes = nodes.map(|list| list.items).unwrap_or_default();
+        // Room matters only beside tainted nodes, and a large cluster has many pods.
+        let has_taints =
+            nodes.iter().any(|node| node.spec.as_ref().is_some_and(|spec| spec.taints.is_some()));
+        let requested =
+            OptionFuture::from(has_taints.then(|| NodeRequests::read(&self.cluster))).await;
+        let requested = requested.and_then(Result::ok).unwrap_or_default();
+        let has_capacity = |node: &NodeView| {
+            requested.has_capacity(node, &worker.settings.cpu, &worker.settings.memory)
+        };
+        let pod = self.run_namespace.pod(
+            worker,
+            start,
+            &nodes_to_avoid(nodes, &worker.node_labels(), has_capacity),
+        );
+        let uid =
+            self.create_or_get(self.api(), pod, "worker pod").await?.uid().unwrap_or_default();
+        let name = self.run_namespace.pod_name(worker.number, start);
+        if let Some(secret) = &worker.secret {
+            // The pod waits for it.
+            let secrets = Api::<Secret>::namespaced(self.client(), &self.run_namespace.namespace);
+            let secret = serde_json::from_value(self.run_namespace.secret(secret, &name, &uid));
+            let (params, secret) = (PostParams::default(), secret.expect("a test reads it"));
+            let created =
+                self.with_context("create a secret", secrets.create(&params, &secret)).await;
+            if let Some(error) = created.err().filter(|error| !error.is_conflict()) {
+                self.delete_pod(&name).await?;
+                return Err(error);
+            }
+        }
+        Ok(name)
+    }
+
+    /// Deletes one pod, and does not wait for its end.
+    ///
+    /// # Errors
+    /// If the cluster refuses it.
+    #[doc(hidden)]
+    pub async fn delete_pod(&self, pod: &str) -> Result<(), ClusterError> {
+        self.cluster.connection.delete(&self.api(), pod).await
+    }
+
+    /// Waits until a pod runs, and returns the name of its node. `on_wait` gets what it waits for, whenever that
+    /// changes.
+    ///
+    /// # Errors
+    /// If it has ended, or does not start in time.
+    #[doc(hidden)]
+    pub async fn wait_until_running(
+        &self,
+        pod: &str,
+        mut on_wait: impl FnMut(&str),
+    ) -> Result<String, PodError> {
+        let (deadline, mut last_reason) = (Instant::now() + START_TIMEOUT, String::new());
+        let mut pull_failing_since: Option<Instant> = None;
+        let failed = |reason| PodError::NotStarted {
+            cluster: self.cluster.name().to_owned(),
+            pod: pod.to_owned(),
+            why: reason,
+        };
+        loop {
+            let reason = match self.pod_state(pod).await? {
+                Progress::Running(node) => return Ok(node),
+                Progress::Over(reason) => return Err(failed(reason)),
+                Progress::Unpulled(reason)
+                    if pull_failing_since.get_or_insert_with(Instant::now).elapsed()
+                        >= PULL_TIMEOUT =>
+                {
+                    return Err(failed(reason));
+                }
+                Progress::Waiting(reason) | Progress::Unpulled(reason) => reason,
+            };
+            if Instant::now() >= deadline {
+                return Err(failed(format!(
+                    "{reason}, for {} minutes",
+                    START_TIMEOUT.as_secs() / 60
+                )));
+            }
+            if reason != last_reason {
+                on_wait(&reason);
+                last_reason = reason;
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// How far a pod is.
+    ///
+    /// # Errors
+    /// If the cluster does not say.
+    #[doc(hidden)]
+    pub async fn pod_state(&self, pod: &str) -> Result<Progress, ClusterError> {
+        let current = self.with_context("read a worker pod", self.api().get_opt(pod)).await?;
+        Ok(current
+            .map_or_else(|| Progress::Over("it was deleted".to_owned()), |pod| progress(&pod)))
+    }
+
+    /// Opens a connection to the worker in a pod.
+    ///
+    /// # Errors
+    /// If the pod cannot be reached.
+    pub async fn connect(&self, pod: &str) -> Result<DuplexStream, ClusterError> {
+        // The caller tries again.
+        let client = self.cluster.connection.client(RetryBudget::None);
+        let pods: Api<Pod> = Api::namespaced(client, &self.run_namespace.namespace);
+        let info = &self.cluster.connection.info;
+        let forward = self.with_context("connect to a worker pod", pods.portforward(pod, &[PORT]));
+        let stream = info.with_timeout(CONNECT_TIMEOUT, forward).await?.take_stream(PORT);
+        stream.ok_or_else(|| info.unreachable_error(Obstacle::Timeout(CONNECT_TIMEOUT)))
+    }
+
+    /// Removes the pods, waits until they have ended, and then removes everything else. Specs that still run
+    /// get `grace` to clean up.
+    ///
+    /// # Errors
+    /// If something stays.
+    pub async fn remove(&self, grace: Duration) -> Result<(), ClusterError> {
+        let deadline = Instant::now() + grace + DELETION_TIMEOUT;
+        // The service account has to stay until they are gone: they release the cluster with it.
+        for pod in self.pods().await? {
+            self.delete_pod(&pod.name).await?;
+        }
+        while !self.pods().await?.is_empty() && Instant::now() < deadline {
+            sleep(POLL_INTERVAL).await;
+        }
+        if self.run_namespace.own {
+            let bindings = Api::<ClusterRoleBinding>::all(self.client());
+            self.cluster.connection.delete(&bindings, &self.run_namespace.namespace).await?;
+            namespace::delete(&self.cluster, &self.run_namespace.namespace, RetryBudget::Full)
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Creates an object, or reads the one that has its name.
+    pub(crate) async fn create_or_get<K>(
+        &self,
+        api: Api<K>,
+        object: Value,
+        kind: &str,
+    ) -> Result<K, ClusterError>
+    where
+        K: Clone + Debug + DeserializeOwned + Serialize,
+    {
+        let name = object["metadata"]["name"].as_str().unwrap_or_default().to_owned();
+        let object: K = serde_json::from_value(object).expect("a test reads these objects");
+        let params = PostParams::default();
+        let created = api.create(&params, &object);
+        match self.with_context(&format!("create the {kind} {name}"), created).await {
+            Err(error) if error.is_conflict() => {
+                self.with_context(&format!("read the {kind} {name}"), api.get(&name)).await
+            }
+            created => created,
+        }
+    }
+
+    pub(crate) async fn with_context<T>(
+        &self,
+        operation: &str,
+        request: impl Future<Output = kube::Result<T>>,
+    ) -> Result<T, ClusterError> {
+        self.cluster.connection.with_context(operation, request).await
+    }
+
+    pub(crate) fn api(&self) -> Api<Pod> {
+        Api::namespaced(self.client(), &self.run_namespace.namespace)
+    }
+
+    pub(crate) fn client(&self) -> Client {
+        self.cluster.connection.client(RetryBudget::Full)
+    }
+}

@@ -1,0 +1,13 @@
+//! Keeps the released names of renamed methods working.
+
+use std::time::Duration;
+
+use crate::tracker::CheckTracker;
+use crate::tracker::Round;
+
+impl CheckTracker {
+    /// Takes the output of a round, which has ended this long after the one before it.
+    pub fn heard(&mut self, round: Round, output: &str, elapsed: Duration) {
+        self.record_round_output(round, output, elapsed)
+    }
+}

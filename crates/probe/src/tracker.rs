@@ -1,0 +1,360 @@
+//! The state of a probe that is in progress: which checks there are, and for how long each has failed.
+
+mod plan;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::time::Duration;
+
+use multibeam_text::{sanitize_line, shorten};
+use serde_json::Value;
+
+use crate::diagnose::diagnose;
+use crate::fault::Fault;
+use crate::observation::{Check, NO_ANSWER, Observation, Observations, Outcome, Path};
+use crate::pod::{PodStartState, readiness_failure_message, reason_and_message};
+use crate::script::{Command, CommandResult, build_script, parse_results};
+use crate::site::{ProbeTopology, Role, Service};
+use crate::state::{json_items, status_condition};
+use crate::suspicion::Certainty;
+use plan::Pods;
+
+/// How much of the time between two answers of the API server counts. The rest is the cluster being slow.
+const MAX_TICK: Duration = Duration::from_secs(2);
+
+/// How long a command waits at most, in seconds. It begins with one, because a new Service takes a moment.
+const MAX_TIMEOUT_SECS: u64 = 5;
+
+/// How long a command waits at most on a node whose client is too slow to answer itself, in seconds.
+const MAX_SLOW_CLIENT_TIMEOUT_SECS: u64 = 10;
+
+/// How many characters are kept of a check's error message.
+const MAX_MESSAGE_CHARS: usize = 400;
+
+/// The state of all checks of one probe. It learns what the cluster shows, and says what to try next.
+#[derive(Debug)]
+pub struct CheckTracker {
+    topology: ProbeTopology,
+    /// How long a check has to fail.
+    failure_threshold: Duration,
+    /// The time during which the API server has answered.
+    age: Duration,
+    /// The age at which the pods of the first node ran, or had a reason not to.
+    pod_start: Option<Duration>,
+    /// The least time that commands get, by the index of each node whose client has failed to answer itself.
+    slow_client_timeouts: BTreeMap<usize, u64>,
+    entries: BTreeMap<Path, Entry>,
+    /// The nodes whose pods run, by index.
+    running: BTreeMap<usize, Pods>,
+    /// The nodes whose pods are known to serve requests.
+    serving: BTreeSet<String>,
+}
+
+#[derive(Debug)]
+struct Entry {
+    outcome: Outcome,
+    message: String,
+    /// For how long the check has failed.
+    failing_for: Duration,
+    /// Whether the check fails right now, so that time counts against it.
+    is_failing: bool,
+}
+
+/// Checks that a client makes at once.
+#[derive(Debug)]
+pub struct Round {
+    node: usize,
+    paths: Vec<Path>,
+    /// One command for each path, and then the client's request to itself.
+    commands: Vec<Command>,
+    timeout_secs: u64,
+}
+
+impl Round {
+    /// The script for `sh -c`. What it prints goes to [`CheckTracker::record_round_output`].
+    #[must_use]
+    pub fn script(&self) -> String {
+        build_script(&self.commands, self.timeout_secs)
+    }
+}
+
+impl CheckTracker {
+    /// A board without checks. A check counts as broken when it has failed for `failure_threshold`.
+    #[must_use]
+    pub fn new(topology: ProbeTopology, failure_threshold: Duration) -> Self {
+        let (age, pod_start, slow_client_timeouts, entries, running, serving) = Default::default();
+        Self {
+            topology,
+            failure_threshold,
+            age,
+            pod_start,
+            slow_client_timeouts,
+            entries,
+            running,
+            serving,
+        }
+    }
+
+    /// Notes that a check has worked. No later failure changes that.
+    pub fn pass(&mut self, path: Path) {
+        self.set(path, Outcome::Passed, "", false);
+    }
+
+    /// Notes that a check cannot be tried.
+    pub fn skip(&mut self, path: Path, reason: &str) {
+        self.set(path, Outcome::Skipped, reason, false);
+    }
+
+    /// Notes that a check has not worked yet, and may only be slow.
+    pub fn wait(&mut self, path: Path, message: &str) {
+        self.set(path, Outcome::Open, message, false);
+    }
+
+    /// Notes that a check fails, until further notice. `message` is `None` if it got no answer.
+    pub fn fail(&mut self, path: Path, message: Option<&str>) {
+        self.set(path, Outcome::Open, message.unwrap_or(NO_ANSWER), true);
+    }
+
+    fn set(&mut self, path: Path, outcome: Outcome, message: &str, is_failing: bool) -> &mut Entry {
+        let new =
+            || Entry { outcome, message: String::new(), failing_for: Duration::ZERO, is_failing };
+        let entry = self.entries.entry(path).or_insert_with(new);
+        if entry.outcome != Outcome::Passed {
+            let message = shorten(&sanitize_line(message.trim()), MAX_MESSAGE_CHARS).into_owned();
+            *entry = Entry { outcome, message, failing_for: entry.failing_for, is_failing };
+        }
+        entry
+    }
+
+    /// Notes that the API server has answered, this long after its last answer.
+    pub fn tick(&mut self, elapsed: Duration) {
+        let step = elapsed.min(MAX_TICK);
+        self.age += step;
+        for entry in self.entries.values_mut().filter(|entry| entry.is_failing) {
+            entry.failing_for += step;
+        }
+    }
+
+    /// How a check stands.
+    #[must_use]
+    pub fn outcome(&self, path: &Path) -> Outcome {
+        self.outcome_with(path, Certainty::Proven)
+    }
+
+    fn outcome_with(&self, path: &Path, certainty: Certainty) -> Outcome {
+        let pod_start = self.pod_start.unwrap_or(self.age);
+        let pod_start = if path.check.waits_for_cluster() { pod_start } else { Duration::ZERO };
+        let needed = certainty.required_failure_time(self.failure_threshold, pod_start);
+        match self.entries.get(path) {
+            Some(entry) if entry.outcome != Outcome::Open || entry.failing_for < needed => {
+                entry.outcome
+            }
+            Some(_) => Outcome::Failed,
+            None => Outcome::Open,
+        }
+    }
+
+    /// Takes the list of the pods, that of their events, and the nodes on which they do not run yet.
+    pub fn see_pods(&mut self, pods: &Value, events: &Value, nodes: &[Value]) {
+        for index in 0..self.topology.nodes.len() {
+            if let [Some(client), Some(server)] =
+                Role::ALL.map(|role| find_by_name(pods, &role.pod(index)))
+            {
+                self.update_node(index, [client, server], json_items(&events["items"]), nodes);
+            }
+        }
+    }
+
+    fn update_node(&mut self, index: usize, pods: [&Value; 2], events: &[Value], nodes: &[Value]) {
+        let name = self.topology.nodes[index].name.clone();
+        let path = |check| Path::at(check, &name);
+        let node = nodes.iter().find(|node| node["metadata"]["name"] == name.as_str());
+        let not_ready = node
+            .map(|node| status_condition(node, "Ready"))
+            .filter(|ready| !ready.is_null() && ready["status"] != "True");
+        let stuck = match (pods.map(|pod| PodStartState::from_pod(pod, events)), not_ready) {
+            ([PodStartState::Running(_), PodStartState::Running(server)], _) => {
+                self.pass(path(Check::Start));
+                self.mark_running(index, server);
+                let is_ready = |pod: &&Value| status_condition(pod, "Ready")["status"] == "True";
+                if pods.iter().all(is_ready) {
+                    self.serving.insert(name.clone());
+                    return self.pass(path(Check::Ready));
+                }
+                let unready = pods.iter().filter(|pod| !is_ready(pod));
+                return match unready.filter_map(|pod| readiness_failure_message(pod, events)).next()
+                {
+                    Some(message) => self.fail(path(Check::Ready), Some(&message)),
+                    None => self.wait(path(Check::Ready), ""),
+                };
+            }
+            ([PodStartState::NodeFull(message), _] | [_, PodStartState::NodeFull(message)], _) => {
+                return self.skip(path(Check::Start), &message);
+            }
+            ([PodStartState::Stuck(message), _] | [_, PodStartState::Stuck(message)], _) => message,
+            (_, Some(condition)) => format!("NodeNotReady: {}", reason_and_message(condition)),
+            (
+                [PodStartState::Starting(message), _] | [_, PodStartState::Starting(message)],
+                None,
+            ) => {
+                self.set(path(Check::Start), Outcome::Open, &message, false).failing_for =
+                    Duration::ZERO;
+                return;
+            }
+        };
+        self.pod_start.get_or_insert(self.age);
+        // The kubelet has been failing since the beginning, not since it has proved that.
+        self.set(path(Check::Start), Outcome::Open, &stuck, false).failing_for = self.age;
+    }
+
+    fn mark_running(&mut self, index: usize, server: Vec<IpAddr>) {
+        if self.running.contains_key(&index) {
+            return;
+        }
+        self.pod_start.get_or_insert(self.age);
+        self.running.insert(index, Pods { server, has_endpoints: false });
+        let node = self.topology.nodes[index].clone();
+        for check in [Check::Exec, Check::Logs, Check::Proxy] {
+            self.wait(Path::at(check, &node.name), "");
+        }
+        match &node.service {
+            Ok(_) => self.wait(Path::at(Check::Endpoints, &node.name), ""),
+            Err(reason) => self.skip(Path::at(Check::Service, &node.name), reason),
+        }
+    }
+
+    /// Takes the list of the pods, of which the one with this name is left to the scheduler.
+    pub fn see_scheduling(&mut self, pods: &Value, name: &str) {
+        let Some(pod) = find_by_name(pods, name) else { return };
+        let path = Path::at(Check::Schedule, "");
+        match status_condition(pod, "PodScheduled") {
+            _ if pod["spec"]["nodeName"].is_string() => self.pass(path),
+            Value::Null => self.fail(path, Some("nothing happens to a new pod")),
+            // The scheduler works, and may find room later.
+            refusal => self.wait(path, &reason_and_message(refusal)),
+        }
+    }
+
+    /// Takes the list of the endpoint slices.
+    pub fn see_endpoints(&mut self, slices: &Value) {
+        for index in Vec::from_iter(self.running.keys().copied()) {
+            let node = &self.topology.nodes[index];
+            let Ok(service) = &node.service else { continue };
+            let belongs_to_service = |slice: &&Value| {
+                slice["metadata"]["labels"]["kubernetes.io/service-name"] == Service::name(index)
+            };
+            let slices = json_items(&slices["items"]).iter().filter(belongs_to_service);
+            let endpoints: usize = slices.map(|slice| json_items(&slice["endpoints"]).len()).sum();
+            let path = Path::at(Check::Endpoints, &node.name);
+            let Some(pods) = self.running.get_mut(&index) else { continue };
+            let families = service.addresses.len().min(pods.server.len());
+            pods.has_endpoints |= endpoints >= Role::ALL.len() * families;
+            if pods.has_endpoints {
+                self.pass(path)
+            } else {
+                self.fail(path, Some("a Service with running pods gets no endpoints"))
+            }
+        }
+    }
+
+    /// Whether the pods of the node with this index run.
+    #[must_use]
+    pub fn is_running(&self, node: usize) -> bool {
+        self.running.contains_key(&node)
+    }
+
+    /// What the client on a node has still to try; `None` if there is nothing at the moment.
+    #[must_use]
+    pub fn round(&self, node: usize) -> Option<Round> {
+        let mut planned = plan::runnable_checks(&self.topology, &self.running, node);
+        planned.retain(|(path, _)| matches!(self.outcome(path), Outcome::Open | Outcome::Failed));
+        if planned.iter().all(|(path, _)| path.check.is_diagnostic_only()) {
+            return None;
+        }
+        let failing = planned.iter().filter_map(|(path, _)| self.entries.get(path));
+        let failing = failing.map(|entry| entry.failing_for.as_secs()).max().unwrap_or_default();
+        let (paths, mut commands): (Vec<_>, Vec<_>) = planned.into_iter().unzip();
+        commands.push(plan::self_check(node));
+        let min_timeout = self.slow_client_timeouts.get(&node).copied().unwrap_or_default();
+        let timeout_secs = (1 + failing / 2).min(MAX_TIMEOUT_SECS).max(min_timeout);
+        Some(Round { node, paths, commands, timeout_secs })
+    }
+
+    /// Takes the output of a round, which has ended this long after the one before it.
+    #[doc(hidden)]
+    pub fn record_round_output(&mut self, round: Round, output: &str, elapsed: Duration) {
+        let mut answers = parse_results(&round.commands, output);
+        // A client that is too slow to answer itself proves nothing about others.
+        let is_responsive = matches!(answers.pop().flatten(), Some(CommandResult::Passed(_)));
+        if is_responsive {
+            self.serving.insert(self.topology.nodes[round.node].name.clone());
+        } else {
+            self.slow_client_timeouts
+                .insert(round.node, (2 * round.timeout_secs).min(MAX_SLOW_CLIENT_TIMEOUT_SECS));
+        }
+        let step = elapsed.min(Duration::from_secs(round.timeout_secs) + MAX_TICK);
+        for (path, answer) in round.paths.into_iter().zip(answers) {
+            let is_served = path.check.is_diagnostic_only()
+                || path.to.is_empty()
+                || self.serving.contains(&path.to);
+            match answer {
+                Some(CommandResult::Passed(message)) => {
+                    self.set(path, Outcome::Open, &message, false).outcome = Outcome::Passed;
+                }
+                Some(CommandResult::Unavailable(message)) => self.skip(path, &message),
+                Some(CommandResult::Failed(message)) if is_responsive && is_served => {
+                    self.set(path, Outcome::Open, &message, false).failing_for += step;
+                }
+                Some(CommandResult::Failed(message)) => self.wait(path, &message),
+                None => {}
+            }
+        }
+    }
+
+    /// Whether more time would change nothing.
+    #[must_use]
+    pub fn is_settled(&self) -> bool {
+        let observations = self.observations();
+        let is_down = |node: &str| self.outcome(&Path::at(Check::Kubelet, node)) == Outcome::Failed;
+        !observations.checks.iter().any(|Observation { path, outcome, .. }| {
+            let is_explained = path.check == Check::Start && is_down(&path.to);
+            *outcome == Outcome::Open && !path.check.is_diagnostic_only() && !is_explained
+        })
+    }
+
+    /// What is known by now.
+    #[must_use]
+    pub fn observations(&self) -> Observations {
+        self.observations_with(Certainty::Proven)
+    }
+
+    /// The faults that the checks show with this certainty.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn faults(&self, certainty: Certainty) -> Vec<Fault> {
+        let mut faults = diagnose(&self.observations_with(certainty));
+        faults.retain(|fault| !fault.is_minor);
+        faults
+    }
+
+    fn observations_with(&self, certainty: Certainty) -> Observations {
+        let mut paths: BTreeSet<Path> = self.entries.keys().cloned().collect();
+        for (index, node) in self.topology.nodes.iter().enumerate() {
+            if self.outcome(&Path::at(Check::Exec, &node.name)) == Outcome::Passed {
+                let planned = plan::runnable_checks(&self.topology, &self.running, index);
+                paths.extend(planned.into_iter().map(|(path, _)| path));
+            }
+        }
+        let observe = |path: Path| Observation {
+            outcome: self.outcome_with(&path, certainty),
+            said: self.entries.get(&path).map(|entry| entry.message.clone()).unwrap_or_default(),
+            path,
+        };
+        let nodes = self.topology.nodes.iter().map(|node| node.name.clone()).collect();
+        Observations { nodes, checks: paths.into_iter().map(observe).collect() }
+    }
+}
+
+fn find_by_name<'a>(list: &'a Value, name: &str) -> Option<&'a Value> {
+    json_items(&list["items"]).iter().find(|item| item["metadata"]["name"] == name)
+}

@@ -1,0 +1,60 @@
+//! Numbers and times in words.
+
+use std::time::Duration;
+
+use multibeam_ginkgo::report::GoTime;
+use multibeam_pages::{Markup, html, short_duration, visible};
+
+pub(super) use multibeam_text::{count, list};
+
+/// A sentence of this program, with what it has between backticks as code.
+pub(super) fn render_message(text: &str) -> Markup {
+    let is_paired = text.matches('`').count().is_multiple_of(2);
+    html! {
+        @for (part, index) in text.split(|c| c == '`' && is_paired).zip(0..) {
+            @if index % 2 == 1 { code { (visible(part)) } } @else { (visible(part)) }
+        }
+    }
+}
+
+/// `21:03:12`, in UTC. The page says so once.
+pub(super) fn format_time(nanos: i64) -> String {
+    let text = GoTime::from_unix_nanos(nanos).junit();
+    text.split_once('T').map_or_else(String::new, |(_, time)| time.to_owned())
+}
+
+/// `2026-12-24 21:03:12 UTC`.
+pub(super) fn format_date_time(time: &GoTime) -> String {
+    let nanos = multibeam_results::run_json::timestamp(time).0;
+    format!("{} UTC", GoTime::from_unix_nanos(nanos).junit().replace('T', " "))
+}
+
+/// A number of nanoseconds as a duration. Clocks can go back, but nothing takes less than no time.
+pub(super) fn to_duration(nanos: i64) -> Duration {
+    Duration::from_nanos(u64::try_from(nanos).unwrap_or_default())
+}
+
+/// `3m05s`; below ten seconds with a digit more, `0.4s`.
+pub(crate) fn format_duration(nanos: i64) -> String {
+    let time = to_duration(nanos);
+    match time.as_secs() {
+        0..10 => format!("{:.1}s", time.as_secs_f64()),
+        _ => short_duration(time),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn times_are_in_utc_and_durations_short() {
+        let time = GoTime::parse("2026-01-02T23:04:05.5-08:00").unwrap();
+        assert_eq!(format_date_time(&time), "2026-01-03 07:04:05 UTC");
+        assert_eq!(format_time(multibeam_results::run_json::timestamp(&time).0), "07:04:05");
+        assert_eq!(
+            [format_duration(-1), format_duration(1_230_000_000), format_duration(65_000_000_000)],
+            ["0.0s", "1.2s", "1m05s"]
+        );
+    }
+}

@@ -1,0 +1,11 @@
+//! Keeps the released names of renamed methods working.
+
+use crate::drain::ShutdownSignal;
+use crate::drain::Signals;
+
+impl Signals {
+    /// Returns at the next signal.
+    pub async fn asked(&mut self) -> ShutdownSignal {
+        self.recv().await
+    }
+}

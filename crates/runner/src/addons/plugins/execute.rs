@@ -1,0 +1,321 @@
+//! Runs one plugin on one cluster: its pods, their results and logs, and its verdict.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::io;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use futures::future::join_all;
+use multibeam_kubernetes::plugins::{
+    PluginDeployment, PluginPod, PluginPodError, PluginPodEvent, PluginResultFiles,
+};
+use multibeam_model::outcome::Verdict;
+use multibeam_pages::short_duration;
+use multibeam_reader::{End, Role, plugins::read};
+use multibeam_results::layout::is_plain_name;
+use multibeam_results::plugins::{GLOBAL, LOGS, PARTIAL, PLUGINS, PluginJson, PodJson, RESULTS};
+use multibeam_text::count;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, timeout};
+
+use super::plan::{Plugin, PluginPlan};
+use super::unpack::unpack_plugin_results;
+use crate::support::error::with_causes;
+use crate::support::notice::Notices;
+
+/// The shortest pause between two looks at a pod, and what each pod of the plugin adds to it.
+const BASE_POLL_INTERVAL: Duration = Duration::from_millis(200);
+const POLL_INTERVAL_PER_POD: Duration = Duration::from_millis(50);
+
+/// How many pods send their files at once.
+const MAX_CONCURRENT_TRANSFERS: usize = 8;
+
+/// How long it may take to get the files of a pod that is given up.
+const SALVAGE_TIMEOUT: Duration = Duration::from_secs(2 * 60);
+
+/// How often progress is shown, and after how long a silent plugin is first named. That time then doubles.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
+const FIRST_REMINDER_DELAY: Duration = Duration::from_secs(60);
+
+/// The grace period of a pod that has nothing left to do. Many plugins sleep, and ignore signals.
+const FINISHED_POD_GRACE: Duration = Duration::from_secs(1);
+
+/// A plugin on a cluster.
+pub(super) struct PluginRun<'a> {
+    pub(super) plan: &'a PluginPlan,
+    pub(super) plugin: &'a Plugin,
+    pub(super) deployment: PluginDeployment,
+    /// The directory of its target.
+    pub(super) target_dir: PathBuf,
+    /// The names of the target and the plugin, for messages.
+    pub(super) title: String,
+    pub(super) notices: &'a Notices,
+}
+
+impl PluginRun<'_> {
+    /// The plugin's pods: those of an earlier try that have results, and those that it needs now.
+    pub(super) async fn pods(
+        &self,
+        earlier_pods: &[PodJson],
+    ) -> Result<Vec<PodJson>, PluginPodError> {
+        let mut nodes = BTreeSet::from([GLOBAL.to_owned()]);
+        if self.plugin.definition.is_daemon_set() {
+            nodes = self
+                .deployment
+                .nodes()
+                .await?
+                .into_iter()
+                .filter(|node| is_plain_name(node))
+                .collect();
+            // A node that has left since then must not go unnoticed.
+            nodes.extend(earlier_pods.iter().map(|pod| pod.node.clone()));
+        }
+        let pod = |node: String| PodJson { pod: self.pod(&node).name, node, error: None };
+        Ok(nodes.into_iter().map(pod).collect())
+    }
+
+    /// Runs the pods that have no results yet, and fills in the verdict.
+    pub(super) async fn run(&self, record: &mut PluginJson) -> Result<(), PluginPodError> {
+        self.deployment.prepare().await?;
+        let transfers = Semaphore::new(MAX_CONCURRENT_TRANSFERS);
+        let poll_interval = BASE_POLL_INTERVAL
+            + POLL_INTERVAL_PER_POD * u32::try_from(record.pods.len()).unwrap_or_default();
+        let outcomes = join_all(
+            record.pods.iter().map(|pod| self.run_pod(&pod.node, poll_interval, &transfers)),
+        )
+        .await;
+        let is_environment_error = outcomes.iter().any(|outcome| {
+            matches!(outcome, Err(PluginPodError::Cluster(_) | PluginPodError::Write(_)))
+        });
+        for (pod, outcome) in record.pods.iter_mut().zip(outcomes) {
+            pod.error = outcome.err().map(|failure| self.redact(failure.to_string()));
+        }
+        let (target_dir, record_copy) = (self.target_dir.clone(), record.clone());
+        let results = tokio::task::spawn_blocking(move || read(&target_dir, &record_copy))
+            .await
+            .map_err(io::Error::other)?;
+        let count_tests = |failed| {
+            let counted =
+                results.tests.iter().filter(|test| test.role == Role::Test || test.has_failed());
+            u32::try_from(counted.filter(|test| test.outcome.failed() == failed).count())
+                .unwrap_or(u32::MAX)
+        };
+        [record.passed, record.failed, record.skipped] =
+            [Some(false), Some(true), None].map(count_tests);
+        let errors = Vec::from_iter(
+            record.pods.iter().filter_map(|pod| Some((&pod.node, pod.error.as_ref()?))),
+        );
+        record.cause = match (errors.as_slice(), &results.error, &results.end) {
+            _ if record.pods.is_empty() => {
+                Some("no node has its labels and tolerated taints".to_owned())
+            }
+            ([(node, error)], ..) if *node == GLOBAL => Some((*error).clone()),
+            ([(node, error)], ..) => Some(format!("on {node}: {error}")),
+            ([(node, error), other_errors @ ..], ..) => Some(format!(
+                "on {node}: {error}; {} without results",
+                count(other_errors.len(), "more node")
+            )),
+            ([], Some(error), _) => Some(with_causes(error)),
+            ([], None, End::Incomplete(reason)) => Some(reason.to_string()),
+            ([], None, _) => None,
+        };
+        record.verdict = Some(match record.cause {
+            Some(_) if is_environment_error => Verdict::Environment,
+            Some(_) => Verdict::Incomplete,
+            None if record.failed > 0 => Verdict::Failed,
+            None => Verdict::Passed,
+        });
+        Ok(())
+    }
+
+    /// Removes the plugin's pods and other objects. Pods that still run get time to clean up.
+    pub(super) async fn remove(&self, pods: &[PodJson]) -> Result<(), PluginPodError> {
+        let removals =
+            pods.iter().map(|pod| async { self.pod(&pod.node).remove(self.plan.grace).await });
+        join_all(removals).await.into_iter().collect::<Result<(), _>>()?;
+        Ok(self.deployment.remove().await?)
+    }
+
+    fn pod<'a>(&'a self, node: &'a str) -> PluginPod<'a> {
+        PluginPod::new(&self.deployment, self.plugin.definition.is_daemon_set().then_some(node))
+    }
+
+    fn node_dir(&self, kind: &str, node: &str) -> PathBuf {
+        let name = &self.plugin.definition.config.plugin_name;
+        self.target_dir.join(PLUGINS).join(name).join(kind).join(node)
+    }
+
+    /// Gets the results of one node. A pod that is lost is replaced.
+    async fn run_pod(
+        &self,
+        node: &str,
+        poll_interval: Duration,
+        transfers: &Semaphore,
+    ) -> Result<(), PluginPodError> {
+        if self.node_dir(RESULTS, node).is_dir() {
+            return Ok(());
+        }
+        let title =
+            if node == GLOBAL { self.title.clone() } else { format!("{} on {node}", self.title) };
+        let (pod, time_limit) = (self.pod(node), self.plugin.timeout);
+        let mut reporter = ProgressReporter::new(&title, time_limit, self.notices);
+        let mut remaining_attempts = 1..=self.plan.attempts;
+        loop {
+            remaining_attempts.next();
+            let remaining = time_limit.saturating_sub(reporter.started.elapsed());
+            let timed_result = timeout(
+                remaining,
+                pod.run(poll_interval, |status| reporter.report(self.redact_status(status))),
+            )
+            .await;
+            let mut result = timed_result
+                .unwrap_or_else(|_| Err(PluginPodError::Failed(reporter.timeout_message())));
+            let permit = transfers.acquire().await;
+            if result.is_ok() {
+                self.save_logs(&pod, node).await;
+                result =
+                    self.fetch(&pod, PluginResultFiles::Named, self.node_dir(RESULTS, node)).await;
+            } else if matches!(result, Err(PluginPodError::Failed(_))) {
+                self.save_logs(&pod, node).await;
+            }
+            if matches!(result, Err(PluginPodError::Failed(_))) && reporter.has_run() {
+                let _ = timeout(
+                    SALVAGE_TIMEOUT,
+                    self.fetch(&pod, PluginResultFiles::All, self.node_dir(PARTIAL, node)),
+                )
+                .await;
+            }
+            drop(permit);
+            let Err(failure) = result else {
+                let _ = fs::remove_dir_all(self.node_dir(PARTIAL, node));
+                // What stays is named when the plugin has ended.
+                let _ = pod.remove(FINISHED_POD_GRACE).await;
+                return Ok(());
+            };
+            let message = self.redact(failure.to_string());
+            let is_lost = matches!(failure, PluginPodError::Lost(_));
+            if is_lost {
+                pod.remove(Duration::ZERO).await?;
+            }
+            // A DaemonSet's pod cannot go to another node.
+            if !is_lost || remaining_attempts.is_empty() || pod.has_lost_its_node().await {
+                self.notices.warn(format_args!("{title}: {message}"));
+                return Err(failure);
+            }
+            self.notices.warn(format_args!("{title}: {message}; it starts again"));
+        }
+    }
+
+    async fn fetch(
+        &self,
+        pod: &PluginPod<'_>,
+        selection: PluginResultFiles,
+        destination: PathBuf,
+    ) -> Result<(), PluginPodError> {
+        let mut archive = tempfile::tempfile_in(&self.target_dir)?;
+        pod.fetch(selection, &mut archive).await?;
+        let redactor = self.plugin.redactor();
+        let unpacked = tokio::task::spawn_blocking(move || {
+            unpack_plugin_results(archive, &destination, &redactor)
+        });
+        for (name, reason) in unpacked.await.map_err(io::Error::other)?? {
+            self.notices.warn(format_args!("{}: {name} is left out: {reason}", self.title));
+        }
+        Ok(())
+    }
+
+    /// Saves the logs of a pod. A failure is ignored, because logs do not change the verdict.
+    async fn save_logs(&self, pod: &PluginPod<'_>, node: &str) {
+        let directory = self.node_dir(LOGS, node);
+        for (container, log) in pod.logs().await.into_iter().filter(|(name, _)| is_plain_name(name))
+        {
+            let _ = fs::create_dir_all(&directory);
+            let _ = fs::write(directory.join(container + ".txt"), self.redact(log));
+        }
+    }
+
+    fn redact_status(&self, status: PluginPodEvent) -> PluginPodEvent {
+        match status {
+            PluginPodEvent::Starting(reason) => PluginPodEvent::Starting(self.redact(reason)),
+            PluginPodEvent::Stuck(reason) => PluginPodEvent::Stuck(self.redact(reason)),
+            PluginPodEvent::Running(progress) => {
+                PluginPodEvent::Running(progress.map(|update| self.redact(update)))
+            }
+        }
+    }
+
+    pub(super) fn redact(&self, text: String) -> String {
+        self.plugin.redactor().redact(&text).into_owned()
+    }
+}
+
+/// Tells the user what a pod does, but not too often.
+struct ProgressReporter<'a> {
+    title: &'a str,
+    time_limit: Duration,
+    notices: &'a Notices,
+    started: Instant,
+    last_status: Option<PluginPodEvent>,
+    /// The last progress that was shown, and how long after the start anything was.
+    last_message: (String, Duration),
+    has_warned: bool,
+}
+
+impl<'a> ProgressReporter<'a> {
+    fn new(title: &'a str, time_limit: Duration, notices: &'a Notices) -> Self {
+        Self {
+            title,
+            time_limit,
+            notices,
+            started: Instant::now(),
+            last_status: None,
+            last_message: Default::default(),
+            has_warned: false,
+        }
+    }
+
+    fn report(&mut self, status: PluginPodEvent) {
+        let (title, age) = (self.title, self.started.elapsed());
+        let is_due =
+            self.last_message.0.is_empty() || age >= self.last_message.1 + PROGRESS_INTERVAL;
+        match &status {
+            PluginPodEvent::Stuck(reason) if !self.has_warned => {
+                self.has_warned = true;
+                self.notices.warn(format_args!("{title}: {reason}"));
+            }
+            PluginPodEvent::Running(Some(progress))
+                if *progress != self.last_message.0 && is_due =>
+            {
+                self.notices.info(format_args!("{title}: {progress}"));
+                self.last_message = (progress.clone(), age);
+            }
+            _ if age >= FIRST_REMINDER_DELAY.max(self.last_message.1 * 2) => {
+                let (age_text, limit) = (short_duration(age), short_duration(self.time_limit));
+                self.notices.info(format_args!(
+                    "{title}: {}, after {age_text} of at most {limit}",
+                    describe_status(&status)
+                ));
+                self.last_message.1 = age;
+            }
+            _ => {}
+        }
+        self.last_status = Some(status);
+    }
+
+    fn has_run(&self) -> bool {
+        matches!(self.last_status, Some(PluginPodEvent::Running(_)))
+    }
+
+    fn timeout_message(&self) -> String {
+        let last = self.last_status.as_ref().map_or("its pod does not answer", describe_status);
+        format!("timeout after {}: {last}", short_duration(self.time_limit))
+    }
+}
+
+fn describe_status(status: &PluginPodEvent) -> &str {
+    match status {
+        PluginPodEvent::Starting(reason) | PluginPodEvent::Stuck(reason) => reason,
+        PluginPodEvent::Running(_) => "it is still running, and has not written its `done` file",
+    }
+}

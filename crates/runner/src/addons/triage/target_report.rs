@@ -1,0 +1,66 @@
+//! The specs in the report of a target, and what became of each.
+
+use multibeam_ginkgo::compat::SpecDisposition;
+use multibeam_ginkgo::render::ReportSource as _;
+use multibeam_ginkgo::report::{SpecSummary, SuiteHeader};
+use multibeam_model::spec_id::{SpecId, SpecList};
+use multibeam_reader::RunResults;
+use multibeam_results::TargetJson;
+use multibeam_results::layout::REPORT;
+use multibeam_results::run_json::SessionJson;
+
+use crate::results::runs::report_file::ReportFile;
+use crate::support::error::Error;
+
+/// The report of a target, without the output of its specs.
+#[derive(Debug, Default)]
+pub(crate) struct TargetSpecReport<'a> {
+    pub(crate) suite: SuiteHeader,
+    /// Also those that were not selected.
+    pub(crate) specs: Vec<Spec<'a>>,
+    pub(crate) suite_nodes: Vec<SpecSummary>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Spec<'a> {
+    pub(crate) id: SpecId,
+    pub(crate) outcome: SpecDisposition,
+    /// Where it ran. A spec that was lost has no report that says so.
+    pub(crate) session: Option<&'a SessionJson>,
+    pub(crate) report: SpecSummary,
+}
+
+impl<'a> TargetSpecReport<'a> {
+    /// Reads it. A target whose suite never started has an empty one.
+    pub(crate) fn read(results: &RunResults, target: &'a TargetJson) -> Result<Self, Error> {
+        if target.suite.is_none() {
+            return Ok(Self::default());
+        }
+        // This compares the file with its checksum.
+        results.file(target, REPORT)?;
+        let file = ReportFile::of(&results.directory, target)?;
+        let mut sessions = target
+            .sessions
+            .iter()
+            .flat_map(|session| std::iter::repeat_n(session, session.reports.unwrap_or(0)));
+        let mut target_report = Self { suite: file.suite.clone(), ..Self::default() };
+        for report in (0..file.len()).map(|index| file.summary(index).clone()) {
+            let session = sessions.next();
+            if report.is_spec() {
+                target_report.specs.push(Spec {
+                    id: report.id(),
+                    outcome: SpecDisposition::from_summary(&report),
+                    session,
+                    report,
+                });
+            } else {
+                target_report.suite_nodes.push(report);
+            }
+        }
+        Ok(target_report)
+    }
+
+    pub(crate) fn spec_list(&self) -> SpecList {
+        self.specs.iter().map(|spec| spec.id.clone()).collect()
+    }
+}

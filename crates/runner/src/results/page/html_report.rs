@@ -1,0 +1,211 @@
+//! What the summary of a run needs of its files: where the page is, and why specs failed.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use multibeam_model::spec_text::squeeze;
+use multibeam_reader::limits::MAX_SUMMARY_BYTES;
+use multibeam_reader::roster::Omissions;
+use multibeam_report::causes::{RecognizedCause, causes};
+use multibeam_report::clusters::ClusterBreakdown;
+use multibeam_report::input::Run;
+use multibeam_report::reading::Failure;
+use multibeam_results::TargetJson;
+use multibeam_results::layout::RUN_JSON;
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
+
+use super::run_data::{read_target_report, with_shared_skips};
+use crate::results::certification::{CertificationAnswer, read_certification_answers};
+use crate::results::runs::read::RunResults;
+use crate::support::files::read;
+
+/// The page of a run, and the failures in its reports.
+#[derive(Debug, Default)]
+pub struct HtmlReport {
+    /// The page, if there is one.
+    pub page: Option<PathBuf>,
+    /// The causes that are known, the most frequent first.
+    pub causes: Vec<KnownCause>,
+    /// The failures, by the index of their target.
+    failures: Vec<Vec<Failure>>,
+    /// What did not run, by the index of its target.
+    #[doc(hidden)]
+    pub omissions: Vec<Omissions>,
+    /// What each cluster has contributed, if a target has several.
+    #[doc(hidden)]
+    pub by_cluster: Vec<ClusterBreakdown>,
+    /// Whether its targets can be certified; empty if that is not the purpose of the run.
+    #[doc(hidden)]
+    pub certification: Vec<CertificationAnswer>,
+}
+
+/// A known cause of failures, as in `run.json`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KnownCause {
+    /// What is wrong.
+    pub title: String,
+    /// What the cluster has shown of it; empty if only the text of the failures shows it.
+    pub proof: Vec<String>,
+    /// The nodes where it was seen.
+    pub nodes: Vec<String>,
+    /// What to do.
+    pub advice: String,
+    /// The specs that failed for this cause.
+    pub specs: Vec<String>,
+}
+
+/// The part of `run.json` that has the causes.
+#[derive(Default, Deserialize)]
+struct Causes {
+    causes: Vec<KnownCause>,
+}
+
+// === impl HtmlReport ===
+
+impl HtmlReport {
+    /// Takes the failures from what has been read for the page.
+    pub(super) fn new(
+        run: Run,
+        omissions: Vec<Omissions>,
+        certification: Vec<CertificationAnswer>,
+        page: PathBuf,
+    ) -> Self {
+        let known_causes = causes(&run).into_iter().filter_map(|cause| {
+            let RecognizedCause { title, advice, proof, nodes } = cause.known?;
+            let specs = cause.members.iter().map(|spec| spec.name.to_owned()).collect();
+            Some(KnownCause { title, proof, nodes: Vec::from_iter(nodes), advice, specs })
+        });
+        let (causes, directory) = (known_causes.collect(), page.parent().unwrap_or(&page));
+        let by_cluster = with_shared_skips(run.cluster_breakdowns(), &run.summary, directory);
+        let failures = run.targets.into_iter().map(|target| target.reported.failures).collect();
+        Self { page: Some(page), causes, failures, omissions, by_cluster, certification }
+    }
+
+    /// Reads the reports of the targets. A summary does not fail if one cannot be read.
+    pub(super) fn read(results: &RunResults, page: Option<PathBuf>) -> Self {
+        let reports = results
+            .summary
+            .targets
+            .iter()
+            .map(|target| read_target_report(results, target).unwrap_or_default());
+        let (reports, omissions): (Vec<_>, _) = reports.unzip();
+        let by_cluster = ClusterBreakdown::for_run(
+            &results.summary,
+            reports.iter().map(|report| &report.ran[..]),
+        );
+        let failures = reports.into_iter().map(|reported| reported.failures).collect();
+        let by_cluster = with_shared_skips(by_cluster, &results.summary, &results.directory);
+        let summary =
+            read(&results.directory.join(RUN_JSON), MAX_SUMMARY_BYTES as usize).unwrap_or_default();
+        let Causes { causes } = serde_json::from_slice(&summary).unwrap_or_default();
+        let certification = read_certification_answers(&results.directory);
+        Self { page, causes, failures, omissions, by_cluster, certification }
+    }
+
+    /// The text of a `run.json` with the causes and the clusters of failures as its first keys. All else stays as it is.
+    #[must_use]
+    pub fn with_causes(&self, summary: &str) -> String {
+        let multi_cluster =
+            Vec::from_iter(self.by_cluster.iter().filter(|target| target.has_several_clusters()));
+        let mut rows = multi_cluster.iter().flat_map(|target| &target.clusters);
+        let has_failures = rows.any(|row| !row.failures.is_empty());
+        let summary =
+            prepend_key(summary, "byCluster", if has_failures { &multi_cluster[..] } else { &[] });
+        prepend_key(&summary, "causes", &self.causes)
+    }
+
+    /// The message of a failure for a summary. If no cause is known, a last line names the step that it was in.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn failure_message(&self, failure: &Failure) -> String {
+        let has_cause = self.causes.iter().any(|cause| cause.specs.contains(&failure.name));
+        let prefix = if failure.state == "interrupted" { "" } else { "cause unknown; " };
+        match failure.describe_failed_step().filter(|_| !has_cause) {
+            Some(step) => format!("{}\n{prefix}the spec spent {step}", failure.message),
+            None => failure.message.clone(),
+        }
+    }
+
+    /// The failures of the target with this index, each with the text of its spec in run.json.
+    pub fn failures<'a>(
+        &'a self,
+        index: usize,
+        target: &'a TargetJson,
+    ) -> Vec<(&'a str, &'a Failure)> {
+        // Versions of Ginkgo join texts with different white space.
+        let failed_specs =
+            target.failures.iter().map(|failed| (squeeze(&failed.spec), failed.spec.as_str()));
+        let mut failed_specs: BTreeMap<String, &str> = failed_specs.collect();
+        let failures = self.failures.get(index).into_iter().flatten();
+        failures
+            .filter_map(|test| Some((failed_specs.remove(&squeeze(&test.name))?, test)))
+            .collect()
+    }
+}
+
+/// The text of a JSON object with a list as its first key, unless that is empty or the object has the key.
+fn prepend_key<T: Serialize>(object: &str, key: &str, list: &[T]) -> String {
+    let keys = || serde_json::from_str::<BTreeMap<String, IgnoredAny>>(object).unwrap_or_default();
+    let entry = serde_json::to_string_pretty(&BTreeMap::from([(key, list)])).unwrap_or_default();
+    match entry.strip_suffix("\n}").zip(object.strip_prefix('{')) {
+        Some((entry, existing_entries)) if !list.is_empty() && !keys().contains_key(key) => {
+            format!("{entry},{existing_entries}")
+        }
+        _ => object.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use multibeam_report::log::Step;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn causes_come_first_in_a_summary_and_are_added_once() {
+        let summary = "{\n  \"format\": 1\n}\n";
+        assert_eq!(HtmlReport::default().with_causes(summary), summary);
+        let report = HtmlReport { causes: vec![KnownCause::default()], ..HtmlReport::default() };
+        let once = report.with_causes(summary);
+        assert!(
+            once.starts_with("{\n  \"causes\": [") && once.ends_with("],\n  \"format\": 1\n}\n"),
+            "{once}"
+        );
+        assert_eq!(report.with_causes(&once), once);
+    }
+
+    #[test]
+    fn an_interrupted_spec_has_no_unknown_cause() {
+        let message = |state: &str| {
+            let steps = vec![Step { text: "waiting".to_owned(), at: 0, until: None }];
+            let (state, message) = (state.to_owned(), "no".to_owned());
+            let at = 200_000_000;
+            HtmlReport::default().failure_message(&Failure {
+                state,
+                message,
+                at,
+                steps,
+                ..Failure::default()
+            })
+        };
+        let spent = "the spec spent 0.2s at the step \"waiting\"";
+        assert_eq!(message("failed"), format!("no\ncause unknown; {spent}"));
+        assert_eq!(message("interrupted"), format!("no\n{spent}"));
+    }
+
+    #[test]
+    fn failures_are_found_whatever_white_space_their_names_have() {
+        let target: TargetJson = serde_json::from_value(json!({
+            "name": "t", "dir": "t", "labels": {}, "clusters": ["c"], "sessions": [], "lostAttempts": [],
+            "failures": [{"spec": "a  b", "state": "failed"}, {"spec": "lost", "state": "interrupted"}],
+        }))
+        .unwrap();
+        assert!(HtmlReport::default().failures(0, &target).is_empty(), "there is no report");
+        let failure = |name: &str| Failure { name: name.to_owned(), ..Failure::default() };
+        let failures = vec![vec![failure("[BeforeSuite] a b"), failure("a b")]];
+        let report = HtmlReport { failures, ..HtmlReport::default() };
+        assert_eq!(report.failures(0, &target), [("a  b", &failure("a b"))]);
+    }
+}

@@ -1,0 +1,54 @@
+//! Collects the input of the HTML page for another tool's results, such as a Sonobuoy archive.
+
+use std::path::Path;
+
+use multibeam_conformance::input;
+use multibeam_images::release_of;
+use multibeam_report::foreign;
+use multibeam_report::input::{Run, Target};
+use multibeam_report::page::TargetDetails;
+
+use super::certificate::foreign_certification_section;
+use crate::results::runs::read::send_reader_warnings;
+use crate::support::clock::now;
+use crate::support::error::Error;
+use crate::support::notice::Notices;
+
+/// Reads whatever `multibeam compare` can read.
+///
+/// # Errors
+/// When there are no results, or they cannot be read.
+pub(super) fn load(path: &Path, notices: &Notices) -> Result<(Run, TargetDetails), Error> {
+    let foreign::ForeignResults { mut run, directories, warnings, omissions, .. } =
+        foreign::read(path, now())?;
+    send_reader_warnings(&warnings, notices);
+    // Whether results prove conformance depends on how `multibeam verify` reads them.
+    let all_evidence = if run.targets.iter().any(has_conformance_tests) {
+        input::collect(&[path.to_owned()]).unwrap_or_default()
+    } else {
+        Vec::new()
+    };
+    let is_unambiguous = all_evidence.len() == 1 && run.targets.len() == 1;
+    let mut required_list_names = Vec::new();
+    for (target, directories) in run.targets.iter_mut().zip(directories) {
+        let belongs_to_target = |location: &str| {
+            is_unambiguous || directories.iter().any(|dir| path.join(dir) == Path::new(location))
+        };
+        let evidence = all_evidence
+            .iter()
+            .find(|evidence| evidence.junit.is_some() && belongs_to_target(&evidence.place));
+        let (certificate, list_name) = evidence
+            .filter(|_| has_conformance_tests(target))
+            .map(foreign_certification_section)
+            .unzip();
+        target.certificate = certificate;
+        required_list_names.push(list_name.unwrap_or_default());
+        target.tag = target.version.as_deref().and_then(release_of);
+    }
+    Ok((run, TargetDetails { omissions, required_test_lists: required_list_names }))
+}
+
+fn has_conformance_tests(target: &Target) -> bool {
+    let mut specs = target.reported.outcomes.specs.iter();
+    specs.any(|(name, outcome)| name.contains("[Conformance]") && outcome.failed().is_some())
+}

@@ -1,0 +1,186 @@
+//! Collects the data for the HTML report of a Multibeam run.
+
+use std::io::BufReader;
+use std::path::Path;
+
+use multibeam_conformance::VerificationReport;
+use multibeam_evidence::record::EVIDENCE_DIR;
+use multibeam_images::release_of;
+use multibeam_model::ClusterId;
+use multibeam_model::outcome::{SUITE_PROCESS, SpecState};
+use multibeam_model::status::{Failure, RunStatus};
+use multibeam_reader::comparable;
+use multibeam_reader::plugins::{of_target, records};
+use multibeam_reader::roster::{Omissions, Roster};
+use multibeam_report::clusters::ClusterBreakdown;
+use multibeam_report::foreign::add_tests;
+use multibeam_report::input::{Commands, Run, Target};
+use multibeam_report::omissions::find_omissions;
+use multibeam_report::page::{TargetDetails, render_report};
+use multibeam_report::reading::{ReportedResults, read_with_roster};
+use multibeam_results::layout::REPORT;
+use multibeam_results::summary::RunState;
+use multibeam_results::{RunJson, TargetJson};
+
+use super::certificate::certification_section;
+use super::evidence::collect_evidence;
+use crate::addons::shards::is_merged;
+use crate::addons::snapshot::SNAPSHOTS_DIR;
+use crate::addons::triage::stored;
+use crate::results::runs::paste::{RunAt, format_command, rerun_args};
+use crate::results::runs::read::RunResults;
+use crate::results::runs::summarize::summarize_best_effort;
+use crate::results::runs::timeline;
+use crate::support::error::{Error, ErrorKind};
+
+/// The data from which a run's HTML report is rendered.
+pub(super) struct ReportData {
+    pub(super) run: Run,
+    pub(super) details: TargetDetails,
+    /// Whether each target can be certified; `None` if no conformance test ran there.
+    pub(super) verifications: Vec<Option<VerificationReport>>,
+}
+
+/// Reads the results of a run. `results_dir` contains earlier runs, which show when a spec started failing.
+///
+/// # Errors
+/// When the report of a target cannot be read.
+pub(super) fn load(
+    run_results: RunResults,
+    results_dir: &Path,
+    location: RunAt<'_>,
+) -> Result<ReportData, Error> {
+    run_results.verify_checksums(|name| !name.starts_with(SNAPSHOTS_DIR))?;
+    let suite_summary = run_results.summary.clone();
+    let (run_results, mut targets, mut details) =
+        (run_results.with_plugins(), Vec::new(), TargetDetails::default());
+    let mut verifications = Vec::new();
+    for (target, without_plugins) in run_results.summary.targets.iter().zip(&suite_summary.targets)
+    {
+        let version = target.suite.as_ref().and_then(|suite_summary| suite_summary.version.clone());
+        // Failure evidence may be in either directory: an active run's results are fetched to one, while its workers
+        // write to the other.
+        let target_dirs =
+            [run_results.directory.clone(), results_dir.join(&run_results.summary.run)]
+                .map(|run| run.join(&target.dir));
+        let location = target_dirs
+            .iter()
+            .find(|location| location.join(EVIDENCE_DIR).is_dir())
+            .unwrap_or(&target_dirs[0]);
+        let (report, omissions) = read_target_report(&run_results, target)?;
+        let (certificate, verification) =
+            certification_section(&suite_summary, without_plugins, &run_results.directory)?.unzip();
+        details.omissions.push(omissions);
+        details.required_test_lists.push(
+            verification.as_ref().and_then(VerificationReport::describe_list).unwrap_or_default(),
+        );
+        verifications.push(verification);
+        targets.push(Target {
+            evidence: collect_evidence(location),
+            reported: report,
+            certificate,
+            tag: version.as_deref().and_then(release_of),
+            version,
+        });
+    }
+    let has_failed = targets.iter().any(|target| !target.reported.failures.is_empty());
+    // Earlier runs are only context, so an unreadable target is treated as having no results.
+    let earlier_runs =
+        if has_failed { comparable(run_results.earlier(results_dir)) } else { Vec::new() };
+    let run = &run_results.summary.run;
+    let spec_command = |args: &[&str]| format_command(args, location) + " --spec";
+    let commands = Commands {
+        again: spec_command(&rerun_args(&run_results.summary, &run_results.directory)),
+        log: spec_command(&["logs", run]),
+    };
+    let timeline = timeline::read(&run_results.directory, run);
+    let run = Run {
+        summary: run_results.summary,
+        timeline,
+        targets,
+        earlier: earlier_runs,
+        commands: Some(commands),
+    };
+    Ok(ReportData { run, details, verifications })
+}
+
+/// Renders the HTML report. Users open it after the run, so a run that is still finishing is shown with the final state
+/// from `run.json`.
+pub(super) fn render_html(report_data: &ReportData, directory: &Path, is_running: bool) -> String {
+    let ReportData { run, details, .. } = report_data;
+    let targets = run.summary.targets.iter();
+    let plugins = targets.map(|target| records(&directory.join(&target.dir)).unwrap_or_default());
+    let run_results = RunResults { directory: directory.to_owned(), summary: run.summary.clone() };
+    let state = match (run_results.state(), RunState::from_run_json(&run.summary)) {
+        (_, RunState::Unknown) if is_running => RunState::Running,
+        (RunState::Finishing, final_state) if final_state != RunState::Unknown => final_state,
+        (state, _) => state,
+    };
+    let summary = summarize_best_effort(&run_results, state, &RunStatus::default());
+    let by_cluster = with_shared_skips(run.cluster_breakdowns(), &run.summary, directory);
+    render_report(run, &plugins.collect::<Vec<_>>(), &summary, details, &by_cluster)
+}
+
+/// Counts each skipped spec for all clusters that tried it. In a merged run, a skip stays with the cluster that
+/// reported it, because the other jobs' clusters never tried the spec.
+pub(super) fn with_shared_skips(
+    mut targets: Vec<ClusterBreakdown>,
+    summary: &RunJson,
+    directory: &Path,
+) -> Vec<ClusterBreakdown> {
+    if !targets.is_empty() && !is_merged(directory) {
+        let unchecked = stored::read_triage(directory).unwrap_or_default().skips_unchecked;
+        targets
+            .iter_mut()
+            .for_each(|rows| rows.count_skips_per_cluster(&unchecked, summary.mode.as_ref()));
+    }
+    targets
+}
+
+/// Reads the report of a target, and the results of its plugins.
+pub(super) fn read_target_report(
+    run_results: &RunResults,
+    target: &TargetJson,
+) -> Result<(ReportedResults, Omissions), Error> {
+    let (mut report, roster) = read_suite_report(run_results, target)?;
+    add_tests(
+        &mut report,
+        of_target(&run_results.summary, &run_results.directory.join(&target.dir))?.0,
+    );
+    Ok((report, find_omissions(&run_results.summary, target, &roster)))
+}
+
+/// The suite nodes that have not passed in a target; none if its report cannot be read.
+pub(crate) fn failed_suite_nodes(run_results: &RunResults, target: &TargetJson) -> Vec<Failure> {
+    let report = read_suite_report(run_results, target).unwrap_or_default().0;
+    let nodes = report
+        .failures
+        .into_iter()
+        .filter(|failure| report.outcomes.suite_nodes.contains(&failure.name));
+    let nodes = nodes.filter(|node| !node.name.ends_with(SUITE_PROCESS)).map(|node| Failure {
+        attempt: None,
+        // Events name a node by its type.
+        spec: node.name.trim_start_matches('[').split(']').next().unwrap_or_default().to_owned(),
+        state: SpecState::from_word(&node.state).unwrap_or(SpecState::Failed),
+        cluster: ClusterId(0),
+        message: node.message,
+        lost: false,
+    });
+    nodes.collect()
+}
+
+fn read_suite_report(
+    run_results: &RunResults,
+    target: &TargetJson,
+) -> Result<(ReportedResults, Roster), Error> {
+    let file = match run_results.file(target, REPORT) {
+        Ok((file, _)) => file,
+        // The target's suite never started, so it has no report.
+        Err(_) if target.suite.is_none() => return Ok(Default::default()),
+        Err(error) => return Err(error.into()),
+    };
+    read_with_roster(BufReader::new(file)).map_err(|error| {
+        let context = format!("in the report of target {}", target.name);
+        Error::from_source(ErrorKind::Input, error).within(context)
+    })
+}

@@ -1,0 +1,97 @@
+//! What `multibeam grid` and its web page share: notes about known failures, the check of filters, and links.
+
+use std::path::Path;
+
+use multibeam_conformance::text::decode;
+use multibeam_grid::show::html::encoded;
+use multibeam_grid::{Grid, GridQuery, Notes, Results};
+
+use crate::support::clock::now;
+use crate::support::error::{Error, ErrorKind};
+use crate::support::notice::Notices;
+
+/// The most bytes of a file with notes.
+const MAX_NOTES_BYTES: u64 = 1 << 20;
+
+/// Reads notes about known failures, if there is a file.
+///
+/// # Errors
+/// When it cannot be read, or has a mistake.
+pub fn notes(path: Option<&Path>) -> Result<Notes, Error> {
+    path.map_or_else(|| Ok(Notes::default()), |path| Ok(read_notes(path)?.1))
+}
+
+/// The text of a file with notes that has no mistakes.
+pub(crate) fn read_notes_text(path: &Path) -> Result<String, Error> {
+    Ok(read_notes(path)?.0)
+}
+
+fn read_notes(path: &Path) -> Result<(String, Notes), Error> {
+    let bytes = multibeam_reader::read_small(path, MAX_NOTES_BYTES)?;
+    let Some(text) = decode(&bytes) else {
+        let message = format!("{} is not text in UTF-8 or UTF-16", path.display());
+        return Err(Error::input(message).hint("save it as UTF-8"));
+    };
+    Notes::read(&text, now().0).map(|notes| (text.into_owned(), notes)).map_err(|error| {
+        Error::from_source(ErrorKind::Input, error).within(format!("in {}", path.display()))
+    })
+}
+
+/// Warns of each note in this file that is about no test.
+pub fn warn_of_unused(path: &Path, notes: &Notes, results: &Results, notices: &Notices) {
+    for line in notes.unused(results) {
+        notices.warn(format_args!(
+            "{}: line {line} matches no test (hint: write labels that a target has, then a part of the name as the grid shows it, without quotes or a comment)",
+            path.display()
+        ));
+    }
+}
+
+/// Makes sure that a grid has what is wanted. A gate that looks at nothing would always pass.
+///
+/// # Errors
+/// When it has no target, or no test with the wanted text.
+pub fn check(grid: &Grid<'_>, results: &Results, filter: &GridQuery) -> Result<(), Error> {
+    match &filter.text {
+        _ if grid.series.is_empty() => Err(no_target_error(results, filter)),
+        Some(text) if grid.series.iter().all(|series| series.tests.is_empty()) => {
+            let message = format!("expected a part of the name of a test, got {text:?}");
+            Err(Error::input(message).hint("`multibeam grid --json` lists all tests"))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// The error when the filters select no target.
+fn no_target_error(results: &Results, filter: &GridQuery) -> Error {
+    if results.is_empty() {
+        return Error::input("there is no run yet")
+            .hint("runs of --rerun-failed and --repeat do not count");
+    }
+    let list = |mut names: Vec<String>| {
+        names.sort_unstable();
+        names.dedup();
+        names.join(", ")
+    };
+    let label = |(key, value): (&String, &String)| format!("{key}={value}");
+    let targets = list(results.columns().map(|column| column.target.clone()).collect());
+    let labels =
+        list(results.columns().flat_map(|column| column.labels.iter().map(label)).collect());
+    let labels = if labels.is_empty() { "there are no labels".to_owned() } else { labels };
+    let hint = if filter.labels.is_empty() && filter.by.is_none() {
+        format!("the targets are {targets}")
+    } else {
+        format!("the targets are {targets}, their labels: {labels}")
+    };
+    Error::input("expected the name or labels of an existing target").hint(hint)
+}
+
+/// The address of a run's page at which only the failure of this test is shown.
+pub fn link(page: &str, test: Option<&str>) -> String {
+    let Some(test) = test else { return page.to_owned() };
+    // The page is searched as it is shown.
+    let test = multibeam_pages::visible(test);
+    // A word after a minus sign would hide the test.
+    let words: Vec<&str> = test.split_whitespace().filter(|word| !word.starts_with('-')).collect();
+    format!("{page}?find={}#failures", encoded(&words.join(" ")))
+}

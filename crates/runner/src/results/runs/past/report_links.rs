@@ -1,0 +1,52 @@
+//! Links from the page of a history to the pages of its runs.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+
+use multibeam_grid::show::html::address;
+use multibeam_grid::{Column, Results};
+use multibeam_results::layout::PAGE;
+
+use super::grid_support::link;
+use crate::results::page::foreign_report_path;
+
+/// The pages of runs that exist, as the page of the grid links to them.
+#[derive(Debug)]
+pub struct Pages(BTreeMap<String, String>);
+
+impl Pages {
+    /// Looks for the page of each run; `page` is where the grid's own will be. Runs from a ledger have one if
+    /// their files were written to `fetch_dir`.
+    #[must_use]
+    pub fn of(results: &Results, fetch_dir: &Path, page: &Path) -> Self {
+        let base_dir =
+            page.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        let base_dir = fs::canonicalize(base_dir).unwrap_or_default();
+        let mut report_urls = BTreeMap::new();
+        let fetch_dir = fs::canonicalize(fetch_dir).unwrap_or_else(|_| fetch_dir.to_owned());
+        for run_path in results.columns().map(Self::run_path) {
+            let path = fetch_dir.join(run_path);
+            // `multibeam report` writes the page of another tool's results beside them.
+            if !report_urls.contains_key(run_path)
+                && let Some(page) =
+                    [foreign_report_path(&path), path.join(PAGE)].iter().find(|page| page.is_file())
+            {
+                let address = address(&base_dir.to_string_lossy(), &page.to_string_lossy());
+                report_urls.insert(run_path.clone(), address);
+            }
+        }
+        Self(report_urls)
+    }
+
+    /// The absolute directory of a run, or its name in the results directory.
+    fn run_path(column: &Column) -> &String {
+        if column.place.is_empty() { &column.run } else { &column.place }
+    }
+
+    /// The page of a run, where only the failure of this test is shown.
+    #[must_use]
+    pub fn link(&self, column: &Column, test: Option<&str>) -> Option<String> {
+        Some(link(self.0.get(Self::run_path(column))?, test))
+    }
+}

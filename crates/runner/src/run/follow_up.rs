@@ -1,0 +1,248 @@
+//! Runs specs once more after their run has ended: as a run of its own in the hidden directory, with the same targets.
+//!
+//! Only the logs and the evidence of its failures are kept, under names that no tool takes for results.
+
+use std::fs;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use multibeam_evidence::record::EVIDENCE_DIR;
+use multibeam_ginkgo::argv::given::take;
+use multibeam_ginkgo::argv::{SuiteOptions, skip_exactly};
+use multibeam_ginkgo::catalog::Catalog;
+use multibeam_model::compat::{Round, repeat_mode};
+use multibeam_model::event::EventKind;
+use multibeam_model::outcome::Verdict;
+use multibeam_model::run::{RunSpec, SuiteSpec, TargetSpec};
+use multibeam_probe::Mode as ProbeMode;
+use multibeam_reader::RunResults;
+use multibeam_results::TargetJson;
+use multibeam_results::layout::{LOG, RunDirectory};
+use multibeam_results::triage::CONFIRM_DIRECTORY;
+
+use super::control::Control;
+use super::describe::Run;
+use super::handle::Event;
+use super::suite_files::SuiteFileBackups;
+use crate::results::runs::earlier::collapse_repeat_rounds;
+use crate::results::runs::fetch;
+use crate::services::directory;
+use crate::services::served::RunClient;
+use crate::setup::run_file::origin::Origin;
+use crate::setup::suites::discovery::discover_catalogs;
+use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
+use crate::support::files::{private_temp_dir, write_error};
+use crate::support::location::Location;
+use crate::support::notice::{Notice, Notices};
+
+/// The name of a log that is kept. `verify` would take an `e2e.log` for the results of a target.
+const FAILURE_LOG_NAME: &str = "spec.log";
+
+/// A run whose specs run again. Dropping this removes what is not kept, and puts the suite's own files back.
+pub(super) struct FollowUpRun<'a> {
+    /// The run as it was submitted, without rounds.
+    pub(super) spec: RunSpec,
+    pub(super) first_run: &'a RunResults,
+    pub(super) control: &'a Control,
+    pub(super) notices: &'a Notices,
+    /// The directory for the results of the specs that run again.
+    pub(super) scratch: PathBuf,
+    suite_files: SuiteFileBackups,
+    /// The coordinator service that has the first run.
+    service: Option<&'a RunClient>,
+}
+
+/// Why specs that ran again did not come to their end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum UnfinishedReason {
+    #[error("interrupted")]
+    Interrupted,
+    #[error("out of time")]
+    OutOfTime,
+    #[error("still running")]
+    InProgress,
+}
+
+impl<'a> FollowUpRun<'a> {
+    pub(super) fn new(
+        spec: RunSpec,
+        first_run: &'a RunResults,
+        control: &'a Control,
+        notices: &'a Notices,
+    ) -> Result<Self, Error> {
+        Self::with_service(None, spec, first_run, control, notices)
+    }
+
+    /// With a service, [`Self::run`] is not for use: the specs have to run there.
+    pub(super) fn with_service(
+        service: Option<&'a RunClient>,
+        mut spec: RunSpec,
+        first_run: &'a RunResults,
+        control: &'a Control,
+        notices: &'a Notices,
+    ) -> Result<Self, Error> {
+        collapse_repeat_rounds(&mut spec);
+        spec.certified = false;
+        spec.fail_fast = false;
+        spec.matrix_junit = false;
+        for target in &mut spec.targets {
+            take(&mut target.suite.args, &SuiteOptions::PROFILE_FLAGS);
+        }
+        let (scratch, suite_files) = match service {
+            Some(_) => {
+                (private_temp_dir(&first_run.directory)?.keep(), SuiteFileBackups::default())
+            }
+            None => (
+                directory::retries_dir(&RunDirectory::at(&first_run.directory)),
+                SuiteFileBackups::capture(&spec, first_run)?,
+            ),
+        };
+        Ok(Self { spec, first_run, control, notices, scratch, suite_files, service })
+    }
+
+    /// The settings of a target of the first run.
+    pub(super) fn target(&self, result: &TargetJson) -> Result<&TargetSpec, Error> {
+        let name = self.first_run.summary.round(result).target;
+        let matching = self.spec.targets.iter().find(|target| target.name == name);
+        matching.ok_or_else(|| Error::environment(format!("the run has no target {name}")))
+    }
+
+    /// The specs that the suite of a target has now; `None` if it is in pods. On services, those
+    /// that it had in the first run.
+    pub(super) async fn catalog(&self, target: &TargetSpec) -> Result<Option<Catalog>, Error> {
+        if let Some(client) = self.service {
+            let summary = &self.first_run.summary;
+            let mut results = (0..).zip(&summary.targets);
+            let index = results.find(|(_, result)| summary.round(result).target == target.name);
+            return fetch::fetch_catalog(client, index.map_or(0, |(index, _)| index)).await;
+        }
+        if self.spec.pods.is_some() {
+            return Ok(None);
+        }
+        let single_target = RunSpec { targets: vec![target.clone()], ..self.spec.clone() };
+        let mut suites = discover_catalogs(
+            &single_target,
+            self.first_run.summary.seed,
+            Origin::EarlierRun,
+            &Notices::default(),
+        )
+        .await?;
+        Ok(suites.pop().map(|(_, catalog)| catalog))
+    }
+
+    /// The run of these targets, which may be the same one several times.
+    pub(super) fn spec_for(&self, targets: &[TargetSpec]) -> RunSpec {
+        let targets = targets
+            .iter()
+            .zip(1..)
+            .map(|(target, number)| Round::stored_target(target, number))
+            .collect();
+        RunSpec { targets, mode: Some(repeat_mode(1)), ..self.spec.clone() }
+    }
+
+    /// Runs targets, which may be the same one several times. `on_target_end` gets the position and the verdict of each.
+    pub(super) async fn run(
+        &self,
+        targets: &[TargetSpec],
+        time_limit: Duration,
+        on_target_end: impl Fn(usize, Verdict),
+    ) -> (Result<RunResults, Error>, Option<UnfinishedReason>) {
+        let Self { control, notices, .. } = self;
+        let caller_notices = Notices::clone(notices);
+        let stall_notices = Notices::new(move |notice| {
+            if let Notice::Stall(_) = notice {
+                caller_notices.send(notice);
+            }
+        });
+        let mut handle = Run::from_retries(self.spec_for(targets))
+            .notices(stall_notices)
+            .at(Location { results: Some(self.scratch.clone()), ..Location::default() })
+            .probe(Some(ProbeMode::Off))
+            .start();
+        let interruption = async {
+            let request = tokio::time::timeout(time_limit, control.end_requested()).await;
+            if request.is_ok() {
+                UnfinishedReason::Interrupted
+            } else {
+                UnfinishedReason::OutOfTime
+            }
+        };
+        tokio::pin!(interruption);
+        let mut unfinished_reason = None;
+        let mut has_started = false;
+        loop {
+            tokio::select! {
+                reason = &mut interruption, if unfinished_reason.is_none() => {
+                    if !has_started {
+                        // Discovery would not notice a stop, and has nothing to clean up.
+                        return (Err(Error::from_source(ErrorKind::Interrupted, reason)), Some(reason));
+                    }
+                    notices.info(format_args!("{reason}: the specs that run again are stopped"));
+                    unfinished_reason = Some(reason);
+                    handle.control().stop();
+                    if control.is_teardown_aborted() {
+                        handle.control().abort_teardown();
+                    }
+                }
+                () = control.next_request(), if unfinished_reason.is_some() => handle.control().leave(),
+                event = handle.next_event() => match event {
+                    Some(Event::Run(event)) => {
+                        if let EventKind::TargetEnded { target, verdict, .. } = event.what {
+                            on_target_end(target.0 as usize, verdict);
+                        }
+                    }
+                    Some(Event::Stopping { elapsed, limit: time_limit }) if elapsed.as_secs() == 2 => {
+                        notices.info(format_args!("the suite is cleaning up, for at most {} s", time_limit.as_secs()));
+                    }
+                    Some(_) => has_started = true,
+                    None => break,
+                },
+            }
+        }
+        let results = handle.finish().await.map(|outcome| RunResults {
+            directory: outcome.directory.path().to_owned(),
+            summary: outcome.summary,
+        });
+        (results, unfinished_reason)
+    }
+
+    /// Moves the log and the evidence of a target into the first run, and gives their directory there.
+    pub(super) fn keep_artifacts(
+        &self,
+        results: &RunResults,
+        target: &TargetJson,
+        name: &str,
+    ) -> Result<String, Error> {
+        let relative_dir = format!("{CONFIRM_DIRECTORY}/{name}");
+        let from = results.directory.join(&target.dir);
+        let to = self.first_run.directory.join(&relative_dir);
+        // A run that was resumed may have earlier tries.
+        let _ = fs::remove_dir_all(&to);
+        fs::create_dir_all(&to).map_err(|error| write_error(&to, error))?;
+        for (old, new) in [(LOG, FAILURE_LOG_NAME), (EVIDENCE_DIR, EVIDENCE_DIR)] {
+            if from.join(old).exists() {
+                fs::rename(from.join(old), to.join(new))
+                    .map_err(|error| write_error(&to, error))?;
+            }
+        }
+        Ok(relative_dir)
+    }
+}
+
+impl Drop for FollowUpRun<'_> {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.scratch);
+        self.suite_files.restore(self.notices);
+    }
+}
+
+/// Makes a suite with this description select exactly the specs with these texts.
+pub(super) fn focus_on_specs<'a>(
+    suite: &mut SuiteSpec,
+    description: &str,
+    specs: impl IntoIterator<Item = &'a str>,
+) -> Result<(), Error> {
+    take(&mut suite.args, &["ginkgo.focus"]);
+    suite.focus = skip_exactly(description, specs).or_fail(ErrorKind::Input)?;
+    Ok(())
+}

@@ -1,0 +1,432 @@
+//! The run file that stands for the flags of `run`, `plan`, and `list`. Its text is read like any other run
+//! file, and `--save` keeps it.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use multibeam_runfile::{
+    AUTO_PROCESSES, Code, Diagnostics, HumanDuration, MAX_PLAIN_NAME, Mode, is_target_name,
+};
+use multibeam_text::shell::with_value;
+use multibeam_text::version::ClusterVersion;
+
+use crate::support::error::Findings;
+
+/// What the flags describe.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct RunFromFlags {
+    /// The suite; `None` for that of each cluster's own release.
+    pub(crate) suite: Option<Suite>,
+    /// Where the images are.
+    pub(crate) registry: Option<String>,
+    /// Whether `registry` is an archive or a directory, which does not have the images of the specs.
+    pub(crate) is_registry_local: bool,
+    /// The selection, if it has a name.
+    pub(crate) mode: Option<Mode>,
+    /// Go regular expressions.
+    pub(crate) focus: Vec<String>,
+    /// Whether the user has given the focus.
+    pub(crate) has_explicit_focus: bool,
+    /// Go regular expressions.
+    pub(crate) skip: Vec<String>,
+    pub(crate) settings: VerbatimSettings,
+    /// Suite processes per worker.
+    pub(crate) processes: Option<u32>,
+    /// The absolute paths of plugins.
+    pub(crate) plugins: Vec<String>,
+    /// How long each plugin may take.
+    pub(crate) plugin_timeout: Option<HumanDuration>,
+    /// Whether the plugins run without a suite.
+    pub(crate) has_only_plugins: bool,
+    /// Whether earlier failures will select the specs.
+    pub(crate) is_rerun: bool,
+    /// The clusters; at least one.
+    pub(crate) clusters: Vec<ClusterEntry>,
+}
+
+/// Keys of a run file that are written as the user gives them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct VerbatimSettings {
+    /// The name of the run, and of its target if there is only one.
+    pub(crate) name: Option<String>,
+    pub(crate) labels: BTreeMap<String, String>,
+    pub(crate) label_filter: Option<String>,
+    pub(crate) timeout: Option<Duration>,
+    pub(crate) seed: Option<i64>,
+    pub(crate) fail_fast: bool,
+    pub(crate) env: BTreeMap<String, String>,
+    pub(crate) args: Vec<String>,
+}
+
+/// A suite that the user names.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Suite {
+    /// The path of a test binary.
+    Binary(String),
+    /// The conformance suite of a release.
+    Release(String),
+}
+
+/// A cluster, and what it said about itself.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub(crate) struct ClusterEntry {
+    pub(crate) name: String,
+    pub(crate) kubeconfig: Option<String>,
+    pub(crate) context: Option<String>,
+    /// What it runs, if it was asked.
+    pub(crate) version: Option<ClusterVersion>,
+    /// The release of the suite for that, such as `v1.36.2`.
+    pub(crate) release: Option<String>,
+}
+
+/// The text of a run file that stands for flags.
+#[derive(Debug, Default)]
+pub(crate) struct GeneratedFile {
+    lines: Vec<Line>,
+}
+
+#[derive(Debug)]
+struct Line {
+    /// The flag that the line stands for, as a message names it; empty if there is none.
+    flag: String,
+    text: String,
+}
+
+// === impl RunFromFlags ===
+
+impl RunFromFlags {
+    /// The clusters of each target. Clusters of one version share one.
+    pub(crate) fn targets(&self) -> BTreeMap<String, Vec<&ClusterEntry>> {
+        let mut targets: BTreeMap<String, Vec<&ClusterEntry>> = BTreeMap::new();
+        for cluster in &self.clusters {
+            let name = match (&cluster.version, &self.suite) {
+                (Some(version), _) => version.to_string(),
+                (None, Some(Suite::Release(name))) => name.clone(),
+                (None, Some(Suite::Binary(path))) => target_name_for_binary(path),
+                (None, None) => cluster.name.clone(),
+            };
+            targets.entry(name).or_default().push(cluster);
+        }
+        match &self.settings.name {
+            Some(name) if targets.len() == 1 => {
+                targets.into_values().map(|clusters| (name.clone(), clusters)).collect()
+            }
+            _ => targets,
+        }
+    }
+
+    /// Why clusters that differ only in their vendor's build do not share the specs, and how they can.
+    pub(crate) fn note_on_differing_builds(&self) -> Option<String> {
+        let versions = || {
+            self.clusters
+                .iter()
+                .filter_map(|cluster| Some((&cluster.name, cluster.version.as_ref()?)))
+        };
+        let mut pairs = versions().flat_map(|first| versions().map(move |second| (first, second)));
+        let ((first, first_version), (second, second_version)) =
+            pairs.find(|((_, first_version), (_, second_version))| {
+                first_version.is_other_build_of(second_version)
+            })?;
+        let hint = if self.mode.is_some_and(Mode::certifies) {
+            "a certificate is for one build; without `certified`, clusters in one target of a run file share the specs"
+        } else {
+            "to share the specs, write a run file with --save, and list the clusters in one target"
+        };
+        Some(format!(
+            "{first} and {second} are separate targets and each runs all specs, because their builds differ: {first_version} and {second_version} (hint: {hint})"
+        ))
+    }
+
+    /// The flags that select the specs, as the user has given them.
+    pub(crate) fn filter_flags(&self) -> Vec<String> {
+        let focus = self.focus.iter().filter(|_| self.has_explicit_focus);
+        let filters = (focus.map(|pattern| with_value("--focus", pattern)))
+            .chain(self.skip.iter().map(|pattern| with_value("--skip", pattern)))
+            .chain(
+                self.settings.label_filter.iter().map(|text| with_value("--label-filter", text)),
+            );
+        filters.collect()
+    }
+
+    /// The run file.
+    pub(crate) fn generate(&self) -> GeneratedFile {
+        let mut file = GeneratedFile::default();
+        file.add("", "apiVersion: multibeam.dev/v1");
+        file.add("", "kind: Run");
+        if self.mode.is_some_and(Mode::certifies) {
+            file.add("", "certified: true");
+        }
+        let VerbatimSettings { name, labels, seed, fail_fast, .. } = &self.settings;
+        name.iter().for_each(|name| file.add("--name", format!("name: {}", yaml_scalar(name))));
+        seed.inspect(|seed| file.add("--seed", format!("seed: {seed}")));
+        if *fail_fast {
+            file.add("--fail-fast", "failFast: true");
+        }
+        match self.processes {
+            Some(AUTO_PROCESSES) => file.add("--processes", "defaults: {processes: auto}"),
+            Some(number) => file.add("--processes", format!("defaults: {{processes: {number}}}")),
+            None => {}
+        }
+        if let Some(mirror) = self.registry.as_ref().filter(|_| !self.is_registry_local) {
+            file.add("--registry", format!("images: {{mirror: {}}}", yaml_scalar(mirror)));
+        }
+        let suite = self.suite_keys();
+        if !suite.lines.is_empty() && !self.has_only_plugins {
+            file.add("", "suite:");
+            file.lines.extend(suite.lines);
+        }
+        if !self.plugins.is_empty() {
+            file.add("--plugin", "plugins:");
+        }
+        for path in &self.plugins {
+            // A path has no references, and JSON is YAML.
+            file.add("--plugin", format!("  - path: {}", serde_json::Value::from(path.as_str())));
+            let timeout = self.plugin_timeout;
+            timeout.inspect(|limit| file.add("--plugin-timeout", format!("    timeout: {limit}")));
+        }
+        file.add("", "targets:");
+        for (target, clusters) in self.targets() {
+            let flag = if name.as_ref() == Some(&target) { "--name" } else { "" };
+            file.add(flag, format!("  - name: {}", yaml_scalar(&target)));
+            if let (None, Some(release), false) =
+                (&self.suite, &clusters[0].release, self.has_only_plugins)
+            {
+                file.add("", format!("    suite: {{release: {}}}", yaml_scalar(release)));
+            }
+            file.add_map("--label", "    ", "labels", labels);
+            file.add("", "    clusters:");
+            for cluster in clusters {
+                file.add("", format!("      - name: {}", yaml_scalar(&cluster.name)));
+                let parts = [("kubeconfig", &cluster.kubeconfig), ("context", &cluster.context)];
+                for (key, value) in parts {
+                    if let Some(value) = value {
+                        file.add(
+                            format!("--{key}"),
+                            format!("        {key}: {}", yaml_scalar(value)),
+                        );
+                    }
+                }
+            }
+        }
+        file
+    }
+
+    /// The lines below the key `suite`.
+    fn suite_keys(&self) -> GeneratedFile {
+        let mut file = GeneratedFile::default();
+        match &self.suite {
+            Some(Suite::Binary(path)) => {
+                file.add("--suite", format!("  binary: {}", yaml_scalar(path)))
+            }
+            Some(Suite::Release(tag)) => {
+                file.add("--suite", format!("  release: {}", yaml_scalar(tag)))
+            }
+            None => {}
+        }
+        if let Some(path) = self.registry.as_ref().filter(|_| self.is_registry_local) {
+            file.add("--registry", format!("  registry: {}", yaml_scalar(path)));
+        }
+        let (focus, skip) = match self.mode {
+            Some(mode) => (mode.focus(), mode.skip()),
+            None => (self.focus.clone(), self.skip.clone()),
+        };
+        let VerbatimSettings { label_filter, timeout, env, args, .. } = &self.settings;
+        for (key, values) in [("focus", &focus), ("skip", &skip), ("args", args)] {
+            if !values.is_empty() {
+                file.add("", format!("  {key}:"));
+            }
+            for value in values {
+                // An argument may be a secret, and findings name it anyway.
+                let is_filter = key != "args";
+                let flag = is_filter.then(|| with_value(&format!("--{key}"), value));
+                file.add(flag.unwrap_or_default(), format!("    - {}", yaml_scalar(value)));
+            }
+        }
+        if let Some(text) = label_filter {
+            file.add(
+                with_value("--label-filter", text),
+                format!("  labelFilter: {}", yaml_scalar(text)),
+            );
+        }
+        timeout.inspect(|time| {
+            file.add("--timeout", format!("  timeout: {}s", time.as_secs().max(1)))
+        });
+        file.add_map("--env", "  ", "env", env);
+        file
+    }
+}
+
+// === impl GeneratedFile ===
+
+impl GeneratedFile {
+    fn add(&mut self, flag: impl Into<String>, text: impl Into<String>) {
+        self.lines.push(Line { flag: flag.into(), text: text.into() });
+    }
+
+    /// Adds a key with a map as its value, unless that is empty.
+    fn add_map(&mut self, flag: &str, indent: &str, key: &str, map: &BTreeMap<String, String>) {
+        if !map.is_empty() {
+            self.add(flag, format!("{indent}{key}:"));
+        }
+        for (name, value) in map {
+            self.add(flag, format!("{indent}  {}: {}", yaml_scalar(name), yaml_scalar(value)));
+        }
+    }
+
+    pub(crate) fn text(&self) -> String {
+        self.lines.iter().flat_map(|line| [&line.text, "\n"]).collect()
+    }
+
+    /// Turns findings about its lines, which the user has never seen, into findings about the flags.
+    pub(crate) fn attribute_to_flags(&self, diagnostics: &Diagnostics) -> Findings {
+        let mut messages = Vec::from_iter(diagnostics.items.iter().map(|item| {
+            let line = self.lines.get(item.line - 1).filter(|line| !line.flag.is_empty());
+            let flag = line.map(|line| format!("{}: ", line.flag)).unwrap_or_default();
+            let hint = item.hint.as_ref().map(|hint| format!(" (hint: {hint})"));
+            // The flag takes the place of the key with which a message begins, and a quote that of the carets.
+            let key_and_text = item
+                .message
+                .split_once(": ")
+                .filter(|(key, _)| key.starts_with("suite.") && !key.contains(' '));
+            let message = key_and_text.map_or(&*item.message, |(_, text)| text);
+            let marked =
+                String::from_iter(item.source.chars().skip(item.column - 1).take(item.length));
+            let excerpt = match item.code {
+                Code::BadPattern | Code::BadLabelFilter => format!(", at `{marked}`"),
+                _ => String::new(),
+            };
+            let first_line = format!("{flag}{message}{excerpt}{}", hint.unwrap_or_default());
+            (item.severity, [&[first_line], &*item.detail].concat().join("\n"))
+        }));
+        messages.dedup();
+        Findings { unplaced: messages, in_file: None }
+    }
+}
+
+/// The name of a target that runs a binary: `./e2e/my.test` is `my`.
+fn target_name_for_binary(path: &str) -> String {
+    let file = path.rsplit('/').next().unwrap_or_default();
+    let stem = file.strip_suffix(".test").unwrap_or(file);
+    let sanitize =
+        |c: char| if c.is_ascii_alphanumeric() || c == '-' || c == '_' { c } else { '-' };
+    let name: String = stem.chars().map(sanitize).take(MAX_PLAIN_NAME).collect();
+    match name.trim_matches(['-', '_']) {
+        "" => "suite".to_owned(),
+        name if is_target_name(name) => name.to_owned(),
+        // A run has a file or directory with this name.
+        name => format!("{name}-suite"),
+    }
+}
+
+/// A string as YAML reads it back, whatever is in it. References are not replaced.
+fn yaml_scalar(text: &str) -> String {
+    let text = text.replace("${", "$${");
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "._/-".contains(c);
+    let needs_no_quotes = text.starts_with(|c: char| c.is_ascii_alphabetic() || "./".contains(c))
+        && text.chars().all(is_plain)
+        && !["true", "false", "null", "yes", "no", "on", "off", "y", "n"]
+            .contains(&text.to_ascii_lowercase().as_str())
+        && text.chars().any(|c| c.is_ascii_alphabetic());
+    if needs_no_quotes {
+        text
+    } else if text.chars().any(char::is_control) {
+        // Strings of JSON are strings of YAML.
+        serde_json::Value::from(text).to_string()
+    } else {
+        format!("'{}'", text.replace('\'', "''"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn cluster(name: &str, version: Option<&str>) -> ClusterEntry {
+        ClusterEntry {
+            name: name.to_owned(),
+            kubeconfig: Some(format!("./{name}.yaml")),
+            context: None,
+            version: version.map(ClusterVersion::parse),
+            release: version
+                .map(|version| version.split('+').next().unwrap_or_default().to_owned()),
+        }
+    }
+
+    fn read(flags: &RunFromFlags, mode: Option<Mode>) -> multibeam_runfile::RunFile {
+        let text = flags.generate().text();
+        multibeam_runfile::parse_as("flags", &text, mode)
+            .unwrap_or_else(|diagnostics| panic!("{diagnostics}\n{text}"))
+            .run
+    }
+
+    #[test]
+    fn clusters_of_one_version_share_a_target() {
+        let clusters = ["v1.36.2", "v1.35.4+k3s1", "v1.36.2"].map(Some);
+        let clusters = ["east", "old", "west"].into_iter().zip(clusters);
+        let flags = RunFromFlags {
+            mode: Some(Mode::CertifiedConformance),
+            clusters: clusters.map(|(name, release)| cluster(name, release)).collect(),
+            ..RunFromFlags::default()
+        };
+        let run = read(&flags, None);
+        assert!(run.certified);
+        let shown = run.targets.iter().map(|target| {
+            let clusters: Vec<&str> =
+                target.clusters.iter().map(|cluster| cluster.name.as_str()).collect();
+            (target.name.as_str(), target.suite.release.as_deref(), clusters)
+        });
+        let expected = [
+            ("v1.35.4+k3s1", Some("v1.35.4"), vec!["old"]),
+            ("v1.36.2", Some("v1.36.2"), vec!["east", "west"]),
+        ];
+        assert_eq!(shown.collect::<Vec<_>>(), expected);
+    }
+
+    #[test]
+    fn a_mode_is_the_same_in_the_file_and_on_the_command_line() {
+        for mode in Mode::ALL {
+            let flags = RunFromFlags {
+                mode: Some(mode),
+                suite: Some(Suite::Release("v1.36.2".to_owned())),
+                clusters: vec![cluster("a", None)],
+                ..RunFromFlags::default()
+            };
+            let (with, without) = (read(&flags, Some(mode)), read(&flags, None));
+            assert_eq!(with.targets, without.targets);
+            assert_eq!(with.certified, without.certified);
+        }
+    }
+
+    #[test]
+    fn a_target_is_named_after_its_binary() {
+        for (path, name) in [
+            ("./e2e/my.test", "my"),
+            ("/b/e2e.test", "e2e"),
+            ("_.x", "x"),
+            ("ü", "suite"),
+            ("run.test", "run-suite"),
+        ] {
+            assert_eq!(target_name_for_binary(path), name, "{path}");
+        }
+    }
+
+    proptest! {
+        /// Whatever the flags contain is read back as it was.
+        #[test]
+        fn every_string_survives(text in "\\PC{1,20}|[ -~\\t\\n]{1,20}|[0-9.]{1,5}|true|~|\\$\\{x\\}") {
+            prop_assume!(!text.trim().is_empty());
+            let mut one = cluster("a", None);
+            one.context = Some(text.clone());
+            let described = RunFromFlags {
+                suite: Some(Suite::Binary(text.clone())),
+                clusters: vec![one],
+                ..RunFromFlags::default()
+            };
+            let target = &read(&described, None).targets[0];
+            prop_assert_eq!(&target.suite.binary, &text);
+            prop_assert_eq!(target.clusters[0].context.as_deref(), Some(&*text));
+        }
+    }
+}

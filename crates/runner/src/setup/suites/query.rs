@@ -1,0 +1,103 @@
+//! Asks a suite's binary about itself with flags such as `--version` and `--list-images`, without running a spec.
+
+use std::io;
+use std::path::Path;
+use std::process::Stdio;
+use std::time::Duration;
+
+use multibeam_kubernetes::Finding;
+use multibeam_kubernetes::host::SuiteHostCheck;
+use multibeam_text::sanitize_line;
+use multibeam_worker::discover::{file_contains_strings, tolerates_unknown_flags};
+use tokio::io::AsyncReadExt as _;
+use tokio::process::Command;
+
+use crate::support::error::Error;
+
+/// How long a suite may take to answer a question about itself.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The most bytes of an answer.
+const MAX_OUTPUT_BYTES: u64 = 4 << 20;
+
+/// What a suite printed.
+pub(super) struct QueryOutput {
+    pub(super) bytes: Vec<u8>,
+    pub(super) is_success: bool,
+    /// Whether it has ended as Go programs do after an unknown flag.
+    is_usage_error: bool,
+}
+
+/// Starts a suite with a flag that makes it print something and end.
+pub(super) async fn query_suite(suite: &Path, flag: &str) -> Result<QueryOutput, Error> {
+    query_suite_with_env(suite, flag, &[]).await
+}
+
+/// Asks a suite as [`query_suite`] does, with more variables in its environment.
+pub(super) async fn query_suite_with_env(
+    suite: &Path,
+    flag: &str,
+    env: &[(&str, &str)],
+) -> Result<QueryOutput, Error> {
+    let name = sanitize_line(&suite.to_string_lossy());
+    let output = tokio::time::timeout(QUERY_TIMEOUT, capture_output(suite, &[flag], env)).await;
+    if !matches!(&output, Ok(Ok(Some(output))) if output.is_success)
+        && let Some(Finding { what: problem, todo, .. }) = SuiteHostCheck::of(suite).unloadable()
+    {
+        return Err(Error::input(sanitize_line(&problem)).hint(todo));
+    }
+    let failure = match output {
+        Ok(Ok(Some(output))) => return Ok(output),
+        Ok(Ok(None)) => format!("{name} {flag} printed more than {} MiB", MAX_OUTPUT_BYTES >> 20),
+        Ok(Err(error)) => format!("cannot start {name}: {error}"),
+        Err(_) => format!("{name} {flag} did not end within {} s", QUERY_TIMEOUT.as_secs()),
+    };
+    Err(Error::input(failure))
+}
+
+/// Whether a suite has a flag. A Go program ends well at `-h`, unless it has refused a flag before.
+pub(crate) async fn suite_accepts_flag(suite: &Path, name: &'static str) -> bool {
+    let output = async |final_flag: &str| {
+        let flag = format!("--{name}=");
+        tokio::time::timeout(QUERY_TIMEOUT, capture_output(suite, &[&flag, final_flag], &[]))
+            .await
+            .ok()?
+            .ok()?
+    };
+    if tolerates_unknown_flags(suite).await {
+        return output("-h").await.is_some_and(|output| output.is_success);
+    }
+    // A list of no tests lets its `TestMain` come to the end.
+    file_contains_strings(suite, [name]).await == [true]
+        && output("-test.list=^$").await.is_some_and(|output| !output.is_usage_error)
+}
+
+/// Runs a suite with these flags, and returns its output; `None` if that is too long.
+async fn capture_output(
+    suite: &Path,
+    flags: &[&str],
+    env: &[(&str, &str)],
+) -> io::Result<Option<QueryOutput>> {
+    // A plain name would be looked for in PATH.
+    let mut command = Command::new(std::path::absolute(suite)?);
+    // Ginkgo refuses this number before any node runs, in case a suite does not know the flag but runs.
+    command.args(flags).arg("--ginkgo.parallel.total=0").kill_on_drop(true);
+    // With a mirror in the environment, it would print the names that the images have there.
+    command.env_remove("KUBE_TEST_REPO_LIST").env_remove("KUBE_TEST_REPO");
+    command.envs(env.iter().copied());
+    let mut child =
+        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
+    let mut bytes = Vec::new();
+    if let Some(output) = child.stdout.take() {
+        output.take(MAX_OUTPUT_BYTES + 1).read_to_end(&mut bytes).await?;
+    }
+    if bytes.len() as u64 > MAX_OUTPUT_BYTES {
+        return Ok(None);
+    }
+    let status = child.wait().await?;
+    Ok(Some(QueryOutput {
+        bytes,
+        is_success: status.success(),
+        is_usage_error: status.code() == Some(2),
+    }))
+}

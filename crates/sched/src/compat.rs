@@ -1,0 +1,7 @@
+//! Keeps the released names of renamed items working. Each `*_names` module is re-exported where its items were.
+
+mod methods;
+
+pub(crate) mod root_names {
+    pub use crate::state::recovered::RecoveredRun as Recovered;
+}

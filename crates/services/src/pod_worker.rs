@@ -1,0 +1,73 @@
+//! A worker in a pod. It waits until `multibeam run` connects to it, and ends when that does not come back.
+
+use std::path::Path;
+use std::time::Duration;
+
+use multibeam_kubernetes::pods::OwnPod;
+use multibeam_kubernetes::{Access, Cluster, Timeouts};
+use multibeam_rt::reverse::ReverseListener;
+use multibeam_rt::tasks::Spawner;
+use multibeam_runner::error::{Error, ErrorKind, OrFailWithSource as _};
+
+/// Listens for connections.
+///
+/// # Errors
+/// When the port cannot be used.
+pub(crate) async fn listen(port: u16, spawner: &Spawner) -> Result<ReverseListener, Error> {
+    let listener = ReverseListener::listen(port, spawner).await.map_err(|error| {
+        Error::environment(format!("cannot listen on port {port} of the loopback interface"))
+            .caused_by(error)
+    })?;
+    tracing::info!(port = listener.port(), "waiting for connections");
+    Ok(listener)
+}
+
+/// The worker's pod, if it belongs to a namespace that ends with its run.
+///
+/// # Errors
+/// When its name or its credentials cannot be used.
+pub(crate) async fn own_pod(
+    pod: Option<&str>,
+    cluster: &str,
+    kubeconfig: Option<&Path>,
+) -> Result<Option<OwnPod>, Error> {
+    let Some(pod) = pod else { return Ok(None) };
+    let Some((namespace, name)) = pod.split_once('/') else {
+        return Err(Error::input(format!("--pod is `{pod}`, expected NAMESPACE/NAME")));
+    };
+    let access = Access {
+        cluster: cluster.to_owned(),
+        kubeconfig: kubeconfig.map(Path::to_owned),
+        context: None,
+    };
+    let cluster =
+        Cluster::open(&access, Timeouts::default()).await.or_fail(ErrorKind::Environment)?;
+    Ok(Some(OwnPod::new(cluster, namespace, name)))
+}
+
+/// Waits until nobody needs this worker. In a namespace of its run, a worker stays as long as others are
+/// needed: a pod that ends could disturb their specs.
+pub(crate) async fn wait_until_abandoned(
+    listener: ReverseListener,
+    idle_timeout: Duration,
+    pod: Option<OwnPod>,
+) {
+    loop {
+        listener.abandoned(idle_timeout).await;
+        tracing::warn!(patience = ?idle_timeout, "no client has connected within the time limit");
+        let Some(pod) = &pod else { return };
+        loop {
+            match pod.mark_abandoned().await {
+                Ok(true) => return tracing::info!("removed the namespace of this run"),
+                Ok(false) => tracing::info!("other workers are still needed"),
+                Err(error) => tracing::warn!(%error, "cannot remove the namespace of this run"),
+            }
+            if tokio::time::timeout(idle_timeout, listener.arrival()).await.is_ok() {
+                break;
+            }
+        }
+        if let Err(error) = pod.stay().await {
+            tracing::warn!(%error, "cannot mark this worker as in use again");
+        }
+    }
+}

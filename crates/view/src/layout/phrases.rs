@@ -1,0 +1,33 @@
+//! Texts that several parts of the live view use.
+
+use multibeam_model::status::ClusterStatus;
+use multibeam_model::time::Timestamp;
+use multibeam_text::count;
+
+use crate::narrator::describe_unresponsiveness;
+use crate::style::{Line, Role};
+
+/// Whether all workers of a cluster are silent, and a text about the silent ones; `None` if there are none.
+pub(super) fn unresponsive_workers(
+    cluster: &ClusterStatus,
+    now: Timestamp,
+) -> Option<(bool, String)> {
+    let next_to_time_out = cluster.silent.values().min_by_key(|silence| silence.until)?;
+    let responsive = cluster.workers.keys().filter(|worker| !cluster.silent.contains_key(*worker));
+    let (unresponsive, responsive) = (cluster.silent.len(), responsive.count());
+    let subject = match responsive {
+        0 => String::new(),
+        responsive => format!("{unresponsive} of {} workers ", unresponsive + responsive),
+    };
+    Some((
+        responsive == 0,
+        format!("{subject}{}", describe_unresponsiveness(next_to_time_out, now)),
+    ))
+}
+
+/// `… and 3 more targets`.
+pub(super) fn omitted_count_line(indent: &str, number: usize, noun: &str) -> Line {
+    let text = count(number, noun);
+    let (number, word) = text.split_once(' ').unwrap_or((&text, ""));
+    Line::of(Role::Dim, &format!("{indent}… and {number} more {word}"))
+}

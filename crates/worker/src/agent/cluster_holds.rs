@@ -1,0 +1,250 @@
+//! What a worker holds on its cluster for each run: the run lock, and a list of the objects that were there
+//! when the run began.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use multibeam_kubernetes::lock::LockError;
+use multibeam_kubernetes::{Baseline, RunLock, SuiteMark};
+use multibeam_model::{ProcessId, ProcessNumber, RunId, SessionId};
+
+use super::cluster::{ClusterLink, ClusterOperationError};
+
+/// A third of the lock's duration.
+pub(super) const LOCK_RENEWAL_INTERVAL: Duration = Duration::from_secs(20);
+
+/// The file with the cluster's state before the run. It is next to the directories of the run's processes.
+const BASELINE_FILE: &str = "baseline.json";
+
+/// A run's hold on the cluster.
+#[derive(Debug)]
+pub(super) struct ClusterHold {
+    /// Removed when the cluster is released, because a later renewal would take the lock again.
+    lock: tokio::sync::Mutex<Option<RunLock>>,
+    /// `None` if nothing should be cleaned up.
+    pub(super) baseline: Option<Baseline>,
+}
+
+/// The holds of one worker, by run.
+#[derive(Debug, Default)]
+pub(super) struct ClusterHolds {
+    /// Runs that need the cluster. A lock that is acquired after its run is over is released again.
+    active_runs: Mutex<BTreeSet<RunId>>,
+    held: tokio::sync::Mutex<BTreeMap<RunId, Arc<ClusterHold>>>,
+}
+
+impl ClusterHolds {
+    /// Notes that a run needs the cluster.
+    pub(super) fn register_run(&self, run: &RunId) {
+        self.active_runs().insert(run.clone());
+    }
+
+    /// Notes that a run no longer needs the cluster. Its lock still has to be released.
+    pub(super) fn unregister_run(&self, run: &RunId) {
+        self.active_runs().remove(run);
+    }
+
+    /// Takes the cluster for a run, as far as the credentials allow. Returns the warnings about that; `None` if it was
+    /// taken before.
+    pub(super) async fn acquire(
+        &self,
+        cluster: &ClusterLink,
+        run: &RunId,
+        host: &str,
+        worker: &str,
+        directory: &Path,
+        cleanup: bool,
+    ) -> Result<Option<Vec<String>>, ClusterOperationError> {
+        let mut held = self.held.lock().await;
+        if held.contains_key(run) {
+            return Ok(None);
+        }
+        let (lock, mut warnings) = match cluster.acquire_run_lock(run, host, worker).await {
+            Ok(lock) => (Some(lock), Vec::new()),
+            Err(error) => (None, vec![error.into_warning()?]),
+        };
+        let baseline_result = if cleanup {
+            load_or_record_baseline(cluster, directory, &mut warnings).await
+        } else {
+            // Without clean-up, the credentials need not allow listing objects.
+            Ok(None)
+        };
+        let baseline = match baseline_result {
+            Ok(baseline) => baseline,
+            Err(baseline_error) => {
+                release_lock(lock).await;
+                return Err(baseline_error);
+            }
+        };
+        if !self.active_runs().contains(run) {
+            release_lock(lock).await;
+            let message = "the run is over".to_owned();
+            return Err(ClusterOperationError { message, is_transient: false });
+        }
+        let lock = tokio::sync::Mutex::new(lock);
+        held.insert(run.clone(), Arc::new(ClusterHold { lock, baseline }));
+        Ok(Some(warnings))
+    }
+
+    pub(super) async fn get(&self, run: &RunId) -> Option<Arc<ClusterHold>> {
+        self.held.lock().await.get(run).cloned()
+    }
+
+    /// Renews all locks. The error says that another run has taken the cluster.
+    pub(super) async fn renew(&self) -> Result<(), LockError> {
+        let holds: Vec<Arc<ClusterHold>> = self.held.lock().await.values().cloned().collect();
+        let mut result = Ok(());
+        for hold in holds {
+            result = result.and(hold.renew().await);
+        }
+        result
+    }
+
+    /// Releases the cluster for other runs.
+    pub(super) async fn release(&self, run: &RunId) {
+        self.unregister_run(run);
+        let hold = self.held.lock().await.remove(run);
+        if let Some(hold) = hold {
+            hold.release().await;
+        }
+    }
+
+    /// Releases everything. This also waits for a lock that is just being acquired, and releases it.
+    pub(super) async fn release_all(&self) {
+        self.active_runs().clear();
+        let holds = std::mem::take(&mut *self.held.lock().await);
+        for hold in holds.into_values() {
+            hold.release().await;
+        }
+    }
+
+    fn active_runs(&self) -> std::sync::MutexGuard<'_, BTreeSet<RunId>> {
+        self.active_runs.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl ClusterHold {
+    async fn renew(&self) -> Result<(), LockError> {
+        let lock = self.lock.lock().await;
+        let Some(lock) = lock.as_ref() else { return Ok(()) };
+        match lock.renew().await {
+            Err(LockError::Cluster(error)) => {
+                // As long as the API server does not answer, nobody else can take the lock either.
+                tracing::warn!(%error, "cannot renew the run lock, trying again");
+                Ok(())
+            }
+            result => result,
+        }
+    }
+
+    /// Whether other workers of the run may be using the cluster.
+    pub(super) async fn is_shared(&self) -> bool {
+        match self.lock.lock().await.as_ref() {
+            // If this is not known, others may be using it.
+            Some(lock) => lock.is_shared().await.unwrap_or(true),
+            None => true,
+        }
+    }
+
+    async fn release(&self) {
+        release_lock(self.lock.lock().await.take()).await;
+    }
+}
+
+async fn release_lock(lock: Option<RunLock>) {
+    if let Some(lock) = lock
+        && let Err(error) = lock.release().await
+    {
+        tracing::warn!(%error, "cannot release the run lock; it expires by itself");
+    }
+}
+
+/// The objects in the cluster when the run began. For a resumed run they were recorded the first time,
+/// because its own killed processes may have left some of those that are there now.
+async fn load_or_record_baseline(
+    cluster: &ClusterLink,
+    directory: &Path,
+    warnings: &mut Vec<String>,
+) -> Result<Option<Baseline>, ClusterOperationError> {
+    let file = directory.join(BASELINE_FILE);
+    let saved = std::fs::read(&file).ok().and_then(|text| serde_json::from_slice(&text).ok());
+    if saved.is_some() {
+        return Ok(saved);
+    }
+    let baseline = match Baseline::take(cluster.api()).await {
+        Err(error) if error.is_refusal() => {
+            warnings
+                .push(format!("resources that killed specs leave behind are not deleted: {error}"));
+            return Ok(None);
+        }
+        baseline => baseline?,
+    };
+    let stored = multibeam_files::create_private_dir(directory)
+        .and_then(|()| std::fs::write(&file, serde_json::to_vec(&baseline)?));
+    let write_error = |error: std::io::Error| format!("cannot write {}: {error}", file.display());
+    match stored.map_err(write_error) {
+        Ok(()) => Ok(Some(baseline)),
+        Err(message) => Err(ClusterOperationError { message, is_transient: false }),
+    }
+}
+
+/// The directory that holds the directories of a run's processes on this worker.
+pub(super) fn run_directory(data: &Path, run: &RunId) -> PathBuf {
+    data.join(&run.0)
+}
+
+/// The processes that this worker started for a run before its last restart. They are dead, because their
+/// guards killed them when the worker ended.
+pub(super) fn processes_before_restart(directory: &Path) -> BTreeSet<ProcessId> {
+    directories(directory).map(|(process, _)| process).collect()
+}
+
+/// The directories of a run's processes.
+pub(super) fn directories_of_processes(run: &Path) -> Vec<PathBuf> {
+    directories(run).map(|(_, path)| path).filter(|path| path.is_dir()).collect()
+}
+
+fn directories(run: &Path) -> impl Iterator<Item = (ProcessId, PathBuf)> {
+    let entries = std::fs::read_dir(run).into_iter().flatten().flatten();
+    entries.filter_map(|entry| {
+        Some((parse_process_directory(entry.file_name().to_str()?)?, entry.path()))
+    })
+}
+
+/// Reads the name of a process's directory: `s1p2` or `s1p2.3`.
+fn parse_process_directory(name: &str) -> Option<ProcessId> {
+    let (session, rest) = name.strip_prefix('s')?.split_once('p')?;
+    let (number, incarnation) = rest.split_once('.').unwrap_or((rest, "1"));
+    Some(ProcessId {
+        session: SessionId(session.parse().ok()?),
+        number: ProcessNumber(number.parse().ok()?),
+        incarnation: incarnation.parse().ok()?,
+    })
+}
+
+/// The mark that a process puts on everything that it creates in the cluster.
+pub(super) fn process_mark(run: &RunId, process: ProcessId) -> Option<SuiteMark> {
+    let tail: String = run.0.chars().filter(char::is_ascii_alphanumeric).collect();
+    let tail = &tail[tail.len().saturating_sub(12)..];
+    let ProcessId { session, number, incarnation } = process;
+    SuiteMark::new(format!("{}-{session}-{number}-{incarnation}", tail.to_lowercase())).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn directory_names_give_process_ids() {
+        for incarnation in [1, 2, 10] {
+            let (session, number) = (SessionId(3), ProcessNumber(12));
+            let process = ProcessId { session, number, incarnation };
+            assert_eq!(parse_process_directory(&process.to_string()), Some(process));
+        }
+        for other in ["baseline.json", "s1", "sxp1", "s1p", "s1p2.x", "reports"] {
+            assert_eq!(parse_process_directory(other), None, "{other}");
+        }
+    }
+}

@@ -1,0 +1,153 @@
+//! Explains slow specs while they run. A note says what a spec waits for in the cluster, such as a pod whose image
+//! cannot be pulled. Notes go to the coordinator, which shows them to the people who follow the run.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use multibeam_evidence::SECOND;
+use multibeam_evidence::cause::obstacle_title;
+use multibeam_evidence::obstacle::obstacles;
+use multibeam_evidence::record::ObstacleKind;
+use multibeam_evidence::titles::Title;
+use multibeam_kubernetes::probe::overtime;
+use multibeam_model::remark::{Remark, SpecWait};
+use multibeam_model::{AttemptId, Timestamp};
+use tokio::sync::watch::Receiver;
+use tokio::time::timeout;
+
+use super::{ObserverContext, RunningSpec, now};
+
+/// How often the worker checks what the running spec waits for.
+const CHECK_INTERVAL: Duration = Duration::from_secs(4);
+
+/// How long a spec has to run before it gets a note, in nanoseconds. Shorter waits are normal.
+const MIN_SPEC_AGE: i64 = 10 * SECOND;
+
+/// Warns when the worker cannot watch some objects of the cluster. The coordinator shows the warning once, however
+/// many processes send it.
+pub(super) async fn warn_of_watch_errors(context: Arc<ObserverContext>) {
+    let error = context.watcher.wait_for_watch_error().await;
+    context.warn_unreadable(context.watcher.cluster.name(), &error).await;
+}
+
+/// Sends notes on what the running spec waits for, until the process ends. A note is repeated for as long as it holds:
+/// the coordinator may ignore it until the spec is late, and another coordinator may take over.
+pub(super) async fn report_waits(
+    context: Arc<ObserverContext>,
+    mut running: Receiver<RunningSpec>,
+) {
+    let ObserverContext { watcher, run, process_mark, process, remarks, .. } = &*context;
+    let (mut had_note, mut had_cause, mut checks) = (false, false, 0_u32);
+    loop {
+        // Each check copies the spec's objects, and most specs that get this old only sleep.
+        let is_asleep = !had_note && running.borrow().attempt.is_some() && checks > 8;
+        checks += 1;
+        match timeout(CHECK_INTERVAL * if is_asleep { 4 } else { 1 }, running.changed()).await {
+            Ok(Ok(())) => (had_note, checks) = (false, 0), // The next spec has begun.
+            Ok(Err(_process_ended)) => return,
+            Err(_elapsed) => {}
+        }
+        let RunningSpec { attempt, since, .. } = running.borrow().clone();
+        let Some(attempt) = attempt.filter(|_| now().0 - since.0 > MIN_SPEC_AGE) else {
+            watcher.record_wait(run, process_mark, None);
+            continue;
+        };
+        let WaitNote { text: note, cluster_fault, names_cause: is_cause } =
+            describe_wait(&context, attempt, since).unwrap_or_default();
+        if let Some(specs) = watcher.record_wait(run, process_mark, cluster_fault)
+            && let Some((fault_title, _)) = cluster_fault
+        {
+            let cluster = watcher.cluster.name();
+            let summary = format!("cluster {cluster}: {specs} specs wait for the same reason");
+            remarks.warn(format!("{summary}. {fault_title}, such as {note}")).await;
+        }
+        if std::mem::replace(&mut had_cause, is_cause) && !is_cause {
+            // The coordinator may ignore the next note, and the cause must not stay.
+            let note = String::new();
+            remarks
+                .send_remark(&Remark::Waiting(SpecWait { process: *process, attempt, note }))
+                .await;
+        }
+        let has_note = !note.is_empty();
+        let waiting = SpecWait { process: *process, attempt, note };
+        // The spec may have caused a wait on purpose. An empty note withdraws the one before it.
+        let remark = match cluster_fault {
+            None if has_note => Remark::WaitingIfLate(waiting),
+            _ => Remark::Waiting(waiting),
+        };
+        if is_cause {
+            remarks.send_wait_cause(remark).await;
+        } else if has_note || had_note {
+            remarks.send_remark(&remark).await;
+        }
+        had_note = has_note;
+    }
+}
+
+/// Warns as soon as a probe suspects something that a failed spec needs. A proven fault has its own warning.
+pub(super) async fn warn_of_likely_cause(context: Arc<ObserverContext>, spec: String) {
+    let mut suspected_faults = context.target.suspected_faults.subscribe();
+    let suspected = async {
+        suspected_faults.wait_for(|latest| latest.blocker_for(&spec).is_some()).await.is_ok()
+    };
+    if timeout(overtime::EXTENDED_DEADLINE, suspected).await == Ok(true)
+        && proven_cause(&context, &spec).is_none()
+        && let Some(cause) = likely_cause(&context, &spec)
+    {
+        context.remarks.warn(format!("specs have failed; {cause}")).await;
+    }
+}
+
+/// What a spec waits for.
+#[derive(Debug, Default)]
+struct WaitNote {
+    text: String,
+    /// The fault, if the spec's own objects show that the cluster is to blame.
+    cluster_fault: Option<Title>,
+    /// Whether it names a fault that load does not explain.
+    names_cause: bool,
+}
+
+/// Describes what a spec waits for now.
+fn describe_wait(
+    context: &ObserverContext,
+    attempt: AttemptId,
+    since: Timestamp,
+) -> Option<WaitNote> {
+    let (spec, now) = (context.target.first_spec_name(attempt.group), now());
+    let mut current = obstacles(&context.snapshot(since, now));
+    current.retain(|obstacle| obstacle.until == now);
+    // Faults of the cluster come first. A pull that is in progress is worth a note, but it is no fault.
+    let mut faults = current.iter().filter(|obstacle| obstacle.kind != ObstacleKind::Pulling);
+    if let Some((obstacle, fault)) =
+        faults.find_map(|candidate| Some((candidate, obstacle_title(candidate, spec)?)))
+    {
+        let is_cause =
+            !matches!(obstacle.kind, ObstacleKind::NoKubelet | ObstacleKind::NoScheduler);
+        return Some(WaitNote {
+            text: context.redact_secrets(&obstacle.text()),
+            cluster_fault: Some(fault),
+            names_cause: is_cause,
+        });
+    }
+    let probe_cause = proven_cause(context, spec)
+        .or_else(|| likely_cause(context, spec))
+        .map(|text| (text, true));
+    let (text, is_cause) =
+        probe_cause.or_else(|| Some((context.redact_secrets(&current.first()?.text()), false)))?;
+    Some(WaitNote { text, cluster_fault: None, names_cause: is_cause })
+}
+
+/// What the probes of the cluster have found that keeps the spec with this name from passing.
+fn proven_cause(context: &ObserverContext, spec: &str) -> Option<String> {
+    let (fault, cluster) =
+        (context.target.proven_blocker_of(spec)?, context.watcher.cluster.name());
+    Some(format!("on {cluster}, the probe has found that {fault}"))
+}
+
+/// Like [`proven_cause`], for what they suspect.
+fn likely_cause(context: &ObserverContext, spec: &str) -> Option<String> {
+    let (suspected_faults, cluster) =
+        (context.target.suspected_faults.borrow(), context.watcher.cluster.name());
+    Some(format!("likely cause on {cluster}: {}", suspected_faults.blocker_for(spec)?))
+}

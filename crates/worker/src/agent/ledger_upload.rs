@@ -1,0 +1,132 @@
+//! Makes reports durable: sends them to the aggregators until they are in the ledger.
+
+use std::cell::Cell;
+
+use bytes::Bytes;
+use multibeam_model::RunId;
+use multibeam_model::command::{Change, Command, PART_BYTES, Part, Reply, ReportId};
+use multibeam_proto::aggregator::v1::ReportRequest;
+use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;
+use multibeam_rt::backoff::{Backoff, random, retry};
+use multibeam_rt::endpoints::Endpoints;
+use multibeam_rt::trace::Inject;
+use zstd::bulk::Compressor;
+
+use crate::driver::Shipment;
+use crate::metrics::WorkerMetrics;
+
+/// The zstd level: fast, and good enough for reports, which are text.
+const COMPRESSION_LEVEL: i32 = 1;
+
+thread_local! {
+    /// Making a compressor takes longer than compressing a small report.
+    static COMPRESSOR: Cell<Option<Compressor<'static>>> = const { Cell::new(None) };
+}
+
+/// Sends shipments of one run.
+#[derive(Clone, Debug)]
+pub(super) struct LedgerUploader {
+    client: LedgerClient<Inject<Endpoints>>,
+    run: RunId,
+    metrics: WorkerMetrics,
+}
+
+/// The aggregator will never accept the shipment.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum LedgerUploadError {
+    /// The aggregator refuses the request.
+    #[error("the aggregator refuses reports of this worker: {0}")]
+    Refused(String),
+    /// The aggregator's answer cannot be read.
+    #[error(
+        "the aggregator's answer cannot be read (hint: run the same version of multibeam everywhere)"
+    )]
+    UnreadableReply,
+    /// The report cannot be compressed.
+    #[error("cannot compress a report: {0}")]
+    Compress(#[from] std::io::Error),
+}
+
+impl LedgerUploader {
+    pub(super) fn new(
+        client: LedgerClient<Inject<Endpoints>>,
+        run: RunId,
+        metrics: WorkerMetrics,
+    ) -> Self {
+        Self { client, run, metrics }
+    }
+
+    /// Returns when the shipment is durable or permanently refused, and tries for as long as that takes. The
+    /// ledger recognises repetitions.
+    pub(super) async fn upload(
+        &self,
+        shipment: Shipment,
+        session: multibeam_model::SessionId,
+    ) -> Result<Reply, LedgerUploadError> {
+        let pending = self.metrics.track_report();
+        let change = match shipment {
+            Shipment::Report(mut report) => {
+                let parent = ReportId::Report { attempt: report.attempt, ordinal: report.ordinal };
+                let payload = compress(report.payload).await?;
+                report.payload = self.upload_parts(parent, payload).await?;
+                Change::Report(report)
+            }
+            Shipment::SuiteNode(mut node) => {
+                let parent = ReportId::SuiteNode { process: node.process, ordinal: node.ordinal };
+                let payload = compress(node.payload).await?;
+                node.payload = self.upload_parts(parent, payload).await?;
+                Change::SuiteNode(node)
+            }
+            Shipment::Fact(fact) => Change::Fact { session, fact },
+        };
+        let reply = self.propose(change).await?;
+        pending.mark_stored();
+        Ok(reply)
+    }
+
+    /// Ships a large payload in parts, and returns the last part, which fits into the report itself.
+    async fn upload_parts(
+        &self,
+        parent: ReportId,
+        mut payload: Vec<u8>,
+    ) -> Result<Vec<u8>, LedgerUploadError> {
+        for number in 0.. {
+            if payload.len() <= PART_BYTES {
+                break;
+            }
+            let rest = payload.split_off(PART_BYTES);
+            // If this is refused, so is the report that follows.
+            self.propose(Change::Part(Part { of: parent, number, payload })).await?;
+            payload = rest;
+        }
+        Ok(payload)
+    }
+
+    async fn propose(&self, change: Change) -> Result<Reply, LedgerUploadError> {
+        let command = Command::Run { run: self.run.clone(), change };
+        let bytes = Bytes::from(command.encode());
+        let response = retry(Backoff::SERVICE, random, || {
+            let mut client = self.client.clone();
+            let request = ReportRequest { commands: vec![bytes.clone()] };
+            async move { client.report(request).await }
+        });
+        let response = response.await;
+        let response =
+            response.map_err(|status| LedgerUploadError::Refused(status.message().to_owned()))?;
+        let reply = response.into_inner().replies.into_iter().next();
+        reply.and_then(|bytes| Reply::decode(&bytes).ok()).ok_or(LedgerUploadError::UnreadableReply)
+    }
+}
+
+/// Compresses a report. For large ones this happens on another thread.
+async fn compress(payload: Vec<u8>) -> std::io::Result<Vec<u8>> {
+    const OFFLOAD_THRESHOLD_BYTES: usize = 128 << 10;
+    if payload.len() < OFFLOAD_THRESHOLD_BYTES {
+        let mut compressor =
+            COMPRESSOR.take().map_or_else(|| Compressor::new(COMPRESSION_LEVEL), Ok)?;
+        return compressor.compress(&payload).inspect(|_| COMPRESSOR.set(Some(compressor)));
+    }
+    tokio::task::spawn_blocking(move || zstd::bulk::compress(&payload, COMPRESSION_LEVEL))
+        .await
+        .map_err(std::io::Error::other)?
+}

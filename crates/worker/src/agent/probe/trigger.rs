@@ -1,0 +1,139 @@
+//! When a worker begins another probe for a target.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+/// The least time after the beginning of a probe until failures cause another one.
+const MIN_PROBE_INTERVAL: Duration = Duration::from_secs(120);
+
+/// Why a probe is wanted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ProbeTrigger {
+    /// No spec of the session has run yet.
+    AtStart,
+    /// A spec has failed, and the probe at the start has left out the trials.
+    DeferredChecks,
+    /// Failures pile up.
+    ManyFailures,
+    /// A spec has been late since this time, and needs something that no probe has checked since it began.
+    LateSpec {
+        since: Instant,
+        /// Whether the last check of that was inconclusive.
+        is_unresolved: bool,
+        /// Whether it takes the trials, and not only the checks of the network.
+        needs_requirement_checks: bool,
+    },
+    /// No spec runs, and none begins before the probe is gone.
+    AfterSpecs,
+}
+
+/// The probes that a worker has begun for a target.
+#[derive(Debug, Default)]
+pub(in crate::agent) struct ProbeHistory {
+    last_start: Option<Instant>,
+    /// Whether one with the trials began later than at the start.
+    has_later_full_probe: bool,
+    /// Whether the last one was stopped, because its process had no more specs.
+    was_stopped: bool,
+    /// Each probe in progress has a clone.
+    in_progress: Arc<()>,
+}
+
+impl ProbeHistory {
+    pub(super) fn is_empty(&self) -> bool {
+        self.last_start.is_none()
+    }
+
+    /// Whether a spec that has been late since this time could still begin a probe.
+    pub(super) fn is_idle_since(&self, since: Instant) -> bool {
+        Arc::strong_count(&self.in_progress) == 1
+            && (self.was_stopped || self.last_start.is_none_or(|last| last < since))
+    }
+
+    /// Records that a probe was stopped. Late specs of other processes may still need its answer.
+    pub(super) fn note_stop(&mut self) {
+        self.was_stopped = true;
+    }
+
+    /// If a probe is due, records that it begins. It is in progress until the result is dropped.
+    pub(super) fn add_if_due(&mut self, trigger: ProbeTrigger, now: Instant) -> Option<Arc<()>> {
+        let interval_elapsed = self.is_idle_since(now)
+            && self.last_start.is_none_or(|last| now - last >= MIN_PROBE_INTERVAL);
+        let is_due = match trigger {
+            ProbeTrigger::AtStart => self.is_empty(),
+            ProbeTrigger::DeferredChecks => !self.has_later_full_probe,
+            ProbeTrigger::ManyFailures => interval_elapsed,
+            ProbeTrigger::LateSpec { since, is_unresolved, .. } => {
+                self.is_idle_since(since) && (is_unresolved || interval_elapsed || self.was_stopped)
+            }
+            ProbeTrigger::AfterSpecs => true,
+        };
+        is_due.then(|| {
+            (self.last_start, self.was_stopped) = (Some(now), false);
+            self.has_later_full_probe |=
+                trigger != ProbeTrigger::AtStart && trigger.includes_requirement_checks();
+            Arc::clone(&self.in_progress)
+        })
+    }
+}
+
+impl ProbeTrigger {
+    pub(super) fn includes_requirement_checks(self) -> bool {
+        !matches!(self, Self::LateSpec { needs_requirement_checks: false, .. })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::ProbeTrigger::{AfterSpecs, AtStart, DeferredChecks, LateSpec, ManyFailures};
+    use super::*;
+
+    /// Which of these occasions, each at its second, begin a probe.
+    fn starts_probes<const N: usize>(triggers: [(ProbeTrigger, u64); N]) -> [bool; N] {
+        let (mut history, start) = (ProbeHistory::default(), Instant::now());
+        triggers.map(|(trigger, at)| {
+            history.add_if_due(trigger, start + Duration::from_secs(at)).is_some()
+        })
+    }
+
+    #[test]
+    fn failures_start_the_deferred_checks_only_once() {
+        let early = [(AtStart, 0), (ManyFailures, 9), (DeferredChecks, 9), (DeferredChecks, 500)];
+        assert_eq!(starts_probes(early), [true, false, true, false]);
+        let late = [(AtStart, 0), (ManyFailures, 120), (DeferredChecks, 120)];
+        assert_eq!(starts_probes(late), [true, true, false]);
+    }
+
+    #[test]
+    fn a_late_spec_repeats_an_inconclusive_probe_at_once_but_only_once() {
+        let (mut history, start) = (ProbeHistory::default(), Instant::now());
+        let at = |seconds| start + Duration::from_secs(seconds);
+        let late = |since, is_unresolved| LateSpec {
+            since: at(since),
+            is_unresolved,
+            needs_requirement_checks: false,
+        };
+        let first = history.add_if_due(AtStart, at(0));
+        assert!(history.add_if_due(late(60, true), at(60)).is_none(), "the first is in progress");
+        assert!(history.add_if_due(ManyFailures, at(130)).is_none(), "the first is in progress");
+        drop(first);
+        assert!(history.add_if_due(late(60, false), at(70)).is_none(), "the first had an answer");
+        assert!(history.add_if_due(late(60, true), at(70)).is_some());
+        assert!(
+            history.add_if_due(late(60, true), at(500)).is_none(),
+            "this spec has had its probe"
+        );
+        assert!(history.add_if_due(late(300, false), at(500)).is_some());
+        history.note_stop();
+        assert!(history.add_if_due(late(300, false), at(500)).is_some(), "that one had no answer");
+        assert!(history.add_if_due(DeferredChecks, at(501)).is_some(), "those had no trials");
+    }
+
+    #[test]
+    fn only_the_probe_after_the_specs_follows_another_at_once() {
+        let triggers = [(AtStart, 0), (AtStart, 500), (AfterSpecs, 501), (ManyFailures, 620)];
+        assert_eq!(starts_probes(triggers), [true, false, true, false]);
+    }
+}

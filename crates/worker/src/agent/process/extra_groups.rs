@@ -1,0 +1,48 @@
+//! The groups that process 1 goes through although they are not assigned to it. Their results do not count.
+
+use multibeam_ginkgo::catalog::{Catalog, Placement};
+use multibeam_ginkgo::dryrun::Selection;
+use multibeam_model::GroupId;
+
+use crate::agent::start::serial_index;
+
+/// Whether this is one of Kubernetes' empty marker specs. The suite checks an invariant at its end only if it sees that
+/// the marker has passed.
+pub(in crate::agent) fn is_marker(leaf: &str, file: &str) -> bool {
+    leaf == "should enable checking invariant metrics"
+        || file.contains("kubernetes/test/e2e/invariants/")
+}
+
+/// The groups of the selected markers. They run on every cluster, because they may be assigned to another shard.
+pub(super) fn marker_groups(catalog: &Catalog) -> Vec<GroupId> {
+    let markers = catalog
+        .specs
+        .iter()
+        .filter(|spec| spec.is_selected() && is_marker(&spec.leaf, &spec.location.file));
+    let groups = markers.filter_map(|marker| {
+        let Placement::Parallel(group) = marker.placement else { return None };
+        (catalog.groups[group.0 as usize].len() == 1).then_some(GroupId(group.0))
+    });
+    groups.collect()
+}
+
+/// A serial group to run once more, if a process 1 with this share would select no spec. Ginkgo
+/// would then leave out its before-suite, for which the other processes wait, and its after-suite.
+pub(super) fn filler_group(catalog: &Catalog, share: &[GroupId]) -> Option<GroupId> {
+    if !share.is_empty() || catalog.has_spec_beside_serial_skips() {
+        return None;
+    }
+    let serial =
+        catalog.planned().into_iter().filter(|group| serial_index(catalog, group.id).is_some());
+    serial.min_by_key(|group| group.selected.len()).map(|group| group.id)
+}
+
+/// The parallel groups without a selected spec that reporting nodes get to see. Kubernetes' suite has thousands that are
+/// not selected, and no use for them.
+pub(super) fn unselected_groups(catalog: &Catalog) -> impl Iterator<Item = GroupId> {
+    (0..).map(GroupId).zip(&catalog.groups).filter_map(|(id, specs)| {
+        let has = |selection| specs.iter().any(|spec| catalog.spec(*spec).selection == selection);
+        let is_reported = has(Selection::Pending) || !catalog.is_kubernetes();
+        (is_reported && !has(Selection::Selected)).then_some(id)
+    })
+}

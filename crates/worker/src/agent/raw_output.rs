@@ -1,0 +1,142 @@
+//! Keeps what a process with secrets writes out of its directory, which people pass on with the results. Only clean
+//! copies get there, when the process has ended.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use multibeam_model::incident::OutputCut;
+use multibeam_model::secrets::Redactor;
+use multibeam_redact::Cleaner;
+use multibeam_rt::walk::files_below;
+use tempfile::NamedTempFile;
+
+use super::credentials::CredentialsDirectory;
+use crate::metrics::SPOOL_FILE;
+
+/// The report directory of a process, in its own directory.
+pub(super) const REPORTS_DIR: &str = "reports";
+
+/// The report directory of a process while its files may still have secrets.
+const RAW_REPORTS_DIR: &str = "originals";
+
+/// How many of the files that are left out are named.
+const MAX_LISTED_FILES: usize = 50;
+
+/// Where a process writes.
+#[derive(Debug)]
+pub(super) struct RawOutput {
+    /// The file for the process's output.
+    pub(super) output: PathBuf,
+    /// The process's report directory.
+    pub(super) reports: PathBuf,
+    /// The process's own directory.
+    directory: PathBuf,
+    _private: Option<CredentialsDirectory>,
+}
+
+impl RawOutput {
+    /// Makes the directories. If `directory` is among results, the originals are in a temporary one, which goes even
+    /// after `kill -9`. A worker that is a service has a directory of its own, which may have more room.
+    pub(super) fn create(
+        directory: &Path,
+        has_secrets: bool,
+        is_among_results: bool,
+    ) -> io::Result<Self> {
+        let private = (has_secrets && is_among_results).then(CredentialsDirectory::create);
+        let private = private.transpose()?;
+        let base = private.as_ref().map_or(directory, CredentialsDirectory::path);
+        let output = base.join(SPOOL_FILE);
+        let reports = base.join(if has_secrets { RAW_REPORTS_DIR } else { REPORTS_DIR });
+        // The directory of the run. That of the worker may be open to others, as a volume is.
+        directory.parent().map_or(Ok(()), multibeam_files::create_private_dir)?;
+        fs::create_dir_all(directory.join(REPORTS_DIR))?;
+        fs::create_dir_all(&reports)?;
+        Ok(Self { output, reports, directory: directory.to_owned(), _private: private })
+    }
+
+    /// Puts clean copies into the directory of the process. The error names the files that have none.
+    pub(super) async fn redact(&self, redactor: Redactor) -> Result<(), OutputCut> {
+        let [output, mut reports, directory] =
+            [&self.output, &self.reports, &self.directory].map(PathBuf::clone);
+        if !reports.ends_with(RAW_REPORTS_DIR) {
+            if redactor.secrets().is_empty() {
+                return Ok(());
+            }
+            // The suite has named its first secret after this process began. It may have removed the directory.
+            reports.set_file_name(RAW_REPORTS_DIR);
+            let _ =
+                fs::rename(&self.reports, &reports).and_then(|()| fs::create_dir(&self.reports));
+        }
+        let result = tokio::task::spawn_blocking(move || {
+            let cleaner = Cleaner::new(&redactor);
+            if let Err(error) = redact_output(cleaner, &output, &directory.join(SPOOL_FILE)) {
+                tracing::warn!(%error, "the output of a process is not kept");
+            }
+            let result = redact_reports(cleaner, &reports, &directory.join(REPORTS_DIR));
+            let _ = fs::remove_dir_all(&reports);
+            result
+        });
+        let to_omission =
+            |error| OutputCut { bytes: 0, error: format!("its files are left out: {error}") };
+        result.await.map_err(to_omission)?
+    }
+}
+
+/// Takes secrets out of a process's output. The original is replaced too. Its end is read later, and could begin in the
+/// middle of a secret.
+fn redact_output(cleaner: Cleaner<'_>, original: &Path, destination: &Path) -> io::Result<()> {
+    let mut copy = NamedTempFile::new_in(original.parent().unwrap_or(original))?;
+    cleaner.copy_text(File::open(original)?, &mut copy)?;
+    copy.persist(original)?;
+    if original != destination {
+        fs::copy(original, destination)?;
+    }
+    Ok(())
+}
+
+fn redact_reports(
+    cleaner: Cleaner<'_>,
+    originals: &Path,
+    destination: &Path,
+) -> Result<(), OutputCut> {
+    let (mut omitted, mut bytes) = (Vec::new(), 0);
+    for path in files_below(originals) {
+        let (original, name) = (originals.join(&path), cleaner.name(&path.to_string_lossy()));
+        if let Err(reason) = redact_file(cleaner, &original, destination, &name) {
+            omitted.push(format!("{name} ({reason})"));
+            bytes += fs::metadata(&original).map_or(0, |metadata| metadata.len());
+        }
+        // This makes room for the next copy.
+        let _ = fs::remove_file(original);
+    }
+    if omitted.is_empty() {
+        return Ok(());
+    }
+    if omitted.len() > MAX_LISTED_FILES {
+        let more = omitted.split_off(MAX_LISTED_FILES).len();
+        omitted.push(format!("and {more} more"));
+    }
+    Err(OutputCut { bytes, error: format!("files are left out: {}", omitted.join(", ")) })
+}
+
+fn redact_file(
+    cleaner: Cleaner<'_>,
+    original: &Path,
+    destination: &Path,
+    name: &str,
+) -> io::Result<()> {
+    let mut copy = NamedTempFile::new_in(destination)?;
+    cleaner.copy_file(name, File::open(original)?, &mut copy)?.map_err(io::Error::other)?;
+    // Names that differed only in their secrets are the same now.
+    let mut path = destination.join(name);
+    for number in 2.. {
+        if !path.exists() {
+            break;
+        }
+        path = destination.join(format!("{name}.{number}"));
+    }
+    fs::create_dir_all(path.parent().unwrap_or(destination))?;
+    copy.persist(path)?;
+    Ok(())
+}

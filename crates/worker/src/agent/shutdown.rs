@@ -1,0 +1,197 @@
+//! How a worker shuts down cleanly. It interrupts its specs, which then clean up, and other workers get their
+//! groups. When all its processes have ended, it tells the coordinator, which then need not wait for the
+//! lease.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use multibeam_model::link::{
+    CoordinatorMessage, ProcessEvent, ProcessOrder, StopMode, WorkerMessage,
+};
+use multibeam_model::outcome::ProcessEnd;
+use multibeam_model::{ProcessId, RunId};
+use nix::sys::signal::Signal;
+use tokio::sync::mpsc;
+use tokio::time::Instant;
+
+use super::link::LinkEvent;
+use super::runs::ActiveRuns;
+use super::start_queue::ProcessMessage;
+use super::teardown::TeardownTracker;
+use super::{Agent, lease};
+
+/// How much longer than their grace period processes may take, for reports on their way to the ledger.
+const UPLOAD_GRACE: Duration = Duration::from_secs(5);
+
+/// How long process 1 waits to hear that the other workers of its session are leaving too.
+const OTHER_WORKERS_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How long the worker waits for an answer after it has told the coordinator that it leaves.
+const LEAVE_ACK_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// How many times the worker tries to tell the coordinator that it leaves.
+const LEAVE_ATTEMPTS: u32 = 6;
+
+/// The same for a service that has interrupted specs, which would otherwise wait for its lease.
+/// A drained node can take the coordinator along, so these tries outlast a takeover.
+const LEAVE_ATTEMPTS_IN_RUN: u32 = 50;
+
+impl Agent {
+    /// Interrupts all processes, waits for their end, and tells the coordinator that this worker leaves.
+    /// Processes that are still running after the grace period are killed later.
+    pub(super) async fn shut_down_gracefully(
+        &mut self,
+        outgoing: &mpsc::Sender<WorkerMessage>,
+        received: &mut mpsc::Receiver<LinkEvent>,
+    ) {
+        let processes = self.runs.process_count();
+        if processes > 0 {
+            tracing::info!(processes, "interrupting suite processes");
+        }
+        let max_wait = self.runs.interrupt_all() + UPLOAD_GRACE;
+        if !self.wait_for_processes(Instant::now() + max_wait, outgoing, received).await {
+            tracing::warn!("suite processes did not end in time");
+            return;
+        }
+        // The same in all tries, so that a late answer counts: it has to wait for the ledger.
+        // One microsecond sets it apart from the heartbeats before it, whose times are whole milliseconds.
+        let sent_at = lease::now() + Duration::from_micros(1);
+        let blocks_specs = processes > 0 && self.runs.is_service();
+        let attempts = if blocks_specs { LEAVE_ATTEMPTS_IN_RUN } else { LEAVE_ATTEMPTS };
+        for attempt in 0..attempts {
+            if attempt == LEAVE_ATTEMPTS {
+                tracing::warn!("waiting for a coordinator, so that other workers get the specs");
+            }
+            let leave_message = WorkerMessage::Heartbeat { sent_at, leaves: true };
+            let ack = async {
+                outgoing.send(leave_message).await.ok()?;
+                while let Some(LinkEvent::Message { message, contexts }) = received.recv().await {
+                    if message == (CoordinatorMessage::HeartbeatAck { sent_at }) {
+                        return Some(());
+                    }
+                    handle_during_shutdown(&mut self.runs, outgoing, message, contexts).await;
+                }
+                None
+            };
+            match tokio::time::timeout(LEAVE_ACK_TIMEOUT, ack).await {
+                Ok(Some(())) => {
+                    return tracing::info!("the coordinator knows that this worker is leaving");
+                }
+                // The coordinator has given this worker up.
+                Ok(None) => return,
+                Err(_) => {}
+            }
+        }
+        tracing::warn!(
+            "no coordinator could be told that this worker is leaving, so it will wait for the end of the lease"
+        );
+    }
+
+    /// Waits for the end of all processes and forwards their last news. Returns whether they ended in time.
+    async fn wait_for_processes(
+        &mut self,
+        mut deadline: Instant,
+        outgoing: &mpsc::Sender<WorkerMessage>,
+        received: &mut mpsc::Receiver<LinkEvent>,
+    ) -> bool {
+        let mut heartbeat = tokio::time::interval(self.runs.heartbeat_interval());
+        let Self { runs, events, config, .. } = self;
+        let mut teardowns = TeardownTracker::new(runs.processes());
+        // The workers inside of `multibeam run` only ever leave together.
+        let others_deadline =
+            if config.alive.is_some() { deadline } else { Instant::now() + OTHER_WORKERS_TIMEOUT };
+        let mut others_timed_out = false;
+        let mut runs_with_kills = BTreeSet::new();
+        loop {
+            while let Some((process, teardown)) = teardowns.decide(others_timed_out) {
+                runs.send_to_process(&process, ProcessMessage::Teardown(teardown));
+            }
+            tokio::select! {
+                message = received.recv() => match message {
+                    Some(LinkEvent::Message { message, contexts }) => {
+                        if let CoordinatorMessage::Process { run, process, order } = &message {
+                            teardowns.note_order(&(run.clone(), *process), order);
+                        }
+                        handle_during_shutdown(runs, outgoing, message, contexts).await;
+                    }
+                    Some(LinkEvent::Refused(_)) | None => return false,
+                },
+                Some((permit, event)) = async {
+                    let permit = outgoing.reserve().await.ok()?;
+                    Some((permit, events.recv().await?))
+                } => match exited_process(&event, &mut runs_with_kills) {
+                    Some(process) => teardowns.note_end(&process),
+                    None => permit.send(event),
+                },
+                () = runs.wait_for_all_processes() => break,
+                _ = heartbeat.tick() => {
+                    let heartbeat = WorkerMessage::Heartbeat { sent_at: lease::now(), leaves: false };
+                    let _ = outgoing.try_send(heartbeat);
+                }
+                () = tokio::time::sleep_until(others_deadline), if !others_timed_out => others_timed_out = true,
+                () = tokio::time::sleep_until(deadline) => {
+                    // The ledger of a run in this process is not away, but waits for its disk.
+                    if config.alive.is_none() || !config.metrics.has_reports_in_flight() {
+                        return false;
+                    }
+                    deadline += UPLOAD_GRACE;
+                }
+            }
+        }
+        // Their last news comes before the message that the worker leaves.
+        while let Ok(event) = events.try_recv() {
+            if exited_process(&event, &mut runs_with_kills).is_none()
+                && outgoing.send(event).await.is_err()
+            {
+                return false;
+            }
+        }
+        for remarks in runs_with_kills.iter().filter_map(|run| runs.remark_sender(run)) {
+            let warning = format!(
+                "the suite was killed during its clean-up on {}, and may have left resources behind (hint: \
+                 `limits.grace` sets the time limit)",
+                config.cluster
+            );
+            let _ = tokio::time::timeout(UPLOAD_GRACE, remarks.warn(warning)).await;
+        }
+        true
+    }
+}
+
+/// Handles messages from the coordinator meanwhile. A new coordinator gets the inventory, because otherwise
+/// it would not let the worker leave. Of its orders, only those to kill still matter.
+async fn handle_during_shutdown(
+    runs: &mut ActiveRuns,
+    outgoing: &mpsc::Sender<WorkerMessage>,
+    message: CoordinatorMessage,
+    contexts: Vec<String>,
+) {
+    let previous_epoch = runs.epoch();
+    if let CoordinatorMessage::HeartbeatAck { .. }
+    | CoordinatorMessage::Welcome { .. }
+    | CoordinatorMessage::Process { order: ProcessOrder::Stop(StopMode::Kill), .. } = message
+    {
+        runs.handle(message, contexts).await;
+    }
+    if runs.epoch() != previous_epoch {
+        // The link may be gone.
+        let _ = outgoing.send(runs.inventory()).await;
+    }
+}
+
+/// The process, if the news is about its end. If it was killed, its run is added to `killed`.
+///
+/// Such news is not sent: the end of an interrupted process says nothing about the suite.
+fn exited_process(
+    event: &WorkerMessage,
+    killed: &mut BTreeSet<RunId>,
+) -> Option<(RunId, ProcessId)> {
+    let WorkerMessage::Process { run, process, news: ProcessEvent::Ended { end, .. } } = event
+    else {
+        return None;
+    };
+    if *end == ProcessEnd::Signal(Signal::SIGKILL as i32) {
+        killed.insert(run.clone());
+    }
+    Some((run.clone(), *process))
+}

@@ -1,0 +1,144 @@
+//! Lists the specs of a suite whose reporting nodes cannot be prevented from running, with dry runs and a
+//! probe that selects nothing.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use multibeam_ginkgo::catalog::CatalogError;
+use multibeam_ginkgo::dryrun::{DryRun, DryRunError, Selection};
+use multibeam_ginkgo::probe::{Probe, ProbeOutcome};
+use multibeam_ginkgo::serial::{Neighbours, StablePairSearch};
+use multibeam_ginkgo::spec::SpecKey;
+use multibeam_ginkgo::version::Version;
+
+use super::probe_session::run_probe;
+use super::steps::{Discoverer, ListingFailure};
+use super::{DiscoverError, SpecListing};
+use crate::guard::wire::Exit;
+
+/// Exit status of a suite that passed with programmatic focus.
+const FOCUS_EXIT_CODE: i32 = 197;
+
+impl Discoverer<'_> {
+    /// Lists the specs of a suite. Its reporting nodes run several times.
+    pub(super) async fn list_with_dry_runs(&self) -> Result<SpecListing, DiscoverError> {
+        let (report, version) = self.dry_run(self.options.seed, false).await?;
+        let dry_run = self.parse_dry_run(&report)?;
+        let total = dry_run.specs.len();
+        if dry_run.suite.pre_run_stats.specs_that_will_run == 0 {
+            return Err(DiscoverError::NothingSelected { suite: self.suite_path(), total });
+        }
+        let randomize_all = dry_run.suite.suite_config.randomize_all_specs;
+        let probe = self.run_plain_probe(randomize_all).await?;
+        if dry_run.suite.ginkgo.with_exact(version).order_may_vary() {
+            expect_same_order(&probe, &self.run_plain_probe(randomize_all).await?)?;
+        }
+        let always_adjacent = self.always_adjacent_pairs(&dry_run, &probe).await?;
+        Ok(SpecListing { report, dry_run, probe, always_adjacent, version })
+    }
+
+    pub(super) fn parse_dry_run(&self, report: &Bytes) -> Result<DryRun, DiscoverError> {
+        DryRun::parse(report).map_err(|source| self.unreadable_report_error(source))
+    }
+
+    pub(super) fn unreadable_report_error(&self, source: DryRunError) -> DiscoverError {
+        DiscoverError::DryRunReport { suite: self.suite_path(), source }
+    }
+
+    async fn run_plain_probe(&self, randomize_all: bool) -> Result<ProbeOutcome, DiscoverError> {
+        let options = &self.options.options;
+        let args = |host: &str| options.plain_probe(host, self.options.seed, randomize_all);
+        let probe_run = run_probe(self, "probe.log", Probe::plain(), args).await?;
+        self.probe_outcome(probe_run)
+    }
+
+    /// The JSON report of a dry run, and the Ginkgo version that its output names. With `shuffled`, all
+    /// groups are in the order of `seed`.
+    pub(super) async fn dry_run(
+        &self,
+        seed: i64,
+        shuffled: bool,
+    ) -> Result<(Bytes, Option<Version>), DiscoverError> {
+        let name = format!("dry-run-{seed}-{shuffled}");
+        let path = self.scratch.join(format!("{name}.json"));
+        let report = path.to_str().ok_or_else(|| {
+            let name = std::io::Error::new(std::io::ErrorKind::InvalidInput, "it is not UTF-8");
+            DiscoverError::io(format!("use the cache directory {}", path.display()))(name)
+        })?;
+        let options = &self.options.options;
+        let args = if shuffled {
+            options.shuffled().dry_run(report, seed)
+        } else {
+            options.dry_run(report, seed)
+        };
+        let mut handle =
+            self.start_suite(&format!("{name}.log"), args, self.options.timeout).await?;
+        let exit = handle.wait().await;
+        if exit == Exit::LeaseExpired {
+            return Err(self.timeout_error("list its specs", &handle));
+        }
+        let text = Self::plain_output(&handle);
+        match (exit, tokio::fs::read(&path).await) {
+            (Exit::Code(0 | FOCUS_EXIT_CODE), Ok(report)) => {
+                // The file may be large, and it is only read once.
+                let _ = tokio::fs::remove_file(&path).await;
+                Ok((report.into(), Version::in_output(&text)))
+            }
+            (exit, Ok(_)) => Err(self.listing_error(ListingFailure::Failed, exit, &text)),
+            (exit, Err(_)) => Err(self.listing_error(ListingFailure::parse(&text), exit, &text)),
+        }
+    }
+
+    /// Pairs of serial specs that follow each other in every order, which means that they are in an Ordered
+    /// container.
+    async fn always_adjacent_pairs(
+        &self,
+        dry_run: &DryRun,
+        probe: &ProbeOutcome,
+    ) -> Result<Neighbours, DiscoverError> {
+        let mut always_adjacent = Neighbours::of(probe.serial.iter().map(|listed| &listed.header));
+        always_adjacent.intersect(&Neighbours::of(dry_run.specs.iter().map(|spec| &spec.header)));
+        let mut always_adjacent = StablePairSearch::new(always_adjacent);
+        // A single serial spec cannot be divided.
+        if count_selected_serial(dry_run, probe) > 1 {
+            while let Some(seed_offset) = always_adjacent.next() {
+                always_adjacent.look_at(&self.adjacent_pairs_with_seed(seed_offset).await?);
+            }
+        }
+        Ok(always_adjacent.pairs())
+    }
+
+    /// Which specs follow each other in another order.
+    async fn adjacent_pairs_with_seed(
+        &self,
+        seed_offset: i64,
+    ) -> Result<Neighbours, DiscoverError> {
+        let seed = self.options.seed.wrapping_add(seed_offset);
+        let (report, _) = self.dry_run(seed, true).await?;
+        let order = self.parse_dry_run(&report)?;
+        Ok(Neighbours::of(order.specs.iter().map(|spec| &spec.header)))
+    }
+}
+
+/// Before Ginkgo 2.7, a suite that ranges over a Go map has a different order in every process.
+fn expect_same_order(first: &ProbeOutcome, second: &ProbeOutcome) -> Result<(), DiscoverError> {
+    let keys = |probe: &ProbeOutcome| -> Vec<Vec<SpecKey>> {
+        let groups = probe.parallel.iter().chain([&probe.serial]);
+        groups.map(|group| group.iter().map(|listed| listed.header.key()).collect()).collect()
+    };
+    let (first, second) = (keys(first), keys(second));
+    if first == second {
+        return Ok(());
+    }
+    let moved = first.iter().zip(&second).find(|(a, b)| a != b);
+    let spec = moved
+        .and_then(|(a, _)| a.first())
+        .map_or_else(|| "the number of groups".to_owned(), ToString::to_string);
+    Err(CatalogError::OrderVaries { spec }.into())
+}
+
+fn count_selected_serial(dry_run: &DryRun, probe: &ProbeOutcome) -> usize {
+    let serial: BTreeSet<SpecKey> = probe.serial.iter().map(|listed| listed.header.key()).collect();
+    let selected = dry_run.specs.iter().filter(|spec| spec.selection() == Selection::Selected);
+    selected.filter(|spec| serial.contains(&spec.header.key())).count()
+}

@@ -1,0 +1,210 @@
+//! Leads a suite process through a probe.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use multibeam_ginkgo::probe::{Probe, ProbeError, ProbeOutcome, Step};
+use multibeam_ginkgo::protocol::{Answer, MessageError, Request};
+use nix::sys::signal::kill;
+use nix::unistd::Pid;
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep_until};
+
+use super::DiscoverError;
+use super::steps::Discoverer;
+use crate::guard::wire::{Exit, Signal};
+use crate::suite::process::Handle;
+use crate::suite::server::{IncomingRequest, Server};
+
+/// How long a suite may take to notice an interrupt. If it notices at all, that takes milliseconds.
+const INTERRUPT_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How a probe's process ended, and what the probe found.
+pub(super) struct ProbeRun {
+    pub(super) handle: Handle,
+    pub(super) exit: Exit,
+    /// Whether it called the server, which means that it is a suite built with Ginkgo 2.
+    pub(super) contacted_server: bool,
+    pub(super) outcome: Result<ProbeOutcome, ProbeError>,
+}
+
+/// Starts a process with the arguments that `args` returns for its server's URL, and answers its requests
+/// until it ends.
+pub(super) async fn run_probe(
+    discoverer: &Discoverer<'_>,
+    log_name: &str,
+    probe: Probe,
+    args: impl FnOnce(&str) -> Vec<String>,
+) -> Result<ProbeRun, DiscoverError> {
+    let action = "open a port on the loopback interface";
+    let mut server = Server::bind().await.map_err(DiscoverError::io(action))?;
+    let message_errors = server.refusals();
+    let host = server.expect_process(1, discoverer.traits.protocol);
+    let (incoming_tx, incoming) = mpsc::channel(1);
+    let (stop, stopped) = oneshot::channel::<()>();
+    let serving = server.run(incoming_tx, async {
+        // Sending and dropping both mean stop.
+        let _ = stopped.await;
+    });
+    tokio::pin!(serving);
+    let handle = discoverer.start_suite(log_name, args(&host), discoverer.options.timeout).await?;
+    let mut kill_guard = KillOnDrop(Some(Pid::from_raw(handle.pid())));
+    let output = StdoutTracker::new(&handle);
+    // As a task it runs on the thread of its connection. Otherwise each request would have to wake another one.
+    let mut tasks = JoinSet::new();
+    tasks.spawn(async move {
+        let session = ProbeSession { output, handle, incoming, message_errors, held: None };
+        let session = session.run(probe).await;
+        drop(stop);
+        session
+    });
+    let (mut results, ()) = tokio::join!(tasks.join_all(), &mut serving);
+    kill_guard.0 = None;
+    match results.remove(0) {
+        Err(error @ MessageError::TooLarge { .. }) => {
+            let action = format!("list the specs of {}", discoverer.suite_path().display());
+            Err(DiscoverError::io(action)(std::io::Error::other(error)))
+        }
+        Err(error) => Err(discoverer.unknown_protocol_error(error.to_string()).await),
+        Ok(ProbeRun { outcome: Err(ProbeError::Unexpected { request }), .. })
+            if request == Request::Counter.name() =>
+        {
+            let detail = "it asks for the next specs without having reported the last ones";
+            Err(discoverer.unknown_protocol_error(detail.to_owned()).await)
+        }
+        Ok(session) => Ok(session),
+    }
+}
+
+/// Kills the process of a discovery that is given up, before its server is gone. Without a server it would run its nodes.
+struct KillOnDrop(Option<Pid>);
+
+impl Drop for KillOnDrop {
+    fn drop(&mut self) {
+        // It may have ended a moment ago.
+        let _ = self.0.map(|pid| kill(pid, nix::sys::signal::SIGKILL));
+    }
+}
+
+struct ProbeSession {
+    handle: Handle,
+    output: StdoutTracker,
+    incoming: mpsc::Receiver<IncomingRequest>,
+    message_errors: mpsc::Receiver<MessageError>,
+    /// The request that is held so that the process waits, and until when.
+    held: Option<(oneshot::Sender<Answer>, Instant)>,
+}
+
+impl ProbeSession {
+    async fn run(mut self, mut probe: Probe) -> Result<ProbeRun, MessageError> {
+        let (mut contacted_server, mut failure) = (false, None);
+        let exit = loop {
+            let deadline = self.held.as_ref().map(|(_, deadline)| *deadline);
+            let overdue = sleep_until(deadline.unwrap_or_else(Instant::now));
+            let error = tokio::select! {
+                exit = self.handle.wait() => break exit,
+                Some(message) = self.incoming.recv() => {
+                    contacted_server = true;
+                    if matches!(message.request, Request::SuiteWillBegin(_)) {
+                        self.output.record_original();
+                    }
+                    let captured = matches!(message.request, Request::ShouldAbort)
+                        && self.output.is_captured();
+                    match next_step(&mut probe, &mut failure, message.request, captured) {
+                        Ok(step) => {
+                            self.apply_step(step, message.reply).await;
+                            continue;
+                        }
+                        Err(error) => error,
+                    }
+                }
+                Some(error) = self.message_errors.recv() => {
+                    self.handle.kill().await;
+                    self.handle.wait().await;
+                    return Err(error);
+                }
+                () = overdue, if deadline.is_some() => ProbeError::NotQuiet,
+            };
+            failure.get_or_insert(error);
+            self.held = None;
+            self.handle.kill().await;
+        };
+        let outcome = failure.map_or_else(|| probe.finish(), Err);
+        Ok(ProbeRun { handle: self.handle, exit, contacted_server, outcome })
+    }
+
+    /// A killed process does not get the answer, which does no harm.
+    async fn apply_step(&mut self, step: Step, reply: oneshot::Sender<Answer>) {
+        match step {
+            Step::Answer(answer) => {
+                let _ = reply.send(answer);
+            }
+            Step::Hold => {
+                self.held = Some((reply, Instant::now() + INTERRUPT_TIMEOUT));
+                self.interrupt().await;
+            }
+            Step::Interrupt(answer) => {
+                let _ = reply.send(answer);
+                self.interrupt().await;
+            }
+            Step::Release(answer) => {
+                let _ = reply.send(answer);
+                if let Some((held, _)) = self.held.take() {
+                    let _ = held.send(Answer::Ok);
+                }
+            }
+        }
+    }
+
+    async fn interrupt(&self) {
+        self.handle.signal(Signal::Interrupt).await;
+        self.handle.signal(Signal::Progress).await;
+    }
+}
+
+/// What to do after a request. A process whose probe has failed is led to its end if that is safe, so that its `TestMain`
+/// can clean up. `failure` keeps the reason then. After an error, the process has to be killed.
+fn next_step(
+    probe: &mut Probe,
+    failure: &mut Option<ProbeError>,
+    request: Request,
+    captured: bool,
+) -> Result<Step, ProbeError> {
+    let start_request = matches!(request, Request::SuiteWillBegin(_)).then(|| request.clone());
+    match probe.handle(request, captured) {
+        Err(
+            error @ (ProbeError::NothingSelected { .. }
+            | ProbeError::NotQuiet
+            | ProbeError::Aborted),
+        ) => {
+            failure.get_or_insert(error);
+            let Some(start_request) = start_request else { return Ok(Step::Answer(Answer::Ok)) };
+            *probe = Probe::count_only();
+            probe.handle(start_request, captured)
+        }
+        step => step,
+    }
+}
+
+/// The standard output of a process.
+struct StdoutTracker {
+    link: PathBuf,
+    original_target: Option<PathBuf>,
+}
+
+impl StdoutTracker {
+    fn new(handle: &Handle) -> Self {
+        Self { link: PathBuf::from(format!("/proc/{}/fd/1", handle.pid())), original_target: None }
+    }
+
+    /// Remembers the suite's output file. At the beginning of the suite, Ginkgo has not replaced it yet.
+    fn record_original(&mut self) {
+        self.original_target = std::fs::read_link(&self.link).ok();
+    }
+
+    /// Whether Ginkgo has replaced it with its own pipe.
+    fn is_captured(&self) -> bool {
+        std::fs::read_link(&self.link).ok() != self.original_target
+    }
+}

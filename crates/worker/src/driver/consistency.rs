@@ -1,0 +1,67 @@
+//! Holds what a process says about its suite against what was discovered.
+
+use multibeam_ginkgo::protocol::{Answer, SuiteReport};
+use multibeam_ginkgo::spec::SpecHeader;
+use multibeam_model::link::{ProcessEvent, StopMode};
+
+use super::deadline::SuiteDeadline;
+use super::failure::SuiteEnd;
+use super::suite_map::{Mismatch, SAME_SPECS_HINT};
+use super::{Driver, Output, PendingRequest, Ticket};
+
+impl Driver {
+    pub(super) fn on_suite_will_begin(
+        &mut self,
+        ticket: Ticket,
+        suite: &SuiteReport,
+        out: &mut Vec<Output>,
+    ) {
+        self.deadline = SuiteDeadline::from_report(suite);
+        if let Err(mismatch) = self.check_against_discovery(suite) {
+            self.report_mismatch(format!("suite process {} {mismatch}", self.process), out);
+            // The request is held, so that the process runs nothing before it is stopped. But if another process was
+            // refused earlier, this one has its signal already.
+            if matches!(self.stop_mode, None | Some(StopMode::Kill)) {
+                return self.pending_requests.push((ticket, PendingRequest::Stop));
+            }
+        }
+        out.push(Output::Answer(ticket, Answer::Ok));
+    }
+
+    /// Whether the process may have other specs than were discovered.
+    pub(crate) fn discovery_may_be_stale(&self) -> bool {
+        self.has_mismatch || self.has_unexplained_skip
+    }
+
+    /// Records that the process has passed over a selected spec. If that is because of the suite's timeout, its target
+    /// ends.
+    pub(super) fn on_spec_not_run(&mut self, spec: &SpecHeader, out: &mut Vec<Output>) {
+        if let Some(message) =
+            self.deadline.and_then(|deadline| deadline.message_if_missed_by(spec))
+        {
+            return self.output_queue.emit(ProcessEvent::Mismatch { message }, out);
+        }
+        let is_ending =
+            self.stop_mode.is_some() || self.recall.may_have_aborted() || self.aborts_to_retire();
+        self.has_unexplained_skip |= !is_ending && !self.has_failure;
+    }
+
+    fn check_against_discovery(&mut self, suite: &SuiteReport) -> Result<(), Mismatch> {
+        self.suite_map.check_header(self.process.number, &suite.header)?;
+        if let Some(excluded) = self.excluded_specs {
+            self.surplus_specs = self.suite_map.check_selection(&suite.header, excluded)?;
+        }
+        self.suite_map.check_names(suite.spec_identities())
+    }
+
+    pub(super) fn on_suite_did_end(&mut self, suite: SuiteReport, out: &mut Vec<Output>) {
+        if suite.header.suite_succeeded && self.surplus_specs > self.serial.renamed_specs {
+            let process = self.process;
+            self.report_mismatch(format!("suite process {process} selects specs that were not selected in the discovery {SAME_SPECS_HINT}"), out);
+        }
+        self.suite_end = Some(SuiteEnd::from(&suite));
+        if !self.process.number.is_first() {
+            out.push(Output::KeepReport(suite.raw));
+        }
+    }
+}

@@ -1,0 +1,181 @@
+//! What is reported about a process that is gone.
+//!
+//! A process that crashes by itself has found a fault. Its spec fails, because running it again could hide that.
+
+use multibeam_ginkgo::compat::{SKIPPED_AFTER_CRASH_MESSAGE, crash_message};
+use multibeam_ginkgo::protocol;
+use multibeam_ginkgo::report::{FailedProcess, GoTime, SpecReport, Substitute, last_lines};
+use multibeam_ginkgo::spec as ginkgo;
+use multibeam_model::SpecState;
+use multibeam_model::command::SuiteNode;
+use multibeam_model::link::ProcessEvent;
+
+use super::failure::{ExitContext, ProcessPhase};
+use super::message::ProcessExitEvent;
+use super::{Driver, Output, PendingRequest, Shipment, Ticket};
+use crate::suite::crash_output::{shorten_crash_output, split_at_crash};
+
+/// How much of the process's output goes into the news.
+const MAX_OUTPUT_BYTES: usize = 2048;
+
+/// How Go's race detector begins a report.
+const RACE_HEADER: &str = "WARNING: DATA RACE";
+
+/// The ticket of a shipment that answers no request.
+const NO_REQUEST_TICKET: Ticket = Ticket(u64::MAX);
+
+impl Driver {
+    /// Reports that the process is gone. If it has failed in a way that no other report shows, the ledger gets a report
+    /// about that first.
+    pub(super) fn on_exit(&mut self, exit_event: ProcessExitEvent, out: &mut Vec<Output>) {
+        let ProcessExitEvent { ticket, end, killed, at, output } = exit_event;
+        self.output_queue.close(out);
+        self.has_exited = true;
+        let exit_context = ExitContext {
+            end,
+            stopped: killed || self.stop_mode.is_some(),
+            has_known_cause: self.has_failure
+                || self.report_before_suite_failed()
+                || self.recall.may_have_aborted()
+                || self.aborts_to_retire(),
+            suite: self.suite_end.as_ref(),
+            phase: self.phase(),
+            output: &output,
+        };
+        let has_crashed = exit_context.has_crashed() && !self.has_mismatch;
+        if let Some(description) = exit_context.describe_unreported_failure() {
+            let failed = FailedProcess {
+                reason: format!("suite process {} {description}", self.process),
+                output: output.clone(),
+                process: self.process.number.0,
+                ended: GoTime::from_unix_nanos(at.0),
+            };
+            let mut not_started = self.serial.unreported_attempts();
+            match self.running_group().filter(|_| has_crashed).map(|running| running.attempt) {
+                Some(attempt) => {
+                    not_started.retain(|other| *other != attempt);
+                    self.fail_spec(ticket, &failed, out);
+                }
+                None => self.fail_process(ticket, &failed, out),
+            }
+            // The coordinator takes the end of one serial group for the beginning of the next.
+            for attempt in not_started.into_iter().filter(|_| has_crashed) {
+                self.output_queue.emit(ProcessEvent::NotRun { attempt }, out);
+            }
+        } else if self.is_shutting_down && !self.has_mismatch && self.suite_end.is_none() {
+            self.report_killed_spec(ticket, GoTime::from_unix_nanos(at.0), out);
+        } else if self
+            .pending_requests
+            .iter()
+            .any(|(_, pending)| matches!(pending, PendingRequest::Cluster))
+        {
+            // It was held after a lost group, so it has not begun its next serial one.
+            for attempt in self.serial.unreported_attempts() {
+                self.output_queue.emit(ProcessEvent::NotRun { attempt }, out);
+            }
+        }
+        let last_output = last_lines(&output, MAX_OUTPUT_BYTES).to_owned();
+        let complete = self.suite_end.is_some();
+        self.output_queue.emit(ProcessEvent::Ended { end, complete, last_output }, out);
+    }
+
+    /// Ships reports for the rest of the running group: its spec has failed, and those after it are skipped. The reports
+    /// get `ticket` and the numbers after it.
+    fn fail_spec(&mut self, ticket: Ticket, crash: &FailedProcess, out: &mut Vec<Output>) {
+        let Some(running) = self.running_group() else { return };
+        let (attempt, crashed_spec) = (running.attempt, running.spec.spec);
+        let remaining_specs =
+            Vec::from_iter((running.reported as u32..).zip(running.unreported.iter().cloned()));
+        self.parallel.note_failure(attempt);
+        self.serial.note_failure(attempt);
+        let (printed, panic) = split_at_crash(&crash.output);
+        for (ticket, (ordinal, spec)) in (ticket.0..).map(Ticket).zip(remaining_specs) {
+            let mut outcome = Substitute {
+                state: ginkgo::SpecState::Skipped,
+                message: if spec.selected { SKIPPED_AFTER_CRASH_MESSAGE } else { "" }.to_owned(),
+                start_time: crash.ended,
+                end_time: crash.ended,
+                parallel_process: crash.process.into(),
+                output: String::new(),
+            };
+            if spec.spec == crashed_spec {
+                outcome.state = ginkgo::SpecState::Failed;
+                outcome.output = printed.to_owned();
+                let description = crash_message(crash);
+                outcome.message = match panic.trim_end() {
+                    "" => FailedProcess::message(&description, printed),
+                    panic => format!("{description}\n{panic}"),
+                };
+            }
+            if let Some(report) = self.descriptions.substitute_report(&spec, &outcome) {
+                self.handle_spec_report(ticket, attempt, ordinal, spec, &report, out);
+            }
+        }
+    }
+
+    /// Ships a data race before the spec that shows it. Go fails the process only at its end, which may never come.
+    pub(super) fn report_data_race(
+        &mut self,
+        report: &protocol::SpecReport,
+        out: &mut Vec<Output>,
+    ) {
+        if self.detects_races
+            && let Ok(report) = SpecReport::parse(&report.raw)
+            && let Some(start) = report.captured_std_out_err.find(RACE_HEADER)
+        {
+            let failed = FailedProcess {
+                reason: format!("suite process {} has a data race", self.process),
+                output: shorten_crash_output(&report.captured_std_out_err[start..]),
+                process: self.process.number.0,
+                ended: report.end_time,
+            };
+            self.fail_process(NO_REQUEST_TICKET, &failed, out);
+        }
+    }
+
+    /// Ships a report about the process itself.
+    fn fail_process(&mut self, ticket: Ticket, failed: &FailedProcess, out: &mut Vec<Output>) {
+        if std::mem::replace(&mut self.shipped_process_failure, true) {
+            return;
+        }
+        let done = ProcessEvent::SuiteNodeDone {
+            node: FailedProcess::NAME.to_owned(),
+            state: SpecState::Failed,
+            message: FailedProcess::message(&failed.reason, &failed.output),
+        };
+        let node = SuiteNode {
+            process: self.process,
+            ordinal: SuiteNode::END,
+            state: SpecState::Failed,
+            payload: failed.report(),
+        };
+        self.pending_requests.push((ticket, PendingRequest::SuiteNode { done }));
+        self.output_queue.ship(ticket, Shipment::SuiteNode(node), false, out);
+    }
+
+    /// Whether process 1 has reported that nothing can run. The others do not report that.
+    fn report_before_suite_failed(&self) -> bool {
+        self.report_before_suite.is_some_and(SpecState::is_failure)
+    }
+
+    /// Whether only the nodes after the specs are left.
+    pub(crate) fn is_past_its_specs(&self) -> bool {
+        self.phase() == ProcessPhase::Finishing
+    }
+
+    fn phase(&self) -> ProcessPhase {
+        // If process 1 is lost before that, the whole session begins again.
+        let is_starting_session = self.process.number.is_first()
+            && !self.parallel.has_started()
+            && self.before_suite.is_none();
+        let specs_finished =
+            self.parallel.is_over() && (self.serial.may_start() || !self.process.number.is_first());
+        if is_starting_session || self.parallel.is_running() || self.serial.is_running() {
+            ProcessPhase::Working
+        } else if specs_finished {
+            ProcessPhase::Finishing
+        } else {
+            ProcessPhase::Waiting
+        }
+    }
+}

@@ -1,0 +1,178 @@
+//! A process whose worker shuts down. What that interrupts runs again later, and has only a provisional report.
+
+use multibeam_ginkgo::protocol::{Answer, SpecReport};
+use multibeam_ginkgo::report::{GoTime, ProgressReport, Substitute};
+use multibeam_ginkgo::spec::{SpecHeader, SpecState};
+use multibeam_model::command::{Report, SuiteNode};
+use multibeam_model::link::ProcessEvent;
+use multibeam_model::{AttemptId, SpecIndex};
+
+use super::convert::is_non_interrupt_failure;
+use super::reports::ReportMatch;
+use super::{Driver, Output, PendingRequest, Shipment, Ticket};
+
+/// Ginkgo's message for a suite node that is told not to wait for the other processes.
+const WAIT_REFUSED_MESSAGE: &str = "gone";
+
+/// Ginkgo's message for a node that takes too long after an interrupt.
+const GRACE_TIMEOUT_MESSAGE: &str = "A grace period timeout occurred";
+
+/// Whether process 1 may run the nodes that concern all processes of its session.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Teardown {
+    /// It has to wait for the decision.
+    Undecided,
+    /// The other processes have ended.
+    Allowed,
+    /// The session may go on at another worker.
+    Denied,
+}
+
+impl Driver {
+    /// Decides on the teardown. A process 1 that was alone before needs no permission.
+    pub(crate) fn set_teardown(&mut self, teardown: Teardown) {
+        self.teardown = teardown;
+        if teardown == Teardown::Allowed && !self.serial.may_start() {
+            self.serial.assign(Vec::new());
+        }
+    }
+
+    /// The requests whose answers wait for the ledger.
+    pub(crate) fn awaiting_ledger(&self) -> impl Iterator<Item = Ticket> {
+        self.pending_requests.iter().filter_map(|(ticket, pending)| match pending {
+            PendingRequest::Report { .. }
+            | PendingRequest::SuiteNode { .. }
+            | PendingRequest::Provisional
+            | PendingRequest::Fact { .. } => Some(*ticket),
+            PendingRequest::Check { .. } | PendingRequest::Cluster | PendingRequest::Stop => None,
+        })
+    }
+
+    /// Whether the process is among its specs, where an interrupt would make it skip the rest at once.
+    pub(crate) fn is_running_specs(&self) -> bool {
+        self.parallel.is_running() || self.serial.is_in_list()
+    }
+
+    /// Whether a signal came just before this before-suite. Ginkgo then reports it as skipped, almost as after `Skip()`.
+    pub(crate) fn is_skipped_by_signal(&self, node: &SpecHeader) -> bool {
+        let follows_first = self.is_skip_announced && !self.process.number.is_first();
+        matches!(&*node.leaf_node_type, "BeforeSuite" | "SynchronizedBeforeSuite")
+            && node.was_passed_over()
+            && !follows_first
+    }
+
+    /// Takes the report of a suite node. Only one that has failed by itself after specs counts: no later process would
+    /// see what these have left behind. A `ReportAfterSuite` sees the stop itself, and runs again later.
+    pub(super) fn on_node_during_shutdown(
+        &mut self,
+        ticket: Ticket,
+        report: SpecReport,
+        out: &mut Vec<Output>,
+    ) {
+        let node: &SpecHeader = &report.header;
+        let message = node.failure_message();
+        let has_failed = is_non_interrupt_failure(node)
+            && message != Some(WAIT_REFUSED_MESSAGE)
+            && !node.leaf_node_type.ends_with("BeforeSuite");
+        // Otherwise the suite would pass as one that has skipped itself.
+        let corrects_skip = self.is_skip_announced && self.is_skipped_by_signal(node);
+        if corrects_skip
+            || has_failed
+                && self.parallel.has_started()
+                && node.leaf_node_type != "ReportAfterSuite"
+                && message != Some(GRACE_TIMEOUT_MESSAGE)
+        {
+            self.handle_node_report(ticket, report, out);
+        } else if (has_failed || node.state == SpecState::Interrupted) && !self.may_have_old_ledger
+        {
+            let node =
+                SuiteNode::provisional(self.process, self.suite_node_count, report.raw.to_vec());
+            self.suite_node_count += 1;
+            self.ship_provisional(ticket, Shipment::SuiteNode(node), out);
+        } else {
+            out.push(Output::Answer(ticket, Answer::Ok));
+        }
+    }
+
+    /// Returns the attempt of an interrupted spec, so that it does not count as one of its group's. If earlier
+    /// specs of the group have results, these are only taken back when the attempt is lost with the worker.
+    pub(super) fn return_interrupted_attempt(
+        &mut self,
+        ticket: Ticket,
+        report_match: &ReportMatch,
+        report: &SpecReport,
+        out: &mut Vec<Output>,
+    ) {
+        match report_match {
+            ReportMatch::Report { attempt, ordinal, expected }
+                if report.header.state == SpecState::Interrupted =>
+            {
+                self.ship_interrupted(ticket, (*attempt, *ordinal, expected.spec), report, out);
+            }
+            _ => out.push(Output::Answer(ticket, Answer::Ok)),
+        }
+        if let ReportMatch::Report { attempt, ordinal, .. }
+        | ReportMatch::NotRun { attempt, ordinal } = *report_match
+        {
+            self.parallel.discard_current(attempt);
+            self.serial.discard(attempt);
+            if ordinal == 0 {
+                self.output_queue.emit(ProcessEvent::NotRun { attempt }, out);
+            }
+        }
+    }
+
+    /// Makes a report for the spec that was still cleaning up when its process ended.
+    pub(super) fn report_killed_spec(&mut self, ticket: Ticket, at: GoTime, out: &mut Vec<Output>) {
+        let Some(running) = self.running_group() else { return };
+        let (attempt, spec) = (running.attempt, running.spec.clone());
+        let ordinal =
+            running.reported + running.unreported.iter().take_while(|spec| !spec.selected).count();
+        let progress = self.progress_at_interrupt.take();
+        let outcome = Substitute {
+            state: SpecState::Interrupted,
+            message: "interrupted, and killed before its clean-up had ended".to_owned(),
+            start_time: progress.as_ref().map_or(at, |progress| progress.spec_start_time),
+            end_time: at,
+            parallel_process: self.process.number.0.into(),
+            output: progress.as_ref().map(describe_interrupted_spec).unwrap_or_default(),
+        };
+        if let Some(report) = self.descriptions.substitute_report(&spec, &outcome) {
+            self.ship_interrupted(ticket, (attempt, ordinal as u32, spec.spec), &report, out);
+        }
+    }
+
+    fn ship_interrupted(
+        &mut self,
+        ticket: Ticket,
+        (attempt, ordinal, spec): (AttemptId, u32, SpecIndex),
+        report: &SpecReport,
+        out: &mut Vec<Output>,
+    ) {
+        // After a lost attempt, a ledger before 0.6 may take such a report for the result.
+        if self.may_have_old_ledger && attempt.number > 1 {
+            return out.push(Output::Answer(ticket, Answer::Ok));
+        }
+        let report = Report::provisional(attempt, ordinal, spec, report.raw.to_vec());
+        self.ship_provisional(ticket, Shipment::Report(report), out);
+    }
+
+    fn ship_provisional(&mut self, ticket: Ticket, shipment: Shipment, out: &mut Vec<Output>) {
+        self.pending_requests.push((ticket, PendingRequest::Provisional));
+        self.output_queue.ship(ticket, shipment, true, out);
+    }
+}
+
+/// The output, the last step, and the stack of a spec at its interrupt.
+fn describe_interrupted_spec(progress: &ProgressReport) -> String {
+    let mut text = progress.captured_ginkgo_writer_output.clone();
+    if !progress.current_step_text.is_empty() {
+        text += &format!("last step: {}\n", progress.current_step_text);
+    }
+    let spec_goroutines =
+        progress.goroutines.iter().filter(|goroutine| goroutine.is_spec_goroutine);
+    for call in spec_goroutines.flat_map(|goroutine| &goroutine.stack) {
+        text += &format!("{}\n  {}:{}\n", call.function, call.filename, call.line);
+    }
+    text
+}

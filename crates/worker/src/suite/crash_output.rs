@@ -1,0 +1,111 @@
+//! What a suite process has printed last: how to get it, and what it says.
+//!
+//! While a node runs, Ginkgo turns standard error into a pipe that the process reads itself. So the panic that ends the
+//! process goes into that pipe and is lost. The worker holds the pipe open too, and reads it when the process is gone.
+
+use std::ffi::OsString;
+use std::fs::File;
+use std::io::Read as _;
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, OpenOptionsExt as _};
+
+use multibeam_ginkgo::report::last_lines;
+use nix::fcntl::{FcntlArg, OFlag, fcntl};
+
+/// How many bytes the pipe holds. A process that dies with more to say would wait for ever.
+pub(crate) const PIPE_CAPACITY_BYTES: u32 = 256 << 10;
+
+/// How many bytes are kept of a panic, and as many of what was printed before it.
+const KEPT_BYTES: usize = 16 << 10;
+
+/// What Go's `testing` always prints for a failed test. `RunSpecs` is one test.
+pub(crate) const FAILED_TEST_PREFIX: &str = "--- FAIL: ";
+
+/// Why the messages of a process do not arrive, in words that follow its name.
+pub(crate) const REPLACED_TRANSPORT_MESSAGE: &str = "cannot report to Multibeam, most likely because the suite has replaced Go's http.DefaultTransport, as HTTP mocks do (hint: let the mock pass requests to 127.0.0.1 on, or give the code under test an http.Client of its own)";
+
+/// The value of `GODEBUG` for a suite process that would have had `user_value`. With this setting, no goroutine wakes up once the
+/// program has crashed. Otherwise Ginkgo's reader would take the first lines of the panic out of the pipe.
+pub(crate) fn godebug_value(user_value: Option<OsString>) -> OsString {
+    let mut value = OsString::from("dontfreezetheworld=1");
+    if let Some(user_value) = user_value.filter(|user_value| !user_value.is_empty()) {
+        value.extend([",".into(), user_value]);
+    }
+    value
+}
+
+/// The pipe that was the standard error of a process when it was last looked at.
+#[derive(Debug, Default)]
+pub struct ErrorPipe {
+    pipe: Option<File>,
+    inode: u64,
+}
+
+impl ErrorPipe {
+    /// Opens the pipe that the process has now. Ginkgo makes a new one for each spec.
+    pub fn attach_to(&mut self, pid: i32) {
+        let path = format!("/proc/{pid}/fd/2");
+        if let Ok(file) = std::fs::metadata(&path)
+            && file.file_type().is_fifo()
+            && file.ino() != self.inode
+            && let Ok(pipe) =
+                File::options().read(true).custom_flags(OFlag::O_NONBLOCK.bits()).open(&path)
+        {
+            // It keeps its usual size if the user has too many large ones.
+            let _ = fcntl(&pipe, FcntlArg::F_SETPIPE_SZ(PIPE_CAPACITY_BYTES.cast_signed()));
+            *self = Self { pipe: Some(pipe), inode: file.ino() };
+        }
+    }
+
+    /// What the process has written and not read any more.
+    pub fn take_unread(&mut self) -> String {
+        let mut rest = Vec::new();
+        if let Some(pipe) = self.pipe.take() {
+            // What was read before an error is kept.
+            let _ = pipe.take(PIPE_CAPACITY_BYTES.into()).read_to_end(&mut rest);
+        }
+        String::from_utf8_lossy(&rest).into_owned()
+    }
+}
+
+/// Splits output into what comes before a crash of the Go program, and the crash with its stacks.
+pub fn split_at_crash(output: &str) -> (&str, &str) {
+    let starts =
+        ["panic: ", "fatal error: "].into_iter().flat_map(|marker| output.match_indices(marker));
+    let has_stack = |index: &usize| output[*index..].contains("\ngoroutine ");
+    output.split_at(starts.map(|(index, _)| index).filter(has_stack).min().unwrap_or(output.len()))
+}
+
+/// The part of the output that is kept: its end, but of a crash the beginning.
+pub fn shorten_crash_output(output: &str) -> String {
+    let (before, crash) = split_at_crash(output);
+    [last_lines(before, KEPT_BYTES), &crash[..crash.floor_char_boundary(KEPT_BYTES)]].concat()
+}
+
+/// Whether the output shows that Go's tests have come to their end.
+pub(crate) fn has_finished_tests(output: &str) -> bool {
+    let is_summary = |line: &str| line == "PASS" || line == "FAIL";
+    output.lines().any(is_summary) && split_at_crash(output).1.is_empty()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_beginning_of_a_long_crash_is_kept() {
+        let stacks = "\ngoroutine 7 [running]:\nmain.work()".repeat(5000);
+        let kept = shorten_crash_output(&format!(
+            "{}last line\nfatal error: boom\n{stacks}",
+            "x\n".repeat(50_000)
+        ));
+        assert!(kept.contains("last line\nfatal error: boom\n\ngoroutine 7"));
+        assert!(kept.len() <= 2 * KEPT_BYTES);
+        assert_eq!(split_at_crash("no panic: all is well\n").1, "");
+    }
+
+    #[test]
+    fn the_users_godebug_takes_precedence() {
+        assert_eq!(godebug_value(Some("a=1".into())), "dontfreezetheworld=1,a=1");
+        assert_eq!(godebug_value(None), "dontfreezetheworld=1");
+    }
+}
