@@ -1,8 +1,8 @@
-//! What the ledger keeps of a run beside its results: evidence, the timeline, and files of suites.
-//! No verdict depends on it, so each run has a fixed amount of room for it.
+//! Attachments: the evidence, timeline, and suite files that the ledger stores alongside a run's results. No verdict
+//! depends on them, so each run has a fixed storage quota for them.
 //!
-//! An attachment is an entry of the log like a [`Command`](crate::command::Command), which cannot
-//! get another variant.
+//! An attachment is a separate kind of log entry, because [`Command`](crate::command::Command) cannot get another
+//! variant.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,16 +10,16 @@ use crate::command::DecodeError;
 use crate::ids::{RunId, TargetId};
 use crate::time::Timestamp;
 
-/// The first byte of an attachment. It is counted together with the formats of commands.
+/// The first byte of an encoded attachment. Attachments and commands share one sequence of format numbers.
 pub const ATTACHMENT_FORMAT: u8 = 4;
 
-/// The name under which aggregators serve the attachments of a run or target, one after the other.
+/// The file name under which aggregators serve all attachments of a run or target, concatenated.
 pub const ATTACHMENTS_FILE_NAME: &str = "attachments";
 
-/// The most bytes of one payload, so that it delays no other entry of the log for long.
+/// The maximum payload size, so that an attachment does not delay other log entries for long.
 pub const MAX_PAYLOAD_BYTES: usize = 1 << 20;
 
-/// The room that even the smallest attachment takes. This limits their number.
+/// The minimum number of bytes that an attachment is charged against its quota. This limits the number of attachments.
 pub const MIN_CHARGED_BYTES: usize = 4 << 10;
 
 const RECORDS_QUOTA: usize = 1 << 20;
@@ -27,68 +27,69 @@ const CAUSES_QUOTA: usize = 4 << 20;
 const EVIDENCE_QUOTA: usize = 8 << 20;
 const SUITE_FILES_QUOTA: usize = 3 << 20;
 
-/// The most bytes of the attachments of one run.
+/// The maximum total size of one run's attachments, in bytes.
 pub const RUN_ATTACHMENT_QUOTA: usize =
     RECORDS_QUOTA + CAUSES_QUOTA + EVIDENCE_QUOTA + SUITE_FILES_QUOTA;
 
-/// The path in the directory of a target of a [`OmittedFiles`] whose files are gone.
+/// The path, within a target's directory, of the [`OmittedFiles`] list of files that were lost.
 pub const LOST_FILES_JSON: &str = "evidence/lost.json";
 
-/// The path under which a worker sends the facts of its cluster, for the target's `context.json`.
+/// The path under which a worker sends the description of its cluster, for the target's `context.json`.
 pub const CLUSTER_JSON: &str = "evidence/cluster.json";
 
-/// Something that belongs to a run, and is deleted with it.
+/// Supplementary data of a run, which is deleted with the run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attachment {
     /// The run.
     pub run: RunId,
-    /// What it is about.
+    /// Identifies the attachment within its run.
     pub subject: AttachmentSubject,
-    /// A higher version replaces a lower one with the same subject. Others are duplicates.
+    /// A higher version replaces a lower one with the same subject. An equal or lower version is a duplicate.
     pub version: u64,
     /// The content, compressed with zstd.
     #[serde(with = "serde_bytes")]
     pub payload: Vec<u8>,
 }
 
-/// What an attachment is about. A run has at most one of each.
+/// The key of an attachment. A run has at most one attachment per subject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum AttachmentSubject {
     /// The first forecast, as the JSON of a [`Timeline`](crate::timeline::Timeline).
     Plan,
-    /// What one coordinator has seen, as the JSON of a timeline.
+    /// The timeline that one coordinator recorded, as JSON.
     Timeline {
-        /// When it began to look.
+        /// When the coordinator started recording.
         since: Timestamp,
     },
     /// A file: its path in the directory of its target, a line break, and its bytes.
     File {
         /// The target.
         target: TargetId,
-        /// Whose room it takes.
+        /// The quota that the file counts against.
         share: QuotaCategory,
         /// A hash of the content.
         id: u64,
     },
-    /// The files that one coordinator holds in place of the ledger, as the JSON of a [`OmittedFiles`].
+    /// The list of files that are not in the ledger because a coordinator keeps them locally, as the JSON of
+    /// [`OmittedFiles`].
     LeftOut {
         /// The target.
         target: TargetId,
-        /// A random number that only that coordinator knows as its own.
+        /// A random number by which that coordinator recognizes its own list.
         holder: u64,
     },
 }
 
-/// A part of the room of a run. So many logs leave room for the causes of later failures.
+/// A part of a run's attachment quota. The quota is split so that logs cannot crowd out the causes of later failures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum QuotaCategory {
-    /// The timeline, and what was left out.
+    /// The timeline, and the lists of omitted files.
     Records,
-    /// The summaries that causes are found in.
+    /// The summaries from which failure causes are derived.
     Causes,
-    /// The objects, events, and logs of failures, and the facts of clusters.
+    /// The objects, events, and logs of failures, and the descriptions of clusters.
     Evidence,
-    /// What suites write into their report directories.
+    /// Files that suites write to their report directories.
     SuiteFiles,
 }
 
@@ -96,11 +97,11 @@ pub enum QuotaCategory {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct OmittedFiles {
-    /// How many.
+    /// The number of files.
     pub files: u64,
-    /// Their size.
+    /// The total size of the files.
     pub bytes: u64,
-    /// The paths of the first ones.
+    /// The paths of the first few files.
     pub paths: Vec<String>,
 }
 
@@ -112,13 +113,13 @@ impl Attachment {
             .expect("writing to memory cannot fail and every type has a known shape")
     }
 
-    /// Whether an entry of the log is an attachment, and no command.
+    /// Whether a log entry is an attachment rather than a command.
     #[must_use]
     pub fn is_attachment(entry: &[u8]) -> bool {
         entry.first() == Some(&ATTACHMENT_FORMAT)
     }
 
-    /// Reads an attachment, and gives the bytes after it.
+    /// Decodes one attachment, and returns it with the remaining bytes.
     ///
     /// # Errors
     /// Another format, or damaged bytes.
@@ -134,7 +135,7 @@ impl Attachment {
 }
 
 impl AttachmentSubject {
-    /// Its target; `None` if it is about the whole run.
+    /// The attachment's target, or `None` if it concerns the whole run.
     #[must_use]
     pub fn target(self) -> Option<TargetId> {
         match self {
@@ -143,7 +144,7 @@ impl AttachmentSubject {
         }
     }
 
-    /// Whose room it takes.
+    /// The quota that the attachment counts against.
     #[must_use]
     pub fn quota_category(self) -> QuotaCategory {
         match self {
@@ -154,8 +155,8 @@ impl AttachmentSubject {
 }
 
 impl QuotaCategory {
-    /// Its bytes in each run. All members of a group have to agree on them, so other numbers need
-    /// another [`ATTACHMENT_FORMAT`].
+    /// The category's quota per run. All members of a Raft group must agree on it, so a change needs a new
+    /// [`ATTACHMENT_FORMAT`].
     #[must_use]
     pub fn quota_bytes(self) -> usize {
         match self {

@@ -1,5 +1,5 @@
-//! The lines in which a clean-up says what it did. Workers send them as text, and the ledger and `run.json` store
-//! them so. Their first words are therefore a format, which only this file writes and reads.
+//! Formats the result lines of a cluster clean-up. Workers send the lines as text, and the ledger and `run.json` store
+//! that text. The line prefixes are therefore a stable format, which only this module writes and parses.
 
 use std::fmt::Display;
 
@@ -17,13 +17,13 @@ pub fn not_removed(object: &str) -> String {
     format!("{FAILURE_PREFIX}remove {object}")
 }
 
-/// The line for a clean-up that could not begin.
+/// The line for a clean-up that could not start.
 #[must_use]
 pub fn not_begun(reason: &impl Display) -> String {
     format!("{FAILURE_PREFIX}clean up: {reason}")
 }
 
-/// Whether a line says that something is still there.
+/// Whether a line reports that something could not be removed.
 #[must_use]
 pub fn is_failure(line: &str) -> bool {
     line.starts_with(FAILURE_PREFIX)

@@ -1,5 +1,9 @@
-//! Commands that change the ledger. A command contains everything that its effect depends on, including the
-//! time, the order, and ids, so that each replica that applies it gets the same state.
+//! Commands that change the ledger, the record of runs that the aggregators replicate with Raft. A command contains
+//! everything that its effect depends on, including the time, the order, and ids, so that each replica that applies it
+//! gets the same state.
+//!
+//! An attempt is one execution of a group of specs. It is sealed once all its reports have arrived. A session is the
+//! execution of one target's suite on one cluster.
 
 mod encoding;
 
@@ -24,7 +28,7 @@ pub use encoding::{COMMAND_FORMAT, DecodeError};
 pub enum Command {
     /// A coordinator asks to become the active one, with the next epoch. The reply is [`Reply::Claimed`].
     Claim {
-        /// Who asks, for people.
+        /// The coordinator's display name.
         coordinator: String,
         /// When the coordinator asked.
         at: Timestamp,
@@ -49,7 +53,7 @@ pub enum Command {
         /// The runs.
         runs: Vec<RunId>,
     },
-    /// The hash of the leading aggregator's state, so that the others can compare theirs.
+    /// The hash of the leading aggregator's state, which followers compare with their own.
     Witness {
         /// The last command that was applied to that state.
         index: u64,
@@ -61,11 +65,11 @@ pub enum Command {
         /// The format.
         format: u8,
     },
-    /// Everything below belongs to one run.
+    /// A change to one run.
     Run {
         /// The run.
         run: RunId,
-        /// What changes.
+        /// The change to apply.
         change: Change,
     },
     /// Adds durations to the history. Repeated measurements are recognised. The history outlives the run. Since
@@ -78,11 +82,11 @@ pub enum Command {
         run: RunId,
         /// The target.
         target: TargetId,
-        /// What is expected.
+        /// The forecast.
         planned: InitialForecast,
     },
-    /// Something that a user should know about a run. A repeated incident is a duplicate. For output that is
-    /// cut off, the newest count of each process is kept. Since format 2.
+    /// Records an incident of a run. A repeated incident is a duplicate. For truncated output, the latest count of each
+    /// process is kept. Since format 2.
     Note {
         /// The run.
         run: RunId,
@@ -98,23 +102,23 @@ pub enum Change {
     Decide {
         /// The coordinator's epoch.
         epoch: Epoch,
-        /// What the coordinator decides.
+        /// The decision.
         decision: Decision,
     },
     /// A worker reports one spec of an attempt.
     Report(Report),
     /// A worker reports a suite node (before-suite, after-suite, ...).
     SuiteNode(SuiteNode),
-    /// A worker states a fact of a session.
+    /// A worker records a result that all processes of a session share, such as that of the before-suite.
     Fact {
         /// The session.
         session: SessionId,
         /// The fact.
         fact: SessionFact,
     },
-    /// Somebody cancels the run. This outlives every coordinator.
+    /// Cancels the run. The cancellation survives a change of coordinator.
     Cancel {
-        /// Who, for people.
+        /// The display name of the requester.
         by: String,
         /// Whether running specs are killed instead of interrupted.
         force: bool,
@@ -157,15 +161,15 @@ pub enum ReportId {
     },
 }
 
-/// The most payload bytes in one entry of the log. A longer payload is sent in parts of this size, so that no
-/// entry delays the others for long.
+/// The maximum payload size of one log entry. A longer payload is sent in parts of this size, so that no entry delays
+/// the others for long.
 pub const PART_BYTES: usize = 1 << 20;
 
 /// A decision of a coordinator.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Decision {
-    /// The catalog of a target: what discovery found. Only the first one counts. The same one again is a
-    /// duplicate, and a different one is refused, because indices would then mean other specs.
+    /// Stores a target's catalog of discovered specs. Only the first catalog counts. An identical one is a duplicate,
+    /// and a different one is refused, because spec indices would change their meaning.
     AdmitCatalog {
         /// The target.
         target: TargetId,
@@ -177,7 +181,7 @@ pub enum Decision {
         /// When the target's clock started.
         at: Timestamp,
     },
-    /// A session begins.
+    /// A session starts.
     OpenSession {
         /// The session's number, new in the run.
         session: SessionId,
@@ -193,8 +197,9 @@ pub enum Decision {
         /// Whether the session was lost. Then its suite-node reports do not count.
         lost: bool,
     },
-    /// A group is assigned to a process. Refused if the number is not the next one, or if the group has a live or
-    /// sealed attempt. Once specs of the group have skipped themselves, only attempts on the same cluster are in the way.
+    /// A group is assigned to a process. Refused if the attempt number is not the next one, or if the group has a live
+    /// or sealed (fully reported) attempt. Once specs of the group have skipped themselves, only attempts on the same
+    /// cluster conflict.
     HandOut {
         /// The attempt.
         attempt: AttemptId,
@@ -226,7 +231,7 @@ pub enum Decision {
         /// Why the group's last attempt was lost.
         cause: LossCause,
     },
-    /// Objects were removed from a cluster before the work that left them is retried.
+    /// Leftover objects of a killed process were removed from a cluster, before its specs are retried.
     Clean {
         /// The cluster.
         cluster: ClusterId,
@@ -264,10 +269,10 @@ pub enum Decision {
         worker: WorkerId,
         /// Ginkgo's `parallel.total` for the process.
         total: u32,
-        /// The serial groups that it runs, if it is a process 1.
+        /// The serial groups that the process runs. Only Ginkgo's process 1 has any.
         share: Vec<GroupId>,
     },
-    /// A process is gone, and with it everything that was assigned to it.
+    /// A process has exited, which also ends all its assignments.
     EndProcess {
         /// The process.
         process: ProcessId,
@@ -287,11 +292,11 @@ pub struct Report {
     pub spec: SpecIndex,
     /// The spec's state.
     pub state: SpecState,
-    /// Whether a `skipped` report is that of a spec that called `Skip()`. Otherwise a selected spec did not run.
-    /// For a failure: whether Ginkgo has reported it. Otherwise the spec has crashed its process.
+    /// For a `skipped` state: true if the spec called `Skip()`, false if a selected spec did not run. For a failure:
+    /// true if Ginkgo reported it, false if the spec crashed its process.
     pub explained: bool,
-    /// Set if the spec failed while the cluster's API server did not answer, or refused the login. Such a report is kept, but does
-    /// not seal the attempt. Also set for a spec that a worker has interrupted to shut down.
+    /// Set if the spec failed while the cluster's API server was unreachable or rejected the credentials. Such a report
+    /// is kept, but does not seal the attempt. Also set for a spec that a worker interrupted in order to shut down.
     pub cluster_lost: bool,
     /// Ginkgo's SpecReport JSON as received, compressed with zstd.
     #[serde(with = "serde_bytes")]
@@ -313,8 +318,8 @@ pub struct SuiteNode {
 }
 
 impl SuiteNode {
-    /// The ordinal of the report that the worker itself writes when a process has failed without reporting a
-    /// failure. It also counts in a lost session.
+    /// The ordinal of the report that the worker itself writes when a process has failed without reporting a failure.
+    /// Unlike other suite-node reports, this one counts even if its session is lost.
     pub const END: u32 = u32::MAX;
 }
 

@@ -1,5 +1,5 @@
-//! How options are written into a [`RunSpec`](crate::run::RunSpec), which cannot get new fields: as variables, modes,
-//! and names. Stored runs, scripts, and services of earlier releases rely on these bytes.
+//! Encodes newer options as environment variables, modes, and names, because [`RunSpec`](crate::run::RunSpec) cannot
+//! get new fields. Stored runs, scripts, and services of earlier releases rely on this encoding.
 
 mod methods;
 
@@ -12,16 +12,17 @@ pub const ASK_VERSION_VARIABLE: &str = "MULTIBEAM_ASK_VERSION";
 /// Makes the engine treat Kubernetes' suite as `ginkgo` does. Older services do that anyway.
 const AS_GINKGO_VARIABLE: &str = "MULTIBEAM_AS_GINKGO";
 
-/// The mode of a run whose targets are rounds.
+/// The mode of a repeated run, which stores each round as a separate target.
 const REPEAT_MODE: &str = "repeat";
 
-/// Whether a variable in the settings of a suite is an option for its worker. The suite does not get it.
+/// Whether an environment variable in a suite's settings is an option for the worker. Such variables are not passed to
+/// the suite.
 #[must_use]
 pub fn is_worker_variable(variable: &str) -> bool {
     [idle_waits::VARIABLE, "MULTIBEAM_PROBE", AS_GINKGO_VARIABLE].contains(&variable)
 }
 
-/// Has a suite run as under `ginkgo`: it gets no flags for its nodes, and only its serial specs run alone.
+/// Makes a suite run as under `ginkgo`: no flags about the cluster's nodes are added, and only serial specs run alone.
 pub fn run_as_ginkgo(suite: &mut SuiteSpec) {
     suite.env.insert(AS_GINKGO_VARIABLE.to_owned(), "1".to_owned());
 }
@@ -32,7 +33,7 @@ pub fn runs_as_ginkgo(suite: &SuiteSpec) -> bool {
     suite.env.contains_key(AS_GINKGO_VARIABLE)
 }
 
-/// The mode of a run that has so many rounds of each target.
+/// The mode of a run that runs each target `rounds` times.
 #[must_use]
 pub fn repeat_mode(rounds: u32) -> RunMode {
     let times = if rounds == 1 { "time" } else { "times" };
@@ -40,23 +41,23 @@ pub fn repeat_mode(rounds: u32) -> RunMode {
     RunMode { name: REPEAT_MODE.to_owned(), cannot_certify }
 }
 
-/// Whether the targets of a run with this mode are rounds.
+/// Whether this is the mode of a repeated run, whose stored targets are [`Round`]s.
 #[must_use]
 pub fn has_rounds(mode: Option<&RunMode>) -> bool {
     mode.is_some_and(|mode| mode.name == REPEAT_MODE)
 }
 
-/// One of the times that a target runs.
+/// One repetition of a target in a repeated run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Round<'a> {
     /// The user's name of the target.
     pub target: &'a str,
-    /// From 1.
+    /// The round's number, starting at 1.
     pub number: u32,
 }
 
 impl<'a> Round<'a> {
-    /// The round that is stored under a name in a run with this mode.
+    /// Parses a stored target name such as `east#2`. In a run without rounds, every target is round 1.
     #[must_use]
     pub fn parse(mode: Option<&RunMode>, name: &'a str) -> Self {
         let parts = name.rsplit_once('#').filter(|_| has_rounds(mode));
@@ -65,7 +66,7 @@ impl<'a> Round<'a> {
         round.unwrap_or(Self { target: name, number: 1 })
     }
 
-    /// A round of a target as it is stored.
+    /// The target that is stored for round `number` of `target`.
     #[must_use]
     pub fn stored_target(target: &TargetSpec, number: u32) -> TargetSpec {
         let name = format!("{}#{number}", target.name);
@@ -76,7 +77,7 @@ impl<'a> Round<'a> {
         }
     }
 
-    /// The user's target, from this round as it is stored.
+    /// Recovers the user's target from the target that is stored for this round.
     #[must_use]
     pub fn original_target(self, stored: &TargetSpec) -> TargetSpec {
         let dir = stored.dir_name.strip_suffix(&format!("-round-{}", self.number));
@@ -85,17 +86,18 @@ impl<'a> Round<'a> {
     }
 }
 
-/// `--skip-idle-waits`.
+/// The `--skip-idle-waits` option, which creates placeholder pods so that serial specs do not wait a minute for add-on
+/// pods that the cluster lacks.
 pub mod idle_waits {
     use crate::run::{RunMode, RunSpec, SuiteSpec};
 
     /// The variable in the settings of a suite that turns the option on. Older workers ignore it.
     pub const VARIABLE: &str = "MULTIBEAM_SKIP_IDLE_WAITS";
 
-    /// The suite label that marks the report files of such a run, wherever they are copied to.
+    /// The suite label that marks the report files of a run with this option, even after they are copied elsewhere.
     pub const LABEL: &str = "multibeam-skip-idle-waits";
 
-    /// Why such a run cannot be used for a certificate.
+    /// Why a run with this option cannot be used for certification.
     pub const NOT_CERTIFIABLE: &str = "it skips idle waits with placeholder pods";
 
     /// Whether the option is on for a suite.
@@ -113,8 +115,8 @@ pub mod idle_waits {
         suite.env.insert(VARIABLE.to_owned(), "1".to_owned());
     }
 
-    /// Gives a run with the option a mode. Older services do not know the option, but they write the warning of a
-    /// mode into `run.json`.
+    /// Sets the mode of a run that uses the option. Older services do not know the option, but they write a mode's
+    /// warning to `run.json`.
     pub fn set_run_mode(run: &mut RunSpec) {
         if run.targets.iter().any(|target| are_skipped(&target.suite)) {
             let cannot_certify = Some(NOT_CERTIFIABLE.to_owned());
@@ -124,7 +126,7 @@ pub mod idle_waits {
 }
 
 impl Cause {
-    /// Finds the cause that has this text. If several could, the result still has the same text.
+    /// Parses a cause from its `Display` text. Even if the text is ambiguous, the result displays as the same text.
     #[must_use]
     pub fn of_text(text: &str) -> Self {
         let without_detail = [Self::FailFast, Self::Aborted, Self::Cancelled];

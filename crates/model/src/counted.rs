@@ -1,7 +1,6 @@
-//! What the ledger has of a target, as watchers see it.
+//! A target's result counts according to the ledger, for clients that watch a run.
 //!
-//! News can be lost together with its worker, while the reports themselves are durable. So the final numbers
-//! are counted in the ledger, not from the news.
+//! Events can be lost with their worker, but reports are durable. The final counts therefore come from the ledger.
 
 use std::collections::BTreeMap;
 
@@ -40,8 +39,7 @@ pub struct Failure {
     pub cluster: ClusterId,
     /// The failure's first lines.
     pub message: String,
-    /// Whether the spec's state is not from the suite, because all its attempts were lost, and not by a forced
-    /// cancellation.
+    /// Whether the suite reported no state because all attempts were lost, other than by a forced cancellation.
     #[serde(default)]
     pub lost: bool,
 }

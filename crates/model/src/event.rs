@@ -1,5 +1,8 @@
 //! The events that a run sends to its watchers. The coordinator and every watcher compute the same
 //! [`crate::status::RunStatus`] from them.
+//!
+//! A session is one Ginkgo run on one cluster. An attempt is one execution of a group, which is a single spec or an
+//! Ordered container.
 
 use std::time::Duration;
 
@@ -22,16 +25,16 @@ pub const EVENT_FORMAT: u32 = 1;
 pub struct Event {
     /// When, by the coordinator's wall clock.
     pub at: Timestamp,
-    /// What happened.
+    /// The event's kind and details.
     #[serde(flatten)]
     pub what: EventKind,
 }
 
-/// What happened.
+/// The kind of an [`Event`], with its details.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", rename_all_fields = "camelCase", tag = "event")]
 pub enum EventKind {
-    /// The run began, or was resumed.
+    /// The run started, or was resumed.
     RunStarted {
         /// The run's id.
         run: RunId,
@@ -61,7 +64,7 @@ pub enum EventKind {
         /// The cluster.
         cluster: ClusterId,
     },
-    /// The run's turn has come. This ends the wait that [`EventKind::Queued`] announced.
+    /// The run left the queue. This ends the wait that [`EventKind::Queued`] announced.
     Dequeued,
     /// A worker connected.
     WorkerJoined {
@@ -106,10 +109,10 @@ pub enum EventKind {
         worker: String,
         /// The worker's cluster.
         cluster: ClusterId,
-        /// When the worker was last heard from. If it has not connected to a new coordinator yet: when that one became
-        /// active.
+        /// When the worker was last heard from, or when the current coordinator became active if the worker has not
+        /// connected since.
         since: Timestamp,
-        /// When the worker is given up.
+        /// When the worker will be declared lost.
         until: Timestamp,
     },
     /// A worker that was silent is heard from again.
@@ -119,7 +122,7 @@ pub enum EventKind {
         /// The worker's cluster.
         cluster: ClusterId,
     },
-    /// A target's suite is known.
+    /// A target's specs have been discovered.
     TargetPrepared {
         /// The target.
         target: TargetId,
@@ -136,8 +139,7 @@ pub enum EventKind {
         /// How long the specs without a result should take if they run one after the other.
         #[serde(default)]
         work: Work,
-        /// When the target's time began to count. This is earlier than the event if one coordinator took over from
-        /// another.
+        /// When the target's clock started. This is earlier than the event after a coordinator failover.
         #[serde(default)]
         since: Timestamp,
     },
@@ -147,24 +149,24 @@ pub enum EventKind {
     TargetCounted {
         /// The target.
         target: TargetId,
-        /// What the ledger has.
+        /// The ledger's counts.
         counted: LedgerCounts,
     },
-    /// The forecast of a target when it begins, from a simulation of the whole run.
+    /// The initial forecast of a target, from a simulation of the whole run.
     TargetPlanned {
         /// The target.
         target: TargetId,
-        /// What is expected.
+        /// The forecast.
         planned: InitialForecast,
     },
     /// How long a target will still take, from a simulation of the rest of the run. Sent regularly.
     Outlook {
         /// The target.
         target: TargetId,
-        /// How long, from here.
+        /// The estimated remaining time.
         left: Duration,
     },
-    /// A session began.
+    /// A session started.
     SessionOpened {
         /// The session.
         session: SessionId,
@@ -182,7 +184,7 @@ pub enum EventKind {
         /// The phase.
         phase: Phase,
     },
-    /// Process 1 of a session began its serial share, alone on its cluster.
+    /// Process 1 of a session started its share of the serial specs, alone on its cluster.
     SerialShare {
         /// The session.
         session: SessionId,
@@ -196,7 +198,7 @@ pub enum EventKind {
         /// Whether the session was lost.
         lost: bool,
     },
-    /// A suite process is gone.
+    /// A suite process exited.
     ProcessEnded {
         /// The process.
         process: ProcessId,
@@ -205,7 +207,7 @@ pub enum EventKind {
         /// Whether the process had completed its suite.
         complete: bool,
     },
-    /// A spec began.
+    /// A spec started.
     SpecStarted {
         /// The spec's attempt.
         attempt: AttemptId,
@@ -216,9 +218,9 @@ pub enum EventKind {
         /// The spec's full text.
         spec: String,
     },
-    /// What a spec that is late waits for, as far as its cluster shows it.
+    /// An overdue spec is waiting for something that is visible in its cluster.
     SpecWaiting(SpecWait),
-    /// A spec ended. It counts once its attempt is sealed.
+    /// A spec ended. It counts once the ledger has all reports of its attempt ([`EventKind::AttemptSealed`]).
     SpecDone {
         /// The spec's attempt.
         attempt: AttemptId,
@@ -252,7 +254,7 @@ pub enum EventKind {
         /// The failure's first lines.
         message: String,
     },
-    /// The ledger has sealed an attempt: its reports count.
+    /// The ledger has all reports of an attempt, so they now count as results.
     AttemptSealed {
         /// The attempt.
         attempt: AttemptId,
@@ -268,7 +270,7 @@ pub enum EventKind {
         /// Whether no further attempt is made.
         given_up: bool,
     },
-    /// A cluster's API server began or stopped answering.
+    /// A cluster's API server became reachable or unreachable.
     ClusterReady {
         /// The cluster.
         cluster: ClusterId,
@@ -291,7 +293,7 @@ pub enum EventKind {
         /// One line per object.
         removed: Vec<String>,
     },
-    /// Somebody cancelled the run.
+    /// The run is being cancelled.
     Cancelling {
         /// Whether by force.
         force: bool,
@@ -343,7 +345,7 @@ pub struct Work {
 }
 
 impl Work {
-    /// The part that runs this way.
+    /// The serial work if `serial` is set, otherwise the parallel work.
     pub fn part_mut(&mut self, serial: bool) -> &mut Duration {
         if serial { &mut self.serial } else { &mut self.parallel }
     }

@@ -1,18 +1,18 @@
-//! Quotes foreign text in the commands that GitHub reads in the output of a workflow, such as `::error::`.
+//! Escapes untrusted text for GitHub Actions workflow commands, such as `::error::`.
 
-/// The text of a command. Control characters other than line breaks stay as they are.
+/// Escapes a command's message. Control characters other than line breaks are unchanged.
 #[must_use]
 pub fn data(text: &str) -> String {
     no_command(text).replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
 }
 
-/// A property of a command, such as its title. It ends at a comma or colon.
+/// Escapes a command property, such as the title, which a comma or colon would end.
 #[must_use]
 pub fn property(text: &str) -> String {
     data(text).replace(':', "%3A").replace(',', "%2C")
 }
 
-/// The text without the older form of commands, which GitHub executes anywhere in a line.
+/// Escapes legacy `##[command]` markers, which GitHub executes anywhere in a line.
 #[must_use]
 pub fn no_command(text: &str) -> String {
     text.replace("##[", "#\\#[")

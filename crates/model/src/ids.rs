@@ -1,4 +1,4 @@
-//! Names for things. Numbers are unique within one run unless said otherwise.
+//! Identifiers of runs, targets, processes, and attempts. Numbers are unique within one run unless stated otherwise.
 
 use std::fmt;
 
@@ -79,7 +79,7 @@ number! {
 }
 
 impl ProcessNumber {
-    /// The process that runs the suite's one-time nodes and the serial share.
+    /// The process that runs the suite's one-time hooks and the session's serial specs.
     pub const FIRST: Self = Self(1);
 
     /// Whether this is process 1.
@@ -111,8 +111,8 @@ impl fmt::Display for ProcessId {
     }
 }
 
-/// One execution of one group. Numbers count from 1 and are never reused, even if an attempt was returned
-/// before it began.
+/// One execution of one group. Numbers count from 1 and are never reused, even if an attempt was returned before it
+/// started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct AttemptId {
     /// The target whose group it is.

@@ -7,11 +7,11 @@ use crate::ids::{AttemptId, ClusterId, ProcessId, SpecIndex, TargetId, WorkerId}
 /// A problem of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Incident {
-    /// A part of the output of a suite process, outside of the reports of its specs, was not kept.
+    /// A suite process's output outside of its spec reports was truncated.
     OutputCut {
         /// The process.
         process: ProcessId,
-        /// How much, and why.
+        /// The amount dropped, and the reason.
         cut: OutputCut,
     },
     /// A spec was interrupted because it ran longer than its limit. Its own report only says that it was
@@ -24,16 +24,16 @@ pub enum Incident {
         /// The limit, in milliseconds.
         limit_ms: u64,
     },
-    /// A worker cannot serve a target. If it can after all, the incident is withdrawn. Since format 3 of the
-    /// commands.
+    /// A worker cannot serve a target. The incident is withdrawn if the worker is accepted later. Since command
+    /// format 3.
     WorkerRefused {
         /// The target.
         target: TargetId,
         /// The worker.
         worker: WorkerId,
-        /// The spec's cluster.
+        /// The worker's cluster.
         cluster: ClusterId,
-        /// Why not; `None` if it can after all.
+        /// Why the worker was refused. `None` withdraws the incident.
         reason: Option<String>,
     },
 }
@@ -41,7 +41,7 @@ pub enum Incident {
 // === impl Incident ===
 
 impl Incident {
-    /// The oldest format of the commands that has it.
+    /// The oldest command format that supports this incident.
     #[must_use]
     pub fn format(&self) -> u8 {
         match self {

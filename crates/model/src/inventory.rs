@@ -1,9 +1,11 @@
-//! The inventory of a worker's suite processes, from which a new coordinator adopts what still runs.
+//! The inventory of a worker's suite processes, which lets a new coordinator adopt the running ones.
 //!
-//! For each process, a worker keeps the state that results from all its orders and all its news
-//! ([`ProcessInventory`]). It sends the whole inventory at once. That replaces all earlier news, whether or
-//! not an earlier coordinator received and used it. So nothing is lost, and nothing counts twice, because the
-//! ledger decides what is new.
+//! A worker derives each process's state from the orders sent to the process and the events received from it
+//! ([`ProcessInventory`]), and sends the whole inventory at once. The inventory supersedes all earlier events, whether
+//! or not a previous coordinator handled them, so nothing is lost. Nothing counts twice either, because the ledger
+//! detects duplicates.
+//!
+//! A group is a single spec or an Ordered container, and an attempt is one execution of a group.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,15 +20,15 @@ use crate::time::Moment;
 pub struct ListedProcess {
     /// The process.
     pub process: ProcessId,
-    /// Whether the process has asked for a group, so that its before-suite is over.
+    /// Whether the process has ever asked for a group, which means that its before-suite has finished.
     pub asked: bool,
     /// Whether the process waits for a group.
     pub wants: bool,
-    /// The group that was assigned to it and that it has not begun.
+    /// The attempt that is assigned to the process but has not started.
     pub queued: Option<AttemptId>,
     /// The attempts that the process runs.
     pub running: Vec<ListedAttempt>,
-    /// Serial attempts that have not begun, in suite order.
+    /// Serial attempts that have not started, in suite order.
     pub serial: Vec<AttemptId>,
     /// Whether the process was told that there are no more groups.
     pub released: bool,
@@ -36,8 +38,8 @@ pub struct ListedProcess {
     pub stop: Option<StopMode>,
     /// Whether the process skips every group, because a spec was reported as not run or its before-suite did not pass.
     pub skips: bool,
-    /// The process's news that still matters, in order: facts, suite nodes that did not pass, and the ends of attempts,
-    /// of the suite, and of itself.
+    /// The events that a new coordinator needs, in order: shared before-suite results, suite nodes that did not pass,
+    /// and the ends of attempts, the suite, and the process.
     pub news: Vec<ProcessEvent>,
 }
 
@@ -48,11 +50,11 @@ pub struct ListedAttempt {
     pub attempt: AttemptId,
     /// How long the attempt has run.
     pub elapsed: Duration,
-    /// How long ago the attempt began or last reported a spec.
+    /// The time since the attempt started or last reported a spec.
     pub quiet: Duration,
 }
 
-/// All processes of a worker, also those that have ended, until their runs are forgotten.
+/// All processes of a worker, including exited ones, until their runs are forgotten.
 #[derive(Clone, Debug, Default)]
 pub struct ProcessInventory {
     processes: BTreeMap<(RunId, ProcessId), Entry>,
@@ -61,7 +63,7 @@ pub struct ProcessInventory {
 #[derive(Clone, Debug)]
 struct Entry {
     state: ListedProcess,
-    /// What runs, when it began, and when it last reported a spec.
+    /// Each running attempt, with its start time and the time of its last spec report.
     running: Vec<(AttemptId, Moment, Moment)>,
 }
 
@@ -86,7 +88,7 @@ impl ListedProcess {
         }
     }
 
-    /// Whether the process is gone.
+    /// Whether the process has exited.
     #[must_use]
     pub fn has_ended(&self) -> bool {
         matches!(self.news.last(), Some(ProcessEvent::Ended { .. }))
@@ -96,7 +98,7 @@ impl ListedProcess {
 // === impl ProcessInventory ===
 
 impl ProcessInventory {
-    /// Updates a process with an order. The first one is the order to start it.
+    /// Records an order for a process. A start order adds the process to the inventory.
     pub fn note_order(&mut self, run: &RunId, process: ProcessId, order: &ProcessOrder) {
         let key = (run.clone(), process);
         if let ProcessOrder::Start(_) = order {
@@ -107,7 +109,7 @@ impl ProcessInventory {
         }
     }
 
-    /// Updates a process with its news.
+    /// Updates a process with one of its events.
     pub fn note_news(
         &mut self,
         run: &RunId,
@@ -137,7 +139,7 @@ impl Entry {
     fn apply_order(&mut self, order: &ProcessOrder) {
         let state = &mut self.state;
         match order {
-            // The process's news says whether the group was taken back.
+            // A later event tells whether the group was taken back.
             ProcessOrder::Start(_) | ProcessOrder::TakeBack { .. } => {}
             ProcessOrder::HandOut { attempt } => {
                 state.queued = Some(*attempt);

@@ -1,9 +1,9 @@
-//! The known failures of a run, as its coordinator gets them.
+//! Passes a run's known failures (specs that may fail without failing the CI job) to its coordinator.
 
 use serde::{Deserialize, Serialize};
 
-/// A key beside those of a submitted [`RunSpec`](crate::run::RunSpec), which cannot get another field. Coordinators of
-/// all releases store it as it is.
+/// An extra JSON key of a submitted [`RunSpec`](crate::run::RunSpec), which cannot get another field. Coordinators of
+/// all releases store it unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KnownFailures {
     /// For each target, the names of the specs as the user wrote them.

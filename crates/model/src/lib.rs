@@ -1,8 +1,7 @@
 //! The vocabulary of Multibeam: ids, plans, attempts, outcomes, commands, and messages.
 //!
-//! All other crates use these types. This crate has no I/O, no clock, no async runtime, and no policy: it
-//! says what things *are*, not what to do with them. `proto` converts them for the wire, and
-//! [`command::Envelope`] for the ledger.
+//! All other crates use these types. This crate has no I/O, no clock, no async runtime, and no policy. `proto` converts
+//! the types for the wire, and [`command::Command::encode`] encodes commands for the ledger.
 
 #[doc(hidden)]
 pub mod attachment;

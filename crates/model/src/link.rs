@@ -28,7 +28,7 @@ pub enum WorkerMessage {
         run: RunId,
         /// The target.
         target: TargetId,
-        /// What was found, or why discovery failed.
+        /// The discovery result, or why discovery failed.
         result: Result<DiscoverySummary, PrepareError>,
     },
     /// Something happened to a process of a run.
@@ -37,10 +37,10 @@ pub enum WorkerMessage {
         run: RunId,
         /// The process.
         process: ProcessId,
-        /// What happened.
+        /// The event.
         news: ProcessEvent,
     },
-    /// The cluster's API server began or stopped answering.
+    /// The cluster's API server became reachable or unreachable.
     ClusterReady {
         /// Whether the API server answers now.
         ready: bool,
@@ -56,20 +56,20 @@ pub enum WorkerMessage {
         /// One line per object removed.
         removed: Vec<String>,
     },
-    /// The inventory of this worker's processes. It is sent once in every epoch, after the first
-    /// [`CoordinatorMessage::Welcome`]. It includes all earlier news, so only news after it is new.
+    /// The inventory of this worker's processes. It is sent once per epoch (a coordinator's term), after the first
+    /// [`CoordinatorMessage::Welcome`], and supersedes all earlier process events.
     Inventory {
         /// The epoch.
         epoch: Epoch,
-        /// The processes, also those that have ended, until their runs are forgotten.
+        /// The processes, including exited ones, until their runs are forgotten.
         processes: Vec<(RunId, ListedProcess)>,
     },
 }
 
-/// The newest orders that workers of this version understand, see [`ProcessOrder::format`].
+/// The newest order format that workers of this version understand, see [`ProcessOrder::format`].
 pub const ORDER_FORMAT: u32 = 1;
 
-/// A worker's id, and what it offers.
+/// A worker's identity and capacity.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hello {
     /// The worker's id, new at every start of the process.
@@ -84,11 +84,11 @@ pub struct Hello {
     pub host: String,
     /// Suite processes that the worker still runs, by run. After a broken stream, both sides compare them.
     pub processes: Vec<(RunId, ProcessId)>,
-    /// The newest orders the worker understands: [`ORDER_FORMAT`] of its version.
+    /// The newest order format that the worker understands: [`ORDER_FORMAT`] of its version.
     pub format: u32,
 }
 
-/// What discovery found on one worker.
+/// The result of one worker's spec discovery for a target.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiscoverySummary {
     /// SHA-256 of the suite binary, in hex.
@@ -99,7 +99,7 @@ pub struct DiscoverySummary {
     pub cluster: Option<ClusterIdentity>,
 }
 
-/// What identifies a Kubernetes cluster.
+/// The identity of a Kubernetes cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterIdentity {
     /// The UID of the cluster's kube-system namespace.
@@ -113,7 +113,7 @@ pub struct ClusterIdentity {
 pub struct PrepareError {
     /// Whether the user's input is wrong. Otherwise the environment is.
     pub input: bool,
-    /// What is wrong and what to do.
+    /// The problem and how to fix it.
     pub message: String,
 }
 
@@ -132,23 +132,23 @@ pub enum CoordinatorMessage {
     },
     /// Discover a target.
     Prepare(Box<Prepare>),
-    /// Send the catalog of a target, as the first worker that has it.
+    /// Send a target's catalog (its list of discovered specs). Only the first worker that has the catalog is asked.
     SendCatalog {
         /// The run.
         run: RunId,
         /// The target.
         target: TargetId,
     },
-    /// Do something with a process of a run.
+    /// An order for a process of a run.
     Process {
         /// The run.
         run: RunId,
         /// The process.
         process: ProcessId,
-        /// What to do.
+        /// The order.
         order: ProcessOrder,
     },
-    /// A fact about a session that has processes on this worker.
+    /// A result, such as that of the before-suite, that this worker's processes of a session need.
     Fact {
         /// The run.
         run: RunId,
@@ -157,7 +157,7 @@ pub enum CoordinatorMessage {
         /// The fact.
         fact: SessionFact,
     },
-    /// Remove what a killed process left in the cluster.
+    /// Delete the resources that a killed process left in the cluster.
     CleanUp {
         /// The run.
         run: RunId,
@@ -171,7 +171,7 @@ pub enum CoordinatorMessage {
     },
 }
 
-/// A target to discover.
+/// A request to discover the specs of a target.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Prepare {
     /// The run.
@@ -188,6 +188,6 @@ pub struct Prepare {
     pub certified: bool,
     /// Limits that the worker has to enforce.
     pub limits: Limits,
-    /// The name of the holder for the Lease object in the cluster. Its duration and so on are in `limits`.
+    /// The holder identity for the Lease object in the cluster. The Lease's timing comes from `limits`.
     pub holder: String,
 }

@@ -1,4 +1,4 @@
-//! What workers with `processes: auto` measure of their host and their cluster.
+//! Host and cluster load, as measured by workers with `processes: auto`.
 
 use std::time::Duration;
 
@@ -7,38 +7,38 @@ use serde::{Deserialize, Serialize};
 /// Stands for `auto` wherever a number of processes is set.
 pub const AUTO: u32 = 0;
 
-/// The most processes of a worker with `auto`.
+/// The maximum number of processes of a worker with `auto`.
 pub const MAX_PROCESSES: u32 = 64;
 
 /// The earlier name of [`MAX_PROCESSES`].
 #[deprecated(note = "use `MAX_PROCESSES`")]
 pub const MOST_PROCESSES: u32 = MAX_PROCESSES;
 
-/// One reading of a worker. What it cannot measure is zero.
+/// One load sample from a worker. Values that it cannot measure are zero.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Load {
     /// How many suite processes the worker has memory for, including those that run.
     pub processes: u32,
-    /// What the worker's cluster has free for specs, if that is known.
+    /// The cluster's free capacity for specs, if known.
     pub room: Option<Capacity>,
-    /// How much later than at its best the API server answers.
+    /// The API server's latency above its best latency.
     pub api_delay: Duration,
     /// How long the pods that are starting have waited so far.
     pub pod_wait: Duration,
-    /// How long work on the worker's host takes, in percent of the processor time that it needs.
+    /// The wall time of work on the worker's host, as a percentage of its CPU time.
     pub host_slowdown: u32,
 }
 
-/// What the nodes that can run specs have, without what other pods have requested.
+/// The resources of the nodes that can run specs, minus the requests of other pods.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Capacity {
     /// How many nodes can run specs.
     pub nodes: u32,
-    /// Thousandths of a processor.
+    /// Thousandths of a CPU.
     pub millicores: u32,
     /// Bytes of memory.
     pub memory: u64,
-    /// Places for pods.
+    /// Free pod capacity.
     pub pods: u32,
 }
 
@@ -46,8 +46,8 @@ pub struct Capacity {
 pub use Capacity as Room;
 
 impl Load {
-    /// What plans assume of a host and a cluster that they cannot ask: enough memory, and two idle nodes with 4
-    /// processors and 8 GB each.
+    /// The load that forecasts assume if they cannot query the host and cluster: enough memory, and two idle nodes with
+    /// 4 CPUs and 8 GB each.
     pub const ASSUMED: Self = Self {
         processes: MAX_PROCESSES,
         room: Some(Capacity { nodes: 2, millicores: 8000, memory: 16_000_000_000, pods: 220 }),

@@ -1,4 +1,4 @@
-//! Quotes foreign text in Markdown, so that none of it is interpreted.
+//! Quotes untrusted text in Markdown, so that none of it is interpreted.
 
 /// Text as a code span: on one line, and between more backticks than it contains.
 #[must_use]
@@ -21,13 +21,12 @@ pub fn block(language: &str, text: &str) -> String {
     format!("{fence}{language}\n{}\n{fence}\n", text.trim_end_matches('\n'))
 }
 
-/// A code span in a table cell. There, even a bar within code would end the cell.
+/// A code span for a table cell, where even a `|` within code would end the cell.
 #[must_use]
 pub fn cell(text: &str) -> String {
     code(text).replace('|', "\\|")
 }
 
-/// The most backticks in a row.
 fn longest_backtick_run(text: &str) -> usize {
     text.split(|c| c != '`').map(str::len).max().unwrap_or(0)
 }

@@ -1,4 +1,4 @@
-//! Durations that the history learns from.
+//! Measured spec durations, the input of the timing history.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 pub use crate::compat::measurement_names::*;
 use crate::time::Timestamp;
 
-/// How long specs took in one target of one run, or a part of that.
+/// The spec durations of one target of one run, or a subset of them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Lesson")]
 pub struct Measurement {
@@ -31,8 +31,8 @@ pub struct SpecTiming {
     pub millis: u32,
 }
 
-/// The approximate size of a part of a measurement, in bytes. It is far below the limit for one entry of the log,
-/// so that it delays no assignment.
+/// The approximate size of a part of a measurement, in bytes. Parts are far smaller than the ledger's limit for a log
+/// entry, so that writing one does not delay the scheduling of specs.
 const PART_BYTES: usize = 128 << 10;
 
 impl Measurement {

@@ -14,7 +14,7 @@ pub const SUITE_PROCESS: &str = "suite process";
 pub enum SpecState {
     /// The spec ran and passed.
     Passed,
-    /// The spec was not selected, not begun, or called `Skip()`.
+    /// The spec was not selected, did not start, or called `Skip()`.
     Skipped,
     /// The spec's author marked it pending.
     Pending,
@@ -55,7 +55,7 @@ impl SpecState {
         }
     }
 
-    /// The state that Ginkgo's JSON calls `word`; `None` for the zero value and unknown words.
+    /// Parses a state from Ginkgo's JSON. Returns `None` for the zero value and unknown states.
     #[must_use]
     pub fn from_word(word: &str) -> Option<Self> {
         Some(match word {
@@ -78,7 +78,7 @@ impl fmt::Display for SpecState {
     }
 }
 
-/// What ended a suite process.
+/// How a suite process ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ProcessEnd {
@@ -86,14 +86,14 @@ pub enum ProcessEnd {
     Exit(i32),
     /// This signal killed the process.
     Signal(i32),
-    /// The process's guard killed it because the worker had lost its lease.
+    /// The guard process that supervises the suite killed it, because the worker had lost its lease.
     LeaseExpired,
     /// The process could not be started.
     NotStarted,
 }
 
 impl ProcessEnd {
-    /// The end of a process after SIGINT, as the processes of a worker that shuts down do.
+    /// Termination by SIGINT, which is how processes end when their worker shuts down.
     pub const INTERRUPTED: Self = Self::Signal(2);
 }
 
@@ -108,8 +108,8 @@ impl fmt::Display for ProcessEnd {
     }
 }
 
-/// Why an attempt was lost. A loss says nothing about the group's specs, so the group gets another attempt,
-/// up to a limit.
+/// Why an attempt (one execution of a group of specs) was lost. A loss is not a test result, so the group gets another
+/// attempt, up to a limit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", rename_all_fields = "camelCase")]
 pub enum LossCause {
@@ -125,7 +125,7 @@ pub enum LossCause {
         /// The worker.
         worker: String,
     },
-    /// The attempt failed while the cluster's API server did not answer, or refused the login.
+    /// The attempt failed while the cluster's API server was unreachable or rejected the credentials.
     ClusterLost {
         /// The cluster's name.
         cluster: String,
@@ -190,7 +190,7 @@ pub enum Cause {
     NoCluster(String),
     /// The suite did something that Multibeam cannot shard. The text says what, and what to do.
     Refused(String),
-    /// Somebody cancelled the run.
+    /// The run was cancelled.
     Cancelled,
 }
 

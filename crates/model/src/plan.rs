@@ -1,4 +1,5 @@
-//! The input of the scheduler for a target.
+//! The scheduler's input for a target: the groups to run, and the initial forecast. A group is a single spec or an
+//! Ordered container.
 
 use std::time::Duration;
 
@@ -23,22 +24,22 @@ pub struct GroupPlan {
     pub id: GroupId,
     /// Whether the group needs its cluster to itself.
     pub serial: bool,
-    /// How many spec reports one attempt of it produces: one for each spec, including unselected ones of an
-    /// Ordered container. The last one seals the attempt.
+    /// How many spec reports complete one attempt of the group: one for each spec, including unselected specs of an
+    /// Ordered container.
     pub reports: u32,
     /// How long the group is expected to take.
     pub expected: Duration,
-    /// Serial groups with the same number contain specs with the same text. Serial shares are selected by
-    /// text, so these groups have to be in the same share.
+    /// Serial groups with the same number contain specs with the same text. Each cluster's share of the serial specs is
+    /// selected by text, so these groups have to be in the same share.
     pub twin: Option<u32>,
-    /// Whether a spec of this parallel group has the same text as a serial one. A process 1 whose share does
-    /// not include that serial spec would also skip this one, so process 1 never gets the group.
+    /// Whether this parallel group must not run on Ginkgo's process 1, because one of its specs has the same text as a
+    /// serial spec. Process 1 skips other clusters' serial specs by text, and would skip the parallel spec too.
     pub avoid_first: bool,
     /// How long one spec of the group may run before it counts as hung: the longest `specTimeout` among its
     /// selected specs. The time starts again after each report. `None` for no limit.
     pub limit: Option<Duration>,
-    /// The limits in [`Concurrency::by_tag`](crate::run::Concurrency::by_tag) that apply to one of its
-    /// selected specs, as indices, ascending. The limits that Multibeam sets itself follow them.
+    /// The indices, ascending, of the limits in [`Concurrency::by_tag`](crate::run::Concurrency::by_tag) that apply to
+    /// any selected spec of the group, followed by the numbers of Multibeam's built-in limits.
     #[serde(default, rename = "crowds")]
     pub tag_limits: Vec<u32>,
 }
@@ -52,14 +53,14 @@ pub struct PlannedGroup {
     pub selected: Vec<SpecIndex>,
 }
 
-/// The forecast of a target before it began. All times count from its start.
+/// The initial forecast of a target. All times count from the target's start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct InitialForecast {
     /// How long the target takes if every spec takes as long as expected.
     pub expected: Duration,
-    /// The low estimate: one run in ten ends earlier. If the target would take even less with suites that start and end
-    /// at once, this is that time. It is zero if and only if the plan [is a guess](Self::is_guess).
+    /// The low estimate: one run in ten ends earlier. It is capped at the duration without suite start-up and teardown.
+    /// It is zero if and only if the plan [is a guess](Self::is_guess).
     pub low: Duration,
     /// The high estimate: one simulated run in ten ends later. It is `expected` if a run is too large or too short
     /// for many simulations.
@@ -73,7 +74,7 @@ impl InitialForecast {
         self.low.is_zero()
     }
 
-    /// The same plan, marked as a guess or as none.
+    /// Returns the forecast with [`Self::is_guess`] set as given.
     #[doc(hidden)]
     #[must_use]
     pub fn with_guess_flag(self, is_guess: bool) -> Self {
@@ -82,18 +83,20 @@ impl InitialForecast {
     }
 }
 
-/// A limit that Multibeam sets itself for specs of Kubernetes' suite. Its number is the index in
-/// [`GroupPlan::tag_limits`], above those of any run file.
+/// A concurrency limit that Multibeam sets itself for specs of Kubernetes' suite. The discriminant is stored in
+/// [`GroupPlan::tag_limits`], and is higher than the index of any user-defined limit.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u32)]
 pub enum BuiltInLimit {
-    /// The group is no conformance test, so its load is unknown. With `processes: auto`, such groups
-    /// are counted and not weighed.
+    /// The group is not a conformance test, so its load is unknown. With `processes: auto`, such groups are limited by
+    /// count rather than by weight.
     UnknownLoad = u32::MAX - 2,
-    /// The group binds pods to a node, whose kubelet rejects them if it is full. It runs alone if nodes are small.
+    /// The group binds pods directly to a node, and the kubelet of a full node rejects such pods. The group runs alone
+    /// if nodes are small.
     BindsPods = u32::MAX - 1,
-    /// The group restarts what other specs use. It runs alone, and the API server may be away meanwhile.
+    /// The group restarts components that other specs use. It runs alone, and the API server may be unavailable
+    /// meanwhile.
     Disruptive = u32::MAX,
 }
 
@@ -112,7 +115,7 @@ impl GroupPlan {
         self.tag_limits.iter().any(|limit| *limit != BuiltInLimit::UnknownLoad as u32)
     }
 
-    /// Whether nothing else runs on a cluster beside the group, because it is serial or disruptive.
+    /// Whether the group needs exclusive use of its cluster, because it is serial or disruptive.
     #[must_use]
     pub fn takes_cluster(&self) -> bool {
         self.serial || self.has_limit(BuiltInLimit::Disruptive)

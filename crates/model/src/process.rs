@@ -1,4 +1,7 @@
-//! Orders for a suite process, and news of it.
+//! The orders that a coordinator sends for a suite process, and the events that its worker sends back.
+//!
+//! A group is a single spec or an Ordered container, and an attempt is one execution of a group. A session is one
+//! Ginkgo run on one cluster.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,21 +9,21 @@ use crate::ids::{AttemptId, GroupId, ProcessNumber, SpecIndex, TargetId};
 use crate::incident::OutputCut;
 use crate::outcome::{LossCause, ProcessEnd, SpecState};
 
-/// What happened to a process.
+/// An event of a suite process, as reported by its worker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProcessEvent {
     /// The process has built its spec tree and connected to the server.
     Up,
-    /// A fact of its session is in the ledger.
+    /// The ledger has stored a [`SessionFact`] that the process reported.
     Fact(SessionFact),
-    /// The process needs another group, because it runs its last one or none.
+    /// The process needs another group, because it is idle or running its last assigned one.
     WantsGroup,
     /// The process asked for its next group and got this one.
     Started {
         /// The attempt.
         attempt: AttemptId,
     },
-    /// A spec was reported. This also means that the next one of its group has begun.
+    /// A spec was reported. This also means that the next spec of its group has started.
     SpecDone {
         /// The attempt.
         attempt: AttemptId,
@@ -42,7 +45,7 @@ pub enum ProcessEvent {
         /// The failure's first lines; empty if it did not fail.
         message: String,
     },
-    /// The ledger has sealed the attempt.
+    /// The ledger has all reports of the attempt, so they count as results.
     Sealed {
         /// The attempt.
         attempt: AttemptId,
@@ -62,22 +65,21 @@ pub enum ProcessEvent {
         /// The attempt.
         attempt: AttemptId,
     },
-    /// A queued attempt was taken back before it began, so the process needs another group.
+    /// A queued attempt was taken back before it started, so the process needs another group.
     GivenBack {
         /// The attempt.
         attempt: AttemptId,
     },
     /// The suite ran a different spec than the one that was assigned, so it cannot be sharded.
     Mismatch {
-        /// What was expected and what came.
+        /// The expected and the actual spec.
         message: String,
     },
     /// The suite called `AbortSuite()`, or failed under its own fail-fast.
     Aborted,
-    /// A part of the process's output is not kept. Sent when that begins, and with the whole amount when the process
-    /// ends.
+    /// The process's output is truncated. Sent when truncation starts, and again with the total when the process exits.
     OutputCut(OutputCut),
-    /// The process is gone, and so are all its descendants.
+    /// The process and all its descendants have exited.
     Ended {
         /// How the process ended.
         end: ProcessEnd,
@@ -100,7 +102,7 @@ pub enum SessionFact {
     BeforeSuite {
         /// How the before-suite ended.
         state: SpecState,
-        /// What SynchronizedBeforeSuite returned for the others.
+        /// The data that SynchronizedBeforeSuite returned for the other processes.
         data: Option<Vec<u8>>,
     },
 }
@@ -115,14 +117,14 @@ pub enum ProcessOrder {
         /// The attempt; its group is the `/counter` index.
         attempt: AttemptId,
     },
-    /// Take this group back, unless the process has already begun it.
+    /// Take this group back, unless the process has already started it.
     TakeBack {
         /// The attempt.
         attempt: AttemptId,
     },
-    /// Answer `/counter` with "no more" once it has run everything that was assigned to it.
+    /// Answer `/counter` with "no more" once the process has run all its assigned groups.
     NoMoreGroups,
-    /// Let process 1 begin its serial share, because all others have finished.
+    /// Let process 1 start its share of the serial groups, because all other processes have finished.
     SerialPhase {
         /// The attempts, in suite order.
         attempts: Vec<AttemptId>,
@@ -132,8 +134,8 @@ pub enum ProcessOrder {
 }
 
 impl ProcessOrder {
-    /// The format that a worker has to understand to get this order. Older workers never get it, and the
-    /// scheduler is not told. So orders of newer formats must be ones that a run can do without.
+    /// The format that a worker must support to receive this order. For an older worker, the order is dropped without
+    /// notifying the scheduler, so orders of newer formats must be optional.
     #[must_use]
     pub fn format(&self) -> u32 {
         match self {
@@ -150,8 +152,8 @@ impl ProcessOrder {
 /// How a process is stopped. A later variant replaces an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum StopMode {
-    /// Let the process finish the running group, and begin no other: those that have not started are returned. This is
-    /// for a process 1 in its serial phase whose share will be divided again.
+    /// Let the process finish the running group, and return the groups that have not started. This is for a process 1
+    /// in its serial phase whose share will be redistributed.
     Recall,
     /// Interrupt the running spec through Ginkgo, so that its clean-up runs.
     Interrupt,
@@ -179,7 +181,7 @@ impl StartProcess {
     /// The smallest `total` that makes Ginkgo use a server. With 1 it runs on its own.
     pub const MIN_TOTAL: u32 = 2;
 
-    /// The total of a session that starts with `processes`.
+    /// The `parallel.total` for process `number` in a session that starts with `processes` processes.
     #[must_use]
     pub fn total_for(processes: u32, number: ProcessNumber) -> u32 {
         processes.max(number.0).max(Self::MIN_TOTAL)

@@ -1,5 +1,8 @@
-//! The ledger's record of a run. New coordinators take over from it, and reports are made from it. The
-//! ledger's state machine uses the same types, so reading a run is a copy.
+//! The ledger's record of a run, from which a new coordinator takes over and reports are generated. The ledger's state
+//! machine uses the same types, so reading a run needs no conversion.
+//!
+//! A group is a single spec or an Ordered container, and an attempt is one execution of a group. A session is one
+//! Ginkgo run on one cluster.
 
 mod provisional;
 mod reports;
@@ -25,7 +28,7 @@ pub use reports::Reports;
 pub use results::SKIP_RETRY_FORMAT;
 pub use wire::{RECORD_FORMAT, RecordError};
 
-/// Refers to bytes that the ledger does not hold in memory: the command in its log that brought them.
+/// Refers to a payload that the ledger does not hold in memory, by the log entry that contains it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct PayloadRef {
     /// The command's index in the log. Indices grow with time, over all runs.
@@ -42,7 +45,7 @@ pub struct RunRecord {
     pub spec: Vec<u8>,
     /// The seed of every process.
     pub seed: i64,
-    /// When the run was made.
+    /// When the run was created.
     pub created: Timestamp,
     /// Set while the run is cancelled. A later resume clears it.
     pub cancelled: Option<CancellationRecord>,
@@ -54,13 +57,13 @@ pub struct RunRecord {
     pub targets: BTreeMap<TargetId, TargetRecord>,
     /// All the run's sessions.
     pub sessions: BTreeMap<SessionId, SessionRecord>,
-    /// What was removed from clusters, in order.
+    /// The cluster clean-ups, in order.
     pub cleaned: Vec<CleanupRecord>,
     /// Payloads that came in parts.
     pub parts: PartsRecord,
 }
 
-/// Payloads that came in parts: the log indices of the commands that brought the parts.
+/// The log indices of the parts of multi-part payloads.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PartsRecord {
     /// Parts whose report has not arrived yet, in order.
@@ -69,10 +72,10 @@ pub struct PartsRecord {
     pub joined: BTreeMap<u64, Vec<u64>>,
 }
 
-/// Who cancelled a run.
+/// The cancellation of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CancellationRecord {
-    /// Who, for people.
+    /// The display name of the requester.
     pub by: String,
     /// Whether by force.
     pub force: bool,
@@ -80,7 +83,7 @@ pub struct CancellationRecord {
     pub at: Timestamp,
 }
 
-/// Something that was removed from a cluster.
+/// The result of one cluster clean-up.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CleanupRecord {
     /// The cluster.
@@ -92,7 +95,7 @@ pub struct CleanupRecord {
 /// One target of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TargetRecord {
-    /// What discovery found.
+    /// The discovered specs.
     pub catalog: Option<CatalogRecord>,
     /// Every group that was assigned at least once.
     pub groups: BTreeMap<GroupId, GroupRecord>,
@@ -144,7 +147,7 @@ pub struct AttemptRecord {
     pub epoch: Epoch,
     /// The log index of its assignment. A process runs its attempts in this order.
     pub handed_out: u64,
-    /// How many reports seal the attempt.
+    /// How many reports complete the attempt.
     pub reports: u32,
     /// The attempt's state.
     pub state: AttemptState,
@@ -164,7 +167,8 @@ pub enum AttemptState {
     /// The attempt was lost.
     Lost(LossCause),
     /// The attempt never started, or its specs were reported as not run. It does not count as one of the group's
-    /// attempts. Version 0.6 also returned results with skips, to offer them to another cluster.
+    /// attempts. Version 0.6 also gave this state to attempts with self-skipped specs, to retry them on another
+    /// cluster.
     Returned,
 }
 
@@ -175,9 +179,10 @@ pub struct ReportRecord {
     pub spec: SpecIndex,
     /// The spec's state.
     pub state: SpecState,
-    /// Whether a `skipped` report is that of a spec that skipped itself, or a failure is not a crash.
+    /// For a `skipped` state, whether the spec skipped itself. For a failure, whether Ginkgo reported it: otherwise the
+    /// spec crashed its process.
     pub explained: bool,
-    /// Whether the spec failed while the cluster's API server did not answer, or refused the login.
+    /// Whether the spec failed while the cluster's API server was unreachable or rejected the credentials.
     pub cluster_lost: bool,
     /// Ginkgo's SpecReport JSON, compressed with zstd.
     pub payload: PayloadRef,
@@ -196,7 +201,7 @@ pub struct SessionRecord {
     pub closed: Option<bool>,
     /// Facts that the session's processes must agree on, in the order in which they arrived.
     pub facts: Vec<SessionFact>,
-    /// Every process that was to be started in it.
+    /// Every process that was ordered to start in the session.
     pub processes: BTreeMap<ProcessId, ProcessRecord>,
     /// The session's suite-node reports, by process and ordinal.
     pub nodes: BTreeMap<ProcessId, BTreeMap<u32, NodeRecord>>,
@@ -209,7 +214,7 @@ pub struct ProcessRecord {
     pub worker: WorkerId,
     /// Ginkgo's `parallel.total` for the process.
     pub total: u32,
-    /// The serial groups that it runs, if it is a process 1.
+    /// The serial groups that the process runs. Only Ginkgo's process 1 has any.
     pub share: Vec<GroupId>,
     /// Whether the process completed its suite; `None` if its end is not known.
     pub ended: Option<bool>,
@@ -231,7 +236,7 @@ pub struct NodeRecord {
 pub struct RunLine {
     /// The run's id.
     pub run: RunId,
-    /// When the run was made.
+    /// When the run was created.
     pub created: Timestamp,
     /// When the run ended; `None` while it runs.
     pub ended: Option<Timestamp>,
@@ -274,10 +279,9 @@ impl RunRecord {
         self.attempts().filter(|(_, attempt)| attempt.state == AttemptState::Live)
     }
 
-    /// The live attempts that cannot have begun, because they have no report and their process has not
-    /// finished an earlier one. A process runs one group at a time, in the order of the assignments. It
-    /// continues only when the report of the group's last spec is in the ledger, or when its cluster was
-    /// lost.
+    /// The live attempts that cannot have started, because they have no report and their process has not finished an
+    /// earlier one. A process runs one group at a time, in assignment order. It continues only when the report of the
+    /// group's last spec is in the ledger, or when its cluster was lost.
     #[must_use]
     pub fn queued(&self) -> BTreeSet<AttemptId> {
         let mut first_assignment: BTreeMap<ProcessId, u64> = BTreeMap::new();
@@ -321,15 +325,15 @@ impl AttemptRecord {
         self.received.values().any(|report| report.state.is_failure())
     }
 
-    /// How many of its specs skipped themselves.
+    /// How many of the attempt's specs skipped themselves.
     #[doc(hidden)]
     #[must_use]
     pub fn self_skip_count(&self) -> usize {
         self.received.values().filter(|report| report.is_self_skip()).count()
     }
 
-    /// Whether it was sealed and then [reopened](crate::reopen). No other returned attempt has all its reports,
-    /// unless its cluster was lost.
+    /// Whether the attempt was sealed and then [reopened](crate::reopen). No other returned attempt has all its
+    /// reports, unless its cluster was lost.
     #[doc(hidden)]
     #[must_use]
     pub fn is_reopened(&self) -> bool {
@@ -343,8 +347,8 @@ impl AttemptRecord {
 // === impl SessionRecord ===
 
 impl SessionRecord {
-    /// The suite-node reports that count, each with its process and ordinal. For a lost session, these are
-    /// only the reports about processes that failed, because another session does not make up for that.
+    /// The suite-node reports that count toward the verdict, each with its process and ordinal. In a lost session, only
+    /// the reports of failed processes ([`SuiteNode::END`]) count, even if another session replaces it.
     pub fn counting_nodes(&self) -> impl Iterator<Item = (ProcessId, u32, &NodeRecord)> {
         let lost = self.closed == Some(true);
         let nodes = self.nodes.iter().flat_map(|(process, nodes)| {
@@ -355,7 +359,7 @@ impl SessionRecord {
         })
     }
 
-    /// Whether one of the session's suite nodes that count has failed.
+    /// Whether any of [`Self::counting_nodes`] failed.
     #[must_use]
     pub fn has_failed_node(&self) -> bool {
         self.counting_nodes().any(|(_, _, node)| node.state.is_failure())
@@ -397,7 +401,7 @@ impl GroupRecord {
         })
     }
 
-    /// The newest attempt that may have begun. Returned attempts are ignored.
+    /// The newest attempt that may have started. Returned attempts are ignored.
     #[must_use]
     pub fn last_begun(&self) -> Option<&AttemptRecord> {
         self.attempts.iter().rev().find(|attempt| attempt.state != AttemptState::Returned)

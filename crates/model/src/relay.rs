@@ -33,7 +33,7 @@ impl<T> Outbox<T> {
         }
     }
 
-    /// The messages that a new stream has to begin with.
+    /// The messages that must be resent first on a new stream.
     pub fn unacknowledged(&self) -> impl Iterator<Item = (u64, &T)> {
         self.unacknowledged.iter().map(|(number, message)| (*number, message))
     }

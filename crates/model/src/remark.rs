@@ -1,4 +1,4 @@
-//! What a worker tells the watchers or the scheduler of a run. It is not in the ledger.
+//! Notices that a worker sends to a run's watchers or scheduler. They are not stored in the ledger.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,14 +6,14 @@ pub use crate::compat::remark_names::*;
 use crate::ids::{AttemptId, ProcessId, WorkerId};
 use crate::load::HostId;
 
-/// The most bytes of a remark as JSON.
+/// The maximum size of a remark as JSON.
 pub const MAX_REMARK_BYTES: usize = 16 << 10;
 
 /// The earlier name of [`MAX_REMARK_BYTES`].
 #[deprecated(note = "use `MAX_REMARK_BYTES`")]
 pub const MOST_REMARK: usize = MAX_REMARK_BYTES;
 
-/// A remark.
+/// A message from a worker for the users who watch a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "remark")]
 pub enum Remark {
@@ -22,47 +22,48 @@ pub enum Remark {
         /// The text.
         message: String,
     },
-    /// What a spec waits for.
+    /// A spec is waiting for something.
     Waiting(SpecWait),
-    /// A spec waits for something that specs also bring about on purpose. It is only shown if the spec is late.
+    /// A spec is blocked by a condition that some specs create on purpose. The remark is therefore shown only if the
+    /// spec is overdue.
     WaitingIfLate(SpecWait),
 }
 
-/// What a worker tells its coordinator. Coordinators before 0.6 know only remarks.
+/// A notice from a worker to its coordinator. Coordinators before 0.6 know only remarks.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum WorkerNotice {
     /// For the watchers.
     Remark(Remark),
-    /// For the watchers: a note on a spec that names a fault which load does not explain.
+    /// For the watchers: a note about a spec, naming a cluster problem that load does not explain.
     Cause { cause: Remark },
     /// For the scheduler.
     Finding { cluster: String, finding: ClusterFinding },
 }
 
-/// What a worker has found out about its cluster. It says so again to a new coordinator.
+/// A worker's finding about its cluster. The worker repeats it to a new coordinator.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ClusterFinding {
-    /// All its nodes are on this host.
+    /// All the cluster's nodes are on this host.
     Host(HostId),
-    /// A probe has tried everything, and all of it works.
+    /// The cluster health probe ran all its checks, and they passed.
     Works,
-    /// A probe has found this fault.
+    /// A probe found this problem.
     Broken(String),
     /// This worker of the cluster is shutting down, and has interrupted its processes.
     Leaving(WorkerId),
 }
 
-/// What a running spec waits for.
+/// Describes what a running spec is waiting for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SpecWait {
     /// Where the spec runs.
     pub process: ProcessId,
     /// The spec's attempt.
     pub attempt: AttemptId,
-    /// One line for people; empty when that is over.
+    /// A one-line description for users. Empty once the wait is over.
     pub note: String,
 }

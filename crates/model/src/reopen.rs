@@ -1,17 +1,18 @@
-//! The entry with which coordinators of version 0.6 offer a group that skipped itself to another cluster.
+//! The ledger entry with which coordinators of version 0.6 retry a group of self-skipped specs on another cluster.
 //!
-//! Like an attachment, it is an entry of the log beside [`Command`](crate::command::Command). Later coordinators do not
-//! write it. The attempt that it returns still counts as a result.
+//! Like an attachment, it is a separate kind of log entry, not a [`Command`](crate::command::Command). Later
+//! coordinators do not write it. The reopened attempt still counts as a result.
 
 use serde::{Deserialize, Serialize};
 
 use crate::command::DecodeError;
 use crate::ids::{AttemptId, Epoch, RunId};
 
-/// The first byte of such an entry. It is counted together with the formats of commands and attachments.
+/// The first byte of an encoded [`ReopenEntry`]. It shares the sequence of format numbers with commands and
+/// attachments.
 pub const REOPEN_FORMAT: u8 = 5;
 
-/// A coordinator's decision that the group of a sealed attempt gets another.
+/// A coordinator's decision to run a group again although its attempt has completed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReopenEntry {
     /// The run.

@@ -1,4 +1,4 @@
-//! A run as it is executed: every default applied, every matrix expanded.
+//! The resolved configuration of a run, with every default applied and every matrix expanded.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RunSpec {
-    /// The run's name, for people.
+    /// The run's display name.
     pub name: String,
     /// Whether the results are meant for certification. Then skips and programmatic focus are refused, and flake
     /// attempts get a warning.
@@ -45,24 +45,25 @@ pub struct PodSpec {
     pub image: String,
     /// The path of the suite's binary in the image.
     pub suite: String,
-    /// A namespace that somebody has prepared for them; `None` for one that is made for the run.
+    /// An existing namespace for the pods, or `None` to create one for the run.
     pub namespace: Option<String>,
-    /// Labels of the nodes that they may run on.
+    /// Labels of the nodes that the pods may run on.
     pub node_selector: BTreeMap<String, String>,
-    /// Secrets in the namespace with logins for the image's registry.
+    /// Secrets in the namespace with credentials for the image's registry.
     pub pull_secrets: Vec<String>,
-    /// The processor time that each pod requests, in Kubernetes' notation.
+    /// The CPU request of each pod, as a Kubernetes quantity.
     pub cpu: String,
-    /// The memory that each pod requests, in Kubernetes' notation.
+    /// The memory request of each pod, as a Kubernetes quantity.
     pub memory: String,
-    /// The program that is copied into them; `None` for the running one.
+    /// The `multibeam` binary that is copied into the pods; `None` for the running one.
     pub program: Option<String>,
-    /// How long the pods wait for somebody who resumes the run.
+    /// How long the pods wait for the run to be resumed.
     pub patience: Duration,
-    /// A file on the user's host with logins for registries. The pods get it as a Secret.
+    /// A file on the user's host with registry credentials. The pods get it as a Secret.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub docker_config: Option<String>,
-    /// The releases that the run names for its clusters. Other clusters get the suite of their own.
+    /// The Kubernetes releases that the run sets for its clusters. Other clusters get the suite of the release that
+    /// they run.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub releases: BTreeMap<String, String>,
 }
@@ -75,7 +76,7 @@ impl Default for PodSpec {
             namespace: None,
             node_selector: BTreeMap::new(),
             pull_secrets: Vec::new(),
-            // Little, so that they fit on small nodes. They may use more.
+            // Small requests, so that the pods fit on small nodes. They may use more.
             cpu: "100m".to_owned(),
             memory: "512Mi".to_owned(),
             program: None,
@@ -109,7 +110,7 @@ pub struct RunMode {
     pub cannot_certify: Option<String>,
 }
 
-/// One thing to certify.
+/// A configuration under test, with its suite and clusters.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TargetSpec {
@@ -162,14 +163,14 @@ pub struct SuiteSpec {
 pub struct ImageSource {
     /// The content of the file for `KUBE_TEST_REPO_LIST`, which names a mirror; `None` for the usual registries.
     pub repo_list: Option<String>,
-    /// The path on the worker's host of a file with logins to registries. The logins never leave that host.
+    /// The path on the worker's host of a file with registry credentials. The credentials never leave that host.
     pub docker_config: Option<String>,
 }
 
 // === impl ImageSource ===
 
 impl ImageSource {
-    /// Whether images come from the usual registries, without a login.
+    /// Whether images come from the default registries, without credentials.
     #[must_use]
     pub fn is_usual(&self) -> bool {
         *self == Self::default()
@@ -196,7 +197,7 @@ pub struct ClusterSpec {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Limits {
-    /// The most attempts per group.
+    /// How often a spec or Ordered container may be started if its earlier attempts are lost.
     pub attempts: u32,
     /// How long a worker may be silent before its attempts are lost. A margin is added to this.
     pub lease: Duration,
@@ -212,19 +213,18 @@ pub struct Limits {
     pub spec_timeouts: Vec<SpecTimeout>,
     /// Bytes of a process's own output kept on disk.
     pub spool: u64,
-    /// Whether what a killed spec left in its cluster is removed.
+    /// Whether to delete the resources that a killed spec left in its cluster.
     pub cleanup: bool,
-    /// How much runs on a cluster at once.
+    /// Concurrency limits per cluster.
     #[serde(default)]
     pub concurrency: Concurrency,
 }
 
-/// How much runs on a cluster under test at once. Serial specs always run alone.
+/// The concurrency limits of a cluster under test. Serial specs always run alone.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Concurrency {
-    /// The most suite processes on one cluster, even if its workers offer more; `None` for all that they
-    /// offer.
+    /// The maximum number of suite processes on one cluster, even if its workers offer more; `None` for no limit.
     pub per_cluster: Option<u32>,
     /// Whether fewer processes get specs while a cluster is overloaded.
     pub adaptive: bool,
@@ -253,7 +253,7 @@ pub struct SpecTimeout {
 }
 
 impl RunMode {
-    /// A warning for the beginning of the run; `None` if it can be used for certification.
+    /// A warning to show when the run starts; `None` if the mode can be used for certification.
     #[must_use]
     pub fn warning(&self) -> Option<String> {
         let reason = self.cannot_certify.as_ref()?;
@@ -284,17 +284,17 @@ fn has_tag(tag: &str, full_text: &str, labels: &[String]) -> bool {
 }
 
 impl Limits {
-    /// How long the processes of a worker that shuts down may take to clean up. Specs get half of that, and
-    /// process 1 the rest, because its teardown has to wait for them.
+    /// How long suite processes may take to clean up when their worker shuts down. Specs get the first half. Ginkgo's
+    /// process 1 gets the second half, because the suite's teardown waits for the specs.
     #[doc(hidden)]
     #[must_use]
     pub fn teardown_timeout(&self) -> Duration {
         self.grace.saturating_mul(4)
     }
 
-    /// How long a worker can be silent before its attempts are lost. This is the lease plus a margin, so that
-    /// the worker's own lease ends first: a tenth of it for clocks that run at different speeds, and a
-    /// heartbeat for messages on their way.
+    /// How long a worker can be unresponsive before its running specs count as lost. This is the lease plus a margin,
+    /// so that the lease expires on the worker first. The margin is a tenth of the lease for clock drift, plus one
+    /// heartbeat interval for messages in transit.
     #[must_use]
     #[doc(hidden)]
     pub fn worker_loss_timeout(&self) -> Duration {

@@ -1,4 +1,4 @@
-//! Finds texts that name the same test in several lists.
+//! Matches the names of the same test across suites or releases.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -10,12 +10,12 @@ use crate::spec_text::{TestKey, fold, tag_set, without_lists};
 const STATUS_TAGS: [&str; 6] =
     ["Alpha", "Beta", "Conformance", "NodeConformance", "LinuxOnly", "k8s.io"];
 
-/// The beginnings of such tags that have a value.
+/// The prefixes of status tags that have a value.
 const STATUS_TAG_PREFIXES: [&str; 5] =
     ["sig-", "MinimumKubeletVersion:", "Environment:", "Excluded:", "NodeFeature:"];
 
-/// Maps each text in some lists to the newest text of the same test. A list has the specs of one suite, or
-/// those that one target ran. The newest list comes last.
+/// Maps each spec text in `lists` to the newest text of the same test. Each list has the specs of one suite, or the
+/// specs that one target ran. The newest list comes last.
 ///
 /// Texts with the same [`TestKey`] name the same test. So do texts that differ only in their tags, such as
 /// the `[Conformance]` of a promoted test, if that is unambiguous. Two texts in one list are always two
@@ -50,7 +50,7 @@ where
 struct Test<'a> {
     /// The newest comes last.
     texts: Vec<&'a str>,
-    /// The lists that have it.
+    /// The indices of the lists that contain the test.
     lists: Vec<usize>,
 }
 
@@ -60,7 +60,7 @@ impl<'a> Test<'a> {
     }
 }
 
-/// Joins tests with the same key, unless one of `list_count` lists has two of them, or they cannot be the same.
+/// Merges tests with the same key, unless one list contains two of them or `can_merge` rejects them.
 fn merge_by_key<'a, K: Ord>(
     tests: Vec<Test<'a>>,
     list_count: usize,

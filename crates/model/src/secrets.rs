@@ -1,8 +1,8 @@
-//! The rules for secrets in all that Multibeam writes: which values look like secrets, and how they are found in
-//! texts. The crate `multibeam-redact` applies them to reports and files.
+//! Secret detection for all of Multibeam's output: which values look like secrets, and how to find them in text. The
+//! crate `multibeam-redact` applies these rules to reports and files.
 //!
-//! A value is a secret because of its name (`--api-token`, `DB_PASSWORD`) or its form (a URL with a password, a
-//! private key, a token of a known service). In doubt it is one: hiding a harmless value costs little.
+//! A value is a secret because of its name (`--api-token`, `DB_PASSWORD`) or its form (a URL with a password, a private
+//! key, a token of a known service). Doubtful values count as secrets, because hiding a harmless one costs little.
 
 mod escapes;
 mod forms;
@@ -16,7 +16,7 @@ pub use self::forms::json_forms;
 pub use self::redactor::Redactor;
 use crate::run::SuiteSpec;
 
-/// For the other crates of Multibeam. It may change in any release.
+/// Helpers for the other crates of Multibeam. They may change in any release.
 #[doc(hidden)]
 pub mod internal {
     pub use super::forms::looks_like_timestamp;
@@ -25,13 +25,13 @@ pub mod internal {
     pub use super::redactor::RedactionContext;
 }
 
-/// What stands in the place of a secret.
+/// The replacement text for a secret.
 pub const REDACTED: &str = "[redacted]";
 
-/// The beginning of a secret that is stored encrypted.
+/// The prefix of a secret that is stored encrypted.
 pub const ENCRYPTED: &str = "multibeam-encrypted:";
 
-/// Parts of names whose values are secrets.
+/// Substrings of names whose values are secrets.
 const SECRET_SUBSTRINGS: [&str; 12] = [
     "password",
     "passwd",
@@ -47,7 +47,7 @@ const SECRET_SUBSTRINGS: [&str; 12] = [
     "webhook",
 ];
 
-/// Whole words of names whose values are secrets, unless they are paths.
+/// Words that mark a value as a secret if its name contains one as a whole word, unless the value is a path.
 const SECRET_WORDS: [&str; 14] = [
     "key",
     "keys",
@@ -86,10 +86,10 @@ const TOGGLE_VALUES: [&str; 13] = [
     REDACTED,
 ];
 
-/// Parts of the URLs of webhooks, which let anybody post.
+/// Substrings of webhook URLs. Such a URL is itself a credential.
 const WEBHOOKS: [&str; 3] = ["://hooks.slack.com/", "/api/webhooks/", ".webhook.office.com/"];
 
-/// How the tokens of well-known services begin. `eyJ` is a JSON web token.
+/// The token prefixes of well-known services. `eyJ` starts a JSON web token.
 const TOKEN_PREFIXES: [&str; 12] = [
     "eyJ",
     "ghp_",
@@ -108,7 +108,7 @@ const TOKEN_PREFIXES: [&str; 12] = [
 /// Whether the value of a variable or flag looks like a secret.
 #[must_use]
 pub fn is_secret(name: &str, value: &str) -> bool {
-    // These flags select specs and nodes, and name files.
+    // These flags only select specs or nodes, or name files, so they hold no secrets.
     let is_selector =
         name.starts_with("ginkgo.") || name.starts_with("test.") || name == "non-blocking-taints";
     if is_selector || TOGGLE_VALUES.iter().any(|switch| value.eq_ignore_ascii_case(switch)) {
@@ -119,7 +119,7 @@ pub fn is_secret(name: &str, value: &str) -> bool {
 
 fn has_secret_name(name: &str, value: &str) -> bool {
     let words = split_name_into_words(name);
-    // `TOKEN_FOR_NAMESPACE` is a token.
+    // Ignore the words from `for` on: `TOKEN_FOR_NAMESPACE` holds a token, not a namespace.
     let words: Vec<&str> =
         words.iter().map(String::as_str).take_while(|word| *word != "for").collect();
     if words.last().is_some_and(|last| NON_SECRET_SUFFIXES.contains(last)) {
@@ -151,7 +151,8 @@ fn split_name_into_words(name: &str) -> Vec<String> {
 fn has_secret_form(value: &str) -> bool {
     let has_login = value.split("://").skip(1).any(|rest| {
         let authority = rest.split(['?', '#', ' ']).next().unwrap_or_default();
-        // A password can have a slash. A path with `@` has no colon before its first slash, but that of a port.
+        // A password can contain a slash, so `user:pa/ss@host` must be told from `host:80/path@x`: in the latter, the
+        // colon is followed by a port number.
         authority.rsplit_once('@').is_some_and(|(login, _)| {
             let host = login.split('/').next().unwrap_or_default();
             let is_port = |port: &str| port.parse::<u16>().is_ok();
@@ -209,11 +210,11 @@ fn replace_secrets_in_arguments(
     args: &mut [String],
     replace: &mut impl FnMut(&str, &str) -> String,
 ) {
-    // The flag that the next word may be the value of.
+    // The flag whose value the next argument may be.
     let mut pending_flag: Option<String> = None;
     for arg in args {
         let previous_flag = pending_flag.take();
-        // A password can begin with a dash. Flags are in lower case, or have a value.
+        // A password can start with a dash. Real flags are in lower case, or contain `=`.
         let is_flag = arg.starts_with('-')
             && !previous_flag.as_ref().is_some_and(|name| {
                 let is_unlike_flag = !arg.starts_with("--")
@@ -237,7 +238,7 @@ fn replace_secrets_in_arguments(
     }
 }
 
-/// The arguments of a suite with [`REDACTED`] in the place of each secret.
+/// The arguments of a suite, with each secret replaced by [`REDACTED`].
 #[must_use]
 pub fn redact_arguments(args: &[String]) -> Vec<String> {
     let mut args = args.to_vec();
@@ -245,14 +246,14 @@ pub fn redact_arguments(args: &[String]) -> Vec<String> {
     args
 }
 
-/// A line of YAML with stars for all that follows the name of a secret. Columns stay as they are.
+/// Replaces everything after the name of a secret in a YAML line with asterisks. Column positions are preserved.
 #[must_use]
 pub fn mask_line(line: &str) -> Cow<'_, str> {
     let secret = line.match_indices([':', '=']).find_map(|(at, _)| {
         let name = line[..at].trim_end_matches(['"', '\'', ' ']);
         let name = name.rsplit([' ', '"', '\'', '[', '{', ',']).next().unwrap_or_default();
         let value = line[at + 1..].trim_start();
-        // Lists and maps have names of their own, and a reference to a variable is no secret.
+        // Entries of lists and maps are judged by their own keys, and a variable reference is not a secret.
         let is_plain = !value.trim_start_matches(['"', '\'']).starts_with(['[', '{', '$']);
         (is_plain && is_secret(name.trim_start_matches('-'), value.trim_end())).then_some(value)
     });

@@ -1,4 +1,4 @@
-//! What identifies a spec, and which specs of a suite a written name means.
+//! Identifies specs, and resolves names from users or tools to the specs of a suite.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::same_tests::same_tests;
 use crate::spec_text::{TestKey, fold, matches_query, squeeze, without_lists};
 
-/// What Ginkgo writes into the name of a spec in logs and JUnit files: its state, and the node that failed.
+/// Markers that Ginkgo adds to a spec's name in logs and JUnit files: its state, and the node that failed.
 const GINKGO_MARKERS: [&str; 17] = [
     "•",
     "[FAIL]",
@@ -29,7 +29,7 @@ const GINKGO_MARKERS: [&str; 17] = [
     "[ReportAfterEach]",
 ];
 
-/// A spec. It is the same in another process, and after a change of the source that moves its lines.
+/// Identifies a spec by text and labels, which are stable across processes and changes of line numbers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct SpecId {
     text: String,
@@ -37,20 +37,20 @@ pub struct SpecId {
     labels: Vec<String>,
 }
 
-/// Who has written a name.
+/// Where a spec name comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NameSource {
-    /// A person, who may give only a part of it.
+    /// A user, who may give only part of the name.
     Person,
-    /// A tool. Its names are whole, but may be those of another release, and may or may not have the labels.
+    /// A tool, whose names are complete, but may come from another release and may lack the labels.
     Tool,
 }
 
-/// The specs of a suite. Positions are those in which they were given.
+/// The specs of a suite, indexed in insertion order.
 #[derive(Debug, Default)]
 pub struct SpecList {
     specs: Vec<SpecId>,
-    /// The text of each spec with single spaces.
+    /// The text of each spec, with white space collapsed by `squeeze`.
     texts: Vec<String>,
     /// For each spec of an Ordered container, the position of the container's first spec.
     containers: BTreeMap<usize, usize>,
@@ -58,7 +58,7 @@ pub struct SpecList {
 }
 
 impl SpecId {
-    /// The spec with these labels whose filters match this text.
+    /// Creates an id from the text that Ginkgo's filters match, and the spec's labels.
     pub fn new(text: impl Into<String>, labels: &[String]) -> Self {
         Self { text: text.into(), labels: labels.to_vec() }
     }
@@ -69,13 +69,13 @@ impl SpecId {
         &self.text
     }
 
-    /// Its labels and those of its containers, outermost first.
+    /// The labels of the spec and its containers, outermost first.
     #[must_use]
     pub fn labels(&self) -> &[String] {
         &self.labels
     }
 
-    /// Whether Ginkgo writes `suffix` behind the text: the labels, and then any constraints on versions.
+    /// Whether Ginkgo prints `suffix` after the spec's text: the labels, then any version constraints.
     fn matches_suffix(&self, suffix: &str) -> bool {
         let labels = format!(" [{}]", self.labels.join(", "));
         let suffix =
@@ -110,8 +110,8 @@ impl SpecList {
         self.containers.extend(members.iter().map(|member| (*member, members[0])));
     }
 
-    /// All that has to run for these specs. No filter tells specs with the same text apart, and a spec of an Ordered
-    /// container needs the others.
+    /// These specs, plus all that must run with them. No filter separates specs with the same text, and a spec of an
+    /// Ordered container needs the others.
     #[must_use]
     pub fn with_inseparable_specs(
         &self,
@@ -137,8 +137,8 @@ impl SpecList {
         }
     }
 
-    /// The positions of the specs that a name means: one, several, or none. The closest reading counts, so a whole name
-    /// never means a spec that only contains it.
+    /// The positions of the specs that a name refers to. Only the closest kind of match counts, so a full name never
+    /// matches a spec that merely contains it.
     #[must_use]
     pub fn resolve(&self, query: &str, source: NameSource) -> Vec<usize> {
         let name = squeeze(query);
@@ -155,7 +155,7 @@ impl SpecList {
         matches.unwrap_or_default()
     }
 
-    /// The specs that a person means by a name.
+    /// The specs that a name from a user refers to.
     #[must_use]
     pub fn find_by_name(&self, query: &str) -> BTreeSet<SpecId> {
         self.resolve(query, NameSource::Person)
@@ -188,12 +188,14 @@ impl SpecList {
         self.non_empty_positions(|index| keys[index] == key)
     }
 
+    /// Matches specs whose text contains `part`. `fold` strips tags and lowercases a text.
     fn match_partial(&self, part: &str) -> Option<Vec<usize>> {
         let folded = fold(part);
         if folded.is_empty() {
             return self.non_empty_positions(|index| matches_query(part, &self.texts[index]));
         }
-        // With its first words and its last tags, it is the whole name of a spec that is gone.
+        // A query with a spec's first words and trailing tags is the full name of a removed spec, so it must not match
+        // a longer name.
         let is_longer = |text: &str| {
             part.ends_with(']')
                 && fold(text).strip_prefix(&folded).is_some_and(|rest| !rest.is_empty())

@@ -1,9 +1,8 @@
-//! What the text of a spec says about it: its SIG, its tags, and which test it is, even if releases write it
-//! differently.
+//! Parses a spec's text: its SIG, its tags, and a key that identifies the test across releases.
 //!
-//! A **tag** stands in square brackets and begins with a letter: `[Serial]`, `[Feature:X]`, `[Driver: nfs]`,
-//! `[k8s.io]`. Older releases write some without a space before them: `disruptive[Disruptive]`. Other
-//! brackets are ordinary text, such as in `args[0]` and `map[string]`.
+//! A **tag** is in square brackets and starts with a letter: `[Serial]`, `[Feature:X]`, `[Driver: nfs]`, `[k8s.io]`.
+//! Older releases write some without a space before them: `disruptive[Disruptive]`. Other brackets are ordinary text,
+//! such as in `args[0]` and `map[string]`.
 
 use std::borrow::Cow;
 use std::ops::Range;
@@ -18,20 +17,20 @@ pub use crate::compat::spec_text_names::*;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TestKey(String);
 
-/// The text without tags, in lower case and with single spaces. It stays the same when the tags of a test
-/// change. Several tests of one suite may have the same.
+/// The text without tags, in lower case and with single spaces. It stays the same when the tags of a test change, but
+/// is not unique within a suite.
 #[must_use]
 pub fn fold(text: &str) -> String {
     strip_tags(without_lists(text)).to_lowercase()
 }
 
-/// Whether a spec of Kubernetes' suite restarts or stops what other specs use.
+/// Whether a spec of Kubernetes' suite restarts or stops components that other specs use.
 #[must_use]
 pub fn is_disruptive(text: &str) -> bool {
     text.contains("[Disruptive]")
 }
 
-/// The text with its tags and single spaces. The history of durations uses it as the key of a spec.
+/// Collapses white space to single spaces, and keeps the tags. The timing history uses this as a spec's key.
 #[must_use]
 pub fn squeeze(text: &str) -> String {
     let mut squeezed = String::with_capacity(text.len());
@@ -50,8 +49,8 @@ pub fn tags(text: &str) -> impl Iterator<Item = &str> {
     tag_ranges(text).map(|range| text[range.start + 1..range.end - 1].trim())
 }
 
-/// Whether a search for `query` finds this text. It has to contain `query`, or the same words and tags in
-/// another order, because releases order them differently.
+/// Whether the text contains `query`, or the same words and tags in another order, because releases order tags
+/// differently.
 #[must_use]
 pub fn matches_query(query: &str, text: &str) -> bool {
     let has_tags = || tags(query).all(|query| tags(text).any(|tag| tag == query));
@@ -65,7 +64,7 @@ pub fn matches_query(query: &str, text: &str) -> bool {
 #[must_use]
 pub fn without_lists(text: &str) -> &str {
     let mut rest = text.trim_end();
-    // There is at most one of each.
+    // There is at most one list of each of the three kinds.
     for _ in 0..3 {
         match split_trailing_brackets(rest) {
             Some((before, list)) if is_constraint(list) || is_labels(list, before) => rest = before,
@@ -155,8 +154,8 @@ fn tag_ranges(text: &str) -> impl Iterator<Item = Range<usize>> {
     })
 }
 
-/// The bracket that closes the one at `open`. There may be at most one pair within it, so that no text takes
-/// long to read.
+/// The position of the bracket that closes the one at `open`. Only one level of nesting is allowed, to bound the
+/// parsing time.
 fn closing_bracket(text: &str, open: usize) -> Option<usize> {
     let mut depth = 0;
     for (at, byte) in text.bytes().enumerate().skip(open) {
@@ -171,7 +170,7 @@ fn closing_bracket(text: &str, open: usize) -> Option<usize> {
     None
 }
 
-/// Splits a text into what is before its last brackets and what is in them, if there is a space before them.
+/// Splits `prefix [content]` into the prefix and the content of the trailing brackets. The space is required.
 fn split_trailing_brackets(text: &str) -> Option<(&str, &str)> {
     let mut depth = 0;
     for (at, byte) in text.bytes().enumerate().rev() {
@@ -189,14 +188,15 @@ fn split_trailing_brackets(text: &str) -> Option<(&str, &str)> {
     None
 }
 
-/// `>= 1.2.0, < 2.0.0`, or `kubelet: [>=1.35], containerd: [~2.0]`.
+/// Whether a list holds version constraints, such as `>= 1.2.0, < 2.0.0` or `kubelet: [>=1.35], containerd: [~2.0]`.
 fn is_constraint(list: &str) -> bool {
     let compares = |text: &str| text.starts_with(['<', '>', '=', '!', '~', '^']);
     let component = |(_, constraints): (&str, &str)| compares(constraints);
     compares(list) || list.ends_with(']') && list.split_once(": [").is_some_and(component)
 }
 
-/// `sig-node, Conformance`: Kubernetes also writes its labels as tags.
+/// Whether `list` holds labels, such as `sig-node, Conformance`. Kubernetes repeats its labels as tags, so at least one
+/// label must be a tag of `preceding_text`.
 fn is_labels(list: &str, preceding_text: &str) -> bool {
     // The labels of the outermost container come first.
     let labels = || list.split(", ").take(8);

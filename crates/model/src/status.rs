@@ -1,4 +1,6 @@
 //! The state of a run as a watcher sees it, computed from [`crate::event::Event`]s.
+//!
+//! A session is one Ginkgo run on one cluster. An attempt is one execution of a spec or Ordered container.
 
 mod apply;
 
@@ -35,7 +37,7 @@ pub struct RunStatus {
     pub resumed: bool,
     /// The time of the last event.
     pub updated: Timestamp,
-    /// What the run waits for before it begins.
+    /// Why the run is queued, if it is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub queued: Option<Queue>,
     /// The run's targets.
@@ -50,7 +52,7 @@ pub struct RunStatus {
     pub verdict: Option<Verdict>,
     /// Warnings so far.
     pub warnings: Vec<String>,
-    /// What running specs wait for, if they are late.
+    /// The reasons for which overdue specs are waiting.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub waiting: Vec<SpecWait>,
 }
@@ -73,20 +75,20 @@ impl RunStatus {
         target.map_or_else(|| format!("target {id}"), |target| target.name.clone())
     }
 
-    /// What the spec of a process waits for; empty if that is not known.
+    /// Describes what a process's spec is waiting for; empty if unknown.
     #[must_use]
     pub fn note_of(&self, process: ProcessId) -> &str {
         self.waiting.iter().find(|wait| wait.process == process).map_or("", |wait| &wait.note)
     }
 }
 
-/// What a run waits for before it begins.
+/// The reason why a run is queued.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Queue {
-    /// The run whose turn comes first.
+    /// The run that is ahead in the queue.
     pub behind: String,
-    /// The cluster that both need.
+    /// The cluster that both runs need.
     pub cluster: ClusterId,
 }
 
@@ -115,13 +117,13 @@ pub struct TargetStatus {
     pub failed_suite_nodes: u32,
     /// How long the target was expected to take when it was prepared.
     pub expected: Duration,
-    /// The target's forecast from before it began, once that is known.
+    /// The target's initial forecast, once it is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub planned: Option<InitialForecast>,
-    /// The last forecast of how long it will still take.
+    /// The latest estimate of the remaining time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outlook: Option<Outlook>,
-    /// What is still to be run, including running specs.
+    /// The remaining work, including running specs.
     #[serde(default)]
     pub left: Work,
     /// When the target was prepared or last resumed.
@@ -141,7 +143,8 @@ pub struct TargetStatus {
     pub refused: Vec<RefusedWorker>,
     /// When the target ended.
     pub ended: Option<Timestamp>,
-    /// Reports of attempts that are not sealed yet. They are removed again if the attempt is lost.
+    /// Results of attempts that the ledger has not sealed (stored completely) yet. They are discarded if the attempt is
+    /// lost.
     pub unsealed: Vec<UnsealedAttempt>,
 }
 
@@ -160,7 +163,7 @@ pub struct RefusedWorker {
 // === impl TargetStatus ===
 
 impl TargetStatus {
-    /// Whether a fifth of the specs has ended. Guessed durations give no time left before that.
+    /// Whether a fifth of the specs have finished. Until then, no remaining time is estimated from guessed durations.
     #[doc(hidden)]
     #[must_use]
     pub fn has_enough_samples(&self) -> bool {
@@ -178,17 +181,17 @@ impl RefusedWorker {
     }
 }
 
-/// A forecast of how long something will still take.
+/// An estimate of the remaining time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Outlook {
     /// When the forecast was made.
     pub at: Timestamp,
-    /// How long from then on.
+    /// The remaining time as of `at`.
     pub left: Duration,
 }
 
-/// What an attempt has reported before it was sealed.
+/// The results so far of an attempt that is not yet sealed (fully reported).
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct UnsealedAttempt {
@@ -196,7 +199,8 @@ pub struct UnsealedAttempt {
     pub attempt: AttemptId,
     /// The states of the attempt's selected specs so far.
     pub states: Vec<SpecState>,
-    /// The share of the reported specs in [`TargetStatus::left`].
+    /// The expected run time of the reported specs, which is added back to [`TargetStatus::left`] if the attempt is
+    /// lost.
     #[serde(default)]
     pub work: Work,
 }
@@ -209,24 +213,23 @@ pub struct ClusterStatus {
     pub name: String,
     /// The cluster's workers and their slots.
     pub workers: BTreeMap<String, u32>,
-    /// Workers that are silent. This includes those that an earlier coordinator knew and that have not come
-    /// back.
+    /// Workers that have missed heartbeats, or have not reconnected after a coordinator failover.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub silent: BTreeMap<String, Silence>,
     /// Whether the cluster's API server does not answer.
     pub unready: bool,
-    /// What is wrong with it then, if a worker has said so.
+    /// Why the API server is unready, if a worker has reported it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub detail: String,
     /// Why the cluster is no longer used, if it is not.
     pub given_up: Option<String>,
 }
 
-/// How long a worker is silent.
+/// The period in which a worker is unresponsive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Silence {
-    /// Since when.
+    /// When the worker was last heard from.
     pub since: Timestamp,
     /// When the worker is given up, and its specs are run elsewhere.
     pub until: Timestamp,
@@ -244,10 +247,10 @@ pub struct SessionStatus {
     pub phase: Phase,
     /// How many processes the session started with.
     pub processes: u32,
-    /// What is left of its serial share; `None` before the serial phase.
+    /// The remaining time of the session's serial specs; `None` before the serial phase.
     #[serde(default)]
     pub serial_left: Option<Duration>,
-    /// What runs in the session now.
+    /// The specs that are running in the session.
     pub running: Vec<RunningSpec>,
 }
 
@@ -261,7 +264,7 @@ pub struct RunningSpec {
     pub attempt: AttemptId,
     /// The spec's full text.
     pub spec: String,
-    /// When the spec began.
+    /// When the spec started.
     pub since: Timestamp,
 }
 

@@ -1,4 +1,4 @@
-//! Time in the cores, which get it as an argument and never read a clock.
+//! Time types for the pure state machines, which take the time as an argument and never read a clock.
 
 use std::ops::{Add, Sub};
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! What a coordinator has seen of a run, and no report says: the plan, and when things went wrong.
+//! A run's timeline: the planned schedule, lost attempts, and outages. The coordinator records these because no spec
+//! report contains them.
 
 use std::collections::BTreeMap;
 
@@ -8,10 +9,9 @@ use crate::event::{Event, EventKind};
 use crate::ids::{AttemptId, ClusterId};
 use crate::time::Timestamp;
 
-/// How many troubles are kept. An API server can come and go for days.
+/// The maximum number of [`Trouble`] entries. An API server can flap for days.
 const MAX_TROUBLES: usize = 1000;
 
-/// How many bytes of the details of a trouble are kept.
 const MAX_DETAIL_BYTES: usize = 300;
 
 /// The content of `timeline.json`. Times are those of the coordinator's clock.
@@ -20,11 +20,11 @@ const MAX_DETAIL_BYTES: usize = 300;
 pub struct Timeline {
     /// The id of the run.
     pub run: String,
-    /// The forecast from the beginning of the run.
+    /// The schedule that was forecast at the start of the run.
     pub planned: Vec<PlannedSpan>,
     /// The times of lost attempts, by their names in `run.json`.
     pub lost_attempts: BTreeMap<String, Loss>,
-    /// What went wrong with clusters and workers.
+    /// Problems with clusters and workers.
     pub troubles: Vec<Trouble>,
 }
 
@@ -38,39 +38,39 @@ pub struct PlannedSpan {
     pub cluster: String,
     /// The number of the process.
     pub process: u32,
-    /// The full texts of its selected specs.
+    /// The full texts of the group's selected specs.
     pub specs: Vec<String>,
-    /// The span's beginning, in milliseconds after the start of its target.
+    /// The span's start, in milliseconds after the start of its target.
     pub from_ms: u32,
     /// The span's end.
     pub to_ms: u32,
 }
 
-/// When an attempt was lost.
+/// The time span of a lost attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Loss {
-    /// When the attempt began. The same as `to` if that is not known.
+    /// When the attempt started. Equal to `to` if unknown.
     pub from: Timestamp,
     /// When the attempt was given up.
     pub to: Timestamp,
 }
 
-/// Something that went wrong on a cluster.
+/// A problem with a cluster or one of its workers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trouble {
     /// The name of the cluster.
     pub cluster: String,
-    /// What the trouble was.
+    /// The kind of problem.
     pub kind: TroubleKind,
-    /// When the trouble was noticed.
+    /// When the problem was noticed.
     pub from: Timestamp,
     /// When the API server was ready again, if it was.
     pub to: Option<Timestamp>,
-    /// More about the trouble, for people.
+    /// Details for users.
     pub detail: String,
 }
 
-/// What went wrong on a cluster.
+/// The kind of a [`Trouble`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum TroubleKind {
@@ -82,19 +82,19 @@ pub enum TroubleKind {
     GivenUp,
 }
 
-/// Makes a timeline of the events of a run.
+/// Builds a timeline from the events of a run.
 #[derive(Debug, Default)]
 pub struct Recorder {
     timeline: Timeline,
     clusters: Vec<String>,
-    /// When the attempts began that are neither sealed nor lost.
+    /// The start time of each attempt that is still in progress.
     start_times: BTreeMap<AttemptId, Timestamp>,
 }
 
 // === impl Timeline ===
 
 impl Timeline {
-    /// Adds what was seen later, by the same coordinator or by another one. The first plan stays.
+    /// Merges a later timeline from the same or another coordinator. The first plan is kept.
     pub fn add(&mut self, later: Self) {
         self.run = later.run;
         if self.planned.is_empty() {
@@ -112,13 +112,13 @@ impl Timeline {
 // === impl Recorder ===
 
 impl Recorder {
-    /// What has happened so far. It has no plan.
+    /// The timeline so far, without the planned schedule.
     #[must_use]
     pub fn timeline(&self) -> &Timeline {
         &self.timeline
     }
 
-    /// Takes the next event.
+    /// Records an event.
     pub fn apply(&mut self, event: &Event) {
         let at = event.at;
         match &event.what {
@@ -158,7 +158,6 @@ impl Recorder {
         }
     }
 
-    /// The outage of a cluster that goes on.
     fn ongoing_outage(&mut self, cluster: ClusterId) -> Option<&mut Trouble> {
         let name = self.clusters.get(cluster.0 as usize)?;
         let mut troubles = self.timeline.troubles.iter_mut();
@@ -210,7 +209,7 @@ mod tests {
             stored.troubles.iter().map(|span| (span.from.0, span.to.map(|to| to.0))).collect();
         assert_eq!(times, [(1, Some(4)), (5, None)]);
 
-        // After a resume, another coordinator knows nothing of this.
+        // After a resume, the new coordinator does not know the earlier events.
         let mut next = Recorder::default();
         let attempt = AttemptId { target: TargetId(0), group: GroupId(1), number: 1 };
         let (spec, cause) = (String::new(), LossCause::Killed);

@@ -4,12 +4,11 @@ use serde::{Deserialize, Serialize};
 
 use super::{Command, Reply};
 
-/// The newest format of commands that this build reads. It writes each command in the oldest format that has
-/// it, so that a group can still read it if not all of its members are upgraded. Formats 4 and 5 are
-/// those of attachments and of reopened attempts.
+/// The newest command format that this build reads. Each command is written in the oldest format that supports it, so
+/// that a partly upgraded Raft group can still read it. Formats 4 and 5 are used by attachments and reopened attempts.
 pub const COMMAND_FORMAT: u8 = 3;
 
-/// The format of the first version. Replies still have it.
+/// The format of the first release. Replies are still written in this format.
 const FIRST_FORMAT: u8 = 1;
 
 /// A command cannot be read.
@@ -24,8 +23,8 @@ pub enum DecodeError {
         /// The format found.
         found: u8,
     },
-    /// The command needs a later format than its bytes state. It could therefore reach nodes that cannot read
-    /// it.
+    /// The command needs a later format than its first byte states, so it could reach Raft nodes that are too old to
+    /// decode it.
     #[error("a command of format {needed} is marked as one of format {stated}")]
     Misstated {
         /// The format that the bytes state.
@@ -139,7 +138,7 @@ mod tests {
         assert_eq!((old.encode()[0], new.encode()[0]), (1, 2));
         let mut bytes = new.encode();
         assert_eq!(Command::decode(&bytes).unwrap(), new);
-        // It must not reach nodes of an earlier version.
+        // The command must not reach nodes of an earlier version.
         bytes[0] = 1;
         let refused = Command::decode(&bytes);
         assert!(matches!(refused, Err(DecodeError::Misstated { stated: 1, needed: 2 })));

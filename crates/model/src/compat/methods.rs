@@ -5,9 +5,9 @@ use std::time::Duration;
 use crate::run::Limits;
 
 impl Limits {
-    /// How long a worker can be silent before its attempts are lost. This is the lease plus a margin, so that
-    /// the worker's own lease ends first: a tenth of it for clocks that run at different speeds, and a
-    /// heartbeat for messages on their way.
+    /// How long a worker can be unresponsive before its running specs count as lost. This is the lease plus a margin,
+    /// so that the lease expires on the worker first. The margin is a tenth of the lease for clock drift, plus one
+    /// heartbeat interval for messages in transit.
     #[must_use]
     pub fn patience(&self) -> Duration {
         self.worker_loss_timeout()

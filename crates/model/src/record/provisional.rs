@@ -1,5 +1,5 @@
-//! Reports of specs and suite nodes that a worker has interrupted to shut down. They are shown until the spec or the
-//! suite runs again, and never count as results.
+//! Provisional reports: those of specs and suite nodes that were interrupted because their worker was shutting down.
+//! They are shown until the spec or the suite runs again, and never count as results.
 //!
 //! The stored types cannot get another field, so these reports use combinations of values that no other report has.
 
@@ -24,7 +24,7 @@ impl Report {
 }
 
 impl ReportRecord {
-    /// Whether it was made by [`Report::provisional`].
+    /// Whether this report was created by [`Report::provisional`].
     #[doc(hidden)]
     #[must_use]
     pub fn is_provisional(&self) -> bool {
@@ -42,7 +42,7 @@ impl SuiteNode {
 }
 
 impl NodeRecord {
-    /// Whether it was made by [`SuiteNode::provisional`].
+    /// Whether this report was created by [`SuiteNode::provisional`].
     #[doc(hidden)]
     #[must_use]
     pub fn is_provisional(&self) -> bool {
@@ -51,7 +51,7 @@ impl NodeRecord {
 }
 
 impl GroupRecord {
-    /// The attempt with a provisional report, unless another one has begun since.
+    /// The attempt with a provisional report, unless another one has started since.
     #[doc(hidden)]
     #[must_use]
     pub fn provisional(&self) -> Option<&AttemptRecord> {

@@ -1,25 +1,24 @@
-//! The reports of one attempt.
+//! A compact map for the spec reports of one attempt to run a group of specs.
 
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::ReportRecord;
 
-/// Reports by their ordinal, in a sorted list. A ledger has hundreds of thousands of attempts, and nearly all
-/// of them have one report. A list takes only the memory that it needs, but every node of a tree has space
-/// for eleven. It is encoded as a map.
+/// Reports by ordinal, in a sorted `Vec` that is encoded as a map. A ledger has hundreds of thousands of attempts,
+/// nearly all with one report, and a `BTreeMap` would allocate eleven slots for each.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(transparent)]
 pub struct Reports(Vec<(u32, ReportRecord)>);
 
 impl Reports {
-    /// How many there are.
+    /// The number of reports.
     #[must_use]
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Whether there are none.
+    /// Whether there are no reports.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
@@ -47,7 +46,7 @@ impl Reports {
         match self.search(ordinal) {
             Ok(index) => self.0[index].1 = report,
             Err(index) => {
-                // Exactly one at first. Only later insertions double the capacity.
+                // Allocate only one slot at first. Later insertions double the capacity.
                 if self.0.is_empty() {
                     self.0.reserve_exact(1);
                 }

@@ -1,4 +1,5 @@
-//! Which reports count. Attempts only add reports, and each spec has the one with the highest precedence.
+//! Decides which reports count as results. A group of specs can run several times (attempts), and each spec gets the
+//! report with the highest precedence among all attempts. A session is one Ginkgo run on one cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,13 +8,13 @@ use crate::command::SuiteNode;
 use crate::ids::{ClusterId, ProcessId, SessionId, SpecIndex};
 use crate::outcome::{LossCause, SpecState};
 
-/// The format of a ledger from which a group with skips can have attempts on several clusters, also at the same time.
-/// It is counted together with the formats of commands, but no entry starts with it.
+/// The first ledger format in which a group with self-skipped specs can be retried on other clusters, even
+/// concurrently. The number is from the sequence of command formats, but no log entry has this format.
 #[doc(hidden)]
 pub const SKIP_RETRY_FORMAT: u8 = 6;
 
 impl LossCause {
-    /// Whether the spec or its cluster may have caused the loss, and not an outage or a stop.
+    /// Whether the spec or its cluster may have caused the loss, rather than an outage or a stop.
     #[doc(hidden)]
     #[must_use]
     pub fn is_crash_or_hang(&self) -> bool {
@@ -29,8 +30,8 @@ impl ReportRecord {
         self.state == SpecState::Skipped && self.explained
     }
 
-    /// A failure beats a pass, which beats a spec that was kept from running, which beats a skip. A failure that has
-    /// ended its process beats other failures, because a note on a known failure does not excuse it.
+    /// Ranks the reports of one spec, from highest: failed, passed, prevented from running, self-skipped. A failure
+    /// that ended its process outranks other failures, because listing the spec as a known failure does not excuse it.
     #[doc(hidden)]
     #[must_use]
     pub fn precedence(&self) -> impl Ord + use<> {
@@ -42,14 +43,16 @@ impl ReportRecord {
 }
 
 impl AttemptRecord {
-    /// Whether all its reports count. That includes an attempt that version 0.6 has [reopened](crate::reopen).
+    /// Whether all the attempt's reports count. This includes an attempt that version 0.6 has
+    /// [reopened](crate::reopen).
     #[doc(hidden)]
     #[must_use]
     pub fn is_result(&self) -> bool {
         self.state == AttemptState::Sealed || self.is_reopened()
     }
 
-    /// All reports of a result. Of any other attempt, the failures that neither an outage nor a stop explains.
+    /// All reports if the attempt [is a result](Self::is_result), otherwise only the failures that neither an outage
+    /// nor a stop explains.
     fn counted_reports(&self) -> impl Iterator<Item = &ReportRecord> {
         let is_result = self.is_result();
         let is_hung = matches!(self.state, AttemptState::Lost(LossCause::Hung { .. }));
@@ -80,14 +83,14 @@ impl GroupRecord {
         best
     }
 
-    /// Whether specs have skipped themselves in one of its results.
+    /// Whether specs skipped themselves in one of the group's results.
     #[doc(hidden)]
     #[must_use]
     pub fn has_skips(&self) -> bool {
         self.first_with_skips().is_some()
     }
 
-    /// The specs that it was offered for, and that have not run anywhere.
+    /// The specs that skipped themselves and have not run on any other cluster since.
     #[doc(hidden)]
     #[must_use]
     pub fn unresolved_skips(&self) -> BTreeSet<SpecIndex> {
@@ -121,8 +124,8 @@ impl RunRecord {
         results.filter_map(|attempt| self.cluster_of(attempt)).collect()
     }
 
-    /// The last attempt on a cluster without a result where the group hung, died, or was lost twice. That cluster has
-    /// not skipped the group.
+    /// The last attempt in which the group hung, crashed, or was lost repeatedly, among the clusters on which it has no
+    /// result. Such a cluster does not count as having skipped the group.
     #[doc(hidden)]
     #[must_use]
     pub fn unresolved_loss<'a>(
@@ -139,7 +142,7 @@ impl RunRecord {
         unresolved.fold(None, |_, last| Some(last))
     }
 
-    /// Whether the suite had come to its end on a session's cluster before that session.
+    /// Whether an earlier session already completed the same target's suite on this session's cluster.
     #[doc(hidden)]
     #[must_use]
     pub fn repeats_suite(&self, id: SessionId) -> bool {
@@ -150,8 +153,9 @@ impl RunRecord {
         })
     }
 
-    /// Whether a session that was left open has a failure that counts. The plain suite would not have been started
-    /// again, and its before-suite would not have been interrupted.
+    /// Whether a session that was left open has a suite-node failure that counts. If it ran no attempt, interrupts and
+    /// failures of a repeated suite are ignored: plain Ginkgo would have neither interrupted the before-suite nor
+    /// restarted the suite.
     #[doc(hidden)]
     #[must_use]
     pub fn has_counted_failure(&self, id: SessionId) -> bool {
@@ -162,8 +166,8 @@ impl RunRecord {
         })
     }
 
-    /// The suite-node reports of a session that count. A process that only failed to start the suite once more has
-    /// none: the plain suite would have started once.
+    /// The session's suite-node reports that count toward the verdict. A process that only failed to restart the suite
+    /// is ignored, because plain Ginkgo would have started it only once.
     #[doc(hidden)]
     pub fn counted_nodes(
         &self,
@@ -181,7 +185,7 @@ impl RunRecord {
 }
 
 impl super::SessionRecord {
-    /// Whether its last process 1 has completed the suite.
+    /// Whether the session's last process 1 completed the suite.
     #[doc(hidden)]
     #[must_use]
     pub fn has_completed_suite(&self) -> bool {

@@ -1,4 +1,4 @@
-//! Records as bytes, for readers of this version and earlier ones.
+//! The wire encoding of run records, compatible with readers of earlier versions.
 
 use serde::{Deserialize, Serialize};
 
@@ -68,7 +68,8 @@ wire!(RunRecord);
 wire!(RunLine);
 
 impl RunRecord {
-    /// The bytes for a reader that knows formats up to `reader_format`; 0 when it did not say.
+    /// Encodes the record for a reader that knows formats up to `reader_format`, which is 0 if the reader did not state
+    /// it.
     #[must_use]
     pub fn encode_for(&self, reader_format: u32) -> Vec<u8> {
         encode(format_for(reader_format), self)

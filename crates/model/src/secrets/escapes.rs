@@ -1,4 +1,4 @@
-//! Undoes the escapes of a text, and remembers where each byte came from.
+//! Unescapes text for the secret search, and maps decoded positions back to the original.
 
 use std::ops::Range;
 
@@ -7,9 +7,9 @@ const MIN_WRAPPED_LINE_LEN: usize = 60;
 
 /// A kind of escape.
 pub(super) struct Escape {
-    /// The byte with which the escape begins.
+    /// The byte that starts the escape.
     marker: u8,
-    /// Reads what follows the marker. Gives the meaning, and how many bytes were read.
+    /// Parses the bytes after the marker. Returns the decoded value and the number of bytes consumed.
     parse: fn(&[u8]) -> Option<(EscapeValue, usize)>,
 }
 
@@ -25,16 +25,16 @@ pub(super) const ESCAPES: [Escape; 3] = [
     Escape { marker: b'&', parse: parse_xml_entity },
 ];
 
-/// A text without one kind of escapes.
+/// A text in which one kind of escape has been decoded.
 #[derive(Default)]
 pub(super) struct UnescapedText {
     pub(super) text: Vec<u8>,
-    /// For each escape: where its meaning is in `text`, and where it was in the original.
+    /// For each escape: its decoded range in `text`, and its range in the original.
     escapes: Vec<(Range<usize>, Range<usize>)>,
 }
 
 impl UnescapedText {
-    /// `None` if the text has no such escape.
+    /// Decodes one kind of escape in `text`. Returns `None` if the text has no such escape.
     pub(super) fn new(text: &[u8], escape: &Escape) -> Option<Self> {
         if !text.contains(&escape.marker) {
             return None;

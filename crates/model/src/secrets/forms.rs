@@ -1,4 +1,4 @@
-//! What is searched for to find a secret: its parts, and the forms in which programs print them.
+//! Derives the search patterns for a secret: its parts, and the encodings in which programs print them.
 
 use std::collections::BTreeSet;
 
@@ -11,19 +11,19 @@ use super::escapes::{ESCAPES, UnescapedText};
 use super::mask::{decode_base64_text, is_secret_by_name, secret_value_ranges};
 use super::{REDACTED, is_secret, is_token, split_name_into_words};
 
-/// How often parts are divided again: a login in Base64 in JSON in Base64 takes four steps.
+/// How deeply a secret is split into parts: credentials in Base64 in JSON in Base64 take four steps.
 const MAX_SPLIT_DEPTH: usize = 5;
 
-/// The longest part that is also found in Base64 within Base64. The lines of keys are longer.
+/// The longest part that is also searched for in double Base64. The lines of private keys are longer.
 const MAX_DOUBLE_ENCODED_LEN: usize = 63;
 
-/// The longest ordinary word, or two words that are joined.
+/// The maximum length of an ordinary word, or of a compound of two words.
 const MAX_WORD_LEN: usize = 24;
 
 /// The longest ordinary number: a time in nanoseconds.
 const MAX_NUMBER_LEN: usize = 19;
 
-/// A secret as it is within a JSON string: as most programs write it, and as Go does.
+/// A secret escaped for a JSON string, both as most programs escape it and as Go does.
 #[must_use]
 pub fn json_forms(secret: &str) -> [String; 2] {
     let quoted = Value::from(secret).to_string();
@@ -32,9 +32,9 @@ pub fn json_forms(secret: &str) -> [String; 2] {
     [json, go_json]
 }
 
-/// A secret, and what a program may print of it alone: its lines, and the passwords and tokens in it.
+/// A secret, and the parts that a program may print separately: its lines, and the passwords and tokens in it.
 pub(super) fn secret_parts(secret: &str) -> BTreeSet<String> {
-    // The line break at the end of a secret stays in the text.
+    // Trim the secret, so that redaction does not remove a line break that follows it.
     let mut new_parts = vec![secret.trim().to_owned()];
     let mut parts = BTreeSet::from_iter(new_parts.clone());
     for _ in 0..MAX_SPLIT_DEPTH {
@@ -85,7 +85,7 @@ fn collect_json_secrets(json: &Value, name: &str, parts: &mut Vec<String>) {
     }
 }
 
-/// Whether a line has no value of its own, so that many harmless texts have it too.
+/// Whether a line is only structure, such as a PEM header or a bare key, which harmless texts also contain.
 fn is_boilerplate(line: &str) -> bool {
     let is_name = |name: &str| {
         let is_quoted = name.starts_with('"') && name.ends_with('"');
@@ -100,7 +100,7 @@ fn is_boilerplate(line: &str) -> bool {
         || tag.is_some_and(|tag| !tag.contains('>') && tag.split(' ').next().is_some_and(is_name))
 }
 
-/// The `USER:PASSWORD` of URLs, of MySQL's addresses, and of a value that is nothing else.
+/// Extracts `USER:PASSWORD` from URLs, MySQL addresses, or a bare pair.
 fn extract_credentials(secret: &str) -> Vec<&str> {
     let Some((_, urls)) = secret.split_once("://") else {
         let is_login =
@@ -108,12 +108,12 @@ fn extract_credentials(secret: &str) -> Vec<&str> {
         let login = ["@tcp(", "@unix(", "@/"].iter().find_map(|host| secret.rsplit_once(host));
         return Vec::from_iter(login.map(|(login, _)| login).or(is_login.then_some(secret)));
     };
-    // A password can have `@` and `/`, and so can a query.
+    // A password can contain `@` and `/`, and so can a query. Therefore try every `@` as the end of the credentials.
     let logins = urls.split("://").flat_map(|url| url.match_indices('@').map(|(at, _)| &url[..at]));
     logins.filter(|login| login.contains(':') || !login.contains('/')).collect()
 }
 
-/// The values with the name of a secret. In a `.netrc` only a space is between them.
+/// The values in a line whose names suggest a secret. In a `.netrc`, only a space separates name and value.
 fn secret_setting_values(line: &str) -> Vec<&str> {
     let named = secret_value_ranges(line).into_iter().map(|value| &line[value]);
     let pairs = line.split_whitespace().zip(line.split_whitespace().skip(1));
@@ -125,11 +125,11 @@ fn secret_setting_values(line: &str) -> Vec<&str> {
     named.chain(spaced.map(|(_, value)| value)).chain(signature).collect()
 }
 
-/// How a part may stand in a text, apart from escapes.
+/// The encodings in which a part may appear in a text, apart from escape sequences.
 pub(super) fn encoded_forms(part: &str) -> Vec<String> {
     let [json, go_json] = json_forms(part);
     let literals = BTreeSet::from([part.to_owned(), json, go_json]);
-    // A query; quotes of YAML, of two kinds of shells' scripts, and of CSV; the line ends of Windows.
+    // URL queries; quoting in YAML, shells (two styles), and CSV; Windows line endings.
     let substitutions = [
         (" ", "+"),
         ("'", "''"),
@@ -155,14 +155,15 @@ pub(super) fn encoded_forms(part: &str) -> Vec<String> {
         forms.extend(base64_forms(form));
     }
     if part.len() <= MAX_DOUBLE_ENCODED_LEN {
-        // A Secret with the login for a registry.
+        // An image pull Secret encodes its credentials in Base64 twice.
         let single_encoded = BTreeSet::from_iter(base64_forms(part));
         forms.extend(single_encoded.iter().flat_map(|form| base64_forms(form)));
     }
     forms
 }
 
-/// The Base64 of a text alone, and the characters that depend only on it if it is within a longer text.
+/// The Base64 encodings of `text`: on its own, and embedded in longer data at each of the three byte alignments.
+/// Embedded forms omit the edge characters, which also depend on the surrounding bytes.
 fn base64_forms(text: &str) -> Vec<String> {
     let mut forms = Vec::new();
     for alphabet in [STANDARD, URL_SAFE] {
@@ -184,7 +185,7 @@ pub fn looks_like_timestamp(text: &str) -> bool {
         && text.bytes().all(|byte| byte.is_ascii_digit() || b"-:.+TZ ".contains(&byte))
 }
 
-/// Whether a text can be in a key, name, state, or time by chance: words, a number, a date, or a path.
+/// Whether a text could occur by chance in a key, name, state, or timestamp: words, a number, a date, or a path.
 pub(super) fn could_occur_by_chance(text: &str) -> bool {
     let is_word = |word: &str| {
         let words = split_name_into_words(word);

@@ -1,4 +1,4 @@
-//! Masks what looks like a secret in a text, if its value is not known.
+//! Heuristically masks secrets in text when their values are not known.
 
 use std::ops::Range;
 
@@ -14,30 +14,30 @@ const MIN_TOKEN_LEN: usize = 16;
 /// The minimum length of a word that is decoded or examined at all.
 const MIN_BASE64_LEN: usize = 11;
 
-/// The minimum length of a masked value that a program was given. Shorter ones (`1`, `eu`, `true`) would hide the words
-/// of its error.
+/// The minimum length of the `inputs` that [`mask_error`] masks. Masking shorter values (`1`, `eu`, `true`) would hide
+/// ordinary words.
 const MIN_INPUT_LEN: usize = 6;
 
 /// Shorter than any access token, and longer than a UUID.
 const MIN_OPAQUE_TOKEN_LEN: usize = 40;
 
-/// How many encodings within one another are undone.
+/// How many nested encodings are decoded.
 const MAX_ENCODING_DEPTH: u8 = 2;
 
-/// Masks a log or a message: PEM blocks, tokens, logins in URLs, and what follows a name such as `password`.
+/// Masks a log or a message: PEM blocks, tokens, credentials in URLs, and the value after a name such as `password`.
 #[must_use]
 pub fn mask_text(text: &str) -> String {
     mask_nested(text, MAX_ENCODING_DEPTH)
 }
 
-/// Masks the error of a program that handles credentials. There a name such as `token:` begins the reason, and any
-/// long word may be a token. `inputs` are the values that the program got.
+/// Masks the error message of a program that handles credentials. In such a message, a name such as `token:` introduces
+/// the reason rather than a secret, and any long word may be a token. `inputs` are the values passed to the program.
 #[must_use]
 pub fn mask_error<'a>(text: &str, inputs: impl IntoIterator<Item = &'a str>) -> String {
     let inputs = inputs.into_iter().map(str::to_owned).collect();
     let text = without_pem(&Redactor::with_min_len(inputs, MIN_INPUT_LEN).redact(text));
     let ends_word = |letter: char| !letter.is_ascii_alphanumeric() && !"_-+=.~".contains(letter);
-    // A JSON web token begins with `{"` in Base64, and can be short.
+    // A JSON web token starts with `{"` in Base64, and can be short.
     let is_jwt = |word: &str| word.starts_with("eyJ") && word.len() >= 12;
     let is_token =
         |word: &str| is_jwt(word) || (word.len() >= MIN_OPAQUE_TOKEN_LEN && !is_api_resource(word));
@@ -77,7 +77,7 @@ fn without_pem(text: &str) -> String {
     out
 }
 
-/// Leaves out the files in `data:` URLs. OpenShift keeps those of its nodes that way, with keys and logins.
+/// Masks the content of `data:` URLs. OpenShift stores node files in them, including keys and credentials.
 fn without_data_urls(text: &str) -> String {
     let (mut out, mut rest) = (String::with_capacity(text.len()), text);
     while let Some(at) = rest.find("data:") {
@@ -92,7 +92,7 @@ fn without_data_urls(text: &str) -> String {
     out + rest
 }
 
-/// The beginning of a `data:` URL, up to its content.
+/// The part of a `data:` URL before its content.
 pub(super) fn data_url_header(text: &str) -> Option<&str> {
     let rest = text.strip_prefix("data:")?;
     let end =
@@ -115,7 +115,7 @@ fn mask_encoded(line: &str, depth_left: u8) -> String {
     })
 }
 
-/// The text that a word is the Base64 of, in either alphabet.
+/// Decodes a word as Base64 text, in the standard or URL-safe alphabet.
 pub(super) fn decode_base64_text(word: &str) -> Option<String> {
     if word.len() < MIN_BASE64_LEN {
         return None;
@@ -126,17 +126,17 @@ pub(super) fn decode_base64_text(word: &str) -> Option<String> {
     String::from_utf8(bytes).ok().filter(|text| !text.contains(is_binary))
 }
 
-/// Masks the secrets in YAML whose name stands on an earlier line.
+/// Masks secrets in YAML whose name is on an earlier line.
 #[derive(Default)]
 struct YamlMasker {
-    /// The indentation of a secret's key, while its block of lines goes on.
+    /// The indentation of a secret's key, while inside its block scalar.
     block_indent: Option<usize>,
     /// Whether the last line was `name: PASSWORD`.
     follows_secret_name: bool,
 }
 
 impl YamlMasker {
-    /// The masked line, if it holds such a secret.
+    /// Returns the masked line, if an earlier line marked it as a secret.
     fn mask(&mut self, line: &str) -> Option<String> {
         let indent = line.len() - line.trim_start_matches([' ', '-']).len();
         let (content, end) = (line[indent..].trim_end(), &line[line.trim_end().len()..]);
@@ -159,7 +159,8 @@ impl YamlMasker {
     }
 }
 
-/// Whether a value is a secret because of its name. In a cluster, a webhook is a Service and not a secret address.
+/// Whether a value is a secret because of its name. The word "webhook" is ignored, because in a cluster it refers to a
+/// Service rather than a secret URL.
 pub(super) fn is_secret_by_name(name: &str, value: &str) -> bool {
     let name = name.replace("webhook", "").replace("Webhook", "");
     is_secret(&name, "any") && is_secret(&name, value)
@@ -174,7 +175,7 @@ fn mask_settings(line: &str) -> String {
     out + &line[copied..]
 }
 
-/// Where the secret values of `NAME=VALUE`, `"NAME": "VALUE"`, and `--NAME VALUE` are.
+/// The ranges of the secret values in `NAME=VALUE`, `"NAME": "VALUE"`, and `--NAME VALUE`.
 pub(super) fn secret_value_ranges(line: &str) -> Vec<Range<usize>> {
     let (mut values, mut rest) = (Vec::new(), line);
     while let Some(at) = rest.find(['=', ':', ' ']) {
@@ -189,7 +190,7 @@ pub(super) fn secret_value_ranges(line: &str) -> Vec<Range<usize>> {
                     || name == "Bearer"
                     || tail.starts_with("= ")
             }
-            // A port, or a line of a file.
+            // A port or a line number is not a secret.
             b':' => !starts_with_small_number(tail),
             _ => true,
         };
@@ -199,7 +200,7 @@ pub(super) fn secret_value_ranges(line: &str) -> Vec<Range<usize>> {
         let (value, after) = split_value(tail);
         let end = line.len() - after.len();
         let is_quoted = line[..end - value.len()].ends_with(['"', '\'']);
-        // A map or a list has names of its own.
+        // Entries of a map or a list are judged by their own keys.
         if (is_quoted || !value.starts_with(['{', '['])) && is_secret_by_name(name, value) {
             values.push(end - value.len()..end);
             rest = after;
@@ -208,13 +209,13 @@ pub(super) fn secret_value_ranges(line: &str) -> Vec<Range<usize>> {
     values
 }
 
-/// Whether a text begins with a number of at most five digits.
+/// Whether a text starts with a number that fits in a `u16`.
 fn starts_with_small_number(text: &str) -> bool {
     let word = text.split(|c: char| !c.is_alphanumeric()).next().unwrap_or_default();
     word.parse::<u16>().is_ok()
 }
 
-/// The value at the beginning of a text, and the rest.
+/// Splits a text into its leading value and the rest.
 fn split_value(text: &str) -> (&str, &str) {
     let value = text.trim_start_matches([' ', '\t', '=']);
     let value =
@@ -241,7 +242,8 @@ fn mask_words(line: &str) -> String {
     let line = replace_words(line, ends_word, |word| is_address(word) && is_token(word));
     let ends_token = |c: char| !c.is_ascii_alphanumeric() && !"+/_.~-".contains(c);
     replace_words(&line, ends_token, |word| {
-        // Base64 has lost its padding here. With `=`, a name would look like a setting.
+        // The word has lost its Base64 padding. Pad it with its own characters, because `=` would make it look like a
+        // setting.
         let padded = format!("{word}{}", &word[..word.len().wrapping_neg() % 4]);
         word.len() >= MIN_TOKEN_LEN && (is_token(&padded) || word.split('/').any(is_token))
     })

@@ -1,4 +1,4 @@
-//! Masks what looks like a secret in the objects of a cluster, and leaves what helps to find a fault.
+//! Masks likely secrets in Kubernetes objects, and keeps the fields that help with debugging.
 
 use serde_json::{Map, Value};
 
@@ -13,7 +13,7 @@ const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 pub fn mask_object(object: &mut Value) {
     match object {
         Value::String(text) => *text = mask_string(text),
-        // Any list of words may be a command line.
+        // Any list of strings may be a command line.
         Value::Array(strings) if strings.iter().all(Value::is_string) => {
             let texts = strings.iter().filter_map(Value::as_str).map(mask_string);
             *object = redact_arguments(&texts.collect::<Vec<_>>()).into();
@@ -27,10 +27,10 @@ pub fn mask_object(object: &mut Value) {
 fn mask_fields(fields: &mut Map<String, Value>) {
     fields.remove("managedFields");
     fields.remove(LAST_APPLIED);
-    // The items of a list have no kind. Only Secrets have a type beside their data.
+    // The items of a list have no `kind`. Only Secrets have both `type` and `data`.
     let has_secrets = fields.get("kind").is_some_and(|kind| kind == "Secret")
         || fields.contains_key("type") && fields.contains_key("metadata");
-    // Variables, and headers of probes.
+    // Environment variables and probe headers are `name`/`value` pairs.
     let name_field = fields.get("name").and_then(Value::as_str).map(str::to_owned);
     for (key, value) in fields {
         match (key.as_str(), &mut *value) {
@@ -49,7 +49,7 @@ fn mask_fields(fields: &mut Map<String, Value>) {
             {
                 *value = REDACTED.into();
             }
-            // These select nodes and pods.
+            // These fields hold label keys that select nodes and pods, not secret keys.
             ("key" | "topologyKey", _) => mask_object(value),
             (name, Value::String(text)) if is_secret_by_name(name, text) => {
                 *value = REDACTED.into()
@@ -78,7 +78,7 @@ fn mask_fields(fields: &mut Map<String, Value>) {
     }
 }
 
-/// Annotations and ConfigMaps often hold whole objects as JSON.
+/// Masks a string. JSON is masked as an object, because annotations and ConfigMaps often hold whole objects.
 fn mask_string(text: &str) -> String {
     if let Some(header) = data_url_header(text) {
         return format!("{header}{REDACTED}");

@@ -1,4 +1,4 @@
-//! Finds known secrets in texts, however they are written there.
+//! Finds and redacts known secrets in text, even if they are escaped or encoded.
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
@@ -16,32 +16,32 @@ use crate::run::SuiteSpec;
 /// The minimum length of a secret that is searched for in texts: shorter ones would be found by chance.
 const MIN_SECRET_LEN: usize = 8;
 
-/// The minimum length of a value that a suite itself calls a secret.
+/// The minimum length of a value that a suite explicitly declares as a secret.
 const MIN_DECLARED_SECRET_LEN: usize = 4;
 
-/// How many kinds of escapes within one another are undone, as for a URL in JSON in a quoted string.
+/// How many nested layers of escapes are decoded, as for a URL in JSON in a quoted string.
 const MAX_ESCAPE_DEPTH: u8 = 3;
 
-/// Takes the secrets of a suite out of what the suite prints.
+/// Redacts a suite's secrets from its output.
 #[derive(Clone, Default)]
 pub struct Redactor {
     secrets: Vec<String>,
     patterns: Option<Arc<Patterns>>,
 }
 
-/// All forms of all parts of some secrets.
+/// The search patterns for a set of secrets: every encoding of every part.
 struct Patterns {
     automaton: AhoCorasick,
-    /// For each pattern, whether it can be in a name by chance.
+    /// For each pattern, whether it could occur in a name by chance.
     is_ordinary: Vec<bool>,
 }
 
-/// What kind of text is searched.
+/// The kind of text that is searched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RedactionContext {
     /// Free text. Every secret is found.
     Text,
-    /// A key, name, state, or time. A secret that is an ordinary word, a date, or a path is there by chance.
+    /// A key, name, state, or timestamp. A match on an ordinary word, a date, or a path is ignored as a coincidence.
     Name,
 }
 
@@ -84,7 +84,7 @@ impl Redactor {
         Self { secrets, patterns }
     }
 
-    /// This redactor without the secrets that `is_public` holds for.
+    /// This redactor without the secrets for which `is_public` returns true.
     #[must_use]
     pub fn except(mut self, is_public: impl Fn(&str) -> bool) -> Self {
         self.secrets.retain(|secret| !is_public(secret));
@@ -117,7 +117,7 @@ impl Redactor {
         &self.secrets
     }
 
-    /// The text with [`REDACTED`] in the place of each secret.
+    /// The text with each secret replaced by [`REDACTED`].
     #[must_use]
     pub fn redact<'a>(&self, text: &'a str) -> Cow<'a, str> {
         let (mut out, mut copied) = (String::new(), 0);
@@ -128,7 +128,7 @@ impl Redactor {
         if copied == 0 { Cow::Borrowed(text) } else { Cow::Owned(out + &text[copied..]) }
     }
 
-    /// Where the secrets are, in order and without overlaps. In UTF-8 they begin and end between characters.
+    /// The ranges of the secrets, sorted and without overlaps. In UTF-8 text they fall on character boundaries.
     #[doc(hidden)]
     #[must_use]
     pub fn find(&self, text: &[u8], context: RedactionContext) -> Vec<Range<usize>> {
@@ -157,7 +157,7 @@ impl std::fmt::Debug for Redactor {
     }
 }
 
-/// All forms of all parts of some secrets, each with whether it can be in a name by chance.
+/// Every encoding of every part of the secrets, each with whether it could occur in a name by chance.
 fn all_forms(secrets: &[String], min_len: usize) -> BTreeMap<String, bool> {
     let mut patterns = BTreeMap::new();
     let parts = secrets.iter().flat_map(|secret| secret_parts(secret));
@@ -191,7 +191,8 @@ impl Patterns {
         })
     }
 
-    /// Programs differ in which characters they escape, so the text is decoded instead of the secrets encoded.
+    /// Calls `on_match` with the range of each secret, including escaped ones. Programs differ in which characters they
+    /// escape, so this unescapes the text instead of searching for every escaped form.
     fn search(
         &self,
         text: &[u8],

@@ -1,4 +1,5 @@
-//! How each event changes the status of a run.
+//! Updates a run's status from its events. An attempt is one execution of a group, which is a single spec or an Ordered
+//! container.
 
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use crate::remark::SpecWait;
 use crate::time::Timestamp;
 
 impl TargetStatus {
-    /// Remembers what an attempt has reported until it is sealed or lost.
+    /// Tracks a spec result until its attempt is sealed (stored completely in the ledger) or lost.
     fn track_unsealed(
         &mut self,
         attempt: AttemptId,
@@ -46,8 +47,8 @@ impl TargetStatus {
         self.unsealed.clear();
     }
 
-    /// Removes the reports of a lost attempt, unless its group was given up: then they count. Its failed specs stay
-    /// in the list of failures.
+    /// Removes a lost attempt's results from the counts, unless `given_up` says that there will be no retry. The
+    /// attempt's failed specs stay in the list of failures.
     fn discard_lost_attempt(&mut self, attempt: AttemptId, given_up: bool) {
         let Some(index) = self.unsealed.iter().position(|u| u.attempt == attempt) else {
             return;
@@ -74,7 +75,7 @@ impl RunStatus {
     /// Updates the status with an event.
     pub fn apply(&mut self, event: &Event) {
         let at = event.at;
-        // After a takeover, earlier ends are replayed with their old times.
+        // Never go back in time: a coordinator that takes over replays earlier end events with their original times.
         self.updated = self.updated.max(at);
         self.waiting.retain(|wait| match &event.what {
             EventKind::SpecStarted { process, .. }
@@ -251,7 +252,8 @@ impl RunStatus {
             } => {
                 let mut serial = false;
                 if let Some(session) = self.sessions.get_mut(&process.session) {
-                    // A skip is shown when it counts, and by then the process may run another group.
+                    // Match by attempt, not by process: a skip is reported only once it is final, and by then the
+                    // process may run another group.
                     session.running.retain(|running| running.attempt != *attempt);
                     // Only serial specs run in that phase.
                     serial = session.phase == Phase::Serial;
@@ -313,7 +315,8 @@ impl RunStatus {
             EventKind::ClusterReady { cluster, ready, detail } => {
                 if let Some(cluster) = self.cluster_mut(*cluster) {
                     cluster.unready = !ready;
-                    // If one of several workers can reach it again, there is no other detail.
+                    // An event has no detail if only one of several workers can reach the cluster again. In that case,
+                    // keep the previous detail.
                     if *ready || !detail.is_empty() {
                         cluster.detail = if *ready { String::new() } else { detail.clone() };
                     }
@@ -326,7 +329,7 @@ impl RunStatus {
             }
             EventKind::Cancelling { .. } => {
                 self.cancelling = true;
-                // It may end before it has begun.
+                // A queued run may end without ever starting.
                 self.queued = None;
             }
             EventKind::Warning { message } => self.warnings.push(message.clone()),
@@ -348,7 +351,8 @@ impl RunStatus {
         }
     }
 
-    /// Removes what is left of the earlier attempts of a group. No event says that they were returned.
+    /// Removes the leftover state of a group's earlier attempts, because no event is sent when an attempt is returned
+    /// to the queue.
     fn discard_earlier_attempts(&mut self, current: AttemptId) {
         if current.number == 1 {
             return;
@@ -394,8 +398,7 @@ impl RunStatus {
         self.targets.get_mut(id.0 as usize)
     }
 
-    /// A target that has not ended. After the end, news of its workers does not count any more, or was
-    /// already counted.
+    /// The target, unless it has ended. Later events from its workers no longer count, or were already counted.
     fn open_target_mut(&mut self, id: TargetId) -> Option<&mut TargetStatus> {
         self.target_mut(id).filter(|target| target.verdict.is_none())
     }
@@ -405,7 +408,7 @@ impl RunStatus {
     }
 }
 
-/// Events and snapshots carry warnings as text, also those of other versions, so these words must stay.
+/// This prefix must not change: events and snapshots carry warnings as text, also between versions.
 const NO_WORKER_WARNING_PREFIX: &str = "waiting for a worker of cluster ";
 
 /// The warning that these clusters have no worker. It is withdrawn when one joins.
@@ -414,7 +417,7 @@ pub fn waiting_for(clusters: &[&str]) -> String {
     format!("{NO_WORKER_WARNING_PREFIX}{}", clusters.join(", "))
 }
 
-/// Older coordinators do not send this start time. Then the time of the event is used.
+/// Older coordinators do not send a start time, so fall back to the time of the event.
 fn start_time_or(since: Timestamp, event_time: Timestamp) -> Timestamp {
     if since == Timestamp::default() { event_time } else { since }
 }

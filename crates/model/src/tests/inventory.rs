@@ -1,4 +1,4 @@
-//! What the inventory says about output that was cut off.
+//! Tests how the process inventory lists truncated output.
 
 use crate::ids::{ProcessId, ProcessNumber, RunId, SessionId, TargetId};
 use crate::incident::OutputCut;
