@@ -1,4 +1,4 @@
-//! What is known of the groups of a target besides their plan.
+//! Scheduling hints that supplement a target's plan. A group is a single spec or an Ordered container.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -6,13 +6,13 @@ use std::time::Duration;
 use multibeam_model::GroupId;
 use multibeam_model::plan::GroupPlan;
 
-/// What is known of the groups of a target besides their plan.
+/// The load weights of a target's groups, and which of their durations are guesses.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Hints {
     /// The load of each group while it runs, for `processes: auto`. An ordinary one has 1, as do those that are not
     /// listed.
     pub weights: BTreeMap<GroupId, f64>,
-    /// The groups whose expected duration is a guess. They begin early, because they may be long.
+    /// The groups whose expected duration is a guess. They start early, because they may be long.
     pub guessed: BTreeSet<GroupId>,
 }
 
@@ -21,7 +21,7 @@ impl Hints {
         self.weights.get(&group).copied().unwrap_or(1.0)
     }
 
-    /// How long an ordinary group takes that is as much work as this one.
+    /// The group's expected duration multiplied by its weight.
     pub(crate) fn weighted_time(&self, plan: &GroupPlan) -> Duration {
         let seconds = plan.expected.as_secs_f64() * self.weight(plan.id);
         Duration::try_from_secs_f64(seconds).unwrap_or_default()

@@ -1,13 +1,17 @@
-//! The scheduler of one run. It decides which process gets which group, when sessions open, change phase, and
-//! close, what is tried again, and when a target is over.
+//! The scheduler of one run. It decides which process gets which group, when sessions open, change phase, and close,
+//! what is tried again, and when a target is over.
+//!
+//! A *group* is one spec, or all specs of an Ordered container. A *session* is one Ginkgo run on one cluster, and its
+//! *serial share* is its part of the serial groups. An attempt at a group is *sealed* once the ledger, the run's
+//! durable record, has all its reports.
 //!
 //! It is pure. [`Scheduler::handle`] takes the time and one [`Input`] and appends [`Output`]s, and
 //! [`Scheduler::next_deadline`] says when it needs an [`Input::Tick`] at the latest. There is no clock, no I/O,
 //! no randomness, and no hash map, so the same inputs give the same outputs.
 //!
-//! # The machine
-//! An input only changes the state. Then a *pass* evaluates the whole state and does what is due, until
-//! nothing is (`steps`).
+//! # State machine
+//! An input only changes the state. Then a *pass* evaluates the whole state and performs due actions until none is left
+//! (`steps`).
 //!
 //! ```text
 //! target    waiting for its plan ──▶ running ──▶ stopping (how, why) ──▶ ended
@@ -17,22 +21,22 @@
 //!           live ──▶ offered ──▶ sealed │ given up    (it skipped itself, and other clusters may run it)
 //! ```
 //!
-//! # Where is which rule?
-//! `state` has the data and how single things change, `policy` decides, and `steps` does what was decided. All
-//! thresholds are in `tuning`.
+//! # Where each rule is implemented
+//! `state` has the data and its transitions, `policy` makes decisions, and `steps` executes them. All thresholds are in
+//! `tuning`.
 //!
 //! | rule | where |
 //! |---|---|
-//! | What was lost is tried again within bounds. | `state::group` |
+//! | A lost group is retried a limited number of times. | `state::group` |
 //! | A process is in one stage at a time, whoever started it. | `state::process` |
-//! | No process 1 starts, and no target ends, while the ledger may have results that nobody confirmed. | `state::unconfirmed` |
+//! | No process 1 starts, and no target ends, while the ledger may have unconfirmed results. | `state::unconfirmed` |
 //! | The parallel groups of a target are in one pool, open to all its clusters, by priority and then longest first. A busy process has one queued only if that delays nothing. | `policy::assignment` |
 //! | A pass looks at kinds of groups, and not at each one. | `state::pool` |
-//! | Groups without a known duration begin in the order of what their containers have taken so far. | `state::pool` |
+//! | Groups without a known duration start in the order of the durations measured in their containers. | `state::pool` |
 //! | All clusters of a target finish at about the same time. | `policy::horizon` |
-//! | A queued group is taken back if another process can begin it earlier. | `policy::take_back` |
+//! | A queued group is taken back if another process can start it earlier. | `policy::take_back` |
 //! | Fewer groups run at once where the run file says so, or a cluster is overloaded. | `policy::concurrency`, `policy::limit` |
-//! | Clusters on one host have one budget, and some begin with their serial groups. | `policy::hosts` |
+//! | Clusters on one host share a load budget, and some run their serial groups first. | `policy::hosts` |
 //! | Disruptive groups run last and alone, in process 1. On small nodes, groups that bind pods run alone too. | `policy::alone` |
 //! | With `processes: auto`, processes start when they are needed, and end when they are not. | `policy::demand` |
 //! | Serial groups are divided when a process 1 starts: evenly, unless long parallel groups need the time. | `policy::division` |
@@ -42,12 +46,12 @@
 //! | A cluster that keeps failing or losing groups gets them last. | `state::health` |
 //! | A before-suite that stalls is interrupted once nothing else is left. | `policy::suite_nodes` |
 //! | Targets that share a cluster take turns, so that serial groups have the whole cluster to themselves. | `steps::openings` |
-//! | Process 1 begins its serial share when all others of its session have ended. | `steps::sessions` |
-//! | A process is released when nothing in the pool is for it. | `steps::assign` |
+//! | Process 1 starts its serial share when all other processes of its session have exited. | `steps::sessions` |
+//! | A process is released when the pool has no group that it can run. | `steps::assign` |
 //! | A process, cluster, or worker that does not answer in time is given up. | `steps::timers` |
 //! | A cluster whose process 1 was lost gets a last session for the end of the suite. | `state::unfinished` |
-//! | A new coordinator adopts what still runs. | `steps::takeover` |
-//! | In large runs, routine news does not lead to a full pass. | `steps::passes` |
+//! | A new coordinator adopts running processes. | `steps::takeover` |
+//! | In large runs, routine process events do not trigger a full pass. | `steps::passes` |
 
 mod compat;
 mod hints;
@@ -86,7 +90,7 @@ pub use view::ProcessView;
 
 pub use crate::compat::root_names::*;
 
-/// What does not change during a run.
+/// The scheduler's configuration, which is fixed for the whole run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RunShape {
     /// The targets, by [`TargetId`].
@@ -125,9 +129,8 @@ impl Scheduler {
         Self { run: state::run::Run::new(shape, recovered.unwrap_or_default()) }
     }
 
-    /// Gives a target's parallel groups their turns: a group does not begin while one with a lower number waits
-    /// and could begin instead. Groups that are not listed have 0. This has no effect after
-    /// [`Input::TargetPrepared`].
+    /// Sets the priorities of a target's parallel groups: a group does not start while one with a lower number could
+    /// start instead. Groups that are not listed have 0. This has no effect after [`Input::TargetPrepared`].
     #[doc(hidden)]
     pub fn set_priorities(&mut self, target: TargetId, priorities: BTreeMap<GroupId, u32>) {
         if let Some(target) = self.run.unprepared_target_mut(target) {
@@ -135,8 +138,8 @@ impl Scheduler {
         }
     }
 
-    /// Numbers the containers of a target's parallel groups, which decide the order of those with
-    /// equal guesses (`state::pool`). This has no effect after [`Input::TargetPrepared`].
+    /// Sets the Ginkgo container of each parallel group, which orders groups with equal guessed durations
+    /// (`state::pool`). This has no effect after [`Input::TargetPrepared`].
     #[doc(hidden)]
     pub fn set_containers(&mut self, target: TargetId, containers: BTreeMap<GroupId, u32>) {
         if let Some(target) = self.run.unprepared_target_mut(target) {
@@ -144,7 +147,7 @@ impl Scheduler {
         }
     }
 
-    /// Reads from the record of a recovered run where suites have not come to their end.
+    /// Restores from a recovered run's record the clusters on which a suite has not completed.
     #[doc(hidden)]
     pub fn restore_unfinished_suites(&mut self, record: &RunRecord) {
         for (id, target) in &mut self.run.targets {
@@ -153,8 +156,9 @@ impl Scheduler {
         }
     }
 
-    /// Offers skipped groups to the other clusters of a target and watches their health, if it has several. Call it before
-    /// [`Input::TargetPrepared`]. Then call [`Scheduler::note_skip`] and [`Scheduler::note_attempt_record`], and take the notices.
+    /// For a target with several clusters, enables health tracking and the retry of self-skipped groups on the other
+    /// clusters. Call this method before [`Input::TargetPrepared`]. From then on, call [`Scheduler::note_skip`],
+    /// [`Scheduler::note_attempt_record`], and [`Scheduler::take_notices`].
     #[doc(hidden)]
     pub fn track_clusters(
         &mut self,
@@ -170,7 +174,7 @@ impl Scheduler {
         }
     }
 
-    /// Says that a spec has skipped itself. Returns whether another cluster may still run it.
+    /// Records that a spec skipped itself. Returns whether another cluster may still run it.
     #[doc(hidden)]
     pub fn note_skip(&mut self, attempt: AttemptId, spec: SpecIndex) -> bool {
         self.run
@@ -179,7 +183,7 @@ impl Scheduler {
             .is_some()
     }
 
-    /// Gives the reports of an attempt, before its [`Input::LossVoided`].
+    /// Records the ledger's reports of an attempt. Call it before the attempt's [`Input::LossVoided`].
     #[doc(hidden)]
     pub fn note_attempt_record(&mut self, attempt: AttemptId, record: &AttemptRecord) {
         if let Some(tallies) = self.run.tallies_mut(attempt.target) {
@@ -187,28 +191,30 @@ impl Scheduler {
         }
     }
 
-    /// Whether reports of an attempt were missed, so that only the ledger can confirm its seal.
+    /// Whether the scheduler missed reports of an attempt, so that it must read the attempt's results from the ledger.
     #[doc(hidden)]
     #[must_use]
     pub fn lacks_reports(&self, attempt: AttemptId) -> bool {
         self.run.lacks_reports(attempt)
     }
 
-    /// Whether the group of an attempt has a result with skips.
+    /// Whether specs of the attempt's group have skipped themselves before, so that the group is being retried on other
+    /// clusters.
     #[doc(hidden)]
     #[must_use]
     pub fn is_skip_retry(&self, attempt: AttemptId) -> bool {
         self.run.group(attempt.target, attempt.group).is_some_and(|group| group.offer.is_some())
     }
 
-    /// Whether the failed suite nodes of a process do not count, because we interrupted it or started it once more.
+    /// Whether the failed suite nodes of a process do not count, because Multibeam interrupted it or restarted the
+    /// suite.
     #[doc(hidden)]
     #[must_use]
     pub fn ignores_node_failures(&self, process: ProcessId) -> bool {
         self.run.ignores_node_failures(process)
     }
 
-    /// What was found out since the last call.
+    /// Returns the notices since the last call.
     #[doc(hidden)]
     pub fn take_notices(&mut self) -> Vec<SchedulerNotice> {
         for (&target, state) in &mut self.run.targets {
@@ -227,7 +233,7 @@ impl Scheduler {
         self.run.workers.get(worker).is_some_and(|worker| worker.is_shutting_down)
     }
 
-    /// Says that a worker cannot prepare a target, so that skipped groups do not wait for that.
+    /// Records that a worker cannot prepare a target, so that skipped groups do not wait for it.
     #[doc(hidden)]
     pub fn note_worker_refusal(&mut self, target: TargetId, worker: &WorkerId) {
         if let Some(worker) = self.run.workers.get_mut(worker) {
@@ -235,19 +241,19 @@ impl Scheduler {
         }
     }
 
-    /// Takes what a worker of a target has found out about its cluster. The next input acts on it.
+    /// Records a worker's finding about its cluster. It takes effect with the next input.
     #[doc(hidden)]
     pub fn note_finding(&mut self, target: TargetId, cluster: ClusterId, finding: ClusterFinding) {
         self.run.note_finding(target, cluster, finding);
     }
 
-    /// Kills the processes of workers that are shutting down. The next input gives the orders.
+    /// Kills the processes of workers that are shutting down. The orders are output with the next input.
     #[doc(hidden)]
     pub fn cut_teardown_short(&mut self) {
         self.run.cut_teardown_short();
     }
 
-    /// Whether a worker is removing what a process has left in a cluster.
+    /// Whether a worker is deleting resources that a process left in a cluster.
     #[doc(hidden)]
     #[must_use]
     pub fn is_cleaning(&self, cluster: ClusterId) -> bool {
@@ -256,63 +262,63 @@ impl Scheduler {
         !self.run.is_over && jobs.any(|job| job.assignee.is_some())
     }
 
-    /// Says more about the groups of a target. This has no effect after [`Input::TargetPrepared`].
+    /// Sets the scheduling hints for a target's groups. This has no effect after [`Input::TargetPrepared`].
     pub fn set_hints(&mut self, target: TargetId, hints: Hints) {
         if let Some(target) = self.run.unprepared_target_mut(target) {
             target.hints = hints;
         }
     }
 
-    /// Takes a reading of a worker with `processes: auto`, and appends what is to be done. It replaces the worker's
-    /// slots, and from now on its cluster gets as many groups as it can handle.
+    /// Handles a load sample from a worker with `processes: auto`, and appends the resulting outputs. The sample
+    /// replaces the worker's slots, and from now on its cluster gets as many groups as it can handle.
     pub fn observe(&mut self, now: Moment, worker: WorkerId, load: Load, out: &mut Vec<Output>) {
         self.run.handle_load_sample(now, worker, load, out);
     }
 
-    /// Says how many slots a cluster has once all its workers have joined. Suites are told of this many
-    /// processes, even if they begin with fewer.
+    /// Sets how many slots a cluster has once all its workers have joined. Suites get this as their process total, even
+    /// if they start with fewer.
     pub fn expect_slots(&mut self, cluster: ClusterId, slots: u32) {
         if let Some(cluster) = self.run.clusters.get_mut(&cluster) {
             cluster.expected_slots = slots;
         }
     }
 
-    /// Takes one input and appends what is to be done. `now` never goes back.
+    /// Handles one input and appends the resulting outputs. `now` never decreases.
     pub fn handle(&mut self, now: Moment, input: Input, out: &mut Vec<Output>) {
         self.run.handle(now, input, out);
     }
 
-    /// When [`Input::Tick`] is due at the latest; `None` if nothing waits for time alone.
+    /// When [`Input::Tick`] is due at the latest; `None` if no timer is pending.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Moment> {
         self.run.passes.due
     }
 
-    /// Whether [`Output::RunEnded`] was given.
+    /// Whether [`Output::RunEnded`] was emitted.
     #[must_use]
     pub fn is_over(&self) -> bool {
         self.run.is_over
     }
 
-    /// Whether a disruptive group runs on a cluster, so that its API server may be away.
+    /// Whether a disruptive group runs on a cluster, so that its API server may be unavailable.
     #[must_use]
     pub fn is_disrupted(&self, cluster: ClusterId) -> bool {
         self.run.is_disrupted(cluster)
     }
 
-    /// Whether somebody has cancelled the run.
+    /// Whether the run was cancelled.
     #[must_use]
     pub fn is_cancelled(&self) -> bool {
         self.run.cancelled.is_some()
     }
 
-    /// Defers full passes until after this much routine news of processes, or this much time, or more if there are
-    /// many processes. For simulations.
+    /// Defers full passes for up to `events` routine process events or `delay`, or longer if there are many processes.
+    /// For simulations.
     pub fn defer_full_passes(&mut self, events: usize, delay: Duration) {
         self.run.passes.min_deferral = (events, delay);
     }
 
-    /// Whether a full pass is deferred until [`Scheduler::next_deadline`] or later news.
+    /// Whether a full pass is deferred until [`Scheduler::next_deadline`] or a later event.
     #[must_use]
     pub fn has_deferred_pass(&self) -> bool {
         self.run.passes.is_deferred()

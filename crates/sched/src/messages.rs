@@ -1,4 +1,7 @@
-//! What goes into the scheduler and what comes out of it.
+//! The scheduler's inputs and outputs.
+//!
+//! A group is a single spec or an Ordered container, and an attempt is one execution of a group. A session is one
+//! Ginkgo run on one cluster. The ledger is the run's durable record.
 
 use multibeam_model::command::{Decision, Refusal};
 use multibeam_model::event::EventKind;
@@ -10,7 +13,7 @@ use multibeam_model::{
     AttemptId, Cause, ClusterId, GroupId, LossCause, ProcessId, SessionId, TargetId, WorkerId,
 };
 
-/// Something that the scheduler has to know.
+/// An event for the scheduler to handle.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Input {
     /// A worker has joined. The same id again only changes its slots.
@@ -22,8 +25,8 @@ pub enum Input {
         /// How many processes the worker offers.
         slots: u32,
     },
-    /// A worker can run a target's suite: its discovery agrees with the target's catalog. Until then it gets
-    /// no process of the target. May come before [`Input::TargetPrepared`].
+    /// A worker can run a target's suite, because it discovered the same specs as the target's catalog lists. Until
+    /// then, the worker gets no process of the target. May come before [`Input::TargetPrepared`].
     WorkerPrepared {
         /// The worker.
         worker: WorkerId,
@@ -35,33 +38,33 @@ pub enum Input {
         /// The worker.
         worker: WorkerId,
     },
-    /// A worker is gone with its processes: its lease and the margin have passed.
+    /// A worker is lost with its processes: its lease and the margin have expired.
     WorkerLost {
         /// The worker.
         worker: WorkerId,
     },
-    /// The inventory of a worker that may have processes of an earlier coordinator. Comes after its
-    /// [`Input::WorkerJoined`] and before any news of these processes. Older news must not come at all,
-    /// because the inventory contains it.
+    /// The inventory of a worker that may have processes of an earlier coordinator. It must follow the worker's
+    /// [`Input::WorkerJoined`] and precede any event of these processes. Older events must be dropped, because the
+    /// inventory covers them.
     Adopt {
         /// The worker.
         worker: WorkerId,
-        /// The worker's processes of this run, also those that have ended.
+        /// The worker's processes of this run, including exited ones.
         processes: Vec<ListedProcess>,
     },
-    /// The catalog of a target is in the ledger, and this is what is to run. In a run that was taken over
-    /// everything else waits until the plans of all targets with an open session have come.
+    /// A target's catalog is in the ledger, and this is its plan. After a takeover, all other inputs wait until every
+    /// target with an open session has its plan.
     TargetPrepared(TargetPlan),
     /// A target cannot run at all.
     TargetRefused {
         /// The target.
         target: TargetId,
-        /// Why.
+        /// Why the target cannot run.
         cause: Cause,
-        /// How it counts.
+        /// The target's verdict is at least this bad.
         verdict: Verdict,
     },
-    /// The API server of a cluster began or ceased to answer. At first all clusters count as ready.
+    /// A cluster's API server became reachable or unreachable. Initially all clusters count as ready.
     ClusterReady {
         /// The cluster.
         cluster: ClusterId,
@@ -74,24 +77,25 @@ pub enum Input {
         target: TargetId,
         /// The cluster.
         cluster: ClusterId,
-        /// Why, for people.
+        /// The reason, as a message for users.
         reason: String,
     },
-    /// What a worker says of a process, unchanged. News of one process must come in order.
+    /// A process event, forwarded unchanged from its worker. The events of one process must arrive in order.
     Process {
         /// The process.
         process: ProcessId,
-        /// What happened.
+        /// The event.
         news: ProcessEvent,
     },
-    /// The ledger refused hand-outs of one [`Output::Commit`]: all of them at once. Nothing of its `then`
-    /// was sent; its other decisions took effect. (A refused `Lose` or `Return` is not reported: its attempt
-    /// is one whose refused hand-out is on its way here.)
+    /// Lists all assignments of one [`Output::Commit`] that the ledger refused. None of the commit's `then` orders was
+    /// sent, but its other decisions took effect. A refused `Lose` or `Return` is not reported, because it only follows
+    /// from a refused assignment.
     CommitRefused {
-        /// What was refused and why.
+        /// The refused attempts, with the reasons.
         refused: Vec<(AttemptId, Refusal)>,
     },
-    /// The ledger has answered a `Lose` or `Return` of each of these attempts, and none was void.
+    /// The ledger answered a `Lose` or `Return` of each of these attempts, and none was already sealed (fully
+    /// reported).
     EndsTaken {
         /// The attempts.
         attempts: Vec<AttemptId>,
@@ -108,7 +112,7 @@ pub enum Input {
         /// The process that had left something behind.
         process: ProcessId,
     },
-    /// Somebody has cancelled the run.
+    /// The run was cancelled.
     Cancel {
         /// Whether running specs are killed instead of interrupted.
         force: bool,
@@ -117,22 +121,22 @@ pub enum Input {
     Tick,
 }
 
-/// Something that the scheduler wants done. Outputs are to be performed in order: commands reach the ledger
-/// in this order, and so do orders each process. An order after a commit waits for that, even if it belongs to
-/// the same process only. Commits that follow each other may be written in one batch.
+/// An action that the caller must perform. The sequence of outputs must be preserved, both for commands to the ledger
+/// and for orders to a process. An order must wait for any earlier commit that concerns the same process. Consecutive
+/// commits may be written in one batch.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Output {
-    /// Commit the decisions, and only then send the orders. If a hand-out is refused, none of the orders is
-    /// sent, and [`Input::CommitRefused`] follows.
+    /// Commit the decisions, and only then send the orders. If an assignment is refused, none of the orders is sent,
+    /// and [`Input::CommitRefused`] follows.
     Commit {
         /// The decisions, in order.
         decisions: Vec<Decision>,
-        /// What to send once all of them have taken effect.
+        /// The orders to send once all decisions have taken effect.
         then: Vec<Order>,
     },
     /// Send an order.
     Send(Order),
-    /// Tell a worker a fact about a session that it has processes of.
+    /// Send a session fact to a worker that runs processes of that session.
     SendFact {
         /// The worker.
         worker: WorkerId,
@@ -141,17 +145,17 @@ pub enum Output {
         /// The fact.
         fact: SessionFact,
     },
-    /// Have a worker remove what a process has left in the cluster; [`Input::CleanedUp`] answers this.
+    /// Have a worker delete the resources that a process left in the cluster; [`Input::CleanedUp`] answers this.
     CleanUp {
         /// The worker.
         worker: WorkerId,
         /// The process.
         process: ProcessId,
     },
-    /// Something to show: `SessionOpened`, `PhaseBegan`, `SessionClosed`, `ProcessEnded`, `ClusterGivenUp`,
-    /// `Cancelling`, or `Warning`. The shell makes all other events.
+    /// An event to publish: `SessionOpened`, `PhaseBegan`, `SessionClosed`, `ProcessEnded`, `ClusterGivenUp`,
+    /// `Cancelling`, or `Warning`. The caller creates all other events.
     Event(EventKind),
-    /// An attempt was lost. The shell makes the event, because it knows the spec's name.
+    /// An attempt was lost. The caller creates the event, because it knows the spec's name.
     AttemptLost {
         /// The attempt.
         attempt: AttemptId,
@@ -160,8 +164,8 @@ pub enum Output {
         /// Whether the attempt's group gets no further attempt.
         given_up: bool,
     },
-    /// A target is over and all its sessions are closed. The shell commits `EndTarget`, with the worse of
-    /// this verdict and what it knows itself (a failed suite node, for example).
+    /// A target is over and all its sessions are closed. The caller commits `EndTarget` with this verdict, or a worse
+    /// one if it knows more (a failed suite node, for example).
     TargetEnded {
         /// The target.
         target: TargetId,
@@ -170,7 +174,7 @@ pub enum Output {
         /// Why groups were not run, if any were not.
         cause: Option<Cause>,
     },
-    /// All targets are over. The shell commits `EndRun`. No output follows.
+    /// All targets are over. The caller commits `EndRun`. No output follows.
     RunEnded {
         /// The worst of the targets' verdicts.
         verdict: Verdict,
@@ -184,20 +188,21 @@ pub struct Order {
     pub worker: WorkerId,
     /// The process.
     pub process: ProcessId,
-    /// What to do.
+    /// The order.
     pub order: ProcessOrder,
 }
 
-/// What the scheduler has found out about the health of clusters. [`Output`] cannot get another variant.
+/// A notification about cluster health or skipped groups. It is a separate type because [`Output`] cannot get another
+/// variant.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SchedulerNotice {
-    /// A group with skips gets no further attempt.
+    /// A group with self-skipped specs will not be retried on any further cluster.
     SkipRetriesEnded { target: TargetId, group: GroupId },
-    /// The ledger is too old to take another result of a group with skips.
+    /// The ledger's format is too old to accept another result of a group with skips.
     SkipRetryRefused,
-    /// A cluster gets only the work that no other can do. The reason is for people.
+    /// A cluster is quarantined: it gets only the work that no other can do. The reason is a message for users.
     SetAside { target: TargetId, cluster: ClusterId, reason: String },
-    /// A cluster is no longer set aside.
+    /// A cluster is no longer quarantined.
     QuarantineLifted { target: TargetId, cluster: ClusterId },
 }

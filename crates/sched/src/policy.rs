@@ -1,4 +1,4 @@
-//! Decisions without outputs. What is done about a decision is in `steps`.
+//! Scheduling policies. They only make decisions, which `steps` executes.
 
 pub(crate) mod alone;
 pub(crate) mod assignment;

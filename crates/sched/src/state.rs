@@ -1,4 +1,4 @@
-//! What is known of a run: plain data, and how each single thing changes.
+//! The scheduler's state: plain data types and their transitions.
 
 pub(crate) mod cluster;
 pub(crate) mod group;

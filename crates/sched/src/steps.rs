@@ -1,15 +1,16 @@
-//! What is done: inputs change the state, then a *pass* does everything that is due.
+//! The scheduler's main loop: an input changes the state, then a *pass* performs all actions that are due. A session is
+//! one Ginkgo run on one cluster. An attempt is one execution of a group (a single spec or an Ordered container).
 //!
-//! No step of a pass depends on which input came, so no way in which something becomes due can be forgotten.
-//! A full pass repeats these steps until none of them finds anything to do:
+//! No step of a pass depends on which input arrived, so no trigger can be missed. A full pass repeats these steps until
+//! none of them has anything to do:
 //!
-//! 1. the next serial attempt begins where one has ended (`sessions`);
-//! 2. time: limits and deadlines that have passed (`timers`), and clean-ups that nobody does (`ends`);
-//! 3. each target gets its table of clusters (`health`), stalled suite nodes are found (`suite_nodes`), and
-//!    processes of targets and clusters that are over are stopped (`stops`);
-//! 4. sessions go on: process 1 goes serial or starts again, empty sessions close (`sessions`);
+//! 1. the next serial attempt starts where one has ended (`sessions`);
+//! 2. expired deadlines are handled (`timers`), and unassigned clean-ups get a worker (`ends`);
+//! 3. cluster availability is updated (`health`), stalled suite nodes are detected (`suite_nodes`), and processes of
+//!    stopped targets and abandoned clusters are stopped (`stops`);
+//! 4. sessions advance: process 1 enters its serial phase or restarts, and empty sessions close (`sessions`);
 //! 5. free clusters get a session, and open sessions get more processes (`openings`);
-//! 6. a serial share is recalled for free clusters (`policy::recall`);
+//! 6. serial groups are redistributed to idle clusters (`policy::recall`);
 //! 7. groups are assigned and taken back, and processes without work are released (`assign`);
 //! 8. targets end (`targets`), and then the run.
 
@@ -39,7 +40,6 @@ use crate::state::process::StopReason;
 use crate::state::run::Run;
 
 impl Run {
-    /// A full pass.
     fn full_pass(&mut self) {
         loop {
             let output_count = self.out.len();
@@ -76,7 +76,7 @@ impl Run {
         self.sessions.keys().copied().collect()
     }
 
-    /// Has sessions that left a pool work on it again where they have to.
+    /// Makes sessions that left the pool of parallel groups take from it again, where needed.
     fn return_to_pool(&mut self) {
         for id in self.sessions_to_return_to_pool() {
             self.passes.changed = true;

@@ -1,4 +1,7 @@
 //! Every threshold of the scheduler, with its reason.
+//!
+//! A group is a single spec or an Ordered container. A session is one Ginkgo run on one cluster. A cluster's serial
+//! share is its part of the serial groups, and a recall redistributes that share.
 
 use std::time::Duration;
 
@@ -6,27 +9,30 @@ use std::time::Duration;
 
 /// How many failed or lost groups in a row make a cluster suspect. One bug often fails two specs.
 pub(crate) const SUSPECT_STREAK: u32 = 3;
-/// How long a suspect cluster waits for a result of another. That may be running a long spec.
+/// How long a suspect cluster waits for a result from another cluster, which may be running a long spec.
 pub(crate) const MAX_SUSPECT_WAIT: Duration = Duration::from_secs(60);
-/// The fewest failures that set a cluster aside. The specs of a container tend to fail together.
+/// The fewest failures that quarantine a cluster. The specs of a container tend to fail together.
 pub(crate) const MIN_QUARANTINE_FAILURES: u32 = 8;
-/// How unlikely they must be at another cluster's rate. A run makes thousands of such comparisons.
+/// How unlikely a cluster's failures must be at another cluster's failure rate. A run makes thousands of such
+/// comparisons.
 pub(crate) const SIGNIFICANCE_LEVEL: f64 = 1e-7;
-/// How much less likely still for each pass among them. The other's rate is only an estimate, and without this,
-/// 1 in 200 runs in which a third of the specs fail everywhere would set a cluster aside.
+/// The factor by which each pass among the failures tightens [`SIGNIFICANCE_LEVEL`]. The other cluster's rate is only
+/// an estimate: without this, 1 in 200 runs in which a third of the specs fail everywhere would quarantine a cluster.
 pub(crate) const PASS_CREDIT: f64 = 3.3;
-/// How many results of a target are compared. At any rate that matters, they hold enough failures.
+/// How many recent results of a target are used to compare its clusters. That many contain enough failures at any
+/// relevant failure rate.
 pub(crate) const MAX_RECENT_RESULTS: usize = 256;
-/// How many different groups in a row a cluster must lose. Each may cost a whole `specTimeout`.
+/// How many different groups in a row a cluster must lose to be quarantined. Each may cost a whole `specTimeout`.
 pub(crate) const MIN_LOST_GROUPS: usize = 3;
 
 // === suite nodes ===
 
-/// A suite node stalls after this many times the longest of its kind, plus [`STALL_MARGIN`]. Equal clusters differ less.
+/// A suite node (a set-up or teardown hook) counts as stalled after this many times the longest duration of its kind,
+/// plus [`STALL_MARGIN`]. Healthy clusters of one target differ by less.
 pub(crate) const STALL_FACTOR: u32 = 3;
-/// Covers the start of a process on a busy host, where the longest node took next to no time.
+/// Covers the start of a process on a busy host, in case the longest suite node took almost no time.
 pub(crate) const STALL_MARGIN: Duration = Duration::from_secs(15);
-/// When a node stalls if none of its kind has ended. Kubernetes' before-suite takes seconds.
+/// The stall limit of a suite node while none of its kind has finished. Kubernetes' before-suite takes seconds.
 pub(crate) const DEFAULT_STALL_LIMIT: Duration = Duration::from_secs(60);
 /// How long a worker may hold back the end of a process for the probe that explains a failure.
 pub(crate) const PROBE_TIME: Duration = Duration::from_secs(120);
@@ -35,9 +41,9 @@ pub(crate) const PROBE_TIME: Duration = Duration::from_secs(120);
 
 /// How long a worker may take to prepare a target: twice what discovery may take.
 pub(crate) const PREPARE_TIMEOUT: Duration = Duration::from_secs(600);
-/// How many processes in a row, or sessions, may end without having done anything. Two may be bad luck.
+/// How many processes or sessions in a row may end without running anything. Two may be bad luck.
 pub(crate) const MAX_UNPRODUCTIVE_STARTS: u32 = 3;
-/// How often a group may come back while its session does nothing, so that it cannot go back and forth for ever.
+/// How often a group may be returned while its session makes no progress, so that it cannot go back and forth for ever.
 pub(crate) const MAX_IDLE_RETURNS: u32 = 20;
 /// How long a clean-up is waited for. Objects are named after their process, so leftovers can at worst be in the way.
 pub(crate) const CLEANUP_TIMEOUT: Duration = Duration::from_secs(300);
@@ -46,30 +52,31 @@ pub(crate) const STOP_MARGIN: Duration = Duration::from_secs(30);
 
 // === placement ===
 
-/// How long a decision to wait holds if nothing else happens. What is waited for may be late.
+/// How soon a decision to wait is rechecked if no event arrives, because the awaited work may be late.
 pub(crate) const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
-/// A process that has not asked for a group for this long is not planned with. It may never ask.
+/// A process that has not asked for its first group after this long is left out of estimates. It may never ask.
 pub(crate) const MAX_EXPECTED_START_UP: Duration = Duration::from_secs(120);
-/// What taking a queued group back must gain: more than the messages and two commits take.
+/// The minimum time that taking a queued group back must save: more than the messages and two commits take.
 pub(crate) const MIN_TAKE_BACK_GAIN: Duration = Duration::from_millis(500);
-/// A queued group is short if the rest of the run is this many times longer. It costs little where it is.
+/// A queued group is too short to be worth moving if the rest of the run is this many times longer.
 pub(crate) const SHORT_GROUP_DIVISOR: u32 = 20;
 
 // === serial shares ===
 
-/// What a group counts at least, so that groups of unknown duration are divided by their number.
+/// The minimum duration counted for a group, so that groups of unknown duration are divided by their number.
 pub(crate) const MIN_GROUP_TIME: Duration = Duration::from_millis(1);
-/// How many clusters may be given a lead. Each multiplies the divisions that are tried.
+/// How many clusters may get a lead, which reduces their serial share (`policy::division`). Each multiplies the
+/// divisions that are tried.
 pub(crate) const MAX_CLUSTERS_WITH_LEAD: usize = 4;
 /// The leads that are tried, in quarters of an even share: from slightly less work to none.
 pub(crate) const LEADS_IN_QUARTER_SHARES: [u32; 8] = [1, 2, 3, 4, 6, 8, 16, 64];
 /// An uneven division must gain one part in this many. An even one leaves more work where it can still be moved.
 pub(crate) const DIVISION_GAIN_DIVISOR: u32 = 200;
-/// A shorter share is not worth keeping a cluster from the parallel groups.
+/// The shortest serial share for which a cluster skips the parallel groups.
 pub(crate) const MIN_SERIAL_ONLY_SHARE: Duration = Duration::from_secs(20);
-/// How much longer than such a share the other clusters may take. Estimates are not more exact.
+/// How much longer the other clusters may take than one that runs only serial groups. Estimates are not more exact.
 pub(crate) const SERIAL_ONLY_TOLERANCE: f64 = 1.01;
-/// How long a start-up is assumed to take where none was seen. Too high a guess only prevents a recall.
+/// The assumed start-up time if none was measured. Too high a guess only prevents a recall (`policy::recall`).
 pub(crate) const ASSUMED_START_UP: Duration = Duration::from_secs(60);
 /// How many start-ups a recall must save: one for the new session, and one so that small gains are not pursued.
 pub(crate) const RECALL_START_UPS: u32 = 2;
@@ -78,13 +85,13 @@ pub(crate) const RECALL_DELAY: Duration = Duration::from_secs(2);
 
 // === processes: auto ===
 
-/// The other groups should be done after this part of the longest one. The rest is for estimates that are too low.
+/// The other groups should finish within this fraction of the longest one. The rest allows for low estimates.
 pub(crate) const FINISH_GOAL_FRACTION: f64 = 0.6;
 /// The least time that another process must save. A start costs seconds of CPU time.
 pub(crate) const MIN_PROCESS_GAIN: Duration = Duration::from_secs(5);
 /// How many processes start at once on an overloaded cluster, because starts add to the load.
 pub(crate) const OVERLOAD_WAVE_SIZE: u32 = 2;
-/// The weight from which a group is heavy: it works for two.
+/// The weight from which a group is heavy: the load of two ordinary groups.
 pub(crate) const HEAVY_WEIGHT: f64 = 2.0;
 /// Nodes with capacity for fewer pods are small. One conformance spec alone starts 33.
 pub(crate) const SMALL_NODE_PODS: u32 = 50;
@@ -101,7 +108,8 @@ pub(crate) const RAMP_UP_TIME: Duration = Duration::from_secs(8);
 pub(crate) const MAX_API_DELAY: Duration = Duration::from_millis(500);
 pub(crate) const MAX_POD_WAIT: Duration = Duration::from_secs(5);
 pub(crate) const MAX_HOST_SLOWDOWN: f64 = 16.0;
-/// The factor on these while specs of unknown length wait. A long one that starts late delays the whole run.
+/// The factor on the overload thresholds while specs of unknown duration wait. A long spec that starts late delays the
+/// whole run.
 pub(crate) const UNKNOWN_SPEC_TOLERANCE: f64 = 3.0;
 /// How long it takes until readings show the effect of a new limit.
 pub(crate) const LIMIT_SETTLE_TIME: Duration = Duration::from_secs(10);
@@ -114,39 +122,44 @@ pub(crate) const MIN_CONCURRENCY: u32 = 2;
 /// The memory and the pods that an ordinary spec may need.
 pub(crate) const MEMORY_PER_SPEC: u64 = 256 << 20;
 pub(crate) const PODS_PER_SPEC: u32 = 4;
-/// The most specs of unknown load that run at once at first. Kubernetes' own jobs run this many on small clusters.
+/// The maximum initial concurrency of specs of unknown load. Kubernetes' own jobs run this many on small clusters.
 pub(crate) const MAX_INITIAL_UNKNOWN_SPECS: u32 = 25;
-/// How many such specs keep a CPU busy. More would stretch each other, and the durations that later runs plan with.
+/// How many specs of unknown load keep a CPU busy. More would slow each other down, and inflate the durations that
+/// later runs plan with.
 pub(crate) const UNKNOWN_SPECS_PER_CPU: f64 = 8.0;
 /// An adaptive limit falls above the first ratio of actual to expected time, and rises below the second. The gap
 /// keeps it from swinging.
 pub(crate) const LATE_RATIO: f64 = 2.0;
 pub(crate) const ON_TIME_RATIO: f64 = 1.25;
-/// The percentage of groups that have to time out for it to fall. Fewer may be bugs.
+/// The percentage of groups that have to time out for an adaptive limit to fall. Fewer may be bugs.
 pub(crate) const TIMED_OUT_PERCENT: u32 = 20;
-/// How many groups have to finish before it changes, per process and in all, so that one group decides nothing.
+/// How many groups have to finish before an adaptive limit changes, per process and in total, so that one group decides
+/// nothing.
 pub(crate) const MIN_GROUPS_PER_PROCESS: u32 = 2;
 pub(crate) const MIN_GROUPS_TO_ADAPT: u32 = 4;
 
 // === pace ===
 
-/// The estimates count as much as finished groups of this length, so that the first short ones do not set the pace.
+/// The estimates weigh as much as finished groups of this duration, so that the first short groups do not set the pace
+/// (the ratio of actual to expected time).
 pub(crate) const PACE_PRIOR_WEIGHT: Duration = Duration::from_secs(60);
-/// The part of the slowest and of the fastest groups that is ignored. One spec that hangs says nothing about others.
+/// The fraction of the slowest and of the fastest groups that the pace ignores, so that one hung spec does not distort
+/// it.
 pub(crate) const TRIM_FRACTION: f64 = 0.1;
-/// Groups up to this many classes of length apart, a factor of four to eight, say something about each other.
+/// The pace of a duration class includes this many classes on each side, a factor of four to eight.
 pub(crate) const NEAR_CLASSES: u32 = 2;
-/// Down to this pace, the groups that have ended may just be the quicker ones.
+/// A pace between this and 1 may only mean that the quicker groups finished first.
 pub(crate) const MAX_SIGNIFICANT_PACE: f64 = 2.0 / 3.0;
 
 // === passes ===
 
-/// Up to this many processes, every pass is a full one. That takes well under a millisecond.
+/// Up to this many processes, every scheduling pass is a full pass, which evaluates the whole state. That takes well
+/// under a millisecond.
 pub(crate) const QUICK_PASS_THRESHOLD: usize = 256;
 /// Processes per routine event between full passes. A full pass then makes each event an eighth more expensive.
 pub(crate) const PROCESSES_PER_EVENT: usize = 2;
-/// How long a full pass is deferred per process, each of which makes it 1 µs longer.
+/// How long a full pass is deferred per process. Each process adds 1 µs to the duration of a full pass.
 pub(crate) const DELAY_PER_PROCESS: Duration = Duration::from_micros(512);
-/// How long a full pass is deferred at most, and if a process is idle meanwhile. Both are short beside a spec.
+/// How long a full pass is deferred at most, normally and while a process is idle. Both are short compared with a spec.
 pub(crate) const MAX_PASS_DELAY: Duration = Duration::from_secs(1);
 pub(crate) const IDLE_PASS_DELAY: Duration = Duration::from_millis(100);

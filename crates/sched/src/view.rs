@@ -1,4 +1,5 @@
-//! What the scheduler knows of its processes, for forecasts: they play the rest of a run from here.
+//! Exposes the scheduler's state to forecasts, which use it to simulate the rest of a run. A session is one Ginkgo run
+//! on one cluster. An attempt is one execution of a group (a single spec or an Ordered container).
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -29,13 +30,13 @@ pub struct ProcessView {
     pub before_suite_done: bool,
     /// Whether the process has finished its before-suite, and so has asked for a group.
     pub asked: bool,
-    /// Whether the process waits for a group, with or without another one that it runs.
+    /// Whether the process is asking for a group. It may still be running another one.
     pub wants: bool,
-    /// What the process was assigned and has not begun.
+    /// The attempt that is assigned to the process and has not started.
     pub queued: Option<AttemptId>,
-    /// What the process runs, and how long that should still take.
+    /// The running attempt, and its estimated remaining time.
     pub running: Option<(AttemptId, Duration)>,
-    /// For a process 1 that was told that the others have ended: its serial attempts that have not begun.
+    /// The unstarted serial attempts of a process 1 that was told that the others have exited.
     pub serial: Option<Vec<AttemptId>>,
     /// Whether the process was told that there are no more groups.
     pub released: bool,
@@ -65,8 +66,8 @@ impl Scheduler {
     }
 
     fn view(session: &Session, process: &Process, paces: &Paces, now: Moment) -> ProcessView {
-        // Most late specs are only slowed down by others, so their rest is at most a quarter of their
-        // time so far. `Run::attempt_time_left` has no such bound, because scheduling must allow for a hang.
+        // Most late specs are only slowed down by others, so their remaining time is at most a quarter of their elapsed
+        // time. `Run::attempt_time_left` has no such bound, because scheduling must allow for a hang.
         let time_left = |run: &RunningAttempt| {
             let elapsed = now.since(run.since);
             let expected = paces.scale_running(run.expected);
@@ -91,7 +92,7 @@ impl Scheduler {
         }
     }
 
-    /// The workers that are there, with their clusters.
+    /// The workers that have joined, with their clusters.
     pub fn workers(&self) -> impl Iterator<Item = (&WorkerId, ClusterId)> {
         self.run.workers.iter().map(|(id, worker)| (id, worker.cluster))
     }
@@ -106,8 +107,8 @@ impl Scheduler {
     #[must_use]
     pub fn paces(&self, target: TargetId, now: Moment) -> Paces {
         let Some(state) = self.run.target(target) else { return Paces::default() };
-        // Those that end early are the first to end, so those that run count as well: as on time. Of one that is late,
-        // it is not known yet whether it hangs.
+        // Finished groups are biased toward fast ones, so count running groups too, as on time. Skip overdue ones,
+        // which may be hung.
         let mut histograms = state.histograms_by_duration.clone();
         for running in self.run.processes_of(target).flat_map(|(_, process)| process.running()) {
             if now.since(running.since) <= running.expected {
@@ -125,7 +126,7 @@ impl Scheduler {
         })
     }
 
-    /// The most expected time that is left of any parallel group of a target, running or waiting.
+    /// The longest expected remaining time of any parallel group of a target, running or waiting.
     #[doc(hidden)]
     #[must_use]
     pub fn longest_remaining_group_time(&self, target: TargetId, now: Moment) -> Duration {
@@ -157,8 +158,8 @@ impl Scheduler {
         others.chain(self.run.clusters.get(&id)).any(|state| state.limit.overloaded_since.is_some())
     }
 
-    /// How many groups of unknown load run on a cluster for each of its processors, and at least 1.
-    /// While such groups run, each process that is starting counts as one more.
+    /// How many groups of unknown load run on a cluster per CPU, and at least 1. While such groups run, each process
+    /// that is starting counts as one more.
     #[doc(hidden)]
     #[must_use]
     pub fn cpu_contention(&self, id: ClusterId) -> f64 {

@@ -1,10 +1,10 @@
-//! Parallel groups that need their cluster to themselves.
+//! Scheduling rules for parallel spec groups that need exclusive use of their cluster.
 //!
-//! A *disruptive* group is treated like a serial one, as far as Ginkgo allows: process 1 runs it when the other
-//! groups are gone and the other processes have ended. So no process starts or ends while the API server is away.
+//! A *disruptive* group is treated like a serial one, as far as Ginkgo allows: process 1 runs it once no other group
+//! waits and the other processes have exited. So no process starts or exits while the API server is unavailable.
 //!
-//! A group that *binds pods* fails if its neighbours have filled the node. With `processes: auto` on small nodes, it
-//! begins only on an idle cluster.
+//! A group that *binds pods* fails if concurrent specs have used up the node's free pod capacity. With
+//! `processes: auto` on small nodes, it starts only on an idle cluster.
 
 use multibeam_model::load::Capacity;
 use multibeam_model::plan::{BuiltInLimit, GroupPlan};
@@ -21,7 +21,7 @@ fn has_small_nodes(capacity: Capacity) -> bool {
 }
 
 impl Cluster {
-    /// Whether nothing may run here beside a parallel group.
+    /// Whether a parallel group needs exclusive use of this cluster.
     pub(crate) fn must_run_alone(&self, plan: &GroupPlan) -> bool {
         plan.has_limit(BuiltInLimit::Disruptive)
             || self.capacity.is_some_and(has_small_nodes) && plan.has_limit(BuiltInLimit::BindsPods)
@@ -29,10 +29,11 @@ impl Cluster {
 }
 
 impl Run {
-    /// Whether it is the turn of the disruptive groups in a session.
+    /// Whether a session (one Ginkgo run on one cluster) may run its disruptive groups now.
     pub(crate) fn may_disrupt(&self, session: &Session) -> bool {
         let mut waiting = self.targets[&session.target].pool_for(session.cluster);
-        // Groups that process 1 cannot run may be waiting for its slot.
+        // Do not wait for groups that process 1 cannot run (`avoid_first`): they may need the worker slot that process
+        // 1 occupies.
         session.has_only_first_process()
             && waiting.all(|(group, _)| group.plan.takes_cluster() || group.plan.avoid_first)
     }
@@ -42,7 +43,7 @@ impl Run {
         self.disruptive_attempt(cluster).is_some()
     }
 
-    /// The attempt of that group.
+    /// The attempt of the disruptive group that is running or queued on a cluster.
     pub(crate) fn disruptive_attempt(&self, cluster: ClusterId) -> Option<AttemptId> {
         let first_process = self.session_on(cluster)?.first_process()?;
         let running = first_process.running().iter().map(|running| running.attempt);

@@ -1,24 +1,24 @@
-//! Which parallel group a process gets.
+//! Chooses the next parallel group of specs for a suite process.
 //!
-//! An idle process gets the longest group with which its cluster keeps within the horizon of the target, or
-//! the longest of all if no other cluster could finish it earlier. The suite's priorities come before that.
-//! A group whose duration is a guess may be long. It comes before all that take less than half of the time that is left.
-//! With `processes: auto`, groups that work overtake fairly short ones that wait while the cluster has little to do.
-//! Otherwise all the load would come at the end.
+//! An idle process gets the longest group that keeps its cluster within the target's *horizon* (estimated finish time),
+//! or the longest of all if no other cluster could finish it earlier. The suite's priorities take precedence. A group
+//! whose duration is a guess may be long, so it precedes all groups that take less than half of the remaining time.
+//! With `processes: auto`, while the cluster is lightly loaded, groups that cause load start before fairly short groups
+//! that mostly wait. Otherwise all the load would come at the end.
 //!
 //! A busy process has a group queued (*prefetched*), so that it need not wait for a commit between two
 //! groups, but only when
-//! - the run does not end at its first failure, after which a queued group would still begin,
+//! - the run does not end at its first failure, after which a queued group would still start,
 //! - more groups wait than the target has processes,
 //! - no group with a lower priority waits, which could overtake it on another process,
-//! - what it runs is not overdue, and
-//! - it would be done with both no later than an average process with what that still has to do.
+//! - its running group is not overdue, and
+//! - it would finish both groups no later than an average process finishes its remaining work.
 //!
-//! By the last rule a group is not stuck behind a long one while other processes run out of work, as far as
-//! the estimates go. Where they are wrong the group is taken back (`take_back`).
+//! The last rule keeps a group from being stuck behind a long one while other processes run out of work. If the
+//! estimates turn out wrong, the group is taken back (`take_back`).
 //!
-//! The last attempt of a group runs alone on its worker. It goes to a worker on which nothing runs; if there
-//! is none, a worker is reserved, and gets nothing else until it has become idle.
+//! The final retry of a repeatedly lost group runs alone on its worker. If no worker is idle, one is reserved, and gets
+//! no other work until the retry can start.
 
 use std::time::Duration;
 
@@ -31,7 +31,7 @@ use crate::state::process::Process;
 use crate::state::run::Run;
 use crate::state::session::Session;
 
-/// What to do with a group that has to run alone.
+/// The placement of a group that needs a worker to itself.
 pub(crate) enum ExclusivePlacement {
     /// Assign the group to this process, whose worker is idle.
     Assign(ProcessId, WorkerId),
@@ -45,7 +45,7 @@ impl Run {
         let (session, process) = self.sessions.get(&id.session).zip(self.process(id))?;
         let target = &self.targets[&session.target];
         let is_busy = !process.running().is_empty();
-        // With more than one process another one could begin it earlier.
+        // If there are other processes, one of them could start the next group earlier.
         let is_overdue =
             || horizon.processes > 1 && process.running().iter().any(|run| self.is_overdue(run));
         if is_busy && (self.fail_fast || target.pool.len() <= horizon.processes || is_overdue()) {
@@ -53,7 +53,7 @@ impl Run {
         }
         let candidate = self.candidate(session, process);
         let usage = candidate.check_ready().ok()?;
-        // Everything in the horizon counts from when it was found.
+        // The horizon's times count from when it was computed.
         let horizon_age = horizon.age(self.now).div_f64(target.pace);
         let load = horizon_age + self.remaining_work(process);
         let duration_limit = if horizon.others_finish_earlier(session.id, load, horizon_age) {
@@ -86,7 +86,7 @@ impl Run {
         match best_group(duration_limit, |kind| kind.is_guessed)
             .filter(|_| expected < time_left / 2)
         {
-            // It would wait behind what runs, and nothing else may overtake it.
+            // The guessed group must neither be queued behind a running one nor be overtaken.
             Some(guessed) if is_busy && guessed != group => return None,
             best_guessed => group = best_guessed.unwrap_or(group),
         }
@@ -95,8 +95,8 @@ impl Run {
             eligible_batch.best_with_higher_priority(priority, duration_limit, is_unblocked)
         });
         let group = higher_priority.min().map_or(group, |(_, rank)| rank);
-        // If the longest is too long to be queued, no other one is: a shorter one would overtake it, and long
-        // groups are to begin early.
+        // If the longest group is too long to queue, queue nothing: a shorter one would overtake it, and long groups
+        // should start early.
         let may_queue = || {
             let respects_priority =
                 target.pool.has_lowest_priority(group.id) || horizon.processes == 1;
@@ -140,8 +140,7 @@ impl Run {
         if self.is_reserved(target, group) { None } else { reserve() }
     }
 
-    /// The workers that are reserved for groups of a target that do not wait any more, or that cannot run
-    /// there any more.
+    /// The workers that are reserved for a group that no longer waits, or can no longer run on them.
     pub(crate) fn stale_reservations(&self, target: TargetId) -> Vec<WorkerId> {
         let state = &self.targets[&target];
         let is_stale = |id: &WorkerId, group: GroupId| {

@@ -1,7 +1,11 @@
-//! Which process may take which group, and why not. Placement asks nothing else.
+//! The eligibility rules: which suite process may take which group of specs. All placement decisions use only these
+//! rules.
 //!
-//! What depends on whole clusters is in a [`table`] for each full pass. What each assignment changes is read from the
-//! [`CandidateProcess`] of a process.
+//! A session is one Ginkgo run on one cluster. The pool holds the waiting parallel groups. A group that skips itself is
+//! offered to (retried on) the other clusters.
+//!
+//! Conditions on whole clusters are cached in a [`table`] for each full pass. Conditions that change with each
+//! assignment are checked by [`CandidateProcess`].
 
 pub(crate) mod table;
 
@@ -23,21 +27,21 @@ pub(crate) enum Ineligibility {
     SessionLost,
     /// The process is released, stopped, or skips everything.
     ProcessDone,
-    /// The session has left the pool to other clusters.
+    /// The session leaves the remaining parallel groups to other clusters.
     LeftPool,
-    /// The process has not asked for a group, or has one and gets none queued.
+    /// The process has not asked for a group, or is running one and may not prefetch another.
     ProcessBusy,
-    /// Its worker is reserved for a last attempt, or is short of memory.
+    /// The process's worker is reserved for the final retry of a lost group, or is short of memory.
     WorkerBusy,
-    /// The cluster is suspect, and waits for a result of another.
+    /// The cluster may be unhealthy, and waits for a result from another cluster.
     Throttled,
     /// The cluster's concurrency limit, or that of a tag, is reached.
     ConcurrencyLimit,
     /// Only process 1 can run the group, or only the others.
     WrongProcess,
-    /// The group has skipped itself, and the cluster has had its turn or is not needed.
+    /// The group skipped itself, and this cluster has already tried it or is not needed.
     NotOffered,
-    /// Another cluster runs the offer right now, and there is work that nobody runs.
+    /// Another cluster is already retrying the skipped group, and groups that have not started anywhere come first.
     RunsElsewhere,
     /// Another cluster is better for the group.
     Outranked,
@@ -53,7 +57,7 @@ fn refuse_if(condition: bool, reason: Ineligibility) -> Result<(), Ineligibility
     if condition { Err(reason) } else { Ok(()) }
 }
 
-/// A process as a place for groups.
+/// A process that is considered for an assignment.
 #[derive(Clone, Copy)]
 pub(crate) struct CandidateProcess<'a> {
     run: &'a Run,
@@ -62,7 +66,7 @@ pub(crate) struct CandidateProcess<'a> {
 }
 
 impl<'a> CandidateProcess<'a> {
-    /// Whether the process runs groups, now or later.
+    /// Checks that the process can run groups, now or later.
     pub(crate) fn check_in_service(self) -> Result<(), Ineligibility> {
         let Self { run, session, process } = self;
         refuse_if(!process.accepts_groups(), Ineligibility::ProcessDone)?;
@@ -73,7 +77,7 @@ impl<'a> CandidateProcess<'a> {
         )
     }
 
-    /// What runs on the cluster, if the process may be assigned a group now.
+    /// Checks that the process may be assigned a group now, and returns its cluster's usage.
     pub(crate) fn check_ready(self) -> Result<ClusterUsage<'a>, Ineligibility> {
         let Self { run, session, process } = self;
         let is_auto = run.clusters[&session.cluster].auto_bounds.is_some();
@@ -94,7 +98,7 @@ impl<'a> CandidateProcess<'a> {
         Ok(usage)
     }
 
-    /// Whether the process may get a group once nothing is in the way.
+    /// Checks that the process may run this group, ignoring temporary obstacles.
     pub(crate) fn check_compatible(self, group: &Group) -> Result<(), Ineligibility> {
         let is_first = self.process.id.number.is_first();
         let is_wrong_process =
@@ -107,7 +111,7 @@ impl<'a> CandidateProcess<'a> {
         &self.run.targets[&self.session.target]
     }
 
-    /// Whether an [open](Self::open) process that runs nothing may be assigned a group now.
+    /// Checks that an idle, [ready](Self::check_ready) process may be assigned this group now.
     pub(crate) fn check_group(
         self,
         usage: &ClusterUsage<'_>,
@@ -124,7 +128,7 @@ impl<'a> CandidateProcess<'a> {
         is_available && matches!(check(), Ok(()) | Err(Ineligibility::RunsAlone))
     }
 
-    /// Whether the process may never leave its before-suite, so that nothing is to wait for it.
+    /// Whether the process may never finish its before-suite, so that no group should wait for it.
     fn is_stalled(self) -> bool {
         self.session.before_suite_stalled && !self.process.has_requested_group()
     }
@@ -138,7 +142,7 @@ impl<'a> CandidateProcess<'a> {
     ) -> Result<(), Ineligibility> {
         let (Self { run, session, .. }, target) = (self, self.target());
         self.check_compatible(group)?;
-        // What was tried elsewhere may have nowhere else to go.
+        // A group that was already tried elsewhere may have no other cluster left, so it is not throttled.
         let is_throttled =
             target.availability.throttled_until(session.cluster).is_some_and(|resume_at| {
                 run.now < resume_at || !session.processes.values().all(Process::has_no_attempts)
@@ -153,7 +157,7 @@ impl<'a> CandidateProcess<'a> {
         refuse_if(group.plan.takes_cluster() && !run.may_disrupt(session), Ineligibility::NotLast)
     }
 
-    /// The rest of [`Self::check_group`].
+    /// The part of [`Self::check_group`] that differs between groups of one kind.
     pub(crate) fn check_individual(self, group: &Group) -> Result<(), Ineligibility> {
         let Self { run, session, .. } = self;
         let is_blocked =
@@ -162,19 +166,19 @@ impl<'a> CandidateProcess<'a> {
         refuse_if(group.runs_alone(run.limits.attempts), Ineligibility::RunsAlone)
     }
 
-    /// Whether the others can leave any group of the pool to the process.
+    /// Whether other processes can rely on this one to run any waiting group.
     pub(crate) fn accepts_any_group(self) -> bool {
         self.target().availability.accepts_any_group(self.session.cluster) && !self.is_stalled()
     }
 
-    /// Whether the process asks for a group. One whose before-suite failed may never do so, and counts too.
+    /// Whether the process asks for a group. A process whose before-suite failed may never ask, so it counts as asking.
     pub(crate) fn is_requesting(self) -> bool {
         let Self { run, session, process } = self;
         let is_excluded = || run.is_excluded(session.target, session.cluster);
         process.wants_group() || process.is_skipping() || is_excluded()
     }
 
-    /// Whether the process has nothing to do, and is released as soon as no group can come its way.
+    /// Whether the process is idle, and will be released once it can get no further group.
     pub(crate) fn is_waiting(self) -> bool {
         let is_free = !self.process.is_released() && self.process.stop_order().is_none();
         self.is_requesting()

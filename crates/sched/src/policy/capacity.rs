@@ -1,4 +1,5 @@
-//! Where another process could be started, and whether there is a group for it.
+//! Decides whether another suite process can be started in a session (one Ginkgo run on one cluster), and on which
+//! worker. The pool holds a target's waiting parallel groups of specs.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,10 +17,11 @@ use crate::state::run::Run;
 use crate::state::session::{ProcessNumberState, Session};
 
 impl Run {
-    /// The process to add to an open session, with its worker, if there is work and room for it.
+    /// The process to add to an open session, with its worker, if there is work and a free slot for it.
     pub(crate) fn process_to_add(&self, id: SessionId) -> Option<(ProcessNumber, WorkerId)> {
         let session = self.sessions.get(&id)?;
-        // A process 1 whose inventory has not come may be at its serial groups.
+        // After a coordinator failover, process 1 may already be running its serial groups. That is unknown until its
+        // worker sends its process inventory.
         let first_is_parallel = |first: &Process| {
             !first.knows_others_ended() && first.stop_order().is_none() && !first.awaits_inventory()
         };
@@ -35,7 +37,7 @@ impl Run {
         {
             return None;
         }
-        // A suite that runs in one process may not bear a second one, even if the first is about to end.
+        // A single-process suite may not tolerate a second process, even if the first is about to exit.
         let is_single_process = || self.max_processes(session.target, session.cluster) <= 1;
         if session.first_process().is_some_and(Process::is_skipping) && is_single_process() {
             return None;
@@ -55,7 +57,8 @@ impl Run {
         };
         let next = session.process_numbers.keys().next_back().map_or(1, |last| last.0 + 1);
         let number = session.process_numbers.iter().find_map(is_reusable);
-        // A number that the suite was not told of is only for a cluster that has grown, never for a replacement.
+        // A process number above the `parallel.total` given to Ginkgo is allowed only if the cluster has gained slots,
+        // never to replace a process.
         let is_number_allowed = || {
             next <= session.announced_total.max(StartProcess::MIN_TOTAL)
                 || next <= self.max_processes(session.target, session.cluster)
@@ -63,7 +66,7 @@ impl Run {
         Some((number.or_else(|| is_number_allowed().then_some(ProcessNumber(next)))?, worker))
     }
 
-    /// The most processes that a target can use on a cluster, with the workers that are there or expected.
+    /// The maximum number of processes that a target can use on a cluster, with its current or expected workers.
     pub(crate) fn max_processes(&self, target: TargetId, id: ClusterId) -> u32 {
         let (target, cluster) = (&self.targets[&target], &self.clusters[&id]);
         let slots = self.workers_on(id).map(|(id, worker)| {
@@ -111,13 +114,13 @@ impl Run {
     /// How many more processes the run file allows on a cluster.
     pub(crate) fn additional_processes_allowed(&self, id: ClusterId) -> u32 {
         let Some(limit) = self.limits.concurrency.per_cluster else { return u32::MAX };
-        // Counted by session: after a takeover some of their workers may not be back yet.
+        // Count processes by session, because after a coordinator failover some workers may not have reconnected yet.
         let taken = self.processes_on(id).filter(|process| process.takes_slot()).count();
         limit.saturating_sub(u32::try_from(taken).unwrap_or(u32::MAX))
     }
 
-    /// How many parallel groups of a target could begin on a cluster now, without those that a process takes
-    /// before anything else happens.
+    /// How many parallel groups of a target could start on a cluster now, minus those that idle processes are about to
+    /// take.
     pub(crate) fn count_unclaimed_groups(&self, target: TargetId, id: ClusterId) -> usize {
         let ordinary = self.count_unclaimed_where(target, id, |plan| !plan.takes_cluster());
         // One process runs all disruptive groups.
@@ -127,7 +130,7 @@ impl Run {
         self.count_unclaimed_where(target, id, |_| true).min(1)
     }
 
-    /// [`Self::count_unclaimed_groups`], for the groups of one kind.
+    /// Like [`Self::count_unclaimed_groups`], but counts only the groups that match `predicate`.
     fn count_unclaimed_where(
         &self,
         target: TargetId,
@@ -139,7 +142,8 @@ impl Run {
         if state.pool.is_empty() || self.session_on(id).is_some_and(has_left_pool) {
             return 0;
         }
-        // Otherwise two clusters could each leave such a group to a process 1 of the other, for ever.
+        // If only groups that process 1 cannot run are left, another cluster's process 1 claims none. Otherwise two
+        // clusters could leave them to each other for ever.
         let avoids_first = state.sample_groups().all(|group| group.plan.avoid_first);
         let claims = |session: &Session, process: &Process| {
             let candidate = self.candidate(session, process);
@@ -174,7 +178,8 @@ impl Run {
                 .count();
             batches.map(|(_, batch)| batch.len()).sum::<usize>() - held_back
         };
-        // An offer still waits for this cluster when another one has taken it.
+        // A self-skipped group (an offer) waits for this cluster even while another cluster retries it, so remote
+        // claims do not reduce the number of offers.
         (waiting(false).saturating_sub(remote_claims) + waiting(true)).saturating_sub(local_claims)
     }
 

@@ -1,10 +1,11 @@
-//! How much runs on a cluster at once: what holds groups back although a process is free.
+//! Per-cluster concurrency limits, which can delay a group of specs although a process is free. A group's weight is its
+//! load relative to an ordinary spec. A session is one Ginkgo run on one cluster.
 //!
 //! - *By tag*: a group waits while as many groups with one of its tags run on the cluster as the run file
 //!   allows. Such groups are never queued on a busy process, where they would count without running.
 //! - *By the cluster's limit* (`limit`), if it has one. With `processes: auto` groups count by their weight, heavy
 //!   ones may take only half of the limit, and none is queued.
-//! - *By what other clusters on the same host run* (`hosts`).
+//! - *By the load of other clusters on the same host* (`hosts`).
 //! - *By groups that need the cluster to themselves* (`alone`).
 //!
 //! Only parallel groups are held back. A serial one has its cluster to itself anyway.
@@ -20,16 +21,16 @@ use crate::state::run::Run;
 use crate::state::session::Session;
 use crate::tuning::HEAVY_WEIGHT;
 
-/// What runs on a cluster, and what the limits are.
+/// A cluster's current load and its concurrency limits.
 #[derive(Clone, Debug)]
 pub(crate) struct ClusterUsage<'a> {
     rules: &'a [TagLimit],
     cluster: &'a Cluster,
     /// Whether a group has the cluster to itself.
     is_exclusive: bool,
-    /// How many processes get groups.
+    /// The maximum number of processes that may have a group.
     max_busy: u32,
-    /// How many have one.
+    /// The number of processes that have a group.
     busy: u32,
     /// How many groups there are for each rule.
     groups_per_rule: Vec<u32>,
@@ -37,7 +38,7 @@ pub(crate) struct ClusterUsage<'a> {
     weights: Option<Weights<'a>>,
 }
 
-/// The weight of what runs on a cluster.
+/// The summed load weights of the groups on a cluster.
 #[derive(Clone, Debug)]
 struct Weights<'a> {
     hints: &'a Hints,
@@ -53,7 +54,7 @@ struct Weights<'a> {
 // === impl ClusterUsage ===
 
 impl ClusterUsage<'_> {
-    /// Whether a process may get another group. An idle one would be one more that is busy.
+    /// Whether a process may get another group. Assigning to an idle process increases the busy count.
     pub(crate) fn admits_process(&self, process: &Process) -> bool {
         if process.has_no_attempts() {
             !self.is_full()
@@ -62,20 +63,21 @@ impl ClusterUsage<'_> {
         }
     }
 
-    /// Whether no further process may be busy. The last group may go beyond the limit, or a few that only wait
-    /// would keep an ordinary one out for minutes.
+    /// Whether no further process may be busy. The last group may exceed the weight limit: otherwise a few mostly idle
+    /// groups would block an ordinary one for minutes.
     pub(crate) fn is_full(&self) -> bool {
         self.is_exclusive
             || self.busy >= self.max_busy
             || self.weights.as_ref().is_some_and(|weights| weights.total >= weights.limit)
     }
 
-    /// Whether a good part of a limit on the weight is unused.
+    /// Whether more than a quarter of the weight limit is unused.
     pub(crate) fn is_lightly_loaded(&self) -> bool {
         self.weights.as_ref().is_some_and(|weights| weights.total < weights.limit * 0.75)
     }
 
-    /// Whether a group may begin. If it is queued behind another one, nobody knows when that will be.
+    /// Whether the limits allow a group to start, or to be queued on a busy process if `queued` is set. A group with
+    /// limits is never queued, because its start time would be unknown.
     pub(crate) fn admits_group(&self, plan: &GroupPlan, queued: bool) -> bool {
         let is_rule_at_limit = |rule: &u32| {
             let rule = *rule as usize;
@@ -116,7 +118,7 @@ impl ClusterUsage<'_> {
         }
     }
 
-    /// What [`Run::neighbor_weights`] adds up.
+    /// The total and heavy weights that this cluster contributes to [`Run::neighbor_weights`].
     pub(crate) fn host_contribution(&self) -> (f64, f64) {
         let weights = self.weights.as_ref();
         weights.map_or((0.0, 0.0), |sum| (sum.total.min(sum.limit), sum.heavy_on_time))
@@ -139,12 +141,12 @@ impl Weights<'_> {
 }
 
 impl Run {
-    /// What runs in a session, and so on its cluster.
+    /// The usage of a session's cluster.
     pub(crate) fn cluster_usage(&self, session: &Session) -> ClusterUsage<'_> {
         self.apply_host_budget(session, self.standalone_usage(session))
     }
 
-    /// Limits the usage of a session to what the other clusters on its host leave.
+    /// Lowers a session's limit by the load of the other clusters on its host.
     fn apply_host_budget<'a>(
         &self,
         session: &Session,
@@ -158,12 +160,12 @@ impl Run {
         usage
     }
 
-    /// [`Self::cluster_usage`], as if the cluster had a host of its own.
+    /// Like [`Self::cluster_usage`], but ignores the load of other clusters on the same host.
     pub(crate) fn standalone_usage(&self, session: &Session) -> ClusterUsage<'_> {
         self.count_usage(session, self.shares_host(session.cluster))
     }
 
-    /// If the load `ramps_up`, new groups and processes weigh at least 1.
+    /// Computes a session's usage. If `ramps_up` is set, newly started groups and processes weigh at least 1.
     fn count_usage(&self, session: &Session, ramps_up: bool) -> ClusterUsage<'_> {
         let concurrency = &self.limits.concurrency;
         let rules = concurrency.by_tag.as_slice();

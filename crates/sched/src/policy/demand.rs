@@ -1,8 +1,9 @@
-//! With `processes: auto`: when a process starts, and when it ends although there is work.
+//! Scales the number of suite processes up and down with `processes: auto`.
 //!
-//! A process starts if the cluster's limit leaves room for a group that no other process takes, and if the target
-//! would otherwise be late. No target ends before its longest group, so there is no use in hurrying the others. Processes
-//! start in waves, so that the memory and the load of one wave are known before the next.
+//! A process starts if the cluster's concurrency limit allows another group of specs, no existing process is free to
+//! run that group, and the target would otherwise finish later. No target finishes before its longest group, so
+//! finishing the other groups earlier gains nothing. Processes start in waves, so that the memory and the load of one
+//! wave are known before the next.
 //!
 //! A start costs seconds of CPU time, so an idle process stays while groups wait, unless memory is short.
 
@@ -16,7 +17,8 @@ use crate::state::session::Session;
 use crate::tuning::{FINISH_GOAL_FRACTION, MIN_PROCESS_GAIN, OVERLOAD_WAVE_SIZE};
 
 impl Run {
-    /// How many more processes a session should start now; `None` if its number of processes is fixed.
+    /// How many more processes a session (one Ginkgo run on one cluster) should start now; `None` if its number of
+    /// processes is fixed.
     pub(crate) fn processes_to_start(&self, session: &Session) -> Option<usize> {
         let (cluster, target) = (&self.clusters[&session.cluster], &self.targets[&session.target]);
         let limit = cluster.auto_limit()?;
@@ -53,8 +55,8 @@ impl Run {
         Some(admitted.saturating_sub(free))
     }
 
-    /// How many more processes a target needs to be done with its other groups before the longest one, or as soon as
-    /// a shared host allows. At most `max_new`.
+    /// How many more processes a target needs to finish its other groups before the longest one, or as soon as a shared
+    /// host allows. At most `max_new`.
     fn process_shortfall(&self, session: &Session, max_new: usize) -> usize {
         let (id, target) = (session.target, &self.targets[&session.target]);
         let mut loads = Vec::new();
@@ -73,7 +75,7 @@ impl Run {
             loads.extend(session_loads);
         }
         let longest = loads.iter().copied().fold(target.pool.longest_duration(), Duration::max);
-        // Only one cluster has to wait for the longest. The others can begin their serial groups.
+        // Only one cluster has to wait for the longest group. The others can start their serial groups.
         let has_serial = target.parallel_groups < target.groups.len();
         let clusters = if has_serial { target.clusters.len().max(1) } else { 1 };
         let host_busy_time = self.host_busy_time(id, session.cluster);
@@ -82,7 +84,7 @@ impl Run {
             .max(host_busy_time)
             .mul_f64(FINISH_GOAL_FRACTION)
             .max(MIN_PROCESS_GAIN);
-        // A group needs one process, however long it is. So may each of unknown length.
+        // A group needs only one process, however long it is. Each group of unknown duration may need one too.
         let long_durations = target.pool.batches().flat_map(|(_, batch)| {
             batch
                 .groups_no_longer_than(Duration::MAX)
@@ -104,7 +106,7 @@ impl Run {
     /// Whether a process should end as soon as it has nothing to do, because its worker is short of memory.
     pub(crate) fn is_surplus_process(&self, session: &Session, process: &Process) -> bool {
         let Some(load) = self.loads.get(&process.worker) else { return false };
-        // One more is put up with, or each swing of the reading would end a process and start another.
+        // Tolerate one extra process, or each fluctuation of the load sample would stop a process and start another.
         let max_processes = load.processes as usize + 1;
         let worker_processes = session
             .processes

@@ -1,18 +1,17 @@
 //! How the serial groups of a target are divided over its clusters.
 //!
-//! Longest first, each goes to the cluster that has least so far. Groups with specs of equal text (twins)
-//! stay together, because a share cannot tell them apart.
+//! Longest first, each group goes to the least loaded cluster. The groups that a cluster gets are its *share*. Groups
+//! with specs of equal text (twins) stay together, because a share is selected by text.
 //!
-//! The parallel groups come from one pool, so with even shares all clusters finish together, unless a long
-//! parallel group does not fit into the time that an even share leaves. Then one cluster, or a few, is given
-//! a *lead*: it counts as having this much already. So it gets less of the serial groups and has time for the
-//! long parallel ones, while the others reach their serial part early. The best lead is found by trying:
-//! behind each division the parallel groups are packed longest first, and the division that is over first
-//! wins. Without a gain the division stays even, because that leaves more of the work in the pool, where it
-//! can still be moved.
+//! The parallel groups come from one pool, so with even shares all clusters finish together, unless a long parallel
+//! group does not fit into the time that an even share leaves. Then one cluster, or a few, is given a *lead*: a
+//! fictitious initial load. It gets fewer serial groups and has time for the long parallel ones, while the others reach
+//! their serial phase early. Several leads are tried: for each division the parallel groups are packed longest first,
+//! and the division that finishes first wins. Without a gain the division stays even, because that leaves more of the
+//! work in the pool, where it can still be moved.
 //!
-//! A cluster that is expected but not there yet gets its part, too. If it does not come, whoever is free next
-//! takes that part.
+//! A share is also kept for a cluster that is expected but has not joined. If it never joins, the next free cluster
+//! takes that share.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
@@ -26,7 +25,7 @@ use crate::tuning::{
     DIVISION_GAIN_DIVISOR, LEADS_IN_QUARTER_SHARES, MAX_CLUSTERS_WITH_LEAD, MIN_GROUP_TIME,
 };
 
-/// What a cluster has to do before the division.
+/// A cluster's load before the division.
 #[derive(Clone, Debug)]
 pub(crate) struct ClusterLoad {
     /// The cluster's serial load.
@@ -93,7 +92,7 @@ pub(crate) fn longest_serial_share_time<'a>(
     divide(&sets, &clusters, 0, Duration::ZERO).finish_time(&sets, &clusters, &[])
 }
 
-/// The groups by what has to stay together, longest first.
+/// Combines twins into sets, sorted longest first. A group without twins forms its own set.
 fn twin_sets<'a>(groups: impl Iterator<Item = &'a GroupPlan>) -> Vec<TwinSet> {
     let mut sets: BTreeMap<(bool, u32), TwinSet> = BTreeMap::new();
     for group in groups {
@@ -111,11 +110,11 @@ fn twin_sets<'a>(groups: impl Iterator<Item = &'a GroupPlan>) -> Vec<TwinSet> {
     sets
 }
 
-/// One way to divide: the index of the cluster for each unit.
+/// A division: the index of the cluster for each [`TwinSet`].
 struct Division(Vec<usize>);
 
-/// Divides with `lead` for the first `leading` clusters that get a share. Cluster 0 wins ties, so if it has
-/// nothing to do it never comes away empty-handed.
+/// Divides `sets` over the clusters. The first `leading` recipients start with an extra load of `lead`. Cluster 0 wins
+/// ties, so it always gets a set if it has no load.
 fn divide(sets: &[TwinSet], clusters: &[ClusterLoad], leading: usize, lead: Duration) -> Division {
     let mut loads = BinaryHeap::new();
     let recipients = clusters.iter().enumerate().filter(|(_, cluster)| !cluster.has_share);
@@ -146,8 +145,8 @@ impl Division {
         first.flat_map(|(_, set)| set.groups.iter().copied()).collect()
     }
 
-    /// When everything is over. The long parallel groups are packed longest first, each on the process that
-    /// is free first once the serial part of its cluster is accounted for; the short ones fill the gaps.
+    /// The time until all clusters have finished. The long parallel groups are packed longest first, each on the
+    /// process that is free first once its cluster's serial share is accounted for; the short ones fill the gaps.
     fn finish_time(
         &self,
         sets: &[TwinSet],

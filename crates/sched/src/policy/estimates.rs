@@ -1,8 +1,8 @@
-//! How long things should still take.
+//! Estimates the remaining time of running spec groups, of suite processes, and of each cluster's share of the serial
+//! groups.
 //!
-//! All times are in the measure of the estimates: where those are wrong by a common factor, the time that
-//! has passed is stretched or shrunk by the pace measured so far. Estimates are only compared with each
-//! other, so such a factor does not matter.
+//! All times are on the scale of the expected durations: elapsed time is divided by the *pace*, the measured ratio of
+//! actual to expected duration. Estimates are only compared with each other, so a common error factor does not matter.
 
 use std::time::Duration;
 
@@ -24,8 +24,8 @@ impl Run {
         self.now.since(running.since).div_f64(pace) > running.expected
     }
 
-    /// How long an attempt should still take. One that is late is assumed to need as long again as it is
-    /// late, but no longer than until it counts as hung.
+    /// An attempt's estimated remaining time. An attempt that is overdue by some time is assumed to need that time
+    /// again, but no longer than until it counts as hung.
     pub(crate) fn attempt_time_left(&self, running: &RunningAttempt) -> Duration {
         let elapsed = self.now.since(running.since);
         let pace = self.pace(running.attempt.target);
@@ -34,18 +34,18 @@ impl Run {
         until_hung.map_or(estimate, |max_estimate| estimate.min(max_estimate))
     }
 
-    /// How long a process should still be busy with what it runs.
+    /// The remaining time of a process's running groups.
     pub(crate) fn running_time_left(&self, process: &Process) -> Duration {
         process.running().iter().map(|running| self.attempt_time_left(running)).sum()
     }
 
-    /// How long a process should still be busy, with what is queued on it.
+    /// The remaining time of a process's running and queued groups.
     pub(crate) fn remaining_work(&self, process: &Process) -> Duration {
         let queued = process.queued().and_then(|a| self.group(a.target, a.group));
         self.running_time_left(process) + queued.map_or(Duration::ZERO, |group| group.plan.expected)
     }
 
-    /// How long the serial share of a session should take.
+    /// The expected duration of the serial groups that remain for a session (one Ginkgo run on one cluster).
     pub(crate) fn serial_time_left(&self, session: &Session) -> Duration {
         self.remaining_serial_share(session).map(|(_, batch)| batch.time).sum()
     }

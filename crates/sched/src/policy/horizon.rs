@@ -1,17 +1,16 @@
-//! When all clusters of a target could be done, so that they finish at about the same time.
+//! Estimates a target's finish time, to balance its clusters so that they finish together. A group is a single spec or
+//! an Ordered container, and a session is one Ginkgo run on one cluster.
 //!
-//! All clusters draw from one pool, and each has a serial share after that. So a cluster with a small
-//! share can work on the pool for longer than one with a large share. The *horizon* is when everything
-//! could be over by the estimates. It is found like the level of water poured over uneven ground: the
-//! water is the pool, and the ground is what each process still has to do, with the serial share of its
-//! cluster on top. Then
+//! All clusters draw parallel groups from one pool, and then run their share of the serial groups. So a cluster with a
+//! small share can work on the pool for longer than one with a large share. The *horizon* is the earliest estimated
+//! finish time. It is computed by water-filling: the water is the pool, and the ground is each process's remaining work
+//! plus its cluster's serial share. Then
 //! - a process takes the longest group with which its cluster keeps within the horizon. So long groups go
 //!   to clusters with small shares, and the shares are divided with that in mind (`division`);
-//! - a process for which no group fits waits, as long as another cluster could be done with the group
-//!   earlier. When all processes of a session have come to that point, the session leaves the pool to the
-//!   others and goes on to its serial share.
+//! - a process for which no group fits waits, as long as another cluster could finish the group earlier. When all
+//!   processes of a session are waiting, the session leaves the pool to the others and starts its serial share.
 //!
-//! Every full pass computes the horizon again, so a wrong estimate moves it as soon as it shows.
+//! Every full pass recomputes the horizon, so it adjusts as soon as an estimate proves wrong.
 
 use std::time::Duration;
 
@@ -23,7 +22,7 @@ use crate::state::run::Run;
 use crate::state::session::Session;
 use crate::tuning::MAX_EXPECTED_START_UP;
 
-/// The level to which `water` fills the ground above `heights`.
+/// The level that results from pouring `water` over columns of these `heights`, filling the lowest first.
 pub(crate) fn water_level(mut heights: Vec<Duration>, water: Duration) -> Duration {
     loop {
         let Ok(count @ 1..) = u32::try_from(heights.len()) else {
@@ -39,7 +38,7 @@ pub(crate) fn water_level(mut heights: Vec<Duration>, water: Duration) -> Durati
     }
 }
 
-/// Only so many processes get groups: those that have most to do. Returns how many were dropped.
+/// Keeps only the `limit` highest loads. Returns how many were dropped.
 pub(super) fn keep_busiest<T: Ord>(loads: &mut Vec<T>, limit: usize) -> usize {
     let excess = loads.len().saturating_sub(limit);
     if excess > 0 {
@@ -50,7 +49,7 @@ pub(super) fn keep_busiest<T: Ord>(loads: &mut Vec<T>, limit: usize) -> usize {
 }
 
 impl Run {
-    /// What the clusters of a target have before them.
+    /// Computes the horizon of a target.
     pub(crate) fn horizon(&self, target: TargetId) -> Horizon {
         let mut horizon = Horizon { computed_at: self.now, ..Horizon::default() };
         let state = &self.targets[&target];
@@ -103,8 +102,8 @@ impl Run {
             && self.can_serve_target(session.target, session.cluster)
     }
 
-    /// Whether a session leaves the pool to other clusters: all its processes have nothing to do, it has a
-    /// serial share to go on to, and there is no group that it should rather run.
+    /// Whether a session leaves the pool to other clusters: all its processes are idle, it has a serial share left, and
+    /// no waiting group is better run here.
     pub(crate) fn should_leave_pool(&self, session: &Session, horizon: &Horizon) -> bool {
         if session.has_left_pool {
             return true;
@@ -121,8 +120,8 @@ impl Run {
             && self.has_serial_groups_left(session)
     }
 
-    /// The sessions that have left a pool and have to work on it again: their serial share is done, or nobody
-    /// else works on it.
+    /// The sessions that left the pool and must return to it, because their serial share is done or no other session
+    /// works on the pool.
     pub(crate) fn sessions_to_return_to_pool(&self) -> Vec<SessionId> {
         let has_working_peer = |absent: &Session| {
             self.sessions_of(absent.target)

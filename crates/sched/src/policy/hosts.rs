@@ -1,15 +1,16 @@
-//! Clusters whose nodes share the CPUs of one host, as those of kind do. This needs `processes: auto`.
+//! Scheduling for clusters whose nodes share the CPUs of one host, as kind clusters do. This needs `processes: auto`.
+//! The weight of a group of specs is its load relative to an ordinary spec. A session is one Ginkgo run on one cluster.
 //!
-//! - **They have one budget.** Beside its own limit (`limit`), each cluster has one for the host, which depends only on
-//!   processors and memory. Together they run no more than the highest of those. An overloaded host lowers all limits. A
-//!   cluster that is slow by itself lowers only its own.
+//! - **The clusters share one load budget.** Besides its own limit (`limit`), each cluster tracks a limit for the host,
+//!   which depends only on CPUs and memory. The highest of these host limits is the budget. An overloaded host lowers
+//!   the limits of all clusters, while a slow cluster lowers only its own.
 //! - **Serial groups count** against the budget by their weight. Each cluster can always use an equal part of it. Heavy
 //!   groups are kept apart on the whole host.
-//! - **Load ramps up.** A spec that mostly waits does its work first: it makes a namespace and starts pods. So a group
+//! - **Load ramps up.** A mostly idle spec does its work first: it creates a namespace and starts pods. So a group
 //!   weighs at least 1 while it is new, and so does a process while it starts.
 //! - **Waiting and working overlap.** If the parallel groups keep the host busy for longer than the longest of them
-//!   takes, more clusters do not finish them sooner. Then one cluster runs them, or as many as it takes to have enough
-//!   processes. The others begin with the serial groups, which mostly wait.
+//!   takes, more clusters do not finish them sooner. Then they run on only as many clusters as are needed to have
+//!   enough processes. The others start with the serial groups, which are mostly idle.
 
 use std::time::Duration;
 
@@ -35,7 +36,7 @@ impl Run {
         })
     }
 
-    /// The sessions on those clusters.
+    /// The sessions of the other clusters on the same host.
     fn neighbor_sessions(&self, id: ClusterId) -> impl Iterator<Item = &Session> {
         self.host_neighbors(id).filter_map(|(other, _)| self.session_on(other))
     }
@@ -54,8 +55,8 @@ impl Run {
         clusters.filter_map(|id| self.clusters.get(&id)?.host_budget()).max().unwrap_or(1).into()
     }
 
-    /// The weight that runs on the other clusters of a host, and that of their heavy groups. Specs that hang on a sick
-    /// cluster use no CPU. So each cluster counts only up to its limit, and an overdue group is not heavy.
+    /// The total and heavy weights on the other clusters of a host. Specs that hang on an unhealthy cluster use no CPU,
+    /// so each cluster counts only up to its limit, and an overdue group is not heavy.
     pub(crate) fn neighbor_weights(&self, id: ClusterId) -> (f64, f64) {
         let weights = self
             .neighbor_sessions(id)
@@ -67,14 +68,14 @@ impl Run {
         self.host_neighbors(id).next().is_some()
     }
 
-    /// When the next group or process on a shared host is no longer new.
+    /// When the next group or process on a shared host finishes its ramp-up.
     pub(crate) fn next_ramp_up_end(&self) -> Option<Moment> {
         let sessions = self.sessions.values().filter(|session| self.shares_host(session.cluster));
         let processes = sessions.flat_map(|session| session.processes.values());
         processes.filter_map(|process| self.ramp_up_end(process)).min()
     }
 
-    /// Until when the load of a process is that of an ordinary group at least.
+    /// The end of a process's ramp-up, during which it weighs at least as much as an ordinary group.
     pub(crate) fn ramp_up_end(&self, process: &Process) -> Option<Moment> {
         let since = match process.running().last() {
             Some(running) => running.since,
@@ -84,7 +85,7 @@ impl Run {
         Some(since + RAMP_UP_TIME).filter(|until| *until > self.now)
     }
 
-    /// The weight that the other clusters of a host leave to this one, if they run `neighbor_weight`.
+    /// The weight that a cluster may run while the other clusters on its host run `neighbor_weight`.
     pub(crate) fn allowed_weight(&self, id: ClusterId, neighbor_weight: f64) -> f64 {
         let (budget, clusters) = (self.budget(id), self.host_neighbors(id).count() + 1);
         (budget - neighbor_weight).max(budget / clusters as f64)
@@ -122,14 +123,15 @@ impl Run {
         work.sum::<Duration>().div_f64(self.budget(id))
     }
 
-    /// [`Self::host_busy_time`], if it decides when the parallel groups end, and the target has several clusters on the host.
+    /// [`Self::host_busy_time`], if the host is the bottleneck for the parallel groups and the target has several clusters
+    /// on it.
     pub(crate) fn host_bound_time(&self, target: TargetId, id: ClusterId) -> Option<Duration> {
         let (state, busy) = (self.target(target)?, self.host_busy_time(target, id));
         let is_shared = self.host_neighbors(id).any(|(other, _)| state.clusters.contains(&other));
         (is_shared && busy > state.pool.longest_duration().max(MIN_HOST_BUSY_TIME)).then_some(busy)
     }
 
-    /// Whether a new session should begin with its serial groups, because others keep its host busy.
+    /// Whether a new session should run its serial groups first, because other sessions keep its host busy.
     pub(crate) fn runs_serial_first(&self, target: TargetId, id: ClusterId) -> bool {
         let Some(busy) = self.host_bound_time(target, id) else { return false };
         let state = &self.targets[&target];

@@ -2,8 +2,8 @@
 //!
 //! The limit falls by a quarter when the cluster is overloaded, and rises in small steps when it is calm:
 //! - With `processes: auto`, it follows the load that workers measure, which shows trouble long before specs fail. It
-//!   begins with the cluster's free capacity, and counts specs by their weight (an ordinary spec weighs 1).
-//! - With a fixed number of processes and `concurrency.adaptive`, it begins with all processes, and follows how late
+//!   starts from the cluster's free capacity, and counts specs by their weight (an ordinary spec weighs 1).
+//! - With a fixed number of processes and `concurrency.adaptive`, it starts with all processes, and follows how late
 //!   groups are. A group is a spec, or several specs that must run together.
 
 use std::time::Duration;
@@ -21,18 +21,17 @@ use crate::tuning::{
     PODS_PER_SPEC, TIMED_OUT_PERCENT, UNKNOWN_SPECS_PER_CPU,
 };
 
-/// What failures say when something took too long: those of Ginkgo and Gomega, of Go's contexts, and of
-/// the polls in Kubernetes' tests.
+/// Phrases in the timeout messages of Ginkgo, Gomega, Go's contexts, and the polls in Kubernetes' tests.
 const TIMEOUT_PHRASES: [&str; 3] = ["timed out", "deadline exceeded", "i/o timeout"];
 
-/// Where the limit of a cluster begins, and how far it may rise.
+/// The initial and maximum concurrency limit of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bounds {
-    /// How many ordinary specs run at once at first.
+    /// The initial number of concurrent ordinary specs.
     pub first: u32,
-    /// How many ordinary specs run at once at most.
+    /// The maximum number of concurrent ordinary specs.
     pub most: u32,
-    /// The most specs of any weight: those that wait have pods, too.
+    /// The maximum number of concurrent specs of any weight, because mostly idle specs have pods too.
     pub specs: u32,
 }
 
@@ -43,14 +42,14 @@ pub(crate) enum LoadLevel {
     /// Neither calm nor overloaded.
     Busy,
     Overloaded {
-        /// What shows the overload, as a message for users.
+        /// The symptom of the overload, as a message for users.
         symptom: String,
         /// How far the limit may fall.
         floor: u32,
     },
 }
 
-/// How many specs may run at once on a cluster, and what has happened since that was set.
+/// How many specs may run at once on a cluster, with statistics since that limit was set.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct AdaptiveLimit {
     /// The current limit; `None` stands for [`Bounds::first`].
@@ -61,7 +60,7 @@ pub(crate) struct AdaptiveLimit {
     was_lowered: bool,
     /// When the cluster became overloaded, if it has not been calm since.
     pub(crate) overloaded_since: Option<Moment>,
-    /// How many groups have begun and finished since the limit was set.
+    /// How many groups have started and finished since the limit was set.
     groups: u32,
     /// How many of the finished groups timed out.
     timed_out: u32,
@@ -81,8 +80,8 @@ impl Bounds {
         Self { first: host.first.min(max), most: max, specs: (pods / 2).max(MIN_CONCURRENCY) }
     }
 
-    /// The bounds for all clusters on the host of one with this free capacity. They share the processors and the
-    /// memory, but each has its own places for pods, and its own processes.
+    /// The combined bounds for all clusters on a host, given the free capacity of one. They share CPUs and memory, but
+    /// each has its own pod capacity and processes.
     #[doc(hidden)]
     #[must_use]
     pub fn for_host(capacity: Option<Capacity>) -> Self {
@@ -93,7 +92,7 @@ impl Bounds {
                 specs: u32::MAX,
             };
         };
-        // Three specs for two processors at first, and up to four for each.
+        // Initially 1.5 specs per CPU, and at most 4.
         let max = (millicores / 250)
             .max(4 * DEFAULT_CONCURRENCY)
             .min(specs_that_fit_memory(memory))
@@ -108,7 +107,7 @@ impl Bounds {
     }
 }
 
-/// For how many ordinary specs a cluster has the memory and the places for pods.
+/// How many ordinary specs fit in a cluster's memory and pod capacity.
 fn specs_that_fit(capacity: Capacity) -> u32 {
     specs_that_fit_memory(capacity.memory).min(capacity.pods / PODS_PER_SPEC)
 }
@@ -117,13 +116,13 @@ fn specs_that_fit_memory(bytes: u64) -> u32 {
     u32::try_from(bytes / MEMORY_PER_SPEC).unwrap_or(u32::MAX)
 }
 
-/// How many processors specs can count on. That is two or more, because pods seldom use what they request.
+/// How many CPUs specs can count on. At least two, because pods seldom use what they request.
 pub(crate) fn usable_cpus(capacity: Capacity) -> f64 {
     f64::from(capacity.millicores.max(2000)) / 1000.0
 }
 
-/// The weight of a spec of unknown load under this limit. The number of such specs falls in proportion
-/// to the limit, and rises in its steps. On a cluster of unknown capacity, they are ordinary specs.
+/// The weight of a spec of unknown load. It is chosen so that the number of such specs falls in proportion to `limit`,
+/// and rises by the same steps as `limit`. On a cluster of unknown capacity, they are ordinary specs.
 pub(crate) fn weight_for_unknown_load(
     limit: u32,
     bounds: Bounds,
@@ -141,8 +140,8 @@ pub(crate) fn weight_for_unknown_load(
 // === impl LoadLevel ===
 
 impl LoadLevel {
-    /// Judges a cluster by the worst of its workers' readings. Overload begins at `tolerance` times
-    /// the thresholds.
+    /// Classifies a cluster by the worst of its workers' load samples. Overload starts at `tolerance` times the
+    /// thresholds.
     pub(crate) fn from_loads<'a>(loads: impl Iterator<Item = &'a Load>, tolerance: f64) -> Self {
         let (mut api_delay, mut pod_wait, mut slowdown) = (Duration::ZERO, Duration::ZERO, 0.0_f64);
         for load in loads {
@@ -170,7 +169,8 @@ impl LoadLevel {
         }
     }
 
-    /// The state after a spec has timed out. It is never severe, because a bug can cause a timeout, too.
+    /// The load level after a spec has timed out. The limit does not fall below the default, because a bug can cause a
+    /// timeout, too.
     pub(crate) fn after_timeout() -> Self {
         Self::Overloaded { symptom: "a spec has timed out".to_owned(), floor: DEFAULT_CONCURRENCY }
     }
@@ -197,8 +197,8 @@ impl AdaptiveLimit {
         };
     }
 
-    /// Adapts the limit to the cluster's state, while specs with a total weight of `used_weight` run. Returns what
-    /// shows the overload, if that has lasted and has made the limit unusually low.
+    /// Adapts the limit to the cluster's load, while specs with a total weight of `used_weight` run. Returns the
+    /// symptom if an overload has persisted and made the limit unusually low.
     pub(crate) fn adapt_to_load<'a>(
         &mut self,
         now: Moment,
@@ -213,7 +213,7 @@ impl AdaptiveLimit {
             LoadLevel::Overloaded { floor, .. } if has_settled || !self.was_lowered => {
                 lowered(limit.min(used_weight), *floor).min(limit)
             }
-            // Raise only a limit that is nearly used up: otherwise the calm says nothing about it.
+            // Raise only a limit that is nearly used up. Otherwise a calm cluster does not show that the limit is safe.
             LoadLevel::Calm if has_settled && used_weight + 1 >= limit => {
                 (limit + (limit / 8).max(1)).min(bounds.most)
             }
@@ -227,7 +227,7 @@ impl AdaptiveLimit {
         let has_lasted =
             self.overloaded_since.is_some_and(|since| now.since(since) >= OVERLOAD_WARNING_DELAY);
         match level {
-            // Steps down to the usual number are how the limit is found, and nothing to act on.
+            // Lowering the limit to the usual value is normal tuning, and needs no warning.
             LoadLevel::Overloaded { symptom, .. }
                 if has_lasted && next_limit < DEFAULT_CONCURRENCY =>
             {
@@ -237,14 +237,15 @@ impl AdaptiveLimit {
         }
     }
 
-    /// Counts a finished group, and adapts the limit once there are enough. Returns a message for users if it changes.
+    /// Counts a finished group, and adapts the limit once enough groups have finished. Returns a message for users if
+    /// the limit changes.
     pub(crate) fn adapt_to_group(
         &mut self,
         now: Moment,
         group: &RunningAttempt,
         processes: u32,
     ) -> Option<String> {
-        // A group that began before the last change says nothing about the time after it.
+        // A group that started before the last change says nothing about the new limit.
         if Some(group.since) < self.since || group.expected.is_zero() {
             return None;
         }
@@ -269,7 +270,7 @@ impl AdaptiveLimit {
         (next != limit).then(|| format!("{reason}: {next} of {processes} processes get specs"))
     }
 
-    /// Sets the limit to `next`, and begins to count groups anew.
+    /// Sets the limit to `next`, and resets the statistics.
     fn set(&mut self, now: Moment, before: u32, next: u32, bounds: Bounds) {
         let limit = (next != bounds.first).then_some(next);
         let (since, was_lowered) = (Some(now), next < before);

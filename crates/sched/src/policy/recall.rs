@@ -1,10 +1,10 @@
-//! When a serial share is divided again.
+//! Decides when to redistribute a cluster's share of the serial groups. A group is a single spec or an Ordered
+//! container. A session is one Ginkgo run on one cluster.
 //!
-//! A serial share is fixed when process 1 starts. It can turn out badly, because an estimate was wrong, a
-//! cluster is slow, or another one was lost: then some clusters have nothing left to do while one still has
-//! much before it. The process 1 of that one is *recalled*: it finishes the group that it runs and begins no
-//! other. The rest goes back, its session closes, and new sessions divide what is left. Each of them has to
-//! start up, so this is done only when it clearly saves more than that costs.
+//! A serial share is fixed when process 1 starts. If an estimate was wrong, or a cluster is slow or lost, some clusters
+//! become idle while one still has much work. That cluster's process 1 is then *recalled*: it finishes its running
+//! group and starts no other. Its session closes, and new sessions divide the remaining groups. Each new session has a
+//! start-up cost, so a recall must clearly save more than that.
 
 use std::time::Duration;
 
@@ -30,8 +30,8 @@ impl Run {
         self.sessions_of(target).filter_map(saving).max().map(|(_, process)| process)
     }
 
-    /// How many clusters could open a session for a target at once and have no work for one. None while a
-    /// recall is in progress or results are unconfirmed: what comes of those has to be known first.
+    /// How many idle clusters could open a session for a target now. Zero while a recall is in progress, or while the
+    /// ledger has not confirmed a lost attempt, because it is not yet known which groups remain.
     pub(crate) fn count_free_clusters(&self, target: TargetId) -> u32 {
         let recalled =
             self.sessions_of(target).filter_map(Session::first_process).any(Process::is_recalled);
@@ -48,8 +48,8 @@ impl Run {
         u32::try_from(state.clusters.iter().filter(is_free).count()).unwrap_or(u32::MAX)
     }
 
-    /// How much earlier the serial share of a session would be done if what has not begun were divided over so
-    /// many more clusters. `None` if that is not worth it.
+    /// The time saved by dividing a session's unstarted serial groups over `extra_clusters` more clusters. `None` if
+    /// that is not worth it.
     fn recall_saving(&self, session: &Session, extra_clusters: u32) -> Option<Duration> {
         let first_process = session
             .first_process()
@@ -81,7 +81,7 @@ impl Run {
         )
     }
 
-    /// Whether a cluster is idle while a session has not begun its serial share.
+    /// Whether a cluster is idle while a session has not started its serial share.
     pub(crate) fn may_lose_share(&self, session: &Session) -> bool {
         self.targets[&session.target].tracks_cluster_health()
             && session.first_process().is_some_and(|first| !first.knows_others_ended())
@@ -89,7 +89,8 @@ impl Run {
             && self.has_serial_groups_left(session)
     }
 
-    /// Whether a before-suite or an overdue group keeps a session from its serial share for so long that an idle cluster should take it.
+    /// Whether a stalled before-suite or an overdue group delays a session's serial share so much that an idle cluster
+    /// should take over the share.
     pub(crate) fn is_late_for_share(&self, session: &Session) -> bool {
         self.may_lose_share(session) && {
             let running = session.processes.values().flat_map(Process::running);
@@ -103,7 +104,7 @@ impl Run {
     }
 }
 
-/// Whether the process 1 of a session runs its serial groups, and nobody stops it.
+/// Whether a session's process 1 is running its serial groups and is not being stopped.
 pub(crate) fn can_be_recalled(session: &Session, first: &Process) -> bool {
     session.phase == Phase::Serial
         && first.knows_others_ended()

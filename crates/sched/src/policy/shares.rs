@@ -1,4 +1,5 @@
-//! Which serial groups a new session takes.
+//! Chooses the *share* of a new session (one Ginkgo run on one cluster): the serial spec groups that its process 1 will
+//! run.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -27,7 +28,7 @@ impl Run {
         let is_eligible = |group: &Group| {
             group.needs_attempt_on(cluster) && target.is_preferred_cluster(group, cluster)
         };
-        // Twins run together, so one that is taken holds the others back.
+        // Twins (groups with the same spec text) run together, so one that is taken holds the others back.
         let twins = target.serial_groups(|group| group.plan.twin.is_some());
         let blocked_twins = BTreeSet::from_iter(
             twins.filter(|group| is_taken(group)).filter_map(|group| group.plan.twin),
@@ -38,7 +39,7 @@ impl Run {
             !is_assigned(group) && !has_blocked_twin(group) && is_eligible(group)
         });
         let eligible = Vec::from_iter(eligible.filter(|group| !is_taken(group)));
-        // What was skipped or lost elsewhere is not left for others, which may not be allowed to take it.
+        // Take every group that was skipped or lost elsewhere, because other clusters may not be allowed to run it.
         let tried_twins = eligible
             .iter()
             .filter(|group| group.was_skipped_or_lost())
@@ -71,8 +72,8 @@ impl Run {
         share
     }
 
-    /// Whether the other clusters can finish the rest of a target while this one runs its share. Then it needs only
-    /// process 1: further ones would get no group, and delay the share until they have started.
+    /// Whether the other clusters can finish the rest of a target while `cluster` runs its serial share. If so,
+    /// `cluster` needs only process 1: more processes would get no group, and their start-up would delay the share.
     pub(crate) fn should_run_only_share(
         &self,
         id: TargetId,
@@ -109,8 +110,8 @@ impl Run {
     fn cluster_loads(&self, id: TargetId, target: &Target, cluster: ClusterId) -> Vec<ClusterLoad> {
         let slots = |cluster: ClusterId| self.slots_for(id, cluster);
         let local_slots = slots(cluster);
-        // Whoever comes first starts as many processes as there are groups for. A cluster that is expected but
-        // not there yet is assumed to be like this one.
+        // Each cluster in turn starts as many processes as there are groups left. A cluster that is expected but has
+        // not joined is assumed to be like this one.
         let mut groups =
             u32::try_from(self.count_unclaimed_groups(id, cluster)).unwrap_or(u32::MAX);
         let mut idle = |cluster: ClusterId| {
@@ -143,8 +144,8 @@ impl Run {
         }
     }
 
-    /// Whether a part of the serial groups is left for another cluster when `cluster` takes its own: that
-    /// works for the target or can, or nobody has worked for it yet and that may still come.
+    /// Whether to keep serial groups for `other` when `cluster` takes its share. That is so if `other` runs the target
+    /// or could, or if neither cluster has run it yet.
     fn should_reserve_share(&self, id: TargetId, cluster: ClusterId, other: ClusterId) -> bool {
         let is_new = |cluster_id| {
             self.clusters
@@ -158,8 +159,8 @@ impl Run {
         self.can_serve_target(id, other) && (is_first_round || is_running || can_start)
     }
 
-    /// Whether the process 1 of a session was started with a group that is done by now, or was taken from it: it
-    /// would run that too.
+    /// Whether a session's process 1 would wrongly run a group that has been completed or reassigned since the process
+    /// started.
     pub(crate) fn has_stale_share(&self, session: &Session) -> bool {
         self.remaining_serial_share(session).map(|(_, batch)| batch.len()).sum::<usize>()
             < session.serial_share.len()

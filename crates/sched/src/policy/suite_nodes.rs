@@ -1,4 +1,5 @@
-//! When a before-suite or an after-suite takes too long, compared with the others of a target with several clusters.
+//! Detects a stalled before-suite or after-suite hook (a *suite node*), by comparing its duration with those of the
+//! target's other processes. Only multi-cluster targets are checked. A session is one Ginkgo run on one cluster.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,10 +16,10 @@ use crate::tuning::{DEFAULT_STALL_LIMIT, PROBE_TIME, STALL_FACTOR, STALL_MARGIN}
 pub(crate) struct SuiteNodeTimes {
     /// The longest time that a process took from its start to its first group.
     pub(crate) start_up: Option<Duration>,
-    /// The longest time that a process 1 took to end.
+    /// The longest time that a process 1 took to tear down and exit.
     pub(crate) teardown: Option<Duration>,
     last_result: Moment,
-    /// The clusters with failed specs. Their processes may wait for a probe at their end.
+    /// The clusters with failed specs. Their processes may wait for the cluster health probe before they exit.
     failed_on: BTreeSet<ClusterId>,
 }
 
@@ -28,7 +29,7 @@ impl SuiteNodeTimes {
         self.failed_on.extend(has_failed.then_some(cluster));
     }
 
-    /// Since when a process has only the end of its suite left. Process 1 may have waited for the last result.
+    /// When a process's teardown started. Process 1 may have waited for the last result first.
     pub(crate) fn teardown_started_at(&self, process: &Process) -> Option<Moment> {
         let since = process.teardown_since()?;
         Some(if process.id.number.is_first() { since.max(self.last_result) } else { since })
@@ -44,8 +45,8 @@ impl Run {
         Some(session.starting_since()? + stall_limit(target.suite_node_times.start_up))
     }
 
-    /// When a stalled before-suite is interrupted: once only it holds the target up. If skipped groups wait for it,
-    /// it gets as long as a target waits for a worker.
+    /// When to interrupt a stalled before-suite, if nothing else delays the target. If self-skipped specs are waiting
+    /// to be retried on this cluster, the before-suite gets at least the `no_worker` timeout.
     pub(crate) fn before_suite_deadline(&self, session: &Session) -> Option<Moment> {
         let (stalls_at, target) =
             (self.before_suite_stalls_at(session)?, self.target(session.target)?);
@@ -65,8 +66,8 @@ impl Run {
             .then_some(stalls_at.max(session.starting_since()? + min_wait))
     }
 
-    /// Since when the oldest after-suite of a session runs, and when the user is warned of that. Process 1 is not late
-    /// while another session works, because its `ReportAfterSuite` nodes wait for those results.
+    /// When a session's oldest running after-suite started, and when to warn about it. Process 1 is not late while
+    /// another session works, because its `ReportAfterSuite` nodes wait for those results.
     pub(crate) fn after_suite_stall_times(&self, session: &Session) -> Option<(Moment, Moment)> {
         let target = self.target(session.target).filter(|state| state.tracks_cluster_health())?;
         let times = &target.suite_node_times;
@@ -87,7 +88,7 @@ impl Run {
     }
 }
 
-/// How long a suite node may take, if the longest of its kind took so long.
+/// How long a suite node may take, given the longest duration of its kind so far.
 fn stall_limit(longest: Option<Duration>) -> Duration {
     longest.map_or(DEFAULT_STALL_LIMIT, |longest| longest * STALL_FACTOR + STALL_MARGIN)
 }

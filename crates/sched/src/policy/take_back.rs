@@ -1,13 +1,14 @@
-//! Which queued groups are taken back.
+//! Decides which queued groups of specs to take back from busy processes (work stealing). A session is one Ginkgo run
+//! on one cluster. The horizon holds a target's estimated finish times.
 //!
-//! A busy process has a group queued only where no other process could begin it earlier, by the estimates
-//! (`assignment`). Where that turns out wrong, the process is asked to give it back:
-//! - for a process that has nothing to do: the group whose cluster would finish it last;
-//! - if what runs before it is overdue, it is longer than everything in the pool, and it is long compared with
-//!   what is left of the run. Such groups are to begin early, and some other process will be free sooner.
+//! A group is queued on a busy process only if no other process is expected to start it earlier (`assignment`). If that
+//! turns out wrong, the group is taken back:
+//! - for an idle process, which gets the queued group that would finish last;
+//! - if the group ahead of it is overdue, and it is longer than all waiting groups and long compared with the rest of
+//!   the run. Such groups should start early, and another process will be free sooner.
 //!
-//! Only the worker knows whether the group has begun. If it has, the order changes nothing. Otherwise the
-//! group goes back to the pool. Each attempt is asked for once.
+//! Only the worker knows whether the group has started. If so, the take-back order changes nothing. Otherwise the group
+//! returns to the pool of waiting groups. Each attempt is requested back only once.
 
 use std::time::Duration;
 
@@ -23,7 +24,7 @@ use crate::tuning::{MIN_TAKE_BACK_GAIN, RECHECK_INTERVAL, SHORT_GROUP_DIVISOR};
 struct PrefetchedGroup {
     holder: ProcessId,
     attempt: AttemptId,
-    /// When the session would be done if the process took nothing after what it runs.
+    /// When the session would finish if the process took nothing after its running group.
     finish: Duration,
 }
 
@@ -71,7 +72,7 @@ impl Run {
             })
             .collect();
         queued.sort_by_key(|entry| entry.finish);
-        // The first ones get what was asked for already.
+        // The first idle processes get the groups that were already requested back.
         let pending_returns =
             self.processes_of(target).filter(|(_, holder)| self.has_pending_return(holder)).count();
         let mut chosen = Vec::new();
@@ -84,8 +85,8 @@ impl Run {
         chosen
     }
 
-    /// The index of the group that an idle process should get, the one that would be finished last where it
-    /// is, if that gains enough. `queued` is sorted by the time when they would be finished.
+    /// The index of the queued group to move to an idle process: the one that would otherwise finish last, if the gain
+    /// is large enough. `queued` is sorted by finish time.
     fn best_group_to_steal(
         &self,
         target: TargetId,
@@ -113,8 +114,8 @@ impl Run {
         eligible.next().map(|(index, _)| index)
     }
 
-    /// Whether a group may yet come back for a process: one of its own session, which has to wait for that
-    /// anyway, or one that was asked for.
+    /// Whether a process may still get a group that is taken back: one that was already requested, or one queued in its
+    /// own session, which has to wait for that group anyway.
     pub(crate) fn may_get_returned_group(&self, session: &Session, process: &Process) -> bool {
         let awaits_return = self.targets[&session.target].awaits_return;
         if !process.id.number.is_first() || !(session.has_prefetched || awaits_return) {
@@ -138,7 +139,7 @@ impl Run {
     }
 }
 
-/// What is queued on a process behind another group, unless it was asked for already.
+/// A process's prefetched attempt, unless it was already requested back.
 fn returnable_attempt(holder: &Process) -> Option<AttemptId> {
     let attempt = holder.prefetched().filter(|_| holder.stop_order().is_none())?;
     holder.return_requested_at(attempt).is_none().then_some(attempt)

@@ -1,4 +1,5 @@
-//! Clusters and workers.
+//! The scheduler's state of clusters and workers. A session is one Ginkgo run on one cluster. An attempt is one
+//! execution of a group (a single spec or an Ordered container).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,13 +10,12 @@ use multibeam_model::{
 
 use crate::policy::limit::{AdaptiveLimit, Bounds};
 
-/// One cluster.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Cluster {
     pub(crate) name: String,
     /// Since when the cluster's API server has not answered, if it does not.
     pub(crate) unready_since: Option<Moment>,
-    /// The disruptive attempt during which that began.
+    /// The disruptive attempt during which the API server became unready.
     pub(crate) disrupted_by: Option<AttemptId>,
     /// The cluster did not answer for too long, and is not used again in this run.
     pub(crate) given_up: bool,
@@ -30,29 +30,28 @@ pub(crate) struct Cluster {
     pub(crate) cleanups: BTreeMap<ProcessId, PendingCleanup>,
     /// How many groups the cluster gets at once.
     pub(crate) limit: AdaptiveLimit,
-    /// The bounds of that, once a worker with `processes: auto` has sent a reading.
+    /// The bounds of `limit`, once a worker with `processes: auto` has sent a load sample.
     pub(crate) auto_bounds: Option<Bounds>,
-    /// How many groups its whole host gets at once, as far as its own readings show.
+    /// The limit for the cluster's whole host, based on this cluster's load samples.
     pub(crate) host_limit: AdaptiveLimit,
-    /// What the nodes have free, if that reading shows it.
+    /// The free capacity of the nodes, if a load sample reports it.
     pub(crate) capacity: Option<Capacity>,
-    /// The machine that has all its nodes, if there is one.
+    /// The machine that hosts all the cluster's nodes, if there is one.
     pub(crate) host: Option<HostId>,
-    /// Whether users were warned that it is overloaded.
+    /// Whether users were warned that the cluster is overloaded.
     pub(crate) has_warned_of_overload: bool,
 }
 
-/// A clean-up to do.
+/// A pending clean-up of the resources that a process left in a cluster.
 #[derive(Clone, Debug)]
 pub(crate) struct PendingCleanup {
-    /// Groups that are not tried on this cluster before it is done.
+    /// Groups that are not retried on this cluster until the clean-up is done.
     pub(crate) groups: BTreeSet<(TargetId, GroupId)>,
-    /// The worker that does it, and when it is no longer waited for. `None` while no worker can do it, and then
-    /// no process can get a group here either.
+    /// The assigned worker and its deadline. `None` while no worker is available, in which case no process can get a
+    /// group on this cluster either.
     pub(crate) assignee: Option<(WorkerId, Moment)>,
 }
 
-/// One worker.
 #[derive(Clone, Debug)]
 pub(crate) struct Worker {
     pub(crate) cluster: ClusterId,
@@ -61,13 +60,13 @@ pub(crate) struct Worker {
     pub(crate) joined_at: Moment,
     /// The targets whose suite the worker can run.
     pub(crate) prepared_targets: BTreeSet<TargetId>,
-    /// The targets that it cannot prepare.
+    /// The targets that the worker cannot prepare.
     pub(crate) refused_targets: BTreeSet<TargetId>,
-    /// A group that must run alone on a worker, and for which this one is becoming free.
+    /// The group for which this worker is being drained, because the group must run alone.
     pub(crate) reserved_for: Option<(TargetId, GroupId)>,
     /// An attempt that must run alone, and runs here.
     pub(crate) exclusive_attempt: Option<AttemptId>,
-    /// Whether it is shutting down.
+    /// Whether the worker is shutting down.
     pub(crate) is_shutting_down: bool,
 }
 
@@ -81,22 +80,22 @@ impl Cluster {
         self.unready_since.is_none()
     }
 
-    /// Whether work may begin here now.
+    /// Whether work may start on the cluster now.
     pub(crate) fn is_usable(&self) -> bool {
         self.is_ready() && !self.given_up
     }
 
-    /// The weight that may run at once, with `processes: auto`.
+    /// The total load that may run at once with `processes: auto`, where an ordinary spec weighs 1.
     pub(crate) fn auto_limit(&self) -> Option<u32> {
         self.auto_bounds.map(|bounds| self.limit.current(bounds))
     }
 
-    /// The same for all clusters on its host.
+    /// The weight that may run at once on all clusters of this cluster's host.
     pub(crate) fn host_budget(&self) -> Option<u32> {
         self.auto_bounds.map(|_| self.host_limit.current(Bounds::for_host(self.capacity)))
     }
 
-    /// The host whose budget it draws on.
+    /// The host whose budget the cluster uses.
     pub(crate) fn shared_host(&self) -> Option<&HostId> {
         self.host.as_ref().filter(|_| self.auto_bounds.is_some() && !self.given_up)
     }
@@ -122,7 +121,7 @@ impl Worker {
         }
     }
 
-    /// Whether an attempt runs alone on it, or is about to.
+    /// Whether an attempt runs alone on the worker, or is about to.
     pub(crate) fn is_exclusive(&self) -> bool {
         self.reserved_for.is_some() || self.exclusive_attempt.is_some()
     }

@@ -1,12 +1,12 @@
-//! One group: where it stands, and when it is not tried again.
+//! The scheduling state of a group (a spec or an Ordered container), and its retry limits.
 //!
 //! - A group gets `limits.attempts` attempts at most, and only two when its process died both times.
 //! - The last attempt that it can get runs alone on its worker.
 //! - The second loss to an unreachable API server counts as a failure of the group.
 //! - A group that hung is tried once more if its target has another cluster. Otherwise it is not: it would cost its
 //!   whole time limit again.
-//! - An attempt that never began costs nothing. But one that comes back although its session got nothing
-//!   done meanwhile is counted, so that a group cannot go back and forth for ever.
+//! - An attempt that is returned unstarted does not count. But the number of returns is limited while the session (the
+//!   Ginkgo run on that cluster) makes no progress, so that a group cannot be reassigned for ever.
 
 use std::collections::BTreeSet;
 
@@ -19,8 +19,8 @@ use super::recovered::RecoveredGroup;
 use crate::hints::Hints;
 use crate::tuning::{HEAVY_WEIGHT, MAX_IDLE_RETURNS};
 
-/// What ends a process from outside, mostly because memory has run out. That says nothing about its spec, and the
-/// last attempt has its worker to itself.
+/// The number of SIGKILL. This signal comes from outside, mostly from the OOM killer, so it does not count as a crash
+/// of the spec.
 pub(crate) const SIGKILL: i32 = 9;
 
 /// An attempt that was assigned to a process.
@@ -28,28 +28,27 @@ pub(crate) const SIGKILL: i32 = 9;
 pub(crate) struct LiveAttempt {
     pub(crate) number: u32,
     pub(crate) process: ProcessId,
-    /// Not known after a takeover, unless the target has several clusters.
+    /// The process's cluster. Unknown after a coordinator failover, unless the target has several clusters.
     pub(crate) cluster: Option<ClusterId>,
-    /// How much its session had done when the attempt was assigned.
+    /// The session's count of finished attempts at the time of the assignment.
     pub(crate) progress: u32,
 }
 
 /// Why a group gets no further attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum GroupEnd {
+    /// The ledger has the group's complete results.
     Sealed,
     /// A spec has no result. `failed` says whether that counts as a failure.
-    GivenUp {
-        failed: bool,
-    },
+    GivenUp { failed: bool },
 }
 
-/// All that decides which processes may take a group, except for a clean-up and a last attempt.
+/// The properties that decide which processes may take a group, apart from pending clean-ups and last attempts.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct GroupKind {
     pub(crate) is_guessed: bool,
     pub(crate) is_disruptive: bool,
-    /// Whether it weighs less than an ordinary group.
+    /// Whether the group weighs less than an ordinary one.
     pub(crate) is_light: bool,
     heavy_weight: Option<u64>,
     avoids_first: bool,
@@ -63,23 +62,25 @@ pub(crate) struct GroupKind {
     shares: BTreeSet<SessionId>,
 }
 
-/// One group. Each change has to be followed by [`Target::reindex_group`](super::target::Target::review).
+/// The scheduling state of one group. Call [`Target::reindex_group`](super::target::Target::reindex_group) after each
+/// change.
 #[derive(Clone, Debug)]
 pub(crate) struct Group {
     pub(crate) plan: GroupPlan,
-    /// Only an offer has more than one.
+    /// The attempts in progress. Only a group with an `offer` has more than one.
     pub(crate) live: Vec<LiveAttempt>,
     /// Set through [`Target::set_end`](super::target::Target::set_end).
     pub(crate) end: Option<GroupEnd>,
     /// Whether a spec failed in a sealed attempt.
     pub(crate) has_failed: bool,
+    /// Set once specs have skipped themselves, so that other clusters may try the group.
     pub(crate) offer: Option<Offer>,
-    /// The clusters on which it hung, died, or was lost twice, and has no result.
+    /// The clusters on which the group hung, died, or was lost twice, and has no result.
     pub(crate) lost_on: BTreeSet<ClusterId>,
     pub(crate) lost_once: BTreeSet<ClusterId>,
     /// The number of the next attempt.
     pub(crate) next_attempt: u32,
-    /// For a serial group: the sessions whose process 1 is to run it. Only an offer has more than one.
+    /// For a serial group: the sessions whose process 1 is to run it. Only a group with an `offer` has more than one.
     pub(crate) shares: BTreeSet<SessionId>,
     losses: Vec<LossCause>,
     idle_returns: u32,
@@ -160,12 +161,13 @@ impl Group {
         })
     }
 
-    /// Not while the ledger has refused an attempt, and has still to answer for later ones.
+    /// Whether the next attempt number is usable. It is not if the ledger has refused an attempt and has yet to answer
+    /// for later ones.
     pub(crate) fn has_next_attempt_number(&self) -> bool {
         self.live.iter().all(|live| live.number < self.next_attempt)
     }
 
-    /// Whether it was skipped or lost on some cluster of several.
+    /// Whether the group was skipped or lost on a cluster of a multi-cluster target.
     pub(crate) fn was_skipped_or_lost(&self) -> bool {
         self.offer.is_some() || !self.lost_on.is_empty()
     }
@@ -185,7 +187,7 @@ impl Group {
         !self.losses.is_empty() && self.losses.len() + 1 >= max_attempts.max(1) as usize
     }
 
-    /// Records the loss of an attempt. Returns whether it was the last one.
+    /// Records the loss of an attempt. Returns whether the group has no attempts left.
     pub(crate) fn record_loss(&mut self, number: u32, cause: LossCause, max_attempts: u32) -> bool {
         self.end_attempt(number);
         self.losses.push(cause);
@@ -213,13 +215,13 @@ impl Group {
         hung
             || self.losses.len() >= max_attempts.max(1) as usize
             || outages >= 2
-            // Twice in a row from the start: the spec ends its process.
+            // The first two attempts both died, so the spec crashes its process.
             || (deaths == 2 && self.losses.len() == 2)
     }
 
-    /// An attempt comes back without having begun. `progress_now` is how much its session has done by now;
-    /// `None` if it was asked back, which says nothing about the group. Returns why to give the group up, if it
-    /// came back too often.
+    /// Records that an attempt was returned unstarted. `progress_now` is the session's current progress, or `None` if
+    /// the scheduler requested the return, which does not count against the group. Returns a cause for giving the group
+    /// up if it was returned too often.
     pub(crate) fn record_return(
         &mut self,
         number: u32,

@@ -1,4 +1,5 @@
-//! The health of a target's clusters, from outcomes and probes alone. It only ranks clusters (`policy::availability`).
+//! Tracks the health of a target's clusters, from the results of spec groups and from cluster health probes. Health is
+//! used only to rank clusters (`policy::availability`).
 //!
 //! | a cluster | is |
 //! |---|---|
@@ -16,7 +17,7 @@ use crate::tuning::{
     SIGNIFICANCE_LEVEL, SUSPECT_STREAK,
 };
 
-/// What became of an attempt. Skips and known failures are no outcomes.
+/// How an attempt ended. Skips and known failures are not counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
     Passed,
@@ -24,14 +25,15 @@ pub(crate) enum Outcome {
     Lost,
 }
 
-/// The state of one cluster.
+/// The health of one cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) enum ClusterHealth {
     #[default]
     Healthy,
-    /// A sick cluster asks for work fastest. So it gets one group at a time, the next one not before this moment.
+    /// The cluster gets one group at a time, and none before this moment. Otherwise a cluster that fails specs quickly
+    /// would take most of the work.
     Suspect(Moment),
-    /// It only gets what no other cluster can run, for this reason.
+    /// The cluster only gets groups that no other can run. The string is the reason.
     Quarantined(String),
 }
 
@@ -46,10 +48,11 @@ pub(crate) struct HealthTracker {
 struct Evidence {
     /// Failures and losses since the last pass.
     failure_streak: u32,
-    /// The end of the wait for a result of another cluster.
+    /// Until when a suspect cluster waits for a result from another cluster.
     hold_until: Moment,
-    /// The groups lost since the last result, and whether one of them has passed elsewhere.
+    /// The groups lost since the last result.
     lost: BTreeSet<GroupId>,
+    /// Whether one of the `lost` groups has passed elsewhere.
     is_to_blame: bool,
     /// The result of the last conclusive probe.
     probe: Option<Result<(), String>>,
@@ -61,7 +64,7 @@ impl HealthTracker {
         self.clusters.entry(cluster).or_default().probe = Some(result);
     }
 
-    /// Returns whether that may change the state of a cluster.
+    /// Records an outcome. Returns whether the health of a cluster may have changed.
     pub(crate) fn record_outcome(
         &mut self,
         id: ClusterId,
@@ -122,7 +125,7 @@ impl HealthTracker {
     }
 }
 
-/// How many results are failures, of how many.
+/// The number of failures and of all results, per cluster.
 type Counts = BTreeMap<ClusterId, (u32, u32)>;
 
 fn add_to_counts(counts: &mut Counts, &(cluster, has_failed): &(ClusterId, bool)) {
@@ -130,8 +133,9 @@ fn add_to_counts(counts: &mut Counts, &(cluster, has_failed): &(ClusterId, bool)
     (*failed, *total) = (*failed + u32::from(has_failed), *total + 1);
 }
 
-/// The failures of a cluster in the shortest recent period in which they cannot be chance: neither at the rate of
-/// another cluster in that period, nor at the rate of all other results of the two.
+/// Describes a cluster's failures if they are too frequent to be chance, using the shortest recent period that shows
+/// this. The failure rate must be significantly above two baselines: another cluster's rate in the same period, and the
+/// rate of all other results of the two clusters.
 fn describe_excess_failures(recent: &VecDeque<(ClusterId, bool)>, id: ClusterId) -> Option<String> {
     if recent.iter().filter(|result| **result == (id, true)).count()
         < MIN_QUARANTINE_FAILURES as usize
@@ -160,8 +164,8 @@ fn describe_excess_failures(recent: &VecDeque<(ClusterId, bool)>, id: ClusterId)
     })
 }
 
-/// An upper bound (Chernoff's) for the chance of so many failures at the rate of another cluster. That gets one more
-/// pass and one more failure, so that few results prove nothing.
+/// The Chernoff bound on the probability of this many failures at another cluster's failure rate. That rate is smoothed
+/// with one extra pass and failure, so that few results prove nothing.
 fn probability_bound(failed: u32, total: u32, other: (u32, u32)) -> f64 {
     let (rate, baseline) =
         (f64::from(failed) / f64::from(total), f64::from(other.0 + 1) / f64::from(other.1 + 2));

@@ -1,18 +1,20 @@
-//! The horizon of a target. `policy/horizon.rs` finds it.
+//! A target's *horizon*: its estimated finish time, which `policy/horizon.rs` computes.
+//!
+//! A session (one Ginkgo run on one cluster) runs parallel groups of specs, and then its share of the serial ones. A
+//! process's load is the duration of its remaining work.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use multibeam_model::{Moment, SessionId};
 
-/// What the clusters of a target have before them. Times count from the moment when it was found.
+/// The estimated finish times of a target's clusters. Durations count from `computed_at`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Horizon {
-    /// When the horizon was computed.
     pub(crate) computed_at: Moment,
-    /// When everything would be over if the groups of the pool could be cut at will.
+    /// When all work would finish if the waiting parallel groups (the pool) could be split freely.
     pub(crate) ideal_end: Duration,
-    /// The later of `level` and the earliest end of the longest group of the pool.
+    /// The later of `ideal_end` and the earliest end of the longest group of the pool.
     pub(crate) end: Duration,
     /// The serial load of each session that works on the pool.
     pub(crate) serial_time: BTreeMap<SessionId, Duration>,
@@ -41,8 +43,8 @@ impl Horizon {
         load + self.serial_time.get(&session).copied().unwrap_or_default()
     }
 
-    /// Whether another session could finish any group earlier. `now` counts from when the horizon was found;
-    /// no process can have become free before that.
+    /// Whether another session could finish any group earlier. `now` counts from when the horizon was computed; no
+    /// process can be free before `now`.
     pub(crate) fn others_finish_earlier(
         &self,
         session: SessionId,

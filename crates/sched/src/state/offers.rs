@@ -1,7 +1,9 @@
-//! Offers: a group in which specs skipped themselves is open to each other cluster of its target, once.
+//! Retries self-skipped specs on other clusters. A group in which specs called `Skip()` becomes an *offer*, which each
+//! other cluster of its target may run once.
 //!
-//! Its results only add up. It is done when each spec has run somewhere, or no cluster is left to ask. If it hung or
-//! died on one of those, it has not skipped itself there, and is given up.
+//! A retry adds results and never replaces them. An offer ends when each spec has run somewhere, or no cluster is left
+//! to try. A hang or a crash does not count as a skip: if specs then remain that have run nowhere, the group is given
+//! up.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +20,7 @@ pub(crate) struct Offer {
     pub(crate) skipped: BTreeSet<SpecIndex>,
     /// The clusters that have a result, or for which the ledger has refused an attempt.
     pub(crate) tried_on: BTreeSet<ClusterId>,
-    /// Whether it was lost too often.
+    /// Whether the group was lost too often.
     pub(crate) is_exhausted: bool,
 }
 
@@ -29,7 +31,8 @@ impl Offer {
 }
 
 impl Target {
-    /// Takes the reports of a sealed attempt. Returns whether the health of a cluster may have changed.
+    /// Records the reports of a sealed (fully reported) attempt. Returns whether the health of a cluster may have
+    /// changed.
     pub(crate) fn add_result(&mut self, attempt: AttemptId, now: Moment) -> bool {
         let closed = self.tallies.as_mut().and_then(|tallies| tallies.close(attempt));
         let Some(((tally, outcome), group)) = closed.zip(self.groups.get_mut(&attempt.group))
@@ -71,7 +74,7 @@ impl Target {
         }
     }
 
-    /// Repeats what an earlier coordinator has seen.
+    /// Replays the attempts that were recorded under an earlier coordinator.
     pub(super) fn replay_recovered_attempts(&mut self, now: Moment) {
         let past =
             self.tallies.as_mut().map(|tallies| std::mem::take(&mut tallies.recovered_attempts));
@@ -97,7 +100,7 @@ impl Target {
         }
     }
 
-    /// Puts a group where it belongs after it has changed. Ends an offer that nobody is left for.
+    /// Updates the pools and sets that list a group, after it has changed. Ends its offer if no cluster is left to try.
     pub(crate) fn reindex_group(&mut self, id: GroupId) {
         let Some(group) = self.groups.get(&id) else { return };
         let waits = match group.offer {

@@ -1,12 +1,11 @@
-//! How long groups took compared with what was expected.
+//! Tracks the *pace*: the ratio of the actual to the expected duration of groups of specs.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::tuning::{MAX_SIGNIFICANT_PACE, NEAR_CLASSES, PACE_PRIOR_WEIGHT, TRIM_FRACTION};
 
-/// What finished groups took and what was expected, summed up in classes of groups whose estimates were
-/// wrong by about the same factor, lowest factor first.
+/// The actual and expected durations of finished groups, summed in classes of similar ratio, lowest ratio first.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PaceHistogram(BTreeMap<u32, Sums>);
 
@@ -17,16 +16,16 @@ struct Sums {
     expected: f64,
 }
 
-/// A record for each class of expected length. Each class covers lengths up to twice its lowest one.
+/// A histogram for each class of expected duration. Class boundaries are powers of two.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct HistogramsByDuration(BTreeMap<u32, PaceHistogram>);
 
-/// How long groups take, by their expected length. Long specs mostly wait for a fixed time, so that short ones are
-/// quick or slow says nothing about them.
+/// The pace for each class of expected duration. Long specs mostly wait for a fixed time, so the pace of short specs
+/// does not apply to them.
 #[derive(Clone, Debug, Default)]
 pub struct Paces(BTreeMap<u32, f64>);
 
-/// The records of one session.
+/// The pace histograms of one session (one Ginkgo run on one cluster).
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SessionPace {
     parallel: PaceHistogram,
@@ -75,7 +74,7 @@ impl PaceHistogram {
 // === impl Sums ===
 
 impl Sums {
-    /// Each class covers factors up to twice its lowest one.
+    /// The class of the ratio of actual to expected time. Class boundaries are powers of two.
     fn class(self) -> u32 {
         // The cast saturates, and nothing counts as faster than a thousandth.
         #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss)]
@@ -92,7 +91,7 @@ impl HistogramsByDuration {
         self.0.entry(duration_class(expected)).or_default().add_group(actual, expected);
     }
 
-    /// The pace of each class. While little is known of one, it is like the next longer one, which began earlier.
+    /// The pace of each class. A class with few samples follows the next longer class, whose groups started earlier.
     pub(crate) fn paces(&self) -> Paces {
         let longest = self.0.keys().next_back().map_or(0, |class| class + NEAR_CLASSES);
         let mut pace = 1.0;
@@ -118,13 +117,14 @@ fn duration_class(expected: Duration) -> u32 {
 // === impl Paces ===
 
 impl Paces {
-    /// How long a group takes that was expected to take this long.
+    /// Scales an expected duration by the pace of its class.
     #[must_use]
     pub fn of(&self, expected: Duration) -> Duration {
         expected.mul_f64(self.0.get(&duration_class(expected)).copied().unwrap_or(1.0))
     }
 
-    /// The same for a group that still runs, and so is not among the quicker ones.
+    /// Scales the expected duration of a group that is still running. The groups that have already finished are biased
+    /// toward quick ones, so only a much faster pace shortens the estimate.
     pub(crate) fn scale_running(&self, expected: Duration) -> Duration {
         let paced = self.of(expected);
         if paced < expected.mul_f64(MAX_SIGNIFICANT_PACE) { paced } else { paced.max(expected) }

@@ -1,10 +1,11 @@
-//! Groups in the order in which they should begin, in batches of one [`GroupKind`].
+//! The queue of waiting groups, in start order, split into batches of one [`GroupKind`]. A group is a single spec or an
+//! Ordered container.
 //!
 //! A rule that holds for one group of a batch holds for all. So a pass looks at one sample of each batch, and its cost
 //! does not grow with the number of groups.
 //!
-//! Long groups come first. The specs of a container tend to be equally long, so among equal guesses, containers of
-//! which no group has ended come first. The others follow in the order of their longest group so far.
+//! Long groups come first. The specs of a container tend to be equally long, so among equal guessed durations,
+//! containers without a finished group come first. The others follow in the order of their longest group so far.
 
 use std::cell::Cell;
 use std::cmp::Reverse;
@@ -17,7 +18,7 @@ use multibeam_model::GroupId;
 use super::group::GroupKind;
 
 thread_local! {
-    /// How many groups of pools this thread has looked at, in builds with assertions. Tests watch its growth.
+    /// How many pooled groups this thread has visited, in debug builds. Tests use it to check the cost of scheduling.
     pub static VISITS: Cell<u64> = const { Cell::new(0) };
 }
 
@@ -28,7 +29,7 @@ fn count_visit(rank: &Rank) -> Rank {
     *rank
 }
 
-/// The place of a group in the order.
+/// The sort key of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Rank {
     pub(crate) expected: Reverse<Duration>,
@@ -40,9 +41,9 @@ pub(crate) struct Rank {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Batch {
     ranks: BTreeSet<Rank>,
-    /// The same by turn, if the suite has priorities.
+    /// The ranks by priority, if the suite has priorities.
     by_priority: BTreeSet<(u32, Rank)>,
-    /// How long they should take together.
+    /// The total expected duration of the groups.
     pub(crate) time: Duration,
 }
 
@@ -52,16 +53,16 @@ pub(crate) struct Pool {
     entries: BTreeMap<GroupId, (Arc<GroupKind>, Rank, Duration)>,
     /// The sum of the expected times, each multiplied by the weight of its group.
     pub(crate) weighted_time: Duration,
-    /// A group does not begin while one with a lower turn could. Groups that are not listed have 0.
+    /// A group does not start while one with a lower number could. Groups that are not listed have 0.
     pub(crate) priorities: BTreeMap<GroupId, u32>,
-    /// The container of each group. A group that is not listed learns nothing from others.
+    /// The container of each group. The rank of an unlisted group does not depend on other groups.
     containers: BTreeMap<GroupId, u32>,
-    /// The time of the longest group that has ended in each container, and its groups.
+    /// For each container: the duration of its longest finished group, and all its groups.
     members: BTreeMap<u32, (Option<Duration>, Vec<GroupId>)>,
 }
 
 impl Rank {
-    /// The first rank of groups that take at most so long.
+    /// The first possible rank of a group with this expected duration.
     fn first(expected: Duration) -> Self {
         let longest_in_container = Reverse(Duration::MAX);
         Self { expected: Reverse(expected), longest_in_container, id: GroupId(0) }
@@ -73,7 +74,7 @@ impl Batch {
         self.ranks.len()
     }
 
-    /// The groups that should take no longer than `max_duration`, in order.
+    /// The groups that are expected to take at most `max_duration`, in order.
     pub(crate) fn groups_no_longer_than(
         &self,
         max_duration: Duration,
@@ -85,8 +86,9 @@ impl Batch {
         self.ranks.iter().map(|rank| count_visit(rank).id)
     }
 
-    /// A free group of the earliest turn before `priority`, with a key that is lowest for the best one: the longest that
-    /// takes no longer than `max_duration`, or else the shortest.
+    /// Finds a group that satisfies `is_free` and is more urgent than `priority`. Among the most urgent such groups,
+    /// picks the longest within `max_duration`, or else the shortest. Also returns a sort key, which is lowest for the
+    /// best group.
     pub(crate) fn best_with_higher_priority(
         &self,
         priority: u32,
@@ -135,7 +137,7 @@ impl Pool {
         self.weighted_time += work;
     }
 
-    /// Returns what [`Self::insert`] was given.
+    /// Removes a group, and returns the values that were passed to [`Self::insert`].
     pub(super) fn remove(&mut self, id: GroupId) -> Option<(Arc<GroupKind>, Duration, Duration)> {
         let ((kind, rank, work), priority) = (self.entries.remove(&id)?, self.priority_of(id));
         let batch = self.batches.get_mut(&kind)?;
@@ -149,7 +151,8 @@ impl Pool {
         Some((kind, rank.expected.0, work))
     }
 
-    /// Learns from a group that has its result. A lost attempt does not show how long it is.
+    /// Records a finished group's duration, and reranks the groups of its container whose durations are guessed. Not
+    /// for lost attempts, which do not show the duration.
     pub(crate) fn record_duration(&mut self, id: GroupId, duration: Duration) {
         let container = self.containers.get(&id).and_then(|entry| self.members.get_mut(entry));
         let Some((longest, members)) = container.filter(|entry| entry.0 < Some(duration)) else {
@@ -205,7 +208,7 @@ impl Pool {
         self.priorities.get(&id).copied().unwrap_or_default()
     }
 
-    /// Whether no group has a later turn than this one.
+    /// Whether no group is less urgent than this one.
     pub(crate) fn has_lowest_priority(&self, id: GroupId) -> bool {
         let mut lasts = self.batches.values().filter_map(|batch| batch.by_priority.last());
         lasts.all(|(priority, _)| *priority <= self.priority_of(id))

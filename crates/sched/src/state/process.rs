@@ -1,5 +1,7 @@
-//! One suite process as a state machine. Every transition is a method in this file, every question about
-//! the state one in [`queries`].
+//! One suite process as a state machine. Transitions are in this file, and read-only methods in [`queries`].
+//!
+//! An attempt is one execution of a group (a single spec or an Ordered container). A session is one Ginkgo run on one
+//! cluster. The inventory is a worker's list of its processes, sent after a coordinator failover.
 //!
 //! ```text
 //! started ──▶ Parallel ──(no more groups)──▶ Released ──(process 1: the others have ended)──▶ Serial
@@ -30,47 +32,47 @@ pub(crate) struct Process {
     pub(crate) since: Moment,
     /// When the process last had a group, or was told that it gets no more.
     idle_since: Moment,
-    /// Whether the last news of its groups is that one has failed.
+    /// Whether the process's most recent group failed.
     pub(crate) last_group_failed: bool,
     /// Whether a spec of the process was lost to an outage, and so could not clean up.
     pub(crate) has_leftovers: bool,
-    /// Whether an earlier coordinator has started it.
+    /// Whether an earlier coordinator started the process.
     pub(crate) is_inherited: bool,
     stage: Stage,
     mode: Mode,
     progress: Progress,
-    /// The attempt that the process was last asked to give back, and when. It may have begun all the same.
+    /// The attempt that the process was last asked to give back, and when. It may have started anyway.
     return_request: Option<(AttemptId, Moment)>,
 }
 
 /// The part of the suite that a process is in.
 #[derive(Clone, Debug)]
 enum Stage {
-    /// An earlier coordinator started it, and its worker has not sent its inventory yet.
+    /// An earlier coordinator started the process, and its worker has not sent its inventory yet.
     AwaitingInventory {
-        /// What the ledger says it was assigned, begun or not.
+        /// The process's live attempts according to the ledger, started or not.
         assigned: Vec<AttemptId>,
     },
     /// The process runs its before-suite, then one parallel group after the other.
     Parallel { next: NextGroup, running: Vec<RunningAttempt> },
-    /// The process was told that there are no more groups. Process 1 waits for the others; they end.
+    /// The process was told that there are no more groups. Process 1 waits for the others, which exit.
     Released,
     /// Process 1 alone in its session, with its serial share.
     Serial {
-        /// What has not begun, in suite order.
+        /// The attempts that have not started, in suite order.
         waiting: VecDeque<AttemptId>,
         running: Vec<RunningAttempt>,
     },
 }
 
-/// What a process in its parallel part runs next.
+/// The state of a process's request for its next parallel group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum NextGroup {
     /// The process has not asked for anything.
     NotRequested,
     /// The process has asked for a group, and may still run another one.
     Requested,
-    /// The process was assigned this one and has not begun it.
+    /// The process was assigned this attempt and has not started it.
     Queued(AttemptId),
 }
 
@@ -91,16 +93,15 @@ enum Progress {
     BeforeSuite,
     /// The process has asked for a group.
     RequestedGroup,
-    /// An attempt was sealed or lost on the process.
+    /// An attempt completed or was lost on the process.
     Productive,
 }
 
-/// An attempt that runs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RunningAttempt {
     pub(crate) attempt: AttemptId,
     pub(crate) since: Moment,
-    /// When the attempt began or last reported a spec.
+    /// When the attempt started or last reported a spec.
     pub(crate) last_report: Moment,
     pub(crate) expected: Duration,
     /// How long each of the attempt's specs may take.
@@ -109,12 +110,11 @@ pub(crate) struct RunningAttempt {
     pub(crate) timed_out: bool,
 }
 
-/// An order to stop.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct StopOrder {
     pub(crate) mode: StopMode,
     pub(crate) reason: StopReason,
-    /// When the grace period began.
+    /// When the grace period started.
     pub(crate) at: Moment,
     /// For a process 1 that was stopped in its parallel part: whether it was told that the others have
     /// ended. It cannot end before that.
@@ -132,7 +132,7 @@ pub(crate) enum StopReason {
     ClusterGivenUp,
     /// The process's session or its cluster is of no use for the target.
     SessionUnusable,
-    /// The process's serial share is to be divided again.
+    /// The process's remaining serial groups are to be redistributed over the clusters.
     Recalled,
 }
 
@@ -164,8 +164,8 @@ impl Process {
         Self { stage, is_inherited: true, ..Self::new(id, worker, since) }
     }
 
-    /// The ledger says that it was assigned this attempt. `false` if it cannot have it, because its
-    /// worker has sent its inventory.
+    /// Adds an attempt that the ledger lists for the process. Returns `false` unless the process still awaits its
+    /// inventory.
     pub(crate) fn inherit_attempt(&mut self, attempt: AttemptId) -> bool {
         let Stage::AwaitingInventory { assigned } = &mut self.stage else {
             return false;
@@ -174,8 +174,8 @@ impl Process {
         true
     }
 
-    /// Continues the process from where its worker's inventory says it is, with those of its attempts that are live in
-    /// the ledger. Returns the latter, whether it has them or not.
+    /// Restores the process's state from its worker's inventory, keeping only attempts that are live in the ledger.
+    /// Returns all those live attempts, whether or not the inventory lists them.
     pub(crate) fn adopt(
         &mut self,
         listed: &ListedProcess,
@@ -237,7 +237,7 @@ impl Process {
         self.renew_request();
     }
 
-    /// Records that the process has room for a group again: it was promised one that it will not get.
+    /// Marks the process as wanting a group again, because it will not get the one that was assigned.
     pub(crate) fn renew_request(&mut self) {
         if let Stage::Parallel { next: next @ NextGroup::NotRequested, .. } = &mut self.stage {
             *next = NextGroup::Requested;
@@ -256,7 +256,7 @@ impl Process {
         self.return_request = Some((attempt, now));
     }
 
-    /// Records that the process begins an attempt that was queued or waiting. Does nothing if it runs already.
+    /// Records that the process starts an attempt that was queued or waiting. Does nothing if it is already running.
     pub(crate) fn start_attempt(&mut self, attempt: RunningAttempt) {
         let runs = self.running().iter().any(|run| run.attempt == attempt.attempt);
         if !runs
@@ -267,11 +267,12 @@ impl Process {
         }
     }
 
-    /// Records that the process no longer has an attempt, which came to its end there if it is `done`.
+    /// Removes an attempt from the process. `done` means that the attempt completed or was lost, rather than returned
+    /// unstarted.
     pub(crate) fn drop_attempt(&mut self, attempt: AttemptId, done: bool, now: Moment) {
         self.remove_attempt(attempt);
         self.idle_since = now;
-        // The inventory says how far it has come.
+        // For an inherited process, the inventory determines the progress.
         if done && !self.awaits_inventory() {
             self.progress = Progress::Productive;
         }
@@ -279,7 +280,7 @@ impl Process {
             && let Mode::Stopping(stop) = &mut self.mode
             && matches!(stop.mode, StopMode::Recall | StopMode::Hung)
         {
-            // Only now has it nothing left to do but to end.
+            // The grace period starts only once the process has nothing left to run.
             stop.at = now;
         }
     }
@@ -290,7 +291,7 @@ impl Process {
         self.stage = Stage::Released;
     }
 
-    /// Process 1 is told that the others have ended, and runs these attempts.
+    /// Records that process 1 was told that the others have exited, and will run these attempts.
     pub(crate) fn enter_serial_phase(&mut self, attempts: Vec<AttemptId>, now: Moment) {
         self.idle_since = now;
         match (&self.stage, &mut self.mode) {
@@ -308,15 +309,15 @@ impl Process {
         }
     }
 
-    /// Records an order to stop the process. Returns `false`, and changes nothing, if it is being stopped at least as
-    /// hard, or is not known well enough.
+    /// Records an order to stop the process. Returns `false`, and changes nothing, if it is already being stopped at
+    /// least as forcefully, or still awaits its inventory.
     pub(crate) fn stop(&mut self, mode: StopMode, reason: StopReason, now: Moment) -> bool {
         let previous = self.stop_order();
         if self.awaits_inventory() || previous.is_some_and(|stop| stop.mode >= mode) {
             return false;
         }
         let reason = match previous {
-            // What hung stays the reason when it has to be killed.
+            // A hung attempt remains the reason when the stop escalates to a kill.
             Some(StopOrder { reason: hung @ StopReason::Hung(_), .. }) => hung,
             _ => reason,
         };
@@ -325,7 +326,7 @@ impl Process {
         true
     }
 
-    /// Forgets an attempt. Returns whether it had it.
+    /// Removes an attempt. Returns whether the process had it.
     fn remove_attempt(&mut self, attempt: AttemptId) -> bool {
         let remove_from = |running: &mut Vec<RunningAttempt>| {
             running.extract_if(.., |run| run.attempt == attempt).count() > 0

@@ -1,4 +1,6 @@
-//! What an earlier coordinator has left in the ledger, as the scheduler needs it.
+//! Recovers the scheduler's state from the ledger (the run's durable record), for a coordinator takeover or a resume. A
+//! session is one Ginkgo run on one cluster. An attempt is one execution of a group (a single spec or an Ordered
+//! container).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -19,27 +21,27 @@ pub struct RecoveredRun {
     pub targets: BTreeMap<TargetId, RecoveredTarget>,
     /// Dead processes whose clean-up may not have been finished, with the attempts that they had.
     pub uncleaned: BTreeMap<(ClusterId, ProcessId), Vec<AttemptId>>,
-    /// What may still run, if the run is taken over. Without it nothing runs: live attempts were lost and
-    /// open sessions closed before the ledger was read.
+    /// Set if the run is taken over. Otherwise nothing is running: live attempts were lost and open sessions closed
+    /// before the ledger was read.
     pub takeover: Option<Takeover>,
 }
 
-/// What an earlier coordinator may have left running.
+/// The sessions and attempts that an earlier coordinator may have left running.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Takeover {
-    /// How long to wait for workers that have not come back, from the first input on: at least their
-    /// lease and the margin, because that long their processes may live.
+    /// How long to wait for workers to reconnect, from the first input on. It must cover their lease and the margin,
+    /// because their processes may live that long.
     pub patience: Duration,
     /// The open sessions.
     pub sessions: BTreeMap<SessionId, RecoveredSession>,
     /// The last session that each target had on each cluster.
     pub served: BTreeMap<(TargetId, ClusterId), SessionId>,
-    /// Live attempts that cannot have begun ([`RunRecord::queued`]): they are returned, not lost, if their
-    /// workers do not come back.
+    /// Live attempts that cannot have started ([`RunRecord::queued`]): they are returned, not lost, if their workers do
+    /// not reconnect.
     pub queued: BTreeSet<AttemptId>,
     /// Set if the run is cancelled: whether by force.
     pub cancelled: Option<bool>,
-    /// Whether somebody has resumed the run, which gives groups without attempts left another one.
+    /// Whether the run was resumed. A resume gives one more attempt to groups that have used up their attempts.
     pub resumed: bool,
 }
 
@@ -54,7 +56,7 @@ pub struct RecoveredSession {
     pub facts: Vec<SessionFact>,
     /// Whether the session's process 1 has finished its before-suite: it was assigned an attempt.
     pub before_suite_done: bool,
-    /// Every process that was ordered to start in it.
+    /// Every process that was ordered to start in the session.
     pub processes: BTreeMap<ProcessId, ProcessRecord>,
 }
 
@@ -83,7 +85,7 @@ pub struct RecoveredGroup {
 }
 
 impl RecoveredRun {
-    /// Reads the record of a run that is resumed: nothing of it runs.
+    /// Reads the record of a resumed run, in which no process is running.
     #[must_use]
     pub fn from_record(record: &RunRecord) -> Self {
         let last = record.sessions.keys().next_back();
@@ -137,8 +139,9 @@ impl RecoveredRun {
     }
 }
 
-/// The ledger does not say which clean-ups are done. So those are repeated whose groups have no result yet, and
-/// those after lost workers: their clusters may have had no worker since, while the groups ran elsewhere.
+/// The clean-ups to repeat, because the ledger does not record which are done. A dead process needs one if its group
+/// has no result. A lost worker's process always needs one, because its cluster may have had no worker to clean up
+/// since.
 fn cleanups_to_repeat(record: &RunRecord) -> BTreeMap<(ClusterId, ProcessId), Vec<AttemptId>> {
     let cleanup_key = |id: AttemptId, attempt: &AttemptRecord| {
         let session = record.sessions.get(&attempt.process.session)?;
@@ -150,7 +153,7 @@ fn cleanups_to_repeat(record: &RunRecord) -> BTreeMap<(ClusterId, ProcessId), Ve
         let is_dead = has_died || session.processes.get(&attempt.process)?.ended == Some(false);
         let group = record.group(id.target, id.group)?;
         let is_open = group.sealed().is_none() || group.has_skips();
-        // One that was returned may have begun, if the news of that was lost with its worker.
+        // A returned attempt may have started, if that event was lost with its worker.
         let is_over = attempt.state != AttemptState::Live;
         (is_dead && is_open && is_over).then_some((session.cluster, attempt.process))
     };

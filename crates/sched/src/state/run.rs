@@ -1,4 +1,5 @@
-//! The whole state of a run, and how to look things up in it.
+//! The scheduler's complete state for one run, with lookup helpers. A session is one Ginkgo run on one cluster. An
+//! attempt is one execution of a group (a single spec or an Ordered container).
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -32,7 +33,7 @@ pub(crate) struct Run {
     pub(crate) targets: BTreeMap<TargetId, Target>,
     pub(crate) clusters: BTreeMap<ClusterId, Cluster>,
     pub(crate) workers: BTreeMap<WorkerId, Worker>,
-    /// The last reading of each worker with `processes: auto`.
+    /// The latest load sample of each worker with `processes: auto`.
     pub(crate) loads: BTreeMap<WorkerId, Load>,
     /// The open sessions.
     pub(crate) sessions: BTreeMap<SessionId, Session>,
@@ -44,9 +45,9 @@ pub(crate) struct Run {
     /// All targets have ended.
     pub(crate) is_over: bool,
     pub(crate) now: Moment,
-    /// What an earlier coordinator has left running, until the first input.
+    /// The sessions that an earlier coordinator left running. Consumed by the first input.
     pub(crate) takeover: Option<Takeover>,
-    /// What an earlier coordinator may have left in the clusters, until the first input.
+    /// The clean-ups that an earlier coordinator may not have finished. Consumed by the first input.
     pub(crate) inherited_cleanups: BTreeMap<(ClusterId, ProcessId), Vec<AttemptId>>,
     /// Set if the run was taken over.
     pub(crate) adoption: Option<Adoption>,
@@ -61,14 +62,14 @@ pub(crate) struct Run {
     pub(crate) notices: Vec<SchedulerNotice>,
 }
 
-/// What matters of a takeover until its run is over.
+/// The takeover state that is kept until the run ends.
 #[derive(Clone, Debug)]
 pub(crate) struct Adoption {
-    /// Until when workers that have not come back are waited for.
+    /// The deadline for workers to reconnect.
     pub(crate) deadline: Moment,
-    /// What cannot have begun on them.
+    /// The inherited attempts that cannot have started.
     pub(crate) unstarted: BTreeSet<AttemptId>,
-    /// Whether somebody has resumed the run.
+    /// Whether the run was resumed.
     pub(crate) resumed: bool,
 }
 
@@ -120,6 +121,7 @@ impl Run {
         self.targets.get(&target)?.groups.get(&group)
     }
 
+    /// The spec states of a target's attempts in progress. Only multi-cluster targets track them.
     pub(crate) fn tallies_mut(&mut self, target: TargetId) -> Option<&mut Tallies> {
         self.targets.get_mut(&target)?.tallies.as_mut()
     }

@@ -24,38 +24,39 @@ pub(crate) struct Session {
     pub(crate) id: SessionId,
     pub(crate) target: TargetId,
     pub(crate) cluster: ClusterId,
-    /// How many processes the session's process 1 was told of.
+    /// The process total that was announced to the session's process 1.
     pub(crate) announced_total: u32,
     /// Every process number that was used so far.
     pub(crate) process_numbers: BTreeMap<ProcessNumber, ProcessNumberState>,
     /// The processes that have not ended.
     pub(crate) processes: BTreeMap<ProcessNumber, Process>,
-    /// The serial groups of its process 1.
+    /// The serial groups of the session's process 1.
     pub(crate) serial_share: BTreeSet<GroupId>,
+    /// The set-up results that all processes of the session share.
     pub(crate) facts: Vec<SessionFact>,
     pub(crate) before_suite: BeforeSuite,
     pub(crate) phase: Phase,
-    /// How many attempts were sealed or lost in it.
+    /// How many of the session's attempts completed or were lost.
     pub(crate) finished_attempts: u32,
-    /// Processes in a row that ended by themselves without having done anything.
+    /// How many processes in a row exited by themselves without running anything.
     pub(crate) unproductive_exits: u32,
-    /// What the last of them wrote.
+    /// The last output of the most recent unproductive process.
     pub(crate) last_output: String,
-    /// Too many did, or its workers are leaving: no further process is started in it.
+    /// No further process is started, because too many exited unproductively or the workers are leaving.
     pub(crate) closing: bool,
     /// How the before-suite of one of its processes failed, if it did.
     pub(crate) before_suite_failure: Option<String>,
-    /// Whether the suite had come to its end on this cluster before.
+    /// Whether an earlier session completed the suite on this cluster.
     pub(crate) is_repeat: bool,
-    /// Whether anything but skips may have happened in it.
+    /// Whether the session may have done more than skip specs.
     pub(crate) has_run_spec: bool,
-    /// Whether its stalled before-suite was interrupted.
+    /// Whether the session's stalled before-suite was interrupted.
     pub(crate) is_abandoned: bool,
-    /// Whether a later suite node has failed, and has no excuse.
+    /// Whether a suite node after the before-suite failed, and that failure is not ignored.
     pub(crate) has_failed_node: bool,
     /// The message of `Skip()`, if a before-suite called it.
     pub(crate) skip_message: Option<String>,
-    /// The session has left the rest of the pool to other clusters.
+    /// The session leaves the remaining parallel groups to other clusters.
     pub(crate) has_left_pool: bool,
     /// A group is queued behind another one, or was at some time since the last full pass.
     pub(crate) has_prefetched: bool,
@@ -65,11 +66,11 @@ pub(crate) struct Session {
     pub(crate) pace: SessionPace,
     /// Since when process 1 has been the only one, if it is.
     pub(crate) alone_since: Option<Moment>,
-    /// Whether the user was warned that its before-suite takes too long.
+    /// Whether the user was warned that the before-suite takes too long.
     pub(crate) before_suite_stalled: bool,
-    /// The same for its after-suite.
+    /// Whether the user was warned that the after-suite takes too long.
     pub(crate) after_suite_stalled: bool,
-    /// What process 1 was told since all workers of the session began to shut down.
+    /// The last instruction to process 1, once all the session's workers are shutting down.
     pub(crate) teardown: Option<Teardown>,
 }
 
@@ -82,22 +83,22 @@ pub(crate) enum Teardown {
     Allowed,
 }
 
-/// What is known of the before-suite that process 1 runs for its session.
+/// The state of the before-suite that process 1 runs for its session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum BeforeSuite {
-    /// The before-suite has not begun, or runs, or has failed.
+    /// The before-suite has not started, is running, or has failed.
     Pending,
-    /// Process 1 has got past it at least once.
+    /// Process 1 has completed the before-suite at least once.
     Done,
-    /// Process 1 died before that, so nobody else can go on.
+    /// Process 1 died before completing the before-suite, so no other process can continue.
     Lost,
 }
 
-/// A process number.
+/// How a process number has been used in a session.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ProcessNumberState {
     pub(crate) incarnations: u32,
-    /// Whether a process with this number has come to the end of its suite.
+    /// Whether a process with this number has completed its suite.
     pub(crate) finished: bool,
 }
 
@@ -140,7 +141,7 @@ impl Session {
         }
     }
 
-    /// Process 1 is gone. Unless its before-suite is over, or its result is known, the session is lost.
+    /// Handles the loss of process 1. The session is lost too, unless the before-suite is over or its result is known.
     pub(crate) fn lose_first_process(&mut self) {
         let is_result = |fact: &SessionFact| match fact {
             SessionFact::ReportBeforeSuite { state } => state.is_failure(),
@@ -160,7 +161,8 @@ impl Session {
         self.before_suite == BeforeSuite::Lost
     }
 
-    /// Whether its suite nodes do not count. The plain suite would not have been interrupted or started again.
+    /// Whether the session's suite nodes do not count, because plain Ginkgo would not have interrupted or restarted the
+    /// suite.
     pub(crate) fn discards_suite_nodes(&self) -> bool {
         let caused_by_scheduler =
             if self.before_suite_failure.is_some() { self.is_repeat } else { self.is_abandoned };
@@ -170,7 +172,8 @@ impl Session {
         self.is_lost() || caused_by_scheduler
     }
 
-    /// Whether a failed suite node of a process only follows from what made the session void.
+    /// Whether a process's failed suite nodes are only a consequence of the session being lost, interrupted, or
+    /// repeated.
     pub(crate) fn ignores_node_failures(&self, process: &Process) -> bool {
         let is_cause = !self.is_repeat && process.stop_order().is_none();
         self.discards_suite_nodes() && !process.is_productive() && !is_cause
@@ -191,7 +194,7 @@ impl Session {
         u32::try_from(serving).unwrap_or(u32::MAX)
     }
 
-    /// The processes that are in their before-suite, or on the way there.
+    /// The processes that have not finished their before-suite.
     pub(crate) fn starting_processes(&self) -> impl Iterator<Item = &Process> {
         let processes = self.processes.values();
         processes.filter(|process| {
@@ -205,8 +208,8 @@ impl Session {
         self.starting_processes().map(|process| process.since).min()
     }
 
-    /// Whether process 1 is starting again. Its before-suite may tidy up what others use, so nothing
-    /// else is started meanwhile.
+    /// Whether process 1 is restarting. Its before-suite may delete resources that others use, so nothing else is
+    /// started meanwhile.
     pub(crate) fn is_first_process_restarting(&self) -> bool {
         self.first_process()
             .is_some_and(|first| first.id.incarnation > 1 && !first.has_requested_group())

@@ -1,4 +1,5 @@
-//! What the attempts of a target with several clusters have reported, until they are sealed.
+//! Tallies the spec states of each attempt of a multi-cluster target, until all of the attempt's reports have arrived.
+//! An attempt is one execution of a group (a single spec or an Ordered container).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +12,8 @@ use super::health::Outcome;
 pub(crate) struct Tallies {
     known_failures: BTreeSet<SpecIndex>,
     open: BTreeMap<AttemptId, Tally>,
-    /// The attempts before a takeover or a resume, in the order of their last reports, until the target has its plan.
+    /// The attempts from before a takeover or a resume, ordered by their last reports. They are replayed when the
+    /// target's plan arrives.
     pub(crate) recovered_attempts: Vec<(AttemptId, ClusterId, AttemptRecord)>,
     /// Whether specs without a report count as passed, as they do in a forecast.
     pub(crate) assumes_passes: bool,
@@ -64,7 +66,7 @@ impl Tallies {
         self.open.entry(attempt).and_modify(|tally| _ = tally.skipped.insert(spec));
     }
 
-    /// Takes what the ledger has of an attempt.
+    /// Adds the ledger's reports of an attempt.
     pub(crate) fn note_record(&mut self, attempt: AttemptId, record: &AttemptRecord) {
         for report in record.received.values() {
             self.note_state(attempt, report.spec, report.state);
@@ -74,7 +76,7 @@ impl Tallies {
         }
     }
 
-    /// Whether fewer than so many reports of an attempt are known. Events may be lost with a coordinator.
+    /// Whether fewer than `reports` reports of an attempt are known. Events may be lost with a coordinator.
     pub(crate) fn lacks_reports(&self, attempt: AttemptId, reports: u32) -> bool {
         let lacks = |tally: &Tally| tally.states.len() < reports as usize;
         !self.assumes_passes && self.open.get(&attempt).is_some_and(lacks)
@@ -86,7 +88,7 @@ impl Tallies {
             .is_some_and(|tally| !tally.states.keys().any(|spec| tally.has_run(*spec)))
     }
 
-    /// Ends the tally of an attempt, and says what it shows of its cluster's health.
+    /// Removes an attempt's tally, and returns it with the outcome that counts toward its cluster's health.
     pub(crate) fn close(&mut self, attempt: AttemptId) -> Option<(Tally, Option<Outcome>)> {
         let tally = self.open.remove(&attempt)?;
         let mut states = tally.states.iter();

@@ -1,4 +1,5 @@
-//! One target: its groups, the pool of those that wait, and how it ends.
+//! The scheduler's state of one target: its groups, the pool of waiting groups, and its verdict. A group is a single
+//! spec or an Ordered container. A session is one Ginkgo run on one cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,10 +24,10 @@ use crate::policy::suite_nodes::SuiteNodeTimes;
 use crate::state::horizon::Horizon;
 use crate::tuning::PACE_PRIOR_WEIGHT;
 
-/// How a target is stopped; a later one replaces an earlier one.
+/// How a target is stopped. A later variant overrides an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Halt {
-    /// Nothing more is assigned; what runs comes to its own end.
+    /// Nothing more is assigned, and running groups finish normally.
     Drain,
     /// The target's processes are interrupted.
     Interrupt,
@@ -45,10 +46,9 @@ pub(crate) enum Exclusion {
     Refused(String),
 }
 
-/// A batch with one of its groups.
+/// A batch of groups with equal scheduling properties, and one group that represents them.
 pub(crate) type SampledBatch<'a> = (&'a Group, &'a Batch);
 
-/// One target.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Target {
     pub(crate) name: String,
@@ -64,39 +64,40 @@ pub(crate) struct Target {
     pub(crate) hints: Hints,
     /// The groups of the pool that were lost before.
     pub(crate) retries: BTreeSet<GroupId>,
-    /// The target's horizon, as of the last full pass.
+    /// The target's estimated finish times, as of the last full pass.
     pub(crate) horizon: Arc<Horizon>,
-    /// Whether a group was asked back and may come at any moment, as of the last full pass.
+    /// Whether a queued group was requested back and may return at any moment, as of the last full pass.
     pub(crate) awaits_return: bool,
     /// How long the target's groups took compared with what was expected.
     pace_histogram: PaceHistogram,
     /// How long groups took compared with what was expected, by their length.
     pub(crate) histograms_by_duration: HistogramsByDuration,
-    /// How many times longer the target's groups take than expected: 1 as long as little is known, and within bounds.
+    /// The ratio of actual to expected group durations. It is clamped, and stays near 1 while there are few samples.
     pub(crate) pace: f64,
-    /// How many groups are neither sealed nor given up.
+    /// How many groups have neither a final result nor been given up.
     pub(crate) open_groups: usize,
     /// How and why the target stops, if it does.
     halt: Option<(Halt, Cause)>,
     /// The target's verdict is at least this bad, whatever its groups say.
     min_verdict: Option<Verdict>,
-    /// The clusters that do not serve it any more.
+    /// The clusters that no longer serve the target.
     pub(crate) excluded_clusters: BTreeMap<ClusterId, Exclusion>,
-    /// How many sessions in a row got nothing done.
+    /// For each cluster, how many sessions in a row got nothing done.
     pub(crate) unproductive_sessions: BTreeMap<ClusterId, u32>,
     /// Whether the target has groups that no process 1 may run.
     pub(crate) has_groups_avoiding_first: bool,
-    /// Whether a serial group that has a twin was lost.
+    /// Whether a serial group was lost that has a twin (another with the same spec text).
     pub(crate) has_lost_twin: bool,
-    /// Since when no worker could run it, if none can.
+    /// Since when no worker has been able to run the target.
     pub(crate) no_worker_since: Option<Moment>,
     pub(crate) unfinished_suites: UnfinishedSuites,
-    /// Set if the target has several clusters, and its coordinator watches them.
+    /// The spec states of the attempts in progress. Set only if the target has several clusters, whose health is then
+    /// tracked.
     pub(crate) tallies: Option<Tallies>,
     pub(crate) health: HealthTracker,
     pub(crate) availability: AvailabilityTable,
     pub(crate) suite_node_times: SuiteNodeTimes,
-    /// The open groups that were skipped on one of these clusters.
+    /// The unfinished groups that skipped themselves on one cluster, and are offered to the others.
     pub(crate) offers: BTreeSet<GroupId>,
     /// The offers that have ended since the coordinator last took its notices.
     pub(crate) ended_offers: Vec<GroupId>,
@@ -112,7 +113,7 @@ impl Target {
         Self { name, clusters, pace: 1.0, ended: recovered.ended, recovered, ..Self::default() }
     }
 
-    /// Takes the target's plan.
+    /// Creates the target's groups from its plan.
     pub(crate) fn prepare(&mut self, plan: TargetPlan, now: Moment) {
         self.prepared = true;
         let mut twins: BTreeMap<Option<u32>, usize> = BTreeMap::new();
@@ -145,7 +146,8 @@ impl Target {
         }
     }
 
-    /// Gives a group no further attempt. The ledger has to know that unless it is an offer, which has a result.
+    /// Gives a group no further attempt. Returns the decision to commit, unless the group is an offer, which already
+    /// has a result.
     pub(crate) fn give_up(
         &mut self,
         target: TargetId,
@@ -181,7 +183,7 @@ impl Target {
         pool.batches().map(|(_, batch)| (self.sample(batch), batch))
     }
 
-    /// The serial groups that are not done, of the kinds whose sample is chosen.
+    /// The unfinished serial groups of the batches whose sample satisfies `is_chosen`.
     pub(crate) fn serial_groups(
         &self,
         is_chosen: impl Fn(&Group) -> bool,
@@ -195,7 +197,7 @@ impl Target {
         self.batches(&self.pool).map(|(sample, _)| sample)
     }
 
-    /// Whether a group waits of which neither the length nor the load is known.
+    /// Whether a waiting group has both an unknown duration and an unknown load.
     pub(crate) fn has_waiting_group_of_unknown_cost(&self) -> bool {
         let mut guessed = self.pool.batches().filter(|(kind, _)| kind.is_guessed);
         guessed.any(|(_, batch)| self.sample(batch).plan.has_limit(BuiltInLimit::UnknownLoad))
@@ -213,7 +215,7 @@ impl Target {
         self.pace = self.pace_histogram.ratio(PACE_PRIOR_WEIGHT, 1.0).clamp(0.01, 100.0);
     }
 
-    /// Stops the target. The harder way and the weightier cause win.
+    /// Stops the target. If it is already stopping, the more forceful mode and the higher-ranked cause win.
     pub(crate) fn stop(&mut self, mode: Halt, cause: Cause) {
         self.halt = Some(match self.halt.take() {
             Some((old_halt, old_cause)) => (old_halt.max(mode), old_cause.max(cause)),
@@ -236,22 +238,23 @@ impl Target {
         self.halt.is_none() && self.ended.is_none()
     }
 
-    /// Whether the target's groups may begin.
+    /// Whether the target's groups may start.
     pub(crate) fn is_open(&self) -> bool {
         self.prepared && self.is_active()
     }
 
-    /// Whether all the target's groups are sealed or given up.
+    /// Whether each of the target's groups has a final result or was given up.
     pub(crate) fn is_done(&self) -> bool {
         self.prepared && self.open_groups == 0
     }
 
-    /// Whether the target is done, and its suite has come to its end. That says nothing new if a group was given up.
+    /// Whether all groups are done and the suite has completed its teardown. The teardown is not required if a group
+    /// was given up.
     pub(crate) fn is_finished(&self) -> bool {
         self.is_done() && (!self.unfinished_suites.needs_completion || self.has_given_up())
     }
 
-    /// Whether only the end of the suite is left, on some cluster.
+    /// Whether only the suite's teardown is left, on some cluster.
     pub(crate) fn may_need_teardown_session(&self) -> bool {
         self.is_done() && !self.unfinished_suites.clusters.is_empty() && !self.has_given_up()
     }

@@ -1,11 +1,13 @@
-//! Attempts whose end the ledger has not confirmed, so that it may have their result.
+//! Tracks lost or returned attempts that the ledger has not confirmed, and for which it may have a result after all.
 //!
-//! A worker that is cut off from its coordinator goes on until its lease is over, and its reports reach
-//! the ledger all the same. When the worker is given up, its attempts are lost or returned, and the
-//! ledger answers which of them are sealed after all. For parallel groups that is soon enough: the next
-//! hand-out is refused. Serial groups are run by whichever process 1 was started with them in its share,
-//! and no order can change that share later on. So no process 1 of the target starts before the ledger
-//! has answered. For the same reason no target ends while one of its last attempts is unconfirmed.
+//! A worker that is cut off from its coordinator continues until its lease expires, and its reports still reach the
+//! ledger. When the worker is given up, its attempts are marked as lost or returned, and the ledger answers which of
+//! them had already completed.
+//!
+//! Parallel groups need not wait for that answer, because the ledger refuses to assign a completed group again. But
+//! Ginkgo's process 1 runs the serial groups that it was started with, and no order can change them. So no process 1 of
+//! the target starts before the ledger has answered. Likewise, no target ends while a group's final attempt is
+//! unconfirmed.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +24,7 @@ impl UnconfirmedAttempts {
         self.0.insert(attempt);
     }
 
-    /// Records that the ledger has answered. Returns whether somebody may have waited for that.
+    /// Records that the ledger has answered. Returns whether the attempt was unconfirmed.
     pub(crate) fn confirm(&mut self, attempt: AttemptId) -> bool {
         self.0.remove(&attempt)
     }
@@ -31,7 +33,7 @@ impl UnconfirmedAttempts {
         self.0.clear();
     }
 
-    /// Whether a target has any.
+    /// Whether a target has unconfirmed attempts.
     pub(crate) fn contains_target(&self, target: TargetId) -> bool {
         self.0.iter().any(|attempt| attempt.target == target)
     }

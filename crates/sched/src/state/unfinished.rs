@@ -1,7 +1,8 @@
-//! The clusters on which a target's suite has not come to its end, because process 1 was stopped or lost.
+//! Tracks the clusters on which a target's suite did not complete, because process 1 was stopped or lost.
 //!
-//! After its specs, that process runs the after-suite, the `ReportAfterSuite` nodes, other Go tests, and the rest of
-//! `TestMain`. Each of them can fail the suite. So such a cluster gets a last session, even if no spec is left.
+//! After its specs, Ginkgo's process 1 runs the after-suite, the `ReportAfterSuite` nodes, other Go tests, and the rest
+//! of `TestMain`. Each of them can fail the suite. So such a cluster gets one more session (Ginkgo run), even if no
+//! spec is left.
 
 use std::collections::BTreeSet;
 
@@ -11,10 +12,10 @@ use multibeam_model::{ClusterId, TargetId};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct UnfinishedSuites {
     pub(crate) clusters: BTreeSet<ClusterId>,
-    /// Whether the suite has not come to its end anywhere since the last loss. Otherwise, a cluster that is gone is
+    /// Whether the suite has not completed on any cluster since the last loss. Once it has, an unavailable cluster is
     /// not waited for.
     pub(crate) needs_completion: bool,
-    /// The clusters on which a closed session has come to its end.
+    /// The clusters on which a closed session completed the suite.
     pub(crate) completed: BTreeSet<ClusterId>,
 }
 
@@ -35,13 +36,13 @@ impl UnfinishedSuites {
         Self { needs_completion: !clusters.is_empty(), clusters, completed }
     }
 
-    /// A process 1 is gone, and nobody knows how it would have ended.
+    /// Records that a process 1 was lost, so that its suite's outcome is unknown.
     pub(crate) fn mark_unfinished(&mut self, cluster: ClusterId) {
         self.clusters.insert(cluster);
         self.needs_completion = true;
     }
 
-    /// A process 1 has come to its end, or its failure is reported.
+    /// Records that a process 1 completed, or that its failure was reported.
     pub(crate) fn mark_finished(&mut self, cluster: ClusterId) {
         self.clusters.remove(&cluster);
         self.needs_completion = false;

@@ -1,4 +1,7 @@
-//! Assigns groups, takes queued ones back, and releases processes for which nothing is left.
+//! Assigns groups of specs to suite processes, takes queued groups back, and releases processes that have no work left.
+//!
+//! A session is one Ginkgo run on one cluster. A target's pool holds its waiting parallel groups, and its horizon holds
+//! its estimated finish times.
 
 use std::sync::Arc;
 
@@ -16,14 +19,14 @@ impl Run {
         self.passes.has_waiting_process = false;
         for target in self.targets.keys().copied().collect::<Vec<_>>() {
             self.assign_alone(target);
-            // What is assigned from here on only moves from the pool to a process, so the horizon stays.
+            // Assignments only move work from the pool to a process, so the estimated finish times stay valid.
             let horizon = Arc::new(self.horizon(target));
             self.target_mut(target).horizon = Arc::clone(&horizon);
             let requesting = self.processes_of(target).filter(|(session, suite_process)| {
                 self.candidate(session, suite_process).is_requesting()
             });
             let processes = Vec::from_iter(requesting.map(|(_, process)| process.id));
-            // The idle ones first: what they do not take can be queued on busy ones.
+            // Serve idle processes first. The remaining groups can be queued on busy ones.
             for idle in [true, false] {
                 let mut full_session = None;
                 for id in &processes {
@@ -90,7 +93,7 @@ impl Run {
         }
     }
 
-    /// Asks for queued groups that should rather run elsewhere.
+    /// Requests the return of queued groups that are better run elsewhere.
     fn take_back(&mut self, target: TargetId, horizon: &Horizon) {
         for (holder, attempt) in self.groups_behind_overdue(target, horizon) {
             self.request_return(holder, attempt);
@@ -98,7 +101,7 @@ impl Run {
         for (holder, attempt) in self.groups_for_idle_processes(target, horizon) {
             self.request_return(holder, attempt);
         }
-        // Noted once, so that not every process has to look for what may come back.
+        // Cache this, so that each process need not search for pending returns.
         let awaits_return =
             self.processes_of(target).any(|(_, holder)| self.has_pending_return(holder));
         self.target_mut(target).awaits_return = awaits_return;

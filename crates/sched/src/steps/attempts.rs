@@ -1,4 +1,7 @@
-//! What becomes of attempts: assigned, begun, sealed, lost, returned, or refused by the ledger.
+//! The life cycle of attempts: assigned, started, sealed (fully reported), lost, returned, or refused by the ledger.
+//!
+//! An attempt is one execution of a group (a single spec or an Ordered container). A group whose specs skip themselves
+//! becomes an offer, which other clusters may retry. A session is one Ginkgo run on one cluster.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -19,7 +22,7 @@ use crate::state::session::Session;
 use crate::state::target::Halt;
 
 impl Run {
-    /// Takes a waiting group for a process. The caller commits the decision and tells the process.
+    /// Creates an attempt of a waiting group for a process. The caller commits the decision and sends the order.
     pub(super) fn create_attempt(
         &mut self,
         id: ProcessId,
@@ -40,7 +43,7 @@ impl Run {
         Some((attempt, Decision::HandOut { attempt, process: id, worker, reports }))
     }
 
-    /// An attempt begins on the process that has it.
+    /// Marks an attempt as running on its process.
     pub(super) fn start_attempt(&mut self, id: ProcessId, attempt: AttemptId) {
         let now = self.now;
         let Some(plan) = self.group(attempt.target, attempt.group).map(|group| &group.plan) else {
@@ -60,7 +63,7 @@ impl Run {
         }
     }
 
-    /// Takes a worker's word that an attempt is sealed. If its reports were not all seen, the ledger is asked.
+    /// Handles a worker's event that an attempt is sealed. If reports were missed, the ledger has to confirm it.
     pub(super) fn handle_sealed(&mut self, attempt: AttemptId, failed: bool) {
         if !self.lacks_reports(attempt) {
             self.seal_attempt(attempt, failed);
@@ -77,7 +80,7 @@ impl Run {
             .is_some_and(|(tallies, group)| tallies.lacks_reports(attempt, group.plan.reports))
     }
 
-    /// Records that the ledger has sealed an attempt. That counts, whatever was believed of the group.
+    /// Records that the ledger has sealed an attempt. This overrides the scheduler's view of the group.
     pub(super) fn seal_attempt(&mut self, attempt: AttemptId, failed: bool) {
         self.passes.needs_full_pass |= self.unconfirmed_attempts.confirm(attempt);
         let process = self.live_process(attempt);
@@ -98,7 +101,7 @@ impl Run {
         target.reindex_group(attempt.group);
         self.passes.needs_full_pass |= is_offer || target.open_groups == 0;
         if failed && target.halt_mode() >= Some(Halt::Interrupt) {
-            // It was probably interrupted, so its result says nothing about the spec.
+            // The spec was probably interrupted, so its failure is not meaningful.
             target.worsen_verdict(Verdict::Incomplete);
         }
         if failed && self.fail_fast {
@@ -135,7 +138,7 @@ impl Run {
         self.out.push(Output::AttemptLost { attempt, cause, given_up });
     }
 
-    /// Returns an attempt that has not begun, if it is live.
+    /// Returns an attempt that has not started, if it is live.
     pub(super) fn return_attempt(&mut self, attempt: AttemptId) {
         let Some(process) = self.live_process(attempt) else {
             return;
@@ -149,14 +152,14 @@ impl Run {
         attempts.into_iter().for_each(|attempt| self.return_attempt(attempt));
     }
 
-    /// The part of [`Run::return_attempt`] that the ledger need not know.
+    /// The in-memory part of [`Run::return_attempt`].
     fn requeue(&mut self, attempt: AttemptId, process: ProcessId) {
         let was_requested = self
             .process(process)
             .is_some_and(|process| process.return_requested_at(attempt).is_some());
         self.detach(attempt, process, false);
         if was_requested {
-            // Whoever waits for it gets it in the next full pass.
+            // The idle process that waits for the group gets it in the next full pass.
             self.passes.schedule_soon(self.now)
         } else {
             self.passes.needs_full_pass = true
@@ -165,7 +168,7 @@ impl Run {
         let progress = session.map(|session| session.finished_attempts);
         let target = self.target_mut(attempt.target);
         let is_stopping = target.halt_mode().is_some();
-        // An earlier attempt may have sealed it after all.
+        // An earlier attempt may have sealed the group after all.
         let group = target.groups.get_mut(&attempt.group).filter(|group| !group.is_done());
         let Some(group) = group else {
             return;
@@ -182,13 +185,13 @@ impl Run {
         }
     }
 
-    /// A process reported a spec as not run, and does so with every further one.
+    /// Handles a spec that was reported as not run. Its process will skip all further specs too.
     pub(super) fn handle_not_run(&mut self, id: ProcessId, attempt: AttemptId) {
         let Some(process) = self.process_mut(id) else {
             return;
         };
         process.start_skipping();
-        // If it was interrupted because it hung it has begun, whatever is reported.
+        // An attempt that was interrupted as hung did start, whatever is reported.
         let hung = process.running().iter().find(|run| run.attempt == attempt);
         match hung.filter(|_| process.is_hung(attempt)).map(hung_cause) {
             Some(cause) => self.lose_attempt(attempt, cause),
@@ -206,10 +209,10 @@ impl Run {
         }
     }
 
-    /// The ledger refused hand-outs, so their processes were told nothing.
+    /// Handles assignments that the ledger refused. Their orders were never sent.
     pub(super) fn handle_refusals(&mut self, refused: Vec<(AttemptId, Refusal)>) {
-        // A process 1 runs what is in its share, with or without an attempt. Only another process 1 with another
-        // share can go on.
+        // A process 1 runs its serial share with or without attempts, so after a refusal it must be replaced by one
+        // with a new share.
         let mut to_stop = BTreeSet::new();
         for (attempt, refusal) in refused {
             match refusal {
@@ -217,17 +220,19 @@ impl Run {
                     self.is_fenced = true;
                     return;
                 }
-                // The ledger knows of a cancellation that has not come here yet.
+                // The ledger knows of a cancellation that has not reached the scheduler yet.
                 Refusal::RunOver => self.cancel(false),
                 _ => {}
             }
-            // A voided loss may have sealed the group meanwhile, and the process still has this attempt.
+            // An attempt that was believed lost may have sealed the group meanwhile, while the process still holds this
+            // one.
             let live = self.live_process(attempt);
             let holder = live.or_else(|| self.process_holding(attempt));
             let Some(target) = self.targets.get_mut(&attempt.target) else { continue };
             let tally = target.tallies.as_mut().and_then(|tallies| tallies.close(attempt));
             let Some(group) = target.groups.get_mut(&attempt.group) else { continue };
-            // The number was not used after all, or another one is next.
+            // Correct the next attempt number: the refused number is free again, unless the ledger expects a different
+            // one.
             if live.is_some() || group.live.is_empty() {
                 group.next_attempt = match refusal {
                     Refusal::WrongNumber { expected } => expected,
@@ -235,7 +240,8 @@ impl Run {
                 };
             }
             if refusal == Refusal::GroupDone {
-                // For an offer, the cluster has a result already, or the ledger is too old for offers.
+                // For a skipped group offered to this cluster: the cluster already has a result, or the ledger's format
+                // is too old for offers.
                 if let Some((offer, (tally, _))) = group.offer.as_mut().zip(tally) {
                     group.shares.remove(&tally.session);
                     let is_new = offer.tried_on.insert(tally.cluster);
@@ -258,17 +264,16 @@ impl Run {
             }
         }
         for process in to_stop {
-            // Nothing was sent, so none of its other attempts has begun either.
+            // No order was sent, so none of the process's other attempts has started either.
             self.return_attempts(self.process(process).map(Process::attempts).unwrap_or_default());
-            // It still waits to be told that it is alone.
+            // The process is still waiting to hear that the others have exited.
             let now = self.now;
             self.process_mut(process).into_iter().for_each(|process| process.release(now));
             self.stop_process(process, StopMode::Interrupt, StopReason::SessionUnusable);
         }
     }
 
-    /// Takes an attempt off its process; `done` if it came to an end there. Returns how long it
-    /// ran until that end.
+    /// Removes an attempt from its process. If it is `done` (sealed or lost), returns how long it ran.
     fn detach(&mut self, attempt: AttemptId, id: ProcessId, done: bool) -> Option<Duration> {
         let now = self.now;
         let duration = if done { self.record_time(attempt, id) } else { None };
@@ -282,7 +287,7 @@ impl Run {
         if let Some(process) = self.process_mut(id) {
             process.drop_attempt(attempt, done, now);
         }
-        // Only what was lost before may run alone.
+        // Only a group that was lost before can have a worker to itself.
         if self.group(attempt.target, attempt.group).is_some_and(Group::was_lost) {
             for worker in self.workers.values_mut() {
                 worker.exclusive_attempt.take_if(|alone| *alone == attempt);
@@ -291,7 +296,7 @@ impl Run {
         duration
     }
 
-    /// Learns from the time that an attempt took, and returns it.
+    /// Updates the pace estimates with an attempt's duration, and returns the duration.
     fn record_time(&mut self, attempt: AttemptId, id: ProcessId) -> Option<Duration> {
         let process = self.process(id)?;
         let serial = process.knows_others_ended();
@@ -307,8 +312,7 @@ impl Run {
         Some(duration)
     }
 
-    /// Changes how many processes of a cluster get groups, if a parallel group that has finished shows that to
-    /// be right.
+    /// Adapts a cluster's concurrency limit after a parallel group has finished.
     fn adapt_concurrency(&mut self, session: SessionId, finished: &RunningAttempt) {
         let Some(session) = self.sessions.get(&session) else { return };
         let (now, processes) = (self.now, session.active_process_count());
@@ -317,7 +321,7 @@ impl Run {
             return;
         }
         if self.clusters[&session.cluster].auto_bounds.is_some() {
-            // Late specs say less than the readings: a cluster that is far away is always late.
+            // Load samples are a better signal than late specs, because specs on a distant cluster are always late.
             if finished.timed_out {
                 self.adapt_auto_limit(session.cluster, &LoadLevel::after_timeout());
             }
@@ -333,8 +337,8 @@ impl Run {
         }
     }
 
-    /// The ledger is about to hear that an attempt has ended without a seal. Its answer matters if the group
-    /// is serial, is an offer, or gets no further attempt.
+    /// Waits for the ledger to confirm a loss or return, if the group is serial, is offered to other clusters, or gets
+    /// no further attempt.
     fn await_confirmation(&mut self, attempt: AttemptId) {
         let needs_confirmation =
             |group: &Group| group.plan.serial || group.offer.is_some() || group.is_done();

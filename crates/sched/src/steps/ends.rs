@@ -1,4 +1,5 @@
-//! What follows when a process or a worker is gone.
+//! Handles the exit of a suite process and the loss of a worker. A session is one Ginkgo run on one cluster. An attempt
+//! is one execution of a group (a single spec or an Ordered container).
 
 use multibeam_model::command::Decision;
 use multibeam_model::event::{EventKind, Phase};
@@ -26,7 +27,7 @@ impl Run {
         let Some(cluster) = self.sessions.get(&id.session).map(|state| state.cluster) else {
             return;
         };
-        // Its worker reports a crash as a failure, and also a kill after the last spec.
+        // The worker reports a crash as a failure, and also a kill after the last spec.
         let is_reported = self.process(id).is_some_and(|process| match end {
             ProcessEnd::Exit(_) => true,
             ProcessEnd::Signal(_) => {
@@ -49,14 +50,14 @@ impl Run {
             let duration = times.teardown_started_at(&process).map(|since| now.since(since));
             times.teardown = times.teardown.max(duration);
         }
-        // The spec of a process that has crashed is not lost but failed, and it has not cleaned up either.
+        // A spec that crashed its process counts as failed rather than lost, but still needs a clean-up.
         let has_crashed = !complete
             && process.last_group_failed
             && process.stop_order().is_none()
             && !matches!(end, ProcessEnd::Signal(SIGKILL) | ProcessEnd::LeaseExpired);
         for running in process.running() {
             if has_crashed {
-                // A serial group counts as begun when it is handed out, and this one came after the crash.
+                // A serial attempt is marked as running in advance, and this one came after the crash.
                 self.return_attempt(running.attempt);
                 continue;
             }
@@ -84,7 +85,7 @@ impl Run {
             process: id,
             complete: complete && !is_cancelled,
         }]);
-        // That a worker was cut off from its coordinator says nothing about the suite.
+        // An expired lease is not the suite's fault.
         if end != ProcessEnd::LeaseExpired {
             self.track_unproductive_exit(&process, complete, last_output);
         }
@@ -119,8 +120,8 @@ impl Run {
             {
                 target.unfinished_suites.mark_unfinished(session.cluster);
             }
-            // An interrupted process 1 skips what is left, as if there was nothing more to do. The others go on, and
-            // there are no serial specs before they have finished and another process 1 has started.
+            // An interrupted process 1 skips its remaining specs. The other processes continue, and no serial spec runs
+            // until they have finished and a new process 1 has started.
             if session.phase == Phase::Draining && !session.processes.is_empty() {
                 self.set_phase(id.session, Phase::Parallel);
             }
@@ -129,13 +130,13 @@ impl Run {
         Some(process)
     }
 
-    /// Decides whether the end of a process speaks against starting more like it.
+    /// Counts processes that exit without running anything, and closes the session after too many in a row.
     fn track_unproductive_exit(&mut self, process: &Process, complete: bool, last_output: &str) {
         let Some(session) = self.sessions.get_mut(&process.id.session) else {
             return;
         };
         let is_productive = process.is_productive() || !process.running().is_empty();
-        // One that never asked for a group failed in its before-suite.
+        // A process that never asked for a group failed in its before-suite.
         let is_abnormal = !complete || process.is_skipping() || !process.has_requested_group();
         if process.stop_order().is_none() && !is_productive && is_abnormal {
             session.unproductive_exits += 1;
@@ -146,8 +147,8 @@ impl Run {
         }
     }
 
-    /// Has a worker remove what a dead process may have left in the cluster with these attempts: its own worker,
-    /// or the next that can.
+    /// Schedules a clean-up of the resources that a dead process's attempts may have left. `owner` runs it if given,
+    /// otherwise the next available worker.
     pub(super) fn schedule_cleanup(
         &mut self,
         process: ProcessId,
@@ -196,7 +197,7 @@ impl Run {
             .map(|worker| worker.0.clone())
     }
 
-    /// Records that a worker is gone, and its processes have ended in this way.
+    /// Removes a worker, and ends all its processes with `end`.
     pub(super) fn remove_worker(&mut self, id: &WorkerId, end: ProcessEnd) {
         self.workers.remove(id);
         self.loads.remove(id);
@@ -213,7 +214,7 @@ impl Run {
             let Some(process) = self.remove_process(id, end, false) else {
                 continue;
             };
-            // News may have been lost with the worker, so any of its attempts may have begun.
+            // Events may have been lost with the worker, so any of the process's attempts may have started.
             if !process.attempts().is_empty() {
                 self.schedule_cleanup(id, cluster, &process.attempts(), None);
             }

@@ -1,4 +1,5 @@
-//! Brings the table of each target with several clusters up to date, and takes serial groups from the wrong ones.
+//! Updates the cluster availability of multi-cluster targets, and moves serial groups of specs off unhealthy or delayed
+//! clusters. A session is one Ginkgo run on one cluster, and its share is its part of the serial groups.
 
 use multibeam_model::link::StopMode;
 use multibeam_model::remark::ClusterFinding;
@@ -29,7 +30,7 @@ impl Run {
         }
     }
 
-    /// When [`Self::update_health`] has to look again.
+    /// When [`Self::update_health`] must run again.
     pub(super) fn next_health_check(&self) -> Option<Moment> {
         let tables = self
             .targets
@@ -96,7 +97,8 @@ impl Run {
         self.passes.changed |= before != target.availability;
     }
 
-    /// Takes the serial groups from a session that it should not run, or not as late as it would.
+    /// Takes serial groups away from a session if another cluster is preferred, or if the session would run them too
+    /// late.
     fn withdraw_share(&mut self, id: SessionId) {
         let session = &self.sessions[&id];
         let target = &self.targets[&session.target];
@@ -105,7 +107,7 @@ impl Run {
             session.first_process().filter(|first_process| first_process.knows_others_ended())
         {
             let is_unstarted = |id| !first_process.is_running_group(id);
-            // It was started with its groups, so it has to end for them to go elsewhere.
+            // The share of process 1 is fixed, so the process must exit before its groups can move.
             if target.availability.is_quarantine_enforced(session.cluster)
                 && can_be_recalled(session, first_process)
                 && self
@@ -120,7 +122,7 @@ impl Run {
             return;
         }
         let is_late = self.is_late_for_share(session);
-        // No other cluster can answer an offer for this one.
+        // A self-skipped group must be retried on each cluster, so this cluster's retry cannot move to another.
         let must_run_here =
             |sample: &Group| sample.offer.is_some() && sample.needs_attempt_on(session.cluster);
         let withdrawn = self

@@ -1,4 +1,4 @@
-//! What each input changes. Nothing is decided here that a pass can decide.
+//! Applies each input to the scheduler's state. Decisions are left to the following pass where possible.
 
 use multibeam_model::event::EventKind;
 use multibeam_model::outcome::ProcessEnd;
@@ -26,7 +26,7 @@ impl Run {
             let confirmed =
                 attempts.iter().filter(|id| self.unconfirmed_attempts.confirm(**id)).count();
             if confirmed == 0 {
-                // Nobody has waited for it.
+                // Nothing was waiting for this confirmation.
                 return;
             }
         }
@@ -104,12 +104,12 @@ impl Run {
                 }
             }
             Input::Cancel { force } => self.cancel(force),
-            // Confirmed before anything else: see `Run::handle`.
+            // `Run::handle` has already processed `EndsTaken`.
             Input::EndsTaken { .. } | Input::Tick => {}
         }
     }
 
-    /// Cancels the run, unless it is cancelled at least as hard.
+    /// Cancels the run, unless it is already cancelled at least as forcefully.
     pub(super) fn cancel(&mut self, force: bool) {
         let halt = if force { Halt::Kill } else { Halt::Interrupt };
         if self.cancelled >= Some(halt) {

@@ -1,4 +1,4 @@
-//! What the readings of workers with `processes: auto` change.
+//! Adjusts slots and concurrency limits to the load samples of workers with `processes: auto`.
 
 use multibeam_model::event::EventKind;
 use multibeam_model::load::Load;
@@ -20,13 +20,13 @@ impl Run {
     ) {
         self.now = self.now.max(now);
         self.loads.insert(worker.clone(), load);
-        // Most readings change nothing, and need no pass.
+        // Most samples change nothing, and need no scheduling pass.
         if !self.is_over && !self.is_fenced && self.apply_load_sample(&worker) {
             self.handle(now, Input::Tick, out);
         }
     }
 
-    /// Follows the last reading of a worker that has joined. Returns whether that changes anything.
+    /// Applies the latest load sample of a worker that has joined. Returns whether anything changed.
     pub(super) fn apply_load_sample(&mut self, id: &WorkerId) -> bool {
         let cluster = self.workers.get(id).map(|worker| worker.cluster);
         let session = cluster.and_then(|cluster| self.session_on(cluster));
@@ -52,10 +52,10 @@ impl Run {
         self.adapt_auto_limit(cluster, &load_level) || has_changed
     }
 
-    /// Moves the limit of a cluster with `processes: auto`. Returns whether it has moved.
+    /// Adapts the limit of a cluster with `processes: auto`. Returns whether it changed.
     pub(super) fn adapt_auto_limit(&mut self, id: ClusterId, load_level: &LoadLevel) -> bool {
         let session = self.session_on(id);
-        // Serial groups run alone, whatever the limit is. So do disruptive ones, and the last parallel ones.
+        // The limit matters only while ordinary parallel groups wait. Serial and disruptive groups run alone anyway.
         let has_waiting_groups = |target| {
             self.target(target).is_some_and(|target| target.count_non_disruptive_waiting() > 0)
         };

@@ -1,4 +1,4 @@
-//! Sessions that open, and processes that start in them.
+//! Opens sessions (Ginkgo runs of one target on one cluster) on free clusters, and starts their processes.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -14,7 +14,7 @@ use crate::state::run::Run;
 use crate::state::session::Session;
 
 impl Run {
-    /// Gives each free cluster a session of the target that was served longest ago there.
+    /// Opens a session on each free cluster, for the target that it served least recently.
     pub(super) fn open_sessions(&mut self) {
         for cluster in Vec::from_iter(self.clusters.keys().copied()) {
             let state = &self.clusters[&cluster];
@@ -36,8 +36,8 @@ impl Run {
         }
     }
 
-    /// Opens a session if there is work for it. Returns whether it is the target's turn, which it also is while
-    /// results are unconfirmed.
+    /// Opens a session if the target has work for the cluster. Returns whether the target claims the cluster: either a
+    /// session was opened, or one will be once the ledger has confirmed the target's lost attempts.
     fn open_session(&mut self, target: TargetId, cluster: ClusterId) -> bool {
         if !self.can_serve_target(target, cluster) {
             return false;
@@ -70,7 +70,8 @@ impl Run {
         let max_processes = needed.min(self.additional_processes_allowed(cluster) as usize).max(1);
         let workers = spread_over_workers(free, max_processes);
         let processes = u32::try_from(workers.len()).unwrap_or(u32::MAX);
-        // A before-suite may prepare something for each process number. So those that come later are included.
+        // A before-suite may prepare something for each process number, so the total includes processes that start
+        // later.
         let announced = self.max_processes(target, cluster).max(processes);
         let is_repeat = self.targets[&target].unfinished_suites.completed.contains(&cluster);
         self.sessions.insert(
@@ -145,7 +146,7 @@ impl Run {
     }
 }
 
-/// Spreads up to `max_processes` processes over free slots: the workers, each as often as it gets one.
+/// Spreads up to `max_processes` processes over free slots. Returns the worker of each process.
 fn spread_over_workers(free: Vec<(u32, WorkerId)>, max_processes: usize) -> Vec<WorkerId> {
     let mut free: BinaryHeap<_> = free.into_iter().map(|(n, id)| (n, Reverse(id))).collect();
     let mut workers = Vec::new();

@@ -1,18 +1,17 @@
-//! Full passes and quick ones: in large runs, most news of a process concerns nobody else.
+//! Full and quick scheduling passes: in large runs, most process events affect only that process.
 //!
-//! A full pass evaluates everything, which takes longer the more processes there are. Where there are many,
-//! routine news is followed by a *quick pass* over the process that it came from: it gets a group or is
-//! released, and its session goes on. A full pass follows
-//! - at once if the news turns out to concern others (`PassSchedule::needs_full_pass`): a group was lost, a session
-//!   closed, a target stops or has nothing left;
-//! - after half as many pieces of routine news as there are processes, so that the cost of each does not grow
-//!   with their number;
-//! - after `DELAY_PER_PROCESS` for each process, at most `MAX_DELAY`; after `SHORT_DELAY` if somebody
-//!   waits for it; and whenever something is due by time.
+//! A full pass evaluates everything, which takes longer the more processes there are. With many processes, a routine
+//! event only triggers a *quick pass* over its process, which gets a group or is released, and whose session advances.
+//! A full pass follows
+//! - at once if the event turns out to affect others (`PassSchedule::needs_full_pass`): a group was lost, a session closed,
+//!   a target stops or has nothing left;
+//! - after half as many routine events as there are processes, so that the cost per event stays constant;
+//! - after `DELAY_PER_PROCESS` for each process, at most `MAX_PASS_DELAY`; after `IDLE_PASS_DELAY` if a process waits
+//!   for it; and whenever a timer expires.
 //!
-//! So what is deferred is late by that much at most, and never forgotten. Quick passes use the horizon of
-//! the last full pass, and the time since. Nothing else is served during a full pass, so they have to be rare
-//! enough that fewer than one in a hundred requests meets one.
+//! So deferred work is late by at most that much. Quick passes use the finish-time estimates of the last full pass,
+//! adjusted for the elapsed time. A full pass blocks all requests, so full passes must be rare enough to delay fewer
+//! than one request in a hundred.
 
 use std::sync::Arc;
 
@@ -24,7 +23,7 @@ use crate::messages::Input;
 use crate::state::run::Run;
 use crate::state::session::Session;
 
-/// The process that an input is routine news from.
+/// The process that an input comes from, if the input is a routine process event.
 pub(crate) fn routine_event_source(input: &Input) -> Option<ProcessId> {
     let Input::Process { process, news: event } = input else {
         return None;
@@ -49,7 +48,7 @@ pub(crate) fn routine_event_source(input: &Input) -> Option<ProcessId> {
 }
 
 impl Run {
-    /// Does what is due after an input: everywhere, or only for the process that routine news is from.
+    /// Runs a full pass after an input, or a quick pass for the source of a routine event.
     pub(super) fn run_pass(&mut self, event_source: Option<ProcessId>) {
         match event_source
             .filter(|_| self.passes.may_defer(self.now) && !self.passes.needs_full_pass)
@@ -71,7 +70,7 @@ impl Run {
         loop {
             let output_count = self.out.len();
             self.passes.changed = false;
-            // When the others end, process 1 goes on, or is not to.
+            // When another process exits, process 1 may have to continue or stop.
             let first = self.sessions.get(&id.session).and_then(Session::first_process);
             for process in [Some(id), first.map(|first| first.id)].into_iter().flatten() {
                 self.start_next_serial(process);
@@ -97,7 +96,7 @@ impl Run {
         }
     }
 
-    /// Assigns a group to a process, or releases it if there is none for anybody.
+    /// Assigns a group to a process, or releases the process if the pool is empty.
     fn assign_or_release(&mut self, id: ProcessId) {
         let Some(target) = self.sessions.get(&id.session).map(|session| session.target) else {
             return;

@@ -1,4 +1,5 @@
-//! What a worker tells of its processes.
+//! Handles the suite process events that workers report. A session is one Ginkgo run on one cluster. An attempt is one
+//! execution of a group (a single spec or an Ordered container).
 
 use std::collections::BTreeSet;
 use std::mem::discriminant;
@@ -19,7 +20,8 @@ impl Run {
         let now = self.now;
         let Some(process) = self.process_mut(id).filter(|process| !process.awaits_inventory())
         else {
-            // The process has ended, or its worker's inventory will say all this again. Only a seal counts.
+            // The process has exited, or its worker will resend this event after a coordinator failover. Only the
+            // completion of an attempt is handled now.
             if let ProcessEvent::Sealed { attempt, failed } = event {
                 self.handle_sealed(attempt, failed);
             }
@@ -78,7 +80,7 @@ impl Run {
             ProcessEvent::NotRun { attempt } => self.handle_not_run(id, attempt),
             ProcessEvent::GivenBack { attempt } => self.handle_given_back(id, attempt),
             ProcessEvent::Mismatch { message } => {
-                // Even if all specs have passed by now.
+                // The target is incomplete even if all specs have passed by now.
                 self.stop_target(id.session, Cause::Refused(message), Verdict::Incomplete);
             }
             ProcessEvent::Aborted => self.stop_target(id.session, Cause::Aborted, Verdict::Passed),
@@ -145,7 +147,7 @@ impl Run {
         }
     }
 
-    /// Process 1 has got past its before-suite.
+    /// Records that process 1 has completed its before-suite.
     pub(super) fn mark_before_suite_done(&mut self, id: SessionId) {
         let now = self.now;
         let Some(session) = self.sessions.get_mut(&id) else {
@@ -161,7 +163,8 @@ impl Run {
         }
     }
 
-    /// Passes a fact about a session, which is in the ledger now, to the session's other workers.
+    /// Passes a fact (a set-up result that all processes of a session share) to the session's other workers. The ledger
+    /// already has it.
     fn broadcast_fact(&mut self, id: SessionId, fact: SessionFact) {
         let Some(session) = self.sessions.get_mut(&id) else {
             return;
@@ -180,7 +183,7 @@ impl Run {
         self.apply_fact(id, &fact);
     }
 
-    /// What a fact means for its session and target.
+    /// Updates a session and its target with the result of a set-up node.
     pub(super) fn apply_fact(&mut self, id: SessionId, fact: &SessionFact) {
         let Some((session, target)) = self.session_mut(id) else { return };
         let (state, node) = match fact {

@@ -1,7 +1,8 @@
 //! Advances a session: the suite processes that run one target on one cluster.
 //!
-//! Ginkgo runs serial specs only in process 1, and only when the others have ended. So process 1 gets its serial groups
-//! then, and starts again if it has died. The session closes when nothing is left.
+//! Ginkgo runs serial specs only in process 1, and only after the other processes have exited. At that point, process 1
+//! is assigned the session's share of the serial spec groups, and is restarted if it has died. The session closes when
+//! no work is left.
 
 use multibeam_model::command::Decision;
 use multibeam_model::event::{EventKind, Phase};
@@ -16,7 +17,7 @@ use crate::state::target::Exclusion;
 use crate::tuning::MAX_UNPRODUCTIVE_STARTS;
 
 impl Run {
-    /// Has a session do what is next.
+    /// Performs a session's next step.
     pub(super) fn advance_session(&mut self, id: SessionId) {
         let now = self.now;
         let Some(session) = self.sessions.get_mut(&id) else {
@@ -41,8 +42,7 @@ impl Run {
 
     // === the serial part ===
 
-    /// Process 1 is the only one left. As soon as it has no parallel group to wait for it is told so, with its
-    /// serial attempts.
+    /// Sends process 1, the only process left, its serial attempts, as soon as it can get no further parallel group.
     fn enter_serial_phase(&mut self, id: SessionId) {
         let session = &self.sessions[&id];
         let is_killed = |process: &Process| {
@@ -61,13 +61,13 @@ impl Run {
         if !is_stopped && !first.is_released() {
             return;
         }
-        // Groups that process 1 cannot run need another process before that.
+        // Delay the serial phase while another process is needed for groups that process 1 cannot run.
         if !is_stopped && self.process_to_add(id).is_some() {
             return;
         }
         let runs_share = !is_stopped && !first.is_skipping() && self.is_session_active(session);
         if runs_share && self.has_stale_share(session) {
-            // Another process 1 goes on with what is left.
+            // A new process 1 will run the remaining groups.
             return self.stop_process(process, StopMode::Interrupt, StopReason::SessionUnusable);
         }
         let mut attempts = Vec::new();
@@ -104,7 +104,7 @@ impl Run {
         }
     }
 
-    /// In the serial part the next attempt begins when the one before it has ended.
+    /// In the serial phase, each attempt starts when the previous one has ended.
     pub(super) fn start_serial_attempts(&mut self) {
         let first = self.sessions.values().filter_map(Session::first_process);
         for process in first.map(|first| first.id).collect::<Vec<_>>() {
@@ -123,7 +123,7 @@ impl Run {
 
     // === the end ===
 
-    /// A session without processes: a new process 1 does what is left, or the session closes.
+    /// Handles a session without processes: starts a new process 1 for the remaining work, or closes the session.
     fn restart_or_close(&mut self, id: SessionId) {
         let session = &self.sessions[&id];
         let (target, cluster) = (session.target, session.cluster);
@@ -143,7 +143,7 @@ impl Run {
                 share.iter().any(|group| state.has_pending_cleanup_for(target, *group));
             if self.unconfirmed_attempts.contains_target(target) || !state.is_ready() || is_blocked
             {
-                // It waits, and so does the session.
+                // Keep the session open until process 1 can restart.
                 return;
             }
             self.start_process(id, ProcessNumber::FIRST, &worker);
@@ -189,8 +189,8 @@ impl Run {
     }
 }
 
-/// Why the target of a session that has closed cannot use the cluster any more, if it cannot. `unproductive_sessions`
-/// counts the sessions in a row in which nothing was done.
+/// Why a closed session's target can no longer use the cluster, if so. `unproductive_sessions` counts the sessions in a
+/// row that got nothing done.
 fn exclusion(session: &Session, unproductive_sessions: u32) -> Option<Exclusion> {
     if session.finished_attempts == 0 {
         if let Some(reason) = &session.before_suite_failure {

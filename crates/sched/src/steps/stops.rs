@@ -1,4 +1,4 @@
-//! Which processes have to stop, and how.
+//! Stops suite processes whose target, cluster, or session (Ginkgo run on that cluster) cannot continue.
 
 use multibeam_model::ProcessId;
 use multibeam_model::event::Phase;
@@ -10,8 +10,8 @@ use crate::state::session::Session;
 use crate::state::target::{Exclusion, Halt};
 
 impl Run {
-    /// Orders a process to stop, unless it is being stopped at least as hard. One whose inventory has not come
-    /// is stopped when it has.
+    /// Orders a process to stop, unless it is already being stopped at least as forcefully. A process from an earlier
+    /// coordinator is stopped once its worker has reported its state.
     pub(super) fn stop_process(&mut self, id: ProcessId, mode: StopMode, reason: StopReason) {
         let now = self.now;
         if self.process_mut(id).is_some_and(|process| process.stop(mode, reason, now)) {
@@ -55,7 +55,8 @@ impl Run {
         if self.clusters[&session.cluster].given_up {
             return Some((StopMode::Kill, StopReason::ClusterGivenUp));
         }
-        // An interrupt would cut the after-suite short, or fail a spec that has nothing to do with the loss.
+        // In a lost session, interrupt only idle processes. Otherwise the interrupt would cut an after-suite short, or
+        // fail an unrelated spec.
         let is_ending = process.teardown_since().is_some();
         if session.is_lost() && target.halt_mode() < Some(Halt::Interrupt) {
             return (process.has_no_attempts() && !is_ending)
@@ -78,8 +79,8 @@ impl Run {
         match target.halt_mode() {
             Some(Halt::Kill) => Some((StopMode::Kill, StopReason::TargetStops)),
             Some(Halt::Interrupt) => Some((StopMode::Interrupt, StopReason::TargetStops)),
-            // Other processes end when they are told that there are no more groups. Process 1 would go on to its
-            // serial share, and only an interrupt keeps it from that or ends it.
+            // Other processes exit when they are told that there are no more groups. Process 1 would continue with its
+            // serial share, which only an interrupt prevents or ends.
             Some(Halt::Drain)
                 if process.id.number.is_first() && !session.serial_share.is_empty() =>
             {

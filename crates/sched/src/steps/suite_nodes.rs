@@ -1,4 +1,5 @@
-//! Warns of suite nodes that take too long, and gives up a before-suite that stalls (`policy::suite_nodes`).
+//! Warns about before-suite and after-suite hooks that take too long, and gives up a before-suite that stalls.
+//! `policy::suite_nodes` computes the deadlines. A session is one Ginkgo run on one cluster.
 
 use multibeam_model::SessionId;
 use multibeam_model::event::EventKind;
@@ -26,7 +27,7 @@ impl Run {
         let Some((session, state)) = self.session_mut(id) else { return };
         let is_first_warning = !std::mem::replace(&mut session.before_suite_stalled, true);
         if gives_up {
-            // The exclusion interrupts its processes, which then run their after-suites.
+            // Excluding the cluster interrupts the session's processes, which then run their after-suites.
             let reason = format!("its before-suite did not end within {secs} s");
             session.is_abandoned = true;
             state.excluded_clusters.insert(cluster, Exclusion::Refused(reason.clone()));

@@ -1,13 +1,14 @@
-//! Takes over from an earlier coordinator: its sessions go on with the processes that still run.
+//! Takes over from an earlier coordinator: its sessions continue with the processes that are still running. A session
+//! is one Ginkgo run on one cluster. A worker's inventory lists its processes and their states.
 //!
 //! The ledger names every process that may be alive, with its worker, and every live attempt. From the first
 //! input on such a process belongs to its session and awaits the inventory of its worker. Until then it keeps
 //! its number, its slot, and its attempts. So nothing is assigned twice, no session closes, and no process 1 is
 //! told that it is alone. Then
-//! - a process in the inventory goes on from where the inventory says it is;
-//! - an attempt that was assigned to it and is not there never arrived, and is returned;
-//! - a process that is missing there never started, and one that is unknown here is killed;
-//! - a worker that does not come back in time is lost with all that it had.
+//! - a process in the inventory continues from its listed state;
+//! - an assigned attempt that the inventory lacks never arrived, and is returned;
+//! - a process that the inventory lacks never started, and one that the scheduler does not know is killed;
+//! - a worker that does not reconnect in time is lost with all its processes.
 
 use multibeam_model::command::Decision;
 use multibeam_model::event::{EventKind, Phase};
@@ -29,7 +30,7 @@ use crate::state::target::{Halt, Target};
 // === what the ledger says ===
 
 impl Run {
-    /// Opens the sessions that were open.
+    /// Restores the earlier coordinator's open sessions.
     pub(super) fn take_over(&mut self, takeover: Takeover) {
         let deadline = self.now + takeover.patience;
         let (unstarted, resumed) = (takeover.queued, takeover.resumed);
@@ -93,7 +94,7 @@ impl Run {
         }
     }
 
-    /// Applies an input after those that wait for plans, or lets it wait, too.
+    /// Applies inputs in order, deferring them while a target with an open session lacks its plan.
     pub(super) fn apply_in_order(&mut self, input: Input) {
         match input {
             Input::Tick => {}
@@ -116,7 +117,7 @@ impl Run {
         for session in self.sessions.values().filter(|session| session.target == id) {
             for id in &session.serial_share {
                 let Some(group) = target.groups.get_mut(id) else { continue };
-                // The share still has what the session has skipped, and what a later one has taken from it.
+                // The recorded share still lists groups that the session skipped, or that a later session took over.
                 let runs_here = group.live.iter().any(|live| live.process.session == session.id);
                 if runs_here || group.needs_attempt_on(session.cluster) {
                     group.shares.retain(|_| group.offer.is_some());
@@ -130,7 +131,7 @@ impl Run {
                 (AttemptId { target: id, group, number: live.number }, live.process)
             })
         }));
-        // A run that is merely resumed goes on after a failure, because somebody asked for that.
+        // A resumed run continues after a failure, because the user asked for that.
         if has_failed && self.fail_fast && self.adoption.is_some() {
             target.stop(Halt::Drain, Cause::FailFast);
         }
@@ -144,8 +145,8 @@ impl Run {
         }
     }
 
-    /// Gives up the groups of a target that have had all their attempts: the coordinator before was lost between
-    /// the last loss and that decision. If somebody has resumed the run they have another attempt.
+    /// Gives up a target's groups that have no attempts left, in case the previous coordinator died before deciding
+    /// that. In a resumed run they get another attempt.
     pub(super) fn give_up_exhausted_groups(&mut self, id: TargetId) {
         let attempts = self.limits.attempts;
         let limit_applies = self.adoption.as_ref().is_some_and(|adoption| !adoption.resumed);
@@ -176,7 +177,7 @@ impl Run {
             let id = listed.process;
             match self.process(id) {
                 Some(existing) if existing.worker == *worker => {
-                    // Otherwise the same inventory has come twice.
+                    // Ignore an inventory that arrives twice.
                     if existing.awaits_inventory() {
                         self.adopt_process(listed);
                     }
@@ -234,13 +235,13 @@ impl Run {
         let adopted = self.process(id).map(Process::attempts).unwrap_or_default();
         self.return_attempts(assigned.into_iter().filter(|attempt| !adopted.contains(attempt)));
         for end in ends {
-            // As if a pass had come between its last news and its end.
+            // Act as if a pass had run between the process's last event and its exit.
             self.start_next_serial(id);
             self.replay(id, end);
         }
     }
 
-    /// Applies news that the earlier coordinator may have heard and used.
+    /// Applies an event that the earlier coordinator may already have handled.
     fn replay(&mut self, id: ProcessId, event: ProcessEvent) {
         if let ProcessEvent::Sealed { attempt, .. } = event {
             let group = self.group(attempt.target, attempt.group);
@@ -268,7 +269,7 @@ impl Run {
         }
     }
 
-    /// The order to start a process has not arrived.
+    /// Removes a process whose start order never reached its worker.
     fn remove_unstarted_process(&mut self, id: ProcessId) {
         if let Some(process) = self.remove_process(id, ProcessEnd::NotStarted, false) {
             self.return_attempts(process.attempts());
@@ -280,7 +281,7 @@ impl Run {
     pub(super) fn missing_workers(&self) -> impl Iterator<Item = &WorkerId> {
         let waiting = self.processes().filter(|(_, process)| process.awaits_inventory());
         let workers = waiting.map(|(_, process)| &process.worker);
-        // One that is back will send its inventory, or be reported as lost.
+        // A worker that has reconnected will send its inventory, or be reported as lost.
         workers.filter(|worker| !self.workers.contains_key(*worker))
     }
 
@@ -294,7 +295,7 @@ impl Run {
     }
 }
 
-/// An attempt of an inventory, with what its plan says.
+/// Combines an attempt from an inventory with its group's plan.
 fn running_attempt(target: &Target, listed: &ListedAttempt, now: Moment) -> RunningAttempt {
     let plan = target.groups.get(&listed.attempt.group).map(|group| &group.plan);
     RunningAttempt {
@@ -307,7 +308,6 @@ fn running_attempt(target: &Target, listed: &ListedAttempt, now: Moment) -> Runn
     }
 }
 
-/// The moment that lies so long before another one.
 fn moment_before(moment: Moment, time: std::time::Duration) -> Moment {
     Moment(moment.0.saturating_sub(u64::try_from(time.as_micros()).unwrap_or(u64::MAX)))
 }

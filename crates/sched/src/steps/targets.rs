@@ -1,4 +1,5 @@
-//! How targets end: because everything is done, or because nothing can run for them.
+//! Ends targets whose work is done, or that have no usable cluster or worker. A session is one Ginkgo run on one
+//! cluster.
 
 use multibeam_model::{Cause, ClusterId, TargetId};
 
@@ -28,7 +29,8 @@ impl Run {
         }
     }
 
-    /// Whether a cluster is to run only the end of a target's suite: for itself, or in place of one that is gone.
+    /// Whether a cluster should get a session only to run the suite's teardown, for itself or in place of an
+    /// unavailable cluster.
     pub(super) fn needs_teardown_session(&self, id: TargetId, cluster: ClusterId) -> bool {
         self.target(id).filter(|target| target.may_need_teardown_session()).is_some_and(|target| {
             target.unfinished_suites.clusters.contains(&cluster)
@@ -38,7 +40,7 @@ impl Run {
         })
     }
 
-    /// Whether a cluster on which the suite has not come to its end has a worker for that, or will soon.
+    /// Whether a cluster on which the suite did not complete has a worker to complete it, or will soon.
     fn awaits_teardown_session(&self, id: TargetId) -> bool {
         self.target(id).filter(|target| target.may_need_teardown_session()).is_some_and(|target| {
             self.workers.values().any(|worker| {
@@ -50,8 +52,8 @@ impl Run {
         })
     }
 
-    /// Stops targets that nothing can run for: at once if all their clusters are out for good, after a while if
-    /// there is merely no worker.
+    /// Stops targets that cannot run: at once if all their clusters are permanently unusable, or after a timeout if
+    /// they only lack a worker.
     pub(super) fn give_up_targets(&mut self) {
         for id in self.targets.keys().copied().collect::<Vec<_>>() {
             let target = &self.targets[&id];
@@ -64,7 +66,7 @@ impl Run {
             let (now, limit) = (self.now, self.limits.no_worker);
             let target = self.target_mut(id);
             if let Some(cause) = cause {
-                // What still runs is stopped for the reason why its cluster is out.
+                // Draining is enough: running processes are stopped according to why their cluster is unusable.
                 target.stop(Halt::Drain, cause);
             } else if has_worker {
                 target.no_worker_since = None;

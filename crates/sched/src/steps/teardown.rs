@@ -1,8 +1,9 @@
-//! Workers that shut down in the middle of a session.
+//! Coordinates the suite's teardown when workers shut down in the middle of a session (one Ginkgo run on one cluster).
 //!
-//! Process 1 tears down what all processes of its session use. So it may only do that if the session does not go on
-//! elsewhere. Its worker knows of its own processes, and learns of the others by two orders: an interrupt says that all
-//! workers of the session are leaving, and an empty serial phase says that the others have left.
+//! Ginkgo's process 1 tears down resources that all processes of its session use, so it may do so only if the session
+//! does not continue on another worker. The worker of process 1 cannot see the other workers, so the scheduler signals
+//! their state with two orders: an interrupt means that all workers of the session are shutting down, and an empty
+//! serial phase means that the others have exited.
 
 use multibeam_model::link::{ProcessOrder, StopMode};
 use multibeam_model::{ClusterId, SessionId, WorkerId};
@@ -12,7 +13,7 @@ use crate::state::run::Run;
 use crate::state::session::Teardown;
 
 impl Run {
-    /// Gives a worker of a cluster no further process or group.
+    /// Records that a worker is shutting down, so that it gets no further process or spec.
     pub(super) fn note_worker_shutdown(&mut self, cluster: ClusterId, id: &WorkerId) {
         let Some(worker) = self.workers.get_mut(id).filter(|worker| worker.cluster == cluster)
         else {
@@ -25,7 +26,7 @@ impl Run {
         processes.filter(|process| process.worker == *id).for_each(Process::start_skipping);
     }
 
-    /// Tells process 1 how far the other workers of its session are, if all of them are leaving.
+    /// If all workers of a session are leaving, tells process 1 whether the others have left yet.
     pub(super) fn advance_teardown(&mut self, id: SessionId) {
         let Some(session) = self.sessions.get(&id) else { return };
         let Some(first) = session.first_process() else { return };

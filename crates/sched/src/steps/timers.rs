@@ -1,4 +1,5 @@
-//! What is due by time alone.
+//! The scheduler's timers. A session is one Ginkgo run on one cluster. An attempt is one execution of a group (a single
+//! spec or an Ordered container).
 //!
 //! | timer | runs while | then |
 //! |---|---|---|
@@ -24,7 +25,7 @@ use crate::state::session::Session;
 use crate::tuning::{PREPARE_TIMEOUT, RECHECK_INTERVAL, STOP_MARGIN};
 
 impl Run {
-    /// When the next thing is due by time, as things stand.
+    /// When the next timer expires.
     pub(super) fn next_timer_deadline(&self) -> Option<Moment> {
         let processes = self.processes().flat_map(|(session, process)| {
             let hung = hang_deadline(process).map(|(at, _)| at);
@@ -60,7 +61,7 @@ impl Run {
             .min()
     }
 
-    /// Does what is due.
+    /// Handles all expired timers.
     pub(super) fn expire_timers(&mut self) {
         self.lose_missing_workers();
         self.stop_overdue_processes();
@@ -91,12 +92,12 @@ impl Run {
         }
     }
 
-    /// When a process that is being stopped is killed. Process 1 cannot end before the others, so its time
-    /// begins when they are gone.
+    /// When to kill a process that is being stopped. Process 1 cannot exit before the others, so its grace period
+    /// starts when they have exited.
     fn kill_deadline(&self, session: &Session, process: &Process) -> Option<Moment> {
         let stop = process.stop_order().filter(|stop| stop.mode != StopMode::Kill)?;
-        // One that is recalled finishes its group first. So does one that has gone on to another spec before the order
-        // to stop its hung one has come. Its worker watches the time of that spec.
+        // A recalled process finishes its group first. So does a process that moved on to another spec before the order
+        // to stop its hung spec arrived. Its worker enforces the new spec's time limit.
         let may_finish_first = |running: &RunningAttempt| match stop.mode {
             StopMode::Hung => !process.is_hung(running.attempt) || running.last_report > stop.at,
             mode => mode == StopMode::Recall,
@@ -115,7 +116,7 @@ impl Run {
         Some(since + self.limits.teardown_timeout().max(self.limits.grace * 2 + STOP_MARGIN))
     }
 
-    /// Takes the time until now off each outage whose disruptive attempt still runs.
+    /// Restarts the timer of each outage whose disruptive attempt is still running.
     pub(super) fn reset_expected_outages(&mut self) {
         let disrupted =
             self.clusters.iter().filter_map(|(id, cluster)| Some((*id, cluster.disrupted_by?)));

@@ -1,4 +1,4 @@
-//! How much runs on a cluster at once.
+//! Tests of the per-cluster concurrency limits.
 
 use crate::rig::{Rig, parallel, serial};
 use multibeam_model::ClusterId;

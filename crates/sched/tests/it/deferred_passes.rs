@@ -1,4 +1,4 @@
-//! Between two full passes, as in runs with many processes.
+//! Tests of scheduling while full passes are deferred, as in runs with many processes.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What is given up after some time, because nothing will ever come of it.
+//! Tests of the timeouts after which clusters, workers, and targets are given up.
 
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::{ClusterId, WorkerId};

@@ -1,4 +1,4 @@
-//! Random runs with a sick cluster. `SIM_SEED=n` runs one seed, and `SIM_SEEDS=n` sets how many are run.
+//! Random runs with an unhealthy cluster. `SIM_SEED=n` runs one seed, and `SIM_SEEDS=n` sets how many are run.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

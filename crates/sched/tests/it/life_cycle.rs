@@ -1,5 +1,4 @@
-//! How a run goes from its beginning to its end, step by step. Each step compares everything that the
-//! scheduler wants done.
+//! Step-by-step tests of whole runs. Each step checks all outputs of the scheduler.
 
 use crate::rig::{Rig, parallel, serial};
 

@@ -1,4 +1,4 @@
-//! What is lost, returned, or refused, and tried again.
+//! Tests of how lost, returned, and refused attempts are retried.
 
 use multibeam_model::command::Refusal;
 use multibeam_model::event::Phase;

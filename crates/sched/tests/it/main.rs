@@ -1,4 +1,4 @@
-//! The scheduler is told what happens and asked what it wants done.
+//! Integration tests that feed inputs to the scheduler and check its outputs.
 
 mod before_suites;
 mod clean_ups;

@@ -1,4 +1,4 @@
-//! Groups that skip themselves, and the suite nodes that only run because of us.
+//! Tests of offering self-skipped groups to other clusters, and of the extra suite nodes that Multibeam causes.
 
 use multibeam_model::SpecIndex;
 use multibeam_model::SpecState::{Failed, Interrupted, Passed, Skipped};

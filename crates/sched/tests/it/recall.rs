@@ -1,4 +1,4 @@
-//! Serial shares that are divided again.
+//! Tests of redistributing serial groups to idle clusters.
 
 use crate::rig::{Rig, attempt, serial};
 use multibeam_model::link::ProcessEvent;

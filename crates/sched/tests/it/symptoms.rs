@@ -1,4 +1,4 @@
-//! What probes and suite nodes say about the health of clusters.
+//! Tests of how probes and slow suite nodes reveal unhealthy clusters.
 
 use multibeam_model::SpecState;
 use multibeam_model::remark::ClusterFinding;

@@ -1,4 +1,4 @@
-//! A coordinator dies, and the next one takes over what its workers still run.
+//! A coordinator dies, and the next one adopts the running processes.
 
 use crate::rig::{Rig, parallel, serial};
 use multibeam_model::link::{ProcessEvent, StopMode};

@@ -1,4 +1,4 @@
-//! Serial groups whose results may be in the ledger although nobody has confirmed them.
+//! Tests of serial groups whose results may be in the ledger without the scheduler knowing.
 
 use multibeam_model::WorkerId;
 use multibeam_sched::Input;

@@ -1,7 +1,9 @@
-//! The table of a target with several clusters: what each can be asked for. Every full pass computes it again.
+//! The availability and health of each cluster of a multi-cluster target. Every full scheduling pass recomputes the
+//! table.
 //!
-//! Health only ranks clusters. A group goes to the best of those that can take it now: one that is not quarantined,
-//! and then one that has not lost it. So the worst cluster still gets what no other can run.
+//! Health only ranks clusters. A group goes to the best cluster that can take it now: preferably one that is not
+//! quarantined, and then one that has not lost the group. So the worst cluster still gets the groups that no other can
+//! run.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +17,7 @@ use crate::state::run::Run;
 use crate::state::target::{SampledBatch, Target};
 use crate::tuning::PREPARE_TIMEOUT;
 
-/// A target with one cluster has no rows, and nothing is refused there.
+/// One row per cluster. A target with a single cluster has no rows, and so no restrictions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct AvailabilityTable(BTreeMap<ClusterId, Row>);
 
@@ -23,20 +25,22 @@ pub(crate) struct AvailabilityTable(BTreeMap<ClusterId, Row>);
 struct Row {
     availability: Availability,
     health: ClusterHealth,
-    /// Since when it has had no prepared worker, and until when one is waited for.
+    /// Set while the cluster has no prepared worker: since when, and the deadline for one to appear.
     worker_wait: Option<(Moment, Moment)>,
-    /// Set while it is suspect and a healthy cluster can give results: when it gets its next group.
+    /// The earliest time at which the cluster gets another group. Set while the cluster is suspected to be unhealthy,
+    /// provided that a healthy cluster is available for comparison.
     throttled_until: Option<Moment>,
-    /// Whether some group of the pool is not for it.
+    /// Whether the cluster may not run some of the waiting groups.
     is_restricted: bool,
 }
 
 /// When a cluster can run groups.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Availability {
-    /// It has a worker that is prepared or is preparing.
+    /// The cluster has a worker that is prepared or is preparing.
     Now,
-    /// Its API server, its worker, or its before-suite is waited for. Only offers wait with it.
+    /// The cluster's API server, worker, or before-suite is not ready. Only offers (groups that skipped themselves
+    /// elsewhere) wait for it.
     #[default]
     Later,
     Never,
@@ -47,7 +51,7 @@ impl AvailabilityTable {
         Self(clusters.iter().map(|id| (*id, Row::default())).collect())
     }
 
-    /// The clusters that offers wait for.
+    /// The clusters that can run groups now or later. A self-skipped group waits to be retried on these clusters.
     pub(crate) fn reachable_clusters(&self) -> impl Iterator<Item = ClusterId> {
         self.0.iter().filter(|(_, row)| row.availability != Availability::Never).map(|(id, _)| *id)
     }
@@ -61,7 +65,7 @@ impl AvailabilityTable {
         self.is_quarantined(id) && self.available_now().any(|other| !self.is_quarantined(other))
     }
 
-    /// Whether the others can leave any group of the pool to a cluster.
+    /// Whether other clusters can rely on this one to run any waiting group.
     pub(crate) fn accepts_any_group(&self, id: ClusterId) -> bool {
         self.0.get(&id).is_none_or(|row| !row.is_restricted && row.throttled_until.is_none())
     }
@@ -101,13 +105,14 @@ impl Target {
         refuse_if(!self.is_preferred_cluster(group, cluster), Ineligibility::Outranked)
     }
 
-    /// The batches of the pool that a cluster may run, each with a sample.
+    /// The batches of waiting groups that a cluster may run, each with a sample group.
     pub(crate) fn pool_for(&self, cluster: ClusterId) -> impl Iterator<Item = SampledBatch<'_>> {
         self.batches(&self.pool)
             .filter(move |(sample, _)| self.check_cluster_allowed(sample, cluster).is_ok())
     }
 
-    /// Whether no better cluster can run a group. Serial twins share their filter, so they avoid the same clusters.
+    /// Whether no better cluster can run a group. Twins (serial groups with the same spec text) share a filter, so they
+    /// avoid the same clusters.
     pub(crate) fn is_preferred_cluster(&self, group: &Group, cluster: ClusterId) -> bool {
         let twin = group.plan.twin.filter(|_| self.has_lost_twin);
         let twins = || self.batches(&self.serial).filter(|(sample, _)| sample.plan.twin == twin);
@@ -147,7 +152,7 @@ impl Target {
 }
 
 impl Run {
-    /// The table of a target as things stand, with no cluster marked as restricted.
+    /// Computes a target's table, with no cluster marked as restricted.
     pub(crate) fn availability_table(&self, id: TargetId) -> AvailabilityTable {
         let clusters = self.targets[&id].clusters.iter();
         let mut table = AvailabilityTable(

@@ -1,4 +1,5 @@
-//! What others may know of a process.
+//! Read-only queries on the state of a suite process. An attempt is one execution of a group (a single spec or an
+//! Ordered container).
 
 use multibeam_model::link::StopMode;
 use multibeam_model::{AttemptId, GroupId, Moment};
@@ -6,7 +7,8 @@ use multibeam_model::{AttemptId, GroupId, Moment};
 use super::{Mode, NextGroup, Process, Progress, RunningAttempt, Stage, StopOrder, StopReason};
 
 impl Process {
-    /// Whether an earlier coordinator started it and its worker has not sent its inventory yet.
+    /// Whether an earlier coordinator started the process, and the worker has not yet sent its inventory (the list of
+    /// its processes and their states).
     pub(crate) fn awaits_inventory(&self) -> bool {
         matches!(self.stage, Stage::AwaitingInventory { .. })
     }
@@ -16,17 +18,17 @@ impl Process {
         self.progress >= Progress::RequestedGroup
     }
 
-    /// Whether an attempt came to its end on it.
+    /// Whether an attempt completed or was lost on the process.
     pub(crate) fn is_productive(&self) -> bool {
         self.progress == Progress::Productive
     }
 
-    /// Whether the process waits for a group, with or without another one that it runs.
+    /// Whether the process is asking for a group. It may still be running another one.
     pub(crate) fn wants_group(&self) -> bool {
         matches!(self.stage, Stage::Parallel { next: NextGroup::Requested, .. })
     }
 
-    /// The parallel group that it was assigned and has not begun.
+    /// The parallel attempt that is assigned to the process and has not started.
     pub(crate) fn queued(&self) -> Option<AttemptId> {
         match self.stage {
             Stage::Parallel { next: NextGroup::Queued(attempt), .. } => Some(attempt),
@@ -34,7 +36,7 @@ impl Process {
         }
     }
 
-    /// What is queued behind something that the process runs.
+    /// The attempt that is queued behind a running one.
     pub(crate) fn prefetched(&self) -> Option<AttemptId> {
         self.queued().filter(|_| !self.running().is_empty())
     }
@@ -44,8 +46,8 @@ impl Process {
         self.return_request.filter(|(requested, _)| *requested == attempt).map(|(_, at)| at)
     }
 
-    /// What the process runs: normally one attempt. Two when it goes past groups that it skips, or when it died before
-    /// its worker could say in order what it did.
+    /// The running attempts, normally one. There are two while the process passes over groups that it skips, or if it
+    /// died before its worker could report its events in order.
     pub(crate) fn running(&self) -> &[RunningAttempt] {
         match &self.stage {
             Stage::Parallel { running, .. } | Stage::Serial { running, .. } => running,
@@ -66,7 +68,7 @@ impl Process {
         }
     }
 
-    /// The serial attempts that it has not begun, in suite order.
+    /// The serial attempts that have not started, in suite order.
     pub(crate) fn waiting_serial(&self) -> impl Iterator<Item = AttemptId> {
         let waiting = match &self.stage {
             Stage::Serial { waiting, .. } => Some(waiting),
@@ -75,12 +77,12 @@ impl Process {
         waiting.into_iter().flatten().copied()
     }
 
-    /// What the process was assigned and has not begun, as far as is known.
+    /// The assigned attempts that are not known to have started.
     pub(crate) fn unstarted_attempts(&self) -> impl Iterator<Item = AttemptId> {
         self.queued().into_iter().chain(self.waiting_serial())
     }
 
-    /// What the ledger says it was assigned, while its worker has not sent its inventory.
+    /// The process's attempts according to the ledger, until its worker sends its inventory.
     pub(crate) fn inherited_attempts(&self) -> impl Iterator<Item = AttemptId> {
         let assigned: &[AttemptId] = match &self.stage {
             Stage::AwaitingInventory { assigned } => assigned,
@@ -112,13 +114,13 @@ impl Process {
         matches!(self.stage, Stage::Released | Stage::Serial { .. })
     }
 
-    /// Whether the process was told that all others of its session have ended.
+    /// Whether the process was told that all other processes of its Ginkgo run have exited.
     pub(crate) fn knows_others_ended(&self) -> bool {
         matches!(self.stage, Stage::Serial { .. })
             || self.stop_order().is_some_and(|stop| stop.others_ended)
     }
 
-    /// Since when only the end of the suite is left for a process that nobody stops.
+    /// Since when the process has had only its teardown left, unless it is being stopped.
     pub(crate) fn teardown_since(&self) -> Option<Moment> {
         let is_free =
             if self.id.number.is_first() { self.knows_others_ended() } else { self.is_released() };
@@ -134,7 +136,7 @@ impl Process {
         }
     }
 
-    /// Whether the process skips what it is assigned, and nobody has ordered it to stop.
+    /// Whether the process skips its assigned groups, and is not being stopped.
     pub(crate) fn is_skipping(&self) -> bool {
         matches!(self.mode, Mode::Skipping)
     }
@@ -144,7 +146,7 @@ impl Process {
         self.stop_order().is_some_and(|stop| stop.reason == StopReason::Hung(attempt))
     }
 
-    /// Whether the process begins no further group so that its serial share can be divided again.
+    /// Whether the process starts no further group, so that its serial share can be redistributed.
     pub(crate) fn is_recalled(&self) -> bool {
         self.stop_order().is_some_and(|stop| stop.mode == StopMode::Recall)
     }

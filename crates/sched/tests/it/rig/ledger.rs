@@ -1,4 +1,4 @@
-//! What the ledger would contain, as far as a takeover needs it.
+//! A fake ledger that records just enough for a takeover.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! Random runs: targets, clusters, groups, and what goes wrong.
+//! Generates random runs: targets, clusters, groups, and injected faults.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

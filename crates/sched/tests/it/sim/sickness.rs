@@ -1,4 +1,4 @@
-//! A cluster that answers, but does something else with its groups than the others.
+//! Simulates an unhealthy cluster: it is reachable, but its groups behave differently than on the others.
 
 use std::time::Duration;
 
