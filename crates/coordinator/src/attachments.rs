@@ -1,7 +1,7 @@
-//! Writes the attachments of runs to the ledger, and reads them back.
+//! Writes a run's attachments, such as failure evidence and its timeline, to the ledger, and reads them back.
 //!
-//! Aggregators of earlier releases know none. Until all of them are upgraded, evidence and
-//! timelines are only on the coordinator that got them.
+//! The ledger is served by aggregators. Those of earlier releases do not support attachments, so until all are
+//! upgraded, evidence and timelines stay on the coordinator that received them.
 
 use std::time::Duration;
 
@@ -20,13 +20,13 @@ use tonic::{Code, Status};
 
 use crate::ledger::Ledger;
 
-/// How long to try to write or read attachments. The election of a leader takes less.
+/// Timeout for writing or reading attachments. It is longer than a leader election.
 const LEDGER_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The most bytes of an attachment before it is compressed: a file with its path.
+/// The maximum size of an uncompressed attachment: a file plus its path.
 const MAX_CONTENT_BYTES: usize = MAX_FILE_BYTES + (4 << 10);
 
-/// An attachment of a run that is not compressed yet.
+/// An attachment that is waiting to be compressed and stored.
 #[derive(Debug)]
 pub(crate) struct UncompressedAttachment {
     pub(crate) subject: AttachmentSubject,
@@ -34,7 +34,7 @@ pub(crate) struct UncompressedAttachment {
     pub(crate) bytes: Vec<u8>,
 }
 
-/// What became of an attachment.
+/// The result of trying to store an attachment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AttachOutcome {
     Stored,
@@ -44,7 +44,7 @@ pub(crate) enum AttachOutcome {
 }
 
 impl Ledger {
-    /// Like [`Ledger::attach`], for a caller that cannot wait through an outage.
+    /// Stores an attachment, but gives up after `LEDGER_TIMEOUT`.
     pub(crate) async fn try_attach(
         &self,
         run: &RunId,
@@ -53,8 +53,8 @@ impl Ledger {
         timeout(LEDGER_TIMEOUT, self.attach(run, content)).await.unwrap_or(AttachOutcome::NotStored)
     }
 
-    /// Stores an attachment, unless the run ends together with this coordinator. This waits until
-    /// an aggregator answers.
+    /// Stores an attachment, waiting until an aggregator answers. Does nothing if the run cannot outlive this
+    /// coordinator.
     pub(crate) async fn attach(
         &self,
         run: &RunId,
@@ -126,7 +126,7 @@ impl Ledger {
         Ok(bytes)
     }
 
-    /// What all coordinators of a run have stored of its timeline.
+    /// Merges the timeline parts that the run's coordinators have stored.
     pub(crate) async fn timeline(&self, run: &RunId) -> Result<Timeline, Status> {
         let mut timeline = Timeline::default();
         for attachment in self.attachments(run, None).await? {
@@ -136,13 +136,13 @@ impl Ledger {
     }
 }
 
-/// The content of an attachment.
+/// Decompresses an attachment's payload.
 pub(crate) fn decompress_attachment(attachment: &Attachment) -> Result<Vec<u8>, Status> {
     multibeam_rt::packed::unpack(&attachment.payload, MAX_CONTENT_BYTES)
         .map_err(attachment_read_error)
 }
 
-/// The content of an attachment that is JSON.
+/// Decompresses an attachment's payload and parses it as JSON.
 pub(crate) fn parse_json_attachment<T: serde::de::DeserializeOwned>(
     attachment: &Attachment,
 ) -> Result<T, Status> {

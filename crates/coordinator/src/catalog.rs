@@ -1,4 +1,4 @@
-//! The catalog of a target, as a worker sends it.
+//! Decodes a target's catalog (its list of specs) as received from a worker.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -14,8 +14,8 @@ use multibeam_rt::packed::unpack;
 /// about 7,000.
 const MAX_CATALOG_BYTES: usize = 128 << 20;
 
-/// A catalog, both compressed for the ledger and decoded. Decoding takes too long for the hub, because the
-/// heartbeats of all workers would have to wait.
+/// A catalog in two forms: compressed, for the ledger, and decoded. Decoding is slow, so it happens outside the
+/// coordinator's event loop, which must keep answering heartbeats.
 #[derive(Debug)]
 pub(crate) struct ReceivedCatalog {
     /// The digest that the worker sent.
@@ -23,12 +23,12 @@ pub(crate) struct ReceivedCatalog {
     pub(crate) bytes: Vec<u8>,
     /// The decoded catalog, or why it cannot be read.
     pub(crate) catalog: io::Result<Catalog>,
-    /// The order that the suite's priorities give to its groups.
+    /// The start order of the groups, according to the suite's priorities.
     pub(crate) priority_order: BTreeMap<GroupId, u32>,
 }
 
 impl ReceivedCatalog {
-    /// Reads a catalog, which takes a while.
+    /// Decompresses and decodes a catalog. This is slow.
     pub(crate) fn read(digest: String, bytes: Vec<u8>) -> Self {
         let catalog = decode_catalog_message(&bytes);
         let priority_order = catalog.as_ref().map(priority::priority_tiers).unwrap_or_default();
@@ -36,7 +36,7 @@ impl ReceivedCatalog {
     }
 }
 
-/// Unpacks and decodes what a worker has sent.
+/// Decompresses and decodes a worker's catalog message.
 pub(crate) fn decode_catalog_message(compressed: &[u8]) -> io::Result<Admission> {
     let uncompressed = unpack(compressed, MAX_CATALOG_BYTES)?;
     Admission::decode(&Bytes::from(uncompressed)).map_err(io::Error::other)

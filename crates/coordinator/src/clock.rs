@@ -6,15 +6,14 @@ use multibeam_model::event::{Event, EventKind};
 use multibeam_model::{Moment, Timestamp};
 use multibeam_rt::clock::{Stopwatch, wall_ns};
 
-/// Monotonic time since the hub began. It stands still while the program is paused or its own ledger waits for the disk,
-/// so neither counts against a time limit. That is safe for leases, because a worker is then given up later, never
-/// earlier.
+/// Monotonic time since the hub started. It stops while the process is suspended or the in-process ledger waits for the
+/// disk, so neither counts against a timeout. That is safe for leases: they can only expire later, never earlier.
 #[derive(Debug)]
 pub(crate) struct Clock {
     stopwatch: Stopwatch,
     /// The part of the stopwatch's time that does not count.
     skipped: Duration,
-    /// The time at which the clock stands.
+    /// The clock's reading while it is stopped.
     stopped_at: Option<Duration>,
 }
 
@@ -30,7 +29,7 @@ impl Clock {
         Self::START + self.elapsed()
     }
 
-    /// Stops the clock, or lets it go on.
+    /// Stops or resumes the clock.
     pub(crate) fn set_stopped(&mut self, is_stopped: bool) {
         let elapsed = self.elapsed();
         self.stopped_at = is_stopped.then_some(elapsed);
@@ -42,7 +41,7 @@ impl Clock {
         total.saturating_sub(self.skipped)
     }
 
-    /// Waits until a moment, or for ever without one. After a pause it ends early.
+    /// Sleeps until `moment`, or forever if it is `None`. Returns early if the clock was paused meanwhile.
     pub(crate) async fn sleep_until(&mut self, moment: Option<Moment>) {
         let now = self.now();
         match moment.filter(|moment| self.stopped_at.is_none() || *moment <= now) {
@@ -52,7 +51,7 @@ impl Clock {
     }
 }
 
-/// An event that happens now.
+/// Creates an event with the current time.
 pub(crate) fn timestamped_event(kind: EventKind) -> Event {
     Event { at: wall_time(), what: kind }
 }

@@ -1,5 +1,5 @@
-//! Makes the decisions of one run durable, in order, and only then sends what follows from them. While one
-//! batch is being written, the next one fills up, so many assignments share a write.
+//! Commits a run's decisions to the ledger, in order, and only then releases the messages that depend on them. While
+//! one batch is being written, the next one fills up, so many assignments share a write.
 
 use std::sync::Arc;
 
@@ -16,10 +16,11 @@ use crate::ledger::Ledger;
 use crate::messages::HubMessage;
 use crate::reconcile::{self, LedgerReplies};
 
-/// How many decisions go into one request. With more, the first ones would only have to wait.
+/// The maximum number of decisions per request. Larger batches would only delay the first ones.
 const MAX_BATCH_DECISIONS: usize = 256;
 
-/// Commits the effects of a run until the run is forgotten.
+/// Commits a run's effects (decisions, with the messages that depend on them), and reports each outcome to the hub, the
+/// coordinator's event loop. Returns when the hub drops the run or the ledger rejects this coordinator.
 pub(crate) async fn run(
     ledger: Ledger,
     run: RunId,
@@ -42,8 +43,8 @@ pub(crate) async fn run(
     }
 }
 
-/// Waits for an effect, and adds those that are already queued. A verdict is held back until everything
-/// before it is in the ledger, because it is checked against the ledger's record of the run.
+/// Waits for an effect, and batches it with those already queued. An effect with a verdict is held back until all
+/// earlier effects are committed, because verdicts are checked against the ledger's record of the run.
 async fn next_batch(
     held_back: &mut Option<Effect>,
     effects: &mut mpsc::UnboundedReceiver<Effect>,
@@ -70,7 +71,7 @@ async fn next_batch(
     Some(batch)
 }
 
-/// What all batches have in common.
+/// Writes batches of one run's effects to the ledger.
 struct Committer {
     ledger: Ledger,
     run: RunId,
@@ -123,7 +124,7 @@ impl Committer {
         Ok(outcome)
     }
 
-    /// Sends records, one by one because they are large. Ledgers of earlier versions do not accept them.
+    /// Proposes records one by one, because they are large. Ledgers of earlier releases reject them.
     async fn propose_records(&self, records: Vec<Command>) {
         for record in records {
             if let Err(status) = self.ledger.propose(&[record]).await {
@@ -139,7 +140,7 @@ impl Committer {
     }
 }
 
-/// Turns the ledger's replies into what is to be done next.
+/// Matches the ledger's replies with a batch's decisions, and collects the messages and events to release.
 fn process_replies(batch: Vec<Effect>, replies: Vec<Reply>) -> (CommitOutcome, LedgerReplies) {
     let mut outcome = CommitOutcome::default();
     let mut ledger_replies = LedgerReplies::default();
@@ -158,7 +159,7 @@ fn process_replies(batch: Vec<Effect>, replies: Vec<Reply>) -> (CommitOutcome, L
                     Some(Reply::AlreadySealed),
                     Decision::Lose { attempt, .. } | Decision::Return { attempt },
                 ) => ledger_replies.already_sealed.push(*attempt),
-                // Its own assignment was refused.
+                // The assignment of this attempt was itself refused.
                 (
                     Some(Reply::Refused(_)),
                     Decision::Lose { attempt, .. } | Decision::Return { attempt },

@@ -1,4 +1,4 @@
-//! Goes on with runs that earlier releases have begun.
+//! Compatibility for resuming runs that earlier releases started.
 
 use std::collections::BTreeMap;
 
@@ -8,8 +8,8 @@ use multibeam_model::run::RunSpec;
 
 use crate::catalog::ReceivedCatalog;
 
-/// Has workers ask a suite for its version if the run began with one. Without it, their catalogs would differ from the
-/// stored one. Kubernetes' suite is always asked.
+/// Makes workers query the suite's version if the stored catalog (list of specs) includes a version. Otherwise the
+/// workers' catalogs would not match the stored one. Kubernetes' suite is always queried.
 pub(crate) fn enable_version_queries(
     spec: &mut RunSpec,
     stored: &BTreeMap<TargetId, ReceivedCatalog>,

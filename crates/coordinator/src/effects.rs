@@ -1,4 +1,4 @@
-//! What a run wants to have done once the ledger has its decisions, and what came of it.
+//! A run's side effects (ledger writes, messages to workers, and events), and the outcome of committing them.
 
 use std::sync::Arc;
 
@@ -16,26 +16,26 @@ use tracing::Span;
 use crate::attachments::UncompressedAttachment;
 use crate::workers::ShutdownAck;
 
-/// Something that a run wants done. Effects are performed in order.
+/// Ledger writes, with the messages and events that must wait for them. Effects are performed in order.
 #[derive(Debug, Default)]
 pub(crate) struct Effect {
     /// Records for the ledger, sent first. Nothing depends on whether it accepts them.
     pub(crate) records: Vec<Command>,
-    /// The same for attachments.
+    /// Attachments for the ledger. Nothing depends on whether it accepts them.
     pub(crate) attachments: Vec<UncompressedAttachment>,
-    /// Decisions that have to be durable before anything else.
+    /// Decisions that must be durable before any message or event is released.
     pub(crate) decisions: Vec<Decision>,
-    /// Messages to send once all of them have taken effect.
+    /// Messages to send once all decisions have taken effect.
     pub(crate) worker_messages: Vec<(WorkerId, CoordinatorMessage)>,
-    /// Events to show after that.
+    /// Events to publish after the messages are sent.
     pub(crate) events: Vec<EventKind>,
-    /// Held back until then, too.
+    /// Delays the acknowledgement of a worker's shutdown until the decisions are committed.
     pub(crate) shutdown_ack: Option<Arc<ShutdownAck>>,
     /// The span that the effect is traced under.
     pub(crate) span: Option<Span>,
 }
 
-/// Where a run's effects go.
+/// The sending end of a run's effect queue, which the committer reads.
 #[derive(Debug)]
 pub(crate) struct EffectSender {
     sender: mpsc::UnboundedSender<Effect>,
@@ -52,7 +52,7 @@ impl EffectSender {
         let _ = self.sender.send(effect);
     }
 
-    /// Ends the committer, even while it waits for the ledger.
+    /// Aborts the committer, even while it waits for the ledger.
     pub(crate) fn stop(&self) {
         self.committer.abort();
     }
@@ -63,14 +63,14 @@ impl EffectSender {
 pub(crate) struct CommitOutcome {
     /// Messages to send now.
     pub(crate) worker_messages: Vec<(WorkerId, CoordinatorMessage)>,
-    /// Events to show now.
+    /// Events to publish now.
     pub(crate) events: Vec<EventKind>,
-    /// Inputs for the scheduler, in order: losses and returns that had no effect, those that took effect, and
-    /// assignments that were refused, whose orders are not sent.
+    /// The ledger's replies, for the scheduler. In order: attempts that turned out to be complete, attempts recorded as
+    /// lost or returned, and refused assignments.
     pub(crate) scheduler_inputs: Vec<Input>,
     /// The ledger's record of the run, if it was read.
     pub(crate) record: Option<Arc<RunRecord>>,
-    /// Losses and returns that took effect.
+    /// The `Lose` and `Return` decisions that took effect.
     pub(crate) ended_attempts: Vec<Decision>,
     /// How many assignments took effect.
     pub(crate) assignments: u64,

@@ -1,5 +1,5 @@
-//! Decides which of several coordinators is active. The ledger admits one at a time. The others are on
-//! standby, and keep asking for that role.
+//! Leader election among coordinators. The ledger admits one active coordinator at a time. The others are on standby,
+//! and keep trying to claim the role.
 //!
 //! The active coordinator regularly tells the ledger that it is alive, and grants leases only if the ledger
 //! has confirmed that a short while ago. So a coordinator that is cut off from the ledger, or was paused for
@@ -25,8 +25,9 @@ use crate::messages::HubMessage;
 use crate::metrics::CoordinatorMetrics;
 use crate::takeover;
 
-/// How often the active coordinator says that it is alive, and how often a standby tries to take over.
+/// How often the active coordinator sends a heartbeat to the ledger.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
+/// How often a standby tries to become active.
 const CLAIM_INTERVAL: Duration = Duration::from_secs(3);
 
 /// How long a coordinator that shuts down tries to tell the ledger. If that fails, the next one has to wait
@@ -45,30 +46,29 @@ pub enum HubError {
     Claim(String),
 }
 
-/// A handle to the hub.
+/// A handle to the hub: the task that owns the coordinator's state while it is active.
 #[derive(Clone, Debug)]
 pub struct Hub {
     pub(crate) spawner: Spawner,
     pub(crate) ledger: Ledger,
     role: watch::Receiver<Role>,
     metrics: CoordinatorMetrics,
-    /// Whether [`Hub::standing`] has returned anything yet.
+    /// Whether [`Hub::role_changed`] has returned at least once.
     has_reported_role: bool,
 }
 
 /// Whether this coordinator is active or on standby.
 #[derive(Clone, Debug)]
 enum Role {
-    /// The active one.
     Active(ActiveHub),
-    /// A standby. The text names the active one, or says why that is not known.
+    /// Holds the name of the active coordinator, or the reason why it is unknown.
     Standby(String),
 }
 
 impl Hub {
-    /// Makes this coordinator the active one at the ledger behind `aggregator`, even if another one is
-    /// active, until the task group drains. This is for a coordinator that has a ledger to itself: runs that
-    /// an earlier one has left are resumed only on request. `name` identifies it in messages.
+    /// Makes this coordinator active at the ledger behind `aggregator`, replacing any other, until the task group
+    /// drains. Use it for a coordinator with a private ledger: unfinished runs are resumed only on request. `name`
+    /// identifies the coordinator in messages.
     ///
     /// # Errors
     /// If the aggregator refuses.
@@ -96,9 +96,9 @@ impl Hub {
         Ok(Self { spawner: spawner.clone(), ledger, role, metrics, has_reported_role: false })
     }
 
-    /// Waits on standby at the ledger behind `aggregator`. Once no other coordinator is active, it takes over
-    /// all runs that are in progress. With `take_over` it does not wait for that the first time. `host` appears
-    /// in the lock objects of the clusters.
+    /// Waits on standby at the ledger behind `aggregator`. Once no other coordinator is active, takes over all runs in
+    /// progress. With `take_over`, the first claim replaces even a live coordinator. `host` appears in the clusters'
+    /// run locks.
     #[must_use]
     pub fn stand_by(
         aggregator: Endpoints,
@@ -126,7 +126,7 @@ impl Hub {
         Self { spawner: spawner.clone(), ledger, role, metrics, has_reported_role: false }
     }
 
-    /// Registers `coordinator_*`: what is in progress while it is active, and how much it has assigned and lost.
+    /// Registers the `coordinator_*` metrics: work in progress, and counts of assigned and lost attempts.
     pub fn register(&self, registry: &mut Registry) {
         self.metrics.register(registry);
     }
@@ -151,13 +151,13 @@ impl Hub {
         self.role_changed().await
     }
 
-    /// Waits until the reason why this coordinator cannot reach its ledger differs from `previous`, and returns
-    /// it. `None` means that the ledger can be reached.
+    /// Waits until the reason why the ledger is unreachable differs from `previous`, and returns the new reason. `None`
+    /// means that the ledger is reachable.
     pub async fn ledger_trouble(&self, previous: Option<&str>) -> Option<String> {
         self.ledger.outage_changed(previous).await
     }
 
-    /// Waits until this coordinator is active. Gives the ids of the runs that end meanwhile.
+    /// Waits until this coordinator is active, then subscribes to the ids of runs as they end.
     #[doc(hidden)]
     pub async fn subscribe_to_run_ends(&self) -> broadcast::Receiver<RunId> {
         let mut role = self.role.clone();
@@ -185,10 +185,10 @@ impl Hub {
         }
     }
 
-    /// The hub itself.
+    /// Returns a handle to the running hub task.
     ///
     /// # Errors
-    /// If another coordinator is active: ask that one.
+    /// If this coordinator is on standby.
     pub(crate) fn active(&self) -> Result<ActiveHub, Status> {
         match &*self.role.borrow() {
             Role::Active(active) => Ok(active.clone()),
@@ -208,7 +208,7 @@ impl Hub {
         }
     }
 
-    /// Asks the hub something.
+    /// Sends a request to the hub and waits for its reply.
     pub(crate) async fn ask<T>(
         &self,
         make_request: impl FnOnce(oneshot::Sender<T>) -> HubMessage,
@@ -217,7 +217,7 @@ impl Hub {
     }
 }
 
-/// A coordinator that wants to be the active one.
+/// A coordinator that competes for the active role.
 struct Candidate {
     ledger: Ledger,
     name: String,
@@ -240,12 +240,12 @@ impl Candidate {
             match claimed {
                 Ok(Ok(epoch)) => {
                     self.serve(epoch, &mut shutdown).await;
-                    // The shutdown may have ended it, and such a future must not be polled again.
+                    // `shutdown` may have completed inside `serve`, and must not be polled again.
                     if drain.is_requested() {
                         self.resign(epoch).await;
                         return;
                     }
-                    // The one that is active now took over on purpose.
+                    // Another coordinator took over on purpose, so do not force it out in turn.
                     self.take_over = false;
                     self.stand_by("another one, since a moment ago");
                 }
@@ -272,8 +272,8 @@ impl Candidate {
         });
     }
 
-    /// Lets another coordinator take over at once. The processes continue, but their leases are not renewed
-    /// any more.
+    /// Lets another coordinator take over at once. Suite processes keep running, but this coordinator stops renewing
+    /// their workers' leases.
     async fn resign(&self, epoch: Epoch) {
         self.role.send_replace(Role::Standby("none".to_owned()));
         match tokio::time::timeout(RESIGN_TIMEOUT, self.ledger.resign(epoch)).await {
@@ -285,7 +285,7 @@ impl Candidate {
         }
     }
 
-    /// Serves until a newer coordinator is active or the program ends.
+    /// Serves until a newer coordinator is active or this process shuts down.
     async fn serve(&self, epoch: Epoch, mut shutdown: impl Future<Output = ()> + Unpin) {
         tracing::info!(%epoch, "became the active coordinator");
         let (inbox, messages) = mpsc::channel(HubTask::INBOX_CAPACITY);
@@ -295,7 +295,7 @@ impl Candidate {
         let mut task = HubTask::new(self.ledger.clone(), &active, Some(confirmed), metrics);
         let heartbeats = send_heartbeats(&self.ledger, epoch, confirmed_tx);
         tokio::pin!(heartbeats);
-        // If this one forced its way in, the previous one may have granted leases a moment ago.
+        // After a forced takeover, the previous coordinator may have granted leases a moment ago.
         let margin = if self.take_over { CONFIRMATION_VALIDITY } else { Duration::ZERO };
         task.set_predecessor_lease_margin(margin);
         let unfinished_runs = retry(Backoff::SERVICE, random, || {

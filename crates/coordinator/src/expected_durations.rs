@@ -1,4 +1,4 @@
-//! How long the specs of a run should take.
+//! Estimates spec durations from the timing history, for scheduling.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use multibeam_rt::backoff::{Backoff, random, retry};
 
 use crate::ledger::Ledger;
 
-/// How long the specs of each target should take.
+/// The expected spec durations of each target of a run.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ExpectedDurations {
     targets: Vec<Arc<Durations>>,
@@ -20,8 +20,8 @@ pub(crate) struct ExpectedDurations {
 }
 
 impl ExpectedDurations {
-    /// Reads the history in the ledger, and adds what is known from elsewhere. A run begins even if the
-    /// history cannot be read.
+    /// Merges the ledger's timing history with `extra_history`. If the ledger's cannot be read, the run still starts,
+    /// with a warning.
     pub(crate) async fn load(
         ledger: &Ledger,
         extra_history: &Arc<History>,
@@ -42,7 +42,7 @@ impl ExpectedDurations {
         let targets =
             targets.map(|target| (target.labels.clone(), are_skipped(&target.suite))).collect();
         let extra_history = Arc::clone(extra_history);
-        // Reading a large history takes too long to keep heartbeats waiting.
+        // Processing a large history on this thread would delay heartbeats.
         let durations = tokio::task::spawn_blocking(move || {
             durations_by_target(ledger_history, &extra_history, targets)
         })
@@ -50,14 +50,14 @@ impl ExpectedDurations {
         Self { targets: durations.unwrap_or_default(), warning }
     }
 
-    /// How long the specs of a target should take.
     pub(crate) fn for_target(&self, target: TargetId) -> &Durations {
         let durations = self.targets.get(target.0 as usize);
         durations.map_or_else(|| Durations::built_in(), Arc::as_ref)
     }
 }
 
-/// The durations for each target, which is given by its labels and by whether it skips idle waits.
+/// Estimates durations for each target. A target is given as its labels and whether it skips idle waits (periods in
+/// which a spec only waits for a timeout).
 fn durations_by_target(
     mut history: History,
     extra_history: &History,

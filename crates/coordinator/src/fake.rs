@@ -1,4 +1,4 @@
-//! A ledger in memory: the real state machine behind the real calls, without a log.
+//! An in-memory ledger for tests: the real state machine behind the real gRPC service, without a log.
 
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -16,7 +16,7 @@ use multibeam_rt::tasks::Spawner;
 use tokio_stream::Stream;
 use tonic::{Request, Response, Status};
 
-/// A ledger and what was asked of it.
+/// An in-memory ledger that also records the calls it receives.
 #[derive(Clone, Default)]
 pub(crate) struct FakeLedger {
     inner: Arc<Mutex<Inner>>,
@@ -47,18 +47,18 @@ impl FakeLedger {
         connector.channel().into()
     }
 
-    /// Applies a command of somebody else.
+    /// Applies a command directly, as if another client had proposed it.
     pub(crate) fn apply(&self, command: &Command) -> Reply {
         let state = &mut self.inner().state;
         state.apply(state.applied() + 1, command)
     }
 
-    /// From now on the fake ledger accepts only what the first version knew.
+    /// Makes the ledger accept only commands in the first format.
     pub(crate) fn simulate_old_version(&self) {
         self.inner().is_old_version = true;
     }
 
-    /// The next proposals find no leader.
+    /// Makes the next `proposals` proposals fail for lack of a leader.
     pub(crate) fn fail_next_proposals(&self, proposals: u32) {
         self.inner().failing_proposals = proposals;
     }
@@ -67,7 +67,6 @@ impl FakeLedger {
         self.inner().attachments
     }
 
-    /// How many specs the fake ledger remembers.
     pub(crate) fn specs_in_history(&self) -> usize {
         self.inner().state.history().specs()
     }

@@ -1,5 +1,5 @@
-//! The service that takes files from workers, and gives them to users. No verdict depends on them,
-//! so the ledger has limited room for them. The rest stays with the coordinator that got it.
+//! Receives files, such as failure evidence, from workers, and serves them to users. No verdict depends on them, so the
+//! ledger gives them limited space. Files that do not fit stay on the coordinator that received them.
 
 mod durable;
 pub mod folder;
@@ -28,10 +28,10 @@ use self::folder::{AddError, SUBDIRECTORIES, TargetFolder, is_acceptable_file};
 use crate::attachments::UncompressedAttachment;
 use crate::service::CoordinatorService;
 
-/// How many bytes of files a coordinator service keeps. Those of the oldest runs make room.
+/// The maximum size of the files that a coordinator service keeps locally. The oldest runs are evicted first.
 const MAX_LOCAL_BYTES: u64 = 4 << 30;
 
-/// The gRPC service that takes files from workers, and gives them to users.
+/// The gRPC service that receives files from workers and serves them to users.
 #[derive(Clone, Debug)]
 pub struct FilesService {
     coordinator: CoordinatorService,
@@ -40,11 +40,11 @@ pub struct FilesService {
 
 #[derive(Debug, Default)]
 struct Store {
-    /// The directories of the targets of the only run. Without them, files are kept in `temporary`.
+    /// In a single-run coordinator, each target's results directory. If empty, files are kept in `temporary`.
     results_directories: Vec<PathBuf>,
-    /// Made for the first file.
+    /// Created when the first file arrives.
     temporary: Option<TempDir>,
-    /// The oldest run first, because ids begin with the time.
+    /// Sorted oldest run first, because run ids start with a timestamp.
     directories: BTreeMap<(RunId, TargetId), (TargetFolder, LocalOnlyFiles)>,
 }
 
@@ -62,8 +62,8 @@ impl FilesService {
             .max_encoding_message_size(MAX_MESSAGE_BYTES)
     }
 
-    /// The service for a coordinator service, which keeps the files that the ledger does not take
-    /// in a temporary directory until it ends.
+    /// The service for a long-running coordinator. Files that the ledger does not accept are kept in a temporary
+    /// directory until the process exits.
     #[must_use]
     pub fn temporary(coordinator: CoordinatorService) -> FilesServer<Self> {
         Self::into_results(coordinator, Vec::new())
@@ -121,7 +121,7 @@ impl Files for FilesService {
         let (local_directory, local_holder) =
             self.with_store(move |store| store.directory_and_holder(&key)).await?.unzip();
         let (sender, stream) = mpsc::channel(1);
-        // Not joined: it ends with the last file, or when nobody reads.
+        // Not joined: the task ends after the last file, or when the client disconnects.
         tokio::task::spawn_blocking(move || {
             let local_files =
                 local_directory.iter().flat_map(|directory| read_target_files(directory));
@@ -145,7 +145,7 @@ fn read_target_files(directory: &Path) -> impl Iterator<Item = Result<TargetFile
 }
 
 impl Store {
-    /// Adds a file. If it is new, the result says what is held of its target now.
+    /// Adds a file. If it is new, returns an attachment that lists the target's local-only files.
     fn add(
         &mut self,
         key: (RunId, TargetId),
@@ -180,7 +180,7 @@ impl Store {
         Ok((target_directory.file_count() > before).then(|| local_files.add(key.1, file)))
     }
 
-    /// Makes a directory for files. Its name is random, because users choose the ids of runs.
+    /// Creates a directory for files. Its name is random, because run ids are user input.
     fn new_directory(&mut self) -> std::io::Result<PathBuf> {
         let mut builder = tempfile::Builder::new();
         builder.prefix("multibeam-").permissions(fs::Permissions::from_mode(0o700));
@@ -188,7 +188,8 @@ impl Store {
         Ok(TempDir::new_in(self.temporary.insert(root))?.keep())
     }
 
-    /// The directory with the files of a target, and the number under which they are held.
+    /// The local directory with a target's files, and the id by which the ledger knows this coordinator as their
+    /// holder.
     fn directory_and_holder(&self, key: &(RunId, TargetId)) -> Option<(PathBuf, u64)> {
         let (directory, local_files) = self.directories.get(key)?;
         Some((directory.directory().to_owned(), local_files.holder))

@@ -1,5 +1,5 @@
-//! The hub: one task that owns every worker connection and every run. Everything else sends it messages. So
-//! there are no locks, and all events have one order.
+//! The hub: the coordinator's event loop, a single task that owns every worker connection and every run. Other tasks
+//! send it messages, so there are no locks and all events are totally ordered.
 
 mod presence;
 
@@ -31,10 +31,9 @@ use crate::workers::Workers;
 /// How many ended runs can still be watched. The ledger has all of them.
 const MAX_ENDED_RUNS: usize = 32;
 
-/// How often leases are checked.
 const LEASE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Everything that an active coordinator takes care of.
+/// The state of an active coordinator.
 pub(crate) struct HubTask {
     clock: Clock,
     ledger: Ledger,
@@ -44,25 +43,25 @@ pub(crate) struct HubTask {
     runs: BTreeMap<RunId, ActiveRun>,
     pending_resumes: PendingResumes,
     ended_runs: broadcast::Sender<RunId>,
-    /// Committers of runs, and their forecasts.
+    /// The runs' committer and forecast tasks.
     tasks: JoinSet<()>,
-    /// When the ledger last confirmed that this coordinator is active; `None` if no other one can.
+    /// When the ledger last confirmed that this coordinator is active; `None` if the ledger has no other coordinators.
     role_confirmed_at: Option<watch::Receiver<Instant>>,
     /// The ledger has said that a newer coordinator is active.
     fenced: bool,
     metrics: CoordinatorMetrics,
 }
 
-/// What ends a hub.
+/// The futures that stop the hub.
 pub(crate) struct StopSignals<F, S> {
     /// Ready when a newer coordinator is active.
     pub(crate) fenced: F,
-    /// Ready when the program ends.
+    /// Ready when the process shuts down.
     pub(crate) shutdown: S,
 }
 
 impl HubTask {
-    /// How many messages may wait for the hub. After that, streams have to wait.
+    /// How many messages may be queued for the hub before senders block.
     pub(crate) const INBOX_CAPACITY: usize = 1024;
 
     pub(crate) fn new(
@@ -87,13 +86,13 @@ impl HubTask {
         }
     }
 
-    /// See [`Workers::set_predecessor_lease_margin`].
+    /// Sets how long after the takeover the previous coordinator may still have renewed workers' leases.
     pub(crate) fn set_predecessor_lease_margin(&mut self, margin: Duration) {
         self.workers.set_predecessor_lease_margin(margin);
     }
 
-    /// Takes over the runs of an earlier coordinator. Runs with an open session keep their clusters, even if
-    /// other runs wait for these, and cancelled runs end.
+    /// Takes over the runs of an earlier coordinator. Runs whose suite is already running keep their clusters ahead of
+    /// queued runs, and cancelled runs end.
     pub(crate) fn take_over(&mut self, runs: Vec<RunSetup>) {
         let now = self.clock.now();
         let skip_queue = runs.iter().filter(|setup| setup.skips_queue());
@@ -188,7 +187,7 @@ impl HubTask {
             }
             HubMessage::Committed { run, outcome } => self.on_committed(&run, outcome, now),
             HubMessage::StartRun(setup, reply) => {
-                // The caller may be gone. The run begins anyway.
+                // The run starts even if the caller has disconnected.
                 let _ = reply.send(self.start_run(*setup, now));
             }
             HubMessage::Cancel { run, force } => {
@@ -244,8 +243,8 @@ impl HubTask {
         self.runs.insert(id, ActiveRun::new(setup, EffectSender::new(effects, committer)));
     }
 
-    /// Begins every queued run whose clusters are free. Runs are considered in the order of their ids, which
-    /// is the order in which they were started, so each one gets its turn.
+    /// Starts every queued run whose clusters are free. Runs are considered in id order, which is submission order, so
+    /// none starves.
     fn activate_runs(&mut self, now: Moment) {
         let mut holders: BTreeMap<String, RunId> = BTreeMap::new();
         let mut startable = Vec::new();
@@ -311,7 +310,7 @@ impl HubTask {
             events, scheduler_inputs: inputs, ended_attempts: ended, record, ..
         } = outcome;
         if events.iter().any(|event| matches!(event, EventKind::RunEnded { .. })) {
-            // Nobody may listen.
+            // There may be no subscribers.
             let _ = self.ended_runs.send(run.clone());
         }
         self.with_run(run, |run| {
@@ -392,7 +391,7 @@ impl HubTask {
             let forecast = result.inspect_err(|error| {
                 tracing::error!(%run, %error, "the forecast of a run failed");
             });
-            // The hub may be gone.
+            // The hub may have stopped.
             let _ = inbox.send(HubMessage::ForecastDone { run, forecast: forecast.ok() }).await;
         });
     }
@@ -403,7 +402,7 @@ impl HubTask {
         }
     }
 
-    /// Lets a run do something, and sends the messages that need no commit.
+    /// Applies `action` to a run, then sends the resulting messages that need no commit.
     fn with_run(&mut self, id: &RunId, action: impl FnOnce(&mut ActiveRun)) {
         let Some(run) = self.runs.get_mut(id) else { return };
         action(run);

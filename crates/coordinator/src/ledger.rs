@@ -1,4 +1,4 @@
-//! The coordinator's access to the ledger.
+//! The coordinator's gRPC client for the ledger, which the aggregators serve.
 
 use std::error::Error as _;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use tonic::{Code, Status, Streaming};
 
 use crate::clock::wall_time;
 
-/// How long calls have to fail before the aggregators count as unreachable. An election takes less.
+/// How long calls must fail before the aggregators count as unreachable. It is longer than a leader election.
 const OUTAGE_THRESHOLD: Duration = Duration::from_secs(5);
 
 /// A client of the ledger that retries until it has an answer.
@@ -33,16 +33,16 @@ pub(crate) struct Ledger {
     client: LedgerClient<Inject<Endpoints>>,
     failure_streak: Arc<watch::Sender<FailureStreak>>,
     pub(crate) results: ResultsClient<Endpoints>,
-    /// False for the ledger of a run in one process, whose files go straight into its results.
+    /// False for a single-process run, whose files go straight into its results directory.
     pub(crate) stores_attachments: bool,
 }
 
-/// A time in which no call was answered.
+/// A period in which no call was answered.
 #[derive(Clone, Debug, Default)]
 struct FailureStreak {
     since: Option<Instant>,
     reason: String,
-    /// Whether it has lasted longer than an election.
+    /// Whether the streak has lasted for [`OUTAGE_THRESHOLD`].
     is_outage: bool,
 }
 
@@ -65,7 +65,7 @@ impl Ledger {
         Self { client, failure_streak: Arc::default(), results, stores_attachments: false }
     }
 
-    /// The ledger of a coordinator service.
+    /// A client for a long-running coordinator service, which also stores attachments.
     pub(crate) fn for_service(channel: Endpoints) -> Self {
         Self { stores_attachments: true, ..Self::new(channel) }
     }
@@ -101,7 +101,7 @@ impl Ledger {
         answer
     }
 
-    /// Like [`Ledger::track_availability`], for a call that is not retried. The error names the reason.
+    /// Tracks availability for a call that is not retried, and adds the root cause to a connection error.
     fn track_and_explain<T>(&self, answer: Result<T, Status>) -> Result<T, Status> {
         self.track_availability(answer).map_err(|status| match status.code() {
             Code::Unavailable if status.source().is_some() => Status::unavailable(format!(
@@ -112,7 +112,7 @@ impl Ledger {
         })
     }
 
-    /// Applies commands to the ledger, in order. It recognises retried ones, so a lost answer does no harm.
+    /// Applies commands to the ledger, in order. The ledger detects duplicates, so retries are safe.
     ///
     /// # Errors
     /// If the aggregator will never accept them.
@@ -155,14 +155,14 @@ impl Ledger {
         }
     }
 
-    /// Says that the coordinator of this epoch is alive. Returns the newest epoch.
+    /// Reports that the coordinator of this epoch is alive. Returns the newest epoch.
     pub(crate) async fn heartbeat(&self, epoch: Epoch) -> Result<Epoch, Status> {
         let request = AttendRequest { epoch: epoch.0, leaves: false };
         let response = self.track_availability(self.client.clone().attend(request).await)?;
         Ok(Epoch(response.into_inner().newest))
     }
 
-    /// Says that the coordinator of this epoch shuts down. After that it must not make decisions or grant
+    /// Reports that the coordinator of this epoch is shutting down. After that it must not make decisions or grant
     /// leases, whether or not the call succeeds.
     pub(crate) async fn resign(&self, epoch: Epoch) -> Result<(), Status> {
         let request = AttendRequest { epoch: epoch.0, leaves: true };
@@ -202,14 +202,13 @@ impl Ledger {
         .await
     }
 
-    /// All runs.
     pub(crate) async fn runs(&self) -> Result<Vec<RunRow>, Status> {
         let answer = self.client.clone().list_runs(ListRunsRequest { stale: false }).await;
         Ok(self.track_and_explain(answer)?.into_inner().runs)
     }
 }
 
-/// All bytes of a stream.
+/// Concatenates the chunks of a stream.
 async fn concatenate_chunks(mut chunks: Streaming<Chunk>) -> Result<Vec<u8>, Status> {
     let mut bytes = Vec::new();
     while let Some(chunk) = chunks.message().await? {

@@ -1,12 +1,13 @@
-//! The coordinator: the shell around the scheduler.
+//! The coordinator, which assigns specs to workers. It connects the scheduler to the network and to the ledger, the
+//! durable record of each run.
 //!
-//! It has no database. Every decision goes to the ledger first and to a worker second, so everything that it
-//! knows about a run can be read back from the ledger.
+//! The coordinator has no database. Every decision goes to the ledger first and to a worker second, so a run's whole
+//! state can be read back from the ledger.
 //!
-//! How news is handled: [`service`] receives it from a worker's stream. [`hub`], a single task that owns all
-//! state, passes it to its `run`, which asks the scheduler. What the scheduler decides goes through the run's
-//! `committer` into the ledger, and from there through the hub to workers and watchers. A hub exists while
-//! this coordinator is the active one ([`election`]).
+//! Data flow: [`service`] receives a message from a worker's stream. [`hub`], a single task that owns all state, passes
+//! it to the matching `run`, which feeds the scheduler. The scheduler's decisions go through the run's `committer` into
+//! the ledger, and from there through the hub to workers and watchers. A hub exists while this coordinator is the
+//! active one ([`election`]).
 
 mod attachments;
 mod catalog;

@@ -1,4 +1,4 @@
-//! The messages of the hub.
+//! Messages to the hub, the task that owns the coordinator's runs and worker connections.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,8 +20,7 @@ use crate::run::{Forecast, RunSetup, RunSubscription};
 use crate::survivors::SurvivingProcesses;
 use crate::workers::WorkerStreamSender;
 
-/// The largest catalog that is accepted, in bytes as it is sent: as much as fits into one command of the
-/// ledger.
+/// The maximum size of a compressed catalog, which must fit into one ledger command.
 pub(crate) const MAX_COMPRESSED_CATALOG_BYTES: usize = multibeam_proto::MAX_MESSAGE_BYTES / 2;
 
 /// A message to the hub.
@@ -31,7 +30,7 @@ pub(crate) enum HubMessage {
     Connected { hello: Hello, stream: u64, sender: WorkerStreamSender },
     /// A worker has sent a message.
     FromWorker { worker: WorkerId, number: u64, acknowledged: u64, message: WorkerMessage },
-    /// A worker with `processes: auto` has sent a reading.
+    /// A worker with `processes: auto` reported its cluster's load.
     LoadMeasured { worker: WorkerId, load: Load },
     /// A stream ended.
     Disconnected { worker: WorkerId, stream: u64 },
@@ -40,29 +39,29 @@ pub(crate) enum HubMessage {
     /// Asks for the names of the clusters that serve a target. `None` if the run is not running or has no
     /// such target.
     TargetClusters { run: RunId, target: TargetId, reply: oneshot::Sender<Option<Vec<String>>> },
-    /// A worker of a target has something for the watchers or the scheduler.
+    /// A worker sent a notice about a target, for the watchers or the scheduler.
     Notice { run: RunId, target: TargetId, notice: WorkerNotice },
     /// Asks for the version of a target's clusters.
     ClusterVersion { run: RunId, target: TargetId, reply: oneshot::Sender<Option<String>> },
-    /// Effects of a run are in the ledger.
+    /// A batch of a run's decisions was committed to the ledger.
     Committed { run: RunId, outcome: CommitOutcome },
-    /// A run is in the ledger and begins.
+    /// Starts a run that is already in the ledger.
     StartRun(Box<RunSetup>, oneshot::Sender<Result<(), Status>>),
-    /// Somebody has cancelled a run. The ledger knows it already.
+    /// A run was cancelled. The ledger has already recorded that.
     Cancel { run: RunId, force: bool },
-    /// Somebody kills a run although the ledger cannot be reached. Its processes have to be killed anyway.
+    /// A run was force-cancelled while the ledger is unreachable. Its processes must be killed anyway.
     Abandon { run: RunId },
     /// The user does not want to wait for the clean-up of a stopped run.
     CutTeardownShort { run: RunId },
-    /// The ledger in this program has begun or ceased to wait for its disk.
+    /// The in-process ledger started (`true`) or stopped waiting for its disk.
     LedgerStalled(bool),
-    /// Asks to be told when no process of a run can be alive.
+    /// Asks for a reply once no suite process from before a resume can still be alive.
     AwaitSurvivors { survivors: SurvivingProcesses, reply: oneshot::Sender<()> },
     /// A forecast for a run is done, with the CPU time that it took. `None` if it failed.
     ForecastDone { run: RunId, forecast: Option<(Forecast, Duration)> },
-    /// Asks which runs wait for their turn, and which run each of them waits for.
+    /// Asks for the queued runs, and the run that each one waits for.
     Queue { reply: oneshot::Sender<BTreeMap<RunId, RunId>> },
-    /// Asks for the plan of a run, and when things went wrong.
+    /// Asks for a run's timeline: its planned schedule and its incidents.
     Timeline { run: RunId, reply: oneshot::Sender<Option<Timeline>> },
     /// Asks for the ids of the runs that end from now on.
     SubscribeToRunEnds { reply: oneshot::Sender<broadcast::Receiver<RunId>> },
@@ -78,7 +77,7 @@ pub(crate) struct ActiveHub {
 }
 
 impl ActiveHub {
-    /// Asks the hub something.
+    /// Sends a request to the hub and waits for its reply.
     pub(crate) async fn ask<T>(
         &self,
         make_request: impl FnOnce(oneshot::Sender<T>) -> HubMessage,
@@ -88,7 +87,7 @@ impl ActiveHub {
         answer.await.map_err(|_| inactive_error())
     }
 
-    /// Tells the hub something.
+    /// Sends a message to the hub without waiting for a reply.
     pub(crate) async fn send(&self, message: HubMessage) -> Result<(), Status> {
         self.inbox.send(message).await.map_err(|_| inactive_error())
     }

@@ -1,4 +1,4 @@
-//! The metrics of a coordinator.
+//! The coordinator's Prometheus metrics.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use prometheus_client::registry::Registry;
 use crate::effects::CommitOutcome;
 use crate::run::ActiveRun;
 
-/// The metrics of a coordinator over all epochs in which it is active. Cheap to clone.
+/// A coordinator's metrics across all its epochs (terms as the active coordinator). Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CoordinatorMetrics {
     epoch: Gauge,
@@ -49,7 +49,7 @@ impl CoordinatorMetrics {
         }
     }
 
-    /// The state of an active coordinator.
+    /// Sets the gauges from the state of an active coordinator.
     pub(crate) fn update(
         &self,
         epoch: Epoch,
@@ -66,7 +66,7 @@ impl CoordinatorMetrics {
         set_gauge(&self.queue_messages, queued_messages);
     }
 
-    /// Resets everything when the coordinator is no longer active.
+    /// Resets the gauges when the coordinator is no longer active.
     pub(crate) fn clear(&self) {
         self.update(Epoch(0), 0, &BTreeMap::new(), 0);
     }

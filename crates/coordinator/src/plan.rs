@@ -1,4 +1,5 @@
-//! Turns a catalog into the plan for the scheduler and for forecasts.
+//! Turns a catalog (a suite's list of specs) into the plan that the scheduler and forecasts use. The unit of scheduling
+//! is a group: one spec, or all specs of an `Ordered` container.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -59,7 +60,7 @@ pub fn target_plan(
     TargetPlan { target, groups }
 }
 
-/// [`target_plan`], with the limits that Kubernetes' suite needs besides those of the run.
+/// Like [`target_plan`], but adds the built-in concurrency limits that Kubernetes' suite needs.
 #[must_use]
 pub fn plan_in_run(
     run: &RunSpec,
@@ -71,7 +72,8 @@ pub fn plan_in_run(
     if run.targets.get(target.0 as usize).is_some_and(|target| runs_as_ginkgo(&target.suite)) {
         return plan;
     }
-    // Only process 1 runs disruptive groups. No spec of Kubernetes has the text of a serial one.
+    // Disruptive groups run only on process 1. `avoid_first` groups cannot run there, because they share a serial
+    // spec's text, so they get no built-in limit. Kubernetes' suite has no such groups.
     for group in plan.groups.iter_mut().filter(|group| !group.avoid_first) {
         let specs = specs_of_group(catalog, group.id);
         let has_unknown_load = !group.serial
@@ -103,7 +105,7 @@ pub fn target_spread(catalog: &Catalog, durations: &Durations) -> BTreeMap<Group
     spreads.collect()
 }
 
-/// The weights of a target's groups, and which durations of the parallel ones are guesses.
+/// Scheduling hints for a target: the weight of each group, and the parallel groups whose durations are guesses.
 #[must_use]
 pub fn target_hints(catalog: &Catalog, durations: &Durations) -> Hints {
     let mut hints = Hints::default();
@@ -129,8 +131,8 @@ pub(crate) fn specs_of_group(catalog: &Catalog, group: GroupId) -> &[SpecIndex] 
     specs.map_or(&[], Vec::as_slice)
 }
 
-/// Numbers the innermost containers of the groups of unknown load. Suites other than Kubernetes'
-/// have no such groups, so their first run keeps the order of Ginkgo.
+/// Maps each group of unknown load to a number that identifies its innermost Ginkgo container. Only Kubernetes' suite
+/// has such groups, so the first run of any other suite keeps Ginkgo's order.
 pub(crate) fn container_numbers(catalog: &Catalog, plan: &TargetPlan) -> BTreeMap<GroupId, u32> {
     let mut numbers = BTreeMap::new();
     let unknown = plan.groups.iter().filter(|group| group.has_limit(BuiltInLimit::UnknownLoad));
@@ -142,7 +144,7 @@ pub(crate) fn container_numbers(catalog: &Catalog, plan: &TargetPlan) -> BTreeMa
     numbered.collect()
 }
 
-/// Whether nothing is known of the durations of most selected specs. No time is shown then.
+/// Whether most selected specs have no known duration. If so, no time estimate is shown.
 #[doc(hidden)]
 #[must_use]
 pub fn is_mostly_guessed(catalog: &Catalog, durations: &Durations) -> bool {
@@ -153,14 +155,14 @@ pub fn is_mostly_guessed(catalog: &Catalog, durations: &Durations) -> bool {
     2 * guessed.count() > catalog.selected_specs()
 }
 
-/// What a forecast assumes of the clusters with `processes: auto` until they are measured.
+/// The load that a forecast assumes for clusters with `processes: auto` until they are measured.
 #[must_use]
 pub fn conditions(run: &RunSpec) -> Conditions {
     let auto = (0..).map(ClusterId).zip(&run.clusters).filter(|(_, spec)| spec.processes == AUTO);
     Conditions { loads: auto.map(|(id, _)| (id, Load::ASSUMED)).collect(), hints: BTreeMap::new() }
 }
 
-/// A run for a forecast: all its targets with their plans, and the workers that the run file names.
+/// Builds the scenario for a forecast: all targets with their plans, and the workers that the run file specifies.
 #[must_use]
 pub fn forecast_scenario(
     run: &RunSpec,
@@ -208,7 +210,7 @@ pub(crate) fn spec_timeout(
     limits.collect::<Option<Vec<_>>>()?.into_iter().max()
 }
 
-/// The limits that apply to one of the group's specs.
+/// The indices of the rules that apply to any of the group's selected specs.
 fn tag_limits(catalog: &Catalog, specs: &[SpecIndex], rules: &[TagLimit]) -> Vec<u32> {
     let applies = |rule: &TagLimit| {
         selected_specs(catalog, specs)
@@ -217,7 +219,8 @@ fn tag_limits(catalog: &Catalog, specs: &[SpecIndex], rules: &[TagLimit]) -> Vec
     (0..).zip(rules).filter(|(_, rule)| applies(rule)).map(|(index, _)| index).collect()
 }
 
-/// Numbers groups with these texts, so that those which share a text have the same number, also through a third one.
+/// Numbers groups, given their spec texts. Groups that share a text, directly or transitively, are twins and get the
+/// same number.
 fn twin_numbers(groups: impl Iterator<Item = impl Iterator<Item = String>>) -> Vec<u32> {
     let (mut numbers, mut first_group_by_text) = (Vec::new(), BTreeMap::new());
     for (position, texts) in groups.enumerate() {

@@ -1,4 +1,4 @@
-//! The service that passes a user's question about a running spec to its worker, and the answer back.
+//! Relays a user's request for a running spec's progress report to its worker, and relays the answer back.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::service::CoordinatorService;
 /// How long a question waits for its answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// How many questions or answers may wait for a receiver. It loses the oldest ones beyond that.
+/// How many questions or answers may be queued for a receiver. Beyond that, the oldest are dropped.
 const MAX_QUEUED_MESSAGES: usize = 64;
 
 /// The gRPC service for the progress of running specs.
@@ -28,7 +28,7 @@ pub struct ProgressService {
 }
 
 impl ProgressService {
-    /// The service of a coordinator.
+    /// Creates the gRPC server for a coordinator.
     #[must_use]
     pub fn server(coordinator: CoordinatorService) -> ProgressServer<Self> {
         let questions = broadcast::Sender::new(MAX_QUEUED_MESSAGES);
@@ -62,7 +62,7 @@ impl Progress for ProgressService {
         let _ = self.questions.send(question.clone());
         let answered = async {
             loop {
-                // The sender is here, so the only error is that answers were dropped.
+                // `self` holds the sender, so the only possible error is that the receiver lagged.
                 if let Ok(AnswerRequest { run, target, process, report }) = answers.recv().await
                     && (AskRequest { run, target, process }) == question
                 {
@@ -116,7 +116,7 @@ impl Progress for ProgressService {
         request: Request<AnswerRequest>,
     ) -> Result<Response<AnswerResponse>, Status> {
         self.require_worker(&request, &request.get_ref().run, request.get_ref().target).await?;
-        // The user may be gone.
+        // The user may have disconnected.
         let _ = self.answers.send(request.into_inner());
         Ok(Response::new(AnswerResponse {}))
     }

@@ -33,10 +33,10 @@ impl ResultsProxy {
     }
 }
 
-/// How many aggregators are asked, one after the other: as many as the largest group has.
+/// The maximum number of aggregators to try in turn: the size of the largest aggregator group.
 const MAX_ATTEMPTS: usize = 5;
 
-/// Repeats a call until a member answers. If one is gone, the next call goes to another one.
+/// Repeats a call until an aggregator answers. If one is unavailable, the next call goes to another.
 async fn with_failover<T, F>(mut call: impl FnMut() -> F) -> Result<Response<T>, Status>
 where
     F: Future<Output = Result<Response<T>, Status>>,

@@ -1,6 +1,6 @@
-//! Corrects the news of workers with the ledger's record. News of a failed spec can be lost with its worker
-//! although the report is durable. Only the ledger counts, so it is read whenever it may know more than the
-//! workers have told.
+//! Reconciles worker updates with the ledger's record. The update about a failed spec can be lost with its worker
+//! although the spec's report is durable. The ledger is authoritative, so it is read whenever it may have results that
+//! no worker has announced. An attempt is *sealed* once the ledger has its final result.
 
 use std::collections::BTreeMap;
 
@@ -16,24 +16,24 @@ use crate::effects::Effect;
 /// Replies of the ledger that the scheduler needs to know.
 #[derive(Debug, Default)]
 pub(crate) struct LedgerReplies {
-    /// Attempts that were lost or returned.
+    /// Attempts that the ledger has marked as lost or returned.
     pub(crate) ended: Vec<AttemptId>,
-    /// Attempts that should have been, but had already been sealed.
+    /// Attempts that could not be marked as lost or returned, because they were already sealed.
     pub(crate) already_sealed: Vec<AttemptId>,
     /// Assignments that were refused.
     pub(crate) refused: Vec<(AttemptId, Refusal)>,
 }
 
 impl LedgerReplies {
-    /// Whether the replies show seals that the scheduler may not know about.
+    /// Whether the replies reveal sealed attempts that the scheduler may not know about.
     pub(crate) fn reveal_sealed_attempts(&self) -> bool {
         let is_done = |(_, refusal): &(AttemptId, Refusal)| *refusal == Refusal::GroupDone;
         !self.already_sealed.is_empty() || self.refused.iter().any(is_done)
     }
 
-    /// The inputs for the scheduler, in order. Seals come first: otherwise the scheduler assumes that a group
-    /// whose assignment was refused has passed, and may end a target because of that. `record` was read after
-    /// the replies, if they [show seals](Self::show_seals).
+    /// The inputs for the scheduler, in order. Sealed attempts come first: otherwise the scheduler assumes that a group
+    /// whose assignment was refused has passed, and may end a target because of that. If
+    /// [`Self::reveal_sealed_attempts`] is true, `record` must have been read after the replies.
     pub(crate) fn into_scheduler_inputs(self, record: Option<&RunRecord>) -> Vec<Input> {
         let sealed = record.map(|record| self.sealed_attempts(record)).unwrap_or_default();
         let sealed = sealed.into_iter();
@@ -48,8 +48,7 @@ impl LedgerReplies {
         inputs
     }
 
-    /// The attempts that count although they were to be lost or returned, and whether a spec of each has
-    /// failed.
+    /// The attempts that turned out to be sealed instead of lost or returned, and whether each has a failed spec.
     fn sealed_attempts(&self, record: &RunRecord) -> BTreeMap<AttemptId, bool> {
         let done = self.refused.iter().filter(|(_, refusal)| *refusal == Refusal::GroupDone);
         let earlier = done.flat_map(|(refused, _)| {
@@ -73,7 +72,7 @@ pub(crate) fn contains_verdict(effect: &Effect) -> bool {
     effect.decisions.iter().any(ends)
 }
 
-/// Corrects verdicts that are better than what the ledger has.
+/// Downgrades passing verdicts if the ledger has a failure.
 pub(crate) fn correct_verdicts(effect: &mut Effect, record: &RunRecord) {
     let failed = |target: &TargetId| has_failed(record, *target);
     for decision in &mut effect.decisions {
@@ -95,7 +94,7 @@ pub(crate) fn correct_verdicts(effect: &mut Effect, record: &RunRecord) {
     }
 }
 
-/// Adds the ends of targets that are about to be committed to a record.
+/// Adds an effect's `EndTarget` decisions to `record` before they are committed.
 pub(crate) fn add_target_ends(effect: &Effect, record: &mut RunRecord) {
     for decision in &effect.decisions {
         if let Decision::EndTarget { target, verdict, cause, at } = decision {
@@ -105,7 +104,7 @@ pub(crate) fn add_target_ends(effect: &Effect, record: &mut RunRecord) {
     }
 }
 
-/// Whether a spec or a suite node that counts has failed.
+/// Whether any spec or suite node that counts towards the target's verdict has failed.
 fn has_failed(record: &RunRecord, target: TargetId) -> bool {
     let groups = record.targets.get(&target).into_iter().flat_map(|target| target.groups.values());
     let mut reports = groups.flat_map(|group| group.best_reports().into_values());

@@ -1,5 +1,5 @@
-//! One run. The news of its workers goes to the scheduler, and the scheduler's output goes to the ledger, the
-//! workers, and the watchers.
+//! The coordinator's state for one run. Worker updates go to the scheduler, and the scheduler's output goes to the
+//! ledger, the workers, and the watchers (clients that follow the run).
 
 mod events;
 mod forecast;
@@ -65,7 +65,7 @@ const EVENT_BUFFER_SIZE: usize = 4096;
 /// How long the workers of a run may take to connect before watchers are told that it waits for them.
 const WORKER_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A run that is about to begin.
+/// The data needed to start, resume, or take over a run.
 #[derive(Debug)]
 pub(crate) struct RunSetup {
     pub(crate) run: RunId,
@@ -73,23 +73,22 @@ pub(crate) struct RunSetup {
     pub(crate) expected_durations: ExpectedDurations,
     pub(crate) known_failures: KnownFailures,
     pub(crate) seed: i64,
-    /// When the run was made.
     pub(crate) created_at: Timestamp,
     /// When the run was last resumed, if it was.
     pub(crate) resumed_at: Option<Timestamp>,
     /// The state that an earlier coordinator has left, for the scheduler.
     pub(crate) recovered: Option<RecoveredRun>,
-    /// The ledger's whole record of the run.
+    /// The ledger's record of the run from before a resume or a takeover.
     pub(crate) prior_record: Option<Arc<RunRecord>>,
-    /// The catalogs that are already known: those of targets that have ended, and after a takeover all.
+    /// Catalogs read from the ledger: all of them after a takeover, otherwise only those of ended targets.
     pub(crate) stored_catalogs: BTreeMap<TargetId, ReceivedCatalog>,
-    /// The name of the holder in the lock objects of the clusters.
+    /// The holder name to write into the clusters' run locks.
     pub(crate) lock_holder: String,
 }
 
 impl RunSetup {
-    /// Whether the run begins without waiting for its clusters, because an earlier coordinator has left sessions open,
-    /// or because it is cancelled and only has to end.
+    /// Whether the run starts without waiting for its clusters: either its suite is still running under an earlier
+    /// coordinator, or it is cancelled and only has to end.
     pub(crate) fn skips_queue(&self) -> bool {
         let takeover = self.recovered.as_ref().and_then(|recovered| recovered.takeover.as_ref());
         takeover
@@ -105,7 +104,7 @@ pub(crate) struct ActiveRun {
     expected_durations: ExpectedDurations,
     known_failures: KnownFailures,
     measurements: SpecDurationCollector,
-    /// The start of the last spec of each process that had a note on what it waits for.
+    /// For each process, the start time of the last spec for which a "waiting for" note was shown.
     last_noted_spec: BTreeMap<ProcessId, Timestamp>,
     forecasts: Forecasts,
     seed: i64,
@@ -114,12 +113,13 @@ pub(crate) struct ActiveRun {
     targets: Vec<Target>,
     /// The cluster that each worker of this run belongs to.
     workers: BTreeMap<WorkerId, ClusterId>,
+    /// The target and cluster of each session (one Ginkgo run on one cluster).
     sessions: BTreeMap<SessionId, (TargetId, ClusterId)>,
     /// The workers that cannot reach their API server.
     unready_workers: BTreeSet<WorkerId>,
-    /// The clusters whose API server went away during a disruptive spec.
+    /// The clusters whose API server became unreachable during a disruptive spec.
     disrupted_clusters: BTreeSet<ClusterId>,
-    /// The identities of the clusters, and the cluster that had each of them first.
+    /// Maps each cluster UID to the first cluster that reported it.
     clusters_by_uid: BTreeMap<String, ClusterId>,
     effects: EffectSender,
     outgoing_messages: Vec<(WorkerId, CoordinatorMessage)>,
@@ -128,7 +128,7 @@ pub(crate) struct ActiveRun {
     events: broadcast::Sender<Event>,
     /// The state before a resume or a takeover, for the scheduler.
     recovered: Option<RecoveredRun>,
-    /// The ledger's whole record from that time. It is shown when the run begins.
+    /// The ledger's record from before a resume or a takeover. Its results are shown when the run starts.
     prior_record: Option<Arc<RunRecord>>,
     stored_catalogs: BTreeMap<TargetId, ReceivedCatalog>,
     unconfirmed: UnconfirmedAttempts,
@@ -138,7 +138,8 @@ pub(crate) struct ActiveRun {
     /// When the run was last resumed, if it was.
     resumed_at: Option<Timestamp>,
     silent_workers: SilentWorkers,
-    /// Until when more workers are expected; `None` after that. Then watchers are told which clusters have none.
+    /// The deadline for workers to connect; `None` once it has passed. Watchers are then told which clusters have no
+    /// worker.
     connect_deadline: Option<Moment>,
     spans: Spans,
 }
@@ -146,27 +147,27 @@ pub(crate) struct ActiveRun {
 /// A target of the run.
 #[derive(Debug, Default)]
 struct Target {
-    /// What discovery found, once that was sent to the ledger.
+    /// The suite's specs, once they were sent to the ledger.
     catalog: Option<Arc<Catalog>>,
-    /// The target's suite, and a worker that has it.
+    /// The suite chosen for the target, and a worker that has it.
     chosen_suite: Option<(WorkerId, SuiteDigests)>,
     /// The suites of workers that are not yet accepted or refused.
     pending_suites: BTreeMap<WorkerId, SuiteDigests>,
     /// All workers that have prepared the target.
     prepared_workers: BTreeSet<WorkerId>,
-    /// Workers that have another suite.
+    /// Workers whose suite differs from the chosen one.
     mismatched_workers: BTreeSet<WorkerId>,
     /// Workers that cannot prepare the target, and why.
     prepare_errors: BTreeMap<WorkerId, String>,
-    /// The clusters that were set aside.
+    /// Unhealthy clusters, which get only the work that no other cluster can do.
     unhealthy_clusters: BTreeSet<ClusterId>,
     /// Clusters that cannot serve the target.
     refused_clusters: BTreeSet<ClusterId>,
     /// The catalog that was in the ledger before a resume or a takeover.
     stored_catalog: Option<CatalogRecord>,
-    /// The first worker that said the version of its cluster, and that version.
+    /// The first worker that reported its cluster's version, and that version.
     version: Option<(String, ClusterVersion)>,
-    /// The other builds of that version that users were warned of.
+    /// Other builds of `version` that users were already warned about.
     other_builds: BTreeSet<ClusterVersion>,
     /// Whether the target cannot run.
     is_refused: bool,
@@ -188,7 +189,7 @@ impl Target {
 }
 
 impl ActiveRun {
-    /// A run that waits for its turn; see [`ActiveRun::activate`].
+    /// Creates a queued run; see [`ActiveRun::activate`].
     pub(crate) fn new(setup: RunSetup, effects: EffectSender) -> Self {
         let RunSetup {
             run,
@@ -284,7 +285,7 @@ impl ActiveRun {
         self.queued
     }
 
-    /// Begins the run, because its turn has come. Its time counts from here.
+    /// Starts the run once its clusters are free. Its elapsed time counts from here.
     pub(crate) fn activate(&mut self, now: Moment) {
         self.dequeue();
         self.connect_deadline = Some(now + WORKER_CONNECT_TIMEOUT);
@@ -306,7 +307,7 @@ impl ActiveRun {
         Some(clusters.iter().map(name).collect())
     }
 
-    /// How long the run's workers may be silent before they are given up.
+    /// How long the run's workers may be unresponsive before they count as lost.
     pub(crate) fn worker_timeout(&self) -> Duration {
         self.spec.limits.worker_loss_timeout()
     }
@@ -321,7 +322,7 @@ impl ActiveRun {
         self.scheduler.is_over()
     }
 
-    /// Whether the run's end is in the ledger and was shown.
+    /// Whether the run's end is in the ledger and was published to watchers.
     pub(crate) fn has_published_end(&self) -> bool {
         self.status.verdict.is_some()
     }
@@ -353,7 +354,7 @@ impl ActiveRun {
     }
 
     pub(crate) fn cancel(&mut self, force: bool, now: Moment) {
-        // A queued run ends before it has begun.
+        // A queued run ends without having started.
         self.queued = false;
         self.feed_scheduler(Input::Cancel { force }, now);
     }
@@ -377,7 +378,7 @@ impl ActiveRun {
         self.feed_scheduler(Input::CleanedUp { process }, now);
     }
 
-    /// Handles a worker's news about one of its processes.
+    /// Handles a worker's update about one of its processes.
     pub(crate) fn on_process_update(
         &mut self,
         process: ProcessId,

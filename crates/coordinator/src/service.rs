@@ -1,4 +1,5 @@
-//! The gRPC service of the coordinator: turns calls into messages to the hub.
+//! The coordinator's gRPC service. It turns calls into messages to the hub, the task that owns all runs and worker
+//! connections.
 
 mod cancel;
 mod embedded;
@@ -38,11 +39,11 @@ use crate::run::RunSetup;
 use crate::spec::{read_known_failures, read_spec};
 use crate::workers::STREAM_CAPACITY;
 
-/// How many measurements of at most 128 KiB are proposed together. One at a time, a large import would wait for
-/// hundreds of commits. With all at once, everything else would have to wait.
+/// How many timing measurements (each at most 128 KiB) go into one ledger write. Without batches, a large import would
+/// need hundreds of commits, while a single batch would block all other writes.
 const MEASUREMENT_BATCH_SIZE: usize = 32;
 
-/// The service of one coordinator.
+/// The coordinator's gRPC service, for workers and users.
 #[derive(Clone, Debug)]
 pub struct CoordinatorService {
     pub(crate) hub: Hub,
@@ -51,13 +52,13 @@ pub struct CoordinatorService {
     host: String,
     /// Whether an earlier coordinator may have left processes running.
     has_predecessors: bool,
-    /// Whether it resumes a run that is complete.
+    /// Whether even a complete run may be resumed, to finish writing its results.
     resumes_complete_runs: bool,
-    /// Durations from elsewhere, in addition to those in the ledger.
+    /// Timing history in addition to the ledger's.
     extra_history: Arc<History>,
-    /// The suites of the targets of its only run, if the ledger has their secrets encrypted.
+    /// In a single-run coordinator whose ledger has secrets encrypted: each target's suite, with the plain secrets.
     suites: Arc<[SuiteSpec]>,
-    /// Leaves specs out of its only run, if that is a shard.
+    /// In a single-run coordinator for a shard: removes the specs of other shards.
     spec_filter: Option<Arc<dyn narrow::Narrow>>,
 }
 
@@ -89,11 +90,11 @@ impl CoordinatorService {
         let created = wall_time();
         let create = Command::CreateRun { run: run.clone(), spec: spec_json, seed, at: created };
         let stored = self.fail_on_ledger_outage(async {
-            // Slow things come first: once the run is in the ledger, it has to begin at once.
+            // Do the slow work first: once the run is in the ledger, it must start at once.
             let expected_durations =
                 ExpectedDurations::load(&self.hub.ledger, &self.extra_history, &spec).await;
             let replies = self.hub.ledger.propose(&[create]).await?;
-            // Several programs may submit the same run. It must not begin again for a late one.
+            // Several clients may submit the same run. A late submission must not restart it.
             if replies == [Reply::Duplicate]
                 && self.hub.ledger.read_run_record(&run).await?.ended.is_some()
             {
@@ -120,8 +121,8 @@ impl CoordinatorService {
         Ok(run)
     }
 
-    /// Does something that needs the ledger. If no aggregator answers, the client is told so instead of having to
-    /// wait.
+    /// Awaits an operation that needs the ledger, but fails during an aggregator outage, so that the client does not
+    /// hang.
     async fn fail_on_ledger_outage<T>(
         &self,
         operation: impl Future<Output = Result<T, Status>>,
@@ -193,7 +194,7 @@ impl Coordinator for CoordinatorService {
         if let Some(load) = load {
             active.send(HubMessage::LoadMeasured { worker: worker.clone(), load }).await?;
         }
-        // Ends when the hub ends, or with the stream, and then tells the hub.
+        // This task ends with the hub or the stream. If the stream ends first, the hub is notified.
         self.hub.spawner.spawn("stream of a worker", async move {
             loop {
                 let frame = tokio::select! {
@@ -282,7 +283,7 @@ impl Coordinator for CoordinatorService {
                 () = drain.requested() => Err(shutdown_error()),
             };
             if let Err(status) = end {
-                // The watcher may be gone.
+                // The watcher may have disconnected.
                 let _ = sender.send(Err(status)).await;
             }
         });
@@ -302,7 +303,7 @@ impl Coordinator for CoordinatorService {
     ) -> Result<Response<wire::ListRunsResponse>, Status> {
         let _ = self.hub.active()?;
         let mut runs = self.hub.ledger.runs().await?;
-        // Only this coordinator knows which of them are waiting.
+        // Only this coordinator knows which runs are queued.
         let waits_for = self.hub.ask(|reply| HubMessage::Queue { reply }).await?;
         for row in runs.iter_mut().filter(|row| row.state() == RunState::Running) {
             if let Some(behind) = waits_for.get(&RunId(row.run.clone())) {
@@ -368,8 +369,7 @@ impl Coordinator for CoordinatorService {
     }
 }
 
-/// The error for clients that follow something while this coordinator shuts down: they can continue at
-/// another one.
+/// The error for streaming clients when this coordinator shuts down. They can continue at another coordinator.
 pub(crate) fn shutdown_error() -> Status {
     Status::unavailable("this coordinator is shutting down (hint: ask the active one again)")
 }

@@ -1,4 +1,4 @@
-//! Reading a run's spec.
+//! Parses and validates a run's configuration (`RunSpec`).
 
 use std::time::Duration;
 
@@ -6,15 +6,15 @@ use multibeam_model::known::KnownFailures;
 use multibeam_model::run::RunSpec;
 use tonic::Status;
 
-/// The longest time that a run may wait for anything. Run files allow a day.
+/// The upper bound for each of a run's timeouts. Run files allow only a day.
 const MAX_TIMEOUT: Duration = Duration::from_secs(30 * 86_400);
 
-/// A run's spec as the ledger keeps it. The numbers of its clusters are checked, because they are used as
-/// indexes later.
+/// Parses a run's configuration as stored in the ledger. Cluster numbers are checked, because they are later used as
+/// indexes.
 ///
 /// # Errors
-/// [`tonic::Code::InvalidArgument`] if it cannot be read, refers to a cluster that it does not have, lets
-/// nothing run, or waits for too long.
+/// [`tonic::Code::InvalidArgument`] if it cannot be parsed, refers to a missing cluster, has a concurrency limit of
+/// zero, or has a timeout that is too long.
 pub fn read_spec(bytes: &[u8]) -> Result<RunSpec, Status> {
     let spec: RunSpec = serde_json::from_slice(bytes)
         .map_err(|error| Status::invalid_argument(format!("the run cannot be read: {error}")))?;
@@ -44,7 +44,8 @@ pub fn read_spec(bytes: &[u8]) -> Result<RunSpec, Status> {
     }
 }
 
-/// The known failures that were submitted with a run. They only affect where specs run, so none are as good as damaged ones.
+/// The known failures that were submitted with a run. They only affect where specs run, so a parse error gives an empty
+/// list.
 pub(crate) fn read_known_failures(bytes: &[u8]) -> KnownFailures {
     serde_json::from_slice(bytes).unwrap_or_default()
 }

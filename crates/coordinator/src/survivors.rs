@@ -1,8 +1,7 @@
 //! Suite processes that may still be alive when their run is resumed.
 //!
-//! No coordinator could adopt them, because the run had ended, or nobody could take it over. A worker that
-//! cannot be reached keeps them running until its lease is over, so the groups that they may still run are
-//! not assigned again before that.
+//! No coordinator adopted them, because the run had ended or could not be taken over. An unreachable worker keeps them
+//! running until its lease expires, so their groups must not be reassigned before then.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,7 +12,7 @@ use tokio::sync::oneshot;
 
 use crate::workers::Workers;
 
-/// The processes of a run whose end is not known.
+/// A run's processes that are not known to have exited.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SurvivingProcesses {
     run: RunId,
@@ -24,9 +23,8 @@ pub(crate) struct SurvivingProcesses {
 }
 
 impl SurvivingProcesses {
-    /// The processes that may be alive according to the record of a run: those that were ordered to start and
-    /// whose end is not known, with or without an attempt, and those of live attempts. This is complete,
-    /// because both are in the ledger before a worker gets an order.
+    /// Finds the processes that may be alive: those that were ordered to start and have no recorded exit, and those
+    /// with live attempts. None is missed, because the ledger records both before a worker gets the order.
     pub(crate) fn from_record(record: &RunRecord, worker_timeout: Duration) -> Self {
         let open = record.sessions.values().filter(|session| session.closed.is_none());
         let processes = open.flat_map(|session| session.processes.values());
@@ -43,25 +41,25 @@ impl SurvivingProcesses {
     }
 }
 
-/// Resumes that wait until all survivors are gone.
+/// Resume requests that wait for their survivors to exit.
 #[derive(Debug, Default)]
 pub(crate) struct PendingResumes {
     waiting: Vec<(SurvivingProcesses, oneshot::Sender<()>)>,
 }
 
 impl PendingResumes {
-    /// Replies once the survivors are gone.
+    /// Registers a request, which gets its reply once the survivors have exited.
     pub(crate) fn add(&mut self, survivors: SurvivingProcesses, reply: oneshot::Sender<()>) {
         tracing::info!(run = %survivors.run, workers = ?survivors.workers, "waiting for processes that an earlier coordinator left running");
         self.waiting.push((survivors, reply));
     }
 
-    /// Replies to the resumes whose survivors are gone. Has to be called when something about a worker has changed, and
-    /// regularly, because leases also end by silence.
+    /// Replies to the requests whose survivors have exited. Call this whenever a worker's state changes, and
+    /// periodically, because leases expire without a message.
     pub(crate) fn release_ready(&mut self, now: Moment, workers: &Workers) {
         for (survivors, reply) in std::mem::take(&mut self.waiting) {
             if survivors.have_exited(now, |worker| workers.last_renewal(worker, &survivors.run)) {
-                // The caller may be gone.
+                // The caller may have disconnected.
                 let _ = reply.send(());
             } else if !reply.is_closed() {
                 self.waiting.push((survivors, reply));

@@ -1,4 +1,4 @@
-//! Reads the runs that an earlier coordinator has left in progress from the ledger.
+//! Loads an earlier coordinator's unfinished runs from the ledger, so that this one can take them over.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -76,7 +76,7 @@ async fn load_unfinished_run(
     }))
 }
 
-/// The catalogs of the wanted targets that have one.
+/// Reads the stored catalogs of the targets that `include` accepts.
 pub(crate) async fn load_catalogs(
     ledger: &Ledger,
     record: &RunRecord,

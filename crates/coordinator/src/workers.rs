@@ -1,4 +1,5 @@
-//! The workers that this coordinator knows, and the numbered delivery of messages to them.
+//! The coordinator's registry of workers, and reliable delivery of messages to them, with sequence numbers and
+//! acknowledgements.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -21,38 +22,38 @@ pub(crate) const STREAM_CAPACITY: usize = 1024;
 /// The sending half of a worker's stream.
 pub(crate) type WorkerStreamSender = mpsc::Sender<Result<wire::CoordinatorMessage, Status>>;
 
-/// All workers.
+/// The workers that hold a lease, and those that no longer do.
 #[derive(Debug, Default)]
 pub(crate) struct Workers {
     active: BTreeMap<WorkerId, Worker>,
-    /// Workers that are gone, with the time when their leases were last renewed if their processes may be
-    /// alive. Their attempts are lost, so they cannot come back under the same id.
+    /// Workers that were lost or have shut down, with their last lease renewal if their processes may be alive. Their
+    /// attempts are lost, so they cannot reconnect under the same id.
     lost: BTreeMap<WorkerId, Option<Moment>>,
     /// The time since which no earlier coordinator can have renewed a lease.
     exclusive_since: Moment,
 }
 
-/// One worker.
+/// A worker that holds a lease.
 #[derive(Debug)]
 pub(crate) struct Worker {
-    /// What the worker has said about itself.
+    /// The worker's handshake.
     pub(crate) hello: Hello,
     /// Messages with their trace contexts.
     outbox: Outbox<(CoordinatorMessage, Vec<String>)>,
     inbox: Inbox,
     stream: Option<(u64, WorkerStreamSender)>,
     last_heard: Moment,
-    /// The last answer of its cluster, if the cluster is not ready.
+    /// Why the worker's cluster is not ready, if it is not.
     unready_reason: Option<String>,
-    /// The worker's last reading, if it has `processes: auto`.
+    /// The worker's last load measurement, if it has `processes: auto`.
     load: Option<Load>,
-    /// Whether the worker has sent its inventory. Only news after the inventory is new to this coordinator.
+    /// Whether the worker has sent its inventory (its list of processes), which includes all earlier updates.
     has_inventory: bool,
     /// The processes that the worker has or was ordered to start, except for those whose end it has reported.
     processes: BTreeSet<(RunId, ProcessId)>,
 }
 
-/// The answer to a worker that shuts down. It is sent when this is dropped, and the stream ends.
+/// Acknowledges a worker's shutdown when it is dropped, and ends the worker's stream.
 #[derive(Debug)]
 pub(crate) struct ShutdownAck {
     worker: Worker,
@@ -60,7 +61,6 @@ pub(crate) struct ShutdownAck {
 }
 
 impl ShutdownAck {
-    /// The cluster of the worker.
     pub(crate) fn cluster(&self) -> &str {
         &self.worker.hello.cluster
     }
@@ -85,7 +85,7 @@ impl Workers {
     /// Records that a worker has opened a stream. Returns whether the worker is new.
     ///
     /// # Errors
-    /// If the worker was given up, or already knows a newer coordinator.
+    /// If the worker was declared lost, or already knows a newer coordinator.
     pub(crate) fn connect(
         &mut self,
         hello: Hello,
@@ -149,8 +149,8 @@ impl Workers {
         number == 0 || worker.inbox.accept(number)
     }
 
-    /// Sends a message and repeats it until it has arrived. Orders that the worker does not understand are
-    /// left out.
+    /// Sends a message, and resends it after reconnects until it is acknowledged. Orders that are too new for the
+    /// worker are dropped.
     pub(crate) fn send(
         &mut self,
         recipient: &WorkerId,
@@ -184,12 +184,12 @@ impl Workers {
         }
     }
 
-    /// Whether a worker has sent its inventory, so that its news is new to this coordinator.
+    /// Whether a worker has sent its inventory. Its process updates are ignored until then.
     pub(crate) fn has_inventory(&self, worker: &WorkerId) -> bool {
         self.active.get(worker).is_some_and(|worker| worker.has_inventory)
     }
 
-    /// Records that a process is gone.
+    /// Records that a process has exited.
     pub(crate) fn remove_process(&mut self, worker: &WorkerId, run: &RunId, process: ProcessId) {
         if let Some(worker) = self.active.get_mut(worker) {
             worker.processes.remove(&(run.clone(), process));
@@ -211,33 +211,33 @@ impl Workers {
         }
     }
 
-    /// Sends a message that is useless later, so it is not repeated.
+    /// Sends a time-sensitive message, which is never resent.
     pub(crate) fn send_once(&mut self, recipient: &WorkerId, message: CoordinatorMessage) {
         if let Some(worker) = self.active.get_mut(recipient) {
             worker.write_frame(message, Vec::new(), 0);
         }
     }
 
-    /// Notes whether the cluster of a worker is ready, also for runs that begin later.
+    /// Records whether a worker's cluster is ready, for runs that start later.
     pub(crate) fn set_cluster_ready(&mut self, worker: &WorkerId, ready: bool, detail: &str) {
         if let Some(worker) = self.active.get_mut(worker) {
             worker.unready_reason = (!ready).then(|| detail.to_owned());
         }
     }
 
-    /// Notes the reading of a worker, for runs that begin later.
+    /// Records a worker's load measurement, for runs that start later.
     pub(crate) fn set_load(&mut self, worker: &WorkerId, load: Load) {
         if let Some(worker) = self.active.get_mut(worker) {
             worker.load = Some(load);
         }
     }
 
-    /// The last reading of a worker.
+    /// A worker's last load measurement.
     pub(crate) fn load(&self, worker: &WorkerId) -> Option<Load> {
         self.active.get(worker)?.load
     }
 
-    /// The workers of a cluster, each with the cluster's last answer to it if that was not "ready".
+    /// The workers of a cluster, each with the reason why it finds the cluster not ready, if it does.
     pub(crate) fn in_cluster<'a>(
         &'a self,
         name: &'a str,
@@ -256,7 +256,7 @@ impl Workers {
         self.active.get(worker).map(|worker| worker.lease_renewed_at(self.exclusive_since))
     }
 
-    /// Removes and returns the workers that were silent for longer than this.
+    /// Removes and returns the workers that were silent for longer than `timeout`.
     pub(crate) fn remove_expired(&mut self, timeout: Duration, now: Moment) -> Vec<Hello> {
         let silent =
             |worker: &Worker| now.since(worker.lease_renewed_at(self.exclusive_since)) > timeout;
@@ -269,15 +269,15 @@ impl Workers {
         expired.iter().filter_map(|id| self.remove(id)).collect()
     }
 
-    /// Gives a worker up.
+    /// Declares a worker lost.
     pub(crate) fn remove(&mut self, worker: &WorkerId) -> Option<Hello> {
         let removed = self.active.remove(worker)?;
         self.lost.insert(worker.clone(), Some(removed.lease_renewed_at(self.exclusive_since)));
         Some(removed.hello)
     }
 
-    /// A worker shuts down, and all its processes have ended. If it has not sent its inventory, the message
-    /// may be for an earlier coordinator, and the worker stays.
+    /// Removes a worker that is shutting down and has no processes left. A worker that has not sent its inventory is
+    /// kept, because its message may be meant for an earlier coordinator.
     pub(crate) fn remove_on_shutdown(
         &mut self,
         worker: &WorkerId,

@@ -1,4 +1,4 @@
-//! What happens when the ledger refuses a decision, or when a decision has no effect.
+//! Tests for decisions that the ledger refuses or that have no effect.
 
 use multibeam_model::attachment::AttachmentSubject;
 use multibeam_model::command::{Report, SuiteNode};

@@ -1,4 +1,4 @@
-//! The files of a coordinator service that outlive it: those for which the ledger has room.
+//! Stores workers' files in the ledger, so that they survive a coordinator restart, and tracks those that do not fit.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
@@ -18,12 +18,13 @@ use crate::attachments::{
 use crate::election::Hub;
 use crate::messages::HubMessage;
 
-/// How many of the files that are left out are named.
+/// The maximum number of paths in the list of files that did not fit.
 const MAX_LISTED_PATHS: usize = 20;
 
 /// The files of a target that only this coordinator has.
 #[derive(Debug)]
 pub(super) struct LocalOnlyFiles {
+    /// A random id that distinguishes this coordinator's list from those of other coordinators.
     pub(super) holder: u64,
     omitted: OmittedFiles,
 }
@@ -36,7 +37,7 @@ impl LocalOnlyFiles {
         }
     }
 
-    /// Counts a file. The result tells the next coordinator what it lacks.
+    /// Adds a file to the list. The returned attachment tells the next coordinator which files it lacks.
     pub(super) fn add(&mut self, target: TargetId, file: &TargetFile) -> UncompressedAttachment {
         let paths = vec![file.path.clone()];
         merge_into(
@@ -58,7 +59,7 @@ fn merge_into(sum: &mut OmittedFiles, more: OmittedFiles) {
     sum.paths.truncate(MAX_LISTED_PATHS);
 }
 
-/// Offers a file to the ledger, and returns whether it is there. Watchers hear of a lack of room.
+/// Tries to store a file in the ledger, and returns whether it succeeded. Warns watchers if space has run out.
 pub(super) async fn store_in_ledger(
     hub: &Hub,
     run: &RunId,
@@ -88,8 +89,8 @@ pub(super) async fn store_in_ledger(
     outcome == AttachOutcome::Stored
 }
 
-/// The files among the attachments of a target. If other coordinators than `local_holder` have held some,
-/// the last file says which.
+/// The files among a target's attachments. If a coordinator other than `local_holder` had local-only files, a final
+/// file lists them as lost.
 pub(super) fn files_from_attachments(
     attachments: &[Attachment],
     local_holder: Option<u64>,

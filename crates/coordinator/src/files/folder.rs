@@ -1,5 +1,5 @@
-//! Adds files from other hosts to the directory of a target. No path leaves it, nothing is replaced, and there is a
-//! limit.
+//! Writes files from other hosts into a target's results directory. Paths cannot escape the directory, existing files
+//! are never replaced, and the number and size of files are limited.
 
 use std::fs;
 use std::io::{self, Write as _};
@@ -9,22 +9,19 @@ use std::path::{Path, PathBuf};
 use multibeam_proto::MAX_FILE_BYTES;
 use multibeam_rt::walk::files_below;
 
-/// The folder for what a suite writes into its report directory.
+/// The subdirectory for the files that a suite writes into its report directory.
 pub const SUITE_FILES: &str = "files";
 
-/// The folders of a target that take files.
+/// The subdirectories of a target that accept files.
 pub(super) const SUBDIRECTORIES: [&str; 2] = [SUITE_FILES, "evidence"];
 
-/// The most bytes in each of these folders.
 const MAX_BYTES_PER_SUBDIRECTORY: u64 = 1 << 30;
 
-/// The most files in each folder of a target.
 const MAX_FILES_PER_SUBDIRECTORY: usize = 20_000;
 
-/// The longest path, in bytes.
 const MAX_PATH_BYTES: usize = 1024;
 
-/// The most names in a path. Readers of results refuse deep trees.
+/// The maximum number of path components. Readers of results reject deep trees.
 const MAX_PATH_DEPTH: usize = 12;
 
 /// Why a file was not added.
@@ -35,7 +32,7 @@ pub enum AddError {
         "expected a plain path of at most {MAX_PATH_DEPTH} names below files/ or evidence/, got {path:?}"
     )]
     Path {
-        /// The beginning of the path.
+        /// The path, truncated to 200 characters.
         path: String,
     },
     /// The file is too large.
@@ -44,21 +41,21 @@ pub enum AddError {
     /// There are too many files.
     #[error("the limit for the files of a target is reached")]
     Full,
-    /// The disk refuses the file.
+    /// The file could not be written.
     #[error("cannot keep a file: {0}")]
     Disk(#[from] io::Error),
 }
 
-/// The directory of a target.
+/// A target's results directory, with its usage so far.
 #[derive(Debug)]
 pub struct TargetFolder {
     directory: PathBuf,
-    /// The files and bytes in each of [`SUBDIRECTORIES`].
+    /// The number of files and bytes in each of [`SUBDIRECTORIES`].
     used: [(usize, u64); 2],
 }
 
 impl TargetFolder {
-    /// The directory at this path. What is there already counts for the limits.
+    /// Opens the directory at this path. Existing files count towards the limits.
     #[must_use]
     pub fn at(directory: PathBuf) -> Self {
         let used = SUBDIRECTORIES.map(|subdirectory| {
@@ -82,7 +79,7 @@ impl TargetFolder {
         self.used.iter().map(|(files, _)| files).sum()
     }
 
-    /// Adds a file, unless it is there. If another one has its path, `a.txt` becomes `a.2.txt`.
+    /// Adds a file, unless an identical one exists. If a different file has its path, `a.txt` becomes `a.2.txt`.
     ///
     /// # Errors
     /// See [`AddError`].
@@ -118,12 +115,12 @@ impl TargetFolder {
     }
 }
 
-/// Whether a file would be added to a directory with room for it.
+/// Whether a file's path and size are acceptable, regardless of the remaining space.
 pub(super) fn is_acceptable_file(path: &str, data: &[u8]) -> bool {
     subdirectory_index(path).is_some() && data.len() <= MAX_FILE_BYTES
 }
 
-/// The place in [`SUBDIRECTORIES`] of the folder that a path is in; `None` if the path is not allowed.
+/// The index in [`SUBDIRECTORIES`] of the path's first component; `None` if the path is not allowed.
 fn subdirectory_index(path: &str) -> Option<usize> {
     let is_plain = |name: &str| !matches!(name, "" | "." | "..");
     let is_allowed = path.len() <= MAX_PATH_BYTES

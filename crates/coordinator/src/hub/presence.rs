@@ -1,4 +1,5 @@
-//! What the hub does when workers connect, say something, fall silent, or leave.
+//! Handles worker connections in the hub (the coordinator's event loop): new streams, incoming messages, lease expiry,
+//! and clean shutdowns.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -62,7 +63,7 @@ impl HubTask {
                 let worker = worker.clone();
                 self.with_run(&run, |run| run.on_prepared(&worker, target, result, now));
             }
-            // The inventory includes everything that the worker said before it.
+            // The worker has yet to send its inventory (list of processes), which will include this update.
             WorkerMessage::Process { .. } if !self.workers.has_inventory(worker) => {}
             WorkerMessage::Process { run, process, news: update } => {
                 if matches!(update, ProcessEvent::Ended { .. }) {
@@ -83,12 +84,12 @@ impl HubTask {
             WorkerMessage::Inventory { epoch, processes } if epoch == self.epoch => {
                 self.on_inventory(worker, processes, now);
             }
-            // It was meant for an earlier coordinator.
+            // This inventory was meant for an earlier coordinator.
             WorkerMessage::Inventory { .. } => {}
         }
     }
 
-    /// Handles the inventory of a worker.
+    /// Handles a worker's inventory (its list of suite processes), so that the runs can adopt them.
     fn on_inventory(
         &mut self,
         worker: &WorkerId,
@@ -113,13 +114,13 @@ impl HubTask {
         }
     }
 
-    /// How long a worker may be silent: the longest time that any run in progress allows.
+    /// How long a worker may be unresponsive before it counts as lost: the maximum over all runs in progress.
     pub(super) fn worker_timeout(&self) -> Duration {
         let active = self.runs.values().filter(|run| !run.is_over()).map(ActiveRun::worker_timeout);
         active.max().unwrap_or_else(|| Limits::default().worker_loss_timeout())
     }
 
-    /// Lets every run tell its watchers which workers are silent, before these are given up.
+    /// Makes every run tell its watchers which workers are unresponsive but not yet lost.
     pub(super) fn report_silent_workers(&mut self) {
         let (now, timeout) = (self.clock.now(), self.worker_timeout());
         for run in self.runs.values_mut() {

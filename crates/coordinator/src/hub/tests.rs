@@ -1,4 +1,4 @@
-//! The hub without a ledger: the state of its runs after some messages.
+//! Tests that send messages to a hub without a ledger, and check the state of its runs.
 
 mod preparing;
 mod shown;

@@ -1,4 +1,5 @@
-//! Turns the news of workers into events with names of specs.
+//! Turns workers' process updates into events for the clients that watch a run, adding spec names from the catalog (the
+//! suite's list of specs).
 
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use super::skips::FinishedSpec;
 use crate::plan::specs_of_group;
 
 impl ActiveRun {
-    /// How long an attempt should take.
+    /// The expected duration of an attempt, which is one execution of a group of specs.
     pub(super) fn expected_duration(&self, attempt: AttemptId) -> Duration {
         let Some(catalog) = self.catalog_of(attempt.target) else { return Duration::ZERO };
         let specs = specs_of_group(catalog, attempt.group).iter();
@@ -23,7 +24,7 @@ impl ActiveRun {
         selected.map(|spec| durations.expected_duration(&catalog.full_text(*spec))).sum()
     }
 
-    /// Shows what a worker's news says about specs and suite nodes.
+    /// Publishes the spec and suite node events that follow from a process update.
     pub(super) fn show_process_update(&mut self, process: ProcessId, update: &ProcessEvent) {
         let Some((target, cluster)) = self.sessions.get(&process.session).copied() else { return };
         match update {
@@ -71,7 +72,8 @@ impl ActiveRun {
                     self.show_spec_started(process, cluster, *attempt, next);
                 }
             }
-            // Otherwise the ledger is about to say whether the seal counts, and what it has of the attempt.
+            // `Sealed` means complete. If the attempt was meanwhile declared lost, or lacks reports, the ledger's reply
+            // decides what is shown.
             ProcessEvent::Sealed { attempt, .. }
                 if !self.unconfirmed.contains(*attempt)
                     && !self.scheduler.lacks_reports(*attempt) =>
@@ -103,8 +105,7 @@ impl ActiveRun {
         }
     }
 
-    /// Shows that the next selected spec of an attempt is running: the first one from this index in its
-    /// group.
+    /// Shows as running the first selected spec at or after index `from` in the attempt's group.
     fn show_spec_started(
         &mut self,
         process: ProcessId,

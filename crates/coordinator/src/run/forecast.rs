@@ -1,7 +1,7 @@
-//! Forecasts: how long the run should take, before it begins, and how long it will still take.
+//! Forecasts a run's total duration at its start, and its remaining time while it runs.
 //!
-//! Both simulate the run in virtual time. That takes too long to keep the heartbeats of workers waiting, so
-//! it does not happen in the hub's task. The results are shown and recorded, and no decision depends on them.
+//! Both forecasts simulate the run in virtual time. They run in the background, so that the coordinator's event loop
+//! keeps answering heartbeats. The results are shown and recorded, but no decision depends on them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -27,34 +27,34 @@ use crate::plan::{
     container_numbers, is_mostly_guessed, specs_of_group, target_hints, target_spread,
 };
 
-/// How often the rest of a run is forecast.
+/// The minimum interval between forecasts of the remaining time.
 const MIN_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The pause after a simulation is at least this many times as long as it took, so they use 1 % of a CPU. The range of
-/// the plan has another 1 % of the run's expected time, and needs no pause.
+/// The pause after a simulation is at least this multiple of its CPU time, so simulations use at most 1 % of a CPU.
+/// [`ForecastRequest::Plan`] needs no pause: it has a separate budget, 1 % of the run's expected time.
 const PAUSE_FACTOR: u32 = 100;
 
-/// Up to this length, the pause between two forecasts of the rest is twice as long as that.
+/// Pauses between forecasts of the remaining time are doubled, but only up to this length.
 const MAX_DOUBLED_PAUSE: Duration = Duration::from_secs(15);
 
 /// With this many groups, a forecast takes seconds.
 const LARGE_RUN_GROUPS: usize = 50_000;
 
-/// A forecast to make.
+/// A forecast to compute.
 #[derive(Debug)]
 pub(crate) enum ForecastRequest {
-    /// When each group should run. This is one simulation, so that short runs have it too.
+    /// When each group should run. Needs only one simulation, so even short runs get it.
     Schedule(Arc<Scenario>, Environment),
-    /// How long the whole run should take, with a range. This is many simulations.
+    /// How long the whole run should take, with a range. Needs many simulations.
     Plan(Arc<Scenario>, Environment, SimulatedRun),
-    /// For the rest of the run.
+    /// How long the run will still take.
     Remaining {
-        /// Its current state.
+        /// A copy of the scheduler in its current state.
         scheduler: Box<Scheduler>,
         /// The run as it was planned.
         scenario: Arc<Scenario>,
         throughput: Throughput,
-        /// The targets to show it for.
+        /// The targets to include in the result.
         targets: BTreeSet<TargetId>,
         /// The current time.
         now: Moment,
@@ -77,7 +77,7 @@ pub(crate) enum Forecast {
 pub(super) struct Forecasts {
     scenario: Arc<Scenario>,
     environment: Environment,
-    /// The next of the forecasts that are made once, for the run from its beginning.
+    /// The next initial forecast to compute, if any.
     next_initial: Option<InitialForecastStage>,
     /// When each group should run.
     schedule: Vec<GroupExecution>,
@@ -85,11 +85,11 @@ pub(super) struct Forecasts {
     guessed_targets: BTreeSet<TargetId>,
     throughput: Throughput,
     in_progress: bool,
-    /// When the next forecast of the rest is due.
+    /// When the next forecast of the remaining time is due.
     next_due: Moment,
 }
 
-/// The forecasts that are made once, in their order.
+/// The forecasts that are computed once at the start of a run, in this order.
 #[derive(Debug)]
 enum InitialForecastStage {
     Schedule,
@@ -99,7 +99,7 @@ enum InitialForecastStage {
 // === impl ForecastRequest ===
 
 impl ForecastRequest {
-    /// How much CPU time it leaves to the work that people and workers wait for.
+    /// The CPU priority at which to compute the forecast.
     pub(crate) fn priority(&self) -> Priority {
         match self {
             Self::Schedule(scenario, _)
@@ -115,7 +115,7 @@ impl ForecastRequest {
         }
     }
 
-    /// Makes the forecast, which may take seconds. It is empty if the run cannot be forecast.
+    /// Computes the forecast, which may take seconds. It is empty if the run cannot be forecast.
     pub(crate) fn simulate(self) -> Forecast {
         match self {
             Self::Schedule(scenario, environment) => {
@@ -138,8 +138,8 @@ impl ForecastRequest {
 // === impl Forecasts ===
 
 impl Forecasts {
-    /// For a run whose targets have no plan yet. If an earlier coordinator began the run, there is no first forecast:
-    /// only a part of the run is left.
+    /// Creates the state before any target has a plan. A `recovered` run gets no initial forecasts, because only part
+    /// of it is left.
     pub(super) fn new(scenario: Scenario, environment: Environment, recovered: bool) -> Self {
         let (scenario, next_due) = (Arc::new(scenario), Moment::default());
         let next_initial = (!recovered).then_some(InitialForecastStage::Schedule);
@@ -155,7 +155,6 @@ impl Forecasts {
         }
     }
 
-    /// Takes the next of the forecasts that are made once.
     fn take_initial_request(&mut self) -> Option<ForecastRequest> {
         let (initial, scenario) = (self.next_initial.take()?, Arc::clone(&self.scenario));
         Some(match initial {
@@ -168,7 +167,7 @@ impl Forecasts {
         })
     }
 
-    /// Takes a forecast that took so much CPU time, and sets what follows it. Returns what there is to show.
+    /// Records a finished forecast and schedules the next. Returns the forecast to show, if any.
     fn on_finished(
         &mut self,
         forecast: Forecast,
@@ -184,7 +183,7 @@ impl Forecasts {
                     self.next_initial = Some(InitialForecastStage::Plan(schedule));
                     return None;
                 }
-                // Guesses need no range.
+                // A range would be meaningless for guessed durations.
                 let planned =
                     |(id, end)| (id, InitialForecast { expected: end, low: end, high: end });
                 return Some(Forecast::Plan(schedule.ends.into_iter().map(planned).collect()));
@@ -197,7 +196,8 @@ impl Forecasts {
         Some(forecast)
     }
 
-    /// Replaces what is assumed of a cluster with `processes: auto`. A plan does not expect trouble to last.
+    /// Replaces the assumed load of a cluster with `processes: auto`. Only its capacity is kept, because forecasts
+    /// assume that overload is temporary.
     pub(super) fn set_load(&mut self, cluster: ClusterId, load: Load) {
         let Load { processes, room: capacity, .. } = load;
         self.environment
@@ -205,12 +205,11 @@ impl Forecasts {
             .insert(cluster, Load { processes, room: capacity, ..Load::default() });
     }
 
-    /// Notes on which host the nodes of a cluster are.
+    /// Records which host runs a cluster's nodes.
     pub(super) fn set_host(&mut self, cluster: ClusterId, host: HostId) {
         self.environment.hosts.insert(cluster, host);
     }
 
-    /// Adds the plan of a target.
     pub(super) fn set_target_plan(
         &mut self,
         plan: &TargetPlan,
@@ -227,7 +226,7 @@ impl Forecasts {
 // === impl ActiveRun ===
 
 impl ActiveRun {
-    /// Takes the plan of a target into account.
+    /// Passes a target's plan and scheduling hints to the forecasts and the scheduler.
     pub(super) fn register_target_plan(&mut self, catalog: &Catalog, plan: &TargetPlan) {
         let durations = self.expected_durations.for_target(plan.target);
         self.forecasts.set_target_plan(plan, target_spread(catalog, durations));
@@ -240,7 +239,7 @@ impl ActiveRun {
         self.forecasts.environment.hints.insert(plan.target, hints);
     }
 
-    /// The first forecast, and when things went wrong.
+    /// The run's timeline: the initially forecast schedule, and the incidents so far.
     pub(crate) fn timeline(&self) -> Timeline {
         let millis = |time: Duration| u32::try_from(time.as_millis()).unwrap_or(u32::MAX);
         let planned = self.forecasts.schedule.iter().filter_map(|execution| {
@@ -298,7 +297,7 @@ impl ActiveRun {
         Some(ForecastRequest::Remaining { scheduler, scenario, throughput, targets, now })
     }
 
-    /// Takes a forecast and the CPU time that it took; `None` if it failed.
+    /// Handles a finished forecast with its CPU time; `None` if it failed.
     pub(crate) fn on_forecast_done(&mut self, forecast: Option<(Forecast, Duration)>, now: Moment) {
         self.forecasts.in_progress = false;
         let (forecast, cpu_time) =
@@ -366,7 +365,7 @@ mod tests {
         Moment::default() + Duration::from_secs(secs)
     }
 
-    /// Makes the forecasts that are made once, each in 10 ms. Returns what each has to show.
+    /// Computes the initial forecasts, as if each took 10 ms. Returns the result to show for each.
     fn run_initial_forecasts(forecasts: &mut Forecasts) -> Vec<Option<Forecast>> {
         let next = || {
             let forecast = forecasts.take_initial_request()?.simulate();

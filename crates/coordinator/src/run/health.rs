@@ -1,4 +1,5 @@
-//! Tells the scheduler what it needs to judge the health of clusters, and shows what it finds.
+//! Sets up the scheduler's detection of unhealthy clusters, and reports its findings. An unhealthy cluster is *set
+//! aside*: it gets only the work that no other cluster can do.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +11,7 @@ use multibeam_sched::SchedulerNotice;
 use super::ActiveRun;
 
 impl ActiveRun {
-    /// Has the scheduler watch the clusters of a target. Known failures are no evidence against them.
+    /// Makes the scheduler monitor the health of a target's clusters. Known failures do not count against a cluster.
     pub(super) fn monitor_cluster_health(&mut self, target: TargetId, catalog: &Catalog) {
         let mut known_failures = BTreeSet::new();
         if let Some(names) = self.known_failures.by_target.get(target.0 as usize) {
@@ -22,6 +23,7 @@ impl ActiveRun {
         self.scheduler.track_clusters(target, known_failures, self.prior_record.as_deref());
     }
 
+    /// Handles changes in cluster health, and the outcome of *offers*: retries of skipped specs on other clusters.
     pub(super) fn handle_scheduler_notices(&mut self) {
         for notice in self.scheduler.take_notices() {
             match notice {

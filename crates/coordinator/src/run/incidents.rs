@@ -1,5 +1,4 @@
-//! Problems that do not stop the run but that a user should know about: a warning for watchers, and a record
-//! for `run.json`.
+//! Reports problems that do not stop the run. Each becomes a warning for watching clients, and a record in `run.json`.
 
 use multibeam_ginkgo::catalog::SpecIndex;
 use multibeam_model::command::Command;
@@ -12,8 +11,8 @@ use crate::effects::Effect;
 use crate::plan::{spec_timeout, specs_of_group};
 
 impl ActiveRun {
-    /// Warns that a part of the output of a process is not kept. Watchers see this when it begins; the amount
-    /// is only known at the end.
+    /// Warns that a process's output is truncated. The warning is shown when truncation starts; the amount is only
+    /// known at the end.
     pub(super) fn warn_of_truncated_output(
         &mut self,
         process: ProcessId,
@@ -32,7 +31,7 @@ impl ActiveRun {
         ));
     }
 
-    /// Says why a spec is about to be interrupted. Its report does not: the suite only knows that it was
+    /// Warns that a spec is about to be interrupted for exceeding its timeout. The suite's report only says that it was
     /// interrupted.
     pub(super) fn warn_of_spec_timeout(&mut self, process: ProcessId) {
         let Some(session) = self.status.sessions.get(&process.session) else { return };

@@ -1,4 +1,5 @@
-//! Shows watchers what the ledger has. Only that counts, even if they were shown something else before.
+//! Publishes the spec results recorded in the ledger to the clients that watch a run. These results are authoritative,
+//! and replace those shown before.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -25,7 +26,8 @@ impl ActiveRun {
         self.publish(EventKind::TargetCounted { target, counted: counts });
     }
 
-    /// Shows the specs of an attempt whose seal was never reported, except for those that were shown before.
+    /// Shows the specs of an attempt that is complete in the ledger although no worker announced that. Skips specs that
+    /// were already shown.
     pub(super) fn show_attempt_from_ledger(&mut self, attempt: AttemptId, record: &AttemptRecord) {
         let process = record.process;
         let Some((_, cluster)) = self.sessions.get(&process.session).copied() else { return };
@@ -48,7 +50,7 @@ impl ActiveRun {
                 expected: durations.expected_duration(&text),
                 spec: text,
                 state: report.state,
-                // These are only in the report itself.
+                // The run time and message are only in the full report, not in the record.
                 run_time: Duration::ZERO,
                 message: String::new(),
                 selected: true,
@@ -65,8 +67,8 @@ impl ActiveRun {
     }
 }
 
-/// Counts what goes into the report of a target. `told` has the failures that were shown: only those have
-/// messages and names of suite nodes.
+/// Counts the results for a target's report. Failure messages and suite node names are not in the record, so they come
+/// from `shown_failures`.
 fn count_results(
     target: TargetId,
     record: &RunRecord,
@@ -105,7 +107,7 @@ fn count_results(
             spec: text,
         })
     };
-    // Failed nodes of a lost session do not count.
+    // Failed suite nodes of a lost session do not count.
     let has_suite_failures = merged.failed_nodes + merged.failed_processes > 0;
     let suite_node_failures = shown_failures
         .iter()

@@ -1,4 +1,4 @@
-//! What a run adds to the history: the durations of the specs that count.
+//! Collects a run's spec durations for the timing history. Only completed (sealed) attempts contribute.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use multibeam_model::measurement::{Measurement, SpecTiming};
 use multibeam_model::run::TargetSpec;
 use multibeam_model::{AttemptId, RunId, TargetId, Timestamp, idle_waits};
 
-/// The durations of a run.
+/// The spec durations measured in a run.
 #[derive(Debug, Default)]
 pub(super) struct SpecDurationCollector {
     /// The durations of attempts that may still be lost.
@@ -24,18 +24,19 @@ impl SpecDurationCollector {
         self.unsealed.entry(attempt).or_default().push((spec, duration));
     }
 
-    /// Records that an attempt was sealed: it counts.
+    /// Keeps the durations of a completed attempt.
     pub(super) fn on_sealed(&mut self, attempt: AttemptId) {
         let durations = self.unsealed.remove(&attempt).unwrap_or_default();
         self.sealed.entry(attempt.target).or_default().extend(durations);
     }
 
-    /// Records that an attempt was lost: it never counts.
+    /// Discards the durations of a lost attempt.
     pub(super) fn on_lost(&mut self, attempt: AttemptId) {
         self.unsealed.remove(&attempt);
     }
 
-    /// All durations of a target, which has ended.
+    /// Removes and returns the durations of a target that has ended. Specs that were sped up by skipping their idle
+    /// waits are left out.
     pub(super) fn take_for_target(
         &mut self,
         run: &RunId,
@@ -61,7 +62,7 @@ impl SpecDurationCollector {
             SpecTiming { spec, millis }
         };
         let mut durations: Vec<SpecTiming> = by_text.into_iter().map(duration).collect();
-        // If there is no room for all, the long ones are more useful.
+        // Longest first: these are the most useful if the history cannot hold all.
         durations.sort_by_key(|duration| std::cmp::Reverse(duration.millis));
         let source = format!("{run}/{}", target.name);
         Measurement { source, at, labels: target.labels.clone(), durations }

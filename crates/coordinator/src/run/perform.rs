@@ -1,4 +1,4 @@
-//! Performs what the scheduler asks for.
+//! Executes the scheduler's outputs: ledger commits, orders to workers, and events for watchers.
 
 use multibeam_model::command::{Command, Decision};
 use multibeam_model::event::EventKind;
@@ -12,13 +12,13 @@ use crate::clock::wall_time;
 use crate::effects::Effect;
 
 impl ActiveRun {
-    /// Performs what the scheduler has made of an input.
+    /// Performs the outputs of one scheduler step, then handles its notices.
     pub(super) fn execute_scheduler_outputs(&mut self, outputs: Vec<Output>) {
         outputs.into_iter().for_each(|output| self.execute_output(output));
         self.handle_scheduler_notices();
     }
 
-    /// Performs one output. Everything whose order matters goes through the committer.
+    /// Executes one output. If its order matters, it is queued behind earlier ledger writes.
     fn execute_output(&mut self, output: Output) {
         match output {
             Output::Commit { decisions, then: orders } => {
@@ -90,7 +90,7 @@ impl ActiveRun {
         }
     }
 
-    /// Shows how long the serial share of a process 1 should take when it begins.
+    /// If the order starts process 1's serial phase, shows how long that phase should take.
     fn show_serial_estimate(&mut self, order: &Order) {
         let ProcessOrder::SerialPhase { attempts } = &order.order else { return };
         let expected = attempts.iter().map(|attempt| self.expected_duration(*attempt)).sum();
@@ -102,7 +102,7 @@ impl ActiveRun {
         (worker, CoordinatorMessage::Process { run: self.id.clone(), process, order })
     }
 
-    /// Remembers what later events need.
+    /// Remembers the target and cluster of a new session, which later events need.
     fn track_session(&mut self, event: &EventKind) {
         if let EventKind::SessionOpened { session, target, cluster, .. } = event {
             self.sessions.insert(*session, (*target, *cluster));

@@ -1,4 +1,5 @@
-//! Prepares targets: every worker discovers the suite by itself, and serves a target if it has the right one.
+//! Prepares a run's targets (the configurations under test). Each worker independently builds a catalog, the list of
+//! its suite's specs, and may serve a target only if its suite matches the one chosen for that target.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,7 +25,7 @@ use crate::clock::wall_time;
 use crate::effects::Effect;
 use crate::plan::{is_mostly_guessed, specs_of_group};
 
-/// About how many processes `auto` keeps busy, for the first estimate.
+/// The typical number of busy processes with `processes: auto`, for the first estimate.
 const AUTO_PROCESSES: u32 = 20;
 
 /// Why a target cannot run on its clusters.
@@ -45,7 +46,7 @@ enum ClusterMismatch {
 }
 
 impl ActiveRun {
-    /// Asks a worker to discover the targets that its cluster serves.
+    /// Asks a worker to list the specs of each target that its cluster serves.
     pub(super) fn ask_to_prepare(&mut self, worker: &WorkerId, cluster: ClusterId) {
         let served = (0u32..).zip(self.spec.targets.iter().zip(&self.targets));
         let served = served.filter(|(_, (_, state))| !state.already_ended);
@@ -99,8 +100,8 @@ impl ActiveRun {
         self.try_choose_suite_binary(target, now);
     }
 
-    /// Checks that a cluster differs from the others of the run, and has the version of the others of its
-    /// target.
+    /// Checks that a cluster is not a duplicate of another in the run, and has the same version as the target's other
+    /// clusters.
     fn check_cluster_identity(
         &mut self,
         target: TargetId,
@@ -137,7 +138,7 @@ impl ActiveRun {
         Ok(())
     }
 
-    /// The version of a target's clusters, once a worker has said it.
+    /// The version of a target's clusters, once a worker has reported it.
     pub(crate) fn cluster_version(&self, target: TargetId) -> Option<String> {
         self.targets
             .get(target.0 as usize)?
@@ -146,7 +147,7 @@ impl ActiveRun {
             .map(|(_, version)| version.to_string())
     }
 
-    /// Takes the catalog that a worker has sent.
+    /// Validates and stores the catalog that a worker has sent.
     pub(crate) fn on_catalog(&mut self, target: TargetId, received: ReceivedCatalog, now: Moment) {
         let ReceivedCatalog { digest, bytes, catalog, priority_order } = received;
         let chosen = self.target_mut(target).and_then(|target| target.chosen_suite.clone());
@@ -174,8 +175,8 @@ impl ActiveRun {
         self.schedule_target(target, catalog, now);
     }
 
-    /// Tells the scheduler which groups begin first. If a target runs one spec at a time, no order is faster than
-    /// another, so it keeps that of Ginkgo.
+    /// Tells the scheduler which groups start first. A target that runs one spec at a time keeps Ginkgo's order,
+    /// because no order is faster.
     pub(super) fn set_priority_order(
         &mut self,
         target: TargetId,
@@ -190,8 +191,8 @@ impl ActiveRun {
         self.scheduler.set_priorities(target, priority_order);
     }
 
-    /// Warns of settings in the suite's own code. In a certified run, only arguments should change what it
-    /// does.
+    /// Warns of settings that are hard-coded in the suite. In a certified run, only arguments should change its
+    /// behavior.
     fn warn_of_hardcoded_settings(&mut self, target: TargetId, catalog: &Catalog) {
         let name = self.target_name(target);
         let warnings = catalog.own_settings.iter().map(|setting| {
@@ -202,7 +203,7 @@ impl ActiveRun {
         }
     }
 
-    /// Warns if disruptive specs may run beside others, as they do under `ginkgo`.
+    /// Warns if disruptive specs may run concurrently with others, as they do under `ginkgo`.
     pub(super) fn warn_of_concurrent_disruptive_specs(
         &mut self,
         catalog: &Catalog,
@@ -321,7 +322,7 @@ impl ActiveRun {
         }
     }
 
-    /// When the time of a target began to count: when its catalog was stored, or at the last resume.
+    /// The start of a target's elapsed time: when its catalog was stored, or the last resume.
     pub(crate) fn target_start_time(&self, target: TargetId) -> Timestamp {
         let Some(state) = self.targets.get(target.0 as usize) else { return wall_time() };
         let resumed = self.resumed_at.filter(|_| !state.already_ended);

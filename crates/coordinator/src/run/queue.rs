@@ -1,4 +1,5 @@
-//! Runs take turns on clusters: a run waits until all that it needs are free, and frees each when it is done there.
+//! Queues runs that share clusters. A run waits until all its clusters are free, and releases each one when it is done
+//! with it.
 
 use multibeam_model::event::EventKind;
 use multibeam_model::{ClusterId, Moment, RunId, WorkerId};
@@ -7,8 +8,7 @@ use multibeam_sched::Input;
 use super::ActiveRun;
 
 impl ActiveRun {
-    /// Shows watchers which run it waits for, and for the workers of which clusters that one waits, unless they
-    /// already know.
+    /// Tells watchers, once, that this run is queued behind `run`. Also warns if that run has clusters without workers.
     pub(crate) fn report_queued_behind(
         &mut self,
         run: &RunId,
@@ -33,7 +33,7 @@ impl ActiveRun {
         Some(RunId(queue.behind.clone()))
     }
 
-    /// Whether a target that has not ended uses a cluster, or it is being cleaned up.
+    /// Whether the cluster is used by an unfinished target, or is being cleaned up.
     pub(super) fn needs_cluster(&self, cluster: ClusterId) -> bool {
         let mut targets = self.status.targets.iter();
         targets.any(|target| target.verdict.is_none() && target.clusters.contains(&cluster))
@@ -43,7 +43,7 @@ impl ActiveRun {
     /// The names of the clusters that no other run may use.
     pub(crate) fn needed_clusters(&self) -> impl Iterator<Item = &str> {
         let clusters = (0..).map(ClusterId).zip(self.cluster_names());
-        // Its workers have to hear that first.
+        // A cluster stays taken until its workers have been released.
         let is_taken = move |id: ClusterId| {
             self.needs_cluster(id)
                 || self.workers.values().any(|worker_cluster| *worker_cluster == id)
@@ -51,7 +51,7 @@ impl ActiveRun {
         clusters.filter(move |(id, _)| is_taken(*id)).map(|(_, name)| name)
     }
 
-    /// Takes the workers of the clusters that the run is done with.
+    /// Removes and returns the workers of the clusters that the run no longer needs.
     pub(crate) fn take_spare_workers(&mut self, now: Moment) -> Vec<WorkerId> {
         let mut spare = self.workers.clone();
         spare.retain(|_, cluster| !self.is_over() && !self.needs_cluster(*cluster));

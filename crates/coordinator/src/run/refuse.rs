@@ -1,5 +1,5 @@
-//! Refuses what cannot serve a target: a worker, a cluster with no other worker, or the whole target if
-//! nobody is left.
+//! Excludes workers that cannot serve a target. A cluster is refused when it has no usable worker, and the whole target
+//! when no cluster is left.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ use multibeam_sched::Input;
 use super::ActiveRun;
 
 impl ActiveRun {
-    /// Notes that a worker cannot prepare a target. The others of its cluster continue without it.
+    /// Records that a worker cannot prepare a target. The cluster's other workers continue without it.
     pub(super) fn on_prepare_failed(
         &mut self,
         target: TargetId,
@@ -45,8 +45,8 @@ impl ActiveRun {
         }
     }
 
-    /// Why no worker of a cluster can prepare a target: the reason that the last one gave. `None` if one can,
-    /// or if some are still expected.
+    /// If all of a cluster's workers failed to prepare a target, returns the last one's error. `None` if any has not
+    /// failed, or if more workers are expected.
     fn cluster_prepare_error(&self, target: TargetId, cluster: ClusterId) -> Option<String> {
         if self.silent_workers.expects_reconnect_in(&[cluster.0]) {
             return None;
@@ -74,7 +74,7 @@ impl ActiveRun {
             return;
         }
         let refused_count = state.refused_clusters.len();
-        // Without another cluster the target ends, and its cause has the reason.
+        // No warning for the last cluster: the target then ends, with this reason as its cause.
         if self
             .spec
             .targets
@@ -87,8 +87,8 @@ impl ActiveRun {
         self.feed_scheduler(Input::ClusterRefused { target, cluster, reason }, now);
     }
 
-    /// Refuses a worker whose suite is not that of the target. The others continue without it. If all workers
-    /// have a different suite than the run began with, the target is refused.
+    /// Refuses a worker whose suite differs from the target's. The others continue without it. If no worker has the
+    /// suite that the run started with, the target is refused.
     pub(super) fn refuse_worker(
         &mut self,
         target: TargetId,
@@ -105,7 +105,7 @@ impl ActiveRun {
         self.refuse_target_if_unservable(target, now);
     }
 
-    /// Refuses a target if all its workers are there and none has its suite.
+    /// Refuses a target if all its workers have connected and none has its suite.
     fn refuse_target_if_unservable(&mut self, target: TargetId, now: Moment) {
         let Some(clusters) = self.spec.targets.get(target.0 as usize).map(|spec| &spec.clusters)
         else {
@@ -163,7 +163,7 @@ impl ActiveRun {
         self.record_incident(Incident::WorkerRefused { target, worker, cluster, reason });
     }
 
-    /// Notes that a worker may serve a target, and shows and records it if the worker was refused before.
+    /// Withdraws a worker's earlier refusal for a target, if any, in the run's status and in the ledger.
     pub(super) fn clear_worker_refusal(&mut self, target: TargetId, worker: &WorkerId) {
         let status = self.status.targets.get(target.0 as usize);
         let mut refused = status.into_iter().flat_map(|status| &status.refused);

@@ -47,7 +47,7 @@ impl ActiveRun {
         }
     }
 
-    /// Prepares a target whose catalog is in the ledger.
+    /// Hands a target to the scheduler once its catalog (list of specs) is in the ledger.
     pub(super) fn schedule_target(&mut self, target: TargetId, catalog: Catalog, now: Moment) {
         self.monitor_cluster_health(target, &catalog);
         let plan = self.plan_target(target, catalog);
@@ -95,10 +95,10 @@ impl ActiveRun {
         self.feed_scheduler(Input::Adopt { worker: worker.clone(), processes }, now);
     }
 
-    /// Shows earlier news of a process. Only what the ledger did not have at the takeover is new to watchers.
+    /// Replays an earlier update of a process. Watchers only need results that the ledger lacked at the takeover.
     fn replay(&mut self, process: ProcessId, update: &ProcessEvent) {
         match update {
-            // Where reports matter to the scheduler, it asks the ledger for them.
+            // If the scheduler needs the attempt's reports, it reads them from the ledger instead.
             ProcessEvent::Sealed { attempt, failed }
                 if !self.was_sealed(*attempt) && !self.scheduler.lacks_reports(*attempt) =>
             {
@@ -111,13 +111,14 @@ impl ActiveRun {
         }
     }
 
+    /// Whether the ledger already had the attempt's final result at the takeover.
     fn was_sealed(&self, attempt: AttemptId) -> bool {
         let prior_record = self.prior_record.as_ref().and_then(|record| record.attempt(attempt));
         prior_record.is_some_and(AttemptRecord::is_result)
     }
 
-    /// Shows the specs of an attempt that was sealed while no coordinator was active. The report says which
-    /// of them failed, and how.
+    /// Shows the specs of an attempt that completed while no coordinator was active. All get the attempt's overall
+    /// state: only the report says which of them failed, and how.
     fn show_missed_attempt(&mut self, process: ProcessId, attempt: AttemptId, failed: bool) {
         let Some((_, cluster)) = self.sessions.get(&process.session).copied() else { return };
         let Some(catalog) = self.catalog_of(attempt.target) else { return };

@@ -1,5 +1,5 @@
-//! Workers that are silent. Until the lease of such a worker and the margin are over, its specs cannot run
-//! elsewhere. A run may stand still for a minute because of that, so its watchers are told why.
+//! Reports silent workers: those that have stopped sending heartbeats. A silent worker's specs cannot run elsewhere
+//! until its lease and a safety margin have expired. That can stall a run for a minute, so its watchers are told why.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -19,11 +19,11 @@ const MAX_MISSED_HEARTBEATS: u32 = 3;
 pub(super) struct SilentWorkers {
     /// The silent workers that watchers were told about.
     announced: BTreeSet<WorkerId>,
-    /// Workers with processes of an earlier coordinator that have not come back.
+    /// Workers that are expected to reconnect, after a takeover or a clean shutdown.
     awaited: BTreeMap<WorkerId, AwaitedWorker>,
 }
 
-/// A worker that should come back.
+/// A worker that is expected to reconnect.
 #[derive(Clone, Copy, Debug)]
 struct AwaitedWorker {
     cluster: ClusterId,
@@ -36,7 +36,7 @@ struct AwaitedWorker {
 // === impl SilentWorkers ===
 
 impl SilentWorkers {
-    /// Whether a worker of one of these clusters may come back.
+    /// Whether a worker of one of these clusters may still reconnect.
     pub(super) fn expects_reconnect_in(&self, clusters: &[u32]) -> bool {
         self.awaited.values().any(|awaited| clusters.contains(&awaited.cluster.0))
     }
@@ -45,7 +45,7 @@ impl SilentWorkers {
 // === impl ActiveRun ===
 
 impl ActiveRun {
-    /// After a takeover: notes the workers whose processes may be alive.
+    /// After a takeover, starts waiting for the workers whose processes may be alive.
     pub(super) fn expect_workers_after_takeover(&mut self, now: Moment) {
         let takeover = self.recovered.as_ref().and_then(|recovered| recovered.takeover.as_ref());
         let Some(takeover) = takeover else { return };
@@ -60,8 +60,8 @@ impl ActiveRun {
         }
     }
 
-    /// Shows watchers which workers have fallen silent, and which have been heard from again. `timeout` is
-    /// how long a worker may be silent before it is given up.
+    /// Tells watchers which workers have gone silent, and which have recovered. `timeout` is how long a worker may be
+    /// silent before it counts as lost.
     pub(crate) fn report_silent_workers(
         &mut self,
         workers: &Workers,
@@ -125,7 +125,7 @@ impl ActiveRun {
         self.silent_workers.awaited.insert(worker.clone(), awaited);
     }
 
-    /// Forgets a worker that has left or was given up.
+    /// Stops tracking a worker that has left or was lost.
     pub(super) fn stop_tracking_heartbeats(&mut self, worker: &WorkerId) {
         self.silent_workers.announced.remove(worker);
         self.silent_workers.awaited.remove(worker);

@@ -1,5 +1,5 @@
-//! Shows each spec once, although a group with skips may run on several clusters. Watchers see a skip when no other
-//! cluster can run the spec any more.
+//! Shows each spec's result only once. A group in which specs skipped themselves is *offered* to the target's other
+//! clusters, which may be able to run them. Watchers see a skip only when no other cluster can run the spec any more.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,14 +11,14 @@ use super::ActiveRun;
 /// How many different reasons for skips are shown in warnings.
 const MAX_SKIP_WARNINGS: usize = 10;
 
-/// The events that watchers have not seen yet.
+/// Spec results that are withheld from watchers until they are final.
 #[derive(Debug, Default)]
 pub(super) struct DeferredResults {
-    /// Until their attempt ends: its skips, and all of an offer.
+    /// Withheld until their attempt ends: skips, and all results of an offered group.
     held: BTreeMap<AttemptId, Vec<FinishedSpec>>,
-    /// Until their offer ends: the skips of the first result.
+    /// Withheld until the group's offer ends: the skips of its first completed attempt.
     offered: BTreeMap<(TargetId, GroupId), BTreeMap<SpecIndex, FinishedSpec>>,
-    /// The reasons that were shown, with their targets and clusters.
+    /// The skip reasons already shown in warnings, with their targets and clusters.
     shown: BTreeSet<(TargetId, ClusterId, String)>,
 }
 
@@ -28,7 +28,7 @@ pub(super) struct FinishedSpec {
     pub(super) attempt: AttemptId,
     pub(super) spec: SpecIndex,
     pub(super) skipped_itself: bool,
-    /// Its [`EventKind::SpecDone`].
+    /// The `SpecDone` event to show.
     pub(super) event: EventKind,
 }
 
@@ -43,7 +43,7 @@ impl FinishedSpec {
 }
 
 impl ActiveRun {
-    /// Shows a spec now, or once it is known whether this report counts.
+    /// Shows a spec's result now, or withholds it if another cluster's result may replace it.
     pub(super) fn show_finished_spec(&mut self, finished: FinishedSpec) {
         let may_run_elsewhere =
             finished.skipped_itself && self.scheduler.note_skip(finished.attempt, finished.spec);
@@ -54,7 +54,7 @@ impl ActiveRun {
         }
     }
 
-    /// Shows that an attempt counts. The scheduler must not have heard of that yet.
+    /// Shows that an attempt is complete (sealed). Must be called before the scheduler learns of that.
     pub(super) fn show_attempt_completed(&mut self, attempt: AttemptId) {
         let (group, is_offer) =
             ((attempt.target, attempt.group), self.scheduler.is_skip_retry(attempt));
@@ -73,7 +73,7 @@ impl ActiveRun {
         self.measurements.on_sealed(attempt);
     }
 
-    /// Forgets the events of an attempt that ended without a seal, except its failures.
+    /// Shows the withheld failures of an attempt that did not complete, and discards its other results.
     pub(super) fn show_deferred_failures(&mut self, attempt: AttemptId) {
         let held = self.take_deferred_results(attempt).into_iter();
         held.filter(FinishedSpec::is_failure).for_each(|finished| self.publish(finished.event));
@@ -83,7 +83,7 @@ impl ActiveRun {
         self.deferred_results.held.remove(&attempt).unwrap_or_default()
     }
 
-    /// Shows the skips that no cluster has run.
+    /// Shows the skips of the specs that no other cluster ran.
     pub(super) fn show_final_skips(&mut self, target: TargetId, group: GroupId) {
         for skip in
             self.deferred_results.offered.remove(&(target, group)).unwrap_or_default().into_values()

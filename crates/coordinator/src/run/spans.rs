@@ -1,5 +1,6 @@
-//! The spans of a run: one trace per run, with every target, session, and attempt. A span is open as long as its
-//! handle is here. None is ever entered, because many are open at once.
+//! Tracing spans: one trace per run, with a span for every target, session (Ginkgo run on one cluster), and attempt
+//! (execution of a spec group). A span stays open while [`Spans`] holds it. None is ever entered, because many are open
+//! at once.
 
 use std::collections::BTreeMap;
 
@@ -48,13 +49,12 @@ impl Spans {
         Self { run, targets, sessions: BTreeMap::new(), attempts: BTreeMap::new() }
     }
 
-    /// The span of the whole run, for what belongs to none of its parts.
+    /// The root span, for work that belongs to no target, session, or attempt.
     pub(super) fn root(&self) -> &Span {
         &self.run
     }
 
-    /// Opens and closes spans for what a decision begins and ends. The span of an attempt ends only with the
-    /// ledger's reply.
+    /// Opens and closes the spans that a decision affects. An attempt's span closes later, with the ledger's reply.
     pub(super) fn on_decision(
         &mut self,
         decision: &Decision,
@@ -116,7 +116,7 @@ impl Spans {
         }
     }
 
-    /// Records that the ledger has sealed an attempt.
+    /// Closes the span of an attempt that is sealed: the ledger has all its reports.
     pub(super) fn on_attempt_sealed(&mut self, attempt: AttemptId, failed: bool) {
         if let Some(span) = self.attempts.remove(&attempt) {
             span.record("outcome", if failed { "failed" } else { "passed" });
@@ -134,7 +134,7 @@ impl Spans {
         }
     }
 
-    /// The loss or return of an attempt took effect in the ledger.
+    /// Closes the span of an attempt that the ledger has marked as lost or returned.
     pub(super) fn on_attempt_ended(&mut self, decision: &Decision) {
         match decision {
             Decision::Lose { attempt, cause } => {
@@ -159,7 +159,7 @@ impl Spans {
         }
     }
 
-    /// Closes all open spans, the run's last.
+    /// Closes all open spans, ending with the root span.
     pub(super) fn on_run_ended(&mut self, verdict: Verdict) {
         self.attempts.clear();
         self.sessions.clear();

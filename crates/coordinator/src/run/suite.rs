@@ -1,6 +1,6 @@
-//! Decides which suite a target has. If its workers have different ones, only those with the right one serve
-//! the target. A run that was resumed or taken over keeps the suite that it began with. Otherwise it is the
-//! suite with the digest in the run file, or, without one there, the suite that most workers have.
+//! Chooses a target's suite binary. If workers have different ones, only those with the chosen one serve the target. A
+//! resumed or taken-over run keeps the suite that it started with. Otherwise the digest in the run file decides, or
+//! else the majority of workers.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use multibeam_sched::Input;
 
 use super::{ActiveRun, Target};
 
-/// The digests of what a worker has.
+/// The digests that identify a worker's suite.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct SuiteDigests {
     /// The suite's binary.
@@ -19,7 +19,7 @@ pub(super) struct SuiteDigests {
     pub(super) catalog: String,
 }
 
-/// What the answers of the workers say about the suite of a target.
+/// The result of the workers' vote on a target's suite.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum SuiteVote {
     /// The target's suite is the one that this worker has.
@@ -154,7 +154,7 @@ impl ActiveRun {
 // === impl Target ===
 
 impl Target {
-    /// Checks a worker's suite against the one that the run began with or that the run file names.
+    /// Checks a worker's suite against the one that the run started with or that the run file specifies.
     fn check_pinned_suite(
         &self,
         expected: Option<&str>,
@@ -247,7 +247,7 @@ fn short_digest(digest: &str) -> &str {
 mod tests {
     use super::*;
 
-    /// Workers by name, and the one suite that each has.
+    /// Builds the workers' answers from pairs of worker name and suite digest.
     fn answers(pairs: &[(&str, &str)]) -> BTreeMap<WorkerId, SuiteDigests> {
         let digests =
             |suite: &str| SuiteDigests { suite: suite.to_owned(), catalog: suite.to_owned() };
@@ -263,7 +263,7 @@ mod tests {
             (&[("a", "x")], 1, of("a")),
             (&[("a", "x")], 2, SuiteVote::Undecided),
             (&[("a", "x"), ("b", "x")], 2, of("a")),
-            // The first one has another suite than the rest.
+            // The first worker's suite differs from the others'.
             (&[("a", "x"), ("b", "y")], 3, SuiteVote::Undecided),
             (&[("a", "x"), ("b", "y"), ("c", "y")], 3, of("b")),
             (&[("a", "x"), ("b", "y"), ("c", "y")], 9, SuiteVote::Undecided),

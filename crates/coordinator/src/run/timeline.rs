@@ -10,11 +10,12 @@ use crate::attachments::UncompressedAttachment;
 use crate::clock::wall_time;
 use crate::effects::Effect;
 
-/// What this coordinator has seen of a run, and how much of that it has sent to the ledger.
+/// The timeline that this coordinator has observed, and the version last sent to the ledger.
 #[derive(Debug, Default)]
 pub(super) struct Recorder {
     observed: timeline::Recorder,
-    /// When it first had something to send. A resume has a recorder of its own.
+    /// When this recorder first had changes to send. It identifies the attachment, because each resume has a new
+    /// recorder.
     since: Option<Timestamp>,
     sent: Timeline,
     version: u64,
@@ -32,7 +33,8 @@ impl Recorder {
 }
 
 impl ActiveRun {
-    /// Sends what is new in the timeline. Many troubles come at once, so this waits for a tick.
+    /// Sends the timeline to the ledger if it has changed. Incidents come in bursts, so this is called on a tick, not
+    /// for each one.
     pub(crate) fn store_timeline(&mut self) {
         let mut attachments = Vec::new();
         if !self.timeline_recorder.has_sent_plan {

@@ -1,5 +1,5 @@
-//! Losses and returns of attempts that the ledger has not confirmed yet: it may have sealed the attempts
-//! before.
+//! Tracks attempts that the scheduler has declared lost or returned, until the ledger confirms that. The ledger may
+//! instead reply that the attempt had already completed (was sealed).
 
 use std::collections::BTreeMap;
 
@@ -34,7 +34,7 @@ impl UnconfirmedAttempts {
         }
     }
 
-    /// Notes why one of them was lost, to show that when it is confirmed.
+    /// Records why an attempt was lost, to be shown once the loss is confirmed.
     pub(super) fn set_loss_cause(&mut self, attempt: AttemptId, cause: LossCause, given_up: bool) {
         self.0.insert(attempt, Some(Loss { cause, given_up }));
     }
@@ -47,7 +47,7 @@ impl UnconfirmedAttempts {
 // === impl ActiveRun ===
 
 impl ActiveRun {
-    /// Handles effects that are in the ledger: their events can be shown, and the replies go to the
+    /// Handles a finished ledger write: shows its `events`, and passes the ledger's replies (`inputs`) to the
     /// scheduler. `record` is the ledger's record of the run, if it was read.
     pub(crate) fn on_committed(
         &mut self,

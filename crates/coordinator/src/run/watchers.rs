@@ -1,4 +1,4 @@
-//! Passes what happens in a run on to its watchers, the log, and its trace.
+//! Publishes a run's events to its watchers (clients that follow it), the log, and its trace.
 
 use multibeam_model::command::Decision;
 use multibeam_model::event::{Event, EventKind};
@@ -10,11 +10,11 @@ use super::ActiveRun;
 use crate::clock::{timestamped_event, wall_time};
 use crate::plan::specs_of_group;
 
-/// The number of a run's warnings from which further warnings of workers are dropped.
+/// Once a run has this many warnings, further warnings from workers are dropped.
 const MAX_WARNINGS: usize = 200;
 
 impl ActiveRun {
-    /// Shows a remark of a worker of this target, unless watchers know it or it comes too late.
+    /// Shows a worker's warning or "waiting for" note, unless it is a duplicate or out of date.
     pub(crate) fn show_remark(&mut self, target: TargetId, remark: Remark, is_cause: bool) {
         let status = &self.status;
         match remark {
@@ -42,8 +42,8 @@ impl ActiveRun {
         }
     }
 
-    /// Whether a spec has run a quarter longer than expected, and a minute more: on a busy cluster, short specs take
-    /// several times as long as usual.
+    /// Whether a spec has run longer than 1.25 times its expected duration plus a minute. The minute allows for busy
+    /// clusters, where short specs take several times as long as usual.
     fn is_late(&self, SpecWait { process, attempt, .. }: &SpecWait) -> bool {
         self.status.running(*process, *attempt).is_some_and(|running| {
             let limit =
@@ -56,19 +56,19 @@ impl ActiveRun {
         })
     }
 
-    /// Shows a warning, unless watchers know it.
+    /// Shows a warning, unless it was already shown.
     pub(super) fn warn_once(&mut self, message: String) {
         if !self.status.warnings.contains(&message) {
             self.publish(EventKind::Warning { message });
         }
     }
 
-    /// Shows all watchers something that happens now.
+    /// Publishes an event with the current time.
     pub(super) fn publish(&mut self, kind: EventKind) {
         self.publish_timestamped(timestamped_event(kind));
     }
 
-    /// Shows all watchers an event.
+    /// Applies an event to the run's status and timeline, and sends it to all watchers.
     pub(super) fn publish_timestamped(&mut self, event: Event) {
         match &event.what {
             EventKind::TargetEnded { target, verdict, .. } => {
@@ -87,7 +87,6 @@ impl ActiveRun {
         let _ = self.events.send(event);
     }
 
-    /// The trace contexts of a message.
     pub(crate) fn trace_contexts(&self, message: &CoordinatorMessage) -> Vec<String> {
         self.spans.contexts(message)
     }

@@ -16,7 +16,7 @@ use crate::effects::Effect;
 use crate::workers::ShutdownAck;
 
 impl ActiveRun {
-    /// Records that a worker has joined. `unready_reason` is the last answer of its cluster, if the cluster is not ready.
+    /// Adds a worker to the run. `unready_reason` is set if the worker's cluster is not ready.
     pub(crate) fn on_worker_joined(
         &mut self,
         hello: &Hello,
@@ -26,7 +26,7 @@ impl ActiveRun {
         let cluster = self.cluster_named(&hello.cluster);
         let Some(cluster) = cluster.filter(|_| !self.queued && !self.is_over()) else { return };
         if !self.needs_cluster(cluster) {
-            // An earlier coordinator may have ended before it said so.
+            // An earlier coordinator may have exited before it released this worker.
             let forget = CoordinatorMessage::Forget { run: self.id.clone() };
             return self.outgoing_messages.push((hello.worker.clone(), forget));
         }
@@ -45,7 +45,7 @@ impl ActiveRun {
         self.ask_to_prepare(&hello.worker, cluster);
     }
 
-    /// A worker with `processes: auto` has sent a reading.
+    /// Handles a load measurement from a worker with `processes: auto`.
     pub(crate) fn on_load_measured(&mut self, worker: &WorkerId, load: Load, now: Moment) {
         let Some(cluster) = self.workers.get(worker).copied() else { return };
         self.forecasts.set_load(cluster, load);
@@ -54,7 +54,7 @@ impl ActiveRun {
         self.execute_scheduler_outputs(out);
     }
 
-    /// A worker has found out something about its cluster.
+    /// Handles a worker's finding about its cluster.
     pub(crate) fn on_finding(
         &mut self,
         target: TargetId,
@@ -77,7 +77,7 @@ impl ActiveRun {
         self.feed_scheduler(Input::Tick, now);
     }
 
-    /// The names of the clusters that the run needs, and that have no worker although it is overdue.
+    /// The names of the needed clusters that have no worker after the connect deadline.
     pub(crate) fn clusters_without_workers(&self) -> Vec<&str> {
         let present: BTreeSet<ClusterId> = self.workers.values().copied().collect();
         (0..)
@@ -98,18 +98,18 @@ impl ActiveRun {
         }
     }
 
-    /// Gives up a worker that was silent for so long that none of its processes can be alive.
+    /// Removes a worker that was unresponsive for so long that none of its processes can be alive.
     pub(crate) fn on_worker_lost(&mut self, worker: &WorkerId, reason: &str, now: Moment) {
         self.remove_worker(worker, reason, None, now);
     }
 
-    /// Records that a worker has shut down cleanly. It may come back until this time.
+    /// Records that a worker has shut down cleanly. Its restart is awaited until `until`.
     pub(crate) fn on_worker_stopped(&mut self, worker: &WorkerId, until: Moment, now: Moment) {
         self.remove_worker(worker, "it was stopped", Some(until), now);
     }
 
-    /// Holds back the answer to a worker that leaves until the ledger has the attempts that it gave back. The
-    /// coordinator may end right after its workers, and a resumed run counts attempts that are still live as lost.
+    /// Delays acknowledging a worker's shutdown until the ledger has recorded which attempts the worker gave back. The
+    /// coordinator may exit right after its workers, and a resumed run would otherwise count those attempts as lost.
     pub(crate) fn delay_shutdown_ack(&self, ack: &Arc<ShutdownAck>) {
         if !self.queued && !self.is_over() && self.cluster_named(ack.cluster()).is_some() {
             self.queue_effect(Effect { shutdown_ack: Some(Arc::clone(ack)), ..Effect::default() });
@@ -166,7 +166,7 @@ impl ActiveRun {
     fn update_readiness(&mut self, cluster: ClusterId, detail: &str, now: Moment) {
         let ready =
             !self.unready_workers.iter().any(|worker| self.workers.get(worker) == Some(&cluster));
-        // An outage that a disruptive spec causes is no news, and neither is its end.
+        // An outage caused by a disruptive spec is expected, so neither its start nor its end is shown.
         if !ready && self.scheduler.is_disrupted(cluster) {
             self.disrupted_clusters.insert(cluster);
         } else if !(self.disrupted_clusters.remove(&cluster) && ready) {

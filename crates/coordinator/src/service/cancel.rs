@@ -45,8 +45,8 @@ impl CoordinatorService {
         Ok(CancelResponse::default())
     }
 
-    /// Whether a run has ended. The ledger is not asked about one that is in progress, so that it can be killed
-    /// while the ledger is away.
+    /// Whether a run has ended. The ledger is not queried for a run in progress, so that the run can be killed while
+    /// the ledger is unavailable.
     async fn has_ended(&self, run: &RunId) -> Result<bool, Status> {
         match self.hub.ask(|reply| HubMessage::Watch { run: run.clone(), reply }).await? {
             Some(subscription) => Ok(subscription.status.verdict.is_some()),

@@ -1,4 +1,4 @@
-//! The settings of a coordinator that serves one run, inside the program of that run.
+//! Options for an embedded coordinator, which serves a single run inside that run's own process.
 
 use std::sync::Arc;
 
@@ -11,27 +11,26 @@ use super::CoordinatorService;
 use crate::messages::HubMessage;
 
 impl CoordinatorService {
-    /// This service, for a coordinator that need not wait for suite processes of an earlier one, because none can be
-    /// alive.
+    /// Declares that no suite process of an earlier coordinator can be alive, so a resume need not wait for any.
     #[must_use]
     pub fn alone(self) -> Self {
         Self { has_predecessors: false, ..self }
     }
 
-    /// This service, with additional durations that are not in its ledger.
+    /// Adds timing history that is not in the ledger.
     #[must_use]
     pub fn remembering(self, history: History) -> Self {
         Self { extra_history: Arc::new(history), ..self }
     }
 
-    /// This service, for a coordinator of one run whose secrets are stored encrypted. Workers get these suites, one for
-    /// each target, and the ledger never sees them.
+    /// Sets the suites that workers get, one per target, for a run whose secrets are stored encrypted. The ledger never
+    /// sees these suites.
     #[must_use]
     pub fn with_suites(self, suites: impl IntoIterator<Item = SuiteSpec>) -> Self {
         Self { suites: suites.into_iter().collect(), ..self }
     }
 
-    /// Gives a stored run the suites of [`Self::with_suites`].
+    /// Restores a stored run's secrets, by substituting the suites from [`Self::with_suites`].
     pub(super) fn with_secrets(&self, mut spec: RunSpec) -> RunSpec {
         for (target, suite) in spec.targets.iter_mut().zip(self.suites.iter()) {
             target.suite.clone_from(suite);
@@ -43,23 +42,22 @@ impl CoordinatorService {
     #[doc(hidden)]
     pub async fn cut_teardown_short(&self, run: RunId) {
         if let Ok(hub) = self.hub.active() {
-            // Without a hub, the processes end with their lease.
+            // Without an active coordinator, the processes are killed when their worker's lease expires.
             let _ = hub.send(HubMessage::CutTeardownShort { run }).await;
         }
     }
 
-    /// Stops all time limits whenever the ledger waits for its disk, because suite processes then wait for the ledger.
+    /// Pauses all timeouts while the ledger waits for its disk, because suite processes then wait for the ledger.
     #[doc(hidden)]
     pub async fn pause_timeouts_on_stalls(self, mut stalls: watch::Receiver<bool>) {
         while let (Ok(()), Ok(hub)) = (stalls.changed().await, self.hub.active()) {
             let is_stalled = *stalls.borrow();
-            // Without a hub, nothing has a time limit.
+            // If the coordinator has stopped, there are no timeouts to pause.
             let _ = hub.send(HubMessage::LedgerStalled(is_stalled)).await;
         }
     }
 
-    /// Says whether the last program of the run has ended before it had written everything. The run is then resumed
-    /// even if it is complete.
+    /// Allows resuming a complete run. This is needed if its last process exited before it had written all results.
     #[doc(hidden)]
     #[must_use]
     pub fn resume_complete_runs(self, is_allowed: bool) -> Self {

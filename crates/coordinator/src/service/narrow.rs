@@ -1,4 +1,4 @@
-//! Runs only a part of the specs that a suite's filters select.
+//! Restricts a run to a subset of the selected specs, such as one shard.
 
 use std::fmt::Debug;
 use std::io;
@@ -13,11 +13,11 @@ use super::CoordinatorService;
 use crate::catalog::{ReceivedCatalog, decode_catalog_message};
 use crate::messages::HubMessage;
 
-/// Leaves specs out of a target, before its catalog goes into the ledger. Workers keep their own catalogs, and get no
-/// group that is not selected any more. So only whole groups may be left out.
+/// Deselects specs of a target before its catalog (list of specs) is stored. Only whole scheduling groups may be
+/// deselected, because workers keep their full catalogs and are simply not assigned those groups.
 pub trait Narrow: Debug + Send + Sync {
-    /// The [encoded](Admission::encode) admission with fewer selected specs. `cluster_version` is that of the target's
-    /// clusters, if it has any. It may block.
+    /// Returns `whole`, [encoded](Admission::encode), with fewer selected specs. `cluster_version` is the version of
+    /// the target's clusters, if any. This call may block.
     ///
     /// # Errors
     /// Why the target cannot run.
@@ -30,13 +30,13 @@ pub trait Narrow: Debug + Send + Sync {
 }
 
 impl CoordinatorService {
-    /// This service, for a coordinator of one run, which runs only a part of the selected specs.
+    /// Makes a single-run coordinator run only the specs that `narrow` keeps.
     #[must_use]
     pub fn narrowing(self, narrow: Option<Arc<dyn Narrow>>) -> Self {
         Self { spec_filter: narrow, ..self }
     }
 
-    /// Reads a catalog that a worker has sent, and narrows it. Its digest stays, because workers are compared by it.
+    /// Decodes and narrows a worker's catalog. The digest is left unchanged, because it is used to compare workers.
     pub(super) async fn read_catalog(
         &self,
         run: &RunId,

@@ -1,4 +1,4 @@
-//! Takes the remarks and findings of workers.
+//! Receives workers' notices: warnings, notes on waiting specs, and findings about their clusters.
 
 use multibeam_model::remark::{MAX_REMARK_BYTES, WorkerNotice};
 use multibeam_model::{RunId, TargetId};

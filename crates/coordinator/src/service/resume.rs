@@ -20,7 +20,6 @@ use crate::survivors::SurvivingProcesses;
 use crate::takeover::load_catalogs;
 
 impl CoordinatorService {
-    /// Resumes a run.
     pub(super) async fn resume(&self, run: RunId, force: bool) -> Result<RunId, Status> {
         self.ensure_not_running(&run).await?;
         let mut record = self.hub.ledger.read_run_record(&run).await?;
@@ -29,18 +28,19 @@ impl CoordinatorService {
             let timeout = read_spec(&record.spec)?.limits.worker_loss_timeout();
             let survivors = SurvivingProcesses::from_record(&record, timeout);
             self.hub.ask(|reply| HubMessage::AwaitSurvivors { survivors, reply }).await?;
-            // Things may have changed meanwhile.
+            // The run may have changed during the wait.
             self.ensure_not_running(&run).await?;
             record = self.hub.ledger.read_run_record(&run).await?;
             ensure_resumable(&record, force, self.resumes_complete_runs)?;
         }
-        // Slow things come first: once the ledger has resumed the run, it has to begin at once.
+        // Do the slow work first: once the ledger has resumed the run, it must start at once.
         let mut spec = self.with_secrets(read_spec(&record.spec)?);
         let expected_durations =
             ExpectedDurations::load(&self.hub.ledger, &self.extra_history, &spec).await;
         let mut catalogs = load_catalogs(&self.hub.ledger, &record, |_| true).await?;
         compat::enable_version_queries(&mut spec, &catalogs);
-        // For all other targets, discovery runs again, because their suites may have changed.
+        // Only complete targets keep their catalogs. The others are discovered again, because their suites may have
+        // changed.
         catalogs.retain(|id, _| record.targets[id].end.as_ref().is_some_and(is_complete));
         let epoch = self.hub.active()?.epoch;
         let to_command = |decision| Command::Run {
@@ -51,14 +51,14 @@ impl CoordinatorService {
         let end_live_attempts = record.live().map(|(attempt, live)| {
             let worker = live.worker.0.clone();
             to_command(if queued.contains(&attempt) {
-                // It never began, so it does not count as one of the group's attempts.
+                // The attempt never started, so it does not count towards the group's limit.
                 Decision::Return { attempt }
             } else {
                 Decision::Lose { attempt, cause: LossCause::WorkerLost { worker } }
             })
         });
         let open_sessions = record.sessions.iter().filter(|(_, session)| session.closed.is_none());
-        // The suite nodes of a lost session do not count, and a failure has to.
+        // Suite nodes of a lost session are ignored, so a session with a failed one must not be marked as lost.
         let close_sessions = open_sessions.map(|(id, _)| {
             to_command(Decision::CloseSession {
                 session: *id,

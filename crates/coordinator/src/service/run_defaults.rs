@@ -1,4 +1,4 @@
-//! What a new run gets if its client leaves it open: an id and a seed.
+//! Generates the id and seed of a new run whose client does not specify them.
 
 use crate::clock::wall_time;
 

@@ -1,4 +1,4 @@
-//! Following a run.
+//! Streams a run's status and events to a watching client.
 
 use multibeam_model::RunId;
 use multibeam_model::event::EventKind;
@@ -12,7 +12,7 @@ use crate::messages::HubMessage;
 use crate::run::RunSubscription;
 
 impl CoordinatorService {
-    /// A run's status, and what comes after it.
+    /// Returns a run's current status and a receiver for its later events.
     pub(super) async fn subscribe(&self, run: &RunId) -> Result<RunSubscription, Status> {
         let subscription =
             self.hub.ask(|reply| HubMessage::Watch { run: run.clone(), reply }).await?;

@@ -1,3 +1,5 @@
+//! Tests how long a resume waits for suite processes that may still be alive.
+
 use std::collections::BTreeMap;
 
 use multibeam_model::link::{CoordinatorMessage, Hello, ORDER_FORMAT, ProcessOrder, StartProcess};

@@ -1,4 +1,4 @@
-//! Workers prepare targets, or fail to.
+//! Tests for target preparation, in which workers discover the suite and may fail or disagree.
 
 use multibeam_model::link::{DiscoverySummary, PrepareError};
 

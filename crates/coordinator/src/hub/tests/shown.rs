@@ -1,4 +1,4 @@
-//! What watchers see agrees with the ledger, even if news was lost.
+//! Tests that the status shown to watchers agrees with the ledger, even if worker updates were lost.
 
 use multibeam_ginkgo::sample;
 use multibeam_model::command::{Change, Command, Decision, Report};

@@ -1,4 +1,4 @@
-//! What watchers see while a run waits for its turn, or for silent workers.
+//! Tests the status that watchers see while a run is queued or waits for unresponsive workers.
 
 use multibeam_model::ClusterId;
 use multibeam_model::event::EventKind;
