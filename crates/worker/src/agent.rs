@@ -1,9 +1,9 @@
-//! The agent: talks to the coordinator, and looks after the worker's suite processes.
+//! The worker's main loop: talks to the coordinator, and supervises the suite processes.
 //!
-//! One task owns everything here (`Agent::run`). Each suite process has its own task, which exchanges
-//! messages with the agent. If the stream to the coordinator breaks, the processes continue and their news
-//! waits. If there is no coordinator for longer than the lease, the guards kill the processes. A coordinator
-//! that takes over gets the inventory, and adopts the processes.
+//! One task owns all state (`Agent::run`). Each suite process has its own task, which exchanges messages with the
+//! agent. If the stream to the coordinator breaks, the processes continue and their events are queued. If the worker's
+//! lease expires meanwhile, each process is killed by its guard (a supervising parent process). A coordinator that
+//! takes over gets the inventory of processes, and adopts them.
 
 mod attempt_spans;
 mod blocking;
@@ -77,17 +77,17 @@ use crate::metrics::WorkerMetrics;
 use crate::retention::OutputRetention;
 use crate::suite::process::GuardProgram;
 
-/// How much news may wait for the agent. If the queue is full, processes wait between two specs.
+/// How many events may be queued for the agent. If the queue is full, processes wait between two specs.
 const EVENT_QUEUE_CAPACITY: usize = 256;
 
-/// How often a worker looks for output that is not to be kept, besides after each run.
+/// How often a worker deletes expired output. It also does so after each run.
 const PRUNE_INTERVAL: Duration = Duration::from_secs(60 * 60);
 
-/// Limits that all workers of this program share.
+/// Limits shared by all workers in this OS process.
 #[derive(Clone, Debug)]
 pub struct HostLimits {
     start_queue: StartQueue,
-    /// The queue for process 1 of each session.
+    /// A separate start queue for Ginkgo's process 1 of each suite run.
     first_process_queue: StartQueue,
     memory: MemoryWatch,
     cache_warming_lock: cache_warmer::CacheWarmingLock,
@@ -100,7 +100,7 @@ pub struct HostLimits {
 pub struct AgentConfig {
     /// The worker's id.
     pub worker: WorkerId,
-    /// The worker's cluster's name in run files.
+    /// The name of the worker's cluster in run files.
     pub cluster: String,
     /// The cluster's kubeconfig on this host; `None` for suites that need no cluster.
     pub kubeconfig: Option<PathBuf>,
@@ -110,16 +110,16 @@ pub struct AgentConfig {
     pub slots: u32,
     /// The suite binary on this host, if it replaces the path in the run file.
     pub suite: Option<PathBuf>,
-    /// The directory for the output of its processes. No other worker may use it. After a
-    /// restart, it shows which processes and locks belonged to this worker.
+    /// The directory for the output of suite processes. No other worker may use it. After a restart, the directory
+    /// identifies the processes and locks that belonged to this worker.
     pub data: PathBuf,
     /// How much of the output is kept after a run is over.
     pub keep: OutputRetention,
-    /// Discovery's cache.
+    /// The directory of the spec discovery cache.
     pub cache: PathBuf,
     /// How guards are started.
     pub guard: GuardProgram,
-    /// How much of this host suite processes may use. All workers of this program share this.
+    /// How much of this host suite processes may use. Shared by all workers in this OS process.
     pub limits: HostLimits,
     /// The host's name, for messages.
     pub host: String,
@@ -134,7 +134,7 @@ pub struct AgentConfig {
 /// Why a worker cannot continue.
 #[derive(Debug, thiserror::Error)]
 pub enum AgentError {
-    /// The coordinator has given it up, so its attempts are lost. It may connect again under another id.
+    /// The coordinator has expired the worker's lease, so its attempts are lost. It may reconnect under another id.
     #[error("the coordinator has expired this worker's lease: {0}")]
     GivenUp(String),
     /// The coordinator refuses the worker permanently.
@@ -168,7 +168,7 @@ impl HostLimits {
 }
 
 impl Agent {
-    /// A worker that uses these channels.
+    /// Creates a worker that connects to these coordinator and aggregator endpoints.
     #[must_use]
     pub fn new(config: AgentConfig, coordinator: Endpoints, aggregator: Endpoints) -> Self {
         Self::with_setup(config, None, coordinator, aggregator)
@@ -203,7 +203,7 @@ impl Agent {
         Self { config, runs, coordinators, events }
     }
 
-    /// Works until `shutdown` is ready, then ends every suite process.
+    /// Runs until `shutdown` completes, then kills every suite process.
     ///
     /// # Errors
     /// [`AgentError`] if the coordinator refuses the worker permanently.
@@ -211,8 +211,8 @@ impl Agent {
         self.serve(shutdown, std::future::ready(())).await
     }
 
-    /// Works until `shutdown` is ready, then shuts down cleanly: its specs are interrupted and get their
-    /// grace period, and the coordinator is told. Once `force` is ready, the remaining processes are killed.
+    /// Runs until `shutdown` completes, then shuts down gracefully: specs are interrupted and get their grace period,
+    /// and the coordinator is notified. Once `force` completes, the remaining processes are killed.
     ///
     /// # Errors
     /// [`AgentError`] if the coordinator refuses the worker permanently.
@@ -241,7 +241,7 @@ impl Agent {
         tasks.spawner().spawn("memory", async move { memory.run().await });
         let mut last_heartbeat: Option<tokio::time::Instant> = None;
         let mut inventory_epoch = self.runs.epoch();
-        // Output gets too old even if no run ends.
+        // Output expires even if no run ends.
         let mut prune_timer = tokio::time::interval(PRUNE_INTERVAL);
         prune_timer.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         // A coordinator names the runs that are in progress before it answers the first heartbeat.
@@ -271,9 +271,9 @@ impl Agent {
                     Some(LinkEvent::Refused(error)) => break Err(error),
                     None => break Err(AgentError::Refused("the connection is closed".to_owned())),
                 },
-                // News is only taken when there is room for it. Otherwise orders and the shutdown would have
-                // to wait for a busy link. A new coordinator gets the inventory after all the news that it
-                // includes, and before any later news.
+                // Take an event only when the outgoing queue has capacity. Otherwise a busy link would delay orders and
+                // the shutdown. A new coordinator gets the inventory after all events that it reflects, and before any
+                // later event.
                 Some((permit, event)) = async {
                     let permit = outgoing.reserve().await.ok()?;
                     if inventory_epoch != self.runs.epoch() {
@@ -305,7 +305,7 @@ impl Agent {
                 () = self.shut_down_gracefully(&outgoing, &mut received) => {}
             }
         }
-        // Processes must end first, because they wait until their last news is taken.
+        // Close the event queue first, or exiting processes could block on sending their last events.
         self.events.close();
         self.runs.shut_down().await;
         drop((outgoing, received));
@@ -318,7 +318,7 @@ impl Agent {
         Hello {
             worker: self.config.worker.clone(),
             cluster: self.config.cluster.clone(),
-            // A coordinator that knows `auto` takes the number from the readings.
+            // A coordinator that supports `auto` derives the number from the load readings instead.
             slots: if self.config.slots == AUTO { DEFAULT_PROCESSES } else { self.config.slots },
             epoch: self.runs.epoch().unwrap_or(Epoch(0)),
             host: self.config.host.clone(),

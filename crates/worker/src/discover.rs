@@ -1,6 +1,8 @@
-//! Discovery: finds out which specs a suite has, by starting it without a cluster. If the Ginkgo version
-//! allows that, no node of the suite runs. A suite can build its specs from any variable or file, so every discovery
-//! starts it. Only the long list of Kubernetes' suite is remembered, and checked by a short start (see `remembered`).
+//! Discovery: lists a suite's specs by starting it without a cluster. If the Ginkgo version allows, none of the suite's
+//! nodes (hooks and specs) run.
+//!
+//! The specs can depend on any environment variable or file, so every discovery starts the suite. Only the long spec
+//! list of Kubernetes' suite is reused from the cache, after a quick start has validated it (see `reuse`).
 
 mod binary;
 mod cache;
@@ -51,7 +53,7 @@ pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(300);
 pub struct DiscoverOptions {
     /// The suite binary.
     pub suite: PathBuf,
-    /// The user's settings for it.
+    /// The user's settings for the suite.
     pub options: SuiteOptions,
     /// Seed of the target.
     pub seed: i64,
@@ -67,7 +69,7 @@ pub struct DiscoverOptions {
     pub allow_programmatic_focus: bool,
 }
 
-/// What was found.
+/// The result of a discovery.
 #[derive(Debug, Clone)]
 pub struct Discovery {
     /// The suite binary, as an absolute path.
@@ -92,7 +94,7 @@ pub async fn discover(
     discover_or_reuse(guard, options, false).await
 }
 
-/// [`discover`]. A worker takes what others in this program have just found.
+/// Like [`discover`], but a worker reuses a discovery that was just made in this OS process.
 pub(crate) async fn discover_or_reuse(
     guard: &GuardProgram,
     options: &DiscoverOptions,
@@ -116,8 +118,8 @@ pub(crate) async fn discover_or_reuse(
     Ok(Discovery { suite: binary.path, catalog, dry_run, cached })
 }
 
-/// Prepares what the next discovery of this suite, with another seed, needs. Without that, the second one lists its
-/// specs too. Does nothing unless the list of this suite, which is `binary`, is remembered.
+/// Warms the cache, so that the next discovery of this suite, with another seed, need not list its specs again. Does
+/// nothing unless the spec list of `binary` is cached.
 ///
 /// # Errors
 /// [`DiscoverError`]. The next discovery is then only slower.
@@ -130,7 +132,7 @@ pub async fn look_ahead(
     reuse::warm_cache(guard, options, binary, &cache).await
 }
 
-/// What the starts of a suite have shown.
+/// The raw results of listing a suite's specs.
 struct SpecListing {
     /// The report of a dry run, or an equal one that was made without a dry run.
     report: Bytes,
@@ -156,7 +158,7 @@ async fn build_catalog(
             if version.is_some() { discoverer.required_tests().await } else { Vec::new() };
         (version, required)
     };
-    // No two starts of another suite overlap, because it may set up something with a fixed name.
+    // Only Kubernetes' suite is started twice at once. Other suites may set up something with a fixed name.
     let (listing_result, metadata) = tokio::join!(
         discoverer.list_specs(),
         OptionFuture::from(discoverer.traits.is_kubernetes.then(query_metadata))
@@ -167,7 +169,7 @@ async fn build_catalog(
     };
     let (suite_version, required_tests) = match metadata {
         Some((Some(version), required)) if !required.is_empty() => (Some(version), required),
-        // On a busy host, the time may have run out beside the listing.
+        // On a busy host, the concurrent queries may have timed out.
         _ => query_metadata().await,
     };
     let catalog = Catalog::join(CatalogInputs {
@@ -189,7 +191,7 @@ async fn build_catalog(
 }
 
 impl Discoverer<'_> {
-    /// Lists the specs of the suite, without running any node of it if Ginkgo allows that. Returns whether it did.
+    /// Lists the suite's specs, without running any of its nodes if Ginkgo allows. The flag is true if none ran.
     async fn list_specs(&self) -> Result<(SpecListing, bool), DiscoverError> {
         if let Some(listing) = self.list_without_running_nodes().await? {
             return Ok((listing, true));

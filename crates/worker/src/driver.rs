@@ -1,15 +1,16 @@
-//! The driver decides what the worker answers one suite process. It does no I/O.
+//! The state machine that decides how the worker answers one suite process's Ginkgo protocol requests. It does no I/O.
 //!
-//! Each process has its own driver. Its inputs are the requests of the process, the orders of the coordinator, and
-//! the replies of the ledger. Its outputs are answers, shipments to the ledger, and news for the coordinator. The
-//! shell around it (`agent::process`) owns the sockets and the child process.
+//! Each process has its own driver. Its inputs are the requests of the process, the orders of the coordinator, and the
+//! replies of the ledger (the run's durable record). Its outputs are answers, shipments (writes to the ledger), and
+//! events for the coordinator. A ticket identifies a request until it is answered. The supervisor (`agent::process`)
+//! owns the sockets and the child process.
 //!
 //! What it guarantees:
 //! - A process is never more than two specs ahead of the ledger: the one that it runs, and one that passed and
 //!   whose report is on its way. Any other `/did-run` is answered only when the report is durable
 //!   (docs/decisions/0012).
-//! - The coordinator gets news in the order in which things happened, and news of a report once that is durable
-//!   (see [`journal`]).
+//! - The coordinator gets events in order, and the event for a report only once the report is durable (see
+//!   [`journal`]).
 //! - `/counter` never returns an index that was not assigned. If a process repeats that request it gets the same
 //!   index. If it has run the group meanwhile, the specs without a report count as failed (see [`missing`]).
 //! - A report that does not belong to the assigned group never counts, and stops the target.
@@ -59,26 +60,26 @@ pub use suite_map::{ExpectedSpec, SuiteMap};
 
 pub use crate::compat::driver_names::*;
 
-/// A request whose answer depends on something in progress.
+/// A request whose answer depends on something in progress. `done` is the event to emit once the report is durable.
 #[derive(Debug)]
 enum PendingRequest {
-    /// A report on its way to the ledger. `goes_on` says that the process does not wait for it.
+    /// A report on its way to the ledger. `answer_early` says that the process does not wait for it.
     Report { attempt: AttemptId, failed: bool, done: ProcessEvent, answer_early: bool },
     /// A suite node on its way to the ledger.
     SuiteNode { done: ProcessEvent },
     /// A provisional report on its way to the ledger.
     Provisional,
-    /// A fact on its way to the ledger.
+    /// A before-suite result on its way to the ledger.
     Fact { fact: SessionFact },
     /// A failed spec whose cluster is being checked before it is shipped.
     Check { report: Report, done: ProcessEvent },
-    /// A cluster that does not answer. The next spec would fail there as well.
+    /// The process waits for its cluster to recover, because the next spec would fail too.
     Cluster,
     /// The process must not continue before it is stopped.
     Stop,
 }
 
-/// Decides for one suite process.
+/// The protocol state machine for one suite process.
 #[derive(Debug)]
 pub struct Driver {
     process: ProcessId,
@@ -98,40 +99,41 @@ pub struct Driver {
     pending_requests: Vec<(Ticket, PendingRequest)>,
     /// A request that waits until the substitute for a missing report is durable.
     postponed_request: Option<(Ticket, Request)>,
+    /// The state of an order to give up the remaining serial specs.
     recall: Recall,
     stop_mode: Option<StopMode>,
     /// Whether the worker shuts down. Specs that it interrupts run again elsewhere.
     is_shutting_down: bool,
     teardown: Teardown,
-    /// What Ginkgo has said about the node that an interrupt has hit.
+    /// Ginkgo's progress report for the node that was interrupted.
     pub(crate) progress_at_interrupt: Option<ProgressReport>,
     /// Whether the ledger may be of an earlier release, which knows no provisional reports.
     pub(crate) may_have_old_ledger: bool,
     /// Whether a spec or suite node has failed, counted or not.
     has_failure: bool,
-    /// What the process has posted to `/suite-did-end`.
+    /// The result that the process posted to `/suite-did-end`.
     suite_end: Option<SuiteEnd>,
-    /// Whether a mismatch was reported. After that, nothing counts.
+    /// Whether the process's specs differed from the expected ones. After that, none of its reports count.
     has_mismatch: bool,
     descriptions: SpecDescriptions,
-    /// For process 1: how many selected specs its filters name, because they run elsewhere.
+    /// For process 1: how many selected specs its filters exclude, because they run elsewhere.
     excluded_specs: Option<usize>,
-    /// How many specs the process selects beyond the others. Only excluded ones whose names have changed may explain
+    /// How many more specs the process selects than expected. Only excluded specs whose names have changed may explain
     /// that.
     surplus_specs: usize,
-    /// Whether the process has passed over a selected spec for no known reason.
+    /// Whether the process has skipped a selected spec for no known reason.
     has_unexplained_skip: bool,
+    /// Whether the process must exit after its current group of specs.
     retirement: Retirement,
     deadline: Option<SuiteDeadline>,
-    /// Whether the process has ended.
     has_exited: bool,
     /// Whether the suite was built with Go's race detector.
     pub(crate) detects_races: bool,
     /// Whether specs with the tag `[Disruptive]` have the cluster to themselves.
     pub(crate) isolates_disruptive: bool,
-    /// The report of such a spec that has failed, while its API server may be away.
+    /// The ticket of a failed disruptive spec's report, while the API server may be down.
     failed_disruptive: Option<Ticket>,
-    /// Whether a failure of the process itself was shipped. The ledger takes only one.
+    /// Whether a failure of the process itself was shipped. The ledger accepts only one.
     shipped_process_failure: bool,
 }
 
@@ -177,7 +179,8 @@ impl Driver {
         }
     }
 
-    /// Adds the serial groups that the process was started with, and the compressed admission of its target.
+    /// Sets the serial groups that the process was started with (`share`), and the compressed spec catalog, which
+    /// includes the dry run.
     pub(crate) fn started_with(self, share: &[GroupId], compressed_catalog: Bytes) -> Self {
         let excluded =
             self.process.number.is_first().then(|| self.suite_map.count_excluded_specs(share));
@@ -188,8 +191,9 @@ impl Driver {
         }
     }
 
-    /// Lets the process go through groups that are not its own: `unselected` ones and `markers` for its reporting
-    /// nodes, and a serial `filler_group` that its filters select.
+    /// Adds groups that are not assigned to the process. Its reporting nodes must see the `unselected` groups and the
+    /// `markers` (specs that enable Kubernetes' invariant checks). The serial `filler_group` ensures that it selects at
+    /// least one spec.
     pub(crate) fn add_extra_groups(
         &mut self,
         unselected: impl Iterator<Item = GroupId>,
@@ -202,7 +206,7 @@ impl Driver {
             filler_group.and_then(|group| self.suite_map.serial_place(group));
     }
 
-    /// Takes one input and appends what follows to `out`.
+    /// Handles one input, and appends the resulting outputs to `out`.
     pub fn handle(&mut self, input: Input, out: &mut Vec<Output>) {
         match input {
             Input::Request { ticket, request } => self.receive(ticket, request, out),
@@ -267,8 +271,8 @@ impl Driver {
                 let fact = SessionFact::BeforeSuite { state: from_ginkgo_state(state), data };
                 return self.ship_fact(ticket, fact, out);
             }
-            // A process that is killed stays held. If it were told that process 1 is gone, it would report a failed
-            // before-suite of its own.
+            // Keep a process that is being killed blocked. If it were told that process 1 has exited, it would report a
+            // failed before-suite of its own.
             Request::ReportBeforeSuiteState | Request::BeforeSuiteState
                 if self.stop_mode == Some(StopMode::Kill) =>
             {
@@ -313,14 +317,14 @@ impl Driver {
                 self.emit_next_serial_start(out);
                 answer
             }
-            // Ginkgo's own server answers 410 if another process has died, and the node fails. Here a new process may
-            // have taken over from that one.
+            // Ginkgo's own server answers 410 if another process has died, which fails the node. The driver does not,
+            // because the dead process may have been replaced.
             Request::AggregatedNonprimaryProcsReport if self.serial.may_start() => {
                 return out.push(Output::GatherReports(ticket));
             }
             Request::AggregatedNonprimaryProcsReport => Answer::TooEarly,
-            // A process is interrupted by a signal. A 410 as well would turn an interrupted spec into an aborted one.
-            // Between two specs there is none to abort.
+            // Interrupts use a signal. Answering 410 as well would turn an interrupted spec into an aborted one. So 410
+            // is only used between two specs, where there is no spec to abort.
             Request::ShouldAbort => match self.recall.on_abort_poll() {
                 Some(held) => {
                     out.push(Output::Answer(ticket, Answer::Gone));
@@ -342,7 +346,7 @@ impl Driver {
             return;
         }
         match order {
-            // The shell starts the process before it makes the driver.
+            // The supervisor starts the process before it creates the driver.
             ProcessOrder::Start(_) => {}
             ProcessOrder::HandOut { attempt } => {
                 if self.stop_mode.is_some() || self.retirement != Retirement::NotRetiring {
@@ -371,7 +375,7 @@ impl Driver {
                 for attempt in self.parallel.drop_queue() {
                     self.output_queue.emit(ProcessEvent::NotRun { attempt }, out);
                 }
-                // A process that is killed stays held. Otherwise it would begin its next spec before it dies.
+                // Keep a process that is being killed blocked. Otherwise it would start its next spec before it dies.
                 if mode == StopMode::Kill {
                     return;
                 }
@@ -380,7 +384,7 @@ impl Driver {
         }
     }
 
-    /// Answers an interrupted process so that it comes to its end.
+    /// Answers the pending requests of an interrupted process so that it finishes.
     fn wind_down(&mut self, out: &mut Vec<Output>) {
         self.release_held(out);
         out.extend(self.parallel.close_queue());

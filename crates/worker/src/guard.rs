@@ -1,10 +1,10 @@
 //! The guard: a small process between a worker and one suite process.
 //!
-//! If the server of a Ginkgo process is gone, the process continues alone, and runs its whole serial list. So
-//! every suite process has a guard, which is the same program, executed again. The guard has its own session,
-//! so that Ctrl-C in a terminal does not reach it, and it adopts all orphans below it (child subreaper). It
-//! kills the whole tree when its worker is gone, which means that the pipe from the worker is closed or the
-//! lease has run out. A suspended worker cannot prevent that.
+//! A Ginkgo process that loses its server continues alone, and runs all its serial specs. So every suite process has a
+//! guard, which is this binary, re-executed. The guard has its own Unix session, out of reach of Ctrl-C in a terminal,
+//! and adopts all orphaned descendants (child subreaper). It kills the whole process tree when the pipe from the worker
+//! closes, or when the lease (a deadline that the worker keeps renewing) expires. This works even if the worker is
+//! suspended.
 //!
 //! Worker and guard exchange lines of text, see [`wire`]. Once the guard has reported the end of its suite
 //! process, nothing of the tree is alive.

@@ -1,4 +1,4 @@
-//! What a host has left for suite processes: memory, and processor time.
+//! Estimates the memory and CPU time that a host has available for suite processes.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -9,24 +9,24 @@ use nix::time::{ClockId, clock_gettime};
 
 use crate::memory::MemoryWatch;
 
-/// What a suite process is assumed to need, unless those that run need more. This is `e2e.test` with its guard and now
-/// and then a `kubectl`, without the pages of the programs, which all processes share.
+/// The memory that a suite process is assumed to need, unless the running ones use more. It covers `e2e.test`, its
+/// guard, and an occasional `kubectl`, but not the executables' pages, which all processes share.
 const PROCESS_MEMORY: u64 = 224 << 20;
 
-/// The number of processes where it is not known what there is room for.
+/// The number of processes when the available capacity is unknown.
 pub(crate) const DEFAULT_PROCESSES: u32 = 4;
 
-/// How much processor time one measurement takes: several of the kernel's time slices.
+/// How much CPU time one measurement takes: several of the kernel's time slices.
 const SAMPLE_CPU_TIME: Duration = Duration::from_millis(20);
 
-/// A measurement of one worker serves the others for this long.
+/// How long all workers reuse a measurement.
 const SAMPLE_TTL: Duration = Duration::from_secs(1);
 
 /// A slowdown below this is far from overload, and is measured less often.
 const LOW_LOAD_PERCENT: u32 = 800;
 const LOW_LOAD_SAMPLE_TTL: Duration = Duration::from_secs(10);
 
-/// The host of all workers of a program.
+/// Load measurements of the host, shared by all workers in this OS process.
 #[derive(Debug)]
 pub(crate) struct HostLoad {
     memory: MemoryWatch,
@@ -35,7 +35,7 @@ pub(crate) struct HostLoad {
     slowdown: Mutex<Option<(Instant, u32)>>,
 }
 
-/// How many suite processes each of so many workers could start on this host now.
+/// How many suite processes each of `workers` workers could start on this host now.
 #[must_use]
 pub fn processes_on_this_host(workers: u32) -> u32 {
     HostLoad { workers: workers.into(), ..HostLoad::new(MemoryWatch::for_current_process()) }
@@ -55,8 +55,8 @@ impl HostLoad {
             .map_or(DEFAULT_PROCESSES, |available| processes_that_fit(&used, available, workers))
     }
 
-    /// How long work takes, in percent of its processor time. This is measured by doing some, because no figure of the
-    /// kernel covers other programs, quotas of control groups, and a hypervisor at once. It blocks.
+    /// The wall time of a busy loop, in percent of its CPU time. No kernel statistic covers other processes, cgroup
+    /// quotas, and a hypervisor at once. This call blocks.
     pub(crate) fn slowdown(&self) -> u32 {
         let mut last = self.slowdown.lock().unwrap_or_else(PoisonError::into_inner);
         last.take_if(|(at, percent)| {
@@ -71,8 +71,8 @@ impl HostLoad {
     }
 }
 
-/// How many processes fit into the memory. A quarter of the memory is left for peaks, for the pages of programs, and
-/// for others.
+/// How many processes per worker fit into memory. A quarter is reserved for peaks, executables' pages, and other
+/// processes.
 fn processes_that_fit(used: &[u64], available: u64, workers: u32) -> u32 {
     let total_used: u64 = used.iter().sum();
     let per_process = total_used.checked_div(used.len() as u64).unwrap_or(0).max(PROCESS_MEMORY);

@@ -1,9 +1,8 @@
-//! The worker: discovers which specs a suite has, starts suite processes under guards, and serves Ginkgo's
-//! parallel protocol to them on the loopback interface.
+//! The worker: discovers which specs a suite has, starts suite processes, and serves Ginkgo's parallel protocol to them
+//! on the loopback interface. Each suite process has a [`guard`]: a parent process that kills it if the worker dies.
 //!
-//! This crate is mostly a shell around `multibeam-ginkgo`, which knows the protocol. The [`driver`] decides
-//! how the requests of a process are answered, and the coordinator decides what runs. The worker has no
-//! durable state.
+//! This crate is mostly the I/O layer around `multibeam-ginkgo`, which implements the protocol. The [`driver`] decides
+//! how the requests of a process are answered, and the coordinator decides what runs. The worker has no durable state.
 
 pub mod agent;
 mod compat;
@@ -18,7 +17,7 @@ pub mod retention;
 pub mod spool;
 pub mod suite;
 
-/// What `multibeam ginkgo` needs to run suites without a worker. It may change in any release.
+/// Items that `multibeam ginkgo` needs to run suites without a worker. They may change in any release.
 #[doc(hidden)]
 pub mod internal {
     pub use crate::guard::tree::parent_pids;

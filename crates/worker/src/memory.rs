@@ -1,10 +1,9 @@
-//! Makes sure that a suite process that uses up the memory does not take the worker and all other processes
-//! with it.
+//! Keeps one suite process from getting the worker and all other processes OOM-killed.
 //!
-//! In Kubernetes, the kernel kills all processes of a container at once when the memory of their control
-//! group is used up (`memory.oom.group`), including the worker. So shortly before that, the worker kills the
-//! suite process that uses the most. Then only one attempt is lost, and is made again. Elsewhere the kernel
-//! kills a single process. It chooses a suite process because of its `oom_score_adj` (see the guard).
+//! In Kubernetes, the kernel kills all processes of a container at once when their cgroup runs out of memory
+//! (`memory.oom.group`), including the worker. So shortly before that, the worker kills the suite process that uses the
+//! most. Then only one attempt is lost, and is retried. Elsewhere the kernel kills a single process. It chooses a suite
+//! process because of its `oom_score_adj` (see the guard).
 
 mod available;
 mod cgroup;
@@ -21,7 +20,7 @@ use tokio::sync::oneshot;
 use crate::guard::tree;
 use cgroup::{MemoryCgroup, MemoryUsage};
 
-/// How long readings of the load reuse the tree of processes. Reading it takes one file for each process of the host.
+/// How long the process tree is cached for load readings. Building it reads one file per process on the host.
 const TREE_LIFETIME: Duration = Duration::from_secs(15);
 
 /// How often the memory use is read: normally, and when more than half of the memory is in use.
@@ -31,16 +30,16 @@ const FAST_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a killed process may take to release its memory before another one is killed.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Watches the memory of this program and its suite processes. All workers of a program share it.
+/// Watches the memory of this OS process and its suite processes. All workers in the process share it.
 #[derive(Debug, Clone)]
 pub(crate) struct MemoryWatch {
     cgroup: Option<Arc<MemoryCgroup>>,
     processes: Arc<Mutex<Processes>>,
-    /// The worker that holds this watches for all.
+    /// Held by the one worker that polls on behalf of all.
     poller_lock: Arc<tokio::sync::Mutex<()>>,
 }
 
-/// The suite processes that are watched, by the order in which they came: process ids are used again.
+/// The watched suite processes. They are keyed by a sequence number, because process ids are reused.
 #[derive(Debug, Default)]
 struct Processes {
     next_number: u64,
@@ -49,7 +48,7 @@ struct Processes {
     tree: Option<(Instant, BTreeMap<i32, i32>)>,
 }
 
-/// A suite process. It is watched until this is dropped.
+/// A registration that keeps a suite process watched until it is dropped.
 #[derive(Debug)]
 pub(crate) struct WatchedProcess {
     watch: MemoryWatch,
@@ -57,7 +56,7 @@ pub(crate) struct WatchedProcess {
     kill_request: oneshot::Receiver<String>,
 }
 
-/// Whether the kernel kills all processes of this program's control group together when memory runs out.
+/// Whether the kernel kills all processes of this cgroup together when memory runs out.
 pub(crate) fn oom_kills_whole_cgroup() -> bool {
     MemoryCgroup::for_current_process().is_some()
 }
@@ -65,7 +64,6 @@ pub(crate) fn oom_kills_whole_cgroup() -> bool {
 // === impl MemoryWatch ===
 
 impl MemoryWatch {
-    /// The memory that this program may use.
     pub(crate) fn for_current_process() -> Self {
         Self::from_cgroup(MemoryCgroup::for_current_process())
     }
@@ -89,7 +87,7 @@ impl MemoryWatch {
         WatchedProcess { watch: self.clone(), number, kill_request }
     }
 
-    /// The bytes that each suite process uses, and those that this program could use besides.
+    /// The bytes that each suite process uses, and the bytes that are still available.
     pub(crate) fn used_and_available(&self) -> (Vec<u64>, Option<u64>) {
         let pids: Vec<i32> = self.processes().by_number.values().map(|(pid, _)| *pid).collect();
         let cached =
@@ -100,7 +98,7 @@ impl MemoryWatch {
         (used, available::available_bytes(Path::new("/")))
     }
 
-    /// Kills processes that would use up the memory, until this is dropped.
+    /// Polls forever, and kills the largest suite process whenever memory is nearly exhausted.
     pub(crate) async fn run(&self) {
         let Some(cgroup) = &self.cgroup else { return pending().await };
         let _lock = self.poller_lock.lock().await;
@@ -197,7 +195,7 @@ mod tests {
         let watch = MemoryWatch::from_cgroup(Some(MemoryCgroup::at(directory.path())));
         let other = spawn_small_process();
         let mut modest = watch.add(i32::try_from(other.id()).unwrap());
-        // This program uses more than `cat`.
+        // The test binary uses more than `cat`.
         let mut greedy = watch.add(i32::try_from(std::process::id()).unwrap());
         let reason = tokio::select! {
             biased;

@@ -1,4 +1,4 @@
-//! The metrics of a worker.
+//! The Prometheus metrics of a worker, and the state of its connection to the coordinator.
 
 use std::fmt;
 use std::fs;
@@ -31,7 +31,7 @@ pub struct WorkerMetrics {
     reports: Counter,
     assigned_groups: Counter,
     processes_lost: Counter,
-    /// When the lease ends, in milliseconds of the clock that it counts in.
+    /// When the lease expires, in milliseconds on the boot clock.
     lease: Arc<AtomicU64>,
     coordinator: Arc<watch::Sender<CoordinatorConnection>>,
 }
@@ -49,7 +49,7 @@ pub enum CoordinatorConnection {
 }
 
 impl WorkerMetrics {
-    /// Follows whether a coordinator is connected.
+    /// Subscribes to the state of the coordinator connection.
     #[must_use]
     pub fn coordinator(&self) -> watch::Receiver<CoordinatorConnection> {
         self.coordinator.subscribe()
@@ -68,8 +68,8 @@ impl WorkerMetrics {
             .send_if_modified(|current| std::mem::replace(current, state.clone()) != state);
     }
 
-    /// Registers `worker_*`: suite processes, what waits for the coordinator and the ledger, the lease, and
-    /// the size of the suite processes' output in `data`, the worker's directory.
+    /// Registers `worker_*`: suite processes, the queues to the coordinator and the ledger, the lease, and the size of
+    /// the suite processes' output in `data`, the worker's directory.
     pub fn register(&self, registry: &mut Registry, data: PathBuf) {
         let registry = registry.sub_registry_with_prefix("worker");
         for (name, help, gauge) in [
@@ -107,12 +107,12 @@ impl WorkerMetrics {
         self.processes_lost.inc();
     }
 
-    /// Whether a report is on its way to the ledger.
+    /// Whether a spec report is being uploaded to the ledger, the run's durable record.
     pub(crate) fn has_reports_in_flight(&self) -> bool {
         self.reports_waiting.get() > 0
     }
 
-    /// Counts a report as on its way until the result is dropped.
+    /// Counts a report as in flight until the returned guard is dropped.
     pub(crate) fn track_report(&self) -> InFlightReport {
         self.reports_waiting.inc();
         InFlightReport(self.clone())
@@ -144,7 +144,7 @@ struct ScrapeCollector {
 }
 
 impl ScrapeCollector {
-    /// The output of the suite processes of all runs, which guards write.
+    /// The total size of the suite processes' output files, over all runs.
     fn spooled_bytes(&self) -> u64 {
         let entries = |path: PathBuf| fs::read_dir(path).into_iter().flatten().flatten();
         let processes = entries(self.data.clone()).flat_map(|run| entries(run.path()));

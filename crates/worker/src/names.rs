@@ -1,7 +1,7 @@
-//! Recognises a spec whose name changes at each start of its suite, because the name has a time, an address, or a random
-//! word in it. Ginkgo knows specs by their position, so such names are no error.
+//! Recognises a spec whose name changes at each start of its suite, because it contains a time, an address, or a random
+//! word. Ginkgo identifies specs by position, so such names are valid.
 
-/// In how many words two names agree, counted from the front and from the end.
+/// The number of words that two names share at the same position, counted from the front and from the end.
 pub(crate) fn name_similarity(name: &str, other: &str) -> usize {
     let from_front = name.split(' ').zip(other.split(' '));
     let from_end = name.rsplit(' ').zip(other.rsplit(' '));

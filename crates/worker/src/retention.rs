@@ -1,5 +1,5 @@
-//! Removes the output of runs that are over from the worker's disk. Everything that users need is in the
-//! ledger.
+//! Deletes the suite output of finished runs from the worker's disk, by age and total size. The runs' results are
+//! stored elsewhere, and are unaffected.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -19,7 +19,7 @@ const MIN_AGE: Duration = Duration::from_secs(60 * 60);
 pub struct OutputRetention {
     /// How long output is kept; `None` for no limit.
     pub time: Option<Duration>,
-    /// The most bytes for all runs together; `None` for no limit.
+    /// The size limit for all runs together; `None` for no limit.
     pub bytes: Option<u64>,
 }
 

@@ -9,7 +9,7 @@ use std::fs::File;
 use std::io::{self, Read, Write};
 use std::path::Path;
 
-/// How many bytes of the end are kept.
+/// How many bytes are kept from the end of the output.
 pub const TAIL: usize = 64 * 1024;
 
 /// Where a spool writes to. This is a trait so that tests can simulate a full disk.
@@ -88,8 +88,8 @@ impl<W: Sink> Spool<W> {
         (self.dropped > 0 || error.is_some()).then_some(Loss { bytes: self.dropped, error })
     }
 
-    /// Reads `source` to its end. A read error counts as the end. Calls `on_first_loss` when output is lost for
-    /// the first time.
+    /// Reads `source` to its end. A read error counts as the end. Calls `on_first_loss` when output is lost for the
+    /// first time.
     pub fn drain(&mut self, mut source: impl Read, on_first_loss: impl FnOnce(Loss)) {
         let mut buffer = vec![0; 64 * 1024];
         let mut on_first_loss = Some(on_first_loss);
@@ -111,7 +111,7 @@ impl<W: Sink> Spool<W> {
         }
     }
 
-    /// Writes the end, and returns the sink and all lost output. What was written before an error stays.
+    /// Writes the buffered tail, and returns the sink and the total loss. Output written before an error is kept.
     pub fn finish(mut self) -> (W, Option<Loss>) {
         if let Some(error) = &self.error {
             let note = format!("\n[multibeam: output lost: {error}]\n");

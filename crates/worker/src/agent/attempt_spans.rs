@@ -1,5 +1,5 @@
-//! The spans of one suite process: one for each attempt, and below it one for each report on its way to the
-//! ledger. The contexts of their parents come with the coordinator's orders. Without a context there is no
+//! The tracing spans of one suite process: one per attempt (one execution of a group of specs), with a child span for
+//! each report upload. The parent trace contexts come with the coordinator's orders. Without a context there is no
 //! span.
 
 use std::collections::BTreeMap;
@@ -20,7 +20,7 @@ pub(super) struct AttemptSpans {
 }
 
 impl AttemptSpans {
-    /// Keeps the contexts that came with an order, until its attempts begin.
+    /// Stores the trace contexts that came with an order, until its attempts start.
     pub(super) fn on_order(&mut self, order: &ProcessOrder, contexts: Vec<String>) {
         let attempts = match order {
             ProcessOrder::HandOut { attempt } => std::slice::from_ref(attempt),
@@ -31,7 +31,7 @@ impl AttemptSpans {
         self.contexts.extend(pairs.filter(|(_, context)| !context.is_empty()));
     }
 
-    /// Opens and closes spans according to the process's news.
+    /// Opens and closes spans according to the process's events.
     pub(super) fn on_event(&mut self, event: &ProcessEvent) {
         match event {
             ProcessEvent::Started { attempt } => self.open_span(*attempt),
@@ -80,7 +80,7 @@ impl AttemptSpans {
         }
     }
 
-    /// The span for a shipment to the ledger.
+    /// The span for an upload to the ledger.
     pub(super) fn upload_span(&self, shipment: &Shipment) -> Span {
         match shipment {
             Shipment::Report(report) => match self.open.get(&report.attempt) {
@@ -96,7 +96,7 @@ impl AttemptSpans {
                 ),
                 None => Span::none(),
             },
-            // These belong to the process itself.
+            // These belong to the process, not to an attempt.
             Shipment::SuiteNode(_) | Shipment::Fact(_) => Span::current(),
         }
     }

@@ -2,8 +2,8 @@
 
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-/// Runs work that uses files directly. While that waits for a stalled disk, other threads take over the runtime's other
-/// tasks. Otherwise a few such waits would stop the heartbeats, and all suite processes would lose their lease.
+/// Runs a future that does blocking file I/O. While it waits for a stalled disk, other threads take over the runtime's
+/// other tasks. Otherwise a few such waits would stop the heartbeats, and all suite processes would lose their lease.
 pub(super) async fn with_blocking_io<T>(work: impl Future<Output = T>) -> T {
     if Handle::current().runtime_flavor() != RuntimeFlavor::MultiThread {
         return work.await;

@@ -1,5 +1,4 @@
-//! Looks into suites for later runs while the last specs of this one run, so that the next run need
-//! not wait for that.
+//! Warms the spec discovery cache while the last specs of a run finish, so that the next run starts faster.
 
 use std::io;
 use std::sync::Arc;
@@ -18,13 +17,13 @@ use crate::discover::{Binary, DiscoverOptions, is_catalog_reusable, look_ahead};
 use crate::memory;
 use crate::suite::process::GuardProgram;
 
-/// How long the discovery for later runs may take to stop. A suite process that is killed takes milliseconds.
+/// How long cache warming may take to stop. Killing a suite process takes milliseconds.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Only one suite of a host is looked into at a time, because each start takes as much memory as a suite process.
+/// Allows one background discovery per host at a time, because each takes as much memory as a suite process.
 pub(super) type CacheWarmingLock = Arc<Mutex<()>>;
 
-/// What a worker looks into.
+/// A worker's background discovery tasks.
 #[derive(Debug, Default)]
 pub(super) struct CacheWarmer {
     tasks: JoinSet<()>,
@@ -34,10 +33,11 @@ pub(super) struct CacheWarmer {
 }
 
 impl CacheWarmer {
-    /// Looks into the suite of a target once, at the next [lull](Self::note_lull). A low priority
-    /// alone is not enough: it does not count against other sessions or control groups.
+    /// Schedules one discovery of the target's suite, for when a process next [becomes
+    /// idle](Self::notify_process_idle). A low priority alone is not enough: it has no effect across Unix sessions or
+    /// cgroups.
     pub(super) fn schedule(&mut self, shared: &WorkerState, target: &Target) {
-        // Where the memory is limited, it belongs to the suite processes.
+        // Under a memory limit, leave all memory to the suite processes.
         if !is_catalog_reusable(&target.catalog)
             || target.cache_warming_scheduled.swap(true, Ordering::Relaxed)
             || memory::oom_kills_whole_cgroup()
@@ -70,12 +70,12 @@ impl CacheWarmer {
         });
     }
 
-    /// Records that a process gets no more specs, which frees its memory and its processor time.
+    /// Signals that a process gets no more specs, which frees its memory and CPU time.
     pub(super) fn notify_process_idle(&self) {
         self.process_idle.send_replace(());
     }
 
-    /// Stops the discovery for later runs, and waits for its end.
+    /// Stops the background discoveries, and waits for them to exit.
     pub(super) async fn shut_down(&mut self) {
         self.stop.send_replace(true);
         let ended = async { while self.tasks.join_next().await.is_some() {} };
@@ -85,7 +85,7 @@ impl CacheWarmer {
     }
 }
 
-/// Works on the calling thread, and in threads and processes that inherit its priority.
+/// Runs the discovery on the calling thread, and in threads and processes that inherit its priority.
 fn warm_cache_blocking(
     _lock: &OwnedMutexGuard<()>,
     guard: &GuardProgram,

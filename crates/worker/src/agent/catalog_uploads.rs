@@ -1,4 +1,5 @@
-//! Uploads of catalogs to the coordinator. Each is repeated until it arrives or its run is over.
+//! Tracks the tasks that upload a suite's catalog (its list of specs) to the coordinator. Each task retries until it
+//! succeeds or its run is over.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -21,7 +22,7 @@ impl CatalogUploads {
         handles.push(self.tasks.spawn(upload));
     }
 
-    /// Ends the uploads of a run that is over.
+    /// Aborts the uploads of a run that is over.
     pub(super) fn abort_run(&mut self, run: &RunId) {
         for upload in self.by_run.remove(run).unwrap_or_default() {
             upload.abort();

@@ -1,5 +1,5 @@
-//! The worker's access to the cluster under test: its identity, whether it answers, the run lock, and the
-//! clean-up after killed processes.
+//! The worker's access to the cluster under test: identity, readiness checks, the run lock, and clean-up after killed
+//! processes.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -26,11 +26,11 @@ use super::login::LoginHistory;
 pub struct ReadinessCheckConfig {
     /// The time between two checks while the cluster is in use.
     pub interval: Duration,
-    /// How long one answer may take.
+    /// The timeout of one check.
     pub deadline: Duration,
     /// A failed spec is blamed on the cluster only if this many checks in a row found no API server.
     pub looks: u32,
-    /// The time between those checks.
+    /// The time between the checks that follow a failed spec.
     pub spacing: Duration,
 }
 
@@ -46,11 +46,11 @@ impl Default for ReadinessCheckConfig {
     }
 }
 
-/// Sets [`ReadinessCheckConfig::spacing`] in milliseconds, for tests that cannot wait for that long.
+/// Sets [`ReadinessCheckConfig::spacing`] in milliseconds, to speed up tests.
 const SPACING_VARIABLE: &str = "MULTIBEAM_PROBE_SPACING_MS";
 
 impl ReadinessCheckConfig {
-    /// The default, unless a test has set something else.
+    /// The defaults, unless a test overrides the spacing with `MULTIBEAM_PROBE_SPACING_MS`.
     #[must_use]
     pub fn from_environment() -> Self {
         let spacing = std::env::var(SPACING_VARIABLE).ok().and_then(|text| text.parse().ok());
@@ -59,19 +59,19 @@ impl ReadinessCheckConfig {
     }
 }
 
-/// A mistake in the configuration of a cluster.
+/// An error in a cluster's kubeconfig or context.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AccessMistake {
     /// Whether the kubeconfig can be read, but the context is wrong.
     pub in_context: bool,
-    /// What is wrong, for the user.
+    /// The error message for the user.
     pub message: String,
 }
 
-/// Checks a kubeconfig and its context without connecting to anything, and returns where it leads.
+/// Validates a kubeconfig and its context without connecting, and returns the API server that it points to.
 ///
 /// # Errors
-/// What is wrong with it.
+/// If the kubeconfig or the context cannot be used.
 pub fn check_kubeconfig(
     cluster: &str,
     kubeconfig: &Path,
@@ -88,12 +88,12 @@ pub fn check_kubeconfig(
     })
 }
 
-/// Why something cannot be done with the cluster.
+/// A failed operation on the cluster.
 #[derive(Clone, Debug)]
 pub(super) struct ClusterOperationError {
-    /// What is wrong, for the user.
+    /// The error message for the user.
     pub(super) message: String,
-    /// Whether the trouble may pass by itself.
+    /// Whether a retry may succeed.
     pub(super) is_transient: bool,
 }
 
@@ -116,23 +116,22 @@ impl From<ClusterOperationError> for PrepareError {
     }
 }
 
-/// What a clean-up did.
 #[derive(Debug, Default)]
 pub(super) struct CleanupOutcome {
-    /// A line for each thing that the clean-up removed.
+    /// One line per removed object.
     pub(super) removed: Vec<String>,
-    /// A line for each thing that it could not remove.
+    /// One line per object that could not be removed.
     pub(super) failed: Vec<String>,
-    /// Whether that may be because the API server was away.
+    /// Whether the failures may be due to an API server outage.
     pub(super) hit_outage: bool,
 }
 
-/// Why a cluster cannot have run a spec properly.
+/// A cluster outage that may have made a spec fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outage {
-    /// Its API server does not answer.
+    /// The API server does not respond.
     Unreachable,
-    /// It has refused the credentials.
+    /// The API server has rejected the credentials.
     CredentialsRejected,
 }
 
@@ -144,7 +143,7 @@ pub(super) struct ClusterLink {
     readiness_config: ReadinessCheckConfig,
     login: Mutex<LoginHistory>,
     requests: Mutex<JoinSet<()>>,
-    /// Changes whenever the credentials that suite processes have got are out of date.
+    /// Changes whenever the credentials of running suite processes become stale.
     credential_changes: watch::Sender<()>,
     _credentials: CredentialsDirectory,
 }
@@ -232,7 +231,7 @@ impl ClusterLink {
         readiness
     }
 
-    /// Asks for the readiness in a task of its own, so that an exec plugin goes on if the caller stops waiting.
+    /// Checks readiness in a separate task, so that an exec plugin keeps running if the caller stops waiting.
     async fn check_in_background(&self) -> Readiness {
         let (cluster, deadline) = (self.cluster.clone(), self.readiness_config.deadline);
         let (sender, answer) = oneshot::channel();
@@ -250,7 +249,7 @@ impl ClusterLink {
         self.login.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Tries something again whenever the API server is back, for as long as a run waits for its cluster.
+    /// Retries `operation` after transient errors, each time the API server recovers, for up to `max_wait`.
     pub(super) async fn retry_through_outage<T, F>(
         &self,
         max_wait: Duration,
@@ -270,10 +269,11 @@ impl ClusterLink {
         }
     }
 
-    /// Waits until the API server can be used again. Returns false if it cannot at that time.
+    /// Waits until the API server is usable again. Returns false if the deadline passes first.
     pub(super) async fn wait_for_recovery(&self, deadline: Instant) -> bool {
         let recovered = async {
-            // Not at once: it may have only begun to fail, or answer checks before everything else.
+            // Wait first: the server may have only just started to fail, or may pass checks before it serves other
+            // requests.
             tokio::time::sleep(self.readiness_config.interval).await;
             while self.why_unavailable().await.is_some() {
                 tokio::time::sleep(self.readiness_config.interval).await;
@@ -282,8 +282,8 @@ impl ClusterLink {
         tokio::time::timeout_at(deadline, recovered).await.is_ok()
     }
 
-    /// Why the API server cannot be used at the moment. `None` if it can, or if the credentials are wrong: a run
-    /// does not begin by waiting for a login.
+    /// Why the API server is unusable now. `None` if it is usable, or if the credentials are wrong, because a run does
+    /// not wait for a login at its start.
     pub(super) async fn why_unavailable(&self) -> Option<String> {
         match self.check_readiness().await {
             Readiness::Denied { .. } => None,
@@ -317,8 +317,8 @@ impl ClusterLink {
         }
     }
 
-    /// The outage that may explain the failure of a spec. Either the credentials were refused `since` its process last
-    /// used them, or several checks in a row find no API server at all.
+    /// The outage that may explain the failure of a spec: either the credentials were refused after `since`, when the
+    /// spec's process last used them, or several checks in a row find no API server at all.
     pub(super) async fn outage_since(&self, since: Instant) -> Option<Outage> {
         for check_index in 0..self.readiness_config.looks {
             if check_index > 0 {
@@ -346,8 +346,9 @@ impl ClusterLink {
         RunLock::acquire(&self.cluster, LockSettings::default(), member, Policy::Fail, |_| {}).await
     }
 
-    /// Removes what dead processes have left, except for what others may still need. `is_cluster_idle` says that no
-    /// suite process is running in the cluster, and `is_still_idle` that no spec has begun since.
+    /// Deletes the resources left behind by `dead` processes, except resources that other processes may still need.
+    /// `is_cluster_idle` says that no suite process is running in the cluster, and `is_still_idle` that no spec has
+    /// started since.
     pub(super) async fn delete_leftovers(
         &self,
         baseline: &Baseline,
@@ -380,18 +381,16 @@ impl ClusterLink {
     }
 }
 
-/// Describes one object.
 fn describe_entry(entry: &Entry) -> String {
     match entry.kind {
-        // Its name includes the kind.
+        // The entry's name already includes its kind.
         Kind::Other => format!("{}: {}", entry.name, entry.why),
         kind => format!("{kind} {}: {}", entry.name, entry.why),
     }
 }
 
-/// How long a clean-up waits until namespaces are gone.
+/// How long a clean-up waits for namespaces to be deleted.
 const CLEAN_UP_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// How long a clean-up may wait for the API server before it begins again. The scheduler waits for 300 s
-/// altogether.
+/// How long a clean-up may wait for the API server in order to retry. The scheduler waits for 300 s in total.
 pub(super) const CLEAN_UP_RETRY_WINDOW: Duration = Duration::from_secs(180);

@@ -1,5 +1,5 @@
-//! What a worker holds on its cluster for each run: the run lock, and a list of the objects that were there
-//! when the run began.
+//! A worker's per-run hold on its cluster: the run lock (a Lease that keeps other runs out), and a baseline of the
+//! objects that existed when the run started.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -46,8 +46,8 @@ impl ClusterHolds {
         self.active_runs().remove(run);
     }
 
-    /// Takes the cluster for a run, as far as the credentials allow. Returns the warnings about that; `None` if it was
-    /// taken before.
+    /// Takes the run lock and records the baseline, as far as the credentials allow. Returns any warnings, or `None` if
+    /// the run already holds the cluster.
     pub(super) async fn acquire(
         &self,
         cluster: &ClusterLink,
@@ -131,7 +131,7 @@ impl ClusterHold {
         let Some(lock) = lock.as_ref() else { return Ok(()) };
         match lock.renew().await {
             Err(LockError::Cluster(error)) => {
-                // As long as the API server does not answer, nobody else can take the lock either.
+                // While the API server is unavailable, no other run can take the lock either.
                 tracing::warn!(%error, "cannot renew the run lock, trying again");
                 Ok(())
             }
@@ -142,7 +142,7 @@ impl ClusterHold {
     /// Whether other workers of the run may be using the cluster.
     pub(super) async fn is_shared(&self) -> bool {
         match self.lock.lock().await.as_ref() {
-            // If this is not known, others may be using it.
+            // If the check fails, assume that the cluster is shared.
             Some(lock) => lock.is_shared().await.unwrap_or(true),
             None => true,
         }
@@ -161,8 +161,8 @@ async fn release_lock(lock: Option<RunLock>) {
     }
 }
 
-/// The objects in the cluster when the run began. For a resumed run they were recorded the first time,
-/// because its own killed processes may have left some of those that are there now.
+/// The objects in the cluster when the run started. A resumed run reuses the saved baseline, because its own killed
+/// processes may have left some of the current objects behind.
 async fn load_or_record_baseline(
     cluster: &ClusterLink,
     directory: &Path,
@@ -213,7 +213,7 @@ fn directories(run: &Path) -> impl Iterator<Item = (ProcessId, PathBuf)> {
     })
 }
 
-/// Reads the name of a process's directory: `s1p2` or `s1p2.3`.
+/// Parses the name of a process's directory: `s1p2` or `s1p2.3`.
 fn parse_process_directory(name: &str) -> Option<ProcessId> {
     let (session, rest) = name.strip_prefix('s')?.split_once('p')?;
     let (number, incarnation) = rest.split_once('.').unwrap_or((rest, "1"));

@@ -1,7 +1,7 @@
-//! Adds the coverage profile of a process to that of its run.
+//! Merges the Go coverage profile of a suite process into the run's profile.
 //!
-//! Several workers may write the same file, and a resumed run goes on with it. So a hidden file beside it is
-//! their lock, and says which run the profile is of. The profile of another run is replaced.
+//! Several workers may write the run's profile, and a resumed run appends to it. So a hidden sibling file serves as a
+//! lock, and records which run the profile belongs to. The profile of another run is replaced.
 
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -17,12 +17,12 @@ use super::target::Target;
 /// The largest coverage profile that is read, in bytes.
 const MAX_PROFILE_BYTES: u64 = 256 << 20;
 
-/// What the names of a process's own profiles end with.
+/// The file name suffix of per-process profiles.
 pub(super) fn profile_suffix(run: &RunId, process: ProcessId) -> String {
     format!(".{run}.{process}")
 }
 
-/// Adds the profile of a process that has ended, if it wrote one. If that fails, its own file stays.
+/// Merges the profile of a process that has exited, if it wrote one. On failure, the per-process file is kept.
 pub(super) async fn merge_process_profile(target: &Target, run: &RunId, process: ProcessId) {
     let Some(profile) = target.options.cover_profile() else { return };
     let profile = target.directory.join(profile);
@@ -36,12 +36,12 @@ pub(super) async fn merge_process_profile(target: &Target, run: &RunId, process:
             tracing::error!(%error, "cannot add {} to {}", process_profile.display(), profile.display());
         }
     };
-    // This only fails if the worker is ending.
+    // This only fails if the worker is shutting down.
     let _ = tokio::task::spawn_blocking(work).await;
 }
 
 fn merge_into(process_profile: &Path, profile: &Path, run: &RunId) -> io::Result<()> {
-    // A link stays a link, and a device or a pipe is not replaced.
+    // Never replace a symlink, a device, or a pipe.
     if profile.exists() && !profile.is_file() {
         io::copy(
             &mut File::open(process_profile)?,

@@ -1,7 +1,8 @@
-//! A directory for files with secrets: the kubeconfig and the token that suite processes get, or what a process writes.
+//! A private directory for files with secrets: the kubeconfig and token for suite processes, or their unredacted
+//! output.
 //!
-//! It is among the temporary files, and never beside the output of the processes, which people pass on. It is
-//! removed when the worker ends, also after `kill -9`. What a power failure leaves, the next worker removes.
+//! The directory is under the system's temporary directory, never next to the process output, which users share. It is
+//! removed when the worker exits, even after `kill -9`. After a power failure, the next worker removes it.
 
 use std::fs::{self, File, Permissions};
 use std::io;
@@ -14,21 +15,20 @@ use tempfile::TempDir;
 
 const PREFIX: &str = "multibeam-credentials-";
 
-/// A place that containers can write to, even if their root is read-only.
+/// A directory that containers can write to, even if their root file system is read-only.
 const SHARED_MEMORY_DIR: &str = "/dev/shm";
 
 /// A directory that only this user can enter.
 #[derive(Debug)]
 pub(super) struct CredentialsDirectory {
     directory: TempDir,
-    /// A shell that removes the directory when its input ends, as it does when this program is killed.
+    /// A shell that removes the directory when its stdin closes, as it does when the worker is killed.
     remover: Option<Child>,
     /// Tells other workers, and systemd's cleaner of temporary files, that the directory is in use.
     _lock: File,
 }
 
 impl CredentialsDirectory {
-    /// Makes a new one.
     pub(super) fn create() -> io::Result<Self> {
         let temporary = std::path::absolute(std::env::temp_dir())?;
         Self::create_in(&temporary)
@@ -41,9 +41,10 @@ impl CredentialsDirectory {
         builder.prefix(PREFIX).permissions(Permissions::from_mode(0o700));
         let directory = builder.tempdir_in(parent)?;
         let lock = File::open(directory.path())?;
-        // Some network file systems cannot lock directories. Then no other worker can lock it and remove it.
+        // Ignore errors: some network file systems cannot lock directories. There, other workers cannot take the lock
+        // either, so they never remove the directory.
         let _ = lock.lock();
-        // An image without a shell has no remover. Its temporary files end with the container.
+        // An image without a shell has no remover, but its temporary files are deleted with the container.
         let remover = Command::new("/bin/sh")
             .args(["-c", r#"read -r _; rm -rf -- "$0""#])
             .arg(directory.path())
@@ -64,7 +65,7 @@ impl CredentialsDirectory {
 impl Drop for CredentialsDirectory {
     fn drop(&mut self) {
         if let Some(mut remover) = self.remover.take() {
-            // This closes its input.
+            // `wait` closes the shell's stdin.
             let _ = remover.wait();
         }
     }
@@ -80,7 +81,7 @@ fn remove_abandoned(parent: &Path) {
         let user = nix::unistd::geteuid().as_raw();
         let is_owned_by_user =
             fs::symlink_metadata(&path).is_ok_and(|meta| meta.is_dir() && meta.uid() == user);
-        // An empty one may be about to be locked.
+        // An empty directory may be about to be locked.
         let has_files = || fs::read_dir(&path).is_ok_and(|mut files| files.next().is_some());
         if is_owned_by_user
             && has_files()

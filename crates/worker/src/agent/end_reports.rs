@@ -1,7 +1,7 @@
-//! Collects the reports that the `ReportAfterSuite` nodes of a process 1 get to see.
+//! Builds the aggregated report that Ginkgo's process 1 passes to its `ReportAfterSuite` nodes.
 //!
-//! The worker keeps the final reports of its own processes, which also say why a suite has failed. The specs of all
-//! other workers and sessions of the target come from the ledger.
+//! The worker keeps the final reports of its own processes, which also say why a suite has failed. The specs of other
+//! workers and other sessions (Ginkgo runs) of the same target come from the ledger, the run's durable record.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -20,25 +20,26 @@ use tonic::{Code, Status};
 
 use super::process::extra_groups::is_marker;
 
-/// The most bytes that are kept whole for one session: enough for thousands of specs with their output. Further
-/// reports are cut, and get as much room again.
+/// How many bytes of reports are kept untruncated per session: enough for thousands of specs with their output. Further
+/// reports are truncated, and may take the same amount again.
 const MAX_UNTRUNCATED_BYTES: usize = 64 << 20;
 
-/// The reports of the sessions in progress. There is one per run, because a cluster has one session at a time.
+/// The reports of each run's current session. A cluster runs one session at a time.
 #[derive(Debug, Default)]
 pub(super) struct EndReports {
     ledger: Option<ReportsClient<Endpoints>>,
     runs: Mutex<BTreeMap<RunId, SessionReports>>,
 }
 
-/// A process 1 that asks for reports.
+/// A request from process 1 for the reports of the other processes.
 #[derive(Debug)]
 pub(super) struct EndReportRequest {
     pub(super) run: RunId,
     pub(super) process: ProcessId,
     /// Whether to wait for the specs that still run on other clusters.
     pub(super) waits_for_other_clusters: bool,
-    /// Whether the process has run the [`MARKER`] itself.
+    /// Whether the process has itself run the empty marker specs that enable Kubernetes' invariant checks. If so, they
+    /// are left out of the merged report.
     pub(super) has_marker: bool,
 }
 
@@ -78,7 +79,8 @@ impl EndReports {
         session_reports.reports.push((process, report));
     }
 
-    /// The sum of all reports that the process does not have. If there is none, its node fails.
+    /// Merges all reports that the requesting process lacks. If they are unavailable, its `ReportAfterSuite` node
+    /// fails.
     pub(super) async fn merged_report_for(&self, report_request: EndReportRequest) -> Answer {
         let EndReportRequest { run, process, waits_for_other_clusters: waits, has_marker } =
             report_request;
@@ -154,7 +156,7 @@ impl EndReports {
     }
 }
 
-/// Adds up the reports of whole processes, and those of single specs and suite nodes.
+/// Merges the reports of whole processes with those of single specs and suite nodes.
 fn merge_reports(processes: &[Bytes], specs: &[Bytes], has_marker: bool) -> Option<Vec<u8>> {
     let Answer::Json(empty) = Answer::no_report() else { return None };
     let mut merged = Report::parse(processes.first().unwrap_or(&empty)).ok()?;

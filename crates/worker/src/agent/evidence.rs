@@ -1,5 +1,6 @@
-//! Looks at the cluster for one suite process: says what its spec waits for, and keeps evidence when one fails.
-//! Nothing here can change a result, or delay a spec.
+//! Observes the cluster for one suite process: reports what its current spec waits for, and saves evidence (logs,
+//! events, and objects) when a spec fails. The evidence includes the results of the probe, which checks the cluster
+//! with test pods. Nothing here can change a result, or delay a spec.
 
 mod admission;
 mod collect;
@@ -32,7 +33,7 @@ use super::notify::RemarkSender;
 use super::shared::WorkerState;
 use super::target::Target;
 
-/// How long the end of a process waits for its evidence.
+/// How long to wait for pending evidence after a process exits.
 const COLLECT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Watches the cluster for one suite process, and collects evidence when a spec fails.
@@ -46,11 +47,11 @@ pub(super) struct ClusterObserver {
     failure_count: u32,
 }
 
-/// What the tasks of an observer share.
+/// State shared by an observer's tasks.
 #[derive(Debug)]
 struct ObserverContext {
     watcher: Arc<Watcher>,
-    /// The mark of the process.
+    /// The mark that identifies the namespaces created by this process.
     process_mark: String,
     run: RunId,
     process: ProcessId,
@@ -64,18 +65,18 @@ struct ObserverContext {
 #[derive(Clone, Debug, Default)]
 struct RunningSpec {
     attempt: Option<AttemptId>,
-    /// When the spec before it ended.
+    /// When the previous spec ended.
     since: Timestamp,
-    /// The logs that were read while it was late.
+    /// Pod logs that were prefetched while the spec was overdue.
     logs: PrefetchedLogs,
-    /// What a dry run in its namespace has shown.
+    /// The problems found by creating a pod in the spec's namespace as a dry run.
     admission_problems: Arc<OnceLock<Vec<UnmetNeed>>>,
 }
 
 // === impl ClusterObserver ===
 
 impl ClusterObserver {
-    /// Begins before the process does. `None` if it has no cluster.
+    /// Starts observing, before the process is spawned. `None` if the worker has no cluster.
     pub(super) fn start(
         worker_state: &WorkerState,
         run: &RunId,
@@ -121,7 +122,8 @@ impl ClusterObserver {
         }
     }
 
-    /// Takes the report of a spec or suite node. Returns whether failures pile up in the cluster.
+    /// Handles the report of a spec or suite node. Returns whether the cluster should be probed again, as after a burst
+    /// of failures.
     pub(super) fn on_report(&mut self, SpecReport { header, raw, .. }: &SpecReport) -> bool {
         // Process 1 reports thousands of specs that are not selected.
         if header.run_time == 0 && !header.state.is_failure() {
@@ -139,7 +141,8 @@ impl ClusterObserver {
         if !header.state.is_failure() {
             return false;
         }
-        // News of the last spec's namespace may have come late. Kubernetes' suite names the right ones.
+        // The watch event for the previous spec's namespace may have arrived late. Kubernetes' suite names the right
+        // namespaces in its report.
         let (namespaces, text) = (
             store.namespaces_of(&context.process_mark, finished_spec.since),
             String::from_utf8_lossy(raw),
@@ -156,7 +159,7 @@ impl ClusterObserver {
         self.failure_count += 1;
         let subject = snapshot.namespaces.first().map_or("failure", String::as_str);
         let directory = format!("{subject}-{}-{}", context.process, self.failure_count);
-        // A fault that the last probe found may be gone by now, and then it is not the cause.
+        // A fault that the last probe found may have cleared by now, and then it is not the cause.
         let needs_probe = context.watcher.record_failure_and_check_burst(now)
             || context.target.may_blame_probe_finding(&spec.name);
         while self
@@ -182,7 +185,7 @@ impl ClusterObserver {
         needs_probe
     }
 
-    /// Waits for pending evidence, and sends what is new about the cluster.
+    /// Waits for pending evidence, and uploads the cluster's record if it has changed.
     pub(super) async fn finish(mut self) {
         let context = Arc::clone(&self.context);
         let flush = async {
@@ -214,7 +217,8 @@ impl ClusterObserver {
 // === impl ObserverContext ===
 
 impl ObserverContext {
-    /// What is known of the cluster so far.
+    /// The cluster-wide evidence so far: incidents, network checks, requirement checks (`checkups`), and unconfirmed
+    /// faults (`suspicions`).
     fn cluster_record(&self) -> EvidenceFile {
         let mut incidents = self.watcher.store().incidents(now());
         incidents
@@ -245,7 +249,7 @@ impl ObserverContext {
         self.remarks.warn(warning).await;
     }
 
-    /// The objects in the namespaces of the spec that began at `since`.
+    /// The objects in the namespaces of the spec that started at `since`.
     fn snapshot(&self, since: Timestamp, now: Timestamp) -> Snapshot {
         let store = self.watcher.store();
         store.snapshot(store.namespaces_of(&self.process_mark, since), now)
@@ -255,7 +259,8 @@ impl ObserverContext {
         multibeam_kubernetes::inspect::mask_text(&self.target.redactor.redact(text))
     }
 
-    /// Sends a file whose text is masked already, but for the suite's own secrets. Returns whether it has arrived.
+    /// Redacts the suite's secrets from `text`, which must otherwise be masked already, and uploads it. Returns whether
+    /// the upload succeeded.
     async fn upload_file(&self, folder: &str, file: &str, text: &str) -> bool {
         let redactor = self.target.redactor.current_redactor();
         let data = if file == EVIDENCE_FILE {

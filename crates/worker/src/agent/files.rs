@@ -1,4 +1,4 @@
-//! Sends files to the results of a target, through the coordinator.
+//! Uploads files to a target's results directory, through the coordinator.
 
 use std::path::Path;
 use std::time::Duration;
@@ -17,22 +17,22 @@ use tokio::io::AsyncReadExt as _;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Status};
 
-/// For how long a file is sent again while no coordinator answers. The end of its process waits meanwhile.
+/// How long an upload is retried while no coordinator answers. This delays reporting the exit of the process.
 pub(super) const UPLOAD_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// The same for evidence, which has to last through a takeover. No spec waits for it.
+/// How long an evidence upload is retried: long enough for a coordinator failover. No spec waits for it.
 pub(super) const EVIDENCE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Sends files. They are taken only while their run is in progress.
+/// Uploads files. The coordinator accepts them only while their run is in progress.
 #[derive(Clone, Debug)]
 pub(super) struct Uploader {
     client: FilesClient<Endpoints>,
 }
 
-/// Files that were not sent: their size, and why the first one was not.
+/// Files that were not uploaded: their total size, and the first error.
 pub(super) type OmittedFiles = OutputCut;
 
-/// Two such losses as one, because a run keeps only one for each process.
+/// Merges two records of omitted files, because a run stores only one per process.
 pub(super) fn merge_omitted(first: OmittedFiles, second: OmittedFiles) -> OmittedFiles {
     OmittedFiles {
         bytes: first.bytes + second.bytes,
@@ -45,7 +45,7 @@ impl Uploader {
         Self { client: FilesClient::new(coordinator).max_encoding_message_size(MAX_MESSAGE_BYTES) }
     }
 
-    /// Sends a file. Its path is that in the directory of the target, such as `evidence/events.json`.
+    /// Uploads a file. `path` is relative to the target's directory, such as `evidence/events.json`.
     pub(super) async fn send(
         &self,
         run: &RunId,
@@ -70,7 +70,7 @@ impl Uploader {
         }
     }
 
-    /// Sends the regular files below `source` to a folder of the target.
+    /// Uploads the regular files below `source` to a subdirectory of the target's directory.
     pub(super) async fn send_directory(
         &self,
         run: &RunId,
@@ -88,7 +88,7 @@ impl Uploader {
                 self.send(run, target, &path, read_bounded(&file).await?, UPLOAD_TIMEOUT).await
             };
             let Err(status) = upload.await else { continue };
-            // Other failures would be the same for each file.
+            // These two codes concern one file only. Any other error would recur for each remaining file.
             has_given_up =
                 !matches!(status.code(), Code::InvalidArgument | Code::FailedPrecondition);
             let reason = match status.code() {

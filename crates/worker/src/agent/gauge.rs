@@ -1,4 +1,5 @@
-//! The readings of a worker with `processes: auto`. The link sends the last one to the coordinator, which decides.
+//! Measures host and cluster load for `processes: auto`. The latest reading goes to the coordinator, which chooses the
+//! concurrency.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -15,10 +16,9 @@ use crate::host_load::HostLoad;
 /// The pause between two readings.
 pub(super) const READING_INTERVAL: Duration = Duration::from_secs(3);
 
-/// How often the nodes are read.
 const NODE_REFRESH_INTERVAL: Duration = Duration::from_secs(30);
 
-/// How long a request may take. Beyond that it makes no difference.
+/// The timeout of an API request, and so the largest delay that can be measured.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Measures the load of the host and the cluster, for a worker with `processes: auto`.
@@ -31,16 +31,15 @@ pub(super) struct LoadGauge {
 
 #[derive(Debug, Default)]
 struct GaugeState {
-    /// What other pods had requested before the run.
+    /// The resource requests of the pods that existed before the run.
     requested: NodeRequests,
     nodes: Nodes,
-    /// What the nodes have free. `None` until one is usable.
+    /// The free capacity of the nodes. `None` until a node is usable.
     free_capacity: Option<Capacity>,
-    /// The host that [`LoadGauge::host_if_changed`] has returned last.
+    /// The host that [`LoadGauge::host_if_changed`] last returned.
     host: Option<HostId>,
-    /// When the nodes were read last.
     nodes_read_at: Option<Instant>,
-    /// The quickest answers so far. A cluster that is far away is not overloaded.
+    /// The lowest latency so far. It is subtracted, so that a distant cluster does not look overloaded.
     min_latency: Option<Duration>,
     api_delay: MedianFilter<Duration>,
     pod_wait: MedianFilter<Duration>,
@@ -52,7 +51,7 @@ struct GaugeState {
 struct MedianFilter<T>(Option<[T; 3]>);
 
 impl<T: Copy + Ord> MedianFilter<T> {
-    /// Adds one, and returns the median, so that a single slow answer changes nothing.
+    /// Adds a value, and returns the median, so that a single slow response changes nothing.
     fn push(&mut self, value: T) -> T {
         let mut values = *self.0.insert(self.0.map_or([value; 3], |[_, b, c]| [b, c, value]));
         values.sort_unstable();
@@ -77,14 +76,14 @@ impl LoadGauge {
         self.take_reading(cluster, 0).await;
     }
 
-    /// The host of the cluster, if that is news. Its nodes may have come late.
+    /// The machine that hosts the cluster's nodes, if it has changed since the last call. Nodes may join late.
     pub(super) async fn host_if_changed(&self) -> Option<HostId> {
         let mut state = self.state.lock().await;
         let host = state.nodes.shared_host().filter(|host| state.host.as_ref() != Some(host))?;
         Some(state.host.insert(host).clone())
     }
 
-    /// Takes a reading, while probes take so many places for pods.
+    /// Takes a reading. `probe_pods` is subtracted from the free pod capacity.
     pub(super) async fn take_reading(&self, cluster: Option<&Cluster>, probe_pods: u32) {
         let mut state = self.state.lock().await;
         let mut load = *self.last_reading.borrow();
@@ -104,7 +103,7 @@ impl LoadGauge {
     }
 }
 
-/// The machine that has all nodes of a cluster, if there is one.
+/// The machine that hosts all nodes of a cluster, if there is one.
 pub(super) async fn host_of_all_nodes(cluster: &Cluster) -> Option<HostId> {
     timeout(REQUEST_TIMEOUT, Nodes::read(cluster)).await.ok()?.ok()?.shared_host()
 }
@@ -126,9 +125,9 @@ impl GaugeState {
                 self.nodes = nodes;
             }
         }
-        // If the last node fails, that is no reason to run more.
+        // Keep the previous value if the last node fails, so that concurrency does not rise.
         self.free_capacity = self.requested.free_capacity_on(&self.nodes).or(self.free_capacity);
-        // The first request reaches etcd, and the second has to queue like those of specs.
+        // Time two requests: the readiness check reaches etcd, and the pod query is queued like the requests of specs.
         let sent_at = Instant::now();
         let (ready, wait) =
             tokio::join!(cluster.ready(REQUEST_TIMEOUT), pod_wait(cluster, REQUEST_TIMEOUT));

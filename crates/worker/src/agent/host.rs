@@ -1,4 +1,4 @@
-//! What a suite needs of the worker's host.
+//! Checks a suite's requirements on the worker's host, such as shared libraries and kubectl.
 
 use std::path::{Path, PathBuf};
 
@@ -9,14 +9,14 @@ use multibeam_model::run::SuiteSpec;
 
 use super::target::Target;
 
-/// Whether the text of a selected spec contains some words.
+/// Whether the full text of any selected spec contains `text`.
 fn any_selected_contains(catalog: &Catalog, text: &str) -> bool {
     let mut selected = (0..).zip(&catalog.specs).filter(|(_, spec)| spec.is_selected());
     selected.any(|(index, _)| catalog.full_text(SpecIndex(index)).contains(text))
 }
 
-/// Whether only `KUBERC=off` keeps the user's kuberc from Kubernetes' suite, and no spec needs the flag `--kuberc`,
-/// which kubectl then refuses.
+/// Whether to set `KUBERC=off`, which keeps Kubernetes' suite from reading the user's kuberc. That setting makes
+/// kubectl reject `--kuberc`, so it is not used if a selected spec needs the flag.
 pub(super) async fn needs_kuberc_off(target: &Target) -> bool {
     let Target { binary, directory, suite, catalog, .. } = target;
     let requirements = SuiteHostCheck { binary, directory, args: &suite.args, env: &suite.env };
@@ -33,7 +33,7 @@ pub fn suite_working_dir(suite: &SuiteSpec, binary: &Path) -> PathBuf {
     absolute.parent().unwrap_or(Path::new("/")).to_owned()
 }
 
-/// Asks something about a suite as it is started from this binary.
+/// Calls `query` with the host requirements of a suite that is started from `binary`.
 fn with_host_check<T>(
     suite: &SuiteSpec,
     binary: &Path,
@@ -43,7 +43,8 @@ fn with_host_check<T>(
     query(SuiteHostCheck { binary, directory, args: &suite.args, env: &suite.env })
 }
 
-/// What this host lacks for a suite that was not discovered. `is_kubernetes`: whether it is Kubernetes' own.
+/// Lists what this host lacks to run a suite, without discovering its specs. `is_kubernetes` is true for Kubernetes'
+/// own suite.
 #[must_use]
 pub fn diagnose(suite: &SuiteSpec, is_kubernetes: bool) -> Vec<Finding> {
     with_host_check(suite, Path::new(&suite.binary), |requirements| {
@@ -65,7 +66,7 @@ pub fn missing_programs(suite: &SuiteSpec, binary: &Path, catalog: &Catalog) -> 
     missing.into_iter().map(message).collect()
 }
 
-/// Why this host cannot start a suite, with the way out, if its loader or libraries are the reason.
+/// An error message with a hint, if this host cannot start a suite because of its dynamic loader or libraries.
 pub(super) fn loader_error(suite: &SuiteSpec, binary: &Path) -> Option<String> {
     let Finding { what, todo, .. } =
         with_host_check(suite, binary, |requirements| requirements.unloadable())?;

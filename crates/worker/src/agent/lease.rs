@@ -1,6 +1,7 @@
-//! The worker's lease, by the worker's own clock. It counts from when the last acknowledged heartbeat was
-//! *sent*. The coordinator counts from when it received that heartbeat, and adds a margin, so the lease ends
-//! before the coordinator gives the worker up.
+//! Computes when the worker's lease expires: the time at which its specs must stop if the coordinator is unreachable.
+//!
+//! The worker counts from when it *sent* the last acknowledged heartbeat. The coordinator counts from when it received
+//! that heartbeat, and adds a margin, so the lease always expires on the worker first.
 
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use multibeam_model::Moment;
 
 use crate::guard::clock::BootMillis;
 
-/// The time by the clock of leases: `CLOCK_BOOTTIME`, which also counts while the host sleeps.
+/// The current time on the lease clock, `CLOCK_BOOTTIME`, which also advances while the host is suspended.
 pub(super) fn now() -> Moment {
     Moment(BootMillis::now().0 * 1000)
 }

@@ -1,4 +1,5 @@
-//! Makes reports durable: sends them to the aggregators until they are in the ledger.
+//! Uploads spec reports to the ledger, the run's durable record, and retries until the aggregator service has stored
+//! them.
 
 use std::cell::Cell;
 
@@ -19,11 +20,11 @@ use crate::metrics::WorkerMetrics;
 const COMPRESSION_LEVEL: i32 = 1;
 
 thread_local! {
-    /// Making a compressor takes longer than compressing a small report.
+    /// Reused, because creating a compressor takes longer than compressing a small report.
     static COMPRESSOR: Cell<Option<Compressor<'static>>> = const { Cell::new(None) };
 }
 
-/// Sends shipments of one run.
+/// Sends one run's reports and `BeforeSuite` results to the ledger.
 #[derive(Clone, Debug)]
 pub(super) struct LedgerUploader {
     client: LedgerClient<Inject<Endpoints>>,
@@ -31,7 +32,7 @@ pub(super) struct LedgerUploader {
     metrics: WorkerMetrics,
 }
 
-/// The aggregator will never accept the shipment.
+/// Why a shipment (a report or a `BeforeSuite` result) can never be stored.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum LedgerUploadError {
     /// The aggregator refuses the request.
@@ -56,8 +57,7 @@ impl LedgerUploader {
         Self { client, run, metrics }
     }
 
-    /// Returns when the shipment is durable or permanently refused, and tries for as long as that takes. The
-    /// ledger recognises repetitions.
+    /// Retries until the shipment is durable or permanently refused. The ledger ignores duplicates.
     pub(super) async fn upload(
         &self,
         shipment: Shipment,
@@ -95,7 +95,7 @@ impl LedgerUploader {
                 break;
             }
             let rest = payload.split_off(PART_BYTES);
-            // If this is refused, so is the report that follows.
+            // The reply can be ignored: if a part is refused, the report that follows is refused too.
             self.propose(Change::Part(Part { of: parent, number, payload })).await?;
             payload = rest;
         }

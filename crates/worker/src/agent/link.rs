@@ -1,6 +1,6 @@
-//! The stream to the coordinator. If it breaks, it is opened again, and everything that was not acknowledged
-//! is sent again. If there are several coordinators, one of them is active. If a coordinator falls silent or
-//! says that it is on standby, the link tries the next one.
+//! The worker's gRPC stream to the coordinator. If it breaks, it is reopened, and all unacknowledged messages are
+//! resent. Of several coordinators, only one is active. If a coordinator stops responding or says that it is on
+//! standby, the link tries the next one.
 
 use std::time::Duration;
 
@@ -28,16 +28,15 @@ const RECONNECT_PAUSES: (Duration, Duration) = (Duration::from_millis(100), Dura
 /// The longest pause after reaching a standby. A Kubernetes Service picks one of the coordinators at random.
 const STANDBY_PAUSE: Duration = Duration::from_secs(1);
 
-/// How long after its start a worker does not warn of a missing coordinator: longer than a new one takes to become
-/// active.
+/// For this long after its start, a worker does not warn of a missing coordinator. This exceeds the time that a new
+/// coordinator takes to become active.
 const STARTUP_GRACE: Duration = Duration::from_secs(30);
 
-/// What the link passes to its agent.
+/// An event that the link passes to the agent.
 #[derive(Debug)]
 pub(super) enum LinkEvent {
-    /// A message from the coordinator, without repetitions.
+    /// A deduplicated message from the coordinator.
     Message {
-        /// The message.
         message: CoordinatorMessage,
         /// The message's trace contexts.
         contexts: Vec<String>,
@@ -46,7 +45,7 @@ pub(super) enum LinkEvent {
     Refused(AgentError),
 }
 
-/// Both ends of the stream, across reconnects.
+/// The sending and receiving state of the stream, kept across reconnects.
 #[derive(Debug)]
 pub(super) struct CoordinatorLink {
     coordinators: Endpoints,
@@ -66,7 +65,6 @@ pub(super) struct CoordinatorLink {
 
 /// Why one stream ended.
 enum StreamEnd {
-    /// The agent is gone.
     AgentExited,
     /// The coordinator refuses this worker.
     Refused(AgentError),
@@ -112,7 +110,7 @@ impl CoordinatorLink {
         self.readings.as_ref().map(|readings| (*readings.borrow()).into())
     }
 
-    /// Runs until the agent is gone or the coordinator refuses the worker.
+    /// Runs until the agent exits or the coordinator refuses the worker.
     pub(super) async fn run(mut self) {
         let mut pause = RECONNECT_PAUSES.0;
         let started_at = Instant::now();
@@ -173,7 +171,7 @@ impl CoordinatorLink {
         }
     }
 
-    /// Moves messages until the stream breaks.
+    /// Relays messages in both directions until the stream breaks.
     async fn relay(
         &mut self,
         mut stream: Streaming<wire::CoordinatorMessage>,
@@ -184,8 +182,8 @@ impl CoordinatorLink {
         loop {
             let idle_deadline = last_received + *self.idle_timeout.borrow();
             tokio::select! {
-                // Messages that have arrived are read first. Otherwise a worker that was suspended would
-                // think that it had waited for all that time.
+                // Read pending messages before checking the idle deadline. Otherwise a worker that was suspended would
+                // wrongly conclude that the coordinator is silent.
                 biased;
                 message = stream.message() => match message {
                     Ok(Some(message)) => match self.handle_frame(message, &sender).await {
@@ -258,7 +256,8 @@ impl CoordinatorLink {
         Ok(welcome)
     }
 
-    /// Heartbeats are useless later, so they are not kept.
+    /// Builds the frame for a message, and keeps the message for resending. Heartbeats are useless later, so they are
+    /// not kept.
     fn frame(&mut self, message: WorkerMessage) -> wire::WorkerMessage {
         let number = match message {
             WorkerMessage::Heartbeat { .. } => 0,
@@ -270,7 +269,7 @@ impl CoordinatorLink {
         wire::WorkerMessage { load, ..numbered_frame(message, number, self.inbox.last()) }
     }
 
-    /// Waits, and meanwhile stores what the agent wants to send.
+    /// Sleeps for `pause`, and buffers the agent's outgoing messages meanwhile.
     async fn buffer_for(&mut self, pause: Duration) -> Result<(), ()> {
         let end = tokio::time::sleep(pause);
         tokio::pin!(end);

@@ -1,4 +1,4 @@
-//! Follows whether a cluster accepts the worker's credentials. Only the worker's own readiness checks count, because
+//! Tracks whether a cluster accepts the worker's credentials. Only the worker's own readiness checks count, because
 //! specs provoke refusals on purpose.
 
 use std::time::Duration;
@@ -6,22 +6,22 @@ use std::time::Duration;
 use multibeam_kubernetes::{CredentialReplacements, Readiness};
 use tokio::time::Instant;
 
-/// What the readiness checks of one connection have shown of its login.
+/// The authentication results of one connection's readiness checks.
 #[derive(Debug, Default)]
 pub(super) struct LoginHistory {
     /// [`CredentialReplacements::replacements`] when the credentials were accepted last.
     replacements: u32,
-    /// Since when every answer was a refusal.
+    /// The start of the current streak of refusals.
     refused_since: Option<Instant>,
     /// The last time at which a suite process may have been refused.
     last_refusal: Option<Instant>,
 }
 
 impl LoginHistory {
-    /// Notes a check. Returns whether suite processes have to be restarted, because they may hold old credentials.
+    /// Records a check. Returns whether suite processes must be restarted, because they may hold stale credentials.
     ///
-    /// Those that renew their credentials themselves are spared after refusals for less than `tolerated_outage`: cloud providers
-    /// refuse a request now and then, and a restart costs every running spec.
+    /// Processes that renew their own credentials are not restarted if the refusals lasted less than
+    /// `tolerated_outage`: cloud providers occasionally refuse a request, and a restart loses every running spec.
     pub(super) fn record_check(
         &mut self,
         now: Instant,

@@ -1,5 +1,5 @@
-//! Holds the processes of Kubernetes' suite back while their cluster may still be starting, and gives them the flags for
-//! the nodes that they have, and for those that they have to do without.
+//! Delays the processes of Kubernetes' suite while their cluster may still be starting, and builds the suite flags that
+//! say how many nodes are usable and which unready nodes to tolerate.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -17,17 +17,19 @@ use crate::discover::file_contains_strings;
 /// that needs two nodes skips itself. Which specs run would be left to chance.
 const NUM_NODES: &str = "num-nodes";
 
-/// The most nodes that a process is told of. From 100 on, the suite would put up with broken ones.
+/// The largest node count that is passed to a process. From 100 nodes on, the suite would tolerate broken ones.
 const MAX_NUM_NODES: usize = 99;
 
 type SharedNodeWait = Arc<OnceCell<StartupWaitResult>>;
 
-/// The flags of a target's last session on this worker. Its processes share one wait.
+/// Caches the wait for nodes, and the resulting flags, for the latest session (one Ginkgo run on the cluster). All
+/// processes of a session share one wait.
 #[derive(Debug, Default)]
 pub(super) struct NodeFlags(Mutex<Option<(SessionId, SharedNodeWait)>>);
 
 impl NodeFlags {
-    /// A process 1 that starts again waits for the nodes again, so it needs a new look.
+    /// The wait that this process shares with its session. A restarted process 1 waits for the nodes again, so it gets
+    /// a new one.
     fn for_process(&self, process: ProcessId) -> SharedNodeWait {
         let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let is_restart = process.number.is_first() && process.incarnation > 1;
@@ -36,7 +38,7 @@ impl NodeFlags {
     }
 }
 
-/// What the user's own flags for a suite say about its wait for nodes.
+/// Parses the user-supplied suite flags that affect the wait for nodes.
 #[must_use]
 pub fn user_node_flags(suite: &SuiteSpec) -> UserWaitFlags {
     let value = |name| value_of(&suite.args, name);
@@ -49,9 +51,9 @@ pub fn user_node_flags(suite: &SuiteSpec) -> UserWaitFlags {
     }
 }
 
-/// Waits until a process can start, and returns its flags. There is no job without a cluster.
+/// Waits until a process can start, and returns its flags. `job` is `None` if there is no cluster.
 pub(super) async fn wait_for_node_flags(job: Option<ProbeJob>) -> Vec<String> {
-    // A suite that does not tell its release may not know the flags.
+    // A suite that does not report its version may not support the flags.
     let supports_flags = |job: &ProbeJob| {
         job.target.catalog.suite_version.is_some() && !runs_as_ginkgo(&job.target.suite)
     };

@@ -1,4 +1,5 @@
-//! Tells the coordinator of a run what the worker sees in its cluster.
+//! Sends best-effort notices to a run's coordinator: remarks for users (warnings, and notes on what a spec waits for),
+//! and findings about the cluster for the scheduler.
 
 use std::time::Duration;
 
@@ -26,19 +27,19 @@ impl RemarkSender {
         Self { client, run, target }
     }
 
-    /// Sends a warning. The coordinator drops those that the run has already.
+    /// Sends a warning. The coordinator drops duplicates.
     pub(super) async fn warn(&self, message: String) {
         self.send_remark(&Remark::Warning { message }).await;
     }
 
-    /// Sends a remark for the watchers.
+    /// Sends a remark for the users who follow the run.
     pub(super) async fn send_remark(&self, remark: &Remark) {
         self.send(&WorkerNotice::Remark(remark.clone())).await;
     }
 
-    /// Like [`Self::send_remark`], for a note on a spec that names a fault which load does not explain.
+    /// Like [`Self::send_remark`], for a note that blames a spec's wait on a fault that load does not explain.
     pub(super) async fn send_wait_cause(&self, cause: Remark) {
-        // Coordinators before 0.7 refuse it.
+        // Coordinators before 0.7 reject `Cause`, so fall back to a plain remark.
         if !self.send(&WorkerNotice::Cause { cause: cause.clone() }).await {
             self.send_remark(&cause).await;
         }
@@ -49,8 +50,8 @@ impl RemarkSender {
         self.send(&WorkerNotice::Finding { cluster: cluster.to_owned(), finding }).await;
     }
 
-    /// A run can do without all this, and older coordinators do not know it, so a failure is only logged. Returns whether
-    /// it has arrived.
+    /// Returns whether the notice was delivered. A failure is only logged, because notices are optional, and older
+    /// coordinators do not support them.
     async fn send(&self, remark: &WorkerNotice) -> bool {
         let request = TellRequest {
             run: self.run.0.clone(),

@@ -1,4 +1,5 @@
-//! Prepares a target on a worker: runs discovery, and identifies the cluster.
+//! Prepares a worker to test a target (a suite and the cluster configuration under test): discovers the suite's specs,
+//! and identifies the cluster.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -32,11 +33,11 @@ pub(super) struct DiscoveryTools {
     pub(super) cache: PathBuf,
     /// The suite binary on this host, if it replaces the path in the run file.
     pub(super) suite: Option<PathBuf>,
-    /// Only a worker that is a service has one.
+    /// Provides the suite for a target. Only a worker service has one.
     pub(super) setup: Option<Arc<dyn TargetSetup>>,
 }
 
-/// Discovers a target, and asks the cluster for its identity.
+/// Discovers the specs of a target, and asks the cluster for its identity.
 pub(super) async fn prepare_target(
     tools: &DiscoveryTools,
     order: &Prepare,
@@ -63,11 +64,11 @@ pub(super) async fn prepare_target(
     Ok((target, prepared))
 }
 
-/// Discovers a suite like a worker does: in its directory, and with its environment. Workers in this program then need no
-/// discovery of their own.
+/// Discovers a suite's specs as a worker does: in its directory, and with its environment. Workers in this OS process
+/// then reuse the result.
 ///
 /// # Errors
-/// What is wrong with the suite and what to do about it, for the user.
+/// A message for the user that describes the problem and how to fix it.
 pub async fn discover_suite(
     guard: &GuardProgram,
     suite: &SuiteSpec,
@@ -84,7 +85,7 @@ pub async fn discover_suite(
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct UnusableSuite {
-    /// What is wrong and what to do about it, for the user.
+    /// A message for the user that describes the problem and how to fix it.
     pub message: String,
     /// Whether its filters select no spec.
     pub selects_nothing: bool,
@@ -93,7 +94,7 @@ pub struct UnusableSuite {
 /// Like [`discover_suite`], with a typed error.
 ///
 /// # Errors
-/// The same.
+/// If the suite cannot be discovered, or selects no spec.
 #[doc(hidden)]
 pub async fn try_discover_suite(
     guard: &GuardProgram,
@@ -112,7 +113,7 @@ pub async fn try_discover_suite(
     Ok(discovery)
 }
 
-/// An error of a discovery as a message for the user.
+/// Formats a discovery error for the user.
 fn explain_discovery_error(
     suite: &SuiteSpec,
     options: &DiscoverOptions,
@@ -122,7 +123,7 @@ fn explain_discovery_error(
     Redactor::of(suite).redact(&message).into_owned()
 }
 
-/// Whether a suite's filters select no spec, or it ends well without ever calling Ginkgo.
+/// Whether a suite's filters select no spec, or it exits successfully without ever calling Ginkgo.
 pub async fn has_no_specs(guard: &GuardProgram, suite: &SuiteSpec, cache: &Path) -> bool {
     match discover(guard, &discovery_options(suite, None, cache, 1, false)).await {
         Err(DiscoverError::NothingSelected { .. }) => true,
@@ -131,7 +132,6 @@ pub async fn has_no_specs(guard: &GuardProgram, suite: &SuiteSpec, cache: &Path)
     }
 }
 
-/// How a suite is discovered.
 pub(super) fn discovery_options(
     suite: &SuiteSpec,
     binary: Option<&Path>,
@@ -160,12 +160,12 @@ pub(super) fn discovery_options(
 /// Checks that a suite exists and is executable, without starting it.
 ///
 /// # Errors
-/// What is wrong with it, for the user.
+/// A message for the user if the file is missing or not executable.
 pub fn check_binary(path: &Path) -> Result<(), String> {
     check_executable(path).map_err(|error| with_causes(&error))
 }
 
-/// `suite` is that of the order, with the paths of this host.
+/// Runs discovery and builds the target. `suite` is `order.suite` with this host's paths.
 async fn build_target(
     tools: &DiscoveryTools,
     order: &Prepare,
@@ -226,9 +226,9 @@ async fn build_target(
     })
 }
 
-/// The digest that must be equal on all workers of a target. It leaves out paths, which may differ between
-/// hosts, and required tests and the suite's own settings, which workers of earlier versions do not report. It
-/// is made of the `arguments` with their secrets, as theirs is.
+/// The digest of the catalog (the list of discovered specs), which must be equal on all workers of a target. It omits
+/// paths, which may differ between hosts. To match older workers, it also omits required tests and the suite's own
+/// settings, and hashes the unredacted `arguments`.
 fn catalog_digest(catalog: &Catalog, arguments: Vec<String>) -> String {
     let comparable = Catalog {
         arguments,

@@ -1,19 +1,21 @@
-//! Probes of the cluster beside the specs of Kubernetes' suite.
+//! Schedules cluster probes alongside the specs of Kubernetes' suite. A probe starts a few pods to check the network
+//! and the other requirements of specs.
 //!
-//! A probe belongs to the suite process that starts it. It is removed before the end of that process is reported, and
-//! before the serial specs of that process. Serial specs wait for the end of all other processes, so no probe is in
-//! the cluster then. If one of them fails, the cluster is probed after the last one. Disruptive specs count as serial.
+//! A probe belongs to the suite process that starts it. Its pods are deleted before that process's exit is reported,
+//! and before the process runs serial (or disruptive) specs. Serial specs wait for all other processes to exit, so they
+//! never overlap with a probe. If a serial spec fails, the cluster is probed after the last serial spec.
 //!
-//! A cluster that begins with its serial specs finishes the probe of its network first, or nothing would show that it is
-//! sick. The trials cost too much CPU time on a host that other clusters keep busy.
+//! On a cluster that starts with serial specs, the network checks finish first, because a broken network would
+//! otherwise go unnoticed. The requirement checks are skipped there: they cost too much CPU time on a host that other
+//! clusters keep busy.
 //!
-//! The trials are about conformance specs. If none is selected, they wait for the first failure.
+//! The requirement checks concern conformance specs. If none is selected, they are deferred until the first failure.
 //!
-//! A probe that is inconclusive gets more time, as long as specs run beside it or one has failed. A late spec that needs
-//! an answer begins another.
+//! An inconclusive probe gets more time while specs are running, or if a spec has failed. An overdue spec that depends
+//! on the result triggers another probe.
 //!
-//! On small nodes, a probe leaves out what does not fit beside the specs. If a spec then fails, a whole probe follows
-//! the parallel specs. A required probe goes before them instead.
+//! On small nodes, a probe skips the checks whose pods do not fit alongside the specs. If a spec then fails, a full
+//! probe follows the parallel specs. If the user requires a probe, it runs before the specs instead.
 
 mod job;
 mod trigger;
@@ -31,24 +33,25 @@ pub(super) use self::job::{ProbeJob, health_finding, warn_of_unmet_requirement};
 pub(super) use self::trigger::ProbeHistory;
 use self::trigger::ProbeTrigger;
 
-/// How many probes a worker makes for a target.
+/// The maximum number of probes per worker and target.
 const MAX_PROBES: usize = 40;
 
-/// How long a spec runs before it can begin a probe.
+/// How long a spec must run before it can trigger a probe.
 const LATE_SPEC_THRESHOLD: Duration = Duration::from_secs(60);
 
-/// From this many parallel groups on, a run is long enough to wait for the probe of a cluster that gets none of them.
+/// A run with at least this many parallel spec groups counts as long. In a long run, a cluster that gets only serial
+/// specs can afford to wait for its probe.
 const LONG_RUN_MIN_GROUPS: usize = 50;
 
 /// The probes of one suite process.
 #[derive(Debug, Default)]
 pub(super) struct ProbeScheduler {
-    /// What to probe; `None` if the process makes no probes, or no more.
+    /// The probe to run alongside specs. `None` if the process may not start any more.
     job: Option<Arc<ProbeJob>>,
-    /// What to probe after the serial specs, if one of them fails.
+    /// The probe to run after the serial specs, if one of them fails.
     pub(super) job_after_serial: Option<Arc<ProbeJob>>,
     has_serial_failure: bool,
-    /// Whether the user requires the answer of the probe in progress. That holds only for the first one.
+    /// Whether the user requires the result of the probe in progress. Only the first probe can be required.
     is_required: bool,
     /// Whether the process was assigned a parallel group.
     pub(super) had_parallel_group: bool,
@@ -56,20 +59,20 @@ pub(super) struct ProbeScheduler {
     control: watch::Sender<ProbeControl>,
 }
 
-/// What is asked of a probe that is in progress.
+/// Flags that control a probe in progress.
 #[derive(Clone, Copy, Debug, Default)]
 struct ProbeControl {
-    /// Whether the suite process has built its specs. Until then it needs the processors.
+    /// Whether the suite process has built its spec tree. Until then it needs the CPUs.
     suite_started: bool,
     /// Whether the probe should end its checks now.
     stop: bool,
-    /// Whether the probe should end its trials of needs now, and only finish with the network.
+    /// Whether the probe should stop its requirement checks now, and finish only the network checks.
     stop_requirement_checks: bool,
-    /// Whether the probe should not wait until its namespace is gone.
+    /// Whether the probe should return without waiting for its namespace to be deleted.
     skip_deletion_wait: bool,
     /// Whether the specs of the process wait for the probe.
     is_exclusive: bool,
-    /// Whether serial specs are about to begin.
+    /// Whether serial specs are about to start.
     is_before_serial: bool,
 }
 
@@ -80,18 +83,18 @@ impl ProbeControl {
 }
 
 impl ProbeScheduler {
-    /// Starts nothing yet. There is no job without a cluster.
+    /// Starts nothing yet. `job` is `None` if there is no cluster.
     pub(super) fn new(job: Option<ProbeJob>) -> Self {
         let is_enabled = |job: &ProbeJob| match job.mode() {
             Mode::Off => false,
             Mode::Warn => job.target.catalog.is_kubernetes(),
-            // Another suite may list the image too. If it does not, the user is told.
+            // Other suites may list the agnhost image too. If this one does not, the user is warned.
             Mode::Require => true,
         };
         Self { job: job.filter(is_enabled).map(Arc::new), ..Self::default() }
     }
 
-    /// The process has started. The first one of a session probes, unless this worker has done so for the target.
+    /// Starts the initial probe if this is Ginkgo's process 1, unless this worker has already probed for the target.
     pub(super) fn on_process_start(&mut self) {
         let Some(job) = self.job.clone().filter(|job| job.process.number.is_first()) else {
             return;
@@ -107,8 +110,7 @@ impl ProbeScheduler {
         self.control.send_modify(|control| control.suite_started = true);
     }
 
-    /// Records that a spec has failed. So a probe that is in progress is no longer stopped when the last parallel spec
-    /// ends.
+    /// Records that a spec has failed. From now on, a probe in progress continues after the last parallel spec ends.
     pub(super) fn note_failure(&mut self) {
         self.has_serial_failure = self.job_after_serial.is_some();
         let Some(job) = self.job.clone() else { return };
@@ -118,12 +120,12 @@ impl ProbeScheduler {
         }
     }
 
-    /// Probes again, unless the last probe has only just begun, or serial specs have.
+    /// Probes again, unless the last probe started recently, or serial specs have started.
     pub(super) fn repeat_after_failures(&mut self) {
         self.repeat(ProbeTrigger::ManyFailures);
     }
 
-    /// Probes again if the spec with this name is late, and needs something that may be broken.
+    /// Probes again if the named spec is overdue, and requires a cluster feature that may be broken.
     pub(super) fn repeat_if_late(&mut self, spec: &str, running_for: Duration) {
         let (Some(job), Some(late_for)) = (&self.job, running_for.checked_sub(LATE_SPEC_THRESHOLD))
         else {
@@ -152,7 +154,7 @@ impl ProbeScheduler {
         }
     }
 
-    /// Starts a probe if it is due. Returns whether it was.
+    /// Starts a probe if one is due. Returns whether a probe was started.
     fn start(&mut self, job: Arc<ProbeJob>, trigger: ProbeTrigger) -> bool {
         let mut history = probe_history(&job);
         let is_first = history.is_empty();
@@ -181,8 +183,8 @@ impl ProbeScheduler {
         self.job.is_some()
     }
 
-    /// The parallel specs are over, also those of the other processes. A probe goes on only if somebody needs its answer,
-    /// and then makes up for what it has left to the specs.
+    /// Called when the parallel specs of all processes have finished. A probe continues only if its result is needed.
+    /// After a failure, the checks that were skipped for lack of pod capacity run now.
     pub(super) fn on_parallel_specs_done(&mut self, is_before_serial: bool) {
         self.control.send_modify(|control| control.is_before_serial = is_before_serial);
         let Some(job) = self.stop_unless_needed() else { return };
@@ -195,7 +197,8 @@ impl ProbeScheduler {
         }
     }
 
-    /// Begins no further probe beside specs. Returns the job, unless that was done before.
+    /// Prevents further probes alongside specs, and stops the current one unless its result is needed. Returns the job
+    /// on the first call only.
     fn stop_unless_needed(&mut self) -> Option<Arc<ProbeJob>> {
         let job = self.job.take()?;
         let begins_with_serial = self.control.borrow().is_before_serial
@@ -226,13 +229,13 @@ impl ProbeScheduler {
         self.control.send_modify(|control| control.stop = true);
     }
 
-    /// Whether the next specs of the process have to wait, because something of a probe is in the cluster.
+    /// Whether the next specs of the process must wait, because a probe still has resources in the cluster.
     pub(super) fn is_blocking_specs(&mut self) -> bool {
         while self.tasks.try_join_next().is_some() {}
         self.control.borrow().blocks_specs() && !self.tasks.is_empty()
     }
 
-    /// Waits until [`Self::is_blocking_specs`] is false. This can be dropped and called again.
+    /// Waits until [`Self::is_blocking_specs`] is false. Cancel safe.
     pub(super) async fn wait_until_unblocked(&mut self) {
         let mut control = self.control.subscribe();
         tokio::select! {
@@ -241,11 +244,11 @@ impl ProbeScheduler {
         }
     }
 
-    /// Waits until the pods of all probes are deleted. This can be dropped and called again.
+    /// Waits until the pods of all probes are deleted. Cancel safe.
     pub(super) async fn finish(&mut self) {
         self.stop_unless_needed();
         self.control.send_modify(|control| control.skip_deletion_wait = true);
-        // Not even a panic of a probe changes a result.
+        // Ignore panics: a probe must never change a result.
         while self.tasks.join_next().await.is_some() {}
     }
 }

@@ -1,4 +1,5 @@
-//! Counts the places that a worker's probes take in its cluster. `auto` leaves them out, and causes allow for them.
+//! Counts the pods that a worker's probes (cluster health checks) use. `processes: auto` subtracts them from the free
+//! pod capacity, and failure analysis takes them into account.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32};
@@ -10,13 +11,13 @@ use multibeam_rt::clock::wall_ns;
 #[derive(Debug, Default)]
 pub(super) struct ProbePods {
     reserved: AtomicU32,
-    /// When the last pods went, in nanoseconds since 1970.
+    /// When pods were last released, in nanoseconds since the Unix epoch.
     released_at: AtomicI64,
-    /// Whether a probe has left something out, because specs needed the room.
+    /// Whether a probe has skipped checks, because specs needed the pod capacity.
     pub(super) lacked_capacity: AtomicBool,
 }
 
-/// Counts places as taken until it is dropped.
+/// Counts pods as reserved until it is dropped.
 pub(super) struct PodReservation<'a>(&'a ProbePods, u32);
 
 impl ProbePods {
@@ -25,12 +26,12 @@ impl ProbePods {
         PodReservation(self, count)
     }
 
-    /// How many places are taken now.
+    /// How many pods are reserved now.
     pub(super) fn reserved(&self) -> u32 {
         self.reserved.load(Relaxed)
     }
 
-    /// Whether places were taken at some time since then.
+    /// Whether any pods were reserved at some time after `since`.
     pub(super) fn existed_since(&self, since: Timestamp) -> bool {
         self.reserved() > 0 || self.released_at.load(Relaxed) > since.0
     }

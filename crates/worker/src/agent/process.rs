@@ -1,5 +1,6 @@
-//! The shell around one suite process: its server, its guard, and the tasks that send its reports to the
-//! ledger. The [`Driver`] decides how its requests are answered.
+//! Supervises one suite process: its Ginkgo protocol server, its guard (the parent process that can kill it), and the
+//! tasks that upload its reports to the ledger (the run's durable record). The [`Driver`] decides how the process's
+//! requests are answered.
 
 pub(super) mod extra_groups;
 mod gather;
@@ -39,11 +40,10 @@ use crate::suite::crash_output::ErrorPipe;
 use crate::suite::process::Control;
 use crate::suite::server::IncomingRequest;
 
-/// How long a process may take to notice that it should abort, after it has read that answer. It only has to
-/// take a lock in its own memory.
+/// How long a process may take to act on an "abort" answer after reading it. It only has to take an in-memory lock.
 const ABORT_REACTION_TIME: Duration = Duration::from_secs(1);
 
-/// The results of the process's tasks.
+/// The result of one of the supervisor's background tasks.
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "they are moved once, and few exist at a time")]
 pub(super) enum TaskOutcome {
@@ -54,7 +54,7 @@ pub(super) enum TaskOutcome {
     GraceOver,
     /// A stage of the interrupt is over.
     InterruptTimer,
-    /// A process that was held before a spec with an idle wait may go on.
+    /// The process was paused before its next spec (see [`idle_waits`]), and may continue.
     PauseEnded,
     /// The aggregators refuse this worker's reports.
     UploadRefused(String),
@@ -62,7 +62,7 @@ pub(super) enum TaskOutcome {
     Completed,
 }
 
-/// Starts a suite process when it is its turn, and runs it to its end.
+/// Starts a suite process when the start queue allows it, and supervises it until it exits.
 pub(super) async fn run(
     mut context: ProcessContext,
     node_flags: impl Future<Output = Vec<String>>,
@@ -154,10 +154,11 @@ pub(super) async fn run(
 
 pub(super) async fn send_event(context: &ProcessContext, event: ProcessEvent) {
     let (run, process) = (context.run.clone(), context.process);
-    // If nobody listens, the worker is ending.
+    // Sending fails only if the worker is shutting down.
     let _ = context.events.send(WorkerMessage::Process { run, process, news: event }).await;
 }
 
+/// Performs all I/O for one suite process on behalf of its [`Driver`].
 pub(super) struct ProcessSupervisor {
     pub(super) context: ProcessContext,
     guard_control: Control,
@@ -165,40 +166,40 @@ pub(super) struct ProcessSupervisor {
     last_ticket: u64,
     /// Tasks that must be done before the process's end is reported.
     pub(super) required_tasks: JoinSet<TaskOutcome>,
-    /// Checks of the cluster after failed specs. They must also be done, unless the process is killed: then
-    /// the failed spec counts as still running.
+    /// Cluster checks after failed specs. They must finish before the exit is reported, unless the process is killed:
+    /// then the failed spec counts as still running.
     pub(super) cluster_checks: JoinSet<TaskOutcome>,
-    /// Whether the coordinator ordered its kill.
+    /// Whether the coordinator ordered the process killed.
     pub(super) killed: bool,
     /// Whether the process was interrupted, or is about to be. A second interrupt would abort its clean-up.
     interrupted: bool,
-    /// Whether the process is interrupted as by Ginkgo's own server. Unlike a signal, that spares a clean-up in progress.
+    /// Whether the process is stopped through Ginkgo's abort poll. Unlike a signal, that spares a clean-up in progress.
     is_aborting: bool,
-    /// Whether Ginkgo has begun its suite, and so handles signals.
+    /// Whether Ginkgo has started its suite, and so handles signals.
     suite_started: bool,
     hang_detector: HangDetector,
     polls: polls::IdlePolls,
     pub(super) stderr_pipe: ErrorPipe,
-    /// Why the worker has killed it without an order.
+    /// Why the worker killed the process without an order.
     pub(super) kill_reason: Option<String>,
-    /// When it reported the last two specs or nodes that ran. Credentials that were refused between the two can have
-    /// failed the second, because a client renews its token only after a refusal.
+    /// The times of the last two reports of specs or suite nodes that ran. If credentials were refused between the two,
+    /// the later spec may have failed for that reason: a client renews its token only after a refusal.
     last_report_times: [Instant; 2],
-    /// How it has ended, until the worker knows that.
+    /// The exit status, until it has been sent to the agent.
     pub(super) exit: Option<ProcessEnd>,
     /// The lost output that the coordinator knows about.
     reported_output_loss: Option<Loss>,
-    /// Tasks that are pointless once the process is gone.
+    /// Tasks that can be dropped once the process has exited.
     cancellable_tasks: JoinSet<TaskOutcome>,
     spans: AttemptSpans,
     interrupt_state: interrupt::InterruptState,
     /// Whether the worker shuts down.
     pub(super) is_shutting_down: bool,
-    /// Holds the process's turn to start until its first request.
+    /// The task that holds the process's start permit until its first request.
     start_permit_task: Option<AbortHandle>,
     /// Dropping this ends the wait for the specs of other clusters.
     cancel_report_wait: Option<oneshot::Sender<()>>,
-    /// The answer that waits until a probe is out of the way.
+    /// The answer that is withheld while a probe (test pods that check the cluster) blocks specs.
     held_answer: Option<Output>,
 }
 
@@ -217,7 +218,7 @@ impl ProcessSupervisor {
         let mut memory = self.context.memory.add(started.handle.pid());
         loop {
             let input = tokio::select! {
-                // Requests come before the end, because the last requests of a process still count.
+                // Handle requests before the exit, because the last requests of a process still count.
                 biased;
                 Some(incoming) = started.requests.recv() => {
                     let Some(incoming) = self.polls.hold_if_idle_poll(incoming) else { continue };
@@ -227,7 +228,7 @@ impl ProcessSupervisor {
                         Request::SuiteWillBegin(_) => self.on_suite_start(),
                         Request::Abort => self.context.target.is_aborted.store(true, Relaxed),
                         Request::ProgressReport(report) => self.forward_progress(report),
-                        // Ginkgo asks before each node.
+                        // Ginkgo sends this poll before each node.
                         Request::ShouldAbort => self.stderr_pipe.attach_to(started.handle.pid()),
                         _ => {}
                     }
@@ -235,7 +236,8 @@ impl ProcessSupervisor {
                         let leave = self.on_worker_shutdown(&mut driver);
                         driver.handle(leave, &mut out);
                     }
-                    // Ginkgo asks this at the start of a node, which a signal would hit if it were held.
+                    // Answer at once: Ginkgo asks this at the start of a node, and a delay would let the signal hit
+                    // that node.
                     if (self.is_aborting || self.interrupt_state.is_pending())
                         && matches!(incoming.request, Request::ShouldAbort)
                     {
@@ -252,7 +254,7 @@ impl ProcessSupervisor {
                     self.on_invalid_message(&error).await;
                     continue;
                 }
-                // Before the wait for the cluster, whose end would let the process go on.
+                // This must precede the wait for the cluster, whose completion would let the process continue.
                 Some(()) = async { credential_changes.as_mut()?.changed().await.ok() } => {
                     self.restart_with_new_credentials(&driver).await;
                     continue;
@@ -290,7 +292,7 @@ impl ProcessSupervisor {
                         continue;
                     }
                     None => {
-                        // The worker has forgotten the run.
+                        // The worker has dropped the run.
                         inbox_open = false;
                         self.guard_control.kill().await;
                         continue;
@@ -417,7 +419,7 @@ impl ProcessSupervisor {
                 Output::Answer(ticket, answer) => {
                     self.hang_detector.on_answer(ticket);
                     self.polls.on_answer(ticket);
-                    // The process may be gone.
+                    // The process may have exited.
                     let _ = self.replies.remove(&ticket).map(|reply| reply.send(answer));
                 }
                 Output::Ship(ticket, shipment) => {

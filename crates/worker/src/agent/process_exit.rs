@@ -1,4 +1,5 @@
-//! Handles the end of a suite process: waits for its last reports, and tells the coordinator.
+//! Handles the exit of a suite process: uploads its remaining reports to the ledger (the run's durable record), and
+//! notifies the coordinator.
 
 use std::time::Duration;
 
@@ -23,16 +24,15 @@ use crate::suite::process::Handle;
 
 const SIGKILL: i32 = nix::sys::signal::Signal::SIGKILL as i32;
 
-/// How long the end of a killed process waits for reports on their way to the ledger.
+/// How long to wait for a killed process's pending reports to reach the ledger.
 const UPLOAD_WAIT_AFTER_KILL: Duration = Duration::from_secs(1);
 
 /// How long the reports of a process that has ended may delay the teardown of its suite.
 const UPLOAD_WAIT_BEFORE_TEARDOWN: Duration = Duration::from_secs(1);
 
 impl ProcessSupervisor {
-    /// Waits until the reports of the process are in the ledger, because it may die right after its last one.
-    /// Only then does the coordinator hear of the end. The wait ends early if the worker forgets the run, and
-    /// it is short after a kill.
+    /// Waits until the exited process's reports are in the ledger, so that the coordinator gets them before it learns
+    /// of the exit. The wait ends early if the worker drops the run, and is short after a kill.
     pub(super) async fn flush_reports(
         &mut self,
         driver: &mut Driver,
@@ -69,11 +69,12 @@ impl ProcessSupervisor {
                         self.is_shutting_down = true;
                         continue;
                     }
-                    // Other orders make no sense for a process that is gone.
+                    // Other orders do not apply to a process that has exited.
                     Some(_) => continue,
                     None => return,
                 },
-                // The teardown of process 1 waits for this end. A worker that leaves keeps such news to itself.
+                // The teardown of process 1 waits for this exit. A worker that is shutting down handles the event
+                // locally, without forwarding it.
                 () = tokio::time::sleep(UPLOAD_WAIT_BEFORE_TEARDOWN), if self.is_shutting_down && self.exit.is_some() => {
                     if let Some(end) = self.exit.take() {
                         send_event(&self.context, ProcessEvent::Ended { end, complete: false, last_output: String::new() }).await;
@@ -88,13 +89,14 @@ impl ProcessSupervisor {
         }
     }
 
-    /// Collects what the process has written: its coverage profile, and the files in its report directory.
+    /// Collects the coverage profile of the process, and the files in its report directory.
     pub(super) async fn collect_files(&self, raw_output: &RawOutput) {
         let ProcessContext { target, run, process, directory, files, start_order, .. } =
             &self.context;
         cover::merge_process_profile(target, run, *process).await;
         let (reports, args) = (directory.join(REPORTS_DIR), &target.suite.args);
-        // These have only the specs that this process has heard of. The whole ones are made from the ledger.
+        // These reports cover only the specs that this process knows of. The complete ones are generated from the
+        // ledger.
         let junit = given::junit_name(&given::value_of(args, "report-prefix").unwrap_or_default());
         let complete_reports = [given::COMPLETE_JSON, given::COMPLETE_JUNIT].into_iter();
         for name in
@@ -118,7 +120,7 @@ impl ProcessSupervisor {
         self.context.target.redactor.add_masks(|masks| masks.read_text(output.as_bytes()));
         let mut output =
             crash_output::shorten_crash_output(&self.context.target.redactor.redact(&output));
-        // Nobody ordered it, so the reason goes to where the last words of a lost process are kept.
+        // The coordinator did not order this kill, so record the reason in the final output of the process.
         if let Some(reason) =
             self.kill_reason.take().filter(|_| exit == Exit::Killed && !self.killed)
         {
@@ -133,8 +135,7 @@ impl ProcessSupervisor {
         }
     }
 
-    /// Tells the coordinator that the process is gone. A report about that may have to go to the ledger
-    /// first.
+    /// Tells the coordinator that the process has exited. A report of the exit may have to go to the ledger first.
     pub(super) async fn report_exit(
         &mut self,
         mut driver: Driver,

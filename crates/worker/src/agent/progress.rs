@@ -1,4 +1,4 @@
-//! Answers users who ask what a running spec does, with Ginkgo's progress report.
+//! Serves Ginkgo progress reports to users who ask what a running spec is doing.
 //!
 //! Ginkgo adds each such report to the report of its spec, so none is requested unless a user has asked.
 
@@ -20,7 +20,7 @@ use super::shared::WorkerState;
 /// How many bytes of a spec's output are sent, from its end.
 const MAX_OUTPUT_BYTES: usize = 64 << 10;
 
-/// How many bytes of each other text are sent.
+/// The size limit of each text field other than the output.
 const MAX_TEXT_BYTES: usize = 16 << 10;
 
 /// How many descriptions of what the spec waits for are sent.
@@ -32,13 +32,14 @@ const MAX_QUEUED_REQUESTS: usize = 64;
 /// How long to wait after the stream of requests has ended.
 const RECONNECT_DELAY: Duration = Duration::from_secs(2);
 
-/// The one stream of requests for all processes of a target. A connection has too few streams for one each.
+/// The stream of progress requests, shared by all processes of a target. A connection allows too few streams for one
+/// per process.
 #[derive(Debug, Default)]
 pub(super) struct SharedProgressRequests(Mutex<Weak<RequestStream>>);
 
 #[derive(Debug)]
 struct RequestStream {
-    /// The processes that are asked for.
+    /// The ids of the processes whose progress is requested.
     processes: broadcast::Sender<String>,
     _task: JoinSet<()>,
 }
@@ -78,9 +79,9 @@ impl ProgressLink {
         Self { client, answer_template, requests, is_requested: false, _stream: stream }
     }
 
-    /// Waits until a user asks for this process. This can be dropped and called again.
+    /// Waits until a user requests this process's progress. Cancel safe.
     pub(super) async fn requested(&mut self) {
-        // The sender is here, so the only error is that requests were dropped.
+        // `self` keeps the sender alive, so the only possible error is lag.
         while self.requests.recv().await.ok().as_ref() != Some(&self.answer_template.process) {}
         self.is_requested = true;
     }
@@ -96,7 +97,7 @@ impl ProgressLink {
     }
 }
 
-/// Passes on the requests of whichever coordinator is active, unless that is too old to have any.
+/// Forwards the progress requests of the active coordinator. Returns if the coordinator is too old to support them.
 async fn listen(
     mut client: ProgressClient<Endpoints>,
     request: ListenRequest,

@@ -1,5 +1,5 @@
-//! Keeps what a process with secrets writes out of its directory, which people pass on with the results. Only clean
-//! copies get there, when the process has ended.
+//! Redacts secrets from the output and reports of a suite process. Users share the process's directory along with the
+//! results, so the unredacted files are kept apart, and redacted copies are written after the process exits.
 
 use std::fs::{self, File};
 use std::io;
@@ -14,16 +14,16 @@ use tempfile::NamedTempFile;
 use super::credentials::CredentialsDirectory;
 use crate::metrics::SPOOL_FILE;
 
-/// The report directory of a process, in its own directory.
+/// The name of the report directory within a process's directory.
 pub(super) const REPORTS_DIR: &str = "reports";
 
 /// The report directory of a process while its files may still have secrets.
 const RAW_REPORTS_DIR: &str = "originals";
 
-/// How many of the files that are left out are named.
+/// How many omitted files an error message names.
 const MAX_LISTED_FILES: usize = 50;
 
-/// Where a process writes.
+/// The paths to which a process writes its unredacted output and reports.
 #[derive(Debug)]
 pub(super) struct RawOutput {
     /// The file for the process's output.
@@ -36,8 +36,8 @@ pub(super) struct RawOutput {
 }
 
 impl RawOutput {
-    /// Makes the directories. If `directory` is among results, the originals are in a temporary one, which goes even
-    /// after `kill -9`. A worker that is a service has a directory of its own, which may have more room.
+    /// Creates the directories. If `directory` is inside the results, unredacted files go to a temporary directory,
+    /// which is removed even after `kill -9`. A worker service uses its own data directory, which may have more space.
     pub(super) fn create(
         directory: &Path,
         has_secrets: bool,
@@ -48,14 +48,14 @@ impl RawOutput {
         let base = private.as_ref().map_or(directory, CredentialsDirectory::path);
         let output = base.join(SPOOL_FILE);
         let reports = base.join(if has_secrets { RAW_REPORTS_DIR } else { REPORTS_DIR });
-        // The directory of the run. That of the worker may be open to others, as a volume is.
+        // Make the run's directory private. The worker's directory may be readable by others, as a volume is.
         directory.parent().map_or(Ok(()), multibeam_files::create_private_dir)?;
         fs::create_dir_all(directory.join(REPORTS_DIR))?;
         fs::create_dir_all(&reports)?;
         Ok(Self { output, reports, directory: directory.to_owned(), _private: private })
     }
 
-    /// Puts clean copies into the directory of the process. The error names the files that have none.
+    /// Writes redacted copies into the process's directory. The error names the files that were omitted.
     pub(super) async fn redact(&self, redactor: Redactor) -> Result<(), OutputCut> {
         let [output, mut reports, directory] =
             [&self.output, &self.reports, &self.directory].map(PathBuf::clone);
@@ -63,7 +63,8 @@ impl RawOutput {
             if redactor.secrets().is_empty() {
                 return Ok(());
             }
-            // The suite has named its first secret after this process began. It may have removed the directory.
+            // The suite revealed its first secret after this process started. The suite may have removed the directory,
+            // so errors are ignored.
             reports.set_file_name(RAW_REPORTS_DIR);
             let _ =
                 fs::rename(&self.reports, &reports).and_then(|()| fs::create_dir(&self.reports));
@@ -83,7 +84,7 @@ impl RawOutput {
     }
 }
 
-/// Takes secrets out of a process's output. The original is replaced too. Its end is read later, and could begin in the
+/// Redacts a process's output. The original is replaced too, because its tail is read later, and could start in the
 /// middle of a secret.
 fn redact_output(cleaner: Cleaner<'_>, original: &Path, destination: &Path) -> io::Result<()> {
     let mut copy = NamedTempFile::new_in(original.parent().unwrap_or(original))?;
@@ -107,7 +108,7 @@ fn redact_reports(
             omitted.push(format!("{name} ({reason})"));
             bytes += fs::metadata(&original).map_or(0, |metadata| metadata.len());
         }
-        // This makes room for the next copy.
+        // Free disk space for the next copy.
         let _ = fs::remove_file(original);
     }
     if omitted.is_empty() {

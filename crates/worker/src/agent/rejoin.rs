@@ -1,4 +1,4 @@
-//! A worker that joins again when its coordinator has given it up, as it does after a pause longer than the lease.
+//! Reconnects a worker after the coordinator has expired its lease, as happens after a long pause.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,11 +7,11 @@ use multibeam_rt::endpoints::Endpoints;
 
 use super::{Agent, AgentConfig, AgentError, TargetSetup};
 
-/// The pause before the worker joins again, so that it does not spin if it is given up at once.
+/// The delay before rejoining, so that the worker does not spin if it is rejected at once.
 const REJOIN_DELAY: Duration = Duration::from_secs(1);
 
-/// Works like [`Agent::serve`], and starts anew each time the worker is given up. `config` gets the number of the
-/// start, from 1, and has to give each start another id.
+/// Like [`Agent::serve`], but restarts each time the worker's lease expires. `config` gets the start count, from 1, and
+/// must return a different worker id each time.
 ///
 /// # Errors
 /// [`AgentError::Refused`] if the coordinator refuses the worker permanently.
@@ -25,7 +25,7 @@ pub async fn serve_and_rejoin<S: Future<Output = ()>, H: Future<Output = ()>>(
     serve_with_setup(config, None, coordinator, aggregator, shutdown, force).await
 }
 
-/// Like [`serve_and_rejoin`], for a worker that may have to set its targets up by itself.
+/// Like [`serve_and_rejoin`], with an optional `setup` that provides the suite for the cluster's Kubernetes version.
 ///
 /// # Errors
 /// As for [`serve_and_rejoin`].

@@ -1,4 +1,5 @@
-//! What a worker has for its runs: prepared targets, suite processes, and locks on the cluster.
+//! A worker's state for its active runs: prepared targets, suite processes, and cluster locks. Dispatches the
+//! coordinator's messages.
 
 mod launch;
 mod timing;
@@ -42,7 +43,7 @@ use super::{AgentConfig, TargetSetup, lease};
 use crate::guard::clock::BootMillis;
 use crate::retention::{self, OutputRetention};
 
-/// Everything that a worker takes care of.
+/// The processes, tasks, and lease of all runs on this worker.
 #[derive(Debug)]
 pub(super) struct ActiveRuns {
     worker_state: Arc<WorkerState>,
@@ -55,14 +56,15 @@ pub(super) struct ActiveRuns {
     processes: BTreeMap<(RunId, ProcessId), mpsc::Sender<ProcessMessage>>,
     /// All processes that were started, including those that have ended.
     started_processes: BTreeSet<(RunId, ProcessId)>,
-    /// The facts of each session. The order to start a process may be older than a fact, and still come after it.
+    /// The `BeforeSuite` results ([`SessionFact`]s) of each session, which is one Ginkgo run on one cluster. They are
+    /// kept because a start order that was issued before a result can arrive after it.
     before_suite_results: BTreeMap<(RunId, SessionId), Vec<SessionFact>>,
     inventory: ProcessInventory,
     /// The processes' tasks.
     process_tasks: JoinSet<()>,
     uploads: CatalogUploads,
     cache_warmer: CacheWarmer,
-    /// Everything else.
+    /// All other background tasks.
     tasks: JoinSet<()>,
     /// Run locks that are being released. These tasks are never aborted.
     lock_releases: JoinSet<()>,
@@ -132,22 +134,21 @@ impl ActiveRuns {
         self.processes.keys().cloned().collect()
     }
 
-    /// With `processes: auto`, what the worker has measured last.
+    /// The latest load reading; only with `processes: auto`.
     pub(super) fn load_readings(&self) -> Option<watch::Receiver<Load>> {
         self.worker_state.load_gauge.as_ref().map(|gauge| gauge.last_reading.subscribe())
     }
 
-    /// Whether this worker is a service, and no part of one `multibeam run`.
+    /// Whether this worker is a standalone service, and not embedded in `multibeam run`.
     pub(super) fn is_service(&self) -> bool {
         self.worker_state.tools.setup.is_some()
     }
 
-    /// How many processes there are.
     pub(super) fn process_count(&self) -> usize {
         self.processes.len()
     }
 
-    /// Follows a message of the coordinator. `contexts` are the trace contexts that came with it.
+    /// Handles a coordinator message. `contexts` are the trace contexts that came with it.
     pub(super) async fn handle(&mut self, message: CoordinatorMessage, contexts: Vec<String>) {
         let context = contexts.first().map(String::as_str);
         match message {
@@ -197,8 +198,8 @@ impl ActiveRuns {
         }
     }
 
-    /// Keeps track of processes that end, and passes facts on to the other processes of this worker. The
-    /// coordinator passes them on to other workers.
+    /// Tracks process exits, and forwards `BeforeSuite` results to this worker's other processes. The coordinator
+    /// forwards the results to other workers.
     pub(super) fn on_event(&mut self, event: &WorkerMessage) {
         let WorkerMessage::Process { run, process, news: event } = event else { return };
         self.inventory.note_news(run, *process, event, lease::now());
@@ -226,7 +227,7 @@ impl ActiveRuns {
     /// Interrupts every process, and tells the schedulers. Returns how long the processes may take to end.
     pub(super) fn interrupt_all(&mut self) -> Duration {
         for inbox in self.processes.values() {
-            // A process that takes no more orders is killed in the end.
+            // A process that no longer reads its inbox is killed later.
             let _ = inbox.try_send(ProcessMessage::WorkerShutdown);
         }
         for run in self.timings.keys() {
@@ -239,20 +240,20 @@ impl ActiveRuns {
         Limits { grace: self.effective_timing().grace, ..Limits::default() }.teardown_timeout()
     }
 
-    /// A sender for what concerns a whole run, if one of its targets is prepared.
+    /// A sender for warnings and notices about a whole run, if one of its targets is prepared.
     pub(super) fn remark_sender(&self, run: &RunId) -> Option<RemarkSender> {
         let target = self.worker_state.targets().keys().find(|(run_id, _)| run_id == run)?.1;
         Some(RemarkSender::new(self.worker_state.coordinator.clone(), run.clone(), target))
     }
 
-    /// Waits until all processes are gone.
+    /// Waits until all processes have exited.
     pub(super) async fn wait_for_all_processes(&mut self) {
         while let Some(result) = self.process_tasks.join_next().await {
             propagate_panic(result);
         }
     }
 
-    /// Ends every process and waits until all are gone.
+    /// Kills every process, waits for all to exit, and releases the cluster.
     pub(super) async fn shut_down(&mut self) {
         // A process whose inbox closes is killed.
         self.processes.clear();
@@ -272,7 +273,7 @@ impl ActiveRuns {
     pub(super) fn send_to_process(&mut self, key: &(RunId, ProcessId), message: ProcessMessage) {
         let Some(inbox) = self.processes.get(key) else { return };
         if inbox.try_send(message).is_err() {
-            // An order may cross the news that its process has ended.
+            // An order may race with the exit of its process.
             if !inbox.is_closed() {
                 tracing::error!(process = %key.1, "killing a suite process that no longer responds");
             }
@@ -280,7 +281,7 @@ impl ActiveRuns {
         }
     }
 
-    /// Passes a fact to every process of a session.
+    /// Passes a `BeforeSuite` result to every process of a session.
     fn broadcast_fact(&mut self, run: &RunId, session: SessionId, fact: &SessionFact) {
         self.before_suite_results.entry((run.clone(), session)).or_default().push(fact.clone());
         let members = self.processes.keys();
@@ -305,7 +306,7 @@ impl ActiveRuns {
         let Limits { lease, heartbeat, grace, .. } = order.limits;
         let previous =
             self.timings.insert(order.run.clone(), RunTiming { lease, heartbeat, grace });
-        // The end of the last run may have been lost together with its coordinator.
+        // The notice that the previous run has ended may have been lost with its coordinator.
         if previous.is_none() && self.processes.is_empty() {
             self.worker_state.disconnect();
         }
@@ -334,6 +335,7 @@ impl ActiveRuns {
         }
     }
 
+    /// Uploads the target's catalog (its list of specs) to the coordinator.
     fn send_catalog(&mut self, run: RunId, target: TargetId) {
         let Some(prepared_target) = self.worker_state.target(&run, target) else { return };
         let worker_state = Arc::clone(&self.worker_state);
@@ -342,7 +344,7 @@ impl ActiveRuns {
                 worker_state.upload_catalog(&run, target, &prepared_target)
             })
             .await;
-            // Another worker may be able to send it.
+            // Report the failure, so that another worker can try the upload.
             if let Err(status) = sent {
                 let message = format!("the coordinator refuses the catalog: {}", status.message());
                 tracing::warn!(%run, %target, message);
@@ -394,7 +396,7 @@ impl ActiveRuns {
         self.prune_output();
     }
 
-    /// Removes output of earlier runs, as far as it is not to be kept.
+    /// Deletes the output of earlier runs according to the retention settings.
     pub(super) fn prune_output(&mut self) {
         let keep = self.worker_state.config.keep;
         if keep != OutputRetention::default() {

@@ -1,5 +1,5 @@
-//! What `multibeam run` does before its workers begin, and a worker that is a service has to do by
-//! itself.
+//! The hook through which a standalone worker obtains the suite binary and checks the cluster. For embedded workers,
+//! `multibeam run` does both before they start.
 
 use std::fmt::Debug;
 
@@ -7,15 +7,15 @@ use multibeam_ginkgo::catalog::Catalog;
 use multibeam_kubernetes::Cluster;
 use multibeam_model::run::SuiteSpec;
 
-/// Gets suites, and checks the cluster, for each target anew.
+/// Provides the suite and checks the cluster, once per target.
 #[tonic::async_trait]
 pub trait TargetSetup: Debug + Send + Sync {
     /// Completes the settings of a suite for a cluster whose API server has this version.
     ///
     /// # Errors
-    /// Why there is no suite, for the user.
+    /// A message for the user if no suite is available.
     async fn provide(&self, suite: &mut SuiteSpec, version: &str) -> Result<(), String>;
 
-    /// What may cost a certified run its certificate, for the user.
+    /// Returns warnings about cluster problems that may keep the run from being certified.
     async fn check(&self, cluster: &Cluster, catalog: &Catalog) -> Vec<String>;
 }

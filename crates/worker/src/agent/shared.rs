@@ -1,4 +1,5 @@
-//! What the tasks of a worker share: its targets, its cluster, and connections to the services.
+//! State and operations shared by a worker's tasks: preparing targets, monitoring the cluster, and cleaning up after
+//! dead processes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -35,10 +36,10 @@ use super::prepare::{DiscoveryTools, prepare_target};
 use super::probe::health_finding;
 use super::target::Target;
 
-/// How long orders to clean up after other workers are collected. They come in bursts, one for each process.
+/// How long to batch orders to clean up after other workers' processes. They come in bursts, one per process.
 const ORPHAN_BATCH_DELAY: Duration = Duration::from_millis(200);
 
-/// What the tasks of a worker share: its targets, its cluster, and connections to the services.
+/// A worker's targets, its cluster connection, and its clients for the services.
 #[derive(Debug)]
 pub(super) struct WorkerState {
     pub(super) config: AgentConfig,
@@ -49,13 +50,12 @@ pub(super) struct WorkerState {
     pub(super) progress: ProgressClient<Endpoints>,
     pub(super) events: mpsc::Sender<WorkerMessage>,
     pub(super) targets: Mutex<BTreeMap<(RunId, TargetId), Arc<Target>>>,
-    /// The connection for the present run. Between two runs, the cluster may be made anew.
+    /// The connection for the current run. The cluster may be recreated between runs.
     pub(super) cluster: Mutex<Arc<OnceCell<Arc<ClusterLink>>>>,
-    /// Whether the coordinator was told that the cluster did not answer at first.
+    /// Whether the coordinator was told that the cluster was unavailable on connecting.
     pub(super) reported_unavailable: AtomicBool,
-    /// How many attempts have begun on this worker.
     pub(super) started_attempts: AtomicU64,
-    /// Dead processes of other workers whose clean-up has not begun.
+    /// Dead processes of other workers whose clean-up has not started.
     pub(super) orphans: Mutex<BTreeMap<RunId, BTreeSet<ProcessId>>>,
     pub(super) cluster_holds: ClusterHolds,
     /// Measures the load; only with `processes: auto`.
@@ -101,14 +101,15 @@ impl WorkerState {
             with_blocking_io(Box::pin(self.acquire_hold(cluster, order))).await?;
             self.upload_cluster_info(cluster, order).await;
         }
-        // Once a target runs, its own pods would count as taken.
+        // Only for the first target: later, the run's own pods would be counted as pre-existing load.
         if let Some(gauge) = self.load_gauge.as_ref().filter(|_| self.targets().is_empty()) {
             gauge.start_run(cluster.as_deref().map(ClusterLink::api)).await;
         }
         Ok(prepared)
     }
 
-    /// Tells the scheduler what is known of the cluster. After a takeover, that includes the last probe.
+    /// Tells the scheduler which machine hosts the cluster and, after a coordinator failover, the result of the last
+    /// probe (a cluster check with test pods).
     async fn send_findings(&self, cluster: &ClusterLink, order: &Prepare) {
         let existing = self.target(&order.run, order.target);
         let probe_finding =
@@ -124,12 +125,12 @@ impl WorkerState {
         }
     }
 
-    /// Warns of what `multibeam run` would have found before it began.
+    /// Warns of the problems that `multibeam run` checks for before it starts.
     async fn run_preflight_checks(&self, cluster: &ClusterLink, order: &Prepare, target: &Target) {
         let mut warnings = missing_programs(&target.suite, &target.binary, &target.catalog);
         warnings.iter().for_each(|missing| tracing::warn!("{missing}"));
         let Some(setup) = &self.tools.setup else { return };
-        // After a takeover, the cluster is in the middle of the run.
+        // Skip the check after a failover, when the cluster is in the middle of the run.
         if order.certified && self.cluster_holds.get(&order.run).await.is_none() {
             warnings.extend(setup.check(cluster.api(), &target.catalog).await);
         }
@@ -139,10 +140,10 @@ impl WorkerState {
         }
     }
 
-    /// Sends what the cluster is made of. Without services, `multibeam run` reads that itself.
+    /// Uploads the cluster's versions and components. Without services, `multibeam run` reads them itself.
     async fn upload_cluster_info(&self, cluster: &ClusterLink, order: &Prepare) {
         let Prepare { run, target, .. } = order;
-        // A target that is prepared again after a takeover was described before its specs began.
+        // A target that is prepared again after a failover was already described before its specs started.
         if self.tools.setup.is_none() || self.target(run, *target).is_some() {
             return;
         }
@@ -176,8 +177,8 @@ impl WorkerState {
         }
     }
 
-    /// Connects once for each run, and waits for this long until the cluster answers. After a
-    /// failure, the next target tries again.
+    /// Connects to the cluster once per run, and waits up to `max_wait` for it to respond. After a failure, the next
+    /// target retries.
     async fn connect(&self, max_wait: Duration) -> Result<Option<Arc<ClusterLink>>, PrepareError> {
         let AgentConfig { cluster, context, probing: readiness_config, .. } = &self.config;
         let Some(kubeconfig) = &self.config.kubeconfig else { return Ok(None) };
@@ -191,7 +192,7 @@ impl WorkerState {
             loop {
                 let initial_server = server();
                 let link = ClusterLink::open(&access, *readiness_config).await?;
-                // The kubeconfig of a cluster that was made anew may arrive after the run.
+                // The kubeconfig of a recreated cluster may be updated after the run has started.
                 let server_changed = async {
                     while server().is_none_or(|current| Some(current) == initial_server) {
                         tokio::time::sleep(readiness_config.interval).await;
@@ -208,7 +209,7 @@ impl WorkerState {
         cell.get_or_try_init(open).await.cloned().map(Some)
     }
 
-    /// Waits until the cluster answers. Watchers of the run are told at once why it waits.
+    /// Waits until the cluster responds. Users who follow the run are told at once why it waits.
     async fn wait_for_cluster(
         &self,
         cluster: &ClusterLink,
@@ -228,6 +229,7 @@ impl WorkerState {
         Ok(())
     }
 
+    /// Takes the run's hold on the cluster: the lock that keeps other runs out, and a baseline of the existing objects.
     async fn acquire_hold(
         &self,
         cluster: &ClusterLink,
@@ -235,7 +237,7 @@ impl WorkerState {
     ) -> Result<(), PrepareError> {
         let (run, config) = (&order.run, &self.config);
         let directory = run_directory(&config.data, run);
-        // This is the same after a restart, so the worker need not wait for its own earlier lock.
+        // This identity survives a restart, so the worker need not wait for its own earlier lock.
         let data = std::path::absolute(&config.data).unwrap_or_else(|_| config.data.clone());
         let worker = format!("{}:{}", config.host, data.display());
         let cleanup = order.limits.cleanup;
@@ -253,7 +255,7 @@ impl WorkerState {
         Ok(())
     }
 
-    /// Removes what processes have left that died before this worker's last restart.
+    /// Deletes the resources of processes that died before this worker's last restart.
     pub(super) async fn clean_up_after_restart(&self, run: &RunId, dead: BTreeSet<ProcessId>) {
         let Some(process) = dead.last().copied() else { return };
         let removed = self.delete_leftovers(run, dead, false).await;
@@ -261,8 +263,8 @@ impl WorkerState {
             self.events.send(WorkerMessage::CleanedUp { run: run.clone(), process, removed }).await;
     }
 
-    /// Removes what a process of another worker has left. Only its mark counts: the run may have stood still since,
-    /// while people repaired the cluster.
+    /// Deletes the resources of another worker's dead process. Only objects marked as created by that process are
+    /// deleted: the run may have been paused since, while users repaired the cluster.
     pub(super) async fn clean_up_orphan(&self, run: RunId, process: ProcessId) {
         let orphans = || self.orphans.lock().unwrap_or_else(PoisonError::into_inner);
         orphans().entry(run.clone()).or_default().insert(process);
@@ -293,15 +295,15 @@ impl WorkerState {
         self.coordinator.clone().upload_catalog(requests).await.map(drop)
     }
 
-    /// Tells the coordinator when the cluster begins or stops answering, and renews the locks. A new
-    /// coordinator (`epoch`) assumes that the cluster is ready until it is told otherwise.
+    /// Tells the coordinator when the cluster's readiness changes, and renews the run locks. A new coordinator
+    /// (`epoch`) assumes that the cluster is ready until it is told otherwise.
     pub(super) async fn monitor_cluster(&self, mut epoch: watch::Receiver<Option<Epoch>>) {
         let mut ready = true;
         let mut renewed_at = tokio::time::Instant::now();
         let mut lost_lock = None;
         loop {
             let Some(cluster) = self.cluster_link() else {
-                // What was wrong at the end of the last run says nothing about the next one.
+                // Problems from the end of the previous run do not carry over to the next.
                 lost_lock = None;
                 if !std::mem::replace(&mut ready, true)
                     && !self.reported_unavailable.load(Ordering::Relaxed)
@@ -333,8 +335,8 @@ impl WorkerState {
         }
     }
 
-    /// Removes what dead processes have left, and begins again if the API server was away meanwhile. `is_idle` says
-    /// that no process of this worker is alive.
+    /// Deletes the resources left behind by dead processes, and retries after an API server outage. `is_idle` says that
+    /// no suite process of this worker is alive.
     pub(super) async fn delete_leftovers(
         &self,
         run: &RunId,
@@ -351,7 +353,7 @@ impl WorkerState {
                 lines.extend(outcome.failed);
                 return lines;
             }
-            // Others may have begun by now.
+            // Other processes may have started by now.
             is_idle = false;
         }
     }

@@ -1,6 +1,5 @@
-//! How a worker shuts down cleanly. It interrupts its specs, which then clean up, and other workers get their
-//! groups. When all its processes have ended, it tells the coordinator, which then need not wait for the
-//! lease.
+//! Graceful worker shutdown. The worker interrupts its specs, which clean up and are rescheduled on other workers. When
+//! all its processes have exited, it tells the coordinator, which then need not wait for the lease to expire.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -20,10 +19,10 @@ use super::start_queue::ProcessMessage;
 use super::teardown::TeardownTracker;
 use super::{Agent, lease};
 
-/// How much longer than their grace period processes may take, for reports on their way to the ledger.
+/// Extra time after the grace period, for pending reports to reach the ledger.
 const UPLOAD_GRACE: Duration = Duration::from_secs(5);
 
-/// How long process 1 waits to hear that the other workers of its session are leaving too.
+/// How long Ginkgo's process 1 waits to hear that the other workers running its suite on this cluster are leaving too.
 const OTHER_WORKERS_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long the worker waits for an answer after it has told the coordinator that it leaves.
@@ -32,8 +31,9 @@ const LEAVE_ACK_TIMEOUT: Duration = Duration::from_millis(500);
 /// How many times the worker tries to tell the coordinator that it leaves.
 const LEAVE_ATTEMPTS: u32 = 6;
 
-/// The same for a service that has interrupted specs, which would otherwise wait for its lease.
-/// A drained node can take the coordinator along, so these tries outlast a takeover.
+/// Replaces [`LEAVE_ATTEMPTS`] if a worker service has interrupted specs. Unless the coordinator is told, those specs
+/// are not rescheduled until the worker's lease expires. A node drain can evict the coordinator too, so these attempts
+/// outlast a failover.
 const LEAVE_ATTEMPTS_IN_RUN: u32 = 50;
 
 impl Agent {
@@ -53,8 +53,8 @@ impl Agent {
             tracing::warn!("suite processes did not end in time");
             return;
         }
-        // The same in all tries, so that a late answer counts: it has to wait for the ledger.
-        // One microsecond sets it apart from the heartbeats before it, whose times are whole milliseconds.
+        // All attempts use the same timestamp, so that an acknowledgement delayed by the ledger still counts. One
+        // microsecond sets it apart from earlier heartbeats, whose times are whole milliseconds.
         let sent_at = lease::now() + Duration::from_micros(1);
         let blocks_specs = processes > 0 && self.runs.is_service();
         let attempts = if blocks_specs { LEAVE_ATTEMPTS_IN_RUN } else { LEAVE_ATTEMPTS };
@@ -77,7 +77,7 @@ impl Agent {
                 Ok(Some(())) => {
                     return tracing::info!("the coordinator knows that this worker is leaving");
                 }
-                // The coordinator has given this worker up.
+                // The coordinator has already expired this worker's lease.
                 Ok(None) => return,
                 Err(_) => {}
             }
@@ -87,7 +87,7 @@ impl Agent {
         );
     }
 
-    /// Waits for the end of all processes and forwards their last news. Returns whether they ended in time.
+    /// Waits for all processes to exit, and forwards their last events. Returns whether they exited in time.
     async fn wait_for_processes(
         &mut self,
         mut deadline: Instant,
@@ -130,7 +130,7 @@ impl Agent {
                 }
                 () = tokio::time::sleep_until(others_deadline), if !others_timed_out => others_timed_out = true,
                 () = tokio::time::sleep_until(deadline) => {
-                    // The ledger of a run in this process is not away, but waits for its disk.
+                    // A local run's ledger cannot be unreachable, only slowed by its disk, so keep waiting for uploads.
                     if config.alive.is_none() || !config.metrics.has_reports_in_flight() {
                         return false;
                     }
@@ -138,7 +138,7 @@ impl Agent {
                 }
             }
         }
-        // Their last news comes before the message that the worker leaves.
+        // Send the remaining events before the leave message.
         while let Ok(event) = events.try_recv() {
             if exited_process(&event, &mut runs_with_kills).is_none()
                 && outgoing.send(event).await.is_err()
@@ -158,8 +158,8 @@ impl Agent {
     }
 }
 
-/// Handles messages from the coordinator meanwhile. A new coordinator gets the inventory, because otherwise
-/// it would not let the worker leave. Of its orders, only those to kill still matter.
+/// Handles a coordinator message during shutdown. A new coordinator is sent the list of this worker's processes, which
+/// it needs before it lets the worker leave. Only kill orders are still obeyed.
 async fn handle_during_shutdown(
     runs: &mut ActiveRuns,
     outgoing: &mpsc::Sender<WorkerMessage>,
@@ -174,14 +174,14 @@ async fn handle_during_shutdown(
         runs.handle(message, contexts).await;
     }
     if runs.epoch() != previous_epoch {
-        // The link may be gone.
+        // The link may be closed.
         let _ = outgoing.send(runs.inventory()).await;
     }
 }
 
-/// The process, if the news is about its end. If it was killed, its run is added to `killed`.
+/// Returns the process if `event` reports its exit. If it was killed, its run is added to `killed`.
 ///
-/// Such news is not sent: the end of an interrupted process says nothing about the suite.
+/// Exit events are not forwarded: the exit of an interrupted process says nothing about the suite.
 fn exited_process(
     event: &WorkerMessage,
     killed: &mut BTreeSet<RunId>,

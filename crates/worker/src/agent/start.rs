@@ -1,4 +1,4 @@
-//! Starts a suite process, with its server, arguments, and environment.
+//! Starts a suite process: binds its Ginkgo protocol server, and builds its arguments and environment.
 
 use std::fs::File;
 use std::io;
@@ -59,9 +59,12 @@ pub(super) struct ProcessContext {
     pub(super) lease: watch::Receiver<BootMillis>,
     pub(super) ledger_uploader: LedgerUploader,
     pub(super) files: Uploader,
+    /// Sends warnings to the users who follow the run.
     pub(super) remarks: RemarkSender,
+    /// Schedules cluster checks with test pods.
     pub(super) probes: ProbeScheduler,
     pub(super) progress: ProgressLink,
+    /// The state for `--skip-idle-waits`.
     pub(super) idle_waits: IdleWaits,
     pub(super) reports: Arc<EndReports>,
     /// The cluster's name in run files.
@@ -81,7 +84,7 @@ pub(super) struct ProcessContext {
 pub(super) struct StartedProcess {
     pub(super) handle: Handle,
     pub(super) requests: mpsc::Receiver<IncomingRequest>,
-    /// The process's messages that cannot be used.
+    /// Errors for invalid protocol messages from the process.
     pub(super) message_errors: mpsc::Receiver<MessageError>,
     pub(super) raw_output: RawOutput,
     /// Dropping this ends the server.
@@ -112,7 +115,7 @@ pub(super) async fn start_suite_process(
 ) -> Result<StartedProcess, StartError> {
     let directory = &context.directory;
     let has_secrets = !context.target.redactor.current_redactor().secrets().is_empty();
-    // Only the workers within `multibeam run` have that file.
+    // Only workers embedded in `multibeam run` have a liveness file, and only they write into the results.
     let raw_output = RawOutput::create(directory, has_secrets, context.liveness_file.is_some());
     let raw_output = raw_output.map_err(|error| StartError::Directory(directory.clone(), error))?;
     let reports = &raw_output.reports;
@@ -121,7 +124,7 @@ pub(super) async fn start_suite_process(
     let message_errors = server.refusals();
     let host = server.expect_process(context.process.number.0, context.target.protocol);
     let mut args = arguments(context, &host, &reports.to_string_lossy())?;
-    // First, so that the user's own arguments can end the flags.
+    // Insert first, because the user's arguments may end flag parsing.
     args.splice(..0, node_flags);
     let target = &context.target;
     let is_kuberc_off = target.catalog.is_kubernetes() && needs_kuberc_off(target).await;
@@ -165,8 +168,9 @@ pub(super) async fn start_suite_process(
     Ok(StartedProcess { handle, requests, message_errors, raw_output, _server: tasks })
 }
 
-/// The `argv[0]` of a process, if it is not the path of its binary. Suites use it to start themselves, or to find their
-/// files. So in a run without clean-up, such as one of `multibeam ginkgo`, it has a mark only if there is a cluster.
+/// The `argv[0]` of a process, if it differs from the path of its binary. It normally carries the mark that identifies
+/// the process's objects in the cluster. However, some suites use `argv[0]` to re-execute themselves or to find their
+/// files. So a run without clean-up, such as `multibeam ginkgo`, adds the mark only if there is a cluster.
 fn program_name(context: &ProcessContext) -> Option<PathBuf> {
     let target = &context.target;
     let marked = context.mark.as_ref()?.argv0(&target.binary);
@@ -175,7 +179,7 @@ fn program_name(context: &ProcessContext) -> Option<PathBuf> {
     } else if context.cluster.is_some() || target.catalog.is_kubernetes() {
         Some(target.binary.with_file_name(marked))
     } else {
-        // The path as it was given, with its links.
+        // The path as given, with symlinks unresolved.
         Some(PathBuf::from(&target.suite.binary))
             .filter(|path| path.is_absolute() && path.is_file())
     }
@@ -212,13 +216,13 @@ fn arguments(
         args.splice(..0, value_of(&target.suite.args, flag).map(|path| format!("--{flag}={path}")));
     }
     if let Some(config) = &target.suite.images.docker_config {
-        // Among the first, so that the user's own arguments can end the flags.
+        // Insert first, because the user's arguments may end flag parsing.
         args.insert(0, format!("--e2e-docker-config-file={config}"));
     }
     Ok(args)
 }
 
-/// Serial groups are numbered after the parallel ones.
+/// A group's index among the serial groups, whose ids follow those of the parallel groups. `None` for a parallel group.
 pub(super) fn serial_index(catalog: &Catalog, group: GroupId) -> Option<SerialIndex> {
     let parallel = u32::try_from(catalog.groups.len()).ok()?;
     group.0.checked_sub(parallel).map(SerialIndex)

@@ -1,9 +1,9 @@
 //! Limits how many suite processes start at once on a host.
 //!
-//! A process builds its spec tree before its first request. For a Kubernetes `e2e.test` that takes seconds of
-//! CPU time. If all processes started at once, the first would be ready as late as the last. So they take
-//! turns, in the order in which they were ordered. Each process 1 is in a separate queue, so that no cluster waits for
-//! all processes of the others before it begins.
+//! A process builds its spec tree before its first request. For a Kubernetes `e2e.test` that takes seconds of CPU time.
+//! If all processes started at once, the first would be ready as late as the last. So they wait for a permit, in FIFO
+//! order. Process 1 of each session uses a separate queue, so that no cluster waits for all processes of the other
+//! clusters before it starts.
 
 use std::collections::VecDeque;
 use std::num::NonZero;
@@ -25,19 +25,19 @@ const STARTS_PER_CPU: usize = 2;
 /// A process that has sent no request for this long no longer delays others.
 pub(super) const MAX_PERMIT_TIME: Duration = Duration::from_secs(60);
 
-/// For so long a process keeps its place in the queue while it looks at its cluster.
+/// How long a process keeps its queue position while it waits for its cluster.
 const CLUSTER_WAIT_IN_QUEUE: Duration = Duration::from_secs(2);
 
-/// The turns of a host. All workers of one program share them.
+/// A host's start permits, shared by all workers in this OS process.
 #[derive(Debug, Clone)]
 pub(super) struct StartQueue(Arc<Semaphore>);
 
 type PermitResult = Result<OwnedSemaphorePermit, AcquireError>;
 type PermitFuture = Pin<Box<dyn Future<Output = PermitResult> + Send>>;
 
-/// A request for a turn.
+/// A position in the start queue.
 pub(super) enum PermitRequest {
-    /// The process is first in the queue.
+    /// A permit was available at once.
     Granted(PermitResult),
     /// The process has to wait for others.
     Queued(PermitFuture),
@@ -48,11 +48,11 @@ pub(super) enum PermitRequest {
 pub(super) enum ProcessMessage {
     /// An order of the coordinator, and the trace contexts that came with it.
     Order(ProcessOrder, Vec<String>),
-    /// A fact of the process's session.
+    /// A before-suite result from the process's session.
     Fact(SessionFact),
     /// The worker shuts down.
     WorkerShutdown,
-    /// For process 1 after that.
+    /// During shutdown, tells process 1 whether it may tear its suite down.
     Teardown(Teardown),
 }
 
@@ -60,14 +60,14 @@ pub(super) enum ProcessMessage {
 #[derive(Debug)]
 pub(super) struct Inbox {
     messages: mpsc::Receiver<ProcessMessage>,
-    /// Messages that came while it waited for its turn.
+    /// Messages that arrived while the task waited for something else.
     buffered: VecDeque<ProcessMessage>,
 }
 
 // === impl StartQueue ===
 
 impl StartQueue {
-    /// As many turns at once as fit the CPUs that this program may use.
+    /// A queue sized for the available CPUs.
     pub(super) fn for_this_host() -> Self {
         Self::with_permits(STARTS_PER_CPU * available_parallelism().map_or(1, NonZero::get))
     }
@@ -76,10 +76,10 @@ impl StartQueue {
         Self(Arc::new(Semaphore::new(count)))
     }
 
-    /// Takes the last place in the queue, without waiting.
+    /// Joins the end of the queue, without waiting.
     pub(super) fn enqueue(&self) -> PermitRequest {
         let mut permit: PermitFuture = Box::pin(Arc::clone(&self.0).acquire_owned());
-        // The first poll enters it into the semaphore's queue. The waiter polls it again later.
+        // The first poll adds the future to the semaphore's queue. `PermitRequest::acquire` polls it again later.
         match permit.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(permit) => PermitRequest::Granted(permit),
             Poll::Pending => PermitRequest::Queued(permit),
@@ -87,8 +87,8 @@ impl StartQueue {
     }
 }
 
-/// Waits for what a process needs of its cluster, and then for its turn. A process that has to wait for its cluster lines
-/// up again, so that those of other clusters can start meanwhile. `None` if the process should no longer start.
+/// Awaits `wait_for_cluster`, and then a start permit. If the cluster takes long, the process requeues, so that
+/// processes of other clusters can start meanwhile. `None` if the process should no longer start.
 pub(super) async fn acquire_permit_after<T>(
     wait_for_cluster: impl Future<Output = T>,
     (queue, mut request): (StartQueue, PermitRequest),
@@ -111,7 +111,7 @@ pub(super) async fn acquire_permit_after<T>(
 // === impl PermitRequest ===
 
 impl PermitRequest {
-    /// Waits for the turn, which lasts until it is dropped. `None` if the process should no longer start.
+    /// Waits for the permit. `None` if the process should no longer start.
     async fn acquire(self, inbox: &mut Inbox) -> Option<OwnedSemaphorePermit> {
         let permit = async {
             match self {
@@ -131,14 +131,14 @@ impl Inbox {
         Self { messages, buffered: VecDeque::new() }
     }
 
-    /// Waits for something that the start of a process needs. `None` if the process should no longer start.
+    /// Awaits `future` before the process starts, buffering messages. `None` if the process should no longer start.
     pub(super) async fn unless_stopped<T>(&mut self, future: impl Future<Output = T>) -> Option<T> {
         tokio::pin!(future);
         loop {
             tokio::select! {
                 biased;
                 message = self.messages.recv() => match message {
-                    // It has not started, so there is nothing to clean up.
+                    // The process has not started, so there is nothing to clean up.
                     None | Some(ProcessMessage::WorkerShutdown | ProcessMessage::Order(ProcessOrder::Stop(
                         StopMode::Interrupt | StopMode::Hung | StopMode::Kill,
                     ), _)) => return None,
@@ -159,8 +159,7 @@ impl Inbox {
         }
     }
 
-    /// The next message, or `None` once the worker has forgotten the process. No message is lost if this is
-    /// dropped before it is ready.
+    /// The next message, or `None` once the worker has dropped the process. Cancel safe.
     pub(super) async fn recv(&mut self) -> Option<ProcessMessage> {
         match self.buffered.pop_front() {
             Some(message) => Some(message),
@@ -173,7 +172,6 @@ impl Inbox {
 mod tests {
     use super::*;
 
-    /// Whether a future is pending.
     async fn is_pending(future: &mut (impl Future + Unpin)) -> bool {
         tokio::select! {
             biased;

@@ -1,4 +1,5 @@
-//! A target that this worker has prepared.
+//! A worker's state for one target (a configuration under test): the suite, its list of specs, and the results of the
+//! probes that check the cluster's health.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -42,9 +43,9 @@ pub(super) struct Target {
     pub(super) suite: SuiteSpec,
     /// The suite's settings as options for Ginkgo.
     pub(super) options: SuiteOptions,
-    /// Takes the secrets of the suite out of what it prints.
+    /// Redacts the suite's secrets from its output.
     pub(super) redactor: Secrets,
-    /// What discovery found.
+    /// The specs and groups that discovery found.
     pub(super) catalog: Catalog,
     /// What each group is expected to report.
     pub(super) suite_map: Arc<SuiteMap>,
@@ -58,31 +59,31 @@ pub(super) struct Target {
     pub(super) dry_run: PathBuf,
     /// The SHA-256 of the catalog without the parts that may differ between hosts, in hex.
     pub(super) digest: String,
-    /// Whether the target's suite was looked into for later runs.
+    /// Whether warming the discovery cache for this suite has been scheduled.
     pub(super) cache_warming_scheduled: AtomicBool,
     /// Whether one of the target's specs has failed on this worker.
     pub(super) has_failures: AtomicBool,
-    /// The probes that this worker has begun for the target.
+    /// The probes that this worker has started for the target.
     pub(super) probe_history: std::sync::Mutex<super::probe::ProbeHistory>,
     /// The pods that this worker's probes have in the cluster.
     pub(super) probe_pods: ProbePods,
-    /// The flags for the nodes that the suite has to do without.
+    /// The suite flags about usable and unready nodes.
     pub(super) node_flags: NodeFlags,
-    /// What the probes for the target have found, the oldest first.
+    /// The results of the probes' network checks, oldest first.
     pub(super) probe_results: tokio::sync::watch::Sender<Vec<multibeam_probe::ProbeDiagnosis>>,
-    /// Which needs of specs those probes have found met, the oldest first.
+    /// The results of the probes' requirement checks, oldest first.
     pub(super) requirement_results: tokio::sync::watch::Sender<Vec<Checkup>>,
-    /// What the latest of those probes suspects.
+    /// The unconfirmed problems from the latest probe.
     pub(super) suspected_faults: tokio::sync::watch::Sender<Suspicions>,
-    /// The requests of users for the progress of its specs, while one of its processes runs.
+    /// Users' requests for spec progress, while a process of the target runs.
     pub(super) progress_requests: super::progress::SharedProgressRequests,
-    /// Whether placeholder pods could not be started. They are not tried again.
+    /// Whether the placeholder pods for `--skip-idle-waits` could not be started. They are not tried again.
     pub(super) placeholders_failed: AtomicBool,
-    /// What the suite prints for `--list-images`, once somebody has asked.
+    /// The cached output of the suite's `--list-images`.
     pub(super) images: std::sync::OnceLock<String>,
     /// The suite's agnhost image, once a probe has asked for it.
     pub(super) agnhost_image: std::sync::OnceLock<String>,
-    /// The ids of the unmet needs that the user was warned of.
+    /// The ids of the unmet requirements that the user was warned of.
     pub(super) warned_requirements: std::sync::Mutex<BTreeSet<&'static str>>,
 }
 
@@ -100,7 +101,7 @@ impl Target {
         timeouts.find(|timeout| timeout.applies(&text, labels)).map(|timeout| timeout.limit)
     }
 
-    /// Describes a fault or an unmet need that the probes have proven, and that the spec with this name cannot pass with.
+    /// Describes a fault or unmet requirement, proven by a probe, that keeps the named spec from passing.
     pub(super) fn proven_blocker_of(&self, spec: &str) -> Option<String> {
         let mut unmet = Vec::new();
         for check_result in self.requirement_results.borrow().iter() {
@@ -121,7 +122,7 @@ impl Target {
             || self.proven_blocker_of(spec).is_some()
     }
 
-    /// Whether the spec with this name has a need for which no trial has had an outcome, and another one may.
+    /// Whether the named spec has a requirement that no check has decided yet, and that may be checked again.
     pub(super) fn has_unchecked_requirement(&self, spec: &str) -> bool {
         const MAX_TRIES: usize = 3;
         let check_results = self.requirement_results.borrow();
@@ -143,7 +144,7 @@ impl Target {
         })
     }
 
-    /// How many selected specs cannot pass without a need.
+    /// How many selected specs depend on a requirement.
     pub(super) fn count_specs_requiring(&self, requirement: &Need) -> usize {
         self.selected_spec_names().filter(|name| requirement.is_needed_by(name)).count()
     }
@@ -166,7 +167,7 @@ impl Target {
     }
 }
 
-/// What each group is expected to report.
+/// Builds the list of specs that each group is expected to report.
 pub(super) fn build_suite_map(catalog: &Catalog) -> SuiteMap {
     let groups = |groups: &[Vec<SpecIndex>]| {
         let expected = |index: &SpecIndex| {

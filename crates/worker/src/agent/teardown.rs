@@ -1,5 +1,6 @@
-//! Decides when process 1 of a worker that shuts down may tear its suite down: after all other processes of its
-//! session. The coordinator tells of those on other workers (`sched/src/steps/teardown.rs`).
+//! Decides, during worker shutdown, when Ginkgo's process 1 may tear its suite down: only after all other processes of
+//! its session (one Ginkgo run on one cluster) have exited. The coordinator's orders reveal the state of other workers'
+//! processes (see `sched/src/steps/teardown.rs`).
 
 use std::collections::BTreeMap;
 
@@ -8,7 +9,7 @@ use multibeam_model::{ProcessId, RunId};
 
 use crate::driver::Teardown;
 
-/// What is known of the other workers of a process's session.
+/// The state of the other workers in a process's session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum OtherWorkers {
     MayContinue,
@@ -16,7 +17,7 @@ enum OtherWorkers {
     HaveLeft,
 }
 
-/// The processes that have not ended, except each process 1 that has its decision.
+/// Tracks the live processes. A process 1 is removed once its teardown is decided.
 #[derive(Debug)]
 pub(super) struct TeardownTracker(BTreeMap<(RunId, ProcessId), OtherWorkers>);
 
@@ -40,7 +41,7 @@ impl TeardownTracker {
         self.0.remove(process);
     }
 
-    /// The next decision. `timed_out` says that the coordinator has had enough time for its orders.
+    /// The next decision, if any. `timed_out` says that the coordinator has had enough time to send its orders.
     pub(super) fn decide(&mut self, timed_out: bool) -> Option<((RunId, ProcessId), Teardown)> {
         let decision = self.0.iter().find_map(|(key @ (run, id), others)| {
             let peers = self

@@ -78,7 +78,8 @@ pub fn inspect_blocking(path: &Path) -> Result<Binary, DiscoverError> {
     Ok(Binary { path: absolute, digest })
 }
 
-/// A suite is large, and without SHA instructions aws-lc hashes faster than the crate `sha2`.
+/// Hashes with aws-lc, because suites are large, and it is faster than the `sha2` crate on CPUs without SHA
+/// instructions.
 fn sha256(mut file: File) -> io::Result<String> {
     let mut digest = Context::new(&SHA256);
     let mut buffer = vec![0; 1 << 20];
@@ -93,12 +94,12 @@ fn sha256(mut file: File) -> io::Result<String> {
     Ok(hex::encode(digest.finish()))
 }
 
-/// What the words in a suite binary tell about it.
+/// Properties of a suite binary, inferred from the strings in it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct BinaryTraits {
     /// See [`tolerates_unknown_flags`].
     pub(crate) tolerates_unknown_flags: bool,
-    /// Whether it is Kubernetes' suite, which sets nothing up before it answers a flag.
+    /// Whether it is Kubernetes' suite, which sets nothing up before it parses its flags.
     pub(super) is_kubernetes: bool,
     /// Whether it was built with Go's race detector.
     pub(crate) detects_races: bool,
@@ -115,7 +116,7 @@ impl BinaryTraits {
             ".TestMain\0",
             KUBERNETES_SUITE,
             "Displays version information",
-            // A part of the type that Ginkgo before 2.33.1 makes the JSON of a spec report from.
+            // Part of the Go type from which Ginkgo before 2.33.1 serializes a spec report.
             "LeafNodeText string; State types.SpecState",
             "\nbuild\t-race=true\n",
             "testing.(*M).Run\0",
@@ -136,7 +137,7 @@ impl BinaryTraits {
                 || wants_version,
             is_kubernetes,
             detects_races,
-            // A script may start any suite.
+            // A file that is not a Go test may be a wrapper script for any suite.
             may_fail_in_main: (has_main || !is_go_test) && !is_kubernetes,
             protocol: if is_kubernetes || wants_http {
                 Protocol::Http
@@ -147,21 +148,21 @@ impl BinaryTraits {
     }
 }
 
-/// Whether a suite may be started with a flag that it may not know. Go ends a program at once when it meets such a flag.
-/// So whatever a `TestMain` has set up before would stay. Kubernetes' suite and its copies read their flags first.
-/// For another suite that has `--version`, the user sets `MULTIBEAM_ASK_VERSION=1`.
+/// Whether it is safe to start a suite with a flag that it may not know. Go exits at once on such a flag, which would
+/// leak whatever a `TestMain` has already set up. Kubernetes' suite and its copies parse their flags first. For another
+/// suite that has `--version`, the user sets `MULTIBEAM_ASK_VERSION=1`.
 #[doc(hidden)]
 pub async fn tolerates_unknown_flags(path: &Path) -> bool {
     BinaryTraits::read(path).await.tolerates_unknown_flags
 }
 
-/// Whether a suite has a `TestMain` that may fail it after its tests. That of Kubernetes only passes their status on.
+/// Whether a suite has a `TestMain` that may fail after its tests. Kubernetes' `TestMain` only returns their status.
 #[doc(hidden)]
 pub async fn may_fail_in_main(path: &Path) -> bool {
     BinaryTraits::read(path).await.may_fail_in_main
 }
 
-/// For each of some words, whether a program has it. One that cannot be read has none.
+/// Whether the file contains each of the strings. All false if it cannot be read.
 #[doc(hidden)]
 pub async fn file_contains_strings<const N: usize>(
     path: &Path,

@@ -1,4 +1,5 @@
-//! The cache of discoveries on disk. If an entry cannot be read, the suite is discovered again.
+//! The on-disk cache of discoveries. A discovery is a suite's list of specs (its catalog), plus the report of its dry
+//! run. If an entry cannot be read, the specs are listed again.
 
 use std::fs::{self, File};
 use std::io::{self, Read as _};
@@ -15,23 +16,23 @@ use sha2::{Digest as _, Sha256};
 
 use super::{Binary, DiscoverError, DiscoverOptions};
 
-/// The version of this module's files. Catalogs have their own.
+/// The format version of the cache files. Catalogs are versioned separately.
 const FORMAT: u32 = 5;
 
 /// How many discoveries are kept. A run without a seed gets a random one, and so needs a new discovery, which
 /// takes about 25 MB for a suite as large as that of Kubernetes.
 const MAX_ENTRIES: usize = 8;
 
-/// Discoveries that were used within this time are always kept, because somebody may be about to read them.
+/// Discoveries that were used within this time are always kept, because another process may be about to read them.
 const MIN_RETENTION: Duration = Duration::from_secs(60 * 60);
 
-/// How much of a file that an argument names tells discoveries apart.
+/// How many bytes of a file named by a suite flag are hashed into the key.
 const MAX_HASHED_FILE_BYTES: u64 = 1 << 20;
 
-/// The end of the names of [`SeedInfo`] files.
+/// The file name suffix for [`SeedInfo`].
 const SEEDS_SUFFIX: &str = ".seeds.json";
 
-/// What a discovery depends on.
+/// A hash of all inputs of a discovery.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct CacheKey(String);
 
@@ -40,7 +41,7 @@ impl CacheKey {
         Self::with_seed(binary, options, options.seed)
     }
 
-    /// The key that discoveries with all seeds have in common, and with all values of focus and skip.
+    /// A key that ignores the seed and the values of focus and skip.
     pub(super) fn ignoring_seed(binary: &Binary, options: &DiscoverOptions) -> Self {
         let mut generalized = options.clone();
         if generalized.options.selects_only_by_text() {
@@ -52,12 +53,12 @@ impl CacheKey {
 
     fn with_seed(binary: &Binary, options: &DiscoverOptions, seed: i64) -> Self {
         let mut digest = Sha256::new();
-        // The lengths separate neighbours, so that ("ab", "c") differs from ("a", "bc").
+        // Prefix each value with its length, so that ("ab", "c") differs from ("a", "bc").
         let mut add = |bytes: &[u8]| {
             digest.update((bytes.len() as u64).to_le_bytes());
             digest.update(bytes);
         };
-        // As in format 3, so that a new discovery replaces the old one, which may have secrets.
+        // Keep the keys of format 3, so that a new discovery overwrites the old one, which may contain secrets.
         add(&3_u32.to_le_bytes());
         add(binary.digest.as_bytes());
         add(options.directory.as_os_str().as_bytes());
@@ -73,8 +74,8 @@ impl CacheKey {
     }
 }
 
-/// The content of the files that the suite's own flags name. Specs get their names from some, such as from that of
-/// `--storage.testdriver`. A kubeconfig is new for each cluster, and names no spec.
+/// The contents of the files that the suite's own flags name. Some, such as `--storage.testdriver`, determine spec
+/// names. The kubeconfig is excluded: it differs for each cluster, and names no spec.
 fn contents_of_flag_files(options: &DiscoverOptions) -> Vec<Vec<u8>> {
     let mut contents = Vec::new();
     replace_values(&mut options.options.args.clone(), |flag, value| {
@@ -83,7 +84,7 @@ fn contents_of_flag_files(options: &DiscoverOptions) -> Vec<Vec<u8>> {
             flag != "kubeconfig" && !flag.starts_with("ginkgo.") && !flag.starts_with("test.");
         if is_input && let Some(file) = path.is_file().then(|| File::open(&path).ok()).flatten() {
             let mut content = Vec::new();
-            // What cannot be read is the suite's to report.
+            // The suite itself reports unreadable files.
             let _ = file.take(MAX_HASHED_FILE_BYTES).read_to_end(&mut content);
             contents.push(content);
         }
@@ -92,15 +93,15 @@ fn contents_of_flag_files(options: &DiscoverOptions) -> Vec<Vec<u8>> {
     contents
 }
 
-/// What is known about discoveries that differ only in their seed, focus, and skip.
+/// Metadata shared by discoveries that differ only in their seed, focus, and skip.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct SeedInfo {
     format: u32,
-    /// The key of the newest one that started the suite.
+    /// The key of the newest discovery that listed the suite's specs.
     found: String,
-    /// Whether the order with another seed can be computed; `None` until that was compared.
+    /// Whether the spec order for another seed can be computed; `None` until that has been tested.
     pub(super) computable: Option<bool>,
-    /// Whether no node of the suite ran. Earlier versions did not note that.
+    /// Whether the specs were listed without running any node of the suite. Absent in files of earlier versions.
     #[serde(default)]
     pub(super) quiet: bool,
 }
@@ -167,7 +168,7 @@ impl Cache {
             let _ = fs::remove_file(&entry_path);
             return None;
         }
-        // This keeps it in the cache. A failure here does not matter.
+        // Update the modification time, which eviction uses as the time of last use. A failure is harmless.
         let used = File::open(&entry_path).and_then(|file| file.set_modified(SystemTime::now()));
         if let Err(error) = used {
             tracing::debug!(path = %entry_path.display(), %error, "cannot update the time of use");
@@ -175,15 +176,14 @@ impl Cache {
         Some((catalog, dry_run_path))
     }
 
-    /// What is known about discoveries with other seeds.
+    /// Loads the metadata for a key from [`CacheKey::ignoring_seed`].
     pub(super) fn load_seed_info(&self, seedless_key: &CacheKey) -> Option<SeedInfo> {
         let seeds: SeedInfo =
             serde_json::from_slice(&fs::read(self.seeds_path(seedless_key)).ok()?).ok()?;
         (seeds.format == FORMAT).then_some(seeds)
     }
 
-    /// Keeps what is known after a discovery that started the suite. It only saves time, so a failure does not
-    /// matter.
+    /// Stores the metadata after a full discovery. It only saves time, so errors are ignored.
     pub(super) fn store_seed_info(
         &self,
         seedless_key: &CacheKey,
@@ -236,7 +236,8 @@ impl Cache {
         Ok(dry_run_path)
     }
 
-    /// Removes the discovery with this report, and what is known about seeds, which may lead to it again.
+    /// Removes the discovery whose dry-run report is at this path. Also removes all seed metadata, so that the
+    /// discovery cannot be derived again.
     pub(super) fn invalidate(dry_run: &Path) -> io::Result<()> {
         let entry = dry_run.with_extension("").with_extension("catalog.json");
         for file in fs::read_dir(dry_run.parent().unwrap_or(dry_run))? {
@@ -248,7 +249,7 @@ impl Cache {
         Ok(())
     }
 
-    /// Removes the discoveries that have not been used for the longest time.
+    /// Evicts the least recently used discoveries.
     fn prune(&self, now: SystemTime) -> io::Result<()> {
         let (mut entries, mut seeds) = (Vec::new(), Vec::new());
         for file in fs::read_dir(&self.directory)? {
@@ -285,7 +286,7 @@ impl Cache {
         Ok(())
     }
 
-    /// A directory that is removed when this is dropped.
+    /// Creates a temporary directory inside the cache.
     pub(super) fn create_scratch_dir(&self) -> Result<ScratchDir, DiscoverError> {
         let action = format!("write to the cache directory {}", self.directory.display());
         self.make_scratch().map_err(DiscoverError::io(action))
@@ -311,7 +312,7 @@ fn write_atomically(scratch: &Path, path: &Path, bytes: &[u8]) -> io::Result<()>
     multibeam_files::AtomicFile::new(path, scratch.join("new")).write(bytes)
 }
 
-/// A directory that is removed when this is dropped.
+/// A temporary directory that is removed on drop.
 #[derive(Debug)]
 pub(super) struct ScratchDir(PathBuf);
 

@@ -1,4 +1,4 @@
-//! Errors of discovery.
+//! Errors from listing a suite's specs.
 
 use std::io;
 use std::path::PathBuf;
@@ -23,7 +23,7 @@ pub enum DiscoverError {
         /// Path of the suite.
         suite: PathBuf,
     },
-    /// It is a directory or a device.
+    /// The path is a directory or a device.
     #[error(
         "expected a suite binary at {suite}, but that is not a file (hint: name the binary itself, such as \
          DIR/e2e.test)"
@@ -32,22 +32,22 @@ pub enum DiscoverError {
         /// Path of the suite.
         suite: PathBuf,
     },
-    /// It is not executable.
+    /// The file is not executable.
     #[error("expected an executable suite binary at {suite} (hint: chmod +x {suite})")]
     NotExecutable {
         /// Path of the suite.
         suite: PathBuf,
     },
-    /// It cannot be read.
+    /// The file cannot be read.
     #[error("cannot read the suite binary {suite}")]
     Unreadable {
         /// Path of the suite.
         suite: PathBuf,
-        /// The error of the system.
+        /// The OS error.
         #[source]
         source: io::Error,
     },
-    /// It is built with Ginkgo 1.
+    /// The suite is built with Ginkgo 1.
     #[error(
         "expected a suite built with Ginkgo 2, but {suite} is built with Ginkgo 1 (hint: Kubernetes uses Ginkgo 2 from 1.25 on)"
     )]
@@ -55,7 +55,7 @@ pub enum DiscoverError {
         /// Path of the suite.
         suite: PathBuf,
     },
-    /// It runs, but is not a suite.
+    /// The binary runs, but is not a Ginkgo suite.
     #[error("expected a Ginkgo 2 suite, but {suite} left no report of a dry run ({exit}){output}")]
     NotGinkgo {
         /// Path of the suite.
@@ -80,7 +80,7 @@ pub enum DiscoverError {
     DryRunReport {
         /// Path of the suite.
         suite: PathBuf,
-        /// Why not.
+        /// The parse error.
         #[source]
         source: DryRunError,
     },
@@ -94,7 +94,7 @@ pub enum DiscoverError {
         /// Number of specs in it.
         total: usize,
     },
-    /// There is an `FIt` or similar in its source.
+    /// The suite's source has an `FIt` or similar.
     #[error(
         "{suite} has programmatic focus, so most of its specs would never run (hint: remove FIt, FDescribe, and Focus from its source, or allow it for a run that is not certified)"
     )]
@@ -102,7 +102,7 @@ pub enum DiscoverError {
         /// Path of the suite.
         suite: PathBuf,
     },
-    /// The probe failed.
+    /// Listing the specs through Ginkgo's parallel protocol failed.
     #[error("the probe of {suite} failed ({exit}){output}")]
     Probe {
         /// Path of the suite.
@@ -111,11 +111,11 @@ pub enum DiscoverError {
         exit: Exit,
         /// End of its output.
         output: Output,
-        /// What is wrong.
+        /// The cause.
         #[source]
         source: ProbeError,
     },
-    /// The dry run and the probe contradict each other.
+    /// The dry run and the listing through Ginkgo's parallel protocol contradict each other.
     #[error("the suite cannot be sharded")]
     Catalog(#[from] CatalogError),
     /// One of the user's arguments cannot be used.
@@ -128,7 +128,7 @@ pub enum DiscoverError {
     TimedOut {
         /// Path of the suite.
         suite: PathBuf,
-        /// What it was doing.
+        /// The action that timed out.
         what: &'static str,
         /// The limit.
         seconds: u64,
@@ -145,15 +145,15 @@ pub enum DiscoverError {
     Cache {
         /// The directory.
         directory: PathBuf,
-        /// The error of the system.
+        /// The OS error.
         cause: io::Error,
     },
     /// Another system error, with a file of the cache or with the loopback server.
     #[error("cannot {what}")]
     Io {
-        /// What was tried.
+        /// The action that failed.
         what: String,
-        /// The error of the system.
+        /// The OS error.
         #[source]
         source: io::Error,
     },

@@ -1,5 +1,5 @@
-//! Lists the specs of a suite whose reporting nodes cannot be prevented from running, with dry runs and a
-//! probe that selects nothing.
+//! The fallback way to list a suite's specs, used if its reporting nodes (such as `ReportAfterSuite`) cannot be
+//! prevented from running. It uses dry runs, and a probe: a start in parallel mode that selects no spec.
 
 use std::collections::BTreeSet;
 
@@ -99,7 +99,7 @@ impl Discoverer<'_> {
         let mut always_adjacent = Neighbours::of(probe.serial.iter().map(|listed| &listed.header));
         always_adjacent.intersect(&Neighbours::of(dry_run.specs.iter().map(|spec| &spec.header)));
         let mut always_adjacent = StablePairSearch::new(always_adjacent);
-        // A single serial spec cannot be divided.
+        // With at most one selected serial spec, there is no container that could be split.
         if count_selected_serial(dry_run, probe) > 1 {
             while let Some(seed_offset) = always_adjacent.next() {
                 always_adjacent.look_at(&self.adjacent_pairs_with_seed(seed_offset).await?);
@@ -108,7 +108,7 @@ impl Discoverer<'_> {
         Ok(always_adjacent.pairs())
     }
 
-    /// Which specs follow each other in another order.
+    /// The adjacent pairs of specs in a dry run that is shuffled with another seed.
     async fn adjacent_pairs_with_seed(
         &self,
         seed_offset: i64,

@@ -1,4 +1,4 @@
-//! Remembers what was read from a file for as long as the file stays unchanged.
+//! Memoizes a value computed from a file for as long as the file stays unchanged.
 //!
 //! Several steps of a run inspect its suite, and Kubernetes' suite has over 100 MB.
 
@@ -8,13 +8,13 @@ use std::os::unix::fs::MetadataExt as _;
 use std::sync::{Mutex, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// File systems have coarse times. A file that is younger than this may change again and keep its time.
+/// File timestamps are coarse. A file that is younger than this may change again and keep its timestamp.
 const MIN_FILE_AGE_SECONDS: u64 = 3;
 
-/// Identifies the content of a file: device, inode, length, and the time of its last change, which no program can set.
+/// Identifies a file's content: device, inode, length, and ctime, which cannot be set from user space.
 type Stamp = ([u64; 3], [i64; 2]);
 
-/// What was read from the last file.
+/// The value computed from the most recent file.
 pub(super) struct FileMemo<T>(Mutex<Option<(Stamp, T)>>);
 
 impl<T: Clone> FileMemo<T> {
@@ -22,7 +22,7 @@ impl<T: Clone> FileMemo<T> {
         Self(Mutex::new(None))
     }
 
-    /// Calls `read`, unless the last call had the same content.
+    /// Returns the memoized value if the file is unchanged since the last call. Otherwise calls `read`.
     pub(super) fn get(
         &self,
         file: File,

@@ -1,4 +1,5 @@
-//! Leads a suite process through a probe.
+//! Runs a discovery probe: starts a suite process, and answers its parallel-protocol requests so that it reveals its
+//! specs.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -24,7 +25,7 @@ const INTERRUPT_TIMEOUT: Duration = Duration::from_secs(30);
 pub(super) struct ProbeRun {
     pub(super) handle: Handle,
     pub(super) exit: Exit,
-    /// Whether it called the server, which means that it is a suite built with Ginkgo 2.
+    /// Whether the process called the server, which shows that the suite is built with Ginkgo 2.
     pub(super) contacted_server: bool,
     pub(super) outcome: Result<ProbeOutcome, ProbeError>,
 }
@@ -51,7 +52,8 @@ pub(super) async fn run_probe(
     let handle = discoverer.start_suite(log_name, args(&host), discoverer.options.timeout).await?;
     let mut kill_guard = KillOnDrop(Some(Pid::from_raw(handle.pid())));
     let output = StdoutTracker::new(&handle);
-    // As a task it runs on the thread of its connection. Otherwise each request would have to wake another one.
+    // A spawned task runs on the same thread as its connection. Otherwise each request would have to wake another
+    // thread.
     let mut tasks = JoinSet::new();
     tasks.spawn(async move {
         let session = ProbeSession { output, handle, incoming, message_errors, held: None };
@@ -77,7 +79,7 @@ pub(super) async fn run_probe(
     }
 }
 
-/// Kills the process of a discovery that is given up, before its server is gone. Without a server it would run its nodes.
+/// Kills the process of a cancelled discovery before its server stops. Without a server it would run its nodes.
 struct KillOnDrop(Option<Pid>);
 
 impl Drop for KillOnDrop {
@@ -134,7 +136,7 @@ impl ProbeSession {
         Ok(ProbeRun { handle: self.handle, exit, contacted_server, outcome })
     }
 
-    /// A killed process does not get the answer, which does no harm.
+    /// Executes a step. Send errors are ignored, because the process may have been killed.
     async fn apply_step(&mut self, step: Step, reply: oneshot::Sender<Answer>) {
         match step {
             Step::Answer(answer) => {
@@ -163,8 +165,8 @@ impl ProbeSession {
     }
 }
 
-/// What to do after a request. A process whose probe has failed is led to its end if that is safe, so that its `TestMain`
-/// can clean up. `failure` keeps the reason then. After an error, the process has to be killed.
+/// Chooses the response to a request. If the probe has failed, the process is allowed to finish when that is safe, so
+/// that its `TestMain` can clean up, and `failure` records the reason. On `Err`, the process must be killed.
 fn next_step(
     probe: &mut Probe,
     failure: &mut Option<ProbeError>,
@@ -187,7 +189,7 @@ fn next_step(
     }
 }
 
-/// The standard output of a process.
+/// Detects whether Ginkgo has redirected a process's standard output.
 struct StdoutTracker {
     link: PathBuf,
     original_target: Option<PathBuf>,
@@ -198,12 +200,12 @@ impl StdoutTracker {
         Self { link: PathBuf::from(format!("/proc/{}/fd/1", handle.pid())), original_target: None }
     }
 
-    /// Remembers the suite's output file. At the beginning of the suite, Ginkgo has not replaced it yet.
+    /// Records where stdout points. At the start of the suite, Ginkgo has not redirected it yet.
     fn record_original(&mut self) {
         self.original_target = std::fs::read_link(&self.link).ok();
     }
 
-    /// Whether Ginkgo has replaced it with its own pipe.
+    /// Whether Ginkgo has redirected stdout to its own pipe.
     fn is_captured(&self) -> bool {
         std::fs::read_link(&self.link).ok() != self.original_target
     }

@@ -1,4 +1,5 @@
-//! The error for a suite whose parallel protocol is unknown.
+//! Builds the errors for a suite that speaks an unknown variant of Ginkgo's parallel protocol while its specs are
+//! listed.
 
 use std::io;
 
@@ -12,13 +13,13 @@ use crate::suite::crash_output::REPLACED_TRANSPORT_MESSAGE;
 use crate::suite::server::Protocol;
 
 impl Discoverer<'_> {
-    /// The error for a suite that said something unknown. Only a dry run can tell its version then.
+    /// The error for a suite that sent an unknown message. Its Ginkgo version then has to come from a dry run.
     pub(super) async fn unknown_protocol_error(&self, detail: String) -> DiscoverError {
         self.unsupported_error(UnknownProtocol { ginkgo: self.ginkgo_version().await, detail })
     }
 
-    /// Names the suite's Ginkgo if that is newer than this program, and another protocol could explain the
-    /// error. `ginkgo` is the version, if it is known already.
+    /// Blames the suite's Ginkgo version if it is newer than Multibeam knows, and a protocol change could explain the
+    /// error. `ginkgo` is the version, if already known.
     pub(super) async fn explain_protocol_error(
         &self,
         error: DiscoverError,
@@ -56,7 +57,7 @@ impl Discoverer<'_> {
         }
     }
 
-    /// The error for a suite whose messages do not arrive.
+    /// The error for a suite whose messages never arrive, because it has replaced Go's default HTTP transport.
     pub(super) fn replaced_transport_error(&self) -> DiscoverError {
         let error = io::Error::other(format!("its process {REPLACED_TRANSPORT_MESSAGE}"));
         DiscoverError::io(format!("run {}", self.suite_path().display()))(error)

@@ -1,4 +1,5 @@
-//! Lists the specs of a suite without running any node of it.
+//! Lists a suite's specs "quietly": without running any of its Ginkgo nodes. A probe is one start of the suite, steered
+//! through Ginkgo's parallel protocol so that it reveals its specs.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -58,7 +59,7 @@ impl Discoverer<'_> {
         }
     }
 
-    /// The probe with the arguments of the run, which shows the selected specs, and the version of Ginkgo.
+    /// Runs the probe with the run's own arguments, which shows the selected specs and the Ginkgo version.
     async fn first_probe(&self) -> Result<Option<(ProbeOutcome, Option<Version>)>, DiscoverError> {
         let args = |host: &str| self.options.options.quiet_probe(host, self.options.seed);
         let mut is_fast = true;
@@ -84,7 +85,8 @@ impl Discoverer<'_> {
         }
     }
 
-    /// Adds the priorities that Ginkgo does not report to the first probe. That may need more probes.
+    /// Infers the spec priorities that Ginkgo does not report, and stores them in the first probe's outcome. This may
+    /// run more probes.
     async fn infer_priorities(&self, probes: &mut Vec<ProbeOutcome>) -> Result<(), DiscoverError> {
         let seed = self.options.seed.wrapping_add(1);
         if let [first] = &probes[..]
@@ -105,7 +107,7 @@ impl Discoverer<'_> {
         Ok(())
     }
 
-    /// A probe after these, with all groups shuffled.
+    /// Runs one more probe, with a new seed and all groups shuffled.
     async fn shuffled_probe(
         &self,
         earlier: &[ProbeOutcome],
@@ -120,7 +122,7 @@ impl Discoverer<'_> {
         Ok(probe)
     }
 
-    /// The result of a first probe that skips everything.
+    /// Runs a probe that skips every spec, to compare the first probe against.
     async fn baseline_probe(&self) -> Result<Option<ProbeOutcome>, DiscoverError> {
         let options = self.options.options.skipped();
         let args = |host: &str| options.quiet_probe(host, self.options.seed);
@@ -131,7 +133,7 @@ impl Discoverer<'_> {
         }
     }
 
-    /// The result of a probe, or why there is none.
+    /// Extracts a probe's outcome, or converts its failure to an error for the user.
     pub(super) fn probe_outcome(&self, probe_run: ProbeRun) -> Result<ProbeOutcome, DiscoverError> {
         let ProbeRun { handle, exit, contacted_server, outcome } = probe_run;
         if exit == Exit::LeaseExpired {
@@ -143,7 +145,7 @@ impl Discoverer<'_> {
             }
             ProbeError::NotBegun => {
                 let text = Self::plain_output(&handle);
-                // It has called the server before it built its specs, and then no more.
+                // The suite contacted the server before it built its specs, but never afterwards.
                 if contacted_server && has_finished_tests(&text) {
                     return self.replaced_transport_error();
                 }

@@ -1,12 +1,14 @@
-//! Remembers the specs of Kubernetes' suite, because listing its thousands of specs takes ten seconds and more.
+//! Reuses the cached catalog (spec list) of Kubernetes' suite, because listing its thousands of specs takes ten seconds
+//! or more.
 //!
-//! A remembered list is used only if a short start of the suite has as many specs, selects as many, and has the same
-//! filters. The run then shows whether each selected spec really runs. If so, no other spec can have been selected.
+//! A cached list is used only if a quick start of the suite reports the same spec count, selected count, and filters.
+//! The run itself completes the check: if every expected spec runs and the counts match, no other spec can have been
+//! selected.
 //!
-//! A new focus or skip is applied to the remembered list, and checked in the same way.
+//! A new focus or skip is applied to the cached list, and checked in the same way.
 //!
-//! A run without a seed gets a random one. So the order is computed from an earlier discovery, once another one has shown
-//! that this is possible: a suite may look at the seed while it builds its specs.
+//! A run without a seed gets a random one, so the spec order is computed from an earlier discovery. A second discovery
+//! must first confirm that this works, because a suite may read the seed while it builds its specs.
 
 use std::future::ready;
 use std::path::{Path, PathBuf};
@@ -23,13 +25,13 @@ use super::steps::Discoverer;
 use super::{Binary, DiscoverError, DiscoverOptions, build_catalog};
 use crate::suite::process::GuardProgram;
 
-/// Up to this many specs, listing them takes hardly longer than the short start.
+/// Up to this many specs, listing them takes hardly longer than the quick start.
 const MAX_ALWAYS_LISTED: usize = 1000;
 
-/// The catalog, the path of the dry run's report, and whether both were remembered.
+/// The catalog, the path of the dry run's report, and whether both came from the cache.
 pub(super) type CatalogLookup = (Catalog, PathBuf, bool);
 
-/// An earlier discovery.
+/// A cached catalog, and the path of its dry run's report.
 type CachedDiscovery = (Catalog, PathBuf);
 
 /// Whether later discoveries may use this catalog.
@@ -37,14 +39,15 @@ pub(crate) fn is_catalog_reusable(catalog: &Catalog) -> bool {
     !catalog.required_tests.is_empty() && catalog.specs.len() > MAX_ALWAYS_LISTED
 }
 
-/// Makes the next discovery list the specs again, after a run has shown that the list with this report is wrong.
+/// Makes the next discovery list the specs again, after a run has shown the cached list to be wrong. `dry_run` is the
+/// path of the cached report.
 pub(crate) fn invalidate_cache(dry_run: &Path) {
     if let Err(error) = Cache::invalidate(dry_run) {
         tracing::warn!(path = %dry_run.display(), %error, "cannot remove a wrong list of specs");
     }
 }
 
-/// Discovers a suite. `same_seed` is what the cache has for these very options.
+/// Discovers a suite. `same_seed` is the cache entry for exactly these options.
 pub(super) async fn discover(
     guard: &GuardProgram,
     options: &DiscoverOptions,
@@ -95,7 +98,7 @@ pub(super) async fn discover(
     };
     match validated {
         Some((catalog, dry_run)) => Ok((catalog, dry_run, true)),
-        // With the same filters, the suite has changed, and so may have what was known about its seeds.
+        // A mismatch with unchanged filters means that the suite has changed, so its seed metadata may be stale too.
         None => {
             list_and_compare(
                 guard,
@@ -119,14 +122,15 @@ fn find_similar(
     if seed_info.computable == Some(false) {
         return None;
     }
-    // If reporting nodes have run, the reports of selected and other specs differ in more than their state.
+    // If reporting nodes ran during the cached discovery, its reports depend on which specs were selected, so it is
+    // reusable only with the same options.
     cache
         .load(&seed_info.latest_key())
         .filter(|(catalog, _)| seed_info.quiet || has_same_options(catalog, &options.options))
 }
 
 impl Discoverer<'_> {
-    /// Starts the suite only to hear what it says at its beginning.
+    /// Starts the suite only to read the header of its first report.
     async fn read_suite_header(&self) -> Option<SuiteHeader> {
         let args = |host: &str| self.options.options.quiet_probe(host, self.options.seed);
         let probe_run = run_probe(self, "glance.log", Probe::count_only(), args).await.ok()?;
@@ -134,7 +138,6 @@ impl Discoverer<'_> {
     }
 }
 
-/// Whether what a suite says at its beginning fits a catalog.
 fn header_matches_catalog(suite: Option<&SuiteHeader>, catalog: &Catalog) -> bool {
     suite.is_some_and(|suite| {
         let config = &suite.suite_config;
@@ -146,8 +149,8 @@ fn header_matches_catalog(suite: Option<&SuiteHeader>, catalog: &Catalog) -> boo
     })
 }
 
-/// Prepares discoveries with other seeds after the first one, which `options` describe: it starts the suite once
-/// more, if that may show that their order can be computed.
+/// After the first discovery, which `options` describe, lists the specs with a second seed, to test whether the order
+/// for other seeds can be computed.
 pub(super) async fn warm_cache(
     guard: &GuardProgram,
     options: &DiscoverOptions,
@@ -155,14 +158,14 @@ pub(super) async fn warm_cache(
     cache: &Cache,
 ) -> Result<(), DiscoverError> {
     let seed_info = cache.load_seed_info(&CacheKey::ignoring_seed(binary, options));
-    // Nodes that run in a discovery could disturb the run that goes on meanwhile.
+    // Suite nodes that run during discovery could disturb the run in progress.
     let Some(seed_info) =
         seed_info.filter(|seed_info| seed_info.computable.is_none() && seed_info.quiet)
     else {
         return Ok(());
     };
     let Some(cached) = cache.load(&seed_info.latest_key()) else { return Ok(()) };
-    // `list` and `plan` use the first one.
+    // Prefer seed 1, which `list` and `plan` use.
     let seed = if cached.0.seed == 1 { 2 } else { 1 };
     let options = DiscoverOptions { seed, ..options.clone() };
     let predicted = predict(Some(cached), &options).await;
@@ -172,7 +175,8 @@ pub(super) async fn warm_cache(
     Ok(())
 }
 
-/// Starts the suite, and compares what it shows with what was computed. `is_order_computable` is what was known before.
+/// Lists the specs, caches them, and compares them with the prediction. `is_order_computable` is the result of an
+/// earlier comparison.
 async fn list_and_compare(
     guard: &GuardProgram,
     options: &DiscoverOptions,
@@ -185,7 +189,7 @@ async fn list_and_compare(
     let (catalog, report, ran_no_nodes) = actual?;
     let key = CacheKey::new(binary, options);
     let dry_run = cache.store(&key, &catalog, &report)?;
-    // Another selection says nothing about seeds.
+    // A mismatch in the selection says nothing about whether the order is predictable.
     let selects_alike = |other: &Catalog| {
         other.filters == catalog.filters && other.selected_specs() == catalog.selected_specs()
     };
@@ -210,7 +214,7 @@ async fn list_and_compare(
     Ok((catalog, dry_run, false))
 }
 
-/// What a discovery should find, according to one with another seed, focus, or skip.
+/// Predicts the result of a discovery from a cached one with another seed, focus, or skip.
 async fn predict(
     cached: Option<CachedDiscovery>,
     options: &DiscoverOptions,

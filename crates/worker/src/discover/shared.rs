@@ -1,4 +1,5 @@
-//! Lets the workers in one program share a discovery. Each would start the suite again otherwise, and could find other names.
+//! Lets the workers in one OS process share a discovery (the listing of a suite's specs). Otherwise each worker would
+//! start the suite again, and could get different spec names.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
@@ -9,16 +10,16 @@ use sha2::{Digest as _, Sha256};
 use super::Discovery;
 use super::cache::CacheKey;
 
-/// Whoever has this lock discovers a suite. It says whether one who had it before has done so.
+/// Held while a suite is discovered. The value says whether a previous holder has completed the discovery.
 type DiscoveryLock = tokio::sync::Mutex<bool>;
 
-/// The digests of the catalogs that this program has made for runs that it was about to start.
+/// The digests of the catalogs (spec lists) that this OS process built for runs that it was about to start.
 static SHARED_CATALOGS: Mutex<BTreeSet<[u8; 32]>> = Mutex::new(BTreeSet::new());
 
 /// The discoveries that are in progress.
 static IN_PROGRESS: Mutex<BTreeMap<CacheKey, Weak<DiscoveryLock>>> = Mutex::new(BTreeMap::new());
 
-/// Lets the workers in this program use a discovery that was made for their run.
+/// Lets the workers in this OS process reuse a discovery that was made for their run.
 pub(crate) fn share_with_workers(discovery: &Discovery) {
     let digest = digest(&discovery.catalog);
     SHARED_CATALOGS.lock().unwrap_or_else(PoisonError::into_inner).insert(digest);
@@ -29,7 +30,7 @@ pub(super) fn is_shared(catalog: &Catalog) -> bool {
     SHARED_CATALOGS.lock().unwrap_or_else(PoisonError::into_inner).contains(&digest)
 }
 
-/// The lock of all who want the same discovery now.
+/// The lock shared by all concurrent discoveries with this key.
 pub(super) fn lock_for(key: &CacheKey) -> Arc<DiscoveryLock> {
     let mut in_progress = IN_PROGRESS.lock().unwrap_or_else(PoisonError::into_inner);
     in_progress.retain(|_, discovery_lock| discovery_lock.strong_count() > 0);

@@ -1,4 +1,4 @@
-//! The starts of a suite binary that make up a discovery.
+//! Starts a suite binary during discovery (the listing of its specs), and interprets its output.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -13,7 +13,6 @@ use crate::guard::wire::Exit;
 use crate::suite::process::{GuardProgram, Handle, Launch, spawn};
 use crate::suite::server::Protocol;
 
-/// How many bytes of output are read.
 pub(super) const MAX_OUTPUT_BYTES: u64 = 1 << 20;
 
 const VERSION_TIMEOUT: Duration = Duration::from_secs(30);
@@ -22,6 +21,7 @@ const VERSION_TIMEOUT: Duration = Duration::from_secs(30);
 /// nodes that cannot be prevented from running. Users rely on it.
 const DISCOVERY_VARIABLE: (&str, &str) = ("MULTIBEAM_DISCOVERY", "1");
 
+/// The inputs shared by all steps of one discovery.
 pub(super) struct Discoverer<'a> {
     pub(super) guard: &'a GuardProgram,
     pub(super) options: &'a DiscoverOptions,
@@ -46,7 +46,8 @@ impl<'a> Discoverer<'a> {
         args: Vec<String>,
         timeout: Duration,
     ) -> Result<Handle, DiscoverError> {
-        // The guard enforces the time limit, because the lease of a discovery is never renewed.
+        // The lease serves as the time limit: it is never renewed, and the guard process kills the suite when it
+        // expires.
         let lease = BootMillis::now().after(timeout);
         let options = self.options;
         let mut launch =
@@ -57,7 +58,7 @@ impl<'a> Discoverer<'a> {
         Ok(spawn(self.guard, launch.env(DISCOVERY_VARIABLE.0, DISCOVERY_VARIABLE.1)).await?)
     }
 
-    /// The output of a program, without colours, which Ginkgo always uses.
+    /// A process's output without color codes, which Ginkgo always emits.
     pub(super) fn plain_output(handle: &Handle) -> String {
         strip_str(&handle.output_tail(MAX_OUTPUT_BYTES)).to_string()
     }
@@ -79,7 +80,7 @@ impl<'a> Discoverer<'a> {
         }
     }
 
-    /// Why a program did not list its specs.
+    /// The error for a binary that did not list its specs.
     pub(super) fn listing_error(
         &self,
         failure: ListingFailure,
@@ -127,23 +128,23 @@ impl<'a> Discoverer<'a> {
     }
 }
 
-/// Kinds of programs that do not list their specs.
+/// Why a binary did not list its specs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ListingFailure {
-    /// A Ginkgo 2 suite that refused something.
+    /// A Ginkgo 2 suite that rejected its arguments or failed.
     Failed,
     /// A suite built with Ginkgo 1, which knows the flag under its old name.
     Version1,
-    /// Another program.
+    /// A binary that is not a Ginkgo suite.
     NotGinkgo,
 }
 
 impl ListingFailure {
-    /// When a Go program refuses a flag, it prints all its flags on indented lines. Other programs only
-    /// repeat the refused one. If a filter cannot be read, Ginkgo itself says so.
+    /// Classifies a binary by its output. A Go program that rejects a flag prints all its flags on indented lines,
+    /// while other programs only repeat the rejected flag. Ginkgo has its own message for an invalid filter.
     pub(super) fn parse(output: &str) -> Self {
         let refuses = |flag: &str| output.contains(&format!("not defined: -ginkgo.{flag}"));
-        // The first flags that the two kinds of starts use.
+        // The first flag of a dry run and of a probe, respectively.
         let refuses_ours = refuses("dry-run") || refuses("parallel.process");
         let is_flag = |line: &str| {
             line.starts_with([' ', '\t'])
@@ -161,7 +162,7 @@ impl ListingFailure {
     }
 }
 
-/// `v1.36.2`, `v1.37.0-alpha.1+dirty`.
+/// Matches versions such as `v1.36.2` and `v1.37.0-alpha.1+dirty`.
 fn looks_like_version(text: &str) -> bool {
     let Some(numbers) = text.strip_prefix('v') else {
         return false;

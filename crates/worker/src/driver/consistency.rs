@@ -1,4 +1,4 @@
-//! Holds what a process says about its suite against what was discovered.
+//! Checks that a suite process has the same specs that were listed before the run, during discovery.
 
 use multibeam_ginkgo::protocol::{Answer, SuiteReport};
 use multibeam_ginkgo::spec::SpecHeader;
@@ -19,8 +19,8 @@ impl Driver {
         self.deadline = SuiteDeadline::from_report(suite);
         if let Err(mismatch) = self.check_against_discovery(suite) {
             self.report_mismatch(format!("suite process {} {mismatch}", self.process), out);
-            // The request is held, so that the process runs nothing before it is stopped. But if another process was
-            // refused earlier, this one has its signal already.
+            // Hold the request, so that the process runs nothing before it is stopped. Answer only if it was already
+            // interrupted, as after another process's mismatch.
             if matches!(self.stop_mode, None | Some(StopMode::Kill)) {
                 return self.pending_requests.push((ticket, PendingRequest::Stop));
             }
@@ -28,13 +28,13 @@ impl Driver {
         out.push(Output::Answer(ticket, Answer::Ok));
     }
 
-    /// Whether the process may have other specs than were discovered.
+    /// Whether the process's specs may differ from the discovered ones.
     pub(crate) fn discovery_may_be_stale(&self) -> bool {
         self.has_mismatch || self.has_unexplained_skip
     }
 
-    /// Records that the process has passed over a selected spec. If that is because of the suite's timeout, its target
-    /// ends.
+    /// Records that the process skipped a selected spec without running it. If the suite's timeout is the reason, the
+    /// target ends.
     pub(super) fn on_spec_not_run(&mut self, spec: &SpecHeader, out: &mut Vec<Output>) {
         if let Some(message) =
             self.deadline.and_then(|deadline| deadline.message_if_missed_by(spec))

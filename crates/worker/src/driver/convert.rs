@@ -1,9 +1,9 @@
-//! Converts between Ginkgo's types and those of the model.
+//! Converts spec states between Ginkgo's types and Multibeam's, and classifies and shortens failures.
 
 use multibeam_ginkgo::spec;
 use multibeam_model::SpecState;
 
-/// Ginkgo's state in the model. The zero value comes from nodes that never ran.
+/// Converts a Ginkgo state. `Invalid`, Go's zero value, comes from nodes that never ran.
 pub(super) fn from_ginkgo_state(state: spec::SpecState) -> SpecState {
     match state {
         spec::SpecState::Invalid | spec::SpecState::Skipped => SpecState::Skipped,
@@ -17,7 +17,6 @@ pub(super) fn from_ginkgo_state(state: spec::SpecState) -> SpecState {
     }
 }
 
-/// The model's state for Ginkgo.
 pub(super) fn to_ginkgo_state(state: SpecState) -> spec::SpecState {
     match state {
         SpecState::Skipped => spec::SpecState::Skipped,
@@ -31,9 +30,9 @@ pub(super) fn to_ginkgo_state(state: SpecState) -> spec::SpecState {
     }
 }
 
-/// The part of a failure message that is sent as news. The report has all of it.
+/// The start of a failure message, for events. The report has the full message.
 pub(super) fn shorten_failure_message(message: &str) -> String {
-    // Gomega writes an expectation in four, and the suite's own words before it.
+    // A Gomega expectation takes four lines, after the suite's own description.
     const MAX_LINES: usize = 12;
     const MAX_BYTES: usize = 600;
     let text = multibeam_evidence::message::fold(message);

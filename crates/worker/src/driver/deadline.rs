@@ -1,6 +1,6 @@
-//! The time limit of the whole suite. Each process counts it from its own start, so a process that took the place of one
-//! that has run out of time would get it all again. So the first process that passes over a spec for that reason ends its
-//! target.
+//! Enforces Ginkgo's suite timeout across processes. Each process counts the timeout from its own start, so the
+//! replacement of a timed-out process would get the full time again. Therefore the first spec that is skipped because
+//! of the timeout ends the suite for the whole target (the configuration under test).
 
 use multibeam_ginkgo::protocol::SuiteReport;
 use multibeam_ginkgo::report::GoTime;
@@ -8,7 +8,7 @@ use multibeam_ginkgo::report::duration::display;
 use multibeam_ginkgo::spec::SpecHeader;
 use serde::Deserialize;
 
-/// Ginkgo starts its timer up to so many nanoseconds before the start that it reports.
+/// Ginkgo starts its timer up to this many nanoseconds before the start time that it reports.
 const MAX_HEAD_START: i64 = 1_000_000_000;
 
 /// When a process runs out of time.
@@ -32,7 +32,7 @@ impl SuiteDeadline {
         (timeout > 0).then_some(Self { start, timeout })
     }
 
-    /// Why the target ends, if this spec came too late.
+    /// The message that ends the target, if this spec started after the deadline.
     pub(super) fn message_if_missed_by(self, spec: &SpecHeader) -> Option<String> {
         let elapsed = GoTime::parse(&spec.start_time)?.since(&self.start);
         let is_late = elapsed >= self.timeout - MAX_HEAD_START.min(self.timeout / 10);

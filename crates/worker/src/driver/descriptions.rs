@@ -1,4 +1,4 @@
-//! Makes reports for specs whose process has sent none.
+//! Builds substitute reports for specs whose process sent none.
 
 use std::sync::OnceLock;
 
@@ -14,7 +14,7 @@ use super::ExpectedSpec;
 /// Ginkgo's own descriptions of the specs, with their containers and labels.
 #[derive(Debug, Default)]
 pub(super) struct SpecDescriptions {
-    /// The target's admission, compressed. Few processes ever need it.
+    /// The target's compressed catalog and dry run. Decoded lazily, because few processes need it.
     compressed_catalog: Bytes,
     dry_run: OnceLock<Option<DryRun>>,
 }
@@ -24,7 +24,7 @@ impl SpecDescriptions {
         Self { compressed_catalog, dry_run: OnceLock::new() }
     }
 
-    /// The report of a spec with this outcome. Without an admission it has only the spec's text and location.
+    /// Builds a spec's report with this outcome. Without the dry run, it has only the spec's text and location.
     pub(super) fn substitute_report(
         &self,
         spec: &ExpectedSpec,

@@ -1,6 +1,7 @@
-//! What is reported about a process that is gone.
+//! Handles the exit of a suite process: ships (writes) its last reports to the ledger, the run's durable record, and
+//! emits events for the coordinator.
 //!
-//! A process that crashes by itself has found a fault. Its spec fails, because running it again could hide that.
+//! A process that crashes by itself has hit a bug. Its spec fails, because running it again could hide the bug.
 
 use multibeam_ginkgo::compat::{SKIPPED_AFTER_CRASH_MESSAGE, crash_message};
 use multibeam_ginkgo::protocol;
@@ -15,18 +16,18 @@ use super::message::ProcessExitEvent;
 use super::{Driver, Output, PendingRequest, Shipment, Ticket};
 use crate::suite::crash_output::{shorten_crash_output, split_at_crash};
 
-/// How much of the process's output goes into the news.
+/// How much of the process's output the exit event includes.
 const MAX_OUTPUT_BYTES: usize = 2048;
 
-/// How Go's race detector begins a report.
+/// The first line of a report from Go's race detector.
 const RACE_HEADER: &str = "WARNING: DATA RACE";
 
 /// The ticket of a shipment that answers no request.
 const NO_REQUEST_TICKET: Ticket = Ticket(u64::MAX);
 
 impl Driver {
-    /// Reports that the process is gone. If it has failed in a way that no other report shows, the ledger gets a report
-    /// about that first.
+    /// Reports that the process has exited. If it failed in a way that no other report shows, the ledger first gets a
+    /// report of that failure.
     pub(super) fn on_exit(&mut self, exit_event: ProcessExitEvent, out: &mut Vec<Output>) {
         let ProcessExitEvent { ticket, end, killed, at, output } = exit_event;
         self.output_queue.close(out);
@@ -58,7 +59,7 @@ impl Driver {
                 }
                 None => self.fail_process(ticket, &failed, out),
             }
-            // The coordinator takes the end of one serial group for the beginning of the next.
+            // Otherwise the coordinator would assume that the next serial group started when the last one ended.
             for attempt in not_started.into_iter().filter(|_| has_crashed) {
                 self.output_queue.emit(ProcessEvent::NotRun { attempt }, out);
             }
@@ -69,7 +70,7 @@ impl Driver {
             .iter()
             .any(|(_, pending)| matches!(pending, PendingRequest::Cluster))
         {
-            // It was held after a lost group, so it has not begun its next serial one.
+            // The process was held after a lost group, so it has not started its next serial group.
             for attempt in self.serial.unreported_attempts() {
                 self.output_queue.emit(ProcessEvent::NotRun { attempt }, out);
             }
@@ -79,8 +80,8 @@ impl Driver {
         self.output_queue.emit(ProcessEvent::Ended { end, complete, last_output }, out);
     }
 
-    /// Ships reports for the rest of the running group: its spec has failed, and those after it are skipped. The reports
-    /// get `ticket` and the numbers after it.
+    /// Ships reports for the rest of the running group: the crashed spec as failed, and later specs as skipped. The
+    /// reports get consecutive tickets, starting at `ticket`.
     fn fail_spec(&mut self, ticket: Ticket, crash: &FailedProcess, out: &mut Vec<Output>) {
         let Some(running) = self.running_group() else { return };
         let (attempt, crashed_spec) = (running.attempt, running.spec.spec);
@@ -113,7 +114,8 @@ impl Driver {
         }
     }
 
-    /// Ships a data race before the spec that shows it. Go fails the process only at its end, which may never come.
+    /// Reports a data race as soon as a spec's output shows it. Go fails the process only when the suite ends, which
+    /// may never happen.
     pub(super) fn report_data_race(
         &mut self,
         report: &protocol::SpecReport,
@@ -153,7 +155,8 @@ impl Driver {
         self.output_queue.ship(ticket, Shipment::SuiteNode(node), false, out);
     }
 
-    /// Whether process 1 has reported that nothing can run. The others do not report that.
+    /// Whether process 1 has reported a failed `ReportBeforeSuite`, after which nothing can run. The other processes do
+    /// not report that failure.
     fn report_before_suite_failed(&self) -> bool {
         self.report_before_suite.is_some_and(SpecState::is_failure)
     }
@@ -164,7 +167,8 @@ impl Driver {
     }
 
     fn phase(&self) -> ProcessPhase {
-        // If process 1 is lost before that, the whole session begins again.
+        // If process 1 is lost before its before-suite completes, the whole session (the Ginkgo run on this cluster)
+        // restarts.
         let is_starting_session = self.process.number.is_first()
             && !self.parallel.has_started()
             && self.before_suite.is_none();

@@ -1,4 +1,4 @@
-//! Whether a suite process failed in a way that no other report shows.
+//! Decides whether a suite process failed in a way that no other report shows.
 //!
 //! For `ginkgo -p` a suite has failed as soon as one of its processes ends with a failure status. Usually
 //! that says nothing new: a spec failed and is in the report, the process was stopped, or its specs run again
@@ -20,13 +20,13 @@ const FOCUS_EXIT_CODE: i32 = 197;
 const EXTERNAL_SIGNALS: [Signal; 4] =
     [Signal::SIGKILL, Signal::SIGTERM, Signal::SIGINT, Signal::SIGHUP];
 
-/// How Ginkgo says that it could not ask for the next group.
+/// Ginkgo's message when it cannot request the next group.
 const COUNTER_ERROR_MESSAGE: &str = "Failed to iterate over specs";
 
-/// What Go prints below a test in which `-race` has found a data race.
+/// Go's message below a test in which `-race` found a data race.
 const RACE_MESSAGE: &str = "race detected during execution of test";
 
-/// What a process has reported about its suite at the end.
+/// The suite result that a process reported at its end.
 #[derive(Clone, Debug)]
 pub(super) struct SuiteEnd {
     pub(super) succeeded: bool,
@@ -39,22 +39,22 @@ pub(super) struct SuiteEnd {
 /// What a process was doing when it ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ProcessPhase {
-    /// The process ran a spec, or started its session. That is repeated if it was ended from outside.
+    /// Running a spec, or setting the suite up. That work is repeated if the process was killed from outside.
     Working,
     /// The process waited for a group, or started while others were running. Other processes can continue without it.
     Waiting,
-    /// The process was at the end of its suite. That is not repeated.
+    /// Running the nodes after the specs. That work is not repeated.
     Finishing,
 }
 
-/// A process that is gone.
+/// The circumstances of a process's exit.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ExitContext<'a> {
     pub(super) end: ProcessEnd,
     /// Whether the process was stopped.
     pub(super) stopped: bool,
-    /// Whether the process's suite has a known reason to be failed: a failure was reported, counted or not, or the
-    /// process was recalled.
+    /// Whether a failed suite is already explained: a failure was reported, or the coordinator aborted the process to
+    /// reassign its specs.
     pub(super) has_known_cause: bool,
     /// What the process reported at the end, if it got that far.
     pub(super) suite: Option<&'a SuiteEnd>,
@@ -87,7 +87,7 @@ impl ExitContext<'_> {
         by_itself && !self.stopped && self.suite.is_none()
     }
 
-    /// How the process failed, in words that follow its name, if no report of its own shows that.
+    /// Describes a failure of the process that none of its reports shows, as a phrase to follow "suite process N".
     pub(super) fn describe_unreported_failure(&self) -> Option<String> {
         let end = self.end;
         // A stop explains a signal and a failed suite, and nothing else.
@@ -123,7 +123,7 @@ impl ExitContext<'_> {
         }
     }
 
-    /// What failed in addition to `RunSpecs`, whose reason is known. The exit status is the same for both.
+    /// Describes any failure besides the already explained one of `RunSpecs`. The exit status cannot tell them apart.
     fn describe_go_test_failure(&self) -> Option<String> {
         let failed =
             self.output.lines().filter(|line| line.starts_with(FAILED_TEST_PREFIX)).count();
@@ -154,7 +154,7 @@ mod tests {
         }
     }
 
-    /// One row: what is known, and how the process failed, if no other report shows that.
+    /// Asserts the failure description for one case.
     fn check(case: &str, context: ExitContext<'_>, expected: Option<&str>) {
         assert_eq!(context.describe_unreported_failure().as_deref(), expected, "{case}");
     }

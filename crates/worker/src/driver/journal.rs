@@ -1,9 +1,9 @@
-//! The order in which reports and news of a process reach the ledger and the coordinator.
+//! Keeps two outputs of a suite process in order: shipments (reports written to the ledger, the run's durable record),
+//! and events for the coordinator.
 //!
-//! A process continues while the report of its last spec is on its way to the ledger. But the coordinator
-//! gets no news of what it does next before that report is durable. So the coordinator hears of everything in
-//! the order in which it happened, and never of a spec that began while an earlier one of the same process
-//! may still have to run again.
+//! A process continues while the report of its last spec is on its way to the ledger. But later events are withheld
+//! until that report is durable. So the coordinator sees everything in order, and never sees a spec start while an
+//! earlier spec of the same process may still have to run again.
 
 use std::collections::VecDeque;
 
@@ -12,14 +12,14 @@ use multibeam_model::link::ProcessEvent;
 
 use super::{Output, Shipment, Ticket};
 
-/// Something that waits for earlier shipments.
+/// An event or shipment that is queued behind earlier shipments.
 #[derive(Debug)]
 enum Entry {
     Event(ProcessEvent),
     Shipment { ticket: Ticket, shipment: Shipment, answer_early: bool },
 }
 
-/// The shipments and the news of one process, in order. One shipment is on its way at a time.
+/// The queued shipments and events of one process. Only one shipment is in flight at a time.
 #[derive(Debug, Default)]
 pub(super) struct OutputQueue {
     in_flight: Option<Ticket>,
@@ -27,14 +27,14 @@ pub(super) struct OutputQueue {
 }
 
 impl OutputQueue {
-    /// Sends news once all earlier shipments are durable.
+    /// Emits an event once all earlier shipments are durable.
     pub(super) fn emit(&mut self, event: ProcessEvent, out: &mut Vec<Output>) {
         self.entries.push_back(Entry::Event(event));
         self.advance(out);
     }
 
-    /// Ships something once all earlier shipments are durable. If the process `answer_early`, it is answered as
-    /// soon as the shipment is on its way, and otherwise when the shipment is durable.
+    /// Sends a shipment once all earlier ones are durable. With `answer_early`, the process is answered as soon as the
+    /// shipment is sent, and otherwise when it is durable.
     pub(super) fn ship(
         &mut self,
         ticket: Ticket,
@@ -46,7 +46,7 @@ impl OutputQueue {
         self.advance(out);
     }
 
-    /// Records that a shipment is durable. `events` about it comes before everything that waited for it.
+    /// Records that a shipment is durable. Its `events` are emitted before everything queued behind it.
     pub(super) fn on_shipped(
         &mut self,
         ticket: Ticket,
@@ -60,7 +60,7 @@ impl OutputQueue {
         self.advance(out);
     }
 
-    /// The process is gone, and nothing more becomes durable: sends the news that is left.
+    /// Emits the remaining events and drops the remaining shipments, after the process has exited.
     pub(super) fn close(&mut self, out: &mut Vec<Output>) {
         self.in_flight = None;
         let released = self.entries.drain(..).filter_map(|entry| match entry {

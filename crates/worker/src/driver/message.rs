@@ -1,4 +1,5 @@
-//! The inputs and outputs of a driver.
+//! The inputs and outputs of the driver, the state machine that answers a suite process's Ginkgo protocol requests. To
+//! "ship" a record is to write it to the ledger, the run's durable record.
 
 use bytes::Bytes;
 use multibeam_ginkgo::protocol::{Answer, Request};
@@ -11,7 +12,7 @@ use multibeam_model::outcome::ProcessEnd;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Ticket(pub u64);
 
-/// Something that a driver has to know.
+/// An event for a driver to handle.
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "they are moved once, and few exist at a time")]
 pub enum Input {
@@ -24,56 +25,56 @@ pub enum Input {
     },
     /// An order of the coordinator.
     Order(ProcessOrder),
-    /// A fact of the session is in the ledger.
+    /// A before-suite result from Ginkgo's process 1 is in the ledger.
     Fact(SessionFact),
     /// The worker shuts down and interrupts the process. Specs that end because of that have no result.
     Leave,
     /// A shipment is durable, or was permanently refused.
     Shipped {
-        /// The ticket.
+        /// The ticket from [`Output::Ship`].
         ticket: Ticket,
         /// The ledger's reply.
         reply: Reply,
     },
     /// The answer to [`Output::CheckCluster`].
     ClusterChecked {
-        /// The ticket.
+        /// The ticket from [`Output::CheckCluster`].
         ticket: Ticket,
         /// Whether the API server could not be reached several times in a row.
         unreachable: bool,
     },
     /// The answer to [`Output::AwaitCluster`]: the API server answers again.
     ClusterBack {
-        /// The ticket.
+        /// The ticket from [`Output::AwaitCluster`].
         ticket: Ticket,
     },
     /// The answer to [`Output::AwaitAbort`].
     AbortSeen {
-        /// The ticket.
+        /// The ticket from [`Output::AwaitAbort`].
         ticket: Ticket,
     },
-    /// The process and all its descendants are gone, and what it has reported was shipped.
+    /// The process and all its descendants have exited, and its reports were shipped.
     Ended(ProcessExitEvent),
-    /// What was shipped because of that is durable, or never will be. This is the last input.
+    /// The shipments caused by the exit are durable, or never will be. This is the last input.
     Closed,
 }
 
 /// How a process has ended.
 #[derive(Debug)]
 pub struct ProcessExitEvent {
-    /// Identifies what is shipped because of the process's end.
+    /// The ticket for the shipments that the exit causes.
     pub ticket: Ticket,
     /// How the process ended.
     pub end: ProcessEnd,
     /// Whether the process's worker killed it.
     pub killed: bool,
-    /// When, by the wall clock.
+    /// The wall-clock time of the exit.
     pub at: Timestamp,
     /// The end of the process's output.
     pub output: String,
 }
 
-/// Something that a driver asks for.
+/// An action that a driver requests.
 #[derive(Debug, PartialEq)]
 pub enum Output {
     /// Answer a request.
@@ -89,19 +90,19 @@ pub enum Output {
     AwaitAbort(Ticket),
     /// A process other than the first has finished its suite: keep its report for process 1.
     KeepReport(Bytes),
-    /// Answer process 1 with the sum of the reports that were kept for its session.
+    /// Answer process 1 with the merged reports of the other processes.
     GatherReports(Ticket),
-    /// Tell the coordinator.
+    /// Send an event to the coordinator.
     News(ProcessEvent),
 }
 
-/// What goes to the ledger.
+/// A record to write to the ledger.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Shipment {
     /// A spec's report.
     Report(Report),
     /// A suite node's report.
     SuiteNode(SuiteNode),
-    /// A fact of the session.
+    /// A before-suite result that the suite's other processes need.
     Fact(SessionFact),
 }

@@ -1,5 +1,5 @@
-//! Specs that ran, but whose reports never came. Ginkgo sends nothing if it cannot encode a report, and goes
-//! on as if it had. Such a spec is not run again, because that could hide its failure. It counts as failed.
+//! Handles specs that ran, but whose reports never arrived. Ginkgo silently drops a report that it cannot encode. Such
+//! a spec counts as failed, and is not run again, because that could hide its failure.
 
 use multibeam_ginkgo::protocol::{Request, SpecReport};
 use multibeam_ginkgo::report::{GoTime, Substitute};
@@ -10,7 +10,7 @@ use super::{Driver, ExpectedSpec, Output, SuiteMap, Ticket};
 const MISSING_REPORT_MESSAGE: &str = "the suite process ran this spec but sent no report of it, so its result is unknown (hint: Ginkgo cannot send a report entry whose value has no JSON, such as NaN, a channel, or a function)";
 
 impl Driver {
-    /// Takes a request. If it shows that a report is missing, it waits until a substitute is durable.
+    /// Handles a request. If it reveals a missing report, it is postponed until a substitute report is durable.
     pub(super) fn receive(&mut self, ticket: Ticket, request: Request, out: &mut Vec<Output>) {
         let missing = match &request {
             _ if self.has_mismatch || self.is_shutting_down || self.postponed_request.is_some() => {
@@ -48,7 +48,7 @@ impl Driver {
         self.descriptions.substitute_report(expected, &substitute)
     }
 
-    /// The answer to a substitute is not for the process. It means that the request that waited has its turn.
+    /// Resumes the postponed request once the substitute report is answered. That answer is not sent to the process.
     pub(super) fn resume_postponed(&mut self, out: &mut Vec<Output>) {
         while let Some((ticket, _)) = self.postponed_request
             && let Some(index) = out.iter().position(
@@ -62,7 +62,7 @@ impl Driver {
     }
 }
 
-/// The first of these specs, if a report is not about it but about a later one.
+/// The first of `specs`, if `reported` matches a later one instead.
 fn first_unreported<'a>(
     map: &SuiteMap,
     mut specs: impl Iterator<Item = &'a ExpectedSpec>,

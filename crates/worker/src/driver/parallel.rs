@@ -1,4 +1,5 @@
-//! The parallel part of a process: `/counter`, and the reports of its groups.
+//! Tracks a suite process's parallel groups: answers Ginkgo's `/counter` requests for the next group, and matches spec
+//! reports to groups. A group is one spec or one `Ordered` container, and an attempt is one execution of a group.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -14,9 +15,9 @@ use super::{ExpectedSpec, Output, SuiteMap, Ticket};
 /// How `/counter` is answered.
 #[derive(Debug)]
 pub(super) enum CounterReply {
-    /// The request is answered at once. Holds the attempt that begins with the answer, if any.
+    /// The request is answered at once. Holds the attempt that starts with the answer, if any.
     Answer(Answer, Option<AttemptId>),
-    /// When a group comes. `wants` says that the coordinator has to be asked for one.
+    /// The request is held until a group arrives. `wants_group` says that the coordinator must be asked for one.
     Held { wants_group: bool },
 }
 
@@ -29,13 +30,13 @@ struct CurrentGroup {
     /// Whether the process has asked whether to stop, which it does before each spec that it runs.
     has_started_spec: bool,
     failed: bool,
-    /// Whether a spec has failed by itself. The group then counts even if Ginkgo passes over its rest.
+    /// Whether a spec has failed by itself. The group then counts even if Ginkgo skips its remaining specs.
     keeps_results: bool,
     /// Whether the rest is ignored, because a selected spec was skipped or the cluster was lost.
     is_discarded: bool,
 }
 
-/// The groups of one process.
+/// The running and queued parallel groups of one process.
 #[derive(Debug, Default)]
 pub(super) struct ParallelGroups {
     suite_map: Arc<SuiteMap>,
@@ -46,9 +47,10 @@ pub(super) struct ParallelGroups {
     has_requested_group: bool,
     /// Groups without a selected spec. The process goes through them last, so that its reporting nodes see them.
     pub(super) unselected: VecDeque<GroupId>,
-    /// Whether the process has begun with the groups in `unselected`.
+    /// Whether the process has reached the groups in `unselected`.
     is_at_unselected: bool,
-    /// Those of these groups that are selected, and so run.
+    /// The groups of the empty marker specs that enable Kubernetes' invariant checks. They are queued in `unselected`,
+    /// but do run.
     pub(super) markers: Vec<GroupId>,
 }
 
@@ -62,7 +64,7 @@ impl ParallelGroups {
         self.queue.is_empty() && !self.no_more_groups
     }
 
-    /// Whether the process has come to its first group.
+    /// Whether the process has asked for its first group.
     pub(super) fn has_started(&self) -> bool {
         self.has_requested_group
     }
@@ -81,7 +83,7 @@ impl ParallelGroups {
         }
     }
 
-    /// The specs without a report in a group that the process is known to have begun.
+    /// The specs without a report in a group that the process is known to have started.
     pub(super) fn unreported_specs(&self) -> &[ExpectedSpec] {
         let started =
             self.current.as_ref().filter(|group| group.has_started_spec || group.reported > 0);
@@ -91,7 +93,7 @@ impl ParallelGroups {
         rest.unwrap_or_default()
     }
 
-    /// The group that the process runs, unless that no longer counts.
+    /// The group that the process runs, unless its results are discarded.
     pub(super) fn running(&self) -> Option<RunningGroup<'_>> {
         let current = self.current.as_ref().filter(|current| !current.is_discarded)?;
         let group = self.suite_map.parallel_group(current.attempt.group)?;
@@ -129,7 +131,7 @@ impl ParallelGroups {
         }
     }
 
-    /// Queues an attempt, or begins it at once if the process waits for one.
+    /// Queues an attempt, or starts it at once if the process is waiting for one.
     pub(super) fn hand_out(&mut self, attempt: AttemptId) -> Option<(Ticket, Answer, AttemptId)> {
         match self.held_request.take() {
             Some(ticket) => {
@@ -170,7 +172,7 @@ impl ParallelGroups {
         self.queue.drain(..).collect()
     }
 
-    /// Finds out where a spec report belongs.
+    /// Matches a spec report to the next expected spec, and advances.
     pub(super) fn match_report(&mut self, header: &SpecHeader) -> ReportMatch {
         if self.is_at_unselected && self.current.is_none() {
             let mut markers = self

@@ -1,23 +1,22 @@
-//! How process 1 is ended between two of its serial groups, without interrupting one.
+//! Tracks a recall: the coordinator's order that Ginkgo's process 1 give up its remaining serial specs. The process
+//! stops between two groups (single specs or `Ordered` containers), so that no spec is interrupted.
 //!
-//! Every half second Ginkgo asks whether another process wants to abort the run. The answer to the last report of a
-//! group is held back, so that the process waits between two groups. There no running spec can notice when that
-//! question is answered with 410. After a moment the report is answered, too: the process skips the rest of its list,
-//! runs its after-suite, and ends.
+//! Every half second, Ginkgo polls whether it should abort. The answer to a group's last report is withheld, so that
+//! the process waits between two groups, where answering the poll with 410 cannot affect a running spec. A moment later
+//! the report is answered too: the process skips its remaining specs, runs its after-suite, and exits.
 
 use super::Ticket;
 
 /// The state of a recall.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Recall {
-    /// None was ordered.
     #[default]
     NotOrdered,
     /// The recall was ordered, and a group may still run.
     Ordered,
     /// The process is held between two groups.
     Held(Ticket),
-    /// The process was told to abort, and is let go in a moment.
+    /// The process was told to abort, and will be released in a moment.
     AbortSent(Ticket),
     /// The process skips the rest of its list.
     Released,
@@ -32,7 +31,7 @@ impl Recall {
         }
     }
 
-    /// Whether one was ordered and the process still runs a group.
+    /// Whether a recall was ordered and the process is still running a group.
     pub(super) fn is_ordered(self) -> bool {
         self == Self::Ordered
     }
@@ -46,7 +45,7 @@ impl Recall {
         holds
     }
 
-    /// The process asks whether to abort. Returns the request that it is held by, if it is told so now.
+    /// Handles an abort poll. If the process is held, it must now be told to abort, and the held request is returned.
     pub(super) fn on_abort_poll(&mut self) -> Option<Ticket> {
         let Self::Held(ticket) = *self else {
             return None;
@@ -60,12 +59,12 @@ impl Recall {
         matches!(self, Self::AbortSent(_))
     }
 
-    /// Whether the suite may report that it was aborted because of this.
+    /// Whether the suite may report that it was aborted because of the recall.
     pub(super) fn may_have_aborted(self) -> bool {
         matches!(self, Self::AbortSent(_) | Self::Released)
     }
 
-    /// Lets the process go. Returns the request that it was held by.
+    /// Releases the process. Returns the held request.
     pub(super) fn release(&mut self) -> Option<Ticket> {
         match *self {
             Self::Held(ticket) | Self::AbortSent(ticket) => {

@@ -1,4 +1,5 @@
-//! Reports and facts: where they belong, and what happens once they are durable.
+//! Handles a suite process's spec and suite node reports: matches them to attempts (executions of a spec group), ships
+//! them to the ledger (the run's durable record), and emits events once they are stored.
 
 use multibeam_ginkgo::compat::SpecDisposition;
 use multibeam_ginkgo::protocol::{Answer, SpecReport};
@@ -16,23 +17,23 @@ use super::convert::{
 use super::suite_map::SAME_SPECS_HINT;
 use super::{Driver, ExpectedSpec, Output, PendingRequest, Shipment, Ticket};
 
-/// Where a spec report belongs.
+/// The result of matching a spec report against the expected specs.
 #[derive(Debug)]
 pub(super) enum ReportMatch {
     /// The report belongs to this attempt.
     Report { attempt: AttemptId, ordinal: u32, expected: ExpectedSpec },
     /// The suite skipped a selected spec, so its group did not run. There is only one of these for each attempt.
     NotRun { attempt: AttemptId, ordinal: u32 },
-    /// To a spec that is pending or not selected. Only reporting nodes have run for it.
+    /// The spec is pending or not selected. Only reporting nodes have run for it.
     Unselected,
-    /// Nowhere: the serial specs of other processes, and the rest of a lost group.
+    /// The report does not count: it is for another process's serial spec, or for the rest of a lost group.
     Ignored,
     /// The suite ran another spec.
     Mismatch(String),
 }
 
 impl ReportMatch {
-    /// The mismatch if a spec has run in the place of one that is not selected. Its result must not be thrown away.
+    /// A mismatch, if a spec ran where an unselected one was expected. Its result must not be silently dropped.
     pub(super) fn ran_unselected(reported: &SpecHeader) -> Option<Self> {
         let has_run = reported.run_time > 0 && !reported.was_passed_over();
         has_run.then(|| {
@@ -50,9 +51,9 @@ pub(super) struct RunningGroup<'a> {
     pub(super) attempt: AttemptId,
     /// How many of the group's specs have a report.
     pub(super) reported: usize,
-    /// The others.
+    /// The specs without a report.
     pub(super) unreported: &'a [ExpectedSpec],
-    /// The first selected one of these.
+    /// The first selected spec in `unreported`.
     pub(super) spec: &'a ExpectedSpec,
 }
 
@@ -95,8 +96,7 @@ impl Driver {
         } else {
             self.parallel.match_report(&report.header)
         };
-        // Specs that a worker interrupts when it shuts down run again elsewhere. Those that failed before have
-        // failed.
+        // Specs that a worker shutdown interrupts run again elsewhere. Earlier failures still count.
         let interrupted = matches!(
             from_ginkgo_state(report.header.state),
             SpecState::Interrupted | SpecState::Aborted
@@ -141,7 +141,8 @@ impl Driver {
         }
     }
 
-    /// The ledger has no place for a spec that does not run. So the failure of its reporting node is one of the process.
+    /// The ledger cannot store a result for a spec that does not run, so a failure of its reporting node counts against
+    /// the process.
     fn on_reporting_node_failure(
         &mut self,
         ticket: Ticket,
@@ -211,7 +212,7 @@ impl Driver {
         self.isolates_disruptive && spec.selected && is_disruptive(&spec.key.text)
     }
 
-    /// Says that the outage after a failed disruptive spec is none that a spec can cause.
+    /// Records that the current outage cannot have been caused by the failed disruptive spec.
     pub(crate) fn clear_disruptive_spec(&mut self) {
         self.failed_disruptive = None;
     }
@@ -231,13 +232,13 @@ impl Driver {
         out: &mut Vec<Output>,
     ) {
         let Report { attempt, state, .. } = report;
-        // After a failure the process may be about to end, so it only continues when the report is durable.
-        // One that is recalled is held by its last report, and one that is killed begins nothing more.
+        // After a failure the process may be about to exit, so it continues only once the report is durable. A recalled
+        // process is held at its last report, and a killed one must start nothing more.
         let killed = self.stop_mode == Some(StopMode::Kill);
         let is_substitute = self.postponed_request.is_some();
         let answer_early =
             !state.is_failure() && !self.recall.is_ordered() && !killed && !is_substitute;
-        // By the time that it is durable the process may run another group.
+        // Compute this now: by the time the report is durable, the process may be running another group.
         let failed = state.is_failure()
             || self.parallel.has_failed(attempt)
             || self.serial.has_failed(attempt);
@@ -262,12 +263,12 @@ impl Driver {
         else {
             return;
         };
-        // An API server that is away after a disruptive spec is that spec's doing. Only the next spec waits for it.
+        // An API server outage after a disruptive spec is blamed on that spec. Only the next spec waits for recovery.
         self.failed_disruptive.take_if(|_| !unreachable);
         let unreachable = unreachable && self.failed_disruptive != Some(ticket);
         report.cluster_lost = unreachable;
         if unreachable {
-            // The rest of the group says nothing about the suite any more.
+            // Without an API server, the results of the group's remaining specs are meaningless.
             self.parallel.discard_current(report.attempt);
             self.serial.discard(report.attempt);
         }
@@ -293,7 +294,7 @@ impl Driver {
         } else {
             from_ginkgo_state(report.header.state)
         };
-        // Or the message of Skip().
+        // For a skipped node, this is the message passed to `Skip()`.
         let message = report.header.failure_message().unwrap_or_default();
         let done_event = ProcessEvent::SuiteNodeDone {
             node: report.header.leaf_node_type.clone(),
@@ -316,6 +317,7 @@ impl Driver {
         self.output_queue.ship(ticket, Shipment::Fact(fact), false, out);
     }
 
+    /// Handles the ledger's reply. `Sealed` means that the attempt now has all its reports.
     pub(super) fn on_shipped(&mut self, ticket: Ticket, reply: &Reply, out: &mut Vec<Output>) {
         match self.take_pending_request(ticket) {
             Some(PendingRequest::Report { attempt, failed, done: done_event, answer_early }) => {

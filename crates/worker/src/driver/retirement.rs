@@ -1,21 +1,22 @@
-//! How a process ends after an order to stop its hung spec, if that spec turns out not to hang.
+//! Retires a suite process: lets it finish its current spec group and exit. This is needed when the coordinator orders
+//! a hung spec stopped, but the spec turns out not to hang.
 //!
-//! The order may come when the spec has already ended, for example after the worker was paused. An interrupt would then hit
-//! another spec. But the coordinator counts on the end of the process. So the process gets no further group. Process 1 would
-//! go on to its serial specs, so it is told to abort between two groups: Ginkgo asks for that before each spec.
+//! The order may arrive after the spec has ended, for example if the worker was paused. An interrupt would then hit
+//! another spec. But the coordinator expects the process to exit, so it gets no further group. Process 1 would continue
+//! with its serial specs, so it is told to abort between two groups: Ginkgo polls for that before each spec.
 
 use multibeam_model::link::ProcessEvent;
 
 use super::{Driver, ExpectedSpec, Output};
 
-/// How far a process has come on its way to the end.
+/// The progress of a process's retirement.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Retirement {
     #[default]
     NotRetiring,
     /// The process finishes the group that it runs.
     Finishing,
-    /// The process begins no further group.
+    /// The process starts no further group.
     Done,
 }
 
@@ -28,7 +29,7 @@ impl Retirement {
 }
 
 impl Driver {
-    /// Lets the process finish the group that it runs, and begin no other.
+    /// Lets the process finish its current group, and start no other.
     pub(crate) fn retire(&mut self, out: &mut Vec<Output>) {
         let is_running = self.parallel.is_running() || self.serial.is_running();
         self.retirement = if is_running { Retirement::Finishing } else { Retirement::Done };
@@ -48,7 +49,7 @@ impl Driver {
         self.serial.running().map(|running| running.spec)
     }
 
-    /// Whether the process is told to abort. One that was interrupted is not, or it would skip its clean-up.
+    /// Whether the process must be told to abort. An interrupted process must not, or it would skip its clean-up.
     pub(super) fn aborts_to_retire(&self) -> bool {
         self.retirement == Retirement::Done
             && self.process.number.is_first()

@@ -1,6 +1,6 @@
-//! The serial part of process 1. The process does not ask for serial groups. Once it is told that the others have
-//! finished, it goes through the whole serial list in suite order, runs what its filters select, and reports the rest
-//! as skipped. So the n-th report belongs to the n-th serial spec.
+//! Tracks the serial groups of Ginkgo's process 1, which does not request them one by one. Once told that the other
+//! processes have finished, it walks the whole serial list in suite order, runs what its filters select, and reports
+//! the rest as skipped. So the n-th report belongs to the n-th serial spec.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,13 +13,13 @@ use super::convert::is_non_interrupt_failure;
 use super::reports::{ReportMatch, RunningGroup};
 use super::{ExpectedSpec, SuiteMap};
 
-/// The serial share of one process.
+/// A process's progress through its share: the serial groups assigned to it.
 #[derive(Debug)]
 pub(super) struct SerialGroups {
     suite_map: Arc<SuiteMap>,
-    /// The share by index in the serial list, once the serial part may begin.
+    /// The assigned groups by index in the serial list; `None` until the serial phase may start.
     share: Option<BTreeMap<usize, AssignedGroup>>,
-    /// Whether the process was told that it may begin.
+    /// Whether the process was told that it may start.
     started: bool,
     /// Where the next report belongs: the index of the serial group, and of the spec in it.
     cursor: (usize, usize),
@@ -27,7 +27,7 @@ pub(super) struct SerialGroups {
     last_started: Option<usize>,
     /// How many specs outside of the share have run under another name.
     pub(super) renamed_specs: usize,
-    /// The place of a group that runs although it has a result.
+    /// The index of a group that runs redundantly, so that the process selects at least one spec.
     pub(super) filler_group: Option<usize>,
 }
 
@@ -35,7 +35,7 @@ pub(super) struct SerialGroups {
 struct AssignedGroup {
     attempt: AttemptId,
     failed: bool,
-    /// Whether a spec has failed by itself. The group then counts even if Ginkgo passes over its rest.
+    /// Whether a spec has failed by itself. The group then counts even if Ginkgo skips its remaining specs.
     keeps_results: bool,
     /// Whether nothing of the group counts, because a selected spec was skipped.
     is_discarded: bool,
@@ -54,7 +54,7 @@ impl SerialGroups {
         }
     }
 
-    /// The others have finished, and these attempts are in the ledger.
+    /// Assigns the share. The other processes have finished, and these attempts are in the ledger.
     pub(super) fn assign(&mut self, attempts: Vec<AttemptId>) {
         let groups = attempts.into_iter().filter_map(|attempt| {
             let index = self.suite_map.serial_place(attempt.group)?;
@@ -75,7 +75,7 @@ impl SerialGroups {
         Answer::Ok
     }
 
-    /// Whether the others have finished.
+    /// Whether the other processes have finished.
     pub(super) fn may_start(&self) -> bool {
         self.share.is_some()
     }
@@ -95,7 +95,7 @@ impl SerialGroups {
         share.is_some_and(|share| share.range(self.cursor.0..).next().is_some())
     }
 
-    /// The rest of the serial list, if the next report is one of the share.
+    /// The rest of the serial list, if the next expected report belongs to an assigned group.
     pub(super) fn unreported_specs(&self) -> impl Iterator<Item = &ExpectedSpec> {
         let (group, spec_index) = self.cursor;
         let is_assigned = self.share.as_ref().is_some_and(|share| share.contains_key(&group));
@@ -103,7 +103,7 @@ impl SerialGroups {
         groups.iter().flatten().skip(spec_index)
     }
 
-    /// The group of the share that it runs, unless that no longer counts.
+    /// The assigned group that the process is running, unless it was discarded.
     pub(super) fn running(&self) -> Option<RunningGroup<'_>> {
         let (group, spec_index) = self.cursor;
         let assigned = self.share.as_ref().filter(|_| self.started)?.get(&group)?;
@@ -126,7 +126,7 @@ impl SerialGroups {
             .collect()
     }
 
-    /// Finds out where a spec report belongs, and moves on.
+    /// Matches a spec report to the next expected spec, and advances.
     pub(super) fn match_report(&mut self, header: &SpecHeader, is_stopped: bool) -> ReportMatch {
         let (group, spec_index) = self.cursor;
         let Some(expected) =
@@ -160,11 +160,12 @@ impl SerialGroups {
             } else if header.was_passed_over() || self.has_assigned_spec_with_same_text(expected) {
                 return ReportMatch::Ignored;
             } else if expected.key != header.key() && !is_non_interrupt_failure(header) {
-                // No filter can exclude a spec whose name changes. Its failure is not ignored: it may be one of the share.
+                // No filter can exclude a spec whose name changes. A failure is not ignored, because the report may
+                // really belong to an assigned spec.
                 self.renamed_specs += 1;
                 return ReportMatch::Ignored;
             } else if is_stopped && !is_non_interrupt_failure(header) {
-                // A process may begin its next serial spec before it notices its interrupt.
+                // A process may start its next serial spec before it notices its interrupt.
                 return ReportMatch::Ignored;
             }
             return ReportMatch::Mismatch(format!(
@@ -184,7 +185,7 @@ impl SerialGroups {
         ReportMatch::Report { attempt: share.attempt, ordinal, expected: expected.clone() }
     }
 
-    /// The next group of the share, which begins now. Returned only once.
+    /// The next assigned group, which starts now. Each is returned only once.
     pub(super) fn take_next_start(&mut self) -> Option<AttemptId> {
         let share = self.share.as_ref().filter(|_| self.started)?;
         let (index, next) = share.range(self.cursor.0..).find(|(_, next)| !next.is_discarded)?;
@@ -210,8 +211,7 @@ impl SerialGroups {
         self.assigned_group_mut(attempt).is_some_and(|assigned| assigned.failed)
     }
 
-    /// Whether the share has a spec of the same text. No filter can tell them apart, so a spec may run again together
-    /// with its twin although it has a result.
+    /// Filters cannot tell specs with the same text apart, so an unassigned spec may run along with an assigned one.
     fn has_assigned_spec_with_same_text(&self, expected: &ExpectedSpec) -> bool {
         let groups = self.share.iter().flat_map(BTreeMap::keys).chain(&self.filler_group);
         groups

@@ -1,4 +1,5 @@
-//! A process whose worker shuts down. What that interrupts runs again later, and has only a provisional report.
+//! Handles a suite process's reports while its worker shuts down. Interrupted specs and nodes run again later. Until
+//! then the ledger (the run's durable record) gets only a provisional report of them.
 
 use multibeam_ginkgo::protocol::{Answer, SpecReport};
 use multibeam_ginkgo::report::{GoTime, ProgressReport, Substitute};
@@ -17,19 +18,20 @@ const WAIT_REFUSED_MESSAGE: &str = "gone";
 /// Ginkgo's message for a node that takes too long after an interrupt.
 const GRACE_TIMEOUT_MESSAGE: &str = "A grace period timeout occurred";
 
-/// Whether process 1 may run the nodes that concern all processes of its session.
+/// Whether Ginkgo's process 1 may run the teardown nodes shared by all processes of its session (one Ginkgo run on one
+/// cluster).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Teardown {
-    /// It has to wait for the decision.
+    /// Process 1 must wait for the decision.
     Undecided,
     /// The other processes have ended.
     Allowed,
-    /// The session may go on at another worker.
+    /// The session may continue on another worker.
     Denied,
 }
 
 impl Driver {
-    /// Decides on the teardown. A process 1 that was alone before needs no permission.
+    /// Sets the teardown decision. A process 1 that was already the last of its session needs no permission.
     pub(crate) fn set_teardown(&mut self, teardown: Teardown) {
         self.teardown = teardown;
         if teardown == Teardown::Allowed && !self.serial.may_start() {
@@ -48,7 +50,7 @@ impl Driver {
         })
     }
 
-    /// Whether the process is among its specs, where an interrupt would make it skip the rest at once.
+    /// Whether the process is running specs, so that an interrupt would make it skip the rest at once.
     pub(crate) fn is_running_specs(&self) -> bool {
         self.parallel.is_running() || self.serial.is_in_list()
     }
@@ -61,8 +63,9 @@ impl Driver {
             && !follows_first
     }
 
-    /// Takes the report of a suite node. Only one that has failed by itself after specs counts: no later process would
-    /// see what these have left behind. A `ReportAfterSuite` sees the stop itself, and runs again later.
+    /// Handles a suite node's report during shutdown. The report counts only if the node failed by itself after specs
+    /// ran, because a later process could not reproduce the state that those specs left. A failed `ReportAfterSuite`
+    /// never counts: it may have failed because of the interrupt, and runs again later.
     pub(super) fn on_node_during_shutdown(
         &mut self,
         ticket: Ticket,
@@ -74,7 +77,7 @@ impl Driver {
         let has_failed = is_non_interrupt_failure(node)
             && message != Some(WAIT_REFUSED_MESSAGE)
             && !node.leaf_node_type.ends_with("BeforeSuite");
-        // Otherwise the suite would pass as one that has skipped itself.
+        // A before-suite that a signal skipped must be reported, or the suite would pass as if it had called `Skip()`.
         let corrects_skip = self.is_skip_announced && self.is_skipped_by_signal(node);
         if corrects_skip
             || has_failed
@@ -94,8 +97,9 @@ impl Driver {
         }
     }
 
-    /// Returns the attempt of an interrupted spec, so that it does not count as one of its group's. If earlier
-    /// specs of the group have results, these are only taken back when the attempt is lost with the worker.
+    /// Returns the attempt (one execution of a spec group) of an interrupted spec to the coordinator, so that the
+    /// attempt does not count against the group. Results of the group's earlier specs are kept until the coordinator
+    /// declares the attempt lost.
     pub(super) fn return_interrupted_attempt(
         &mut self,
         ticket: Ticket,

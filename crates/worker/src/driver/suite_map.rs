@@ -1,4 +1,5 @@
-//! Which specs a process should report, by group.
+//! Lists the specs that a suite process is expected to report, by group (one spec, or one `Ordered` container). Also
+//! checks that the process has the same specs that discovery listed before the run.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +9,7 @@ use multibeam_model::{GroupId, ProcessNumber, SpecIndex};
 
 use crate::names::name_similarity;
 
-/// What a suite has to be like, if its processes differ from its discovery.
+/// The hint for a suite whose processes differ from its discovery.
 pub(super) const SAME_SPECS_HINT: &str = "(hint: which specs a suite has and selects must not depend on the process number, the time, or chance)";
 
 /// One spec that a group should report.
@@ -16,7 +17,7 @@ pub(super) const SAME_SPECS_HINT: &str = "(hint: which specs a suite has and sel
 pub struct ExpectedSpec {
     /// The spec's index in the catalog.
     pub spec: SpecIndex,
-    /// What identifies the spec.
+    /// The spec's text and source location.
     pub key: SpecKey,
     /// Whether the run's filters select the spec.
     pub selected: bool,
@@ -35,7 +36,7 @@ pub struct SuiteMap {
     pub serial: Vec<Vec<ExpectedSpec>>,
 }
 
-/// How the suite of a process differs from the discovered one. The text follows the name of the process.
+/// How a process's suite differs from the discovered one. Each message is a phrase to follow "suite process N".
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Mismatch {
     #[error(
@@ -53,11 +54,11 @@ pub(super) enum Mismatch {
 }
 
 impl SuiteMap {
-    /// Checks that a process has this very suite, by its first report. Otherwise the indices mean something else to
-    /// it.
+    /// Checks by its first report that a process has exactly this suite. Otherwise group indices would select other
+    /// specs.
     ///
     /// # Errors
-    /// What differs and what to do, in words that follow the name of the process.
+    /// The difference and a hint, as a phrase to follow "suite process N".
     pub fn check(&self, process: ProcessNumber, suite: &SuiteHeader) -> Result<(), String> {
         self.check_header(process, suite).map_err(|mismatch| mismatch.to_string())
     }
@@ -84,10 +85,11 @@ impl SuiteMap {
         self.check_selection(suite, excluded).map(drop)
     }
 
-    /// Checks how many specs a process selects, if its filters name `excluded` selected ones. Returns how many of these
-    /// it selects all the same, as it does if their names have changed.
+    /// Checks how many specs a process selects, given that its filters should exclude `excluded` of them. Returns how
+    /// many of those it still selects, which happens if their names have changed.
     ///
-    /// The number is enough: a selected spec that does not run is noticed, so no other one can be selected in its place.
+    /// Comparing counts is enough. If another spec were selected in place of an expected one, the expected spec would
+    /// not run, and that is detected later.
     pub(super) fn check_selection(
         &self,
         suite: &SuiteHeader,
@@ -103,7 +105,7 @@ impl SuiteMap {
         Ok(actual - expected)
     }
 
-    /// How many selected specs the filters of a process 1 with this serial share exclude.
+    /// How many selected specs the filters of process 1 exclude, if it is assigned the serial groups in `share`.
     pub(super) fn count_excluded_specs(&self, share: &[GroupId]) -> usize {
         let assigned: BTreeSet<usize> =
             share.iter().filter_map(|group| self.serial_place(*group)).collect();
@@ -119,7 +121,8 @@ impl SuiteMap {
             .count()
     }
 
-    /// Checks the specs of a process, which Ginkgo names since 2.37. A name may have changed, but not with its location.
+    /// Checks the list of specs that a process reports since Ginkgo 2.37. Each must have a known name or a known
+    /// location.
     pub(super) fn check_names(&self, identities: &[String]) -> Result<(), Mismatch> {
         if identities.is_empty() {
             return Ok(());
@@ -127,7 +130,7 @@ impl SuiteMap {
         let texts: BTreeSet<&str> = self.specs().map(|spec| spec.key.text.as_str()).collect();
         let locations: BTreeSet<String> =
             self.specs().map(|spec| format!("  ({})", spec.key.location)).collect();
-        // Both the text and the location may have what separates them.
+        // Both the text and the location may contain the separator.
         let is_known = |identity: &&String| {
             let mut parts = identity.rmatch_indices("  (").map(|(end, _)| identity.split_at(end));
             parts.any(|(text, location)| texts.contains(text) || locations.contains(location))
@@ -138,8 +141,9 @@ impl SuiteMap {
         }
     }
 
-    /// Whether a report is about this spec. Its name may have changed, unless it is now more like that of another spec
-    /// from the same line of the source: Ginkgo sorts those by name, so the process may have another order.
+    /// Whether a report belongs to this spec. Names can change between starts, so a different name is accepted, unless
+    /// it is more similar to another spec from the same source line. Ginkgo sorts such specs by name, so their order
+    /// may have changed.
     pub(super) fn is_report_of(&self, spec: &ExpectedSpec, reported: &SpecKey) -> bool {
         if spec.key.location != reported.location || spec.key.text == reported.text {
             return spec.key == *reported;

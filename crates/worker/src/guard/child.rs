@@ -1,5 +1,5 @@
-//! The step between the guard and its suite process: `guard-exec GUARD-PID NAME PROGRAM
-//! ARGS...`.
+//! The helper through which a guard (the supervising parent of a suite process) starts its suite:
+//! `guard-exec GUARD-PID NAME PROGRAM ARGS...`.
 //!
 //! This process asks the kernel to kill it when the guard dies, and then replaces itself with the suite's
 //! program. Only the new process itself can ask for that, and doing it between fork and exec would need
@@ -23,7 +23,7 @@ use crate::memory;
 /// Added to the score by which the kernel chooses a process when memory runs out. 1000 stands for all memory.
 const OOM_SCORE_INCREASE: i32 = 500;
 
-/// Replaces this process with the program. Returns only if that fails.
+/// Replaces this process with the suite binary. Returns only if that fails.
 pub(super) fn exec(mut args: impl Iterator<Item = OsString>) -> io::Result<Infallible> {
     let missing =
         || io::Error::new(io::ErrorKind::InvalidInput, "expected GUARD-PID NAME PROGRAM ...");

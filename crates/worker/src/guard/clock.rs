@@ -1,4 +1,5 @@
-//! The clock of leases: milliseconds since boot, including sleep. It is the same for all processes of a host.
+//! The clock for lease deadlines: milliseconds since boot, including time spent suspended. All processes of a host
+//! share it.
 
 use std::time::Duration;
 

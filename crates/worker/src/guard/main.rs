@@ -1,4 +1,5 @@
-//! The guard's program: several threads that wait, and one loop that decides.
+//! The entry point of the guard, which kills a suite's process tree if its worker dies. Several blocking threads feed
+//! one event loop.
 
 use std::ffi::OsString;
 use std::io::{self, BufRead as _, Write as _};
@@ -18,8 +19,9 @@ use super::wire::{Exit, Order, Report, Signal};
 use super::{child, tree};
 use crate::spool::Spool;
 
-/// First argument of a guard: `multibeam guard SPOOL LIMIT LEASE NAME PROGRAM ARGS...`. The program gets NAME
-/// as its own name.
+/// First argument of a guard: `multibeam guard SPOOL LIMIT LEASE NAME PROGRAM ARGS...`. SPOOL is the file for the
+/// suite's output, and LIMIT its size limit. LEASE is the time at which the suite is killed unless the worker renews
+/// it. NAME becomes the suite's `argv[0]`.
 pub const GUARD_COMMAND: &str = "guard";
 
 /// First argument of the step between guard and suite, see the `child` module.
@@ -32,9 +34,8 @@ const KILL_INTERVAL: Duration = Duration::from_millis(20);
 /// sleeps, but the lease's clock does not.
 const CLOCK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Runs a guard, or the step between a guard and its suite, to its end. `args` are the program's arguments,
-/// beginning with [`GUARD_COMMAND`] or [`EXEC_COMMAND`]. The calling program must not have started any
-/// threads.
+/// Runs a guard, or the exec helper between a guard and its suite. `args` start with [`GUARD_COMMAND`] or
+/// [`EXEC_COMMAND`]. The calling process must not have started any threads.
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let mut args = args.into_iter();
     let command = args.next().unwrap_or_default();
@@ -227,7 +228,7 @@ fn supervise(suite: Pid, mut lease: BootMillis, events: &Receiver<Event>) -> Exi
     }
 }
 
-/// Sends a report to the worker. If the worker is gone, the other pipe shows that.
+/// Sends a report to the worker. Errors are ignored, because stdin shows when the worker has exited.
 fn send_report(report: &Report) {
     let mut out = io::stdout().lock();
     let _ = writeln!(out, "{report}").and_then(|()| out.flush());

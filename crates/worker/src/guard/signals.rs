@@ -1,7 +1,8 @@
-//! Signals that are sent to every process of a job, as Jenkins and systemd do.
+//! Handles signals that are sent to every process of a job, as Jenkins and systemd do.
 //!
-//! A guard has to survive them, or its suite would die with it and clean nothing up. So it blocks them. They stay
-//! pending, which shows the worker that the suite has probably had the same signal.
+//! A guard (the supervising parent of a suite process) blocks these signals. Otherwise it would die, and its suite
+//! would be killed without cleaning up. A blocked signal stays pending, which tells the worker that the suite has
+//! probably received it too.
 
 use std::fs;
 
@@ -15,7 +16,7 @@ pub(super) fn blocked_signals() -> SigSet {
     INTERRUPTS.into_iter().chain([Signal::SIGHUP]).collect()
 }
 
-/// Whether somebody has sent an interrupt to the guard with this process id.
+/// Whether SIGINT or SIGTERM is pending for the guard with this process id.
 pub(crate) fn has_pending_interrupt(guard: u32) -> bool {
     let status = fs::read_to_string(format!("/proc/{guard}/status")).unwrap_or_default();
     let pending = status.lines().find_map(|line| line.strip_prefix("ShdPnd:"));

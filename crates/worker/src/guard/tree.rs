@@ -10,7 +10,7 @@ use nix::unistd::Pid;
 /// called until nothing is left.
 pub(super) fn kill_descendants(ancestor: Pid) {
     for pid in descendants(ancestor.as_raw(), &parent_pids()) {
-        // It may be gone already.
+        // It may have exited already.
         let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
     }
 }
@@ -29,7 +29,7 @@ pub fn parent_pids() -> BTreeMap<i32, i32> {
     .collect()
 }
 
-/// Reads the fourth field. The second one is the program's name in parentheses, and may contain anything.
+/// Reads the fourth field of `/proc/PID/stat`. The second is the command name in parentheses, and may contain anything.
 fn parent(stat: &[u8]) -> Option<i32> {
     let end = stat.iter().rposition(|byte| *byte == b')')?;
     let rest = std::str::from_utf8(&stat[end + 1..]).ok()?;

@@ -1,5 +1,6 @@
-//! The lines that worker and guard exchange: orders on the guard's standard input, and reports on its
-//! standard output. They are text, which is easy to debug, and both sides are the same binary.
+//! The line protocol between a worker and a guard (the supervising parent of a suite process): orders on the guard's
+//! standard input, and reports on its standard output. It is plain text for easy debugging. Both sides are the same
+//! binary.
 
 use std::fmt;
 
@@ -19,7 +20,7 @@ pub enum Signal {
 /// From the worker to the guard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Order {
-    /// The tree may live until then.
+    /// Renew the lease: the process tree may live until this time.
     Lease(BootMillis),
     /// Pass a signal on to the suite process.
     Signal(Signal),
@@ -32,9 +33,9 @@ pub enum Order {
 pub enum Exit {
     /// It ended by itself.
     Code(i32),
-    /// A signal killed it that did not come from its guard.
+    /// It was killed by a signal that did not come from its guard.
     Signal(i32),
-    /// Its guard killed it because the worker ordered that or is gone.
+    /// Its guard killed it because the worker ordered that or has exited.
     Killed,
     /// Its guard killed it because the lease had run out.
     LeaseExpired,
@@ -73,7 +74,7 @@ pub enum Report {
     NotStarted(String),
     /// The suite process has ended and nothing of its tree is left.
     Ended(Exit),
-    /// Output of the suite is not kept. Sent when that begins, and again at the end with the whole amount.
+    /// Suite output is being dropped. Sent at the first loss, and again at the end with the total.
     Lost(Loss),
 }
 

@@ -1,11 +1,11 @@
-//! How much more memory this program may use: the least that its host and any of its control groups have left.
+//! Computes the memory available to this process: the minimum over its host and all of its cgroups.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::cgroup::{MemoryCgroup, cgroup_ancestors, read_number, table_value};
 
-/// The bytes, by the files below `root`. `None` if these say nothing.
+/// The available bytes, from `proc` and `sys` below `root`. `None` if they cannot be determined.
 pub(super) fn available_bytes(root: &Path) -> Option<u64> {
     let text = |path| fs::read_to_string(root.join(path)).unwrap_or_default();
     let (membership, mount) = (text("proc/self/cgroup"), root.join("sys/fs/cgroup"));

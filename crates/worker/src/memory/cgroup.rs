@@ -1,4 +1,4 @@
-//! Control groups (version 2) whose processes the kernel kills all at once.
+//! Reads cgroup memory limits and usage, and finds the cgroup v2 whose processes the kernel would OOM-kill together.
 
 use std::fs;
 use std::path::{Component, Path, PathBuf};
@@ -9,7 +9,7 @@ const RESERVE_DIVISOR: u64 = 16;
 const MIN_RESERVE: u64 = 32 << 20;
 const MAX_RESERVE: u64 = 512 << 20;
 
-/// The group whose limit applies to this program.
+/// A cgroup v2 with a memory limit.
 #[derive(Debug)]
 pub(super) struct MemoryCgroup {
     directory: PathBuf,
@@ -26,13 +26,13 @@ pub(super) struct MemoryUsage {
 // === impl MemoryCgroup ===
 
 impl MemoryCgroup {
-    /// The group of this program.
+    /// The cgroup that limits this process, if the kernel would OOM-kill it as a whole.
     pub(super) fn for_current_process() -> Option<Self> {
         Self::find(Path::new("/proc/self/cgroup"), Path::new("/sys/fs/cgroup"))
     }
 
-    /// Finds the group of a program, from its `/proc/self/cgroup` and the cgroup file system. `None` if the
-    /// kernel would kill single processes, or if there is no limit.
+    /// Finds the limiting cgroup from `/proc/self/cgroup` and the cgroup file system. `None` if the kernel would kill
+    /// single processes, or if there is no limit.
     fn find(membership_file: &Path, mount: &Path) -> Option<Self> {
         let mut is_oom_group = false;
         for group in &cgroup_ancestors(&fs::read_to_string(membership_file).ok()?, "", mount) {
@@ -61,21 +61,21 @@ impl MemoryCgroup {
     }
 }
 
-/// The group of a program and those above it, from its `/proc/self/cgroup`. Version 2 has an empty `controller`.
+/// A process's cgroup and its ancestors, from the text of `/proc/self/cgroup`. Version 2 has an empty `controller`.
 pub(super) fn cgroup_ancestors(cgroup: &str, controller: &str, mount: &Path) -> Vec<PathBuf> {
     let mut lines = cgroup.lines().filter_map(|line| line.split_once(':')?.1.split_once(":/"));
     let Some((_, path)) = lines.find(|(names, _)| names.split(',').any(|name| name == controller))
     else {
         return Vec::new();
     };
-    // It is `/../...` if it is outside of what the container sees. Then the container's own group is the root.
+    // The path is `/../...` if it is outside of the container's view. Then the container's own group is the root.
     let relative = Path::new(path);
     let is_visible = relative.components().all(|part| matches!(part, Component::Normal(_)));
     let cgroup = mount.join(if is_visible { relative } else { Path::new("") });
     cgroup.ancestors().take_while(|group| group.starts_with(mount)).map(Path::to_owned).collect()
 }
 
-/// The number after a name in a table of the kernel.
+/// The number after `name` in a kernel table such as `memory.stat`.
 pub(super) fn table_value(table: &str, name: &str) -> Option<u64> {
     let rest = table.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '))?;
     rest.split_whitespace().next()?.parse().ok()

@@ -1,7 +1,7 @@
-//! What a suite process has printed last: how to get it, and what it says.
+//! Captures and parses the final output of a suite process, such as a Go panic.
 //!
-//! While a node runs, Ginkgo turns standard error into a pipe that the process reads itself. So the panic that ends the
-//! process goes into that pipe and is lost. The worker holds the pipe open too, and reads it when the process is gone.
+//! While a node runs, Ginkgo redirects standard error to a pipe that the process reads itself. So a fatal panic goes
+//! into that pipe and is lost. The worker holds the pipe open too, and reads it after the process has exited.
 
 use std::ffi::OsString;
 use std::fs::File;
@@ -11,20 +11,20 @@ use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, OpenOptionsExt as _}
 use multibeam_ginkgo::report::last_lines;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 
-/// How many bytes the pipe holds. A process that dies with more to say would wait for ever.
+/// The capacity of the pipe. A crashing process that prints more would block forever.
 pub(crate) const PIPE_CAPACITY_BYTES: u32 = 256 << 10;
 
-/// How many bytes are kept of a panic, and as many of what was printed before it.
+/// The byte limit for a panic, and separately for the output before it.
 const KEPT_BYTES: usize = 16 << 10;
 
-/// What Go's `testing` always prints for a failed test. `RunSpecs` is one test.
+/// The prefix that Go's `testing` prints for a failed test. `RunSpecs` is one test.
 pub(crate) const FAILED_TEST_PREFIX: &str = "--- FAIL: ";
 
-/// Why the messages of a process do not arrive, in words that follow its name.
+/// Explains why a process's messages do not arrive, as a phrase to follow "suite process N".
 pub(crate) const REPLACED_TRANSPORT_MESSAGE: &str = "cannot report to Multibeam, most likely because the suite has replaced Go's http.DefaultTransport, as HTTP mocks do (hint: let the mock pass requests to 127.0.0.1 on, or give the code under test an http.Client of its own)";
 
-/// The value of `GODEBUG` for a suite process that would have had `user_value`. With this setting, no goroutine wakes up once the
-/// program has crashed. Otherwise Ginkgo's reader would take the first lines of the panic out of the pipe.
+/// The `GODEBUG` value for a suite process, with the user's value appended. With this setting, no goroutine wakes up
+/// after a crash. Otherwise Ginkgo's reader would consume the first lines of the panic.
 pub(crate) fn godebug_value(user_value: Option<OsString>) -> OsString {
     let mut value = OsString::from("dontfreezetheworld=1");
     if let Some(user_value) = user_value.filter(|user_value| !user_value.is_empty()) {
@@ -33,7 +33,7 @@ pub(crate) fn godebug_value(user_value: Option<OsString>) -> OsString {
     value
 }
 
-/// The pipe that was the standard error of a process when it was last looked at.
+/// The pipe that was most recently seen as a process's standard error.
 #[derive(Debug, Default)]
 pub struct ErrorPipe {
     pipe: Option<File>,
@@ -50,13 +50,13 @@ impl ErrorPipe {
             && let Ok(pipe) =
                 File::options().read(true).custom_flags(OFlag::O_NONBLOCK.bits()).open(&path)
         {
-            // It keeps its usual size if the user has too many large ones.
+            // This fails harmlessly if the user has too many large pipes.
             let _ = fcntl(&pipe, FcntlArg::F_SETPIPE_SZ(PIPE_CAPACITY_BYTES.cast_signed()));
             *self = Self { pipe: Some(pipe), inode: file.ino() };
         }
     }
 
-    /// What the process has written and not read any more.
+    /// Drains what the process wrote to the pipe, but did not read back.
     pub fn take_unread(&mut self) -> String {
         let mut rest = Vec::new();
         if let Some(pipe) = self.pipe.take() {
@@ -75,7 +75,7 @@ pub fn split_at_crash(output: &str) -> (&str, &str) {
     output.split_at(starts.map(|(index, _)| index).filter(has_stack).min().unwrap_or(output.len()))
 }
 
-/// The part of the output that is kept: its end, but of a crash the beginning.
+/// Truncates output to its last lines, plus the start of any crash.
 pub fn shorten_crash_output(output: &str) -> String {
     let (before, crash) = split_at_crash(output);
     [last_lines(before, KEPT_BYTES), &crash[..crash.floor_char_boundary(KEPT_BYTES)]].concat()

@@ -1,4 +1,4 @@
-//! One suite process under its guard.
+//! Spawns and controls one suite process through its guard, the parent process that kills it if the worker dies.
 
 use std::ffi::OsString;
 use std::io;
@@ -16,8 +16,8 @@ use crate::guard::wire::{Exit, Order, Report, Signal};
 use crate::guard::{EXEC_COMMAND, GUARD_COMMAND};
 use crate::spool::{self, Loss};
 
-/// There are few orders, and they are small. A full queue means that the guard does not read them, which ends
-/// with its lease.
+/// How many orders may be queued for a guard. The queue fills only if the guard stops reading. Then its lease (a
+/// deadline that the worker must keep renewing) expires.
 const ORDER_QUEUE_CAPACITY: usize = 64;
 
 /// By default, 64 MiB of a suite's output are kept, plus its end.
@@ -30,7 +30,7 @@ pub struct GuardProgram {
 }
 
 impl GuardProgram {
-    /// This program itself. Its `main` must pass its arguments to [`crate::guard::main`] if the first one is
+    /// Uses the current binary. Its `main` must pass its arguments to [`crate::guard::main`] if the first one is
     /// [`GUARD_COMMAND`] or [`EXEC_COMMAND`].
     ///
     /// # Errors
@@ -40,7 +40,7 @@ impl GuardProgram {
         Ok(Self { program: Executable::running() })
     }
 
-    /// Another program that does the same, for tests.
+    /// Uses another binary that runs [`crate::guard::main`], for tests.
     pub fn at(path: impl Into<PathBuf>) -> Self {
         Self { program: Executable::at(path) }
     }
@@ -51,7 +51,7 @@ impl GuardProgram {
     }
 }
 
-/// What to start.
+/// The command and settings for a suite process.
 #[derive(Debug, Clone)]
 pub struct Launch {
     /// The suite binary.
@@ -68,10 +68,10 @@ pub struct Launch {
     pub spool_limit: u64,
     /// When the process is killed, unless the lease is renewed.
     pub lease: BootMillis,
-    /// The name that the program gets as `argv[0]`; `None` for its path.
+    /// The process's `argv[0]`; `None` for its path.
     pub name: Option<OsString>,
-    /// A file that the guard keeps open until nothing of the tree is alive. A lock on it shows others whether
-    /// any process is left.
+    /// A file that the guard keeps open until the whole process tree has exited. A lock on the file lets other
+    /// processes check whether the tree is still alive.
     pub alive: Option<std::sync::Arc<std::fs::File>>,
 }
 
@@ -114,7 +114,7 @@ pub enum SpawnError {
     Guard {
         /// Path of the guard's program.
         program: PathBuf,
-        /// What the system said.
+        /// The OS error.
         #[source]
         source: io::Error,
     },
@@ -128,8 +128,8 @@ pub enum SpawnError {
     },
 }
 
-/// A running suite process. Dropping the last clone of its [`Control`] and this handle closes the
-/// pipe to the guard, which kills the process and everything below it.
+/// A running suite process. Once the handle and all clones of its [`Control`] are dropped, the pipe to the guard
+/// closes, and the guard kills the whole process tree.
 #[derive(Debug)]
 pub struct Handle {
     control: Control,
@@ -148,7 +148,7 @@ pub struct Control {
 }
 
 impl Control {
-    /// Whether somebody has sent SIGINT or SIGTERM to the guard.
+    /// Whether the guard has received SIGINT or SIGTERM.
     pub(crate) fn is_guard_interrupted(&self) -> bool {
         self.guard_pid.is_some_and(crate::guard::signals::has_pending_interrupt)
     }
@@ -195,8 +195,7 @@ impl Handle {
         self.control.kill().await;
     }
 
-    /// Waits until the process has ended and nothing below it is alive. This can be dropped and called again,
-    /// even after the end.
+    /// Waits until the process and all its descendants have exited. Cancel safe, and may be called again afterwards.
     pub async fn wait(&mut self) -> Exit {
         match self.exit.wait_for(Option::is_some).await {
             Ok(exit) => exit.unwrap_or(Exit::GuardLost),
@@ -235,7 +234,7 @@ pub(crate) async fn spawn_without_env(
 ) -> Result<Handle, SpawnError> {
     let guard_error = |source| SpawnError::Guard { program: guard.program.file().into(), source };
     let liveness_file = match &launch.alive {
-        // The guard does not use its standard error for anything else, and its suite gets a different one.
+        // Pass the file as the guard's standard error, which is otherwise unused, and which the suite does not inherit.
         Some(file) => file.try_clone().map_err(guard_error)?.into(),
         None => Stdio::null(),
     };
@@ -310,7 +309,7 @@ impl GuardReportReader {
     }
 }
 
-/// What a guard has reported about its suite.
+/// The channels that publish a guard's reports to the [`Handle`].
 struct Senders {
     exit: watch::Sender<Option<Exit>>,
     loss: watch::Sender<Option<Loss>>,

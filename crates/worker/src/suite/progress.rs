@@ -1,4 +1,4 @@
-//! Passes the progress reports of suite processes to a console in the same program. They are not stored.
+//! Broadcasts the progress reports of suite processes to a console in the same OS process. They are not stored.
 
 use std::sync::LazyLock;
 
@@ -6,7 +6,7 @@ use bytes::Bytes;
 use nix::sys::signal::Signal;
 use tokio::sync::broadcast;
 
-/// A console that is further behind loses the oldest reports.
+/// How many reports are buffered. A console that falls further behind loses the oldest ones.
 const MAX_QUEUED_REPORTS: usize = 256;
 
 static REPORTS: LazyLock<broadcast::Sender<Bytes>> =
@@ -18,12 +18,13 @@ pub fn progress_reports() -> broadcast::Receiver<Bytes> {
 }
 
 pub(crate) fn publish(report: Bytes) {
-    // Usually nobody listens.
+    // Usually there is no subscriber.
     let _ = REPORTS.send(report);
 }
 
-/// Whether the signal that asks for a progress report is harmless for a process. It would end a script around the suite,
-/// even one that traps it for `EXIT`. Go's runtime never dies of it, and shows by also catching the real-time signals.
+/// Whether SIGUSR1, which requests a progress report, is harmless for a process. It would kill a wrapper script, even
+/// one that catches it for an `EXIT` trap. Go's runtime survives it, and is recognized by also catching the real-time
+/// signals.
 pub(crate) fn survives_progress_signal(pid: i32) -> bool {
     const LAST_REAL_TIME_SIGNAL: u32 = 64;
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();

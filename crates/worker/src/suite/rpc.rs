@@ -1,7 +1,8 @@
-//! The connection of a suite process that speaks Ginkgo's default protocol.
+//! The connection of a suite process that speaks Ginkgo's default parallel protocol, Go's `net/rpc`.
 //!
-//! That protocol has no place for a token or a process number. So a worker gives each process a port, which takes one
-//! client and then closes. If another program came first, the process could not connect, and its run would fail.
+//! That protocol cannot carry a token or a process number. So a worker gives each process its own port, which accepts
+//! one client and then closes. If another client connected first, the process could not connect, and its run would
+//! fail.
 
 use std::io;
 
@@ -28,7 +29,7 @@ pub struct Connection {
 }
 
 impl Connection {
-    /// The clients that greet as Go's RPC does. Other connections are ignored.
+    /// The clients that complete Go's RPC handshake. Other connections are ignored.
     pub fn clients(listener: TcpListener) -> BoxStream<'static, TcpStream> {
         let accepted = stream::unfold(listener, |listener| async {
             Some((accept_with_retry(&listener).await, listener))
@@ -73,7 +74,7 @@ impl Connection {
     /// [`MessageError`] if the answer does not fit the types of the process.
     pub async fn answer(&mut self, call: Call, answer: Answer) -> Result<(), MessageError> {
         let bytes = self.codec.answer(call, answer)?;
-        // If the process is gone, the next read says so.
+        // If the process has exited, the next read shows that.
         let _ = self.stream.write_all(&bytes).await;
         Ok(())
     }

@@ -1,5 +1,5 @@
-//! The secrets that a suite process has: those in its arguments and variables, the credentials of its cluster, and the
-//! values that its suite asks a CI runner to hide.
+//! Tracks the secrets to redact from a suite's output: those in its arguments and environment, the credentials of its
+//! cluster, and masks, which are values that the suite asks a CI runner to hide.
 
 use std::borrow::Cow;
 use std::fs::File;
@@ -16,7 +16,7 @@ use multibeam_redact::{Cleaner, Masks};
 /// How much of a process's output is searched for masks at once.
 const CHUNK_BYTES: u64 = 1 << 20;
 
-/// Follows the credentials as they are renewed. Clones share what they learn.
+/// A growing set of secrets that includes renewed credentials. Clones share it.
 #[derive(Clone, Default)]
 pub(crate) struct Secrets {
     suite_redactor: Redactor,
@@ -30,7 +30,7 @@ pub(crate) struct Secrets {
 struct RuntimeSecrets {
     credentials: Vec<String>,
     masks: Masks,
-    /// The redactor for all secrets, unless they have changed.
+    /// The cached redactor for all secrets. Reset when they change.
     redactor: Option<Redactor>,
 }
 
@@ -46,7 +46,7 @@ impl Secrets {
 
     /// The redactor for all secrets so far.
     pub(crate) fn current_redactor(&self) -> Redactor {
-        // Output that cannot be read cannot be shown either.
+        // Ignore errors: unreadable output cannot leak a secret.
         let _ = self.scan_output_for_masks();
         let RuntimeSecrets { credentials, masks, redactor } = &mut *self.lock_runtime_secrets();
         let renewed = self.cluster.as_ref().map(Cluster::secrets).unwrap_or_default();
@@ -58,7 +58,7 @@ impl Secrets {
         redactor.get_or_insert_with(build).clone()
     }
 
-    /// Lets `read` add masks, and say whether it has.
+    /// Lets `read` add masks. The closure must return whether it added any.
     pub(crate) fn add_masks(&self, read: impl FnOnce(&mut Masks) -> bool) {
         let mut runtime_secrets = self.lock_runtime_secrets();
         if read(&mut runtime_secrets.masks) {
@@ -74,7 +74,7 @@ impl Secrets {
         let Some((path, searched)) = self.output.as_deref() else { return Ok(()) };
         let mut file = File::open(path)?;
         let size = file.metadata()?.len();
-        // A file that grows too large is cut.
+        // Start over if the file has been truncated.
         let mut start =
             Some(searched.load(Ordering::Relaxed)).filter(|start| *start <= size).unwrap_or(0);
         while start < size {

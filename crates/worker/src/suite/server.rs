@@ -8,8 +8,8 @@
 //! A wrong or missing answer does harm. For example, a broken connection makes process 1 start its serial
 //! specs at once. So requests that get no answer are held open. End the processes first, and then the server.
 //!
-//! So does a refusal, because Ginkgo goes on as if its message had arrived. Reports that are too large are
-//! cut, and whoever runs a process should end it after any other refusal: see [`Server::refusals`].
+//! Rejecting a message does harm too, because Ginkgo continues as if it had arrived. So oversized reports are
+//! truncated, and the caller should kill a process after any other rejected message: see [`Server::refusals`].
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -55,7 +55,7 @@ pub(crate) enum Protocol {
 }
 
 impl Protocol {
-    /// The variable by which Ginkgo chooses.
+    /// The environment variable that selects Ginkgo's protocol.
     pub(crate) const ENV_VARIABLE: &str = "GINKGO_PARALLEL_PROTOCOL";
 
     /// The value of [`Self::ENV_VARIABLE`].
@@ -77,9 +77,9 @@ pub struct IncomingRequest {
     /// Takes the answer. The process waits until this is used. If it is dropped, the process waits until its
     /// connection ends.
     ///
-    /// Go's client repeats a GET if its kept-alive connection broke. So a process can send
-    /// [`Request::Counter`] twice for one group, and must then get the same index. Such a repetition arrives
-    /// as a second `Incoming` of the same process before any [`Request::DidRun`].
+    /// Go's client repeats a GET if its kept-alive connection broke. So a process can send [`Request::Counter`] twice
+    /// for one group, and must then get the same index. Such a repetition arrives as a second request of the same
+    /// process before any [`Request::DidRun`].
     pub reply: oneshot::Sender<Answer>,
 }
 
@@ -91,7 +91,7 @@ pub struct Server {
     token: Arc<str>,
     body_limit: usize,
     refusals: Option<mpsc::Sender<MessageError>>,
-    /// A server is promised to be unwind safe. A panic cannot leave its secrets half changed.
+    /// Wrapped to keep `Server` unwind safe. A panic cannot leave the secrets half updated.
     redactor: AssertUnwindSafe<Secrets>,
     /// The number of the only process, if that speaks RPC.
     rpc: Option<(u32, NewerFields)>,
@@ -146,13 +146,13 @@ impl Server {
         self.with_secrets(Secrets::new(redactor, None))
     }
 
-    /// Takes secrets out of the reports, where the secrets may change meanwhile.
+    /// Redacts reports with a set of secrets that may grow.
     pub(crate) fn with_secrets(self, redactor: Secrets) -> Self {
         Self { redactor: AssertUnwindSafe(redactor), ..self }
     }
 
-    /// Tells of messages that cannot be used. They then get no answer, so that their process waits until it
-    /// is ended. Without this they are answered with an error status.
+    /// Subscribes to errors about invalid messages. Such messages then get no answer, so that their process waits until
+    /// it is killed. Without a subscriber they get an error status.
     pub fn refusals(&mut self) -> mpsc::Receiver<MessageError> {
         let (sender, receiver) = mpsc::channel(1);
         self.refusals = Some(sender);
@@ -225,7 +225,7 @@ struct RequestHandler {
     incoming: mpsc::Sender<IncomingRequest>,
     refusals: Option<mpsc::Sender<MessageError>>,
     redactor: Secrets,
-    /// The protocol of each process that has begun its suite, by its number.
+    /// The protocol state of each process that has started its suite, by process number.
     peers: Mutex<BTreeMap<u32, Peer>>,
     log_unknown_message_once: Once,
 }
@@ -265,7 +265,7 @@ impl RequestHandler {
         let (path, method) = (path.to_owned(), request.method().clone());
         let answer = match self.read_body(&path, request.into_body()).await {
             Ok(Some(body)) => self.handle_message(process, method.as_str(), &path, body).await,
-            // The process is gone.
+            // The process has disconnected.
             Ok(None) => Ok(None),
             Err(error) => Err(error),
         };
@@ -341,10 +341,10 @@ impl RequestHandler {
         Ok(Some(if is_counter { peer.counter(answer) } else { answer }))
     }
 
-    /// Passes a request on. Without an answer, this waits for ever.
+    /// Forwards a request to the server's owner. Without an answer, this waits forever.
     async fn forward(&self, process: u32, request: Request) -> Answer {
         let (reply, answer) = oneshot::channel();
-        // If nobody listens, `reply` is dropped.
+        // If the receiver is closed, `reply` is dropped.
         let _ = self.incoming.send(IncomingRequest { process, request, reply }).await;
         match answer.await {
             Ok(answer) => answer,
@@ -371,7 +371,7 @@ impl RequestHandler {
 
     async fn refuse(&self, process: u32, error: MessageError) -> Response<Full<Bytes>> {
         if let Some(refusals) = &self.refusals {
-            // If nobody listens, the process is being ended already.
+            // If the receiver is closed, the process is already being killed.
             let _ = refusals.send(error).await;
             return pending().await;
         }

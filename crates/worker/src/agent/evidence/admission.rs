@@ -1,5 +1,5 @@
-//! Asks what admission would make of a pod in the namespace of a running spec. A policy may pick namespaces by
-//! anything, so the namespace of the probe does not show all.
+//! Creates a pod as a dry run in the namespace of a slow spec, to detect admission policies that reject or mutate it. A
+//! policy may select namespaces by any criterion, so a check in another namespace is not enough.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,8 @@ use crate::agent::probe::warn_of_unmet_requirement;
 /// How long a spec runs before it gets its dry run. Most specs have passed by then.
 const DRY_RUN_DELAY: Duration = Duration::from_secs(15);
 
-/// Makes one dry run for each spec that takes a while, if this worker probes the cluster.
+/// Makes one dry run for each slow conformance spec. Does nothing until a cluster health check has looked up the
+/// suite's agnhost image.
 pub(super) async fn check_slow_specs(
     context: Arc<ObserverContext>,
     mut running: Receiver<RunningSpec>,
@@ -30,7 +31,7 @@ pub(super) async fn check_slow_specs(
         let RunningSpec { attempt, since, admission_problems: admission, .. } =
             running.borrow().clone();
         let spec = attempt.map_or("", |attempt| target.first_spec_name(attempt.group));
-        // Other specs than these may count the requests in their namespace, or set up admission themselves.
+        // Skip specs that may count the requests in their namespace, or configure admission themselves.
         if admission.get().is_some()
             || !spec.contains("[Conformance]")
             || is_admission_spec(spec)

@@ -1,7 +1,7 @@
-//! Reads the logs that belong to a failure, and sends its files.
+//! Collects the logs and objects that relate to a failed spec, and uploads them as evidence.
 //!
 //! Kubernetes' suite deletes a spec's namespace just before it reports, and the namespace controller waits for 5 s
-//! before it deletes the pods. That is the time for their logs.
+//! before it deletes the pods. Their logs must be read in that window.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -31,25 +31,23 @@ use super::{ObserverContext, RunningSpec, now};
 /// How many failures of a run on one cluster get logs and objects. Later ones get only their summary.
 const MAX_FAILURES_WITH_FILES: usize = 200;
 
-/// The most namespaces of a spec whose objects are read.
+/// Objects are read from at most this many of a spec's namespaces.
 const MAX_NAMESPACES: usize = 3;
 
-/// The most logs of a spec's own containers.
+/// The maximum number of logs from a spec's own containers.
 const MAX_SPEC_LOGS: usize = 12;
 
-/// The most logs of system containers for one failure.
+/// The maximum number of system container logs per failure.
 const MAX_SYSTEM_LOGS: usize = 6;
 
-/// The most logs of kubelets for one failure.
+/// The maximum number of kubelet logs per failure.
 const MAX_KUBELET_LOGS: usize = 3;
 
-/// The most bytes of each log.
 const MAX_LOG_BYTES: usize = 128 << 10;
 
-/// How long one log may take.
 const LOG_READ_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How often the logs of a spec that goes on are read, because it may delete its pods before it fails.
+/// How often the logs of a long-running spec are prefetched, because it may delete its pods before it fails.
 const PREFETCH_INTERVAL: Duration = Duration::from_secs(30);
 
 const DEFAULT_LOG_OPTIONS: LogOptions =
@@ -59,7 +57,7 @@ const DEFAULT_LOG_OPTIONS: LogOptions =
 #[derive(Clone, Debug, Default)]
 pub(super) struct PrefetchedLogs(Arc<Mutex<BTreeMap<LogSource, String>>>);
 
-/// Keeps the ends of the logs of a spec that takes long.
+/// Periodically saves the log tails of a long-running spec.
 pub(super) async fn prefetch_logs(
     context: Arc<ObserverContext>,
     mut running: Receiver<RunningSpec>,
@@ -83,7 +81,8 @@ pub(super) async fn prefetch_logs(
     }
 }
 
-/// Completes and sends the evidence of a failure. `overlapped_probe_pods` says that a probe had pods while the spec ran.
+/// Completes and uploads the evidence for a failure. Anything that cannot be collected is noted in `spec.gaps`.
+/// `overlapped_probe_pods` says that Multibeam's own diagnostic pods existed while the spec ran.
 pub(super) async fn collect_failure_evidence(
     context: &ObserverContext,
     directory: &str,
@@ -149,7 +148,7 @@ pub(super) async fn collect_failure_evidence(
         }
     }
     evidence.spec = Some(spec);
-    // One proof of each need is enough.
+    // One proof per unmet requirement is enough.
     let mut kinds = BTreeSet::new();
     requirements.unmet.retain(|unmet| kinds.insert(unmet.kind.clone()));
     requirements
@@ -161,8 +160,8 @@ pub(super) async fn collect_failure_evidence(
     context.upload_file(directory, EVIDENCE_FILE, &json).await;
 }
 
-/// Reads the objects in a spec's namespaces, and adds what they show to `unmet`. Returns a list of those that no other
-/// file has.
+/// Reads the objects in a spec's namespaces, and adds the unmet requirements that they reveal to `unmet`. Returns a
+/// `List` without the pods and Services, which have their own files.
 async fn collect_objects(
     context: &ObserverContext,
     namespaces: &[String],
@@ -183,7 +182,7 @@ async fn collect_objects(
     json!({"apiVersion": "v1", "kind": "List", "items": objects})
 }
 
-/// The logs of a spec's pods, of system pods that were in trouble, and of kubelets, by the names of their files.
+/// Reads the logs of a spec's pods, of unhealthy system pods, and of kubelets. Returns file names and contents.
 async fn collect_logs(
     context: &ObserverContext,
     spec: &mut Spec,
@@ -298,7 +297,7 @@ async fn read_pod_log(
     .await
 }
 
-/// Limits the time for a log of `source_kind`, and says in short why there is none.
+/// Awaits a log with a timeout, and condenses any error. `source_kind` is "pods" or "kubelets".
 async fn read_with_timeout<T>(
     context: &ObserverContext,
     source_kind: &'static str,

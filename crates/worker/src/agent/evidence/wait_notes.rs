@@ -1,5 +1,5 @@
 //! Explains slow specs while they run. A note says what a spec waits for in the cluster, such as a pod whose image
-//! cannot be pulled. Notes go to the coordinator, which shows them to the people who follow the run.
+//! cannot be pulled. Notes go to the coordinator, which shows them to users who follow the run.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,11 +39,12 @@ pub(super) async fn report_waits(
     let ObserverContext { watcher, run, process_mark, process, remarks, .. } = &*context;
     let (mut had_note, mut had_cause, mut checks) = (false, false, 0_u32);
     loop {
-        // Each check copies the spec's objects, and most specs that get this old only sleep.
+        // Check less often after a long time without a note: each check copies the spec's objects, and most such specs
+        // are only sleeping.
         let is_asleep = !had_note && running.borrow().attempt.is_some() && checks > 8;
         checks += 1;
         match timeout(CHECK_INTERVAL * if is_asleep { 4 } else { 1 }, running.changed()).await {
-            Ok(Ok(())) => (had_note, checks) = (false, 0), // The next spec has begun.
+            Ok(Ok(())) => (had_note, checks) = (false, 0), // The next spec has started.
             Ok(Err(_process_ended)) => return,
             Err(_elapsed) => {}
         }
@@ -62,7 +63,7 @@ pub(super) async fn report_waits(
             remarks.warn(format!("{summary}. {fault_title}, such as {note}")).await;
         }
         if std::mem::replace(&mut had_cause, is_cause) && !is_cause {
-            // The coordinator may ignore the next note, and the cause must not stay.
+            // Withdraw the stale cause explicitly, because the coordinator may ignore the next note.
             let note = String::new();
             remarks
                 .send_remark(&Remark::Waiting(SpecWait { process: *process, attempt, note }))
@@ -70,7 +71,8 @@ pub(super) async fn report_waits(
         }
         let has_note = !note.is_empty();
         let waiting = SpecWait { process: *process, attempt, note };
-        // The spec may have caused a wait on purpose. An empty note withdraws the one before it.
+        // Without a cluster fault, the wait may be deliberate, so it is shown only if the spec is late. An empty note
+        // withdraws the previous note.
         let remark = match cluster_fault {
             None if has_note => Remark::WaitingIfLate(waiting),
             _ => Remark::Waiting(waiting),
@@ -84,7 +86,8 @@ pub(super) async fn report_waits(
     }
 }
 
-/// Warns as soon as a probe suspects something that a failed spec needs. A proven fault has its own warning.
+/// Warns as soon as the probe (a cluster check with test pods) suspects a fault in a feature that a failed spec
+/// requires. A proven fault has its own warning.
 pub(super) async fn warn_of_likely_cause(context: Arc<ObserverContext>, spec: String) {
     let mut suspected_faults = context.target.suspected_faults.subscribe();
     let suspected = async {
@@ -98,13 +101,13 @@ pub(super) async fn warn_of_likely_cause(context: Arc<ObserverContext>, spec: St
     }
 }
 
-/// What a spec waits for.
+/// A description of what a spec waits for.
 #[derive(Debug, Default)]
 struct WaitNote {
     text: String,
     /// The fault, if the spec's own objects show that the cluster is to blame.
     cluster_fault: Option<Title>,
-    /// Whether it names a fault that load does not explain.
+    /// Whether the note names a fault that high load cannot explain.
     names_cause: bool,
 }
 
@@ -117,7 +120,7 @@ fn describe_wait(
     let (spec, now) = (context.target.first_spec_name(attempt.group), now());
     let mut current = obstacles(&context.snapshot(since, now));
     current.retain(|obstacle| obstacle.until == now);
-    // Faults of the cluster come first. A pull that is in progress is worth a note, but it is no fault.
+    // Cluster faults come first. An image pull in progress is worth a note, but is not a fault.
     let mut faults = current.iter().filter(|obstacle| obstacle.kind != ObstacleKind::Pulling);
     if let Some((obstacle, fault)) =
         faults.find_map(|candidate| Some((candidate, obstacle_title(candidate, spec)?)))
@@ -138,14 +141,14 @@ fn describe_wait(
     Some(WaitNote { text, cluster_fault: None, names_cause: is_cause })
 }
 
-/// What the probes of the cluster have found that keeps the spec with this name from passing.
+/// Describes a fault, proven by a probe, that keeps the named spec from passing.
 fn proven_cause(context: &ObserverContext, spec: &str) -> Option<String> {
     let (fault, cluster) =
         (context.target.proven_blocker_of(spec)?, context.watcher.cluster.name());
     Some(format!("on {cluster}, the probe has found that {fault}"))
 }
 
-/// Like [`proven_cause`], for what they suspect.
+/// Like [`proven_cause`], for a fault that a probe only suspects.
 fn likely_cause(context: &ObserverContext, spec: &str) -> Option<String> {
     let (suspected_faults, cluster) =
         (context.target.suspected_faults.borrow(), context.watcher.cluster.name());

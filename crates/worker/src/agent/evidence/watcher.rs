@@ -1,4 +1,4 @@
-//! The one watch of a cluster, which all suite processes of this program share.
+//! Watches a cluster's objects through the API server. All suite processes on that cluster share one watcher.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -15,7 +15,6 @@ use serde_json::Value;
 use tokio::sync::watch::Sender;
 use tokio::task::JoinSet;
 
-/// What is watched.
 const WATCHED_KINDS: [(Resource, Kind); 6] = [
     (Resource::Namespaces, Kind { group: "/api/v1", plural: "namespaces" }),
     (Resource::Nodes, Kind { group: "/api/v1", plural: "nodes" }),
@@ -28,17 +27,17 @@ const WATCHED_KINDS: [(Resource, Kind); 6] = [
     ),
 ];
 
-/// The time within which two failures count as piling up, in nanoseconds.
+/// Two failures within this many nanoseconds count as a burst.
 const FAILURE_WINDOW: i64 = 600 * SECOND;
 
 /// How many specs have to wait for the same reason before the cluster is suspected.
 const MIN_WAITING_SPECS: usize = 3;
 
-/// The watchers of this program, by the name and the address of their clusters.
+/// The watchers in this OS process, by cluster name and server address.
 #[derive(Clone, Debug, Default)]
 pub(in crate::agent) struct Watchers(Arc<Mutex<BTreeMap<[String; 2], Weak<Watcher>>>>);
 
-/// For each kind whose watch has begun or failed, by its name: why it has failed.
+/// The status of each kind's watch: absent while it starts, then `None` or an error message.
 type WatchOutcomes = BTreeMap<&'static str, Option<String>>;
 
 /// Watches a cluster until it is dropped.
@@ -51,11 +50,11 @@ pub(super) struct Watcher {
     _tasks: JoinSet<()>,
 }
 
-/// What the processes on a cluster have met.
+/// Failure and wait bookkeeping across all suite processes on a cluster.
 #[derive(Debug, Default)]
 struct ClusterTally {
     last_failure: Option<Timestamp>,
-    /// What the spec of each process waits for, by its mark.
+    /// The fault that each process's spec waits on, keyed by the [`SuiteMark`] that identifies the process.
     waits: BTreeMap<String, Title>,
     warned_faults: BTreeSet<(RunId, Title)>,
     collected_failures: BTreeMap<RunId, usize>,
@@ -101,7 +100,7 @@ impl Watcher {
         lock(&self.store)
     }
 
-    /// What cannot be watched, and why; `None` if everything can, or if that is not known yet.
+    /// Says which kinds cannot be watched, and why. `None` if all can, or if some watches are still starting.
     pub(super) fn watch_error(&self) -> Option<String> {
         let outcomes = self.outcomes.borrow();
         let failed: Vec<_> =
@@ -111,7 +110,7 @@ impl Watcher {
         Some(format!("cannot watch {}: {reason}", multibeam_text::list(&kinds)))
     }
 
-    /// Waits until there is such a gap.
+    /// Waits until [`Self::watch_error`] returns a message.
     pub(super) async fn wait_for_watch_error(&self) -> String {
         let mut changes = self.outcomes.subscribe();
         loop {
@@ -123,7 +122,7 @@ impl Watcher {
         }
     }
 
-    /// Records a failure, and returns whether failures pile up.
+    /// Records a failure, and returns whether it is part of a burst.
     pub(super) fn record_failure_and_check_burst(&self, now: Timestamp) -> bool {
         lock(&self.tally)
             .last_failure
@@ -131,7 +130,7 @@ impl Watcher {
             .is_some_and(|last| now.0 - last.0 < FAILURE_WINDOW)
     }
 
-    /// Counts the failures of a run whose files are collected.
+    /// Increments and returns the number of failures in a run for which evidence was collected.
     pub(super) fn count_collected(&self, run: &RunId) -> usize {
         let mut tally = lock(&self.tally);
         let count = tally.collected_failures.entry(run.clone()).or_default();
@@ -139,8 +138,8 @@ impl Watcher {
         *count
     }
 
-    /// Records what the spec of a process waits for. If several specs wait for that, it returns
-    /// their number, once in a run.
+    /// Records the fault that a process's spec waits on. If several specs wait on it, returns their number, once per
+    /// run.
     pub(super) fn record_wait(
         &self,
         run: &RunId,
@@ -156,7 +155,7 @@ impl Watcher {
             .then_some(specs)
     }
 
-    /// Records `record` as sent to a target's results. Returns whether it differs from the last one.
+    /// Marks `record` as uploaded to a target's results. Returns whether it differs from the previous upload.
     pub(super) fn mark_sent(&self, target: (RunId, TargetId), record: &EvidenceFile) -> bool {
         lock(&self.tally).uploaded_records.insert(target, record.clone()).as_ref() != Some(record)
     }
@@ -204,7 +203,7 @@ async fn watch_into_store(
     ));
 }
 
-/// The mark of the suite process that has made a namespace.
+/// The mark of the suite process that created a namespace.
 fn creator_mark(namespace: &Value) -> Option<SuiteMark> {
     let managers = namespace["metadata"]["managedFields"].as_array()?.iter();
     managers.filter_map(|entry| entry["manager"].as_str()).find_map(SuiteMark::of_manager)

@@ -1,4 +1,5 @@
-//! One probe of a cluster: asks the suite for its image, tries the cluster, and tells what it has found.
+//! Runs one probe: a set of test pods that check a cluster's network and the other requirements of specs. Gets the
+//! agnhost image from the suite, runs the checks, and reports the findings.
 
 use std::io::Read as _;
 use std::path::PathBuf;
@@ -30,22 +31,22 @@ use crate::agent::notify::RemarkSender;
 use crate::agent::target::{REPO_LIST_VARIABLE, Target};
 use crate::suite::process::{GuardProgram, Launch, spawn};
 
-/// How long a check has to fail. A cluster is never as busy as at the beginning of a run.
+/// How long a check must keep failing to count as a fault. A cluster is busiest at the start of a run.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// When a probe ends, unless it is inconclusive.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// How long serial specs wait for the empty namespace to go.
+/// How long serial specs wait for the probe's empty namespace to be deleted.
 const DELETION_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How long the suite may take to list its images. It needs seconds of CPU time, which a busy host stretches.
 const LIST_IMAGES_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// How much is read of that list, and of the file with logins.
+/// The size limit for the image list and for the Docker config file.
 const MAX_READ_BYTES: u64 = 4 << 20;
 
-/// What a probe needs.
+/// The inputs of a probe.
 #[derive(Clone, Debug)]
 pub(in crate::agent) struct ProbeJob {
     pub(in crate::agent) run: RunId,
@@ -64,12 +65,12 @@ impl ProbeJob {
         Mode::of(&self.target.suite.env)
     }
 
-    /// Whether the trials of needs wait for a failure. They start more than a dozen pods.
+    /// Whether the requirement checks are deferred until a spec fails. They start more than a dozen pods.
     pub(super) fn defers_requirement_checks(&self) -> bool {
         self.mode() == Mode::Warn && !self.target.has_conformance_specs()
     }
 
-    /// Probes the cluster. `is_first` says that this worker has not done so for the target.
+    /// Probes the cluster. `is_first` says that this is the worker's first probe for the target.
     pub(super) async fn run(
         &self,
         trigger: ProbeTrigger,
@@ -109,7 +110,7 @@ impl ProbeJob {
         let skips_requirement_checks =
             is_start && self.defers_requirement_checks() || !trigger.includes_requirement_checks();
         if skips_requirement_checks {
-            // So their pods are not counted.
+            // Reserve no pods for the skipped checks.
             capacity.checkup = PodAllowance::default();
         }
         if capacity.is_scarce && !control.borrow().is_exclusive {
@@ -125,7 +126,7 @@ impl ProbeJob {
             if capacity.network.is_zero() && !control.borrow().is_exclusive {
                 return None;
             }
-            // Serial specs wait for the usual time only, unless a spec has failed.
+            // Unless a spec has failed, serial specs wait no longer than `PROBE_TIMEOUT`.
             let serial_wait_expired = async {
                 sleep(PROBE_TIMEOUT).await;
                 wait_until(|control| control.stop_requirement_checks).await;
@@ -180,7 +181,7 @@ impl ProbeJob {
         }
     }
 
-    /// The room for a probe. A required one that does not fit beside the specs goes before them.
+    /// The pod capacity available to a probe. A required probe that does not fit alongside the specs runs before them.
     async fn available_capacity(
         &self,
         trigger: ProbeTrigger,
@@ -197,7 +198,8 @@ impl ProbeJob {
         ProbeCapacity::read(&self.cluster, ClusterActivity::Idle).await
     }
 
-    /// Keeps a checkup, and warns of what the selected specs lack. If `is_required`, that ends the target.
+    /// Stores `checkup`, the result of the requirement checks, and warns of unmet requirements of the selected specs.
+    /// If `is_required`, an unmet requirement aborts the target.
     async fn report_requirements(&self, mut checkup: Checkup, mut is_required: bool) {
         for text in checkup
             .unmet
@@ -230,7 +232,7 @@ impl ProbeJob {
         let _ = self.events.send(WorkerMessage::Process { run, process, news: event }).await;
     }
 
-    /// Keeps what a probe has found, shows it, and ends the target if it has to.
+    /// Stores and reports the result of the network checks. A fault in a required probe aborts the target.
     async fn report_network(&self, observations: &Observations, is_first: bool) {
         let is_required = is_first && self.mode() == Mode::Require;
         let at = u64::try_from(wall_ns() / 1_000_000).unwrap_or_default();
@@ -241,7 +243,7 @@ impl ProbeJob {
         tracing::info!(cluster, faults = result.faults.len(), doubts = ?result.doubts, "probe finished");
         let faults = Vec::from_iter(result.faults.iter().filter(|fault| !fault.is_minor));
         for fault in &faults {
-            // Without the proof, which varies: the same warning is shown only once.
+            // Omit the proof, which varies, so that repeated warnings are deduplicated.
             let (headline, specs, advice) = (fault.headline(), &fault.specs, &fault.advice);
             self.remarks
                 .warn(format!("probe of {cluster}: {headline}, so {specs} (hint: {advice})"))
@@ -250,7 +252,7 @@ impl ProbeJob {
         if let Some(finding) = health_finding(&result) {
             self.remarks.send_finding(cluster, finding).await;
         }
-        // A slow cluster is worth a warning only to those who rely on the probe.
+        // Warn of a slow cluster only if the user requires the probe.
         let doubts = if is_required { result.doubts.clone() } else { untried(observations) };
         if is_first && !doubts.is_empty() {
             self.remarks.warn(format!("probe of {cluster}: {}", doubts.join("; "))).await;
@@ -260,7 +262,7 @@ impl ProbeJob {
         }
     }
 
-    /// Asks the suite for its images, one in each line, with the mirror that its specs use.
+    /// Asks the suite for its images, one per line, with the registry mirror that its specs use.
     pub(in crate::agent) async fn images(&self) -> Option<&str> {
         if let Some(images) = self.target.images.get() {
             return Some(images);
@@ -268,7 +270,8 @@ impl ProbeJob {
         let Target { binary, directory, suite, .. } = &*self.target;
         let lease = lease::deadline(lease::now(), LIST_IMAGES_TIMEOUT);
         let output = self.directory.join("images.log");
-        // Ginkgo refuses this number before any node runs, in case a suite does not know the flag but runs.
+        // If the suite ignores `--list-images`, the invalid `parallel.total=0` makes Ginkgo exit before it runs any
+        // spec.
         let mut launch = Launch::new(binary, directory, &output, lease)
             .args(["--ginkgo.parallel.total=0", "--list-images"]);
         if let Some(list) = &suite.images.repo_list {
@@ -300,14 +303,14 @@ impl ProbeJob {
     }
 }
 
-/// What a probe says about the health of its cluster. `None` if it cannot tell.
+/// The cluster's health according to a probe. `None` if the probe was inconclusive.
 pub(in crate::agent) fn health_finding(result: &ProbeDiagnosis) -> Option<ClusterFinding> {
     let fault = result.faults.iter().find(|fault| !fault.is_minor);
     let broken = fault.map(|fault| ClusterFinding::Broken(fault.headline()));
     broken.or_else(|| result.doubts.is_empty().then_some(ClusterFinding::Works))
 }
 
-/// Warns once of an unmet need, unless it does not matter to the selected specs.
+/// Warns once of an unmet requirement, unless it does not affect the selected specs.
 pub(in crate::agent) async fn warn_of_unmet_requirement(
     unmet: &UnmetNeed,
     target: &Target,
@@ -316,7 +319,8 @@ pub(in crate::agent) async fn warn_of_unmet_requirement(
 ) {
     let Some(requirement) = unmet.need() else { return };
     let specs = target.count_specs_requiring(requirement);
-    // Many clusters change pods in ways that no spec notices. Other needs that name no specs concern them all.
+    // A requirement that names neither specs nor pod fields applies to all specs. Mutated pod fields alone get no
+    // warning: many clusters mutate them in ways that no spec notices.
     let matters = specs > 0
         || requirement.always_warns
         || requirement.specs.is_empty() && requirement.fields.is_empty();

@@ -1,41 +1,42 @@
-//! When a worker begins another probe for a target.
+//! Decides when a worker starts another probe: a set of test pods that check the cluster's network and the other
+//! requirements of specs.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The least time after the beginning of a probe until failures cause another one.
+/// The minimum time from the start of a probe until failures can trigger another.
 const MIN_PROBE_INTERVAL: Duration = Duration::from_secs(120);
 
-/// Why a probe is wanted.
+/// The reason for starting a probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ProbeTrigger {
-    /// No spec of the session has run yet.
+    /// The suite is starting on the cluster, and no spec has run yet.
     AtStart,
-    /// A spec has failed, and the probe at the start has left out the trials.
+    /// A spec has failed, and the initial probe skipped the requirement checks.
     DeferredChecks,
-    /// Failures pile up.
+    /// Several specs have failed in a short time.
     ManyFailures,
-    /// A spec has been late since this time, and needs something that no probe has checked since it began.
+    /// A spec has been overdue since `since`, and has a requirement that no probe has checked since the spec started.
     LateSpec {
         since: Instant,
-        /// Whether the last check of that was inconclusive.
+        /// Whether the last check of that requirement was inconclusive.
         is_unresolved: bool,
-        /// Whether it takes the trials, and not only the checks of the network.
+        /// Whether the requirement checks are needed in addition to the network checks.
         needs_requirement_checks: bool,
     },
-    /// No spec runs, and none begins before the probe is gone.
+    /// No spec is running, and none starts until the probe is removed.
     AfterSpecs,
 }
 
-/// The probes that a worker has begun for a target.
+/// The probes that a worker has started for a target.
 #[derive(Debug, Default)]
 pub(in crate::agent) struct ProbeHistory {
     last_start: Option<Instant>,
-    /// Whether one with the trials began later than at the start.
+    /// Whether any probe other than the initial one included the requirement checks.
     has_later_full_probe: bool,
-    /// Whether the last one was stopped, because its process had no more specs.
+    /// Whether the last probe was stopped, because its process had no more specs.
     was_stopped: bool,
     /// Each probe in progress has a clone.
     in_progress: Arc<()>,
@@ -46,7 +47,7 @@ impl ProbeHistory {
         self.last_start.is_none()
     }
 
-    /// Whether a spec that has been late since this time could still begin a probe.
+    /// Whether no probe is in progress, and the last one was stopped or started before `since`.
     pub(super) fn is_idle_since(&self, since: Instant) -> bool {
         Arc::strong_count(&self.in_progress) == 1
             && (self.was_stopped || self.last_start.is_none_or(|last| last < since))
@@ -57,7 +58,7 @@ impl ProbeHistory {
         self.was_stopped = true;
     }
 
-    /// If a probe is due, records that it begins. It is in progress until the result is dropped.
+    /// If a probe is due, records its start. It counts as in progress until the returned token is dropped.
     pub(super) fn add_if_due(&mut self, trigger: ProbeTrigger, now: Instant) -> Option<Arc<()>> {
         let interval_elapsed = self.is_idle_since(now)
             && self.last_start.is_none_or(|last| now - last >= MIN_PROBE_INTERVAL);
@@ -90,7 +91,7 @@ mod tests {
     use super::ProbeTrigger::{AfterSpecs, AtStart, DeferredChecks, LateSpec, ManyFailures};
     use super::*;
 
-    /// Which of these occasions, each at its second, begin a probe.
+    /// Whether each trigger, fired at the given second, starts a probe.
     fn starts_probes<const N: usize>(triggers: [(ProbeTrigger, u64); N]) -> [bool; N] {
         let (mut history, start) = (ProbeHistory::default(), Instant::now());
         triggers.map(|(trigger, at)| {

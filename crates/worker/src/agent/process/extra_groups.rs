@@ -1,4 +1,5 @@
-//! The groups that process 1 goes through although they are not assigned to it. Their results do not count.
+//! Selects the extra spec groups that Ginkgo's process 1 runs or reports although they are not assigned to it. Their
+//! results do not count. A group is one spec, or one `Ordered` container.
 
 use multibeam_ginkgo::catalog::{Catalog, Placement};
 use multibeam_ginkgo::dryrun::Selection;
@@ -26,8 +27,8 @@ pub(super) fn marker_groups(catalog: &Catalog) -> Vec<GroupId> {
     groups.collect()
 }
 
-/// A serial group to run once more, if a process 1 with this share would select no spec. Ginkgo
-/// would then leave out its before-suite, for which the other processes wait, and its after-suite.
+/// A serial group to run redundantly if process 1 would otherwise select no spec. `share` lists its assigned serial
+/// groups. Without a spec, Ginkgo would skip `BeforeSuite`, which the other processes wait for, and `AfterSuite`.
 pub(super) fn filler_group(catalog: &Catalog, share: &[GroupId]) -> Option<GroupId> {
     if !share.is_empty() || catalog.has_spec_beside_serial_skips() {
         return None;
@@ -37,8 +38,8 @@ pub(super) fn filler_group(catalog: &Catalog, share: &[GroupId]) -> Option<Group
     serial.min_by_key(|group| group.selected.len()).map(|group| group.id)
 }
 
-/// The parallel groups without a selected spec that reporting nodes get to see. Kubernetes' suite has thousands that are
-/// not selected, and no use for them.
+/// The parallel groups that have no selected spec, but are still passed to reporting nodes. For Kubernetes' suite,
+/// which has thousands and does not use them, only pending ones are included.
 pub(super) fn unselected_groups(catalog: &Catalog) -> impl Iterator<Item = GroupId> {
     (0..).map(GroupId).zip(&catalog.groups).filter_map(|(id, specs)| {
         let has = |selection| specs.iter().any(|spec| catalog.spec(*spec).selection == selection);

@@ -14,7 +14,8 @@ impl ProcessSupervisor {
     pub(super) fn gather_reports(&mut self, ticket: Ticket) {
         let Some(reply) = self.replies.remove(&ticket) else { return };
         let catalog = &self.context.target.catalog;
-        // Kubernetes' suite needs only its marker, and a cluster that waits could take no serial specs from another.
+        // Kubernetes' suite does not wait for other clusters. It needs only the report of the marker spec that enables
+        // its invariant checks, and a waiting cluster could not take over serial specs from another.
         let waits_for_other_clusters = !self.interrupted && !catalog.is_kubernetes();
         let request = EndReportRequest {
             run: self.context.run.clone(),
@@ -28,10 +29,10 @@ impl ProcessSupervisor {
         self.cancellable_tasks.spawn(async move {
             let answer = tokio::select! {
                 answer = reports.merged_report_for(request) => answer,
-                // The process asks again.
+                // `TooEarly` makes the process repeat its request.
                 _ = interrupted, if waits_for_other_clusters => Answer::TooEarly,
             };
-            // If the process has ended meanwhile, nobody listens.
+            // The process may have exited meanwhile.
             let _ = reply.send(answer);
             TaskOutcome::Completed
         });

@@ -1,10 +1,11 @@
-//! Interrupts a hung spec, and no other.
+//! Interrupts a hung spec, without hitting the spec after it.
 //!
-//! The coordinator orders that, but it judges by news that may be old. So the worker keeps the time of the running spec too,
-//! and interrupts it only when it has itself seen it run for longer than its limit.
+//! The coordinator orders the interrupt, but its information may be stale. So the worker times the running spec too,
+//! and interrupts it only after seeing it exceed its time limit.
 //!
-//! Ginkgo reports a spec after its clean-up, so a kill would drop a failure that came before the hang. Further interrupts
-//! make it skip the clean-up. The process is killed when that report comes, which counts only if it has such a failure.
+//! Ginkgo reports a spec only after its clean-up, so killing the process would lose a failure that preceded the hang.
+//! Instead, further interrupts make Ginkgo skip the clean-up. The process is killed when the report arrives, and the
+//! report counts only if it contains such a failure.
 
 use std::sync::LazyLock;
 use std::time::Duration;
@@ -19,7 +20,7 @@ use crate::driver::{Driver, Input, Ticket, is_non_interrupt_failure};
 use crate::guard::wire::Signal;
 use crate::suite::server::IncomingRequest;
 
-/// How often the time of the running spec is looked at.
+/// How often the running spec's elapsed time is checked.
 const HANG_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// How long before the interrupt of a hung spec a progress report is requested.
@@ -31,11 +32,11 @@ const SIGNAL_TIME: Duration = Duration::from_secs(1);
 /// How long the report of a spec may take after its grace period. Ginkgo needs up to two more interrupts for it.
 const LAST_REPORT_TIME: Duration = Duration::from_secs(5);
 
-/// The time of the spec that a process runs.
+/// Times the running spec, and tracks the steps of stopping it if it hangs.
 #[derive(Debug)]
 pub(super) struct HangDetector {
     running_for: Stopwatch,
-    /// The request with which the process waits between two specs.
+    /// The request on which the process is blocked between two specs.
     blocked_on: Option<Ticket>,
     stage: HangStage,
 }
@@ -50,11 +51,12 @@ enum HangStage {
     Interrupted(Instant),
     /// The spec has ended within its grace period.
     Ended,
-    /// It has not, and is interrupted again at each tick.
+    /// The spec has outlasted its grace period, and is interrupted again at each tick.
     Forced,
 }
 
-/// When to look at the running spec. All processes tick at the same moments, so the worker wakes up only once for them.
+/// The timer for checking the running spec. All processes tick at the same moments, so the worker wakes up only once
+/// for them.
 pub(super) fn hang_check_timer() -> Interval {
     static FIRST: LazyLock<Instant> = LazyLock::new(Instant::now);
     let mut ticks = interval_at(*FIRST, HANG_CHECK_INTERVAL);
@@ -73,7 +75,6 @@ impl HangDetector {
         }
     }
 
-    /// Notes a request of the process.
     pub(super) async fn on_request(&mut self, ticket: Ticket, request: &Request) {
         use Request::{Counter, DidRun, HaveNonprimaryProcsFinished};
 
@@ -91,7 +92,7 @@ impl HangDetector {
         }
     }
 
-    /// The request with which the process waits for its next spec, if it does.
+    /// The request on which the process is blocked until its next spec, if any.
     pub(super) fn request_between_specs(&self) -> Option<Ticket> {
         self.blocked_on
     }
@@ -101,7 +102,6 @@ impl HangDetector {
         self.blocked_on.is_none().then(|| self.running_for.read())
     }
 
-    /// Notes that a request was answered.
     pub(super) fn on_answer(&mut self, ticket: Ticket) {
         if self.blocked_on.take_if(|waiting| *waiting == ticket).is_some() {
             self.running_for = Stopwatch::start();
@@ -127,7 +127,7 @@ impl HangDetector {
 }
 
 impl ProcessSupervisor {
-    /// Sends the signal that is due. When that is the first interrupt, the driver has to know.
+    /// Sends the signal that is due. For the first interrupt, returns the input that notifies the driver.
     pub(super) async fn stop_if_hung(&mut self, driver: &Driver) -> Option<Input> {
         let target = &self.context.target;
         let signal =
@@ -151,7 +151,8 @@ impl ProcessSupervisor {
         }
     }
 
-    /// Kills a process that was forced to report its spec. Returns the request, unless the spec has only hung.
+    /// Kills a process that was forced to report its spec. Returns the request, unless the spec hung without an earlier
+    /// failure.
     pub(super) async fn take_forced_report(
         &mut self,
         incoming: IncomingRequest,
@@ -161,7 +162,7 @@ impl ProcessSupervisor {
         {
             self.guard_control.kill().await;
             if !is_non_interrupt_failure(&report.header) {
-                // Without an answer, the process cannot go on before it dies.
+                // Withhold the answer, so that the process cannot continue before it dies.
                 let ticket = self.next_ticket();
                 self.replies.insert(ticket, incoming.reply);
                 return None;
@@ -175,7 +176,7 @@ impl ProcessSupervisor {
 mod tests {
     use super::*;
 
-    /// The signals for a spec with a limit of 5 s within so many seconds, each with its second.
+    /// The signals that a spec with a 5 s limit gets within `seconds`, each with its time.
     async fn signals(detector: &mut HangDetector, seconds: u32) -> Vec<(u32, Signal)> {
         let mut sent = Vec::new();
         for second in 1..=seconds {

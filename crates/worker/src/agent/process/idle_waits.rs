@@ -1,7 +1,9 @@
-//! Carries out `--skip-idle-waits` for the process that runs serial specs.
+//! Implements `--skip-idle-waits` for the process that runs serial specs. Some Kubernetes specs start by waiting idly
+//! for a minute. The worker starts placeholder pods, whose presence ends that wait early.
 //!
-//! Before a spec with an idle wait, the process gets no answer until placeholder pods run and the pods of earlier specs
-//! are gone. The idle minute would have given those pods the time to go. The placeholders are removed after the spec.
+//! The process is paused before such a spec, by withholding the answer to its request. It continues once the
+//! placeholder pods are running and the pods of earlier specs are deleted, which the full minute would also have
+//! allowed for. The placeholders are removed after the spec.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -20,7 +22,7 @@ use crate::driver::{Driver, Output, Ticket};
 /// How long placeholders may take to start. A node may still be busy with a hundred pods of the last spec.
 const START_TIMEOUT: Duration = IDLE_WAIT_TIME;
 
-/// How long the end of a process waits for their removal.
+/// How long to wait for the placeholders' removal after a process exits.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The placeholders of one suite process.
@@ -48,7 +50,7 @@ enum PlaceholderError {
 }
 
 impl IdleWaits {
-    /// Creates nothing yet. There is no job without a cluster.
+    /// Creates nothing yet. `job` is `None` if there is no cluster.
     pub(in crate::agent) fn new(job: Option<ProbeJob>) -> Self {
         Self { job: job.filter(|job| are_skipped(&job.target.suite)), ..Self::default() }
     }
@@ -75,7 +77,7 @@ impl IdleWaits {
 }
 
 impl ProcessSupervisor {
-    /// Takes the answer out of `out` with which the process would begin a spec that has an idle wait.
+    /// Withholds the answer in `out` that would let the process start a spec with an idle wait.
     pub(super) fn hold_before_idle_wait(&mut self, driver: &Driver, out: &mut Vec<Output>) {
         let waits = &mut self.context.idle_waits;
         let Some(job) = waits.job.clone() else { return };
@@ -117,7 +119,7 @@ async fn start_placeholders(
     let image = images.lines().find(|line| line.contains("pause") && !line.contains(' '));
     let image = image.ok_or(PlaceholderError::NoImage)?;
     if !placeholders.has_capacity().await {
-        // The pods of the last spec may be all that is in the way.
+        // The previous spec's pods may be all that is using the capacity.
         timeout(IDLE_WAIT_TIME, placeholders.wait_for_earlier_pods_to_terminate())
             .await
             .unwrap_or(Ok(()))?;

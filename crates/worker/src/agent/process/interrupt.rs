@@ -1,7 +1,8 @@
 //! Makes sure that a suite process gets exactly one interrupt. After a second one, Ginkgo skips all clean-up.
 //!
-//! A CI system may signal the process itself, at about the same time as its worker. Ginkgo reports an interrupt that
-//! hits a node. Otherwise the only sign is that the guard has had a signal too.
+//! A CI system may signal the suite process directly, at about the same time as the worker. Ginkgo reports an interrupt
+//! only if it hits a running node. Otherwise the only sign is that the guard, the process's supervising parent, was
+//! signalled too.
 
 use std::time::Duration;
 
@@ -19,25 +20,24 @@ const SIGNAL_PROPAGATION_TIME: Duration = Duration::from_millis(300);
 /// How long the worker's own signal may take to arrive.
 const DELIVERY_TIME: Duration = Duration::from_millis(200);
 
-/// How long a signal to all processes may take to reach the worker after the suite. Jenkins begins with the
-/// children, and waits five seconds for them.
+/// How long a signal to all processes may take to reach the worker after the suite. Jenkins signals the children first,
+/// and waits five seconds for them.
 const WORKER_SIGNAL_TIMEOUT: Duration = Duration::from_secs(6);
 
-/// If specs go on for this long, only the guard has had a signal, as after `pkill -f multibeam`.
+/// If specs keep running for this long, only the guard was signalled, as after `pkill -f multibeam`.
 const REACTION_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A part of Ginkgo's progress report for the first signal.
 const FIRST_INTERRUPT_MESSAGE: &str = "First interrupt received";
 
-/// How far the interrupt of a process is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum InterruptStage {
     #[default]
     NotDue,
-    /// It is due, unless somebody else sends it.
+    /// The worker is about to send the interrupt, unless one arrives from outside.
     Due,
     Sent,
-    /// The guard has had a signal, and the process has not reacted since this time.
+    /// The guard was signalled, so the process probably was too, but it has not reacted since this time.
     Assumed(Instant),
     Received,
 }
@@ -46,9 +46,9 @@ enum InterruptStage {
 #[derive(Debug, Default)]
 pub(super) struct InterruptState {
     stage: InterruptStage,
-    /// Whether the process has left its before-suite behind, so that it may be cleaning up.
+    /// Whether the process has finished its before-suite, so that it may be cleaning up.
     is_past_set_up: bool,
-    /// Answers that would let the process begin a clean-up node, which the signal would then hit.
+    /// Answers that would let the process start a clean-up node, which the signal would then hit.
     held: Vec<Output>,
 }
 
@@ -64,10 +64,10 @@ impl InterruptState {
 }
 
 impl ProcessSupervisor {
-    /// Interrupts the process, unless that was done.
+    /// Interrupts the process, unless it was already interrupted.
     pub(super) fn interrupt(&mut self) {
         self.interrupted = true;
-        // Before the suite has begun, a signal would end the process in the middle of its `TestMain`.
+        // Before the suite has started, a signal would end the process in the middle of its `TestMain`.
         if self.suite_started
             && !self.is_aborting
             && self.interrupt_state.stage == InterruptStage::NotDue
@@ -89,7 +89,7 @@ impl ProcessSupervisor {
         });
     }
 
-    /// Takes the next step when the time of a stage is over.
+    /// Moves to the next stage when the current stage's timer fires.
     pub(super) async fn advance_interrupt(&mut self) {
         self.interrupt_state.stage = match self.interrupt_state.stage {
             InterruptStage::Due if self.guard_control.is_guard_interrupted() => {
@@ -102,7 +102,7 @@ impl ProcessSupervisor {
         self.perform_outputs(&mut held).await;
     }
 
-    /// Sends the signal after all, if the process shows that it has had none.
+    /// Sends the signal if the process was assumed to have received one, but has not reacted.
     pub(super) async fn check_assumed_interrupt(&mut self, driver: &Driver) {
         if let InterruptStage::Assumed(since) = self.interrupt_state.stage
             && since.elapsed() >= REACTION_TIMEOUT
@@ -112,7 +112,7 @@ impl ProcessSupervisor {
         }
     }
 
-    /// Looks for signs of an interrupt in a request. Returns whether the worker has begun to shut down meanwhile.
+    /// Looks for signs of an interrupt in a request. Returns whether the worker has started to shut down meanwhile.
     pub(super) async fn watch_for_interrupt(
         &mut self,
         request: &Request,
@@ -153,7 +153,7 @@ impl ProcessSupervisor {
         false
     }
 
-    /// Whether the signal reaches the worker too. If not, what it has interrupted has failed for good.
+    /// Whether the signal reaches the worker too. If not, the interrupted spec counts as failed.
     async fn signal_reaches_worker(&mut self, inbox: &mut Inbox) -> bool {
         !self.interrupted
             && timeout(WORKER_SIGNAL_TIMEOUT, self.wait_for_worker_shutdown(inbox)).await.is_ok()

@@ -1,4 +1,5 @@
-//! Passes on what happens to a process: its reports and its end to its observer, and lost output to the coordinator.
+//! Forwards a suite process's reports and exit to its cluster observer, and its progress and output loss to the
+//! coordinator.
 
 use bytes::Bytes;
 use multibeam_ginkgo::protocol::SpecReport;
@@ -25,7 +26,7 @@ impl ProcessSupervisor {
         }
     }
 
-    /// Lets a late spec begin a probe of its cluster.
+    /// Starts a cluster probe if the running spec is overdue.
     pub(super) fn probe_if_late(&mut self, driver: &Driver) {
         if let (Some(spec), Some(time)) = (driver.running_spec(), self.hang_detector.running_for())
             && !self.interrupted
@@ -41,7 +42,7 @@ impl ProcessSupervisor {
         }
     }
 
-    /// Passes a progress report on to those who wait for one.
+    /// Forwards a progress report to the users who requested one.
     pub(super) fn forward_progress(&mut self, report: &Bytes) {
         progress::publish(report.clone());
         if let Some(answer) = self.context.progress.answer(report) {
@@ -65,7 +66,8 @@ impl ProcessSupervisor {
         }
     }
 
-    /// Somebody is waiting for the end of a process that was killed.
+    /// Waits for the observer's pending evidence, unless the process was killed: then its exit must be reported
+    /// promptly.
     pub(super) async fn finish_observer(&mut self) {
         if let Some(observer) = self.context.observer.take().filter(|_| !self.killed) {
             observer.finish().await;

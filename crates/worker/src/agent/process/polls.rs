@@ -1,7 +1,8 @@
 //! Stops the polling of idle suite processes.
 //!
-//! Each Ginkgo process asks twice a second whether it should abort. With `processes: auto`, more than half of them may be
-//! waiting for a group. Such a process has nothing to abort, so its question stays open until it goes on.
+//! Each Ginkgo process asks twice a second whether it should abort. With `processes: auto`, more than half of the
+//! processes may be waiting for their next group of specs. Such a process has nothing to abort, so its poll is left
+//! unanswered until it continues.
 
 use multibeam_ginkgo::protocol::{Answer, Request};
 use tokio::sync::oneshot;
@@ -9,7 +10,7 @@ use tokio::sync::oneshot;
 use crate::driver::Ticket;
 use crate::suite::server::IncomingRequest;
 
-/// The open questions of a process that waits for a group.
+/// The unanswered polls of a process that waits for a group.
 #[derive(Debug, Default)]
 pub(super) struct IdlePolls {
     /// The request for a group, until it is answered.
@@ -18,7 +19,7 @@ pub(super) struct IdlePolls {
 }
 
 impl IdlePolls {
-    /// Keeps the poll of an idle process, and returns any other request.
+    /// Holds back the poll of an idle process, and returns any other request.
     pub(super) fn hold_if_idle_poll(
         &mut self,
         incoming: IncomingRequest,
@@ -29,20 +30,20 @@ impl IdlePolls {
                 return None;
             }
             Request::ProgressReport(_) | Request::EmitOutput(_) => {}
-            // The process no longer waits, even if its request for a group has only broken off.
+            // The process is no longer waiting, even if its request for a group was aborted instead of answered.
             _ => self.release(),
         }
         Some(incoming)
     }
 
-    /// Notes a request that the driver gets.
+    /// Records a request for the next group (`Counter`), which makes the process idle.
     pub(super) fn on_request(&mut self, ticket: Ticket, request: &Request) {
         if matches!(request, Request::Counter) {
             self.group_request = Some(ticket);
         }
     }
 
-    /// Notes an answer of the driver.
+    /// Answers the held polls once the request for a group is answered.
     pub(super) fn on_answer(&mut self, ticket: Ticket) {
         if self.group_request == Some(ticket) {
             self.release();
@@ -52,7 +53,7 @@ impl IdlePolls {
     fn release(&mut self) {
         self.group_request = None;
         for reply in self.held.drain(..) {
-            // The process may be gone.
+            // The process may have exited.
             let _ = reply.send(Answer::Ok);
         }
     }

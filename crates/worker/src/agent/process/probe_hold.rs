@@ -1,11 +1,12 @@
-//! Holds a suite process while a probe and its next specs must not be in the cluster together.
+//! Pauses a suite process, by withholding the answer to its request, while its next specs must not overlap with a probe
+//! (test pods that check the cluster's health).
 
 use multibeam_ginkgo::protocol::Request;
 
 use super::ProcessSupervisor;
 use crate::driver::{Driver, Input, Output, Ticket};
 
-/// The ticket of the request with which a suite begins, if this is it.
+/// The ticket of `input`, if it is the `SuiteWillBegin` request.
 pub(super) fn suite_start_ticket(input: &Input) -> Option<Ticket> {
     match input {
         Input::Request { ticket, request: Request::SuiteWillBegin(_) } => Some(*ticket),
@@ -14,8 +15,8 @@ pub(super) fn suite_start_ticket(input: &Input) -> Option<Ticket> {
 }
 
 impl ProcessSupervisor {
-    /// Takes the answer out of `out` with which the process would begin a disruptive group, or would begin at all
-    /// although a required probe may need the whole cluster. `suite_start` is the ticket of its first request.
+    /// Withholds the answer in `out` that would let the process start disruptive specs, or start its suite while a
+    /// required probe may need the whole cluster. `suite_start` is the ticket of its `SuiteWillBegin` request.
     pub(super) fn hold_for_probe(
         &mut self,
         driver: &Driver,

@@ -1,4 +1,5 @@
-//! Ends a suite process whose credentials were replaced. The coordinator starts another one, as after any loss.
+//! Kills a suite process whose cluster credentials were replaced. The coordinator then starts a replacement, as it does
+//! after a crash.
 
 use tokio::task::JoinSet;
 
@@ -29,7 +30,7 @@ impl ProcessSupervisor {
                 TaskOutcome::Completed
             });
         }
-        // It must not begin another spec.
+        // Drop the pending waits, so that the process cannot start another spec.
         self.cancellable_tasks = JoinSet::new();
         self.guard_control.kill().await;
     }

@@ -1,4 +1,5 @@
-//! The signals with which a suite process is stopped, the times between them, and the end of its probes.
+//! Stops a suite process: sends signals, enforces grace periods, and shuts down the probes (cluster health checks) that
+//! run alongside it.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -19,21 +20,22 @@ impl ProcessSupervisor {
         }
         let ProcessOrder::Stop(mode) = order else { return };
         match mode {
-            // The answers that the process gets bring it to its end. A hung spec is interrupted when it is late here too.
+            // No signal yet: the driver's answers make the process finish. A hung spec is interrupted once the worker
+            // also finds it overdue.
             StopMode::Recall | StopMode::Hung => self.context.probes.job_after_serial = None,
             StopMode::Interrupt if self.context.target.is_aborted.load(Relaxed) => {
                 self.is_aborting |= !std::mem::replace(&mut self.interrupted, true);
             }
             StopMode::Interrupt => self.interrupt(),
             StopMode::Kill => {
-                // A process that is leaving still gets a report for its spec.
+                // During worker shutdown, leave `killed` unset, so that the running spec still gets a report.
                 self.killed = !self.is_shutting_down;
                 self.guard_control.kill().await;
             }
         }
     }
 
-    /// Sends an interrupt that was ordered before the suite began.
+    /// Records that the suite has started, and sends any interrupt that was ordered earlier.
     pub(super) fn on_suite_start(&mut self) {
         self.context.probes.on_suite_start();
         self.suite_started = true;
@@ -52,8 +54,8 @@ impl ProcessSupervisor {
         Input::Leave
     }
 
-    /// Lets a process that is leaving go on although its reports are not durable yet. Its teardown must not depend on
-    /// the ledger, and the worker keeps the reports.
+    /// During worker shutdown, lets the process continue although its reports are not durable yet. Its teardown must
+    /// not depend on the ledger, and the worker keeps the reports.
     pub(super) async fn release_for_teardown(&mut self, driver: &Driver) {
         if self.is_shutting_down {
             let held = driver.awaiting_ledger().filter(|ticket| self.replies.contains_key(ticket));
@@ -64,7 +66,7 @@ impl ProcessSupervisor {
         }
     }
 
-    /// Ends the process and its target after a message that cannot be used. What the process runs is lost.
+    /// Kills the process and aborts its target after an invalid protocol message. The running spec is lost.
     pub(super) async fn on_invalid_message(&mut self, error: &MessageError) {
         let reason = error.explain(self.context.target.catalog.ginkgo.exact);
         let message = format!("suite process {} cannot continue: {reason}", self.context.process);
@@ -72,18 +74,19 @@ impl ProcessSupervisor {
         self.guard_control.kill().await;
     }
 
-    /// Whether the process asks if its serial specs may begin, while a probe is still in the cluster.
+    /// Whether the process is asking to start its serial specs while a probe is still in the cluster.
     pub(super) fn waits_for_probe(&mut self, request: &Request) -> bool {
         matches!(request, Request::HaveNonprimaryProcsFinished)
             && !self.interrupted
             && self.context.probes.is_blocking_specs()
     }
 
-    /// Waits until the probes of a process that has ended are removed. Any reason to hurry stops their checks.
+    /// Waits until the probes of an exited process are removed. An interrupt, a kill, or a shutdown stops their checks
+    /// early.
     pub(super) async fn finish_probes(&mut self, is_finished: bool, inbox: &mut Inbox) {
         let probes = &mut self.context.probes;
         let mut stop_early = self.interrupted || self.killed;
-        // Specs that are left over wait for the news of this end.
+        // Do not probe if specs remain: they cannot be rescheduled until this exit is reported.
         if is_finished && !stop_early {
             probes.probe_after_serial_failure();
         }

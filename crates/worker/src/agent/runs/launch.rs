@@ -1,4 +1,4 @@
-//! Starts the task of a suite process, with everything that it needs.
+//! Builds the context of a new suite process, and spawns the task that supervises it.
 
 use std::mem::discriminant;
 use std::sync::Arc;
@@ -40,7 +40,7 @@ impl ActiveRuns {
             let end = ProcessEnd::NotStarted;
             let event = ProcessEvent::Ended { end, complete: false, last_output };
             self.tasks.spawn(async move {
-                // The worker ends when it no longer listens.
+                // Sending fails only if the worker is shutting down.
                 let _ = worker_state
                     .events
                     .send(WorkerMessage::Process { run, process, news: event })
@@ -103,7 +103,7 @@ impl ActiveRuns {
             target,
             start_order: start,
         };
-        // This happens here, so that processes start in the order of their orders.
+        // Enqueue before spawning, so that processes start in the order in which they were requested.
         let limits = &worker_state.config.limits;
         let start_queue = if process.number.is_first() {
             &limits.first_process_queue
@@ -119,7 +119,7 @@ impl ActiveRuns {
     }
 }
 
-/// The log lines of a process get this span even if no traces are exported.
+/// The tracing span of a process. It is created even if no traces are exported, because log lines use its fields.
 fn process_span(
     run: &RunId,
     process: ProcessId,

@@ -1,4 +1,5 @@
-//! How often a worker sends heartbeats and how long its lease lasts, from the limits of all its runs.
+//! Derives a worker's heartbeat interval and lease duration from the limits of all its runs. The lease is how long its
+//! suite processes may run without an acknowledged heartbeat.
 
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use crate::agent::lease;
 /// The shortest interval between heartbeats.
 const SHORTEST_HEARTBEAT: Duration = Duration::from_millis(100);
 
-/// How often a run needs heartbeats, and how long it waits for them.
+/// A run's lease duration, heartbeat interval, and grace period.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RunTiming {
     pub(super) lease: Duration,
@@ -25,7 +26,8 @@ impl ActiveRuns {
         self.publish_lease_deadline();
     }
 
-    /// Tells the guards when the lease ends. That can become earlier if a new run has a shorter lease.
+    /// Publishes the lease's deadline to the guard processes that enforce it. The deadline can move earlier if a new
+    /// run has a shorter lease.
     pub(super) fn publish_lease_deadline(&self) {
         let deadline = lease::deadline(self.last_acked_heartbeat, self.effective_timing().lease);
         self.worker_state.config.metrics.set_lease_deadline(deadline);
@@ -44,8 +46,8 @@ impl ActiveRuns {
         }
     }
 
-    /// How long a coordinator may be silent before the worker looks for another one. It has to find that one
-    /// before the lease is over.
+    /// How long a coordinator may be silent before the worker tries another, which it must reach before its lease
+    /// expires.
     pub(in crate::agent) fn idle_timeout(&self) -> Duration {
         (self.effective_timing().lease / 4).max(self.heartbeat_interval() * 2)
     }
@@ -53,7 +55,7 @@ impl ActiveRuns {
     /// How often this worker has to send a heartbeat.
     pub(in crate::agent) fn heartbeat_interval(&self) -> Duration {
         let RunTiming { lease, heartbeat, .. } = self.effective_timing();
-        // There are always at least three within a lease, even if the run file asks for fewer.
+        // Send at least three heartbeats per lease, even if the run file asks for fewer.
         heartbeat.min(lease / 3).max(SHORTEST_HEARTBEAT)
     }
 }
