@@ -1,4 +1,5 @@
-//! The commands that are not about attempts: claims, runs, catalogs, sessions, facts, ends.
+//! Applies log commands to the ledger: coordinator claims, and the lifecycle of runs, targets, sessions, and processes.
+//! Commands about attempts are delegated to the `attempt` module.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,14 +16,14 @@ use multibeam_model::{Epoch, ProcessId, RunId, SessionId, TargetId, Timestamp};
 
 use crate::{Claim, Ledger, attempt, parts};
 
-/// What a change of a run depends on besides the run.
+/// The ledger state outside a run that is needed to apply a change to it.
 #[derive(Clone, Copy)]
 pub(crate) struct ApplyContext {
-    /// The newest epoch.
+    /// The newest epoch (term of an active coordinator).
     pub(crate) epoch: Epoch,
     /// The newest format that all members read.
     pub(crate) format: u8,
-    /// The entry of the change.
+    /// The log entry that holds the change.
     pub(crate) entry: PayloadRef,
 }
 
@@ -38,7 +39,7 @@ impl Ledger {
             Command::Claim { coordinator, at, take_over: _ } => self.apply_claim(coordinator, *at),
             Command::CreateRun { run, spec, seed, at } => self.create_run(run, spec, *seed, *at),
             Command::Expire { runs } => self.expire(runs),
-            // The nodes compare states. This changes nothing in the state itself.
+            // Only the replication layer uses this command, to compare the replicas' states.
             Command::Witness { .. } => Reply::Done,
             Command::Raise { format } => self.raise_format(*format),
             Command::Learn(measurement) => self.add_measurement(measurement),
@@ -58,7 +59,7 @@ impl Ledger {
         }
     }
 
-    /// Applies the entry at `index` in the log, like a decision.
+    /// Applies the `Reopen` entry at `index` in the log. Like a decision, it must carry the newest epoch.
     #[doc(hidden)]
     pub fn reopen(
         &mut self,
@@ -302,8 +303,8 @@ fn add_suite_node(run: &mut RunRecord, entry: PayloadRef, node: &SuiteNode) -> R
     }
 }
 
-/// Adds a fact. The first one of each kind stays: process 1 runs its before-suite again when it is started
-/// again, but by then nobody is left who could need another answer.
+/// Adds a fact (a result that a session's processes share), keeping the first of each kind. A restarted process 1 runs
+/// `BeforeSuite` again, but by then no other process needs the new result.
 fn add_fact(run: &mut RunRecord, session: SessionId, fact: &SessionFact) -> Reply {
     let Some(session) = run.sessions.get_mut(&session) else {
         return Reply::Refused(Refusal::Unknown);
@@ -331,7 +332,7 @@ fn cancel(run: &mut RunRecord, by: &str, force: bool, at: Timestamp) -> Reply {
 }
 
 fn end_target(run: &mut RunRecord, target: TargetId, end: TargetEnd) -> Reply {
-    // A target can end before it has a catalog, if no worker ever came.
+    // A target can end before it has a catalog, if no worker ever connected.
     let target = run.targets.entry(target).or_default();
     match &target.end {
         None => {

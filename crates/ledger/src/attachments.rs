@@ -1,4 +1,5 @@
-//! The attachments of runs. As of reports, the state has only their places in the log.
+//! Indexes run attachments, such as evidence files and timelines. The state holds only their log positions, not their
+//! payloads.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use crate::Ledger;
 /// The attachments of the runs that have any.
 pub(crate) type Attachments = BTreeMap<RunId, Arc<BTreeMap<AttachmentSubject, AttachmentSlot>>>;
 
-/// Where an attachment is.
+/// An attachment's log index and version, and the bytes of quota that it uses (`room`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct AttachmentSlot {
     index: u64,
@@ -24,8 +25,8 @@ pub(crate) struct AttachmentSlot {
 }
 
 impl Ledger {
-    /// The reply to an attachment that would change nothing, so that it need not go into the log.
-    /// [`Refusal::Conflict`] says that there is no room for it.
+    /// Returns the reply if storing the attachment would change nothing, so that it need not go into the log.
+    /// [`Refusal::Conflict`] means that there is no space for it.
     #[doc(hidden)]
     #[must_use]
     pub fn precheck_attachment(&self, attachment: &Attachment) -> Option<Reply> {
@@ -45,7 +46,7 @@ impl Ledger {
         (!fits).then_some(Reply::Refused(Refusal::Conflict))
     }
 
-    /// Applies the attachment at `index` in the log. Also gives the entry that it replaces.
+    /// Applies the attachment at `index` in the log. Also returns the log index of the attachment that it replaces.
     #[doc(hidden)]
     pub fn attach(&mut self, index: u64, attachment: &Attachment) -> (Reply, Option<u64>) {
         self.advance_applied_index(index);
@@ -62,7 +63,7 @@ impl Ledger {
         (Reply::Done, old.map(|old| old.index))
     }
 
-    /// The entries with the attachments of a target or of the whole run, in the order of the log.
+    /// The log indexes of the attachments of a target or of the whole run, in ascending order.
     #[doc(hidden)]
     #[must_use]
     pub fn attachments(&self, run: &RunId, target: Option<TargetId>) -> Vec<u64> {
@@ -72,7 +73,7 @@ impl Ledger {
         entries
     }
 
-    /// The entries with all attachments of a run, in no order.
+    /// The log indexes of all attachments of a run, unordered.
     pub(crate) fn attached_entries(&self, run: &RunId) -> impl Iterator<Item = u64> {
         self.attached_to(run).map(|(_, slot)| slot.index)
     }

@@ -1,5 +1,6 @@
-//! Attempts: assignments, reports, seals, and losses. The order in the log decides: after a seal, a loss has
-//! no effect, and after a loss, nothing seals the attempt.
+//! The lifecycle of an attempt, which is one execution of a spec group. It is assigned, receives reports, and is then
+//! either sealed (complete) or lost. Log order decides: a loss after a seal has no effect, and a lost attempt is never
+//! sealed.
 
 use multibeam_model::command::{Refusal, Reply, Report};
 use multibeam_model::record::{
@@ -50,7 +51,7 @@ pub(crate) fn assign(
         return Reply::Refused(Refusal::WrongNumber { expected });
     }
     let attempts = &mut target.groups.entry(id.group).or_default().attempts;
-    // Hardly any group has a second one, and a ledger has hundreds of thousands of groups.
+    // Hardly any group has a second attempt, and a ledger has hundreds of thousands of groups.
     attempts.reserve_exact(1);
     attempts.push(AttemptRecord {
         number: id.number,
@@ -66,7 +67,8 @@ pub(crate) fn assign(
     Reply::Done
 }
 
-/// Why a group accepts no attempt in a process, if that is so. A group with skips can run once on each cluster.
+/// Why a group accepts no new attempt in this process, if it does not. A group with skipped specs can run once on each
+/// cluster.
 fn new_attempt_refusal(
     run: &RunRecord,
     format: u8,
@@ -88,13 +90,15 @@ fn new_attempt_refusal(
     }
 }
 
+/// Records a spec report, and seals the attempt if that completes it. The `plant` checks in this module enable
+/// deliberate bugs, for tests only.
 pub(crate) fn add_report(run: &mut RunRecord, entry: PayloadRef, report: &Report) -> Reply {
     let id = report.attempt;
     let Some(group) = group_mut(run, id.target, id.group) else {
         return Reply::Refused(Refusal::Unknown);
     };
-    // A failure while the cluster is gone is excused once for each group. The second time, the group itself
-    // is the more likely reason, and its failure counts.
+    // A failure during a cluster outage is excused once for each group. The second time, the group itself is the more
+    // likely cause, and its failure counts.
     let is_outage_excused =
         !group.losses().any(|cause| matches!(cause, LossCause::ClusterLost { .. }));
     let Some(attempt) = attempt_mut(group, id.number) else {
@@ -109,7 +113,7 @@ pub(crate) fn add_report(run: &mut RunRecord, entry: PayloadRef, report: &Report
         len: report.payload.len() as u64,
     };
     let is_sealed = match &attempt.state {
-        // Its worker sends the last report again, and still has to hear of the seal.
+        // The worker is resending the last report, and still needs the `Sealed` reply.
         AttemptState::Returned if attempt.is_reopened() => true,
         AttemptState::Lost(_) | AttemptState::Returned => {
             let recorded = [&attempt.received, &attempt.late];
@@ -162,7 +166,8 @@ pub(crate) fn mark_returned(run: &mut RunRecord, id: AttemptId) -> Reply {
     end_unsealed(run, id, AttemptState::Returned)
 }
 
-/// Lets a coordinator of version 0.6 offer a result in which specs skipped themselves and nothing failed.
+/// Unseals an attempt in which specs skipped themselves and nothing failed, so that a version 0.6 coordinator can try
+/// its group on another cluster.
 pub(crate) fn reopen(run: &mut RunRecord, id: AttemptId) -> Reply {
     if run.targets.get(&id.target).is_some_and(|target| target.end.is_some()) {
         return Reply::Refused(Refusal::RunOver);
@@ -200,7 +205,7 @@ fn end_unsealed(run: &mut RunRecord, id: AttemptId, state: AttemptState) -> Repl
     }
 }
 
-/// Gives a group up. An attempt that is still live is lost by the same command.
+/// Marks a group as having no attempts left. An attempt that is still live becomes lost.
 pub(crate) fn give_up(
     run: &mut RunRecord,
     target: TargetId,

@@ -1,7 +1,7 @@
-//! The hash of the state, which is used to compare replicas.
+//! Hashes the ledger's state, so that replicas can check that they agree.
 //!
-//! It is computed often, of a state with many runs, few of which change. So it is the hash of the runs' own
-//! hashes, and those of unchanged runs are kept.
+//! The hash is computed often, and few of the many runs change in between. So it combines per-run hashes, which are
+//! cached.
 
 use std::collections::BTreeMap;
 
@@ -13,14 +13,14 @@ use crate::Ledger;
 
 pub(crate) type Hash = [u8; 32];
 
-/// The hashes of parts that have not changed since.
+/// Cached hashes of the unchanged parts of the state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct HashCache {
     runs: BTreeMap<RunId, Hash>,
     expectations: Option<Hash>,
 }
 
-/// Digests are derived from the state, so they do not matter when two states are compared.
+/// The cache is derived from the state, so it is ignored when two states are compared.
 impl PartialEq for HashCache {
     fn eq(&self, _: &Self) -> bool {
         true
@@ -30,12 +30,12 @@ impl PartialEq for HashCache {
 impl Eq for HashCache {}
 
 impl HashCache {
-    /// Drops the digest of a run that has changed or is gone.
+    /// Drops the cached hash of a run that was changed or deleted.
     pub(crate) fn invalidate(&mut self, run: &RunId) {
         self.runs.remove(run);
     }
 
-    /// The history, a plan, or an incident has changed.
+    /// Drops the cached hash of the expectations: the timing history, forecasts, and incidents.
     pub(crate) fn invalidate_expectations(&mut self) {
         self.expectations = None;
     }

@@ -1,4 +1,4 @@
-//! What the ledger knows about durations: the history, and the expected durations of targets.
+//! Stores the timing history, and the forecast durations of targets.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,11 +13,11 @@ use serde::{Deserialize, Serialize};
 use crate::Ledger;
 use crate::incidents::Incidents;
 
-/// Everything that format 2 of the commands has added: the expectations, and the incidents.
+/// The state that command format 2 added: timing history, forecasts, and incidents.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Expectations {
     pub(crate) history: History,
-    /// What was expected of the targets of runs that have not expired.
+    /// The forecast duration of each target, for runs that have not expired.
     pub(crate) planned: BTreeMap<RunId, BTreeMap<TargetId, InitialForecast>>,
     pub(crate) incidents: Incidents,
 }
@@ -25,12 +25,11 @@ pub(crate) struct Expectations {
 // === impl Expectations ===
 
 impl Expectations {
-    /// Whether an earlier version misses nothing without it.
+    /// Whether there is nothing to store, so that earlier versions can read the whole state.
     pub(crate) fn is_empty(&self) -> bool {
         self.history.is_empty() && self.planned.is_empty() && self.incidents.is_empty()
     }
 
-    /// Whether the first release could read all of it.
     pub(crate) fn is_readable_by_first_release(&self) -> bool {
         self.incidents.values().flatten().all(|incident| incident.format() <= 2)
     }
@@ -54,7 +53,7 @@ impl Ledger {
         if !self.runs.contains_key(run) {
             return Reply::Refused(Refusal::NoSuchRun);
         }
-        // After a takeover or a resume, a new plan covers only what is left, so the first one stays.
+        // After a takeover or a resume, a new forecast covers only the remaining work, so the first forecast is kept.
         if self.planned(run, target).is_some() {
             return Reply::Duplicate;
         }
@@ -65,9 +64,9 @@ impl Ledger {
         Reply::Done
     }
 
-    /// Drops the plan of an expired run. What was learned from it stays.
+    /// Drops the forecasts and incidents of an expired run. Its durations stay in the history.
     pub(crate) fn remove_forecasts_and_incidents(&mut self, run: &RunId) {
-        // A copy may share them. Then any change first copies all of them.
+        // Check first: if a snapshot shares the data, `make_mut` copies all of it.
         let Expectations { planned, incidents, .. } = self.expectations.as_ref();
         if !planned.contains_key(run) && !incidents.contains_key(run) {
             return;

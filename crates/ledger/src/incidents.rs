@@ -1,4 +1,4 @@
-//! Incidents: what a user should know about a run although nothing ended because of it.
+//! Records incidents: non-fatal problems of a run that users should know about.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,12 +13,13 @@ use crate::Ledger;
 pub(crate) type Incidents = BTreeMap<RunId, Vec<Incident>>;
 
 impl Ledger {
-    /// Adds an incident, replaces an earlier one about the same thing, or withdraws that one.
+    /// Adds an incident, replacing any earlier incident with the same subject. A withdrawal only removes the earlier
+    /// incident.
     pub(crate) fn record_incident(&mut self, run: &RunId, incident: &Incident) -> Reply {
         if !self.runs.contains_key(run) {
             return Reply::Refused(Refusal::NoSuchRun);
         }
-        // The format of snapshots stores incidents in one part with the expectations.
+        // Incidents live in `expectations` (with the timing history) only because snapshots store them together.
         let incidents = &mut Arc::make_mut(&mut self.expectations).incidents;
         if incident.is_withdrawal() {
             let recorded = incidents.entry(run.clone()).or_default();

@@ -1,17 +1,15 @@
 //! The ledger: the only durable record of runs, as a deterministic state machine.
 //!
-//! [`Ledger::apply`] applies the commands of a log one by one, and replies to each. It decides what counts:
-//! which coordinator is active, which attempt of a group is live, when an attempt is sealed, and what a loss
-//! makes void. It remembers how long specs took ([`History`]), even after their runs have expired. [`merge`]
-//! turns a run's record into the list of what belongs in a target's report.
+//! [`Ledger::apply`] applies the commands of a log one by one, and replies to each. It is the authority on which
+//! coordinator is active, which attempt of a spec group is live, when an attempt is sealed (has all its reports), and
+//! which reports a lost attempt invalidates. It keeps the timing history ([`History`]), even of expired runs. [`merge`]
+//! turns a run's record into the entries of a target's report.
 //!
-//! What the state machine never does: it reads no clock, uses no randomness, never depends on the order of a
-//! hash map, and touches neither files nor sockets. Two replicas that apply the same log get the same
-//! [`Ledger::hash`]. It does not hold the payloads of reports in memory either, only the log index of the
-//! command that brought each one.
+//! The state machine reads no clock, uses no randomness, never depends on hash map order, and does no I/O. Two replicas
+//! that apply the same log get the same [`Ledger::hash`]. It does not hold report payloads in memory, only the log
+//! index of each.
 //!
-//! Every command can be proposed again if its reply was lost: the ledger recognises the repetition, and it
-//! changes nothing.
+//! Commands are idempotent, so any of them can be proposed again if its reply was lost.
 
 mod apply;
 mod attachments;
@@ -60,11 +58,11 @@ pub struct Ledger {
     /// The latest claim of a coordinator.
     claim: Option<Claim>,
     runs: BTreeMap<RunId, Arc<RunRecord>>,
-    /// What commands of format 2 have added. Snapshots and hashes have it at the end, and only if it is not
-    /// empty, because earlier versions do not know it.
+    /// Timing history, forecasts, and incidents (since format 2). They are appended to snapshots and hashes only if not
+    /// empty, because earlier versions do not know them.
     #[serde(skip)]
     expectations: Arc<Expectations>,
-    /// What format 4 has added. Snapshots and hashes have it only if it is not empty, too.
+    /// Run attachments (since format 4). They are included in snapshots and hashes only if not empty.
     #[serde(skip)]
     attachments: Attachments,
     /// Cached hashes, which are not a part of the state.
@@ -95,7 +93,7 @@ impl Default for Ledger {
 pub struct Claim {
     /// The epoch the coordinator was given.
     pub epoch: Epoch,
-    /// Who, for people.
+    /// The coordinator's display name.
     pub coordinator: String,
     /// When the coordinator asked.
     pub at: Timestamp,
@@ -151,14 +149,13 @@ impl Ledger {
         &self.expectations.history
     }
 
-    /// What was expected of a target before it began, if that was recorded.
+    /// The target's forecast duration from before it started, if that was recorded.
     #[must_use]
     pub fn planned(&self, run: &RunId, target: TargetId) -> Option<&InitialForecast> {
         self.expectations.planned.get(run)?.get(&target)
     }
 
-    /// What a user should know about a run although nothing ended because of it, in the order in which it was
-    /// reported.
+    /// A run's non-fatal problems, in the order in which they were reported.
     #[must_use]
     pub fn incidents(&self, run: &RunId) -> &[Incident] {
         self.expectations.incidents.get(run).map_or(&[], Vec::as_slice)

@@ -1,10 +1,10 @@
-//! What goes into a target's report, and in which order: a pure function of the run's record and of the
-//! groups that discovery found.
+//! Selects and orders the entries of a target's report. This is a pure function of the run's record and the suite's
+//! spec groups.
 //!
-//! Every selected spec appears exactly once, with the best report of any attempt. Suite nodes come from every session that was not lost. The order
-//! is the one of Ginkgo: the reports of process 1, then those of each other process in the order in which
-//! they ended, session after session. Specs without a report come last, in the order of the groups.
-//! Unselected specs are not in the ledger; they are in the catalog.
+//! Every selected spec appears exactly once, with the best report of any attempt. Suite nodes (such as `BeforeSuite`)
+//! come from every session (Ginkgo run on one cluster) that was not lost. Entries are in Ginkgo's order: for each
+//! session, the reports of process 1, then those of the other processes in the order in which they ended. Specs without
+//! a report come last, in group order. Unselected specs are not included.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +17,7 @@ use multibeam_model::record::{
 };
 use multibeam_model::{AttemptId, Cause, LossCause, ProcessId, SpecIndex, SpecState, TargetId};
 
-/// What Ginkgo says about a suite whose before-suite calls `Skip()`.
+/// Ginkgo's message for a suite whose `BeforeSuite` calls `Skip()`.
 const SUITE_SKIPPED_MESSAGE: &str = "Suite skipped in BeforeSuite";
 
 /// One entry of a target's report.
@@ -36,7 +36,7 @@ pub enum Item {
     FailedProcess {
         /// The process.
         process: ProcessId,
-        /// The report that the process's worker has made about this.
+        /// The failure report that the worker generated for the process.
         payload: PayloadRef,
     },
     /// A spec, as received.
@@ -52,7 +52,7 @@ pub enum Item {
         /// The spec's report.
         payload: PayloadRef,
     },
-    /// A spec without a report whose group began and was lost for good.
+    /// A spec without a report, whose group started but was lost and will not be retried.
     Interrupted {
         /// The spec.
         spec: SpecIndex,
@@ -68,11 +68,11 @@ pub enum Item {
         /// The spec.
         spec: SpecIndex,
     },
-    /// A spec whose group never began.
+    /// A spec whose group never started.
     NotRun {
         /// The spec.
         spec: SpecIndex,
-        /// Why its target ended before; `None` when it has not ended, or ended without a cause.
+        /// Why the target ended early; `None` if it has not ended, or ended without a cause.
         cause: Option<Cause>,
     },
 }
@@ -85,7 +85,7 @@ pub struct Merge {
     /// How many selected specs ended in each state. Interrupted ones count as `interrupted`; those that did
     /// not run are not included.
     pub states: BTreeMap<SpecState, u32>,
-    /// How many selected specs were lost for good.
+    /// How many selected specs were lost and will not be retried.
     pub interrupted: u32,
     /// How many selected specs were not run.
     pub not_run: u32,
@@ -115,7 +115,7 @@ pub fn merge(run: &RunRecord, target: TargetId, plan: &[PlannedGroup]) -> Merge 
     merge_with(run, target, plan, false)
 }
 
-/// Like [`merge`], for result files: they show what a stop has interrupted before the target has ended, too.
+/// Like [`merge`], but for result files, which include specs interrupted by a stop even before the target has ended.
 #[doc(hidden)]
 #[must_use]
 pub fn merge_for_files(run: &RunRecord, target: TargetId, plan: &[PlannedGroup]) -> Merge {
@@ -193,8 +193,9 @@ fn merge_with(
     summarize(items)
 }
 
-/// The specs that a lost offer leaves without a result: the skipped ones that it did not get through, or else the one
-/// at which it was lost. Its passes take the place of skips.
+/// Handles a lost retry of a group's skipped specs on another cluster. Returns the specs left without a result: the
+/// skipped specs that the retry did not pass, or else the spec that was running. In `best`, the retry's passes replace
+/// the skips.
 fn specs_interrupted_by_lost_retry<'a>(
     group: &GroupRecord,
     lost: &'a AttemptRecord,
@@ -217,8 +218,8 @@ fn specs_interrupted_by_lost_retry<'a>(
     interrupted
 }
 
-/// The attempt that stands for the specs of a group that have no report that counts, and the loss that has interrupted
-/// them. There is no loss if the worker has shut down, and no attempt if the group never began or is not over yet.
+/// The attempt to report for a group's specs that have no final report, and why it was lost. There is no cause if the
+/// worker shut down cleanly, and no attempt if the group never started or may still run.
 fn unfinished_attempt<'a>(
     group: &'a GroupRecord,
     target: &TargetRecord,
@@ -240,14 +241,15 @@ fn unfinished_attempt<'a>(
     (group.given_up.is_some() || target.end.is_some()).then_some((last, Some(cause)))
 }
 
-/// The report of a spec in an unfinished attempt. Any other skip than its own means that the process did not get to it.
+/// A spec's report in an unfinished attempt. A skip is ignored unless the spec skipped itself: it means that the
+/// process never reached the spec.
 fn find_report(attempt: &AttemptRecord, spec: SpecIndex) -> Option<&ReportRecord> {
     let never_reached = |r: &ReportRecord| r.state == SpecState::Skipped && !r.explained;
     attempt.received.values().find(|report| report.spec == spec && !never_reached(report))
 }
 
-/// Whether the suite skipped itself, so that specs that were not run are no loss: its target says why it
-/// ended early, and is not incomplete.
+/// Whether the suite skipped itself, so that its specs count as skipped rather than not run. Such a target has a cause
+/// for ending early, yet is not incomplete.
 fn has_skipped_itself(target: &TargetRecord) -> bool {
     let skipped = |end: &TargetEnd| end.verdict <= Verdict::Failed && end.cause.is_some();
     target.end.as_ref().is_some_and(skipped)
@@ -308,7 +310,7 @@ fn in_ginkgo_order(reported: BTreeMap<PayloadRef, (ProcessId, Item)>) -> Vec<Ite
     let mut processes: Vec<_> = by_process.into_iter().collect();
     processes.sort_by_key(|(process, (last, _))| {
         let later = !process.number.is_first();
-        // Copies of process 1 keep their own order. The others are ordered by their end.
+        // Restarts of process 1 are ordered by incarnation, other processes by their last report.
         (process.session, later, if later { last.index } else { process.incarnation.into() })
     });
     processes.into_iter().flat_map(|(_, (_, items))| items).collect()

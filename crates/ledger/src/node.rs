@@ -1,6 +1,6 @@
-//! One member of the group that replicates the ledger: raft's `RawNode`, the state machine, and the rules
-//! between them. It does no I/O and has no clock. The shell says what happened ([`Node::handle`]), asks what
-//! to do ([`Node::work`]), does that in the given order, and reports it as done ([`Node::written`]).
+//! One member of the Raft group that replicates the ledger: it connects raft's `RawNode` to the ledger's state machine.
+//! It does no I/O and has no clock. The caller passes in events ([`Node::handle`]), asks for pending work
+//! ([`Node::work`]), does that in the given order, and reports completion ([`Node::written`]).
 //!
 //! ```text
 //!  handle(input) ─▶ work() ─▶ send, answer, install, write ─▶ written() ─▶ send, answer, compact
@@ -8,9 +8,9 @@
 //!                     └────────────── until there is none ◀──────┘
 //! ```
 //!
-//! What must be durable before a message is sent is in [`io::Work::write`]; the messages that depend on it
-//! come only from [`Node::written`]. An answer is given when a majority has the entry on its disks. Any error
-//! is final: the node stops, because continuing could make it differ from the others.
+//! Data that must be durable before a message is sent is in [`io::Work::write`]; the messages that depend on it come
+//! only from [`Node::written`]. A proposal is answered once a majority has it on disk. Every error is fatal, because a
+//! node that continued could diverge from the others.
 //!
 //! The raft crate randomises its election timeouts. That is the only randomness here, and a range of one
 //! ([`NodeConfig::election_ticks`]) removes it.
@@ -53,16 +53,16 @@ pub use compact::Compaction;
 pub use config::{Codec, FOUNDING_INDEX, Level, NodeConfig, founding};
 pub use status::{MemberStatus, Role, Status};
 
-/// A node cannot continue.
+/// A fatal error of a node.
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
-    /// The state at the base cannot be read.
+    /// The stored snapshot cannot be read.
     #[error("the stored state cannot be read")]
     State(#[source] SnapshotError),
     /// A committed entry cannot be read.
     #[error("cannot read entry {index} of the ledger's log")]
     Entry {
-        /// The entry.
+        /// The entry's log index.
         index: u64,
         /// The underlying error.
         #[source]
@@ -79,7 +79,7 @@ pub enum NodeError {
         /// The entry after which the states were compared.
         index: u64,
     },
-    /// Raft's own rules were broken.
+    /// The raft crate reported an error.
     #[error("raft cannot continue")]
     Raft(#[from] raft::Error),
 }
@@ -95,29 +95,28 @@ pub struct Node<L: ReadLog> {
     batch: ProposalBatch,
     reads: PendingReads,
     active_coordinator: ActiveCoordinator,
-    /// Coordinators that say that they are alive. They are answered once a majority has confirmed that this
-    /// node leads.
+    /// Coordinator heartbeats, which are answered once a majority has confirmed that this node is the leader.
     pending_heartbeats: BTreeMap<Ticket, Epoch>,
-    /// Members that raft had heard from before it last forgot who is there.
+    /// The members that were active before raft last reset its `recent_active` flags.
     last_active: BTreeSet<NodeId>,
     /// The newest format that each other member reads, as far as it is known.
     peer_formats: BTreeMap<NodeId, u8>,
-    /// The format that this leader has proposed.
+    /// The newest command format that this leader has proposed to enable.
     proposed_format: u8,
-    /// The hash of this node's state after the last entry at which states are compared.
+    /// The log index and state hash of this node's last consistency check.
     last_state_hash: Option<(u64, [u8; 32])>,
     /// Commands of the leader itself, to be proposed after the current work.
     follow_ups: Vec<Command>,
-    /// A state from another member that raft has not accepted yet.
+    /// A snapshot from another member that raft has not accepted yet.
     staged_snapshot: Option<(Vec<u8>, Ledger)>,
     should_discard_staged: bool,
     /// Returned by [`Node::work`], to be completed by [`Node::written`].
     pending_ready: Option<Ready>,
     answers: Vec<(Ticket, Answer)>,
     expired_payloads: Vec<u64>,
-    /// The index of the state on the disk.
+    /// The log index of the snapshot on disk.
     snapshot_index: u64,
-    /// The size of the stored state, in bytes.
+    /// The size of the snapshot on disk, in bytes.
     snapshot_bytes: u64,
     /// Whether there is a [`Compaction`] that the disk has not stored yet.
     compacting: bool,
@@ -125,10 +124,10 @@ pub struct Node<L: ReadLog> {
 }
 
 impl<L: ReadLog> Node<L> {
-    /// A node that continues from the content of its disk.
+    /// Creates a node from the contents of its disk.
     ///
     /// # Errors
-    /// If the content of the disk contradicts itself.
+    /// If the disk's contents are inconsistent.
     pub fn new(config: NodeConfig, recovered: &DiskContents, log: L) -> Outcome<Self> {
         let ledger = match recovered.base.index {
             0 => Ledger::default(),
@@ -137,7 +136,7 @@ impl<L: ReadLog> Node<L> {
         let store = LogStore::new(recovered, log);
         let logger = logger::logger(config.log);
         let mut raw = RawNode::new(&config.to_raft_config(recovered.base.index), store, &logger)?;
-        // Nobody else could win, so there is no need to wait for an election.
+        // A sole voter need not wait for the election timeout.
         let is_sole_voter = recovered.base.membership.voters == [config.id];
         if is_sole_voter && recovered.base.membership.outgoing.is_empty() {
             raw.campaign()?;
@@ -181,13 +180,13 @@ impl<L: ReadLog> Node<L> {
         self.config.id
     }
 
-    /// The member that leads, as far as this node knows.
+    /// The leader, as far as this node knows.
     #[must_use]
     pub fn leader(&self) -> Option<NodeId> {
         Some(NodeId(self.raw.raft.leader_id)).filter(|id| id.0 != raft::INVALID_ID)
     }
 
-    /// Whether this node leads.
+    /// Whether this node is the leader.
     #[must_use]
     pub fn leads(&self) -> bool {
         self.raw.raft.state == StateRole::Leader
@@ -202,7 +201,7 @@ impl<L: ReadLog> Node<L> {
         assert!(self.pending_ready.is_none(), "the last work was not reported as written");
         self.now = self.now.max(now);
         if !matches!(input, Input::Propose { .. }) {
-            // All other inputs find the log as if each proposal had been added to it separately.
+            // Flush first, so that batching is invisible to all other inputs.
             self.flush_batch();
         }
         match input {
@@ -230,7 +229,7 @@ impl<L: ReadLog> Node<L> {
         Ok(())
     }
 
-    /// What has to be done now; `None` if there is nothing. Call [`Node::written`] after each.
+    /// Returns the pending work, if any. Call [`Node::written`] after doing it.
     ///
     /// # Errors
     /// If the node cannot continue.
@@ -270,7 +269,7 @@ impl<L: ReadLog> Node<L> {
         Ok(Some(work))
     }
 
-    /// The work is done, and everything that had to be written is durable.
+    /// Reports that the last [`Node::work`] is done, and that its writes are durable.
     ///
     /// # Errors
     /// If the node cannot continue.
@@ -314,7 +313,7 @@ impl<L: ReadLog> Node<L> {
         self.raw.read_index(context);
     }
 
-    /// The question that a read's context belongs to, if this node asked it since its last start.
+    /// The ticket in a read's context, if this node issued the read since its last start.
     fn ticket_of(&self, context: &[u8]) -> Option<Ticket> {
         let (id, rest) = context.split_first_chunk()?;
         let (boot, rest) = rest.split_first_chunk()?;
@@ -328,7 +327,7 @@ impl<L: ReadLog> Node<L> {
             Ok(ledger) if ledger.applied() == received.snapshot_index() => {
                 self.staged_snapshot = Some((state, ledger));
                 self.step(received.message);
-                // Raft does not need it, or this node has caught up by itself in the meantime.
+                // Raft ignored the snapshot, for example because this node has caught up in the meantime.
                 if self.raw.snap().is_none() {
                     self.staged_snapshot = None;
                     self.should_discard_staged = true;
@@ -338,7 +337,7 @@ impl<L: ReadLog> Node<L> {
         }
     }
 
-    /// Raft has accepted the staged state.
+    /// Switches to the staged snapshot, which raft has accepted.
     fn install(&mut self, ready: &Ready, hard: Option<disk::HardState>) -> Outcome<Install> {
         let metadata = ready.snapshot().get_metadata();
         let membership = convert::membership(metadata.get_conf_state());
@@ -357,7 +356,7 @@ impl<L: ReadLog> Node<L> {
         Ok(Install { base, state, hard })
     }
 
-    /// Sorts raft's messages: those with a state are sent in another way.
+    /// Splits raft's outgoing messages into ordinary ones and snapshots, which are sent separately.
     fn route(
         &self,
         messages: Vec<Message>,
@@ -380,7 +379,7 @@ impl<L: ReadLog> Node<L> {
         }
     }
 
-    /// This node has started or stopped leading, or another one has.
+    /// Handles a change of leader, or of this node's role.
     fn on_role_changed(&mut self) {
         self.proposed_format = 0;
         self.last_active.clear();

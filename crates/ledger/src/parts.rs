@@ -1,5 +1,5 @@
-//! Payloads that arrive in parts. The parts are durable before the report that they belong to, so that
-//! nothing counts before it is complete.
+//! Tracks large report payloads, which arrive in several log entries (parts). All parts are durable before their
+//! report, so an incomplete payload never counts.
 
 use multibeam_model::command::{Part, Refusal, Reply, ReportId};
 use multibeam_model::record::{PayloadRef, RunRecord};
@@ -12,7 +12,7 @@ const MAX_PARTS: usize = 1024;
 
 pub(crate) fn add_part(run: &mut RunRecord, entry: PayloadRef, part: &Part) -> Reply {
     if has_report(run, part.of) {
-        // Its report is there, so all parts were.
+        // The report has arrived, so all its parts have too.
         return Reply::Duplicate;
     }
     if !has_owner(run, part.of) {
@@ -29,7 +29,7 @@ pub(crate) fn add_part(run: &mut RunRecord, entry: PayloadRef, part: &Part) -> R
     }
 }
 
-/// A report was answered. If it was accepted, the parts before it belong to it.
+/// Links the pending parts to their report, if `reply` shows that the report was stored.
 pub(crate) fn link_to_report(
     run: &mut RunRecord,
     report: ReportId,
@@ -47,7 +47,6 @@ pub(crate) fn link_to_report(
     }
 }
 
-/// Whether the report has arrived.
 fn has_report(run: &RunRecord, report: ReportId) -> bool {
     match report {
         ReportId::Report { attempt, ordinal } => run.attempt(attempt).is_some_and(|attempt| {
@@ -61,7 +60,7 @@ fn has_report(run: &RunRecord, report: ReportId) -> bool {
     }
 }
 
-/// Whether the ledger knows what the report belongs to.
+/// Whether the report's attempt or session exists.
 fn has_owner(run: &RunRecord, report: ReportId) -> bool {
     match report {
         ReportId::Report { attempt, .. } => run.attempt(attempt).is_some(),

@@ -1,4 +1,4 @@
-//! Which entries of the log carry payloads that the state refers to.
+//! Lists the log entries whose payloads the ledger still refers to, so that compaction keeps them.
 
 use std::collections::BTreeSet;
 use std::ops::RangeBounds;
@@ -19,17 +19,17 @@ impl Ledger {
             .collect()
     }
 
-    /// The entries that one run needs, in no order.
+    /// The log indexes of a run's payloads and attachments, unordered.
     pub(crate) fn referenced_log_indexes(&self, run: &RunRecord) -> impl Iterator<Item = u64> {
         payload_indexes(run).chain(self.attached_entries(&run.run))
     }
 }
 
-/// The entries whose payloads one run refers to, in no order.
+/// The log indexes of a run's catalogs, reports, and report parts, unordered.
 fn payload_indexes(run: &RunRecord) -> impl Iterator<Item = u64> + '_ {
     let catalogs = run.targets.values().filter_map(|target| target.catalog.as_ref());
     let catalogs = catalogs.map(|catalog| catalog.payload);
-    // Late reports never count, but run.json may be asked about them.
+    // Reports that arrived after their attempt was lost do not affect results, but `run.json` may need them.
     let reports = run.attempts().flat_map(|(_, attempt)| {
         attempt.received.values().chain(attempt.late.values()).map(|report| report.payload)
     });

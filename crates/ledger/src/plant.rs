@@ -1,7 +1,7 @@
-//! Faults that a test can plant, to check that it would find them. Without the feature `plant`, every check
-//! is a constant `false`, and the program contains nothing of this.
+//! Bug injection: a test can plant a bug, to check that it would detect it. Without the `plant` feature, every check is
+//! a constant `false`, and the bugs are compiled out.
 
-/// A fault that is possible only in this crate.
+/// A bug that can be planted in the ledger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Plant {
     /// A repeated report replaces the first one.
@@ -17,19 +17,19 @@ thread_local! {
     static PLANTED: std::cell::Cell<Option<Plant>> = const { std::cell::Cell::new(None) };
 }
 
-/// Plants a fault in everything that this thread runs from now on, or removes it.
+/// Plants a bug for the current thread, or removes it.
 #[cfg(feature = "plant")]
 pub fn set(plant: Option<Plant>) {
     PLANTED.set(plant);
 }
 
-/// Whether this fault is planted.
+/// Whether this bug is planted.
 #[cfg(feature = "plant")]
 pub(crate) fn is(plant: Plant) -> bool {
     PLANTED.get() == Some(plant)
 }
 
-/// Whether this fault is planted: never.
+/// Always false without the `plant` feature.
 #[cfg(not(feature = "plant"))]
 pub(crate) const fn is(_: Plant) -> bool {
     false

@@ -1,4 +1,4 @@
-//! The state as bytes, for the disk and for members that lag behind.
+//! Serializes the ledger's state as a snapshot, for the disk and for replicas that lag behind.
 
 use std::sync::Arc;
 
@@ -7,15 +7,14 @@ use sha2::{Digest, Sha256};
 
 use crate::Ledger;
 
-/// The newest format of snapshots that this build reads. It writes this format only if the state has
-/// something that the previous one cannot express: until all members are upgraded, they read each other's
-/// states.
+/// The newest snapshot format that this build reads. It is written only if an older format cannot express the state, so
+/// that members that are not upgraded yet can still read the snapshot.
 pub const SNAPSHOT_FORMAT: u8 = 5;
 
 /// The format without a history.
 const PLAIN_FORMAT: u8 = 2;
 
-/// The format with the incidents of the first release.
+/// The format with a history, and with the incident kinds that the first release knew.
 const BASIC_INCIDENTS_FORMAT: u8 = 3;
 
 /// The format with all incidents, and without attachments.
@@ -23,7 +22,7 @@ const ALL_INCIDENTS_FORMAT: u8 = 4;
 
 const HASH_LEN: usize = 32;
 
-/// Where the state begins: after the format and the hash.
+/// The state starts after the format byte and the hash.
 const BODY_OFFSET: usize = 1 + HASH_LEN;
 
 /// A snapshot cannot be read.
@@ -40,10 +39,10 @@ pub enum SnapshotError {
     /// There are too few bytes for a snapshot.
     #[error("snapshot is cut short: {len} bytes")]
     Short {
-        /// How many there are.
+        /// The number of bytes.
         len: usize,
     },
-    /// The bytes are not those that were written.
+    /// The bytes do not match their hash.
     #[error("snapshot does not match its own hash")]
     Hash,
     /// The bytes match their hash, but are not a state.
@@ -52,8 +51,8 @@ pub enum SnapshotError {
 }
 
 impl Ledger {
-    /// The state as bytes: format, hash, state, and from format 3 the expectations, and from
-    /// format 5 the attachments.
+    /// Encodes a snapshot: the format, a hash, the state, the expectations (timing history, forecasts, and incidents;
+    /// since format 3), and the attachments (since format 5).
     #[must_use]
     pub fn snapshot(&self) -> Vec<u8> {
         let mut bytes = vec![0; BODY_OFFSET];

@@ -1,6 +1,6 @@
-//! Which coordinator's claim the leader accepts. Only the leader's own clock counts, and a new leader starts
-//! counting from zero. A claim is accepted if the active coordinator was silent for too long, or has stepped
-//! down. The log does not say that it has stepped down, so a leader that does not know it waits.
+//! Decides, on the Raft leader, whether a coordinator may become the active one. A claim is accepted if the active
+//! coordinator was silent for too long, or has resigned. Only the leader's clock counts, and a new leader restarts the
+//! timeout. Resignations are not in the log, so a new leader waits for the full timeout.
 
 use std::time::Duration;
 
@@ -9,15 +9,14 @@ use multibeam_model::{Epoch, Moment, Timestamp};
 
 use crate::{Claim, Ledger};
 
-/// What the leader knows about the active coordinator.
+/// The leader's view of the active coordinator.
 #[derive(Debug)]
 pub(super) struct ActiveCoordinator {
     timeout: Duration,
-    /// When the coordinator was last heard from, or when this node began to lead.
+    /// When the coordinator was last heard from, or when this node became the leader.
     last_heard: Moment,
     /// The last claim that this leader accepted. It may not be applied yet.
     accepted_claim: Option<ClaimKey>,
-    /// Whether the active coordinator has stepped down.
     has_resigned: bool,
 }
 
@@ -39,20 +38,19 @@ impl ActiveCoordinator {
         Self { timeout, last_heard: Moment::default(), accepted_claim: None, has_resigned: false }
     }
 
-    /// This node starts to lead.
+    /// Restarts the timeout when this node becomes the leader.
     pub(super) fn reset(&mut self, now: Moment) {
         self.last_heard = now;
         self.accepted_claim = None;
         self.has_resigned = false;
     }
 
-    /// The active coordinator steps down.
     pub(super) fn resign(&mut self) {
         self.has_resigned = true;
     }
 
-    /// A coordinator says that it is alive. `None` while nobody can say which one is active, because a claim
-    /// is on its way through the log.
+    /// Records a coordinator's heartbeat. Fails with the newest epoch if `epoch` is stale. Returns `None` while an
+    /// accepted claim is not applied yet.
     pub(super) fn heartbeat(
         &mut self,
         ledger: &Ledger,
@@ -70,7 +68,7 @@ impl ActiveCoordinator {
         Some(Ok(()))
     }
 
-    /// Whether a claim may go into the log. `ledger` has everything from before this node's term.
+    /// Checks whether a claim may go into the log. `ledger` must have all entries from before this node's term.
     pub(super) fn check_claim(
         &self,
         ledger: &Ledger,
@@ -79,12 +77,12 @@ impl ActiveCoordinator {
         take_over: bool,
         now: Moment,
     ) -> Result<(), Refusal> {
-        // A claim that is on its way counts as well, so only one of two simultaneous claims is accepted.
+        // A pending claim counts as well, so only one of two simultaneous claims is accepted.
         let applied = ledger.claim().map(|claim| (claim.coordinator.as_str(), claim.at));
         let pending =
             self.accepted_claim.as_ref().map(|claim| (claim.coordinator.as_str(), claim.at));
         if let Some(newest) = pending.or(applied)
-            // The same claim again, because its answer was lost.
+            // A retry of the same claim is accepted, because its answer may have been lost.
             && newest != (coordinator, at)
             && !take_over
             && !self.has_resigned
@@ -95,7 +93,7 @@ impl ActiveCoordinator {
         Ok(())
     }
 
-    /// Records that a claim was put into the log. The new coordinator counts as alive until it is heard from.
+    /// Records that a claim was appended to the log. That counts as the new coordinator's first heartbeat.
     pub(super) fn record_claim(&mut self, coordinator: String, at: Timestamp, now: Moment) {
         self.last_heard = now;
         self.accepted_claim = Some(ClaimKey { coordinator, at });

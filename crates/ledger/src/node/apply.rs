@@ -101,7 +101,8 @@ impl<L: ReadLog> Node<L> {
         Ok(())
     }
 
-    /// Records the hash of this node's state. The leader also sends its own to the others.
+    /// Records the hash of this node's state. The leader also proposes its hash in a `Witness` command, so that the
+    /// others can compare theirs.
     fn record_state_hash(&mut self, index: u64) {
         let hash = self.ledger.hash_and_cache();
         self.last_state_hash = Some((index, hash));

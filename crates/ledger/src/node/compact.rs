@@ -1,16 +1,16 @@
-//! When the disk gets a newer base, and where the log begins after that.
+//! Log compaction: decides when to store a new snapshot of the ledger, and how much of the log to drop.
 
 use super::Node;
 use super::disk::{Base, CompactedSnapshot, ReadLog, Start};
 use crate::Ledger;
 
-/// A newer state for the disk. Encoding it takes long if there are many reports, so another thread can do
-/// that while the node continues.
+/// A snapshot that has yet to be encoded and stored. Encoding is slow if there are many reports, so another thread can
+/// do it while the node continues.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Compaction {
     base: Base,
     start: Start,
-    /// Where the log began before.
+    /// The log's first index before this compaction.
     previous_first: u64,
     ledger: Ledger,
 }
@@ -29,14 +29,14 @@ impl Compaction {
 }
 
 impl<L: ReadLog> Node<L> {
-    /// Records that the disk has stored the result of the last [`Compaction`], whose state has this many bytes. Call
-    /// this after every compaction that no install has made void: until then there is no other one.
+    /// Records that the last [`Compaction`] is on disk, with a snapshot of `bytes` bytes. No new compaction starts
+    /// until this is called, or until an installed snapshot supersedes the compaction.
     pub fn compacted(&mut self, bytes: u64) {
         self.compacting = false;
         self.snapshot_bytes = bytes;
     }
 
-    /// A newer base for the disk, if enough was applied since the last one, and the disk has stored that one.
+    /// Starts a compaction if enough entries were applied since the last one, and none is in progress.
     pub(super) fn start_compaction_if_due(&mut self) -> Option<Compaction> {
         let (applied, _) = self.raw.store().applied();
         let config = &self.config;

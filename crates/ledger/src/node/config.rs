@@ -1,4 +1,4 @@
-//! How a node is set up, and what a group starts with.
+//! The configuration of a Raft node, and the initial state of a new group.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -11,13 +11,13 @@ use super::disk::{Base, DiskContents, HardState, Membership, NodeId, Start};
 use super::members::Member;
 use crate::Ledger;
 
-/// How a node is set up. The same for all members, except for `id` and `boot`.
+/// A node's configuration. It is the same for all members, except for `id` and `boot`.
 #[derive(Clone, Debug)]
 pub struct NodeConfig {
     /// Which member this is.
     pub id: NodeId,
-    /// A number with which this member has never been started before. It distinguishes the node's questions
-    /// to the leader from those before a restart.
+    /// A number that is unique to this start of the member. It distinguishes the node's read requests from those before
+    /// a restart.
     pub boot: u64,
     /// Ticks without a leader before an election, chosen at random from this range (the end exclusive) each
     /// time. A range of one makes a node reproducible.
@@ -26,20 +26,20 @@ pub struct NodeConfig {
     pub heartbeat_ticks: u32,
     /// How long the active coordinator may be silent before another one can take over.
     pub office_silence: Duration,
-    /// How many entries are applied before the disk gets a newer base.
+    /// How many entries are applied between snapshots.
     pub compact_every: u64,
-    /// Bytes of state that a newer base may write for each entry applied since the last one. A large state is
-    /// written less often, so that it takes less writing than the log.
+    /// The snapshot bytes that may be written per applied entry. A large state is snapshotted less often, so that
+    /// snapshots cost less I/O than the log.
     pub state_bytes_per_entry: u64,
     /// How many entries stay in the log for members that lag behind.
     pub trailing: u64,
-    /// How many entries stay at most for a member that lags further behind or is receiving a state.
+    /// The maximum number of entries kept for a member that lags further behind or is receiving a snapshot.
     pub trailing_most: u64,
     /// How many entries are applied between two comparisons of the members' states.
     pub witness_every: u64,
     /// The commands that this build can read.
     pub codec: Codec,
-    /// Where raft's own log lines go.
+    /// The function that receives the raft crate's log lines.
     pub log: fn(Level, &fmt::Arguments<'_>),
 }
 
@@ -48,7 +48,7 @@ pub struct NodeConfig {
 pub enum Level {
     /// The node is about to stop.
     Error,
-    /// Something is not as it should be.
+    /// Something unexpected happened.
     Warning,
     /// Elections and the like.
     Info,
@@ -56,18 +56,18 @@ pub enum Level {
     Debug,
 }
 
-/// How commands are read.
+/// The command decoder, and the formats that it supports.
 #[derive(Clone, Copy, Debug)]
 pub struct Codec {
-    /// The newest format that is read.
+    /// The newest supported format.
     pub reads: u8,
     /// Reads a command of this or an older format.
     pub decode: fn(&[u8]) -> Result<Command, DecodeError>,
 }
 
 impl NodeConfig {
-    /// The settings for production: with a tick of 50 ms, an election begins 0.6 to 1.2 s after the leader's
-    /// last heartbeat.
+    /// The settings for production: with a tick of 50 ms, an election starts 0.6 to 1.2 s after the leader's last
+    /// heartbeat.
     #[must_use]
     pub fn new(id: NodeId, boot: u64) -> Self {
         Self {
@@ -104,7 +104,7 @@ impl NodeConfig {
     }
 }
 
-// The values of NodeConfig::new; its fields explain them.
+// The defaults of `NodeConfig::new`, documented at its fields.
 const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(15);
 const COMPACT_EVERY: u64 = 10_000;
 const STATE_BYTES_PER_ENTRY: u64 = 256;
@@ -112,17 +112,17 @@ const TRAILING_ENTRIES: u64 = 5_000;
 const MAX_TRAILING_ENTRIES: u64 = 200_000;
 const COMPARE_STATES_EVERY: u64 = 10_000;
 
-/// The most bytes of entries in one message to a follower; a larger entry is sent alone.
+/// The maximum size of the entries in one message to a follower; a larger entry is sent alone.
 pub(super) const MAX_MESSAGE_BYTES: u64 = 1 << 20;
 /// How many messages to a follower may be unanswered.
 const MAX_IN_FLIGHT: usize = 64;
-/// The most bytes of entries that may wait for a majority. Above that, the answer is `Busy`.
+/// The maximum size of the entries that may wait for a majority. Above that, the answer is `Busy`.
 const MAX_UNCOMMITTED_BYTES: u64 = 64 << 20;
-/// The most bytes of entries applied in one step.
+/// The maximum size of the entries applied in one step.
 const MAX_APPLIED_BYTES: u64 = 8 << 20;
 
-/// The index of the state with which a group begins. It is not 0, so that an empty member that joins later
-/// cannot think that the log is complete without that state.
+/// The log index of a new group's initial snapshot. It is not 0, so that an empty member that joins later cannot
+/// mistake the log for complete without that snapshot.
 pub const FOUNDING_INDEX: u64 = 1;
 
 /// The initial content of each founding member's disk. All of them must get the same members.

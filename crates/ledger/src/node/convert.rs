@@ -1,4 +1,4 @@
-//! Converts between the types of the raft crate and those of the disk. Other crates see only the latter.
+//! Converts between the raft crate's types and the ledger's storage types. Other crates see only the storage types.
 
 use raft::eraftpb::{ConfState, Entry, EntryType, HardState as RaftHardState};
 

@@ -1,9 +1,8 @@
-//! What a node stores on its disk, and in which order it has to be written.
+//! The data that a Raft node stores on disk, and the order in which it must be written.
 //!
-//! The disk has a *base* (the state up to one index) and a log. The log continues after the base, but begins
-//! somewhat before it: members that lag by a few entries can get these instead of the whole state. Earlier
-//! entries are deleted, except for those with payloads that the state refers to: their bytes are written once
-//! and stay where they are.
+//! The disk has a *base* (a snapshot of the state up to one index) and a log. The log continues after the base, but
+//! starts somewhat before it, so that members that lag by a few entries need no snapshot. Earlier entries are deleted,
+//! except for those with payloads that the state refers to: their bytes are written once and never moved.
 //!
 //! ```text
 //!   kept payloads      first ........ base ........ last
@@ -29,11 +28,11 @@ pub struct LogEntry {
     pub term: u64,
     /// What `data` contains.
     pub kind: EntryKind,
-    /// The encoded command or change of members; empty for the entry that begins a term.
+    /// The encoded command or membership change; empty for the entry that starts a term.
     pub data: Bytes,
 }
 
-/// What an entry carries.
+/// The kind of data in a log entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EntryKind {
     /// A [`multibeam_model::command::Command`], or nothing.
@@ -49,11 +48,11 @@ pub struct HardState {
     pub term: u64,
     /// The member that this node voted for in that term; 0 for none.
     pub vote: u64,
-    /// Up to which index it knows the log to be committed.
+    /// The highest index that this node knows to be committed.
     pub commit: u64,
 }
 
-/// Who takes part: raft's own configuration, which is joint during a change.
+/// Raft's membership configuration, which is joint during a change.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Membership {
     /// Members that vote.
@@ -64,11 +63,11 @@ pub struct Membership {
     pub outgoing: Vec<NodeId>,
     /// Voters that become learners at the end of the change.
     pub learners_next: Vec<NodeId>,
-    /// Whether the change ends by itself.
+    /// Whether raft leaves the joint configuration automatically.
     pub auto_leave: bool,
 }
 
-/// How far the state on the disk goes.
+/// The metadata of the snapshot on disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Base {
     /// Everything up to this index is in the state.
@@ -79,25 +78,25 @@ pub struct Base {
     pub membership: Membership,
 }
 
-/// Where the log begins.
+/// The position at which the log starts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Start {
-    /// The log's first entry; at most the one after the base.
+    /// The log's first index; at most one after the base.
     pub first: u64,
-    /// The term of the entry before that one, for comparison with other members' logs.
+    /// The term of the entry before `first`, for comparison with other members' logs.
     pub before: u64,
 }
 
 /// The content of a disk when a node starts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DiskContents {
-    /// Where the state ends. Index 0: this node has nothing yet and waits to be added to a group.
+    /// The snapshot's metadata. Index 0 means that this node is empty and waits to be added to a group.
     pub base: Base,
     /// The state at the base: [`crate::Ledger::snapshot`]; empty when the base's index is 0.
     pub state: Vec<u8>,
     /// Terms and votes.
     pub hard: HardState,
-    /// Where the log begins.
+    /// The position at which the log starts.
     pub start: Start,
     /// The terms of the log's entries, by index: the first index of each run of equal terms, and that term.
     pub terms: Vec<(u64, u64)>,
@@ -105,7 +104,7 @@ pub struct DiskContents {
     pub last: u64,
 }
 
-/// A durable write, all or nothing. Nothing that follows from it leaves the node before it is done.
+/// An atomic, durable write. No message that depends on it leaves the node before it is done.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Write {
     /// Entries without gaps. They replace all entries from the first one's index on.
@@ -116,33 +115,33 @@ pub struct Write {
     pub sync: bool,
 }
 
-/// A newer state for the disk, so that the log can begin later.
+/// A new snapshot for the disk, which allows dropping the start of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CompactedSnapshot {
-    /// Where the state ends from now on. Nothing after it changes.
+    /// The new snapshot's metadata. Entries after it are unaffected.
     pub base: Base,
-    /// The state there.
+    /// The encoded snapshot.
     pub state: Vec<u8>,
-    /// Where the log begins from now on: not before its current beginning, and not after the base.
+    /// The log's new start: not before its current start, and not after the base.
     pub start: Start,
-    /// Entries between the old beginning of the log and the new one (exclusive) that stay for their payloads,
-    /// in order. The others in between can be deleted. Entries that were kept before stay.
+    /// The sorted indexes of the entries before `start` that must be kept for their payloads. All others since the
+    /// log's old start can be deleted. Entries kept by earlier compactions stay.
     pub keep: Vec<u64>,
 }
 
 impl CompactedSnapshot {
-    /// Drops payloads that have expired in the meantime, so that their entries need not stay.
+    /// Removes payloads that have expired in the meantime from `keep`.
     pub fn forget(&mut self, payloads: &BTreeSet<u64>) {
         self.keep.retain(|index| !payloads.contains(index));
     }
 }
 
-/// A state from another node has replaced everything. Its payloads were staged before.
+/// A snapshot from another node, which replaces the disk's contents. Its payloads are already staged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Install {
-    /// Where the state ends. The log is empty and begins right after it.
+    /// The snapshot's metadata. The log is emptied, and starts right after it.
     pub base: Base,
-    /// The state there.
+    /// The encoded snapshot.
     pub state: Vec<u8>,
     /// The hard state that goes with the installed state.
     pub hard: HardState,
@@ -166,7 +165,7 @@ impl<L: ReadLog + ?Sized> ReadLog for std::sync::Arc<L> {
 // === impl Ledger ===
 
 impl crate::Ledger {
-    /// The same state with other members: for a node that continues without its group.
+    /// Replaces the members, for a node that continues without its group.
     #[must_use]
     pub fn with_members(self, members: BTreeMap<NodeId, Member>) -> Self {
         Self { members, ..self }

@@ -1,4 +1,4 @@
-//! Raft's messages as bytes, which are checked before the raft crate parses them.
+//! Validates the bytes of incoming Raft messages before the raft crate parses them.
 //!
 //! The raft crate reads protobuf with a library that skips unknown *groups* by recursion without a limit
 //! ([RUSTSEC-2024-0437](https://rustsec.org/advisories/RUSTSEC-2024-0437.html)). Raft's own messages have no
@@ -23,7 +23,7 @@ pub enum EnvelopeError {
     /// A protobuf group, which no message of raft has.
     #[error("a raft message contains a protobuf group, but raft uses none")]
     Group,
-    /// Anything else.
+    /// Invalid protobuf.
     #[error("malformed raft message")]
     Malformed,
     /// A message that a node may only send to itself.
@@ -60,20 +60,20 @@ impl ReceivedMessage {
         NodeId(self.message.to)
     }
 
-    /// Whether a state goes with the message. Then it must come as [`super::Input::Snapshot`].
+    /// Whether the message announces a snapshot. If so, it must be passed as [`super::Input::Snapshot`].
     #[must_use]
     pub fn is_snapshot(&self) -> bool {
         self.message.get_msg_type() == MessageType::MsgSnapshot
     }
 
-    /// The index of the state that goes with it; 0 when none does.
+    /// The log index of the announced snapshot; 0 if there is none.
     #[must_use]
     pub fn snapshot_index(&self) -> u64 {
         self.message.get_snapshot().get_metadata().index
     }
 }
 
-/// A type of message: which of its fields are messages themselves.
+/// The schema of a protobuf message, reduced to the fields that are nested messages.
 struct Shape {
     nested: &'static [(u64, &'static Shape)],
 }
@@ -83,7 +83,7 @@ const METADATA: Shape = Shape { nested: &[(1, &FLAT)] };
 const SNAPSHOT: Shape = Shape { nested: &[(2, &METADATA)] };
 /// Field 7 has the entries, field 9 the snapshot (raft-proto 0.7, `eraftpb.proto`).
 const MESSAGE: Shape = Shape { nested: &[(7, &FLAT), (9, &SNAPSHOT)] };
-/// Field 2 of a change of members has the single changes.
+/// Field 2 of a membership change has the individual changes.
 const CHANGE: Shape = Shape { nested: &[(2, &FLAT)] };
 
 /// Checks the bytes of a change of members before they are parsed.

@@ -1,10 +1,10 @@
-//! The number of a member.
+//! The id of a Raft node.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// A member of the group of aggregators, from 1.
+/// Identifies a member of the aggregators' Raft group. Ids start at 1.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Default,
 )]

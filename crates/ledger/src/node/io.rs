@@ -1,4 +1,4 @@
-//! The inputs of a node, and what it wants done.
+//! The inputs and outputs of a Raft node, whose caller does all I/O.
 
 use bytes::Bytes;
 use multibeam_model::Epoch;
@@ -12,7 +12,7 @@ use super::members::{MemberChange, MemberRefusal};
 use crate::Ledger;
 pub use crate::compat::node_io_names::*;
 
-/// Identifies the answer to a question. The caller chooses it, and never uses it twice.
+/// Matches a request with its answer. The caller chooses it, and never reuses it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(pub u64);
 
@@ -31,13 +31,13 @@ pub enum Input {
         /// The commands and their encoded bytes.
         commands: Vec<(Command, Bytes)>,
     },
-    /// Somebody wants to read everything that was acknowledged until now, by any member. Answered by
-    /// [`Answer::Readable`] when this node's state has it.
+    /// A linearizable read. Answered by [`Answer::Readable`] once this node's state has everything that any member has
+    /// acknowledged so far.
     Read {
         /// Identifies the request in the answer.
         ticket: Ticket,
     },
-    /// A coordinator says that it is alive. Answered by [`Answer::InOffice`].
+    /// A coordinator's heartbeat. Answered by [`Answer::InOffice`].
     Attend {
         /// Identifies the request in the answer.
         ticket: Ticket,
@@ -63,16 +63,16 @@ pub enum Input {
     },
     /// A message to this member could not be delivered.
     Unreachable(NodeId),
-    /// A [`SnapshotOrder`] was carried out, or has failed.
+    /// A [`SnapshotOrder`] has succeeded or failed.
     SnapshotSent {
         /// The member the snapshot went to.
         to: NodeId,
-        /// Whether that member has all of the state.
+        /// Whether the member received the whole snapshot.
         ok: bool,
     },
-    /// A state came from another member; its payloads are staged on the disk.
+    /// A snapshot arrived from another member; its payloads are staged on disk.
     Snapshot {
-        /// The message that announced the state.
+        /// The message that announced the snapshot.
         message: ReceivedMessage,
         /// The state, as [`crate::Ledger::snapshot`] wrote it.
         state: Vec<u8>,
@@ -84,20 +84,20 @@ pub enum Input {
         /// The newest format the member reads.
         format: u8,
     },
-    /// This node is about to stop, so another one should lead.
+    /// Transfers leadership to another member, for example because this node is about to stop.
     Abdicate,
 }
 
-/// The answer to a question.
+/// The answer to a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
     /// The commands are durable on a majority and applied here; their replies, in order.
     Replies(Vec<Reply>),
-    /// Everything that was acknowledged before the question is in this node's state.
+    /// Everything that was acknowledged before the request is in this node's state.
     Readable,
-    /// The leader knows that the coordinator is alive; or the epoch of another one that is active.
+    /// `Ok` if the coordinator is still the active one; otherwise the newest epoch.
     InOffice(Result<(), Epoch>),
-    /// The change of members has begun, or why it has not.
+    /// `Ok` if the membership change has started; otherwise why it was refused.
     Members(Result<(), MemberRefusal>),
     /// The outcome is unknown: this node does not lead, or has stopped leading. It is safe to ask the leader
     /// again.
@@ -114,24 +114,24 @@ pub enum Answer {
 /// A message to another member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OutgoingMessage {
-    /// The member.
+    /// The recipient.
     pub to: NodeId,
     /// The message, as [`ReceivedMessage::decode`] reads it.
     pub message: Bytes,
 }
 
-/// A member is too far behind for single entries, so it gets the state and the payloads. Encoding the state
-/// takes long if there are many reports, so another thread can do that.
+/// A request to send a snapshot and its payloads to a member that is too far behind for log entries. Encoding is slow
+/// if there are many reports, so another thread can do it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotOrder {
-    /// The member.
+    /// The recipient.
     pub to: NodeId,
     pub(super) message: Bytes,
     pub(super) ledger: Ledger,
 }
 
 impl SnapshotOrder {
-    /// Encodes the state for the member. [`Input::SnapshotSent`] follows when the member has it, or cannot get it.
+    /// Encodes the snapshot. Report the result of sending it with [`Input::SnapshotSent`].
     #[must_use]
     pub fn make(self) -> OutgoingState {
         OutgoingState {
@@ -143,54 +143,54 @@ impl SnapshotOrder {
     }
 }
 
-/// The result of a [`SnapshotOrder`].
+/// An encoded [`SnapshotOrder`], ready to send.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OutgoingState {
-    /// The member.
+    /// The recipient.
     pub to: NodeId,
-    /// The message that goes with it, for that node's [`Input::Snapshot`].
+    /// The Raft message for the recipient's [`Input::Snapshot`].
     pub message: Bytes,
-    /// The state.
+    /// The encoded snapshot.
     pub state: Bytes,
     /// The entries whose payloads the state refers to, in order. The member already has those up to its own
     /// commit index.
     pub payloads: Vec<u64>,
 }
 
-/// What has to be done, in the order of the fields. Then call [`super::Node::written`].
+/// I/O for the caller to do, in field order, before it calls [`super::Node::written`].
 #[derive(Debug, Default)]
 pub struct Work {
-    /// To be sent at once.
+    /// Messages to send at once.
     pub send: Vec<OutgoingMessage>,
-    /// To be started at once.
+    /// Snapshot transfers to start at once.
     pub snapshots: Vec<SnapshotOrder>,
-    /// To be sent at once: all of them are about what is already durable.
+    /// Answers to deliver at once. They depend only on data that is already durable.
     pub answers: Vec<(Ticket, Answer)>,
-    /// A staged state that replaces the content of the disk, before anything is written.
+    /// A staged snapshot that replaces the disk's contents, before anything is written.
     pub install: Option<Install>,
-    /// Whether staged payloads can be dropped, because their state was not needed.
+    /// Whether staged payloads can be dropped, because their snapshot was not needed.
     pub unstage: bool,
-    /// To be made durable.
+    /// Entries and hard state to make durable.
     pub write: Option<Write>,
 }
 
-/// What follows from a finished [`Work`].
+/// The actions that had to wait until a [`Work`] was durable.
 #[derive(Debug, Default)]
 pub struct FollowUpWork {
-    /// To be sent at once.
+    /// Messages to send at once.
     pub send: Vec<OutgoingMessage>,
-    /// To be started at once.
+    /// Snapshot transfers to start at once.
     pub snapshots: Vec<SnapshotOrder>,
-    /// To be sent at once.
+    /// Answers to deliver at once.
     pub answers: Vec<(Ticket, Answer)>,
     /// Payloads of expired runs. Their entries can be deleted from the disk.
     pub forget: Vec<u64>,
-    /// A newer base for the disk. The next one comes after [`super::Node::compacted`], or after an install,
-    /// which makes this one void.
+    /// A new snapshot to store. No other follows until [`super::Node::compacted`] is called, or until an installed
+    /// snapshot supersedes this one.
     pub compact: Option<Compaction>,
     /// Whether this node was removed from the group and has nothing more to do.
     pub removed: bool,
 }
 
-/// The outcome of most calls: an error ends the node.
+/// The result of a node's methods. Every error is fatal.
 pub type Outcome<T> = Result<T, NodeError>;

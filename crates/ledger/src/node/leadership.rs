@@ -1,4 +1,5 @@
-//! What a node does by itself, and changes of members.
+//! A Raft node's periodic work and the leader's tasks: format upgrades, coordinator heartbeats, membership changes, and
+//! leadership transfer.
 
 use std::collections::BTreeSet;
 
@@ -29,7 +30,7 @@ impl<L: ReadLog> Node<L> {
             self.answers.push((ticket, Answer::NotLeader(leader)));
         }
         for ticket in to_retry {
-            // The question may have been lost, with a message or because the leader was too new.
+            // The request may have been lost in transit, or dropped by a leader that was too new.
             self.request_read_index(ticket);
         }
         if self.leads() {
@@ -48,7 +49,7 @@ impl<L: ReadLog> Node<L> {
             return;
         }
         if self.raw.store().snapshot_metadata().membership.auto_leave {
-            // The leader that began the change died before it could finish it.
+            // The leader that started the membership change died before it could finish it.
             let _ =
                 self.raw.propose_conf_change(Vec::new(), raft::eraftpb::ConfChangeV2::default());
         } else if let Some(id) = self.learner_caught_up() {
@@ -68,15 +69,16 @@ impl<L: ReadLog> Node<L> {
         let last = self.raw.raft.raft_log.last_index();
         learners.into_iter().find(|id| {
             let peer = self.raw.raft.prs().get(id.0);
-            // A member that was never heard from counts as active at first, but has nothing.
+            // A member that was never heard from counts as active at first, but has no entries.
             peer.is_some_and(|peer| {
                 peer.recent_active && peer.matched > 0 && peer.matched + MAX_PROMOTION_LAG >= last
             })
         })
     }
 
-    /// A coordinator says that it is alive. It relies on the answer, so the answer must not come from a
-    /// leader that was replaced and does not know it: a majority confirms it first, as for a read.
+    /// Handles a coordinator's heartbeat. `Answer::InOffice(Ok(()))` tells the coordinator that it is still the active
+    /// one. That answer must not come from a stale leader, so a majority confirms the leadership first, as for a read.
+    /// (The `plant` check injects a bug for tests.)
     pub(super) fn on_coordinator_heartbeat(&mut self, ticket: Ticket, epoch: Epoch) {
         let answer = self.check_coordinator(epoch);
         if answer != Answer::InOffice(Ok(())) || plant::is(Plant::AttendUnconfirmed) {
@@ -88,7 +90,7 @@ impl<L: ReadLog> Node<L> {
         self.request_read_index(ticket);
     }
 
-    /// The active coordinator steps down. If this leader was replaced and does not know it, the next
+    /// Handles the active coordinator's resignation. This needs no majority: if this leader is stale, the next
     /// coordinator only has to wait longer.
     pub(super) fn on_coordinator_resigned(&mut self, ticket: Ticket, epoch: Epoch) {
         let answer = self.check_coordinator(epoch);
@@ -108,7 +110,7 @@ impl<L: ReadLog> Node<L> {
         }
     }
 
-    /// The answer to a question that waited for a majority and for the state.
+    /// The answer to a read or heartbeat, once a majority has confirmed it and the state has caught up.
     pub(super) fn confirmed_answer(&mut self, ticket: Ticket) -> Answer {
         match self.pending_heartbeats.remove(&ticket) {
             Some(epoch) => self.check_coordinator(epoch),
@@ -121,7 +123,7 @@ impl<L: ReadLog> Node<L> {
         for command in std::mem::take(&mut self.follow_ups) {
             if self.leads() {
                 let entry = Entry { data: command.encode().into(), ..Entry::default() };
-                // If it is dropped, there will be another one at the next opportunity.
+                // If raft drops the command, a new one is proposed at the next opportunity.
                 let _ = self.append_entries(vec![entry]);
             }
         }
@@ -187,14 +189,14 @@ impl<L: ReadLog> Node<L> {
         }
     }
 
-    /// Whether a member was heard from recently, as far as this leader knows. Raft regularly forgets that for
-    /// all members at once, to see who is there. Until they have answered, the last time counts.
+    /// Whether this leader has recently heard from a member. Raft periodically clears all `recent_active` flags to
+    /// check the quorum, so the previous period counts too.
     pub(super) fn is_alive(&self, node: NodeId) -> bool {
         let active = || self.raw.raft.prs().get(node.0).is_some_and(|peer| peer.recent_active);
         node == self.config.id || active() || self.last_active.contains(&node)
     }
 
-    /// The members that raft has heard from since it last asked.
+    /// The members that raft has heard from since its last quorum check.
     fn active_members(&self) -> BTreeSet<NodeId> {
         let progress = self.raw.raft.prs().iter();
         progress.filter(|(_, peer)| peer.recent_active).map(|(id, _)| NodeId(*id)).collect()

@@ -1,4 +1,4 @@
-//! Passes raft's own log lines on to the shell.
+//! Forwards the raft crate's `slog` lines to the caller's log function.
 
 use std::fmt;
 
@@ -12,7 +12,7 @@ impl Drain for ForwardingDrain {
     type Ok = ();
     type Err = slog::Never;
 
-    // Raft puts what matters into the text; the keys repeat it.
+    // The key-value pairs are ignored, because raft repeats them in the message.
     fn log(&self, record: &Record<'_>, _: &OwnedKVList) -> Result<(), slog::Never> {
         let level = match record.level() {
             slog::Level::Critical | slog::Level::Error => Level::Error,

@@ -1,5 +1,5 @@
-//! The members, and how they change: a new one first only follows (as a *learner*), and votes once it has
-//! caught up. Every change goes through raft's joint configurations.
+//! Membership changes of the Raft group. A new member starts as a *learner*, and becomes a voter once it has caught up.
+//! Every change goes through a joint configuration.
 
 use multibeam_model::command::DecodeError;
 use protobuf::Message as _;
@@ -21,8 +21,7 @@ pub struct Member {
 pub enum MemberChange {
     /// A new member starts to follow. It becomes a voter by itself once it has caught up.
     Add {
-        /// The member's number. That of a removed member cannot be used again, because the others would ignore a new
-        /// one with it.
+        /// The member's id. A removed member's id cannot be reused, because the others would ignore the new member.
         id: NodeId,
         /// Where the member is reached.
         address: String,
@@ -111,8 +110,8 @@ impl MemberChange {
     }
 }
 
-/// Reads the change of members in an entry: raft's part, and ours. The entry with which raft leaves a joint
-/// configuration has none of ours.
+/// Decodes a membership entry into raft's change and the ledger's. The entry that leaves a joint configuration has only
+/// raft's.
 pub(super) fn decode_change(
     data: &bytes::Bytes,
 ) -> Result<(ConfChangeV2, Option<MemberChange>), DecodeError> {

@@ -1,4 +1,4 @@
-//! Questions that wait for their answers.
+//! Tracks the proposals and reads that a Raft node has not answered yet.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -30,9 +30,8 @@ impl PendingProposals {
         self.waiting.push_back(Proposal { ticket, term, first, last, replies });
     }
 
-    /// The command at `index` was applied. If it was the last one of a proposal, this answers the proposal.
-    /// Proposals whose entries were replaced by those of another leader get the answer that the outcome is
-    /// unknown.
+    /// Records the reply to the command at `index`, and answers its proposal if that is now complete. Proposals whose
+    /// entries were replaced by another leader get `NotLeader`, because their outcome is unknown.
     pub(super) fn on_applied(
         &mut self,
         index: u64,
@@ -56,7 +55,7 @@ impl PendingProposals {
         }
     }
 
-    /// This node has stopped leading. What happens to these proposals is up to the next leader.
+    /// Removes all proposals when this node loses leadership. Their outcome is up to the next leader.
     pub(super) fn drain_tickets(&mut self) -> impl Iterator<Item = Ticket> {
         self.waiting.drain(..).map(|proposal| proposal.ticket)
     }
@@ -65,9 +64,9 @@ impl PendingProposals {
 /// Reads that wait for the leader's confirmation, or for the state to catch up with it.
 #[derive(Debug, Default)]
 pub(super) struct PendingReads {
-    /// The leader was asked about these. With the ticks that they have waited.
+    /// Reads that the leader has not confirmed, with the number of ticks that each has waited.
     unconfirmed: BTreeMap<Ticket, u32>,
-    /// The index that must be applied before they can continue.
+    /// Confirmed reads, by the index that must be applied before they can proceed.
     by_read_index: BTreeMap<u64, Vec<Ticket>>,
 }
 
@@ -83,7 +82,7 @@ impl PendingReads {
         }
     }
 
-    /// The reads that can continue now.
+    /// Removes and returns the reads that can proceed now.
     pub(super) fn take_ready(&mut self, applied: u64) -> Vec<Ticket> {
         let mut ready = Vec::new();
         while let Some(entry) =
@@ -94,7 +93,7 @@ impl PendingReads {
         ready
     }
 
-    /// Counts a tick. Returns the reads that have waited too long, and those to ask about again.
+    /// Counts a tick. Returns the reads that have timed out, and those to retry.
     pub(super) fn tick(&mut self, timeout_ticks: u32) -> (Vec<Ticket>, Vec<Ticket>) {
         for ticks in self.unconfirmed.values_mut() {
             *ticks += 1;

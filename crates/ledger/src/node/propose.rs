@@ -1,7 +1,7 @@
-//! Commands on their way into the log.
+//! Validates proposed commands and appends them to the Raft log in batches.
 //!
-//! What is proposed between two calls of [`Node::work`] goes into the log together. Otherwise each proposal
-//! would need a message to each follower and an answer from it, and only a few of these can be in flight.
+//! All proposals between two calls of [`Node::work`] are appended together. Otherwise each would need its own round
+//! trip to each follower, and only a few of those can be in flight.
 
 use bytes::Bytes;
 use multibeam_model::Timestamp;
@@ -12,7 +12,7 @@ use super::Node;
 use super::disk::ReadLog;
 use super::io::{Answer, Ticket};
 
-/// Bytes that go into the log together: as many as fit into one message to a follower.
+/// A batch must fit into one message to a follower.
 const MAX_BATCH_BYTES: usize = super::config::MAX_MESSAGE_BYTES as usize;
 
 /// Proposals that were accepted and are not in the log yet.
@@ -20,7 +20,7 @@ const MAX_BATCH_BYTES: usize = super::config::MAX_MESSAGE_BYTES as usize;
 pub(super) struct ProposalBatch {
     entries: Vec<Entry>,
     bytes: usize,
-    /// Who waits, and for how many of the entries, in the same order.
+    /// Each proposal's ticket and number of entries, in the order of `entries`.
     proposals: Vec<(Ticket, usize)>,
 }
 
@@ -33,7 +33,8 @@ impl<L: ReadLog> Node<L> {
         let claims: Vec<_> = commands.iter().filter_map(|(command, _)| claim_of(command)).collect();
         let bytes = commands.iter().map(|(_, data)| data.len()).sum();
         self.add_to_batch(ticket, bytes, commands.into_iter().map(|(_, data)| data));
-        // Whether the next claim is accepted depends on whether this one is in the log.
+        // A claim is a coordinator's request to become the active one. Flush it now, because the next claim is checked
+        // against the claims in the log.
         if !claims.is_empty() && self.flush_batch() {
             for (coordinator, at) in claims {
                 self.active_coordinator.record_claim(coordinator, at, self.now);
@@ -41,8 +42,8 @@ impl<L: ReadLog> Node<L> {
         }
     }
 
-    /// Proposes encoded entries that are no commands, and have no input of their own. They are answered like
-    /// commands. Must not be called between [`Node::work`] and [`Node::written`].
+    /// Proposes encoded entries other than commands, such as attachments. They are answered like commands. Must not be
+    /// called between [`Node::work`] and [`Node::written`].
     #[doc(hidden)]
     pub fn propose_entries(&mut self, ticket: Ticket, entries: Vec<Bytes>) {
         let newest = self.ledger.format();
@@ -70,7 +71,7 @@ impl<L: ReadLog> Node<L> {
         batch.entries.extend(entries.map(|data| Entry { data, ..Entry::default() }));
     }
 
-    /// Puts what was gathered into the log; false when there was no room for it.
+    /// Appends the batch to the log. Returns false if raft rejects it because too much is uncommitted.
     pub(super) fn flush_batch(&mut self) -> bool {
         let ProposalBatch { entries, proposals, .. } = std::mem::take(&mut self.batch);
         if entries.is_empty() {
@@ -121,7 +122,7 @@ impl<L: ReadLog> Node<L> {
         None
     }
 
-    /// Puts entries into the log, all or none.
+    /// Appends entries to the log, all or none.
     pub(super) fn append_entries(&mut self, entries: Vec<Entry>) -> raft::Result<()> {
         let mut message = Message { from: self.config.id.0, ..Message::default() };
         message.set_msg_type(MessageType::MsgPropose);

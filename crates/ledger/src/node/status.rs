@@ -1,4 +1,4 @@
-//! The status of a node, for people and metrics.
+//! The status of a Raft node, for display and metrics.
 
 use super::Node;
 use super::disk::{NodeId, ReadLog};
@@ -12,15 +12,15 @@ pub struct Status {
     pub role: Role,
     /// The newest term that this node knows.
     pub term: u64,
-    /// Who leads, as far as this node knows.
+    /// The leader, as far as this node knows.
     pub leader: Option<NodeId>,
-    /// The last index that it knows to be on the disks of a majority.
+    /// The last index that this node knows to be stored by a majority.
     pub commit: u64,
-    /// The last index in its state.
+    /// The last index applied to this node's state.
     pub applied: u64,
-    /// The last index of its log.
+    /// The last index of this node's log.
     pub last: u64,
-    /// The first index of its log.
+    /// The first index of this node's log.
     pub first: u64,
     /// All members, by number.
     pub members: Vec<MemberStatus>,
@@ -46,7 +46,7 @@ pub struct MemberStatus {
     pub address: String,
     /// Whether the member votes. If not, it only follows until it has caught up.
     pub votes: bool,
-    /// The last index that it is known to have. Only the leader knows this.
+    /// The last index that the member is known to have. Only the leader knows this.
     pub matched: Option<u64>,
     /// Whether the member was heard from recently. Only the leader knows this.
     pub alive: Option<bool>,

@@ -25,7 +25,7 @@ pub(super) struct LogStore<L> {
     cache: Cache,
     applied: (u64, u64),
     membership: Membership,
-    /// Why the disk could not be read. The raft crate only learns that it could not.
+    /// The first disk read error. The raft crate only gets a generic `Unavailable` error.
     failure: OnceLock<Box<dyn Error + Send + Sync>>,
 }
 
@@ -75,7 +75,7 @@ impl<L: ReadLog> LogStore<L> {
         self.membership = membership;
     }
 
-    /// The base at the last applied entry.
+    /// The metadata of a snapshot at the last applied entry.
     pub(super) fn snapshot_metadata(&self) -> Base {
         let (index, term) = self.applied;
         Base { index, term, membership: self.membership.clone() }
@@ -93,7 +93,7 @@ impl<L: ReadLog> LogStore<L> {
         self.failure.take()
     }
 
-    /// Entries were stored on the disk.
+    /// Records entries that were written to disk.
     pub(super) fn append(&mut self, entries: Vec<LogEntry>) {
         let Some(first) = entries.first().map(|entry| entry.index) else { return };
         while self.terms.back().is_some_and(|(from, _)| *from >= first) {
@@ -108,7 +108,7 @@ impl<L: ReadLog> LogStore<L> {
         }
     }
 
-    /// The log begins later from now on.
+    /// Moves the start of the log forward, for a compaction.
     pub(super) fn set_start(&mut self, start: Start) {
         self.start = start;
         // The run of terms that contains the first entry stays.
@@ -120,7 +120,7 @@ impl<L: ReadLog> LogStore<L> {
         }
     }
 
-    /// A state from another member has replaced everything.
+    /// Resets the log to a snapshot received from another member.
     pub(super) fn install(&mut self, base: &Base, hard: HardState) {
         self.start = Start { first: base.index + 1, before: base.term };
         self.last = base.index;
@@ -151,7 +151,7 @@ impl<L: ReadLog> LogStore<L> {
             Ok(None) => format!("entry {index} is missing from the log").into(),
             Err(error) => error,
         };
-        // The first failure says why. It ends the node.
+        // Keep the first failure, which will stop the node.
         let _ = self.failure.set(failure);
         Err(raft::Error::Store(StorageError::Unavailable))
     }
@@ -205,8 +205,7 @@ impl<L: ReadLog> Storage for LogStore<L> {
         Ok(self.last)
     }
 
-    /// Only says which state it is: that of the last applied entry. Raft's messages do not contain the state
-    /// itself.
+    /// Returns only the metadata of a snapshot at the last applied entry. The data is sent outside raft's messages.
     fn snapshot(&self, request_index: u64, _to: u64) -> raft::Result<Snapshot> {
         let (index, term) = self.applied;
         if index < request_index {

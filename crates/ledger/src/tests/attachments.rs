@@ -1,4 +1,4 @@
-//! Attachments: their room, their versions, and their part of the state.
+//! Tests attachment quotas, versions, and snapshot compatibility.
 
 use multibeam_model::attachment::{
     Attachment, AttachmentSubject, MAX_PAYLOAD_BYTES, MIN_CHARGED_BYTES, QuotaCategory,

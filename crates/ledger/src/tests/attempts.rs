@@ -1,4 +1,4 @@
-//! Hand-outs, reports, seals, losses.
+//! Tests the lifecycle of attempts: assignment, reports, sealing (completion), and loss.
 
 use multibeam_model::reopen::ReopenEntry;
 

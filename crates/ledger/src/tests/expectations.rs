@@ -1,4 +1,4 @@
-//! The history of durations, and what was expected of targets.
+//! Tests the timing history and the stored forecasts of targets.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What a user should know about a run.
+//! Tests the recording of incidents, the non-fatal problems of a run.
 
 use multibeam_model::incident::{Incident, OutputCut};
 

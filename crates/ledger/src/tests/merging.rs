@@ -1,4 +1,4 @@
-//! What goes into a report, and in which order.
+//! Tests which entries go into a target's report, and in which order.
 
 use multibeam_model::Cause;
 use multibeam_model::outcome::Verdict;

@@ -1,4 +1,4 @@
-//! Groups with results from several clusters, and failures of attempts that were lost.
+//! Tests offers (retrying a group's skipped specs on another cluster), and failures within lost attempts.
 
 use multibeam_model::outcome::{ProcessEnd, Verdict};
 use multibeam_model::record::SKIP_RETRY_FORMAT;

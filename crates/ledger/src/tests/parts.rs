@@ -1,4 +1,4 @@
-//! Payloads in parts.
+//! Tests large report payloads, which arrive in several parts.
 
 use multibeam_model::command::{Change, Part, Refusal, Reply, ReportId};
 use multibeam_model::record::PayloadRef;

@@ -1,5 +1,5 @@
-//! Random logs against an oracle that knows nothing about the state machine: it looks only at the list of
-//! commands and replies, and derives from it what must count.
+//! Property tests that check random logs against an independent oracle, which derives the expected results from the
+//! commands and replies alone.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -165,7 +165,7 @@ fn play(ops: &[Op]) -> (Fixture, Vec<Step>) {
     (bench, log)
 }
 
-/// What the oracle finds out about one attempt.
+/// The oracle's view of one attempt.
 #[derive(Debug, Default)]
 struct ExpectedAttempt {
     /// First report of each ordinal that came while it was live, by ordinal: spec and index.

@@ -1,4 +1,4 @@
-//! A group of nodes replicates the ledger: elections, losses, states sent, members that change.
+//! Tests Raft replication of the ledger: elections, failures, snapshot transfers, and membership changes.
 
 mod group;
 

@@ -1,4 +1,4 @@
-//! Epochs, runs, catalogs, sessions, facts, ends.
+//! Tests coordinator epochs, and the lifecycle of runs, targets, and sessions.
 
 use multibeam_model::link::SessionFact;
 use multibeam_model::outcome::Verdict;

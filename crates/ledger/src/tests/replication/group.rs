@@ -1,5 +1,4 @@
-//! A group of nodes in one thread: a network that can be cut, disks that survive, and a clock that only the
-//! test moves.
+//! Simulates a Raft group in one thread, with network partitions, disks that survive crashes, and a manual clock.
 
 pub(crate) mod disk;
 

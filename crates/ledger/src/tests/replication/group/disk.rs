@@ -1,4 +1,4 @@
-//! A disk in memory: what was written and synced survives a crash, what was not does not.
+//! An in-memory disk for tests. Only synced writes survive a simulated crash.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
